@@ -20,6 +20,7 @@ use tokio::time::{interval, sleep, timeout};
 use super::frame::{self, FrameError};
 use super::hello::{self, HelloError};
 use super::log_dedup::LogDedup;
+use super::query::{self, QUERY_MARK};
 use super::request::{QueuedRequest, ResponseSender};
 use super::socket;
 use super::stream::Stream;
@@ -73,10 +74,10 @@ impl Dialer {
         let mut pause = Duration::ZERO;
         while let Some(first) = self.requests.recv().await {
             let (why, worked) = match self.connect().await {
-                Ok(stream) => {
+                Ok((stream, version)) => {
                     self.log_connected();
                     let began = Instant::now();
-                    let why = self.exchange(first, stream).await;
+                    let why = self.exchange(first, stream, version).await;
                     (why, began.elapsed() >= STABLE_AFTER)
                 }
                 Err(why) => {
@@ -94,7 +95,8 @@ impl Dialer {
         }
     }
 
-    async fn connect(&self) -> Result<Stream, HelloError> {
+    /// Returns the connection and its protocol version.
+    async fn connect(&self) -> Result<(Stream, u8), HelloError> {
         let connected = socket::connect(&self.address, &self.security).await;
         let (mut stream, proven) = connected.map_err(HelloError::Unconnected)?;
         let target = PeerIdentity { member: self.member, ..self.me };
@@ -102,17 +104,16 @@ impl Dialer {
             return Err(HelloError::Certificate { found, wanted: target });
         }
         let hello = timeout(HELLO_WITHIN, hello::call(&mut stream, self.me, self.member)).await;
-        hello.unwrap_or(Err(HelloError::Timeout))?;
-        Ok(stream)
+        Ok((stream, hello.unwrap_or(Err(HelloError::Timeout))?))
     }
 
     /// Exchanges frames until the connection fails. Then fails its pending requests, and returns
     /// the reason.
-    async fn exchange(&mut self, first: QueuedRequest, stream: Stream) -> String {
+    async fn exchange(&mut self, first: QueuedRequest, stream: Stream, version: u8) -> String {
         let (read, write) = tokio::io::split(stream);
         let (unanswered, silence) = (PendingRequests::default(), self.silence());
         let why = tokio::select! {
-            why = send(first, &mut self.requests, write, &unanswered) => why,
+            why = send(first, &mut self.requests, write, &unanswered, version) => why,
             why = receive(read, &unanswered, silence) => why,
         };
         let why = why.to_string();
@@ -173,6 +174,7 @@ async fn send(
     requests: &mut UnboundedReceiver<QueuedRequest>,
     to: impl AsyncWrite + Unpin,
     unanswered: &PendingRequests,
+    version: u8,
 ) -> FrameError {
     let mut to = BufWriter::with_capacity(BUFFER_BYTES, to);
     let mut next = Some(first);
@@ -192,6 +194,10 @@ async fn send(
             // All senders were dropped.
             let Some(request) = request else { return Ok(()) };
             let Some((sending, answer)) = request.take() else { continue };
+            if version < query::SINCE_VERSION && sending.frame.first() == Some(&QUERY_MARK) {
+                drop(answer.send(Ok(Vec::new())));
+                continue;
+            }
             number += 1;
             if unanswered.add(number, answer) {
                 frame::write(&mut to, number, &sending.frame).await?;

@@ -13,7 +13,7 @@ use super::{HELLO_WITHIN, INBOUND_MAX, PeerIdentity};
 use crate::tls;
 
 /// The protocol versions that this program supports.
-const OURS: Versions = Versions { oldest: 1, newest: 1 };
+pub(super) const OURS: Versions = Versions { oldest: 1, newest: 2 };
 
 const MAGIC: [u8; 6] = *b"TENURE";
 const CALLS: u8 = 1;
@@ -139,8 +139,8 @@ fn describe(error: &io::Error) -> String {
     tls::describe_handshake_error(tls::PEER_CA, error).unwrap_or_else(|| error.to_string())
 }
 
-/// Sends the caller's hello, and checks the listener's response.
-pub(super) async fn call(stream: &mut Stream, caller: PeerIdentity, target: u64) -> Result<(), HelloError> {
+/// Sends the caller's hello, and checks the listener's response. Returns the common version.
+pub(super) async fn call(stream: &mut Stream, caller: PeerIdentity, target: u64) -> Result<u8, HelloError> {
     stream.write_all(&CallerHello { versions: OURS, caller, target }.encode()).await?;
     stream.flush().await?;
     let mut bytes = [0; ANSWER_BYTES];
@@ -153,7 +153,7 @@ pub(super) async fn call(stream: &mut Stream, caller: PeerIdentity, target: u64)
             Err(HelloError::Cluster { theirs: listener.cluster, ours: caller.cluster })
         }
         0 if listener.member != target => Err(member),
-        0 => Ok(()),
+        0 => Ok(versions.newest.min(OURS.newest)),
         1 => Err(HelloError::Version { theirs: versions, ours: OURS }),
         2 => Err(HelloError::Cluster { theirs: listener.cluster, ours: caller.cluster }),
         3 => Err(member),

@@ -16,7 +16,8 @@
 //!
 //! Integers are little-endian. The format of the two hellos never changes, so any two versions can
 //! report why they are incompatible. Each side supports the protocol versions `oldest` to `newest`,
-//! and the newest common one is used. A response carries the id of its request.
+//! and the newest common one is used. A response carries the id of its request. Version 2 adds
+//! [queries](query).
 //!
 //! * A member has one outbound connection to each other member, which all its links to that member
 //!   share. A caller's new connection replaces its old one.
@@ -39,6 +40,7 @@ mod log_dedup;
 #[cfg(any(test, feature = "parsers"))]
 pub(crate) mod parsers;
 mod pinning;
+mod query;
 mod request;
 mod secure;
 mod socket;
@@ -51,6 +53,7 @@ use std::time::Duration;
 pub(crate) use link::TcpNetwork;
 pub(crate) use listen::{HandlerFactory, accept};
 pub(crate) use pinning::Pinning;
+pub(crate) use query::{QUERY_MARK, Query, QuerySender};
 pub(crate) use secure::Security;
 pub(crate) use socket::bind;
 

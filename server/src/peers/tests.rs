@@ -9,7 +9,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-use super::hello::{CallerHello, ListenerHello, Versions};
+use super::hello::{CallerHello, ListenerHello, OURS, Versions};
 use super::link::TcpLink;
 use super::listen::{HandlerFactory, RequestHandler};
 use super::*;
@@ -131,13 +131,13 @@ async fn false_member(answer: Vec<u8>) -> (TcpLink, TcpStream) {
     let (mut stream, _) = listener.accept().await.unwrap();
     let mut hello = [0; 41];
     stream.read_exact(&mut hello).await.unwrap();
-    assert_eq!(hello.as_slice(), CallerHello { versions: V1, caller: ME, target: 2 }.encode());
+    assert_eq!(hello.as_slice(), CallerHello { versions: OURS, caller: ME, target: 2 }.encode());
     stream.write_all(&answer).await.unwrap();
     (link, stream)
 }
 
 fn welcome() -> Vec<u8> {
-    ListenerHello { versions: V1, listener: OTHER, verdict: 0 }.encode()
+    ListenerHello { versions: OURS, listener: OTHER, verdict: 0 }.encode()
 }
 
 fn frame(ask: u64, bytes: &[u8]) -> Vec<u8> {
@@ -198,12 +198,23 @@ async fn wrong_member_and_self_connection_are_rejected() {
 }
 
 #[tokio::test]
+async fn query_is_never_sent_to_a_member_of_version_1() {
+    let (link, mut stream) =
+        false_member(ListenerHello { versions: V1, listener: OTHER, verdict: 0 }.encode()).await;
+    assert_eq!(ask(&link, &[QUERY_MARK, 7]).await, Ok(Vec::new()));
+    let _pending = link.ask(b"raft".to_vec());
+    let mut sent = [0; 16];
+    stream.read_exact(&mut sent).await.unwrap();
+    assert_eq!(sent.as_slice(), frame(1, b"raft"));
+}
+
+#[tokio::test]
 async fn incompatible_versions_are_reported_on_both_sides() {
     let member = Member::start();
     let newer = Versions { oldest: 8, newest: 9 };
     let mut stream = member.raw().await;
     stream.write_all(&CallerHello { versions: newer, caller: ME, target: 2 }.encode()).await.unwrap();
-    let refused = ListenerHello { versions: V1, listener: OTHER, verdict: 1 }.encode();
+    let refused = ListenerHello { versions: OURS, listener: OTHER, verdict: 1 }.encode();
     assert_eq!(rest(&mut stream).await, refused);
     // A newer caller is served with the common version.
     let mut stream = member.raw().await;
@@ -216,7 +227,7 @@ async fn incompatible_versions_are_reported_on_both_sides() {
     let refused = ListenerHello { versions: newer, listener: OTHER, verdict: 1 }.encode();
     let (link, _stream) = false_member(refused).await;
     let why = ask(&link, b"a").await.unwrap_err();
-    let expected = "version 8 to 9 of the peer protocol, but this member speaks 1: upgrade";
+    let expected = "version 8 to 9 of the peer protocol, but this member speaks 1 to 2: upgrade";
     assert!(why.contains(expected), "{why}");
 }
 

@@ -96,6 +96,17 @@ impl<T: Clone> ReloadingCert<T> {
     }
 }
 
+/// When a certificate expires.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Expiry {
+    /// `client` or `peer`.
+    pub(crate) port: &'static str,
+    /// `leaf` or `ca`.
+    pub(crate) kind: &'static str,
+    /// In Unix seconds.
+    pub(crate) until: i64,
+}
+
 /// Reloading, independent of the configuration's type.
 pub(crate) trait Reload: Send + Sync {
     /// Reloads the files and logs any change. If an operator `asked` for the reload, always logs
@@ -105,6 +116,9 @@ pub(crate) trait Reload: Send + Sync {
     /// Warns if the certificate or CA in use expires soon or has expired. After expiry, new
     /// connections fail and open ones continue.
     fn warn_of_expiry(&self);
+
+    /// When the certificate and the CA in use expire.
+    fn expiries(&self) -> Vec<Expiry>;
 }
 
 impl<T: Clone + Send> Reload for ReloadingCert<T> {
@@ -126,6 +140,14 @@ impl<T: Clone + Send> Reload for ReloadingCert<T> {
             }
             ReloadOutcome::Unchanged | ReloadOutcome::StillInvalid(_) => {}
         }
+    }
+
+    fn expiries(&self) -> Vec<Expiry> {
+        let state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let both = [("leaf", state.texts.until(&self.files)), ("ca", state.texts.ca_until(&self.files))];
+        both.into_iter()
+            .filter_map(|(kind, until)| Some(Expiry { port: self.port, kind, until: until? }))
+            .collect()
     }
 
     fn warn_of_expiry(&self) {
