@@ -368,12 +368,16 @@ pub(super) fn unwatchable(why: WatchError, random: u32) -> Problem {
 pub(super) fn unavailable(why: Unavailable, random: u32) -> Problem {
     let (code, message, base) = match why {
         Unavailable::Overloaded { retry_after } => return overloaded(retry_after, random),
-        Unavailable::NoLeader => {
-            (Code::NoLeader, "no leader with a quorum. Nothing was done; try again", 300)
-        }
+        Unavailable::NoLeader => (
+            Code::NoLeader,
+            "no leader has contact with the store (Raft quorum or database). \
+             Nothing was done; try again",
+            300,
+        ),
         Unavailable::Behind => (
             Code::Behind,
-            "this member has no contact with a quorum. Nothing was done; try another member",
+            "this member has no contact with the store (Raft quorum or database). \
+             Nothing was done; try another member",
             300,
         ),
         Unavailable::Unanswered => (
@@ -385,12 +389,14 @@ pub(super) fn unavailable(why: Unavailable, random: u32) -> Problem {
         Unavailable::Stopping => return stopping(random),
         Unavailable::DiskFull => (
             Code::DiskFull,
-            "the member's disk is full. Nothing was done; free space on it, then try again",
+            "the log's disk (the member's or the database's) is full. \
+             Nothing was done; free space on it, then try again",
             2_000,
         ),
         Unavailable::DiskStalled => (
             Code::DiskStalled,
-            "the member's disk has not synced for 3 s. Nothing was done; check the disk",
+            "the log (on the member's disk or in the database) has not synced for 3 s. \
+             Nothing was done; check the disk or the database",
             2_000,
         ),
     };
