@@ -27,17 +27,20 @@
 mod call;
 mod decimal;
 mod frame;
+mod inspect;
 mod juju;
 mod members;
 mod namespaces;
 mod problem;
 mod reply;
 mod span;
+mod status;
 mod tokens;
 mod yaml;
 
 pub use call::*;
 pub use frame::*;
+pub use inspect::*;
 pub use juju::*;
 pub use lease as rules;
 pub use members::*;
@@ -45,6 +48,7 @@ pub use namespaces::*;
 pub use problem::*;
 pub use reply::*;
 pub use span::Span;
+pub use status::*;
 pub use tokens::*;
 pub use yaml::YamlText;
 

@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use replica::Handle;
 use tokio::net::TcpListener;
-use tokio::sync::oneshot;
+use tokio::sync::{mpsc, oneshot};
 
 use crate::error::ServeError;
 use crate::join_timeout::ends_within;
-use crate::peers::{self, HandlerFactory, PeerIdentity, Security};
+use crate::peers::{self, HandlerFactory, PeerIdentity, Query, QuerySender, Security};
 
 /// The exit code after a failure of the log or the replica: unavailable, restart the process.
 pub(crate) const EXIT_BROKEN: i32 = 3;
@@ -48,6 +48,8 @@ pub(crate) struct Startup<R> {
 /// A running replica, on its thread.
 pub(crate) struct ReplicaThread {
     handle: Handle,
+    /// The other members' queries, until the server takes them.
+    pub(crate) queries: Option<mpsc::Receiver<Query>>,
     identity: PeerIdentity,
     /// [`Replica::MEDIUM`].
     medium: &'static str,
@@ -75,19 +77,21 @@ impl ReplicaThread {
     ) -> Result<ReplicaThread, ServeError> {
         let (started, starting) = sync_channel(1);
         let (stop, stopping) = oneshot::channel();
+        let (queries, incoming) = QuerySender::channel();
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_all()
             .build()
             .map_err(|error| ServeError::System { what: "creating the replica's runtime", error })?;
         let thread = std::thread::Builder::new()
             .name("replica".to_owned())
-            .spawn(move || runtime.block_on(run(start(), listener, started, stopping)))
+            .spawn(move || runtime.block_on(run(start(), listener, queries, started, stopping)))
             .map_err(|error| ServeError::System { what: "starting the replica's thread", error })?;
         match starting.recv_timeout(within) {
             Ok(Ok((handle, identity))) => Ok(ReplicaThread {
                 handle,
                 identity,
                 medium: R::MEDIUM,
+                queries: Some(incoming),
                 running: Some((stop, thread)),
                 stop_within: STOP_WITHIN,
             }),
@@ -134,6 +138,7 @@ impl Drop for ReplicaThread {
 async fn run<R: Replica>(
     start: impl Future<Output = Result<Startup<R>, ServeError>>,
     listener: Option<PeerListener>,
+    queries: QuerySender,
     started: SyncSender<StartResult>,
     stop: oneshot::Receiver<()>,
 ) {
@@ -143,7 +148,9 @@ async fn run<R: Replica>(
     };
     let (handle, handlers) = replica.interfaces();
     match listener.map(TcpListener::from_std).transpose() {
-        Ok(Some(listener)) => drop(tokio::spawn(peers::accept(listener, identity, security, handlers))),
+        Ok(Some(listener)) => {
+            drop(tokio::spawn(peers::accept(listener, identity, security, queries.filter(handlers))))
+        }
         Ok(None) => {}
         Err(error) => {
             replica.stop().await;

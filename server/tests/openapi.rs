@@ -57,15 +57,19 @@ fn every_route_is_described_and_every_reference_resolves() {
         "post /v1/namespaces",
         "get /v1/openapi.json",
         "post /v1/pin",
+        "get /v1/queue",
         "post /v1/release",
         "post /v1/revoke",
         "get /v1/session",
+        "get /v1/status",
         "get /v1/tokens",
         "post /v1/tokens",
         "post /v1/transfer",
         "post /v1/unpin",
+        "get /v1/usage",
         "get /v1/wait",
         "get /v1/watch",
+        "get /v1/whoami",
     ];
     assert_eq!(described, expected);
     let mut references = Vec::new();

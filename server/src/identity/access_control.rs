@@ -86,6 +86,11 @@ impl AccessControl {
         }
     }
 
+    /// The entries that could not be written to the audit log since the start.
+    pub(crate) fn audit_lines_lost(&self) -> u64 {
+        self.audit.as_ref().map_or(0, |audit| audit.lost())
+    }
+
     /// Creates the caller for an authenticated principal, with the principal's in-flight quota.
     pub(crate) fn admit(&self, principal: Arc<Principal>, peer: Option<SocketAddr>) -> Caller {
         let inflight_quota = self.inflight_quotas.of(&principal);

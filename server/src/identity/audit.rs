@@ -48,10 +48,26 @@ pub(crate) struct Audit {
 }
 
 enum Message {
-    /// A line and the number of entries it represents: 1, or the count in a `dropped` line.
-    Line(String, u64),
+    Line(String, LineKind),
     /// Wakes the writer to check [`WriterState`].
     Wake,
+}
+
+#[derive(Clone, Copy)]
+enum LineKind {
+    Entry,
+    /// A `dropped` line, which reports this many lost entries.
+    Dropped(u64),
+}
+
+impl LineKind {
+    /// The number of entries that the line represents.
+    fn entries(self) -> u64 {
+        match self {
+            LineKind::Entry => 1,
+            LineKind::Dropped(count) => count,
+        }
+    }
 }
 
 /// State shared with the writer outside the queue, which may be full.
@@ -59,6 +75,8 @@ enum Message {
 struct WriterState {
     /// Entries lost since the last `dropped` line.
     dropped: AtomicU64,
+    /// Entries lost since the start.
+    lost: AtomicU64,
     /// Entries that are queued or being written. A `dropped` line counts as the number it reports.
     waiting: AtomicU64,
     /// The file must be reopened before the next line.
@@ -180,10 +198,10 @@ impl Audit {
         let entry = Entry { at: tls::instant_now(), ..entry };
         let dropped = self.state.dropped.swap(0, Ordering::Relaxed);
         if dropped > 0 {
-            self.send(Message::Line(dropped_line(&entry.at, dropped), dropped));
+            self.send(Message::Line(dropped_line(&entry.at, dropped), LineKind::Dropped(dropped)));
         }
         match serde_json::to_string(&entry) {
-            Ok(line) => self.send(Message::Line(line, 1)),
+            Ok(line) => self.send(Message::Line(line, LineKind::Entry)),
             Err(error) => debug_assert!(false, "an entry is always JSON: {error}"),
         }
     }
@@ -195,13 +213,18 @@ impl Audit {
         self.send(Message::Wake);
     }
 
+    /// The number of entries lost since the start.
+    pub(crate) fn lost(&self) -> u64 {
+        self.state.lost.load(Ordering::Relaxed)
+    }
+
     fn send(&self, message: Message) {
         let Some(to) = &self.lines else { return };
-        let lines = if let Message::Line(_, lines) = message { lines } else { 0 };
+        let Message::Line(_, kind) = message else { return drop(to.try_send(message)) };
         // Increment before sending, because the writer may decrement at once.
-        self.state.waiting.fetch_add(lines, Ordering::Relaxed);
+        self.state.waiting.fetch_add(kind.entries(), Ordering::Relaxed);
         if to.try_send(message).is_err() {
-            self.state.lose(lines);
+            self.state.lose(kind);
         }
     }
 
@@ -221,9 +244,13 @@ impl Audit {
 }
 
 impl WriterState {
-    /// Moves `lines` from `waiting` to `dropped`. `dropped` is raised first, so that the lines are
+    /// Moves a line from `waiting` to `dropped`. `dropped` is raised first, so that its entries are
     /// always in at least one of the counters.
-    fn lose(&self, lines: u64) {
+    fn lose(&self, kind: LineKind) {
+        if matches!(kind, LineKind::Entry) {
+            self.lost.fetch_add(1, Ordering::Relaxed);
+        }
+        let lines = kind.entries();
         self.dropped.fetch_add(lines, Ordering::Relaxed);
         self.waiting.fetch_sub(lines, Ordering::Relaxed);
     }
@@ -244,11 +271,11 @@ fn write(waiting: &Receiver<Message>, mut file: RotatingFile, state: &WriterStat
         if state.reopen.swap(false, Ordering::AcqRel) {
             file.reopen();
         }
-        if let Message::Line(line, lines) = message {
+        if let Message::Line(line, kind) = message {
             if file.write(line) {
-                state.waiting.fetch_sub(lines, Ordering::Relaxed);
+                state.waiting.fetch_sub(kind.entries(), Ordering::Relaxed);
             } else {
-                state.lose(lines);
+                state.lose(kind);
             }
         }
     }
@@ -361,6 +388,7 @@ mod tests {
             audit.write(Entry::of_left_out(1));
             until(|| lost(&audit) == count);
         }
+        assert_eq!(audit.lost(), 5);
         std::fs::remove_file(&path).unwrap();
         audit.reopen();
         audit.write(Entry::of_left_out(7));

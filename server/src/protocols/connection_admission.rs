@@ -32,7 +32,7 @@ pub(crate) struct ConnectionAdmission {
     pub(super) gate: Arc<ConcurrencyLimit>,
     /// Set if the port uses TLS.
     pub(super) handshakes: Option<Arc<Handshakes>>,
-    service: Arc<Service>,
+    pub(super) service: Arc<Service>,
     keepalive: Keepalive,
 }
 

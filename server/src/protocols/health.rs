@@ -104,7 +104,8 @@ pub(crate) fn drains(member: u64) -> String {
     format!("member {member} is draining; `tenure members drain {member} --end` ends that")
 }
 
-fn why_not(stopping: bool, status: &replica::Status) -> Option<Problem> {
+/// Why the member is not ready, if it is not.
+pub(super) fn why_not(stopping: bool, status: &replica::Status) -> Option<Problem> {
     if stopping {
         return Some(Problem::new(Code::Stopping, "not ready: the member is stopping"));
     }

@@ -372,7 +372,7 @@ pub(super) async fn no_query(request: Request, next: Next) -> Response {
     let uri = request.uri();
     let takes_one = matches!(
         uri.path(),
-        "/v1/leases" | "/v1/count" | "/v1/wait" | "/v1/history" | "/v1/check" | "/v1/watch"
+        "/v1/leases" | "/v1/count" | "/v1/wait" | "/v1/history" | "/v1/check" | "/v1/watch" | "/v1/queue"
     );
     let introspects = uri.path().strip_prefix("/introspection").unwrap_or(uri.path());
     let takes_one = takes_one || matches!(introspects, "/leases" | "/leases/revoke");

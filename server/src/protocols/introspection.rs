@@ -62,7 +62,7 @@ pub(super) async fn metrics(State(protocols): State<RouterState>, context: Reque
         return problem(error);
     }
     let logins = protocols.juju.as_ref().map(|shared| shared.logins());
-    let metrics = context.service.metrics(logins).to_string();
+    let metrics = context.service.metrics(protocols.sessions.count(), logins).await;
     ([(header::CONTENT_TYPE, NUMBERS)], metrics).into_response()
 }
 

@@ -74,6 +74,7 @@ pub(crate) async fn accept(
                     .enter()
                     .or_else(|| connection_admission.gate.enter_overflow(OVERFLOW_MAX))
                 else {
+                    connection_admission.service.requests.count_rejection(api::Code::Overloaded);
                     reject(
                         stream,
                         peer,

@@ -5,9 +5,11 @@ pub(crate) mod authentication;
 mod backup;
 mod body;
 pub(crate) mod connection_admission;
+mod dashboard;
 pub(crate) mod handshake;
 pub(crate) mod health;
 mod http;
+mod inspect;
 mod introspection;
 pub(crate) mod json;
 pub(crate) mod juju;
@@ -18,6 +20,7 @@ pub(crate) mod origin;
 mod overflow;
 mod reply;
 pub(crate) mod session;
+pub(crate) mod status;
 #[cfg(test)]
 mod tests;
 mod timer;
@@ -74,6 +77,10 @@ pub(crate) fn router(protocols: RouterState, names: origin::AllowedHosts) -> Rou
         .route("/v1/leases/{namespace}/", get(http::get_unnamed))
         .route("/v1/leases/{namespace}/{*name}", get(http::get))
         .route("/v1/count", get(http::count))
+        .route("/v1/usage", get(inspect::usage))
+        .route("/v1/queue", get(inspect::queue))
+        .route("/v1/whoami", get(inspect::whoami))
+        .route("/v1/status", get(status::status))
         .route("/v1/wait", get(http::wait))
         .route("/v1/members", get(members::list).post(members::change))
         .route("/v1/tokens", get(tokens::list).post(tokens::change))

@@ -6,7 +6,7 @@ use axum::http::{HeaderValue, header};
 use axum::response::{IntoResponse, Response};
 use utoipa::OpenApi;
 
-use super::{backup, health, http, introspection, members, session, tokens, watch};
+use super::{backup, health, http, inspect, introspection, members, session, status, tokens, watch};
 
 #[derive(OpenApi)]
 #[openapi(
@@ -22,7 +22,8 @@ use super::{backup, health, http, introspection, members, session, tokens, watch
         http::get, http::list, http::count, http::wait, http::history, http::check, watch::watch, backup::backup,
         members::list, members::change, tokens::list, tokens::change, tokens::namespaces, tokens::change_namespace,
         session::session, health::healthz, health::readyz, introspection::depengine, introspection::leases,
-        introspection::revoke, introspection::metrics, openapi,
+        introspection::revoke, introspection::metrics, status::status, inspect::queue, inspect::usage,
+        inspect::whoami, openapi,
     ),
     components(schemas(ClientFrame, ServerFrame)),
     tags(

@@ -40,12 +40,21 @@ pub(super) const WITHIN: Duration = Duration::from_secs(2);
 
 static REJECTION_LOG: LogLimiter = LogLimiter::new(Duration::from_secs(1));
 
-/// Middleware that rejects unprivileged requests on overflow connections.
+/// Middleware that rejects unprivileged requests on overflow connections. It also serves the
+/// dashboard's files and counts error responses, because each further layer would cost every request
+/// an allocation.
 pub(super) async fn guard(State(protocols): State<RouterState>, request: Request, next: Next) -> Response {
-    match refusal(&protocols, &request) {
+    if let Some(file) = super::dashboard::response(&request) {
+        return file;
+    }
+    let response = match refusal(&protocols, &request) {
         Some(full) => problem(full),
         None => next.run(request).await,
+    };
+    if let Some(code) = response.extensions().get::<Code>() {
+        protocols.service.requests.count_rejection(*code);
     }
+    response
 }
 
 fn refusal(protocols: &RouterState, request: &Request) -> Option<Problem> {

@@ -1,9 +1,9 @@
 //! Converts replies and problems to HTTP responses.
 
 use api::{Code, ErrorBody, Problem, Reply};
-use axum::Json;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use axum::{Extension, Json};
 
 /// The HTTP response for a reply.
 pub(super) fn reply(reply: Reply) -> Response {
@@ -29,6 +29,11 @@ pub(super) fn reply(reply: Reply) -> Response {
     }
 }
 
+/// The HTTP response for a read that exists only over HTTP.
+pub(super) fn json_or_problem(result: Result<impl serde::Serialize, Problem>) -> Response {
+    result.map_or_else(problem, |body| Json(body).into_response())
+}
+
 /// The HTTP response for a problem, with the status of its code.
 pub(super) fn problem(error: Problem) -> Response {
     let status = StatusCode::from_u16(error.code.status()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
@@ -38,7 +43,8 @@ pub(super) fn problem(error: Problem) -> Response {
 /// The HTTP response for a problem, with a more specific status than its code has.
 pub(super) fn problem_as(status: StatusCode, error: Problem) -> Response {
     let retry_after = error.retry_after_ms.map(|millis| HeaderValue::from(millis.div_ceil(1_000)));
-    let mut response = (status, Json(ErrorBody { error })).into_response();
+    // The code is attached for the metrics, which `overflow::guard` updates.
+    let mut response = (status, Extension(error.code), Json(ErrorBody { error })).into_response();
     if let Some(seconds) = retry_after {
         response.headers_mut().insert(header::RETRY_AFTER, seconds);
     }

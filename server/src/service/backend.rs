@@ -1,9 +1,13 @@
 //! The service's interface to the replica. Tests substitute an unresponsive or slow replica.
 
-use lease::{Claim, Key, Revision, Table, Ttl};
+use std::time::Duration;
+
+use lease::{Claim, Key, Revision, Table, Token, Ttl};
+use replica::metrics::{GrantAge, Metrics};
 use replica::{
     Age, Answer, EventPage, FrozenState, Handle, MemberChange, MemberChangeError, MemberView, Proposal, Read,
-    Reading, ReplyFn, Status, Unavailable, WaitId, WaitOutcome, Wake, WatchError, WatchTarget,
+    Reading, ReplyFn, ResponseFuture, Status, Unavailable, WaitId, WaitOutcome, WaiterView, Wake, WatchError,
+    WatchTarget,
 };
 
 /// A replica as the service sees it.
@@ -50,6 +54,14 @@ pub(crate) trait Backend: Send + Sync + 'static {
     fn freeze(&self) -> FrozenState;
     /// As [`Handle::status`].
     fn status(&self) -> Status;
+    /// As [`Handle::metrics`].
+    fn metrics(&self) -> Metrics;
+    /// As [`Handle::grant_age`].
+    fn grant_age(&self, token: Token) -> Option<GrantAge>;
+    /// As [`Handle::waiters`].
+    fn waiters(&self, key: &Key, limit: usize) -> (Vec<WaiterView>, usize);
+    /// As [`Handle::ask`].
+    fn ask(&self, member: u64, frame: Vec<u8>, timeout: Duration) -> ResponseFuture;
     /// As [`Handle::is_under_pressure`].
     fn is_under_pressure(&self) -> bool;
     /// As [`Handle::claims_retry_after`].
@@ -185,6 +197,22 @@ impl Backend for Handle {
 
     fn status(&self) -> Status {
         Handle::status(self)
+    }
+
+    fn metrics(&self) -> Metrics {
+        Handle::metrics(self)
+    }
+
+    fn grant_age(&self, token: Token) -> Option<GrantAge> {
+        Handle::grant_age(self, token)
+    }
+
+    fn waiters(&self, key: &Key, limit: usize) -> (Vec<WaiterView>, usize) {
+        Handle::waiters(self, key, limit)
+    }
+
+    fn ask(&self, member: u64, frame: Vec<u8>, timeout: Duration) -> ResponseFuture {
+        Handle::ask(self, member, frame, timeout)
     }
 
     fn is_under_pressure(&self) -> bool {

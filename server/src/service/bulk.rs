@@ -1,11 +1,12 @@
 //! Bulk calls: the steps are proposed together, and one reply lists their outcomes in order.
 
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Instant;
 
 use api::{Code, Problem, Step};
 use lease::FRAME_OPERATIONS_MAX;
 
-use super::responder::AuditedResponder;
+use super::responder::{AuditedResponder, TimedResponder};
 use super::{CallResult, Responder, Service, prepare, responses, rights};
 use crate::identity::{self, AuditOutcome, Caller, Scope};
 
@@ -38,7 +39,7 @@ pub(super) fn begin(service: &Service, caller: &Arc<Caller>, steps: Vec<Step>, r
     let results = steps.iter().map(|_| None).collect();
     let collector =
         Arc::new(Mutex::new(Collector { results, pending: steps.len(), responder: Some(responder) }));
-    let only = caller.only();
+    let (only, began) = (caller.only(), Instant::now());
     let mut proposals = Vec::with_capacity(steps.len());
     for (index, step) in steps.into_iter().enumerate() {
         let responder = StepResponder { collector: Arc::clone(&collector), index };
@@ -52,6 +53,7 @@ pub(super) fn begin(service: &Service, caller: &Arc<Caller>, steps: Vec<Step>, r
         };
         match prepare::step(step) {
             Ok((request, draft)) => {
+                let responder = TimedResponder::new(&service.requests, began, responder);
                 proposals.push(draft.into_proposal(caller, only.clone(), request, responder))
             }
             Err(problem) => responder.reject(problem),

@@ -2,11 +2,14 @@
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread::ThreadId;
+use std::time::Duration;
 
 use lease::{Batch, Command, Key, Request, Revision, Table, Time, Token, Ttl};
+use replica::metrics::{GrantAge, Metrics};
 use replica::{
-    Age, Answer, EventPage, FrozenState, MemberChange, MemberChangeError, MemberView, Proposal, Read,
-    Reading, ReplyFn, Status, TokenMismatch, WaitOutcome, Wake, WatchError, WatchTarget,
+    Age, Answer, EventPage, FrozenState, Link, MemberChange, MemberChangeError, MemberView, NoNetwork,
+    Proposal, Read, Reading, ReplyFn, ResponseFuture, Status, TokenMismatch, WaitOutcome, WaiterView, Wake,
+    WatchError, WatchTarget,
 };
 
 use super::backend::MembershipResult;
@@ -277,6 +280,22 @@ impl Backend for Fake {
     fn status(&self) -> Status {
         let state = self.state();
         Status { member: 1, leader: Some(1), serving: !state.mute, ..Status::default() }
+    }
+
+    fn metrics(&self) -> Metrics {
+        Metrics::default()
+    }
+
+    fn grant_age(&self, _: Token) -> Option<GrantAge> {
+        None
+    }
+
+    fn waiters(&self, _: &Key, _: usize) -> (Vec<WaiterView>, usize) {
+        (Vec::new(), 0)
+    }
+
+    fn ask(&self, _: u64, frame: Vec<u8>, _: Duration) -> ResponseFuture {
+        NoNetwork.ask(frame)
     }
 
     fn is_under_pressure(&self) -> bool {

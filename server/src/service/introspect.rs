@@ -1,4 +1,4 @@
-//! The member's identity, status, metrics and reports. All come from local state, without waiting.
+//! The member's identity, status and reports. All come from local state, without waiting.
 
 use std::sync::atomic::Ordering;
 
@@ -6,7 +6,6 @@ use juju::introspection::{Engine, LeasesPage};
 use replica::Status;
 
 use super::Service;
-use crate::metrics::Metrics;
 
 /// Leases per page. The table is locked while a page is read.
 const PAGE_LEASES: usize = 250;
@@ -44,12 +43,6 @@ impl Service {
             api_server: Vec::new(),
             status,
         }
-    }
-
-    /// The member's metrics. `logins` comes from the Juju front end.
-    pub(crate) fn metrics(&self, logins: Option<u32>) -> Metrics {
-        let status = self.status();
-        Metrics { history: self.workers.observe(status.leads), status, logins }
     }
 
     /// Periodic upkeep: loads the index of legacy keys, copies namespace settings to their

@@ -26,12 +26,14 @@ mod deferred;
 #[cfg(test)]
 pub(crate) mod fake;
 mod hello;
+mod inspect;
 mod introspect;
 mod legacy_keys;
 mod members;
 mod namespaces;
 mod page;
 mod parse;
+mod peer_query;
 mod prepare;
 mod reads;
 mod respell;
@@ -39,6 +41,7 @@ mod responder;
 mod responses;
 mod rights;
 mod settings;
+mod status;
 #[cfg(test)]
 mod tests;
 mod time;
@@ -53,7 +56,7 @@ use std::sync::{
     Arc,
     atomic::{AtomicBool, Ordering},
 };
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use api::{Call, Code, Problem, Welcome};
 use lease::{DEADLINE_DEFAULT, DEADLINE_MAX, Ttl};
@@ -63,9 +66,10 @@ pub(crate) use by_name::NamedClaim;
 pub(crate) use call_result::{CallResult, CheckFailure, LeaseAction, LeaseRequest};
 use legacy_keys::LegacyKeys;
 pub(crate) use parse::bounds;
+pub(crate) use peer_query::PeerQuery;
 use prepare::Draft;
-use responder::AuditedResponder;
 pub(crate) use responder::Responder;
+use responder::{AuditedResponder, TimedResponder};
 pub(crate) use rights::{lookup_rate_exceeded, unauthenticated};
 pub(crate) use time::retry_after_ms;
 pub(crate) use tokens::CredentialChange;
@@ -74,7 +78,7 @@ pub(crate) use watch::WatchHandle;
 
 use crate::admission::ConcurrencyLimit;
 use crate::identity::{AccessControl, CallPermit, Caller};
-use crate::metrics::LeadershipTracker;
+use crate::metrics::{LeadershipTracker, RequestMetrics, Resources};
 
 /// How long after a call's deadline the protocol reports a timeout itself. This lets the replica's
 /// more precise response arrive first.
@@ -100,7 +104,12 @@ pub(crate) struct Service {
     former: BTreeSet<u128>,
     peer_ca: Option<PathBuf>,
     backups: Arc<ConcurrencyLimit>,
+    overviews: Arc<ConcurrencyLimit>,
+    queue_reads: Arc<ConcurrencyLimit>,
     workers: LeadershipTracker,
+    started: Instant,
+    resources: Resources,
+    pub(crate) requests: Arc<RequestMetrics>,
     pub(crate) access_control: Arc<AccessControl>,
 }
 
@@ -125,7 +134,12 @@ impl Service {
             former: BTreeSet::new(),
             peer_ca: None,
             backups,
+            overviews: ConcurrencyLimit::new(peer_query::QUERIES_MAX),
+            queue_reads: ConcurrencyLimit::new(peer_query::QUERIES_MAX),
             workers,
+            started: Instant::now(),
+            resources: Resources::default(),
+            requests: Arc::default(),
             access_control,
         }
     }
@@ -189,6 +203,7 @@ impl Service {
     ) {
         match prepared {
             Ok((request, draft)) => {
+                let responder = TimedResponder::new(&self.requests, Instant::now(), responder);
                 self.send_proposal(draft.into_proposal(caller, caller.only(), request, responder))
             }
             Err(problem) => responder.reject(problem),

@@ -38,7 +38,7 @@ pub(super) fn limit(limit: Option<u64>) -> Result<usize, Problem> {
     bounded(limit, ", and follow `next`")
 }
 
-/// Validates the limit of a history call, which is not paginated.
+/// Validates the limit of a history or a queue, which are not paginated.
 pub(super) fn newest(limit: Option<u64>) -> Result<usize, Problem> {
     bounded(limit, "")
 }

@@ -6,17 +6,22 @@
 //! | `SessionResponder` | the outbox of a session |
 //! | `StepResponder` | one position in the reply to a bulk call |
 //! | [`AuditedResponder`] | the audit log, and then another responder |
+//! | [`TimedResponder`] | a latency histogram, and then another responder |
 //! | [`NoResponder`] | nowhere |
 //!
 //! Responders are plain structs that nest by value. A command boxes its responder once, at the
 //! boundary to the replica (`Draft::into_proposal`).
 
+use std::sync::Arc;
+use std::time::Instant;
+
 use lease::{Outcome, Token};
 use replica::{Answer, Unavailable};
 use tokio::sync::oneshot;
 
-use super::CallResult;
+use super::{CallResult, LeaseAction};
 use crate::identity::{AuditOutcome, CallPermit};
+use crate::metrics::RequestMetrics;
 
 /// The receiver of one call's result.
 pub(crate) trait Responder: Sized + Send + 'static {
@@ -49,6 +54,35 @@ pub(super) struct NoResponder;
 
 impl Responder for NoResponder {
     fn respond(self, _: CallResult) {}
+}
+
+/// Records the latency of a claim or an extend, then passes the result on.
+pub(super) struct TimedResponder<R> {
+    metrics: Arc<RequestMetrics>,
+    began: Instant,
+    inner: R,
+}
+
+impl<R> TimedResponder<R> {
+    pub(super) fn new(metrics: &Arc<RequestMetrics>, began: Instant, inner: R) -> Self {
+        TimedResponder { metrics: Arc::clone(metrics), began, inner }
+    }
+}
+
+impl<R: Responder> Responder for TimedResponder<R> {
+    fn respond(self, result: CallResult) {
+        // Most unavailable calls fail at once, and would make an overloaded member look fast.
+        if let CallResult::Answered { request, answer } = &result
+            && !matches!(answer, Answer::Unavailable(_))
+        {
+            match request.action {
+                LeaseAction::Claim => self.metrics.claim.record(self.began.elapsed()),
+                LeaseAction::Extend(_) => self.metrics.extend.record(self.began.elapsed()),
+                _ => {}
+            }
+        }
+        self.inner.respond(result);
+    }
 }
 
 /// Audits the result and releases the call's quota slot, then passes the result on. Dropping it

@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 
 use api::{Call, Code, Problem, Reply, Wait};
+use futures_util::FutureExt as _;
 use futures_util::task::AtomicWaker;
 use juju::apiserver::{self, Change, LoginError};
 use lease::Role;
@@ -95,6 +96,7 @@ impl apiserver::Service for JujuService {
             Err(AuthError::TooMany(_) | AuthError::NotYet) => return Err(LoginError::Unavailable),
         };
         self.service.access_control.audit_auth_failure(self.peer, cause);
+        self.service.requests.count_rejection(Code::Unauthenticated);
         Err(LoginError::Rejected)
     }
 
@@ -112,6 +114,7 @@ impl apiserver::Service for JujuService {
         // Unlike `authorize`, this writes the denial to the audit log.
         let denied = self.service.access_control.check(caller, Operation::Claim, scopes[0]);
         debug_assert!(denied.is_err(), "both checks must agree");
+        self.service.requests.count_rejection(Code::Forbidden);
         false
     }
 
@@ -154,7 +157,7 @@ impl apiserver::Service for JujuService {
     }
 
     fn call(&self, caller: &Arc<Caller>, call: Call) -> impl Future<Output = Reply> + Send {
-        execute(&self.service, caller, call)
+        execute(&self.service, caller, call).inspect(|reply| self.service.requests.count_errors(reply))
     }
 
     fn audit_overload(&self, caller: &Arc<Caller>, change: Change, namespace: Option<&str>) {
@@ -164,6 +167,7 @@ impl apiserver::Service for JujuService {
             Change::Unpin => Operation::Unpin,
         };
         self.service.access_control.audit_overload(caller, operation, Scope::Namespace(namespace));
+        self.service.requests.count_rejection(Code::Overloaded);
     }
 }
 

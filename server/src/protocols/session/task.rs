@@ -169,9 +169,19 @@ impl Session {
     }
 
     fn send(&mut self, frame: &ServerFrame) {
-        if let Some(message) = text(frame) {
+        if let Some(message) = self.encode(frame) {
             self.socket.queue.push_back(message);
         }
+    }
+
+    /// Encodes a frame, and counts its errors.
+    fn encode(&self, frame: &ServerFrame) -> Option<Message> {
+        match (&frame.reply, &frame.push) {
+            (Some(reply), _) => self.service.requests.count_errors(reply),
+            (_, Some(Push::Unreadable(problem))) => self.service.requests.count_rejection(problem.code),
+            _ => {}
+        }
+        text(frame)
     }
 
     /// The next frame of watch events. Events are pulled only when the socket is ready. A slow
@@ -185,12 +195,12 @@ impl Session {
                         self.outbox.ready(id);
                     }
                     if !events.is_empty() {
-                        return text(&ServerFrame::push(Push::Events(Events { id, events })));
+                        return self.encode(&ServerFrame::push(Push::Events(Events { id, events })));
                     }
                 }
                 Err(problem) => {
                     self.outbox.end_watch(id);
-                    return text(&ServerFrame::reply(id, Reply::Error(problem)));
+                    return self.encode(&ServerFrame::reply(id, Reply::Error(problem)));
                 }
             }
         }
@@ -263,7 +273,7 @@ impl Protocol for Session {
             }
             reply => reply,
         };
-        text(&ServerFrame::reply(id, reply))
+        self.encode(&ServerFrame::reply(id, reply))
     }
 
     fn on_message(&mut self, message: Message, now: Instant) {

@@ -1,0 +1,94 @@
+//! Reads that exist only over HTTP: a lease's queue, the namespaces in use, and the caller's
+//! identity.
+
+use serde::{Deserialize, Serialize};
+
+use crate::{decimal, namespace_default};
+
+/// Read the queue of a lease.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::IntoParams), into_params(parameter_in = Query))]
+#[serde(deny_unknown_fields)]
+pub struct GetQueue {
+    /// The lease's namespace.
+    #[serde(default = "namespace_default")]
+    pub namespace: String,
+    /// The lease's name.
+    pub name: String,
+    /// The maximum number of waiters to list: 1 to 1,000. Default 100.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub limit: Option<u64>,
+}
+
+/// The leader's queue for one lease.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct LeaseQueue {
+    /// The first waiters, in the order in which they get the lease.
+    pub waiters: Vec<QueuedWaiter>,
+    /// The number of all waiters.
+    pub total: u64,
+    /// The age of the current grant. Absent if the lease is free, or the leader cannot tell.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub grant: Option<GrantAge>,
+}
+
+/// One waiter.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct QueuedWaiter {
+    /// The waiting holder.
+    pub holder: String,
+    /// If false, the waiter is skipped. It keeps its position if it reconnects soon.
+    pub connected: bool,
+}
+
+/// How long a grant has existed.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct GrantAge {
+    /// The grant's token.
+    #[serde(with = "decimal")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
+    pub token: u64,
+    /// The time since it was granted, on the lease clock, to within a second.
+    pub held_for_ms: u64,
+    /// If false, the grant is older than the leader's records, and `held_for_ms` is a lower bound.
+    pub exact: bool,
+}
+
+/// The namespaces that have leases or history, in the responding member's local state.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct NamespacesInUse {
+    /// The namespaces that the caller may read, in order.
+    pub namespaces: Vec<NamespaceUsage>,
+}
+
+/// The use of one namespace.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct NamespaceUsage {
+    /// The namespace.
+    pub namespace: String,
+    /// The number of its held leases.
+    pub held: u64,
+}
+
+/// The identity that the caller's credential proves.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct CallerIdentity {
+    /// The principal's name.
+    pub principal: String,
+    /// Its role.
+    pub role: String,
+    /// The only namespace in which the role applies. Absent if it applies in all.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub namespace: Option<String>,
+    /// For a unit: the lease that it may use, with the names under it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lease: Option<String>,
+    /// `token`, `certificate`, or `disabled` if the member requires no credential.
+    pub authentication: String,
+}

@@ -1,0 +1,199 @@
+//! Every metric of a member. The tables of docs/metrics.md are generated from this file.
+//!
+//! Names follow [Prometheus' conventions](https://prometheus.io/docs/practices/naming/), except for
+//! six counters that were released without `_total`. Metrics that Juju also has use Juju's names.
+
+use super::metric::Kind::{Counter, Gauge, Histogram};
+use super::metric::{Metric, Series, Value, by, one, optional};
+use super::sample::VERSION;
+use crate::tls::Expiry;
+
+/// The metrics, under the headings of the documentation.
+pub(super) const SECTIONS: &[(&str, &[Metric])] = &[
+    ("Leases", LEASES),
+    ("Latency", LATENCY),
+    ("Clients", CLIENTS),
+    ("Members", MEMBERS),
+    ("Storage", STORAGE),
+    ("Security", SECURITY),
+    ("Process", PROCESS),
+    ("Raft and Juju", RAFT_AND_JUJU),
+];
+
+const LEASES: &[Metric] = &[
+    Gauge.of("tenure_leases_held", "Leases that are held.", |it| one(it.status.held)),
+    Counter.of("tenure_grants_total", "Grants that this member made as leader.", |it| one(it.replica.grants)),
+    Counter.of(
+        "tenure_grant_ends_total",
+        "Grants that ended while this member led. The reason `expired` means that a holder lost its \
+         lease.",
+        |it| by("reason", it.ends()),
+    ),
+    Gauge.of("tenure_waiters", "Waiters in all queues of the cluster. A follower reports 0.", |it| {
+        one(it.waiters())
+    }),
+];
+
+const LATENCY: &[Metric] = &[
+    Histogram.of(
+        "tenure_extend_duration_seconds",
+        "Time from receiving an extend until its result, at the member that the client called.",
+        |it| one(it.extend),
+    ),
+    Histogram.of(
+        "tenure_claim_duration_seconds",
+        "Time from receiving a claim until its result. Acquires are left out, because they wait.",
+        |it| one(it.claim),
+    ),
+    Histogram.of(
+        "tenure_handover_duration_seconds",
+        "Time from a release until the next waiter confirms its grant, at the leader.",
+        |it| one(it.replica.handover),
+    ),
+    Histogram.of(
+        "tenure_commit_duration_seconds",
+        "Time from proposing a batch until it is committed and applied, at the leader.",
+        |it| one(it.replica.commit),
+    ),
+    Histogram.of(
+        "tenure_disk_sync_duration_seconds",
+        "Time to write and sync a batch of the local log. Empty on PostgreSQL.",
+        |it| one(it.replica.disk_sync),
+    ),
+];
+
+const CLIENTS: &[Metric] = &[
+    Counter.of("tenure_rejections_total", "Error responses of this member.", |it| {
+        by("code", it.rejections.iter().copied())
+    }),
+    Gauge.of("tenure_connections", "Open client connections.", |it| one(it.connections)),
+    Gauge.of(
+        "tenure_connections_limit",
+        "The most client connections: limits.connections, or fewer if the limit on open files is lower.",
+        |it| one(it.connections_limit),
+    ),
+    Gauge.of("tenure_sessions", "Open sessions, including Juju connections.", |it| one(it.sessions)),
+    Gauge.of("tenure_acquires", "Pending acquires.", |it| one(it.status.acquires)),
+    Gauge.of("tenure_waits", "Pending waits.", |it| one(it.status.waits)),
+    Gauge.of("tenure_watches", "Active watches.", |it| one(it.status.watches)),
+    Gauge.of("tenure_commands_queued", "Commands waiting for a batch.", |it| one(it.status.queued)),
+    Counter.of(
+        "tenure_reads",
+        "Linearizable reads, each of which needed confirmation from the leader.",
+        |it| one(it.status.reads),
+    ),
+];
+
+const MEMBERS: &[Metric] = &[
+    Gauge.of("tenure_member_info", "Always 1. The labels identify the member.", |it| {
+        let series = Series::new(true).label("cluster_id", format!("{:032x}", it.cluster));
+        vec![series.label("member", it.status.member).label("store", it.store.as_str())]
+    }),
+    Gauge.of("tenure_is_leader", "Whether this member leads.", |it| one(it.status.leads)),
+    Gauge.of("tenure_has_leader", "Whether this member knows a current leader.", |it| {
+        one(it.status.leader.is_some())
+    }),
+    Gauge.of("tenure_serving", "Whether this member serves requests.", |it| one(it.status.serving)),
+    Gauge.of("tenure_draining", "Whether this member is being drained.", |it| one(it.status.drains)),
+    Gauge.of("tenure_term", "The newest term that this member knows.", |it| one(it.status.term)),
+    Gauge.of("tenure_applied_index", "Index of the last entry that this member applied.", |it| {
+        one(it.status.applied)
+    }),
+    Gauge.of(
+        "tenure_leader_contact_age_seconds",
+        "Time since this member heard from the leader or, as leader, from the store. Before any \
+         contact, the time since its start.",
+        |it| it.heard_ago.map_or_else(|| one(it.uptime), one),
+    ),
+    Gauge.of(
+        "tenure_member_lag_entries",
+        "Entries that a member has not acknowledged; the whole log if it never responded to this \
+         leader. Only at Raft's leader.",
+        |it| by("member", it.replication.iter().map(|view| (view.id, view.lacks.unwrap_or(it.status.last)))),
+    ),
+    Gauge.of(
+        "tenure_member_contact_age_seconds",
+        "Time since a member last responded, if it ever did. Only at Raft's leader.",
+        |it| by("member", it.replication.iter().filter_map(|view| Some((view.id, view.heard_ago?)))),
+    ),
+    Counter.of(
+        "tenure_lease_clock_skipped_seconds",
+        "Lease time that was not counted, because of stalls.",
+        |it| one(it.status.lease_clock_skipped),
+    ),
+];
+
+const STORAGE: &[Metric] = &[
+    Gauge.of("tenure_disk_free_bytes", "Usable space on the data folder's file system.", |it| {
+        optional(it.disk.as_ref().map(|disk| disk.free_bytes))
+    }),
+    Gauge.of("tenure_disk_size_bytes", "Size of the data folder's file system.", |it| {
+        optional(it.disk.as_ref().map(|disk| disk.size_bytes))
+    }),
+    Gauge.of("tenure_log_size_bytes", "Size of the log's files, including preallocated space.", |it| {
+        optional(it.disk.as_ref().map(|disk| disk.log_bytes))
+    }),
+    Gauge.of("tenure_snapshot_size_bytes", "Size of the snapshot files.", |it| {
+        optional(it.disk.as_ref().map(|disk| disk.snapshot_bytes))
+    }),
+    Gauge.of("tenure_unsynced_seconds", "Age of the oldest unsynced log record.", |it| {
+        one(it.status.unsynced_for)
+    }),
+];
+
+const SECURITY: &[Metric] = &[
+    Gauge.of(
+        "tenure_certificate_expiry_timestamp_seconds",
+        "When a port's certificate, or the last of its CAs, expires.",
+        |it| it.certificates.iter().map(certificate).collect(),
+    ),
+    Gauge.of(
+        "tenure_token_expiry_timestamp_seconds",
+        "When the first valid token of a role expires.",
+        |it| by("role", it.tokens.iter().map(|(role, until)| (role, Value::timestamp(*until)))),
+    ),
+    Counter.of(
+        "tenure_audit_lines_lost_total",
+        "Entries that could not be written to the audit log.",
+        |it| one(it.audit_lines_lost),
+    ),
+];
+
+const PROCESS: &[Metric] = &[
+    Gauge.of("tenure_build_info", "Always 1. The label is the program's version.", |_| {
+        vec![Series::new(true).label("version", VERSION)]
+    }),
+    Counter.of("process_cpu_seconds_total", "CPU time that the process has used.", |it| {
+        optional(it.process.cpu)
+    }),
+    Gauge.of("process_resident_memory_bytes", "Resident memory.", |it| optional(it.process.resident_bytes)),
+    Gauge.of("process_virtual_memory_bytes", "Virtual memory.", |it| optional(it.process.virtual_bytes)),
+    Gauge.of("process_open_fds", "Open file descriptors.", |it| optional(it.open_files)),
+    Gauge.of("process_max_fds", "The limit on open file descriptors.", |it| optional(it.process.files_max)),
+    Gauge.of("process_threads", "Threads of the process.", |it| optional(it.process.threads)),
+    Gauge.of("process_start_time_seconds", "When the process started.", |it| optional(it.process.started_at)),
+];
+
+const RAFT_AND_JUJU: &[Metric] = &[
+    Gauge.of("tenure_raft_leads", "Whether this member leads.", |it| one(it.status.leads)),
+    Counter.of("tenure_raft_term", "The term.", |it| one(it.status.term)),
+    Counter.of("tenure_raft_applied_index", "Index of the last entry that this member applied.", |it| {
+        one(it.status.applied)
+    }),
+    Gauge.of("tenure_raft_last_index", "Index of the last entry in this member's log.", |it| {
+        one(it.status.last)
+    }),
+    Counter.of("juju_raft_state_leader", "Times this member became the leader.", |it| one(it.history.leads)),
+    Counter.of(
+        "juju_raft_state_follower",
+        "Times this member became a follower, including at startup.",
+        |it| one(it.history.changes - it.history.leads + 1),
+    ),
+    Gauge.of("juju_apiserver_active_login_attempts", "Logins of Juju agents in progress.", |it| {
+        optional(it.logins.map(u64::from))
+    }),
+];
+
+fn certificate(expiry: &Expiry) -> Series {
+    Series::new(Value::timestamp(expiry.until)).label("port", expiry.port).label("kind", expiry.kind)
+}

@@ -1,0 +1,129 @@
+//! Combines the members' reports into the overview of the cluster. This module is pure.
+
+use api::{ClusterStatus, Code, HealthReason, MemberReport, MemberStatus, Severity};
+use replica::MemberView;
+use replica::metrics::BUCKET_BOUNDS;
+
+use super::report::{DAY_SECONDS, SelfReport, first_token_expiry, reason, time_left};
+use super::sample::Sample;
+
+/// A member is reported if it lags by more entries. A busy leader writes as many in about 4 s.
+const LAG_MAX: u64 = 1_000;
+/// A token is reported this many days before it expires.
+const TOKEN_DAYS_MIN: i64 = 7;
+
+/// Why another member did not answer a query.
+#[derive(Clone, Debug, thiserror::Error)]
+pub(crate) enum QueryError {
+    #[error("its version cannot answer this request: upgrade it")]
+    Unsupported,
+    #[error("it did not respond ({0}): check that it runs, and that its peer address is reachable")]
+    Unreachable(String),
+}
+
+/// A member, and its report.
+type Entry = (MemberView, Result<SelfReport, QueryError>);
+
+/// The overview from the member that took the sample `own`.
+pub(crate) fn overview(own: &Sample, mut entries: Vec<Entry>) -> ClusterStatus {
+    entries.sort_by_key(|(view, _)| view.id);
+    let reports = entries.iter().filter_map(|(view, result)| Some((view.id, &result.as_ref().ok()?.report)));
+    // A deposed leader may not know yet that it was replaced.
+    let leading = reports.filter(|(_, report)| report.leads && report.term >= own.status.term);
+    let (leader, leader_report) = match leading.max_by_key(|(_, report)| report.term) {
+        Some((id, report)) => (Some(id), Some(report.clone())),
+        None => (own.status.leader, None),
+    };
+    let members: Vec<_> =
+        entries.into_iter().map(|entry| member(entry, leader, leader_report.as_ref())).collect();
+    let reasons: Vec<_> =
+        [no_leader(own, leader), unhealthy(&members), token(own)].into_iter().flatten().collect();
+    ClusterStatus {
+        cluster: format!("{:032x}", own.cluster),
+        store: own.store.as_str().to_owned(),
+        member: own.status.member,
+        leader,
+        health: worst(&reasons),
+        reasons,
+        held: leader_report.as_ref().map_or(own.status.held, |report| report.held),
+        waiters: leader_report.map(|report| report.waiters),
+        latency_bounds_ms: BUCKET_BOUNDS.iter().map(|bound| bound.as_micros() as f64 / 1e3).collect(),
+        members,
+    }
+}
+
+fn member((view, result): Entry, leader: Option<u64>, leader_report: Option<&MemberReport>) -> MemberStatus {
+    let (report, mut reasons) = match result {
+        Ok(SelfReport { report, reasons }) => (Some(report), reasons),
+        Err(error @ QueryError::Unsupported) => {
+            (None, vec![reason(Severity::Unknown, "old_version", error.to_string())])
+        }
+        Err(error) => (None, vec![reason(Severity::Critical, "unreachable", error.to_string())]),
+    };
+    let reports_draining = reasons.iter().any(|reason| reason.code == Code::Draining.as_str());
+    if view.drains && !reports_draining {
+        let message = format!("it is draining; `tenure members drain {} --end` ends that", view.id);
+        reasons.push(reason(Severity::Warning, Code::Draining.as_str(), message));
+    }
+    // Only Raft's leader tracks the progress of the others.
+    let lag_entries =
+        view.lacks.or_else(|| Some(leader_report?.applied.saturating_sub(report.as_ref()?.applied)));
+    if let Some(lag) = lag_entries.filter(|lag| *lag > LAG_MAX) {
+        let message = format!("it lags by {lag} entries, more than {LAG_MAX}: check its disk and network");
+        reasons.push(reason(Severity::Warning, "lagging", message));
+    }
+    let role = if leader == Some(view.id) {
+        "leader"
+    } else if view.is_voter {
+        "follower"
+    } else {
+        "observer"
+    };
+    MemberStatus {
+        id: view.id,
+        address: view.address,
+        role: role.to_owned(),
+        draining: view.drains || reports_draining,
+        lag_entries,
+        health: worst(&reasons),
+        reasons,
+        report,
+    }
+}
+
+fn no_leader(own: &Sample, leader: Option<u64>) -> Option<HealthReason> {
+    leader.is_none().then(|| {
+        let message = format!(
+            "member {} finds no leader, so it cannot grant or extend leases: check the members and the store",
+            own.status.member
+        );
+        reason(Severity::Critical, Code::NoLeader.as_str(), message)
+    })
+}
+
+/// Critical if no member serves clients.
+fn unhealthy(members: &[MemberStatus]) -> Option<HealthReason> {
+    let count = |severity| members.iter().filter(|member| member.health >= severity).count();
+    let (affected, total) = (count(Severity::Warning), members.len());
+    (affected > 0).then(|| {
+        let severity =
+            if count(Severity::Critical) == total { Severity::Critical } else { Severity::Warning };
+        reason(severity, "member_unhealthy", format!("members with a problem: {affected} of {total}"))
+    })
+}
+
+fn token(own: &Sample) -> Option<HealthReason> {
+    let (role, until) = first_token_expiry(own)?;
+    let left = until - own.now;
+    (left < TOKEN_DAYS_MIN * DAY_SECONDS).then(|| {
+        let message = format!(
+            "a token of role {role} expires {}: find it with `tenure token list`, and replace it",
+            time_left(left)
+        );
+        reason(Severity::Warning, "token_expiring", message)
+    })
+}
+
+fn worst(reasons: &[HealthReason]) -> Severity {
+    reasons.iter().map(|reason| reason.severity).max().unwrap_or_default()
+}

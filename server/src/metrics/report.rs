@@ -1,0 +1,143 @@
+//! A member's report about itself: its figures, and the problems that it sees in them.
+
+use api::{Code, HealthReason, LatencyHistogram, MemberReport, Problem, Severity};
+use lease::Role;
+use replica::metrics::Distribution;
+use serde::{Deserialize, Serialize};
+
+use super::sample::{Sample, VERSION};
+use crate::tls::Expiry;
+
+pub(super) const DAY_SECONDS: i64 = 24 * 60 * 60;
+/// A certificate is reported this many days before it expires.
+const CERTIFICATE_DAYS_MIN: i64 = 30;
+/// The disk is reported if less than this share is free.
+const DISK_FREE_PERCENT_MIN: u64 = 10;
+/// Connections are reported from this share of their limit.
+const CONNECTIONS_PERCENT_MAX: u64 = 90;
+
+/// What one member contributes to the overview. Members exchange it as JSON, so a later version may
+/// add optional fields.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct SelfReport {
+    pub(super) report: MemberReport,
+    pub(super) reasons: Vec<HealthReason>,
+}
+
+impl SelfReport {
+    /// `not_ready` is the member's response to a readiness probe.
+    pub(crate) fn new(sample: &Sample, not_ready: Option<Problem>) -> SelfReport {
+        let readiness = not_ready.map(|problem| {
+            let severity =
+                if problem.code == Code::Draining { Severity::Warning } else { Severity::Critical };
+            reason(severity, problem.code.as_str(), problem.message)
+        });
+        let reasons = [readiness, disk(sample), connections(sample), certificate(sample), audit(sample)];
+        SelfReport { report: figures(sample), reasons: reasons.into_iter().flatten().collect() }
+    }
+}
+
+pub(super) fn reason(severity: Severity, code: &str, message: impl Into<String>) -> HealthReason {
+    HealthReason { code: code.to_owned(), severity, message: message.into() }
+}
+
+/// When the first token expires. The tokens of units are often short-lived, and are left out.
+pub(super) fn first_token_expiry(sample: &Sample) -> Option<(Role, i64)> {
+    sample.tokens.iter().copied().filter(|(role, _)| *role != Role::Unit).min_by_key(|(_, until)| *until)
+}
+
+/// Describes the time until an expiry.
+pub(super) fn time_left(seconds: i64) -> String {
+    match seconds / DAY_SECONDS {
+        ..2 => format!("within {} h", seconds / 3_600 + 1),
+        days => format!("in {days} days"),
+    }
+}
+
+fn first_certificate_expiry(sample: &Sample) -> Option<Expiry> {
+    sample.certificates.iter().copied().min_by_key(|expiry| expiry.until)
+}
+
+fn figures(sample: &Sample) -> MemberReport {
+    let millis_until = |until: i64| until.saturating_sub(sample.now).saturating_mul(1_000);
+    let latency = [
+        ("extend", &sample.extend),
+        ("claim", &sample.claim),
+        ("handover", &sample.replica.handover),
+        ("commit", &sample.replica.commit),
+        ("disk_sync", &sample.replica.disk_sync),
+    ];
+    MemberReport {
+        version: VERSION.to_owned(),
+        uptime_ms: sample.uptime.as_millis() as u64,
+        leads: sample.status.leads,
+        term: sample.status.term,
+        applied: sample.status.applied,
+        held: sample.status.held,
+        waiters: sample.waiters(),
+        sessions: sample.sessions,
+        connections: sample.connections,
+        connections_limit: sample.connections_limit,
+        memory_bytes: sample.process.resident_bytes,
+        cpu_ms: sample.process.cpu.map(|cpu| cpu.as_millis() as u64),
+        disk: sample.disk.clone(),
+        certificate_expires_in_ms: first_certificate_expiry(sample).map(|expiry| millis_until(expiry.until)),
+        token_expires_in_ms: first_token_expiry(sample).map(|(_, until)| millis_until(until)),
+        audit_lines_lost: sample.audit_lines_lost,
+        grants: sample.replica.grants,
+        ends: sample.ends().map(|(reason, count)| (reason.to_owned(), count)).collect(),
+        rejections: sample.rejections.iter().map(|(code, count)| (code.to_string(), *count)).collect(),
+        latency: latency.map(|(name, durations)| (name.to_owned(), histogram(durations))).into(),
+    }
+}
+
+fn histogram(durations: &Distribution) -> LatencyHistogram {
+    LatencyHistogram {
+        count: durations.count(),
+        sum_ms: durations.sum.as_millis() as u64,
+        buckets: durations.buckets.to_vec(),
+    }
+}
+
+fn disk(sample: &Sample) -> Option<HealthReason> {
+    let disk = sample.disk.as_ref()?;
+    (disk.free_bytes < disk.size_bytes / 100 * DISK_FREE_PERCENT_MIN).then(|| {
+        let free = disk.free_bytes >> 20;
+        let message =
+            format!("{free} MiB of the disk are free, less than {DISK_FREE_PERCENT_MIN} %: free space on it");
+        reason(Severity::Warning, "disk_low", message)
+    })
+}
+
+fn connections(sample: &Sample) -> Option<HealthReason> {
+    let (open, limit) = (sample.connections, sample.connections_limit);
+    (open * 100 >= limit.saturating_mul(CONNECTIONS_PERCENT_MAX)).then(|| {
+        let message = format!(
+            "{open} connections are open, and the limit is {limit}: raise limits.connections and the \
+             limit on open files, or add a member"
+        );
+        reason(Severity::Warning, "connections_high", message)
+    })
+}
+
+fn certificate(sample: &Sample) -> Option<HealthReason> {
+    let Expiry { port, kind, until } = first_certificate_expiry(sample)?;
+    let what = if kind == "ca" { "CA" } else { "certificate" };
+    let left = until.saturating_sub(sample.now);
+    if left < 0 {
+        let message = format!("the {port} port's {what} has expired, so new connections fail: replace it");
+        return Some(reason(Severity::Critical, "certificate_expired", message));
+    }
+    (left < CERTIFICATE_DAYS_MIN * DAY_SECONDS).then(|| {
+        let message = format!("the {port} port's {what} expires {}: replace it", time_left(left));
+        reason(Severity::Warning, "certificate_expiring", message)
+    })
+}
+
+fn audit(sample: &Sample) -> Option<HealthReason> {
+    let lost = sample.audit_lines_lost;
+    (lost > 0).then(|| {
+        let message = format!("audit lines were lost, {lost} since the start: check the disk of audit.file");
+        reason(Severity::Warning, "audit_lines_lost", message)
+    })
+}

@@ -1,0 +1,45 @@
+//! The latency and the errors of client requests.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use api::{Code, Reply};
+use replica::metrics::Histogram;
+
+/// The counters that all protocols of a member share.
+pub(crate) struct RequestMetrics {
+    pub(crate) extend: Histogram,
+    pub(crate) claim: Histogram,
+    /// Indexed like [`Code::ALL`].
+    rejections: [AtomicU64; Code::ALL.len()],
+}
+
+impl Default for RequestMetrics {
+    fn default() -> RequestMetrics {
+        let rejections = std::array::from_fn(|_| AtomicU64::new(0));
+        RequestMetrics { extend: Histogram::default(), claim: Histogram::default(), rejections }
+    }
+}
+
+impl RequestMetrics {
+    /// Counts one error response.
+    pub(crate) fn count_rejection(&self, code: Code) {
+        self.rejections[code as usize].fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Counts the errors in a reply. Each step of a bulk call counts separately.
+    pub(crate) fn count_errors(&self, reply: &Reply) {
+        match reply {
+            Reply::Error(problem) => self.count_rejection(problem.code),
+            Reply::Bulk(steps) => steps.iter().for_each(|step| self.count_errors(step)),
+            _ => {}
+        }
+    }
+
+    /// The number of error responses for every code.
+    pub(crate) fn rejections(&self) -> Vec<(Code, u64)> {
+        Code::ALL
+            .iter()
+            .map(|code| (*code, self.rejections[*code as usize].load(Ordering::Relaxed)))
+            .collect()
+    }
+}

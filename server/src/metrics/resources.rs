@@ -1,0 +1,73 @@
+//! The resources of a member that can run out: disk space, connections and certificates.
+
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use api::DiskUsage;
+
+use crate::admission::ConcurrencyLimit;
+use crate::tls::Reload;
+
+/// How long a reading of the disk may take before the previous one is used.
+const PROBE_WITHIN: Duration = Duration::from_millis(250);
+
+/// The parts of a server that its metrics describe, besides the replica.
+pub(crate) struct Resources {
+    /// `None` if the log is in PostgreSQL.
+    pub(crate) disk: Option<DiskProbe>,
+    pub(crate) connections: Arc<ConcurrencyLimit>,
+    pub(crate) certificates: Vec<Arc<dyn Reload>>,
+}
+
+impl Default for Resources {
+    fn default() -> Resources {
+        Resources { disk: None, connections: ConcurrencyLimit::new(0), certificates: Vec::new() }
+    }
+}
+
+/// Measures the data folder. A hung disk blocks one thread, and never the metrics that report it.
+pub(crate) struct DiskProbe {
+    log: PathBuf,
+    snapshots: PathBuf,
+    running: Arc<ConcurrencyLimit>,
+    latest: Arc<Mutex<Option<DiskUsage>>>,
+}
+
+impl DiskProbe {
+    /// Takes a first reading of the two folders.
+    pub(crate) fn new(log: PathBuf, snapshots: PathBuf) -> DiskProbe {
+        let latest = Arc::new(Mutex::new(measure(&log, &snapshots)));
+        DiskProbe { log, snapshots, running: ConcurrencyLimit::new(1), latest }
+    }
+
+    /// The latest reading. `None` if the folders cannot be read.
+    pub(crate) async fn read(&self) -> Option<DiskUsage> {
+        if let Some(permit) = self.running.enter() {
+            let (log, snapshots, latest) =
+                (self.log.clone(), self.snapshots.clone(), Arc::clone(&self.latest));
+            let probe = tokio::task::spawn_blocking(move || {
+                let usage = measure(&log, &snapshots);
+                *latest.lock().unwrap_or_else(PoisonError::into_inner) = usage;
+                drop(permit);
+            });
+            drop(tokio::time::timeout(PROBE_WITHIN, probe).await);
+        }
+        self.latest.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+}
+
+fn measure(log: &Path, snapshots: &Path) -> Option<DiskUsage> {
+    let system = nix::sys::statvfs::statvfs(log).ok()?;
+    Some(DiskUsage {
+        free_bytes: system.blocks_available().saturating_mul(system.fragment_size()),
+        size_bytes: system.blocks().saturating_mul(system.fragment_size()),
+        log_bytes: folder_bytes(log)?,
+        snapshot_bytes: folder_bytes(snapshots)?,
+    })
+}
+
+/// The total size of a folder's files. A file that is deleted meanwhile counts as empty.
+fn folder_bytes(folder: &Path) -> Option<u64> {
+    Some(std::fs::read_dir(folder).ok()?.filter_map(|file| Some(file.ok()?.metadata().ok()?.len())).sum())
+}

@@ -1,0 +1,95 @@
+//! One reading of everything that a member measures.
+
+use std::time::Duration;
+
+use api::{Code, DiskUsage};
+use juju::introspection::History;
+use lease::{Credential, Role, Ttl};
+use replica::metrics::{Distribution, END_REASONS, Metrics};
+use replica::{MemberView, Status};
+
+use super::process::Process;
+use crate::tls::Expiry;
+
+/// The program's version.
+pub(super) const VERSION: &str = env!("CARGO_PKG_VERSION");
+
+/// The source of the metrics and of a member's report.
+#[derive(Clone, Debug)]
+pub(crate) struct Sample {
+    pub(crate) cluster: u128,
+    pub(crate) store: Store,
+    /// The time of the reading, in Unix seconds.
+    pub(crate) now: i64,
+    pub(crate) uptime: Duration,
+    pub(crate) status: Status,
+    /// This member's leadership changes.
+    pub(crate) history: History,
+    /// As [`replica::Age::heard_ago`].
+    pub(crate) heard_ago: Option<Ttl>,
+    pub(crate) replica: Metrics,
+    pub(crate) extend: Distribution,
+    pub(crate) claim: Distribution,
+    pub(crate) rejections: Vec<(Code, u64)>,
+    pub(crate) sessions: u64,
+    pub(crate) connections: u64,
+    pub(crate) connections_limit: u64,
+    pub(crate) disk: Option<DiskUsage>,
+    pub(crate) certificates: Vec<Expiry>,
+    /// As [`token_expiries`].
+    pub(crate) tokens: Vec<(Role, i64)>,
+    pub(crate) audit_lines_lost: u64,
+    pub(crate) process: Process,
+    /// Only in a scrape: the open file descriptors.
+    pub(crate) open_files: Option<u64>,
+    /// Only in a scrape, if Juju's API is enabled: the logins in progress.
+    pub(crate) logins: Option<u32>,
+    /// Only in a scrape of Raft's leader: the progress of each member.
+    pub(crate) replication: Vec<MemberView>,
+}
+
+/// Where the log is stored.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Store {
+    Raft,
+    Postgresql,
+}
+
+impl Store {
+    pub(super) fn as_str(self) -> &'static str {
+        match self {
+            Store::Raft => "raft",
+            Store::Postgresql => "postgresql",
+        }
+    }
+}
+
+impl Sample {
+    /// The waiters in the leader's queues. A follower reports none, because the leader has its
+    /// waiters too.
+    pub(super) fn waiters(&self) -> u64 {
+        if self.status.leads { self.status.in_line } else { 0 }
+    }
+
+    /// The number of ended grants for every reason.
+    pub(super) fn ends(&self) -> impl Iterator<Item = (&'static str, u64)> {
+        END_REASONS.into_iter().zip(self.replica.ends)
+    }
+}
+
+/// For each role, when the first of its valid tokens expires, in Unix seconds.
+pub(crate) fn token_expiries<'a>(
+    credentials: impl Iterator<Item = &'a Credential>,
+    now: i64,
+) -> Vec<(Role, i64)> {
+    let mut first: Vec<(Role, i64)> = Vec::new();
+    for credential in credentials.filter(|credential| !credential.revoked) {
+        let until = credential.expires.and_then(|until| i64::try_from(until).ok());
+        let Some(until) = until.filter(|until| *until > now) else { continue };
+        match first.iter_mut().find(|(role, _)| *role == credential.role) {
+            Some((_, earliest)) => *earliest = until.min(*earliest),
+            None => first.push((credential.role, until)),
+        }
+    }
+    first
+}

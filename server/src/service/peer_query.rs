@@ -1,0 +1,57 @@
+//! The queries that members send to each other. Both the query and its response are JSON.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use api::{Code, GetQueue, Problem};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use super::Service;
+use crate::admission::{ConcurrencyLimit, Permit};
+use crate::metrics::QueryError;
+use crate::peers::QUERY_MARK;
+
+/// How long a member has to answer.
+const QUERY_WITHIN: Duration = Duration::from_secs(1);
+/// The most client requests of one kind that query other members at a time. Queries share the
+/// replica's connections, and must not crowd it out.
+pub(super) const QUERIES_MAX: usize = 16;
+
+/// A query for another member.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum PeerQuery {
+    /// The response is a [`crate::metrics::SelfReport`].
+    Report,
+    /// The response is the result of [`Service::local_queue`].
+    Queue(GetQueue),
+}
+
+impl Service {
+    pub(super) async fn query<T: DeserializeOwned>(
+        &self,
+        member: u64,
+        query: &PeerQuery,
+    ) -> Result<T, QueryError> {
+        let mut frame = vec![QUERY_MARK];
+        frame.extend(serde_json::to_vec(query).unwrap_or_default());
+        // The replica's own timeout starts only when its thread takes the frame.
+        match tokio::time::timeout(QUERY_WITHIN, self.backend.ask(member, frame, QUERY_WITHIN)).await {
+            Ok(Ok(response)) if response == [QUERY_MARK] => {
+                Err(QueryError::Unreachable("it is too busy".to_owned()))
+            }
+            Ok(Ok(response)) => serde_json::from_slice(&response).map_err(|_| QueryError::Unsupported),
+            Ok(Err(error)) => Err(QueryError::Unreachable(error.why)),
+            Err(_) => Err(QueryError::Unreachable(format!("timed out after {QUERY_WITHIN:?}"))),
+        }
+    }
+}
+
+/// Admits a client request that queries other members.
+pub(super) fn admit(limit: &Arc<ConcurrencyLimit>) -> Result<Arc<Permit>, Problem> {
+    limit.enter().ok_or_else(|| {
+        let message = format!("{QUERIES_MAX} requests of this kind are waiting, the limit; try again in 1s");
+        Problem::new(Code::Overloaded, message).retry_after_ms(1_000)
+    })
+}
