@@ -24,6 +24,10 @@ pub(crate) const ENDPOINTS_DEFAULT: &str = api::ADDRESS_DEFAULT;
 const UNKNOWN_REMEDY: &str = ". Retry it, or check with `tenure get`";
 /// The default timeout of a request, including the time to connect.
 const PATIENCE_DEFAULT: &str = "5s";
+/// The download of a report fails if the member sends nothing for this long.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
+/// The size limit of a report, far above that of a cluster with 64 members.
+const REPORT_BYTES_MAX: usize = 1024 * 1024;
 
 /// The connection flags and `--namespace`, for commands on leases.
 #[derive(Clone, Debug, Args)]
@@ -96,6 +100,24 @@ impl ClusterArgs {
         let endpoints = &self.endpoints.0;
         let (tls, token) = (self.credentials.load(endpoints)?, self.credentials.token(endpoints)?);
         Ok(tenure_client::fetch(endpoints, (tls.as_ref(), token.as_ref()), path, self.patience).await?)
+    }
+
+    /// Downloads a whole report from the first member that responds.
+    pub(crate) async fn download(&self, path: &str) -> Result<Vec<u8>, Failure> {
+        let mut fetched = self.fetch(path).await?;
+        let mut text = Vec::new();
+        let broken = |error: tenure_client::DownloadError| Failure::unavailable(error.to_string());
+        while let Some(piece) = fetched.piece(IDLE_TIMEOUT).await.map_err(broken)? {
+            text.extend_from_slice(&piece);
+            if text.len() > REPORT_BYTES_MAX {
+                return Err(Failure::unavailable(format!(
+                    "the report from {} exceeds {REPORT_BYTES_MAX} bytes; check that this is the client \
+                     port of a Tenure member",
+                    fetched.endpoint()
+                )));
+            }
+        }
+        Ok(text)
     }
 
     /// Opens a session.

@@ -58,6 +58,7 @@ mod serve;
 mod shell;
 mod signals;
 mod sql;
+mod status;
 mod still_held;
 mod token;
 mod unknown_outcome;
@@ -106,6 +107,7 @@ enum Command {
     Get(read_commands::Get),
     List(read_commands::List),
     Count(read_commands::Count),
+    Status(status::Status),
     Members(members::Members),
     Token(token::Token),
     Namespace(namespace::Namespace),
@@ -178,6 +180,7 @@ impl Command {
             Command::Get(args) => read_commands::get(args),
             Command::List(args) => read_commands::list(args),
             Command::Count(args) => read_commands::count(args),
+            Command::Status(args) => status::status(args),
             Command::Members(args) => members::members(args),
             Command::Token(args) => token::token(args),
             Command::Namespace(args) => namespace::namespace(args),

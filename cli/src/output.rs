@@ -83,7 +83,12 @@ pub(crate) fn print_line(format: Format, row: &[String], json: &impl Serialize) 
         Format::Json => json_line(json)?,
         Format::Table | Format::Plain => plain(&[row.to_vec()]),
     };
-    match try_write_out(line.as_bytes()) {
+    write_stream(&line)
+}
+
+/// Writes a part of a stream to stdout, and reports whether its reader is still there.
+pub(crate) fn write_stream(text: &str) -> io::Result<PipeState> {
+    match try_write_out(text.as_bytes()) {
         Ok(()) => Ok(PipeState::Open),
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(PipeState::Closed),
         Err(error) => Err(error),
@@ -115,7 +120,13 @@ pub(crate) fn print_done(
     }
 }
 
-fn text(format: Format, titles: &[&str], rows: &[Vec<String>], json: &impl Serialize) -> io::Result<String> {
+/// Formats `rows` or `json`, depending on the format.
+pub(crate) fn text(
+    format: Format,
+    titles: &[&str],
+    rows: &[Vec<String>],
+    json: &impl Serialize,
+) -> io::Result<String> {
     Ok(match format {
         Format::Table => table(titles, rows),
         Format::Plain => plain(rows),

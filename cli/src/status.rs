@@ -1,0 +1,110 @@
+//! `tenure status`: the health and the figures of all members.
+
+mod activity;
+mod view;
+
+use std::time::Duration;
+
+use api::{ClusterStatus, Severity};
+use clap::Args;
+
+use crate::connect::{AdminArgs, ClusterArgs, runtime};
+use crate::exit::{Exit, Failure};
+use crate::output::{self, Format, PipeState, say, write_out, write_stream};
+use crate::parse;
+use activity::Activity;
+
+/// Moves the terminal's cursor to the top left, and erases the screen.
+const CLEAR_SCREEN: &str = "\x1b[H\x1b[J";
+
+/// Show the health of the cluster, with one line for each member.
+///
+/// The first member that responds asks all the others, so this also works without a leader. The
+/// columns are: member, address, version, role, lag in log entries, free disk space, connections and
+/// their limit, memory, time until a certificate expires, and health. In a pipe, stdout has only
+/// these lines, and the problems go to stderr.
+///
+/// Exits with 3 if the cluster cannot serve clients. Warnings do not change the exit code.
+#[derive(Debug, Args)]
+pub(crate) struct Status {
+    /// Repeat until interrupted, also through outages. With --json, print one line each time.
+    #[arg(long)]
+    watch: bool,
+    /// The pause between two updates.
+    #[arg(long, value_name = "TIME", default_value = "2s", requires = "watch", value_parser = parse::timeout())]
+    interval: Duration,
+    #[command(flatten)]
+    admin: AdminArgs,
+}
+
+pub(crate) fn status(args: &Status) -> Result<Exit, Failure> {
+    if args.watch {
+        return runtime()?.block_on(watch(args));
+    }
+    let status = runtime()?.block_on(fetch(&args.admin.cluster))?;
+    show(args.admin.json.format(), &status, None)?;
+    Ok(if status.health == Severity::Critical { Exit::Unavailable } else { Exit::Done })
+}
+
+async fn watch(args: &Status) -> Result<Exit, Failure> {
+    let (format, mut previous) = (args.admin.json.format(), None);
+    loop {
+        let fetched = fetch(&args.admin.cluster).await;
+        if format == Format::Table {
+            write_out(CLEAR_SCREEN.as_bytes())?;
+        }
+        let pipe = match &fetched {
+            Ok(status) => show(format, status, previous.as_ref())?,
+            Err(failure) if failure.exit == Exit::Unavailable => show_outage(format, failure)?,
+            Err(failure) => return Err(failure.clone()),
+        };
+        if pipe == PipeState::Closed {
+            return Ok(Exit::Done);
+        }
+        previous = fetched.ok();
+        tokio::time::sleep(args.interval).await;
+    }
+}
+
+async fn fetch(cluster: &ClusterArgs) -> Result<ClusterStatus, Failure> {
+    let body = cluster.download("/v1/status").await.map_err(|failure| {
+        if failure.code == api::Code::NotFound.as_str() {
+            failure
+                .with_message("this member's version has no status: upgrade it, or use `tenure members list`")
+        } else {
+            failure
+        }
+    })?;
+    serde_json::from_slice(&body).map_err(|error| {
+        Failure::unavailable(format!(
+            "the response is not a status ({error}); check that {} is the client port of a Tenure member",
+            cluster.endpoints()
+        ))
+    })
+}
+
+fn show(
+    format: Format,
+    status: &ClusterStatus,
+    previous: Option<&ClusterStatus>,
+) -> std::io::Result<PipeState> {
+    let rows: Vec<_> = status.members.iter().map(view::row).collect();
+    let mut text = output::text(format, &view::TITLES, &rows, status)?;
+    let problems = view::problems(status);
+    match format {
+        Format::Table => {
+            text = format!("{}\n{}\n\n{text}", view::summary(status), Activity::new(status, previous));
+            if !problems.is_empty() {
+                text += &format!("\n{}\n", problems.join("\n"));
+            }
+        }
+        Format::Plain => problems.iter().for_each(say),
+        Format::Json => {}
+    }
+    write_stream(&text)
+}
+
+fn show_outage(format: Format, failure: &Failure) -> std::io::Result<PipeState> {
+    say(failure);
+    if format == Format::Json { write_stream(&(failure.body()? + "\n")) } else { Ok(PipeState::Open) }
+}

@@ -1,0 +1,90 @@
+//! Formats the overview for a terminal.
+
+use api::{ClusterStatus, HealthReason, MemberReport, MemberStatus};
+
+use crate::exit::escaped;
+
+pub(super) const TITLES: [&str; 10] = [
+    "MEMBER",
+    "ADDRESS",
+    "VERSION",
+    "ROLE",
+    "LAG",
+    "DISK FREE",
+    "CONNECTIONS",
+    "MEMORY",
+    "CERTIFICATE",
+    "HEALTH",
+];
+
+const HOUR_MS: i64 = 60 * 60 * 1_000;
+
+/// Two lines about the whole cluster.
+pub(super) fn summary(status: &ClusterStatus) -> String {
+    format!(
+        "Cluster {} ({}): {}\nLeases held {}, waiters {}",
+        escaped(&status.cluster),
+        escaped(&status.store),
+        status.health.as_str(),
+        status.held,
+        cell(status.waiters)
+    )
+}
+
+/// The cells of one member, as in [`TITLES`].
+pub(super) fn row(member: &MemberStatus) -> Vec<String> {
+    let reported = |read: fn(&MemberReport) -> Option<String>| cell(member.report.as_ref().and_then(read));
+    let codes: Vec<_> = member.reasons.iter().map(|reason| reason.code.as_str()).collect();
+    vec![
+        member.id.to_string(),
+        cell(Some(&member.address).filter(|address| !address.is_empty())),
+        reported(|it| Some(it.version.clone())),
+        member.role.clone(),
+        cell(member.lag_entries),
+        reported(|it| it.disk.as_ref().map(|disk| size(disk.free_bytes))),
+        reported(|it| Some(format!("{}/{}", it.connections, it.connections_limit))),
+        reported(|it| it.memory_bytes.map(size)),
+        reported(|it| it.certificate_expires_in_ms.map(time_left)),
+        if codes.is_empty() { member.health.as_str().to_owned() } else { codes.join(",") },
+    ]
+}
+
+/// One line for each problem of the cluster and its members.
+pub(super) fn problems(status: &ClusterStatus) -> Vec<String> {
+    let line = |subject: &str, reason: &HealthReason| format!("{subject}: {}", escaped(&reason.message));
+    let mut lines: Vec<_> = status.reasons.iter().map(|reason| line("cluster", reason)).collect();
+    for member in &status.members {
+        lines.extend(member.reasons.iter().map(|reason| line(&format!("member {}", member.id), reason)));
+    }
+    lines
+}
+
+fn cell(value: Option<impl ToString>) -> String {
+    value.map_or_else(|| "-".to_owned(), |value| value.to_string())
+}
+
+fn size(bytes: u64) -> String {
+    match bytes >> 20 {
+        mib @ ..1_024 => format!("{mib}MiB"),
+        mib => format!("{:.1}GiB", mib as f64 / 1_024.0),
+    }
+}
+
+fn time_left(millis: i64) -> String {
+    match millis.div_euclid(HOUR_MS) {
+        ..0 => "expired".to_owned(),
+        hours @ 0..48 => format!("{hours}h"),
+        hours => format!("{}d", hours / 24),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn units_follow_the_magnitude() {
+        assert_eq!([0, (1 << 30) - 1, 3 << 29].map(size), ["0MiB", "1023MiB", "1.5GiB"]);
+        assert_eq!([-1, 0, 48 * HOUR_MS - 1, 48 * HOUR_MS].map(time_left), ["expired", "0h", "47h", "2d"]);
+    }
+}

@@ -1,0 +1,57 @@
+//! `tenure status` against real servers.
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test stops at its first failure")]
+
+mod node;
+mod secured;
+
+use std::io::{BufRead, BufReader};
+use std::process::Stdio;
+
+use node::{Node, until};
+use serde_json::Value;
+
+fn cells(text: &str) -> Vec<&str> {
+    text.trim_end().split('\t').collect()
+}
+
+#[test]
+fn status_has_one_line_for_a_member() {
+    let node = Node::start();
+    node.done(&["claim", "a", "--ttl", "5m"]);
+    let text = node.done(&["status"]);
+    let cells = cells(&text);
+    assert_eq!(cells[..5], ["1", "-", env!("CARGO_PKG_VERSION"), "leader", "0"]);
+    assert!(cells.len() == 10 && cells[5].ends_with("iB") && cells[8] == "-", "{text}");
+    let status: api::ClusterStatus = serde_json::from_str(&node.done(&["status", "--json"])).unwrap();
+    assert_eq!((status.held, status.leader, status.store.as_str()), (1, Some(1), "raft"));
+    node.fails(&["status", "--interval", "1s"], 2);
+}
+
+#[test]
+fn status_needs_a_credential_and_shows_the_certificate() {
+    let member = secured::Member::start();
+    until("it serves", || member.operator(&["status"]).output().unwrap().status.success());
+    let text = String::from_utf8(member.operator(&["status"]).output().unwrap().stdout).unwrap();
+    let days: u32 = cells(&text)[8].strip_suffix('d').unwrap().parse().unwrap();
+    assert!(days > 30, "{text}");
+    assert_eq!(secured::said(&mut member.anonymous(&["status", "--watch"])).0, Some(1));
+}
+
+#[test]
+fn watch_outlasts_an_outage_and_ends_with_its_reader() {
+    let mut node = Node::start();
+    let mut command =
+        node.command(&["status", "--watch", "--json", "--interval", "20ms", "--patience", "1s"]);
+    let mut watch = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
+    let mut lines = BufReader::new(watch.stdout.take().unwrap()).lines();
+    let mut next = || serde_json::from_str::<Value>(&lines.next().unwrap().unwrap()).unwrap();
+    until("the first update", || next()["held"] == 0);
+    node.kill();
+    until("the outage", || next()["error"]["code"] == "unavailable");
+    node.fails(&["status", "--patience", "100ms"], 3);
+    node.start_again();
+    node.done(&["claim", "a", "--ttl", "5m"]);
+    until("the claim", || next()["held"] == 1);
+    drop(lines);
+    assert!(watch.wait().unwrap().success());
+}
