@@ -234,3 +234,28 @@ fn callers_see_only_what_their_role_allows() {
     });
     assert_eq!(member.get(Some(&unit), "/v1/whoami").json(), identity);
 }
+
+#[test]
+fn servers_on_postgresql_report_on_each_other() {
+    let mut database = database::temporary::Server::start().unwrap();
+    let nodes =
+        [(); 2].map(|()| Node::start_with(|config| config.store = Some(database.url().parse().unwrap())));
+    let grant = claim(&nodes[0], "a", 600_000);
+    let reports = |node| -> Vec<_> { status(node).members.into_iter().filter_map(|it| it.report).collect() };
+    for node in &nodes {
+        until("both report the lease", || {
+            reports(node).iter().filter(|it| it.held == 1 && it.disk.is_none()).count() == 2
+        });
+        until("the leader shows the queue", || {
+            node.get("/v1/queue?name=a").json()["grant"]["token"] == grant["token"]
+        });
+        assert_eq!(status(node).store, "postgresql");
+    }
+    assert_eq!(nodes.iter().map(|node| metric(node, "tenure_grants_total")).sum::<f64>(), 1.0);
+    database.crash().unwrap();
+    until("the outage shows", || {
+        status(&nodes[0]).health == Severity::Critical && reports(&nodes[0]).len() == 2
+    });
+    database.restart().unwrap();
+    until("it recovers", || status(&nodes[0]).health == Severity::Ok);
+}
