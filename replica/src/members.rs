@@ -112,7 +112,7 @@ pub enum MemberChange {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum MemberChangeError {
     /// No leader was found in time. Nothing was changed.
-    #[error("no leader with a quorum was found in time; nothing was changed")]
+    #[error("no leader was found in time; nothing was changed")]
     NoLeader,
     /// The change may have been made, or may still be. List the members to find out.
     #[error("the request timed out: the change may have been made, or may still be made")]

@@ -84,7 +84,7 @@ pub enum Unavailable {
     #[error("no leader with a quorum")]
     NoLeader,
     /// This member has no contact with a quorum: it is cut off, or has not heard a leader for 3 s.
-    #[error("this member has no contact with a quorum")]
+    #[error("this member has no contact with the store (Raft quorum or database)")]
     Behind,
     /// This member hears the leader, but its own requests do not reach the leader.
     #[error("this member hears the leader, and gets no answers from it")]
@@ -93,10 +93,10 @@ pub enum Unavailable {
     #[error("stopping")]
     Stopping,
     /// The member's disk is full.
-    #[error("the disk is full")]
+    #[error("the log's disk (the member's or the database's) is full")]
     DiskFull,
     /// The member's disk has not synced for 3 s.
-    #[error("the disk has not synced for 3 s")]
+    #[error("the log (on the member's disk or in the database) has not synced for 3 s")]
     DiskStalled,
 }
 
