@@ -122,3 +122,17 @@ fn discarding_grants_frees_keys_blocked_by_a_restore() {
     assert!(HELD.iter().all(|(name, _)| table.is_free(&key(name))));
     assert_eq!(table.check(), Ok(()));
 }
+
+#[test]
+fn new_term_raises_tokens_and_only_lost_history_renews_grants() {
+    for lost in [false, true] {
+        let mut table = backup();
+        apply(&mut table, Time::from_nanos(101 * SECOND), vec![]);
+        let revision = table.revision();
+        table.begin_term(900, lost);
+        assert_eq!(table.next_token(), Token::from_u64(900 << 32 | 1));
+        assert_eq!(table.revision(), if lost { Revision(900 << 22) } else { revision });
+        apply(&mut table, Time::from_nanos(103 * SECOND), vec![]);
+        assert_eq!(table.is_free(&key("a")), !lost);
+    }
+}

@@ -170,8 +170,8 @@ impl<E: Engine> Driver<E> {
         }
     }
 
-    /// Makes requests wait for a new barrier after the state was discarded. Their read index belongs
-    /// to the lost history.
+    /// Makes requests wait for a new barrier after the log has lost entries. Their read index may
+    /// be among those, and the log could take minutes to reach it again.
     fn repeat_barriers(&mut self) {
         self.awaiting_barrier.extend(self.barrier.take().into_iter().flat_map(|barrier| barrier.waiters));
         let (stale, passed) = self.reads.drain(..).partition(|(read, _)| read.stale);

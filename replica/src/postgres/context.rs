@@ -54,6 +54,8 @@ pub(super) struct Control {
     pub(super) disk_full: Option<String>,
     /// Whether this server is draining.
     pub(super) drains: bool,
+    /// No automatic leadership transfer starts before this time.
+    pub(super) transfer_not_before: Mono,
     /// No database error is logged before this time.
     report_not_before: Mono,
 }
@@ -106,6 +108,11 @@ impl Context {
 
     pub(super) fn leadership(&self) -> Leadership {
         self.control().leadership
+    }
+
+    /// Whether this server should lead only if no other can: it is draining, or its clocks disagree.
+    pub(super) fn is_reluctant(&self) -> bool {
+        self.shared.clock.strays() || self.control().drains
     }
 
     /// Publishes the leader of `term`, which has just appended an entry.

@@ -106,6 +106,7 @@ impl<W: World> Engine for PostgresEngine<W> {
     async fn transfer_leadership(&self) -> bool {
         let Context { shared, me, .. } = &*self.context;
         let has_successor = shared.state().roster.peers.iter().any(|(id, peer)| *id != me.id && !peer.drains);
-        (self.drains() || shared.clock.strays()) && has_successor && self.context.request_transfer(None)
+        let is_due = self.context.now() >= self.context.control().transfer_not_before;
+        is_due && self.context.is_reluctant() && has_successor && self.context.request_transfer(None)
     }
 }

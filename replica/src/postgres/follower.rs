@@ -32,6 +32,9 @@ const POLL_INTERVAL_BUSY: Ttl = Ttl::from_millis(20);
 const POLL_INTERVAL_MIN: Ttl = Ttl::from_millis(2);
 /// The pause before a snapshot is loaded again although it did not help.
 const RELOAD_DELAY: Duration = Duration::from_secs(1);
+/// How long a reluctant server leads after no other server took over. Each transfer without a
+/// successor costs two seconds without a leader.
+const RELUCTANT_TERM: Ttl = Ttl::from_millis(30_000);
 
 /// The state of the log task.
 pub(super) struct Follower<W> {
@@ -189,8 +192,8 @@ impl<W: World> Follower<W> {
     }
 
     fn should_campaign(&self) -> bool {
-        let (shared, drains) = (&self.context.shared, self.context.control().drains);
-        !shared.is_stopping() && self.election.is_due(&self.machine.tip, drains || shared.clock.strays())
+        !self.context.shared.is_stopping()
+            && self.election.is_due(&self.machine.tip, self.context.is_reluctant())
     }
 
     /// Tries to begin a term. If that succeeds, returns when the term is over.
@@ -204,6 +207,9 @@ impl<W: World> Follower<W> {
         match within::<W::Runtime, _>(STATEMENT_TIMEOUT, self.context.database.append(append)).await {
             Ok(AppendOutcome::Committed) => {
                 self.apply(id, body, bytes, true);
+                if self.context.is_reluctant() {
+                    self.context.control().transfer_not_before = self.context.now().after(RELUCTANT_TERM);
+                }
                 leader::lead(&self.context, &mut self.machine, status.identity, &mut self.unsettled).await;
                 self.known_end = Some(self.machine.tip.id);
                 self.wait_for_driver().await;

@@ -170,26 +170,25 @@ impl<W: World> Leader<'_, W> {
 
     /// Prepares the next attempt after a failure.
     async fn recover(&mut self, failure: Failure) -> Progress {
-        let mut delay = RETRY_DELAY;
-        match failure {
-            Failure::Error(error) => {
-                if error.kind == DatabaseErrorKind::DiskFull {
-                    delay = DISK_FULL_RETRY_DELAY;
-                }
-                self.context.handle_append_error::<W::Runtime>(error).await;
-            }
-            Failure::Rejection => match self.explain_rejection().await {
+        let is_full = matches!(&failure, Failure::Error(error) if error.kind == DatabaseErrorKind::DiskFull);
+        // A full disk hides a rejection: another leader's smaller entry may have found room.
+        let must_read = is_full || matches!(failure, Failure::Rejection);
+        if let Failure::Error(error) = failure {
+            self.context.handle_append_error::<W::Runtime>(error).await;
+        }
+        if must_read {
+            match self.check_term().await {
                 Ok(progress) => progress?,
                 Err(error) => self.context.report(&error),
-            },
+            }
         }
         self.pipeline.resend();
-        W::Runtime::sleep(delay).await;
+        W::Runtime::sleep(if is_full { DISK_FULL_RETRY_DELAY } else { RETRY_DELAY }).await;
         Continue(())
     }
 
     /// Finds out whether a rejected append has met its own earlier attempt, or the end of the term.
-    async fn explain_rejection(&mut self) -> Result<Progress, StoreError> {
+    async fn check_term(&mut self) -> Result<Progress, StoreError> {
         let log = self.context.database.follow(self.machine.tip.id.index);
         let log = within::<W::Runtime, _>(STATEMENT_TIMEOUT, log).await?;
         if !self.pipeline.reconcile(&log) {

@@ -52,6 +52,7 @@ impl<W: World> Machine<W> {
     fn begin_term(&self, id: EntryId, lost: bool) {
         let begin = |state: &mut State| {
             state.applied = Some(id.into());
+            state.rewinds += u64::from(lost);
             // No candidate uses a term of more than 31 bits.
             state.table.begin_term(id.term as u32, lost);
             W::term_begun(self.context.me.id, id.into(), lost, &state.table);

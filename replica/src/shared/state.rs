@@ -25,8 +25,7 @@ pub(crate) struct State {
     pub(crate) removed: BTreeSet<u64>,
     /// The last term in which this incarnation anchored the lease clock as leader.
     pub(crate) led: Option<u64>,
-    /// How often the state was discarded because the log had lost applied entries. Always 0 with
-    /// Raft.
+    /// How often this member has learned that the log lost committed entries. Always 0 with Raft.
     pub(crate) rewinds: u64,
 }
 
