@@ -55,8 +55,9 @@ impl Table {
         self.finish(step)
     }
 
-    /// Applies the first entry of `term` in a log that a database failover may cut short. `term` must
-    /// be above the epoch of every token issued so far, and becomes the epoch of the next token.
+    /// Applies the first entry of `term` in a log that a database failover may cut short. `term`
+    /// must be above the epoch of every token issued so far, and becomes the epoch of the next
+    /// token.
     ///
     /// If entries may have been `lost`, every grant gets its whole ttl again, and the revision
     /// skips all values that the lost entries can have used. No event reports these changes.

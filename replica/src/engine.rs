@@ -26,8 +26,8 @@ pub trait Engine: Send + Sync + 'static {
     /// A proposal in flight.
     type ProposeFuture: Future<Output = ProposeResult> + Send + Unpin;
 
-    /// Delays log entries under load. The default suits Raft: by at most 4 ms after an entry with 32
-    /// commands or more, unless 256 commands wait.
+    /// Delays log entries under load. The default suits Raft: by at most 4 ms after an entry with
+    /// 32 commands or more, unless 256 commands wait.
     const ENTRY_DELAY: BatchDelay = BatchDelay::new(Ttl::from_millis(4), 32, 256);
 
     /// This member's current view of leadership.

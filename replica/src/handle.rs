@@ -106,8 +106,8 @@ impl Handle {
         self.shared.state().events.pull(watch.0, limit)
     }
 
-    /// Up to `limit` events of all namespaces after revision `after`, each with the time since it was
-    /// applied here. `None` if some of them are no longer kept, or `after` is in the future.
+    /// Up to `limit` events of all namespaces after revision `after`, each with the time since it
+    /// was applied here. `None` if some of them are no longer kept, or `after` is in the future.
     pub fn events_after(&self, after: Revision, limit: usize) -> Option<Vec<(Event, Ttl)>> {
         self.shared.state().events.after(after, limit, self.shared.clock.now())
     }

@@ -116,12 +116,13 @@ fn examples_have_no_fixed_instance() {
 }
 
 /// The generated sections of docs/format.md: heading and source file.
-const FORMAT: [(&str, &str); 5] = [
+const FORMAT: [(&str, &str); 6] = [
     ("The log", "replica/src/log/format.rs"),
     ("An entry's payload", "replica/src/codec.rs"),
     ("A batch", "lease/src/codec.rs"),
     ("A snapshot", "replica/src/snapshot/mod.rs"),
     ("The table in a snapshot", "lease/src/snapshot.rs"),
+    ("An entry in PostgreSQL", "replica/src/postgres/body.rs"),
 ];
 
 fn module_docs(path: &str) -> String {

@@ -10,8 +10,8 @@
 //!           3 over       present u8, and if it is 1, the successor's id u64
 //! ```
 //!
-//! Every version keeps the checksum and the version in the same place, so that a newer format can be
-//! distinguished from damage. The first entry of a new or restored cluster has an empty body.
+//! Every version keeps the checksum and the version in the same place, so that a newer format can
+//! be distinguished from damage. The first entry of a new or restored cluster has an empty body.
 //!
 //! The rows of a snapshot in `snapshot_parts`, joined in the order of `part`, have the format of a
 //! snapshot file with an empty membership.

@@ -110,7 +110,8 @@ impl Context {
         self.control().leadership
     }
 
-    /// Whether this server should lead only if no other can: it is draining, or its clocks disagree.
+    /// Whether this server should lead only if no other can: it is draining, or its clocks
+    /// disagree.
     pub(super) fn is_reluctant(&self) -> bool {
         self.shared.clock.strays() || self.control().drains
     }
@@ -176,7 +177,8 @@ impl Context {
         }
     }
 
-    /// Checks that the database is a primary, with a schema of this cluster that this program may use.
+    /// Checks that the database is a primary, with a schema of this cluster that this program may
+    /// use.
     pub(super) async fn check_database<R: AsyncRuntime>(
         &self,
         timeout: Duration,
@@ -196,7 +198,8 @@ impl Context {
         }
     }
 
-    /// Handles the error of an append, so that the next attempt can succeed or clients learn why not.
+    /// Handles the error of an append, so that the next attempt can succeed or clients learn why
+    /// not.
     pub(super) async fn handle_append_error<R: AsyncRuntime>(&self, error: DatabaseError) {
         match error.kind {
             DatabaseErrorKind::LockTimeout if !lease::planted!(WriterNotUnblocked) => {

@@ -2,7 +2,8 @@
 //!
 //! The crate `database` implements it with SQL, and the simulator with a model. An implementation
 //! must guarantee:
-//! * Each call runs one statement as its own transaction, at most once. The engine does the retries.
+//! * Each call runs one statement as its own transaction, at most once. The engine does the
+//!   retries.
 //! * A call connects if necessary.
 //! * The engine gives up on a call by dropping its future. The statement may still take effect.
 //!   Later calls must not wait behind it, so the implementation closes that connection. It sends no
@@ -31,8 +32,8 @@ pub trait Database: Send + Sync + 'static {
     /// Appends an entry directly after `append.after`, if the log has that entry and the database
     /// is on `append.timeline`. The statement locks that entry against a concurrent clean-up.
     ///
-    /// Two appends may be in flight. The engine first polls them in the order of the calls, and they
-    /// should run in that order. Another order is safe, but costs a retry.
+    /// Two appends may be in flight. The engine first polls them in the order of the calls, and
+    /// they should run in that order. Another order is safe, but costs a retry.
     fn append(&self, append: Append) -> DatabaseFuture<AppendOutcome>;
 
     /// Reads up to [`FOLLOW_ENTRIES_MAX`] entries with an index of at least `from`, in order.
@@ -75,16 +76,16 @@ pub trait Database: Send + Sync + 'static {
     fn delete_old_snapshots(&self) -> DatabaseFuture<()>;
 
     /// Deletes the oldest entries, at most [`DELETE_ENTRIES_MAX`], and returns their number. Their
-    /// index must be lower than `below` and than that of every snapshot. Does nothing if there is no
-    /// snapshot: a failover may have lost the snapshot that the caller relies on.
+    /// index must be lower than `below` and than that of every snapshot. Does nothing if there is
+    /// no snapshot: a failover may have lost the snapshot that the caller relies on.
     fn delete_entries(&self, below: u64) -> DatabaseFuture<u64>;
 
     /// Makes the space of deleted entries and parts reusable.
     fn vacuum(&self) -> DatabaseFuture<()>;
 
-    /// Replaces entry 0 by the entry `snapshot.last`, which has index 1 and an empty body, publishes
-    /// the snapshot, and returns true. Does nothing unless entry 0 is the only entry and all parts
-    /// are stored. The commit is as durable as that of an append.
+    /// Replaces entry 0 by the entry `snapshot.last`, which has index 1 and an empty body,
+    /// publishes the snapshot, and returns true. Does nothing unless entry 0 is the only entry and
+    /// all parts are stored. The commit is as durable as that of an append.
     fn restore(&self, snapshot: Snapshot) -> DatabaseFuture<bool>;
 }
 
@@ -142,7 +143,8 @@ impl Append {
 pub enum AppendOutcome {
     /// A row and no warning: this entry and all earlier ones are durable.
     Committed,
-    /// A row and a warning: the wait for the standby was cancelled, so a failover may lose the entry.
+    /// A row and a warning: the wait for the standby was cancelled, so a failover may lose the
+    /// entry.
     CommittedLocally,
     /// No row, or SQLSTATE 23505: this statement appended nothing.
     Rejected,
@@ -211,8 +213,8 @@ pub struct Registration {
 pub struct Snapshot {
     /// The last entry that it covers.
     pub last: EntryId,
-    /// The id of its parts, stored as a big-endian `uuid`. The upper half is `last.index`, so a newer
-    /// snapshot has a higher id.
+    /// The id of its parts, stored as a big-endian `uuid`. The upper half is `last.index`, so a
+    /// newer snapshot has a higher id.
     pub id: u128,
     /// The number of its parts.
     pub parts: u32,

@@ -1,7 +1,7 @@
 //! Decides when a follower becomes a candidate, and with which first entry.
 //!
-//! There are no votes. A candidate appends a term's first entry directly after the last entry that it
-//! has applied. The append fails if any other server has written since.
+//! There are no votes. A candidate appends a term's first entry directly after the last entry that
+//! it has applied. The append fails if any other server has written since.
 //!
 //! A term is at least the database's clock in seconds. It is therefore higher than the terms that a
 //! failover has lost, which no server may remember. For the same reason a term should not run ahead
@@ -126,7 +126,8 @@ impl Election {
         let mut has_moved = tip.body.as_ref().is_some_and(|body| body.identity != identity);
         lease::planted!(IdentityIgnored => has_moved = false);
         let lost = has_moved || self.discarded_term.is_some();
-        // A lost term may have begun in this very second. A log without any term cannot show a loss.
+        // A lost term may have begun in this very second. A log without any term cannot show a
+        // loss.
         if (lost || tip.body.is_none() && identity.timeline > 1)
             && self.lost_in.replace(identity) != Some(identity)
         {

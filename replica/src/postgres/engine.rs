@@ -101,8 +101,8 @@ impl<W: World> Engine for PostgresEngine<W> {
         members::change(Arc::clone(&self.remotes), change).boxed()
     }
 
-    /// A full or slow database is no reason for a transfer, because all servers share it. A stopping
-    /// server ends its term in `Member::stop`, after its last batch.
+    /// A full or slow database is no reason for a transfer, because all servers share it. A
+    /// stopping server ends its term in `Member::stop`, after its last batch.
     async fn transfer_leadership(&self) -> bool {
         let Context { shared, me, .. } = &*self.context;
         let has_successor = shared.state().roster.peers.iter().any(|(id, peer)| *id != me.id && !peer.drains);

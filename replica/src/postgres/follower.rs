@@ -224,8 +224,8 @@ impl<W: World> Follower<W> {
         Ok(())
     }
 
-    /// Waits until the driver has stopped leading too. Until then its queue would answer waiters from
-    /// polled entries, which may not be durable.
+    /// Waits until the driver has stopped leading too. Until then its queue would answer waiters
+    /// from polled entries, which may not be durable.
     async fn wait_for_driver(&self) {
         let shared = &self.context.shared;
         while !shared.engine_has_ended() && shared.state().queue.leads() {

@@ -114,7 +114,8 @@ impl<W: World> Leader<'_, W> {
         }
     }
 
-    /// When to stop waiting for a confirmation. The followers begin to take over at about that time.
+    /// When to stop waiting for a confirmation. The followers begin to take over at about that
+    /// time.
     fn deadline(&self, now: Mono) -> Mono {
         let since = self.pipeline.unconfirmed_since().unwrap_or(now);
         since.max(self.context.control().contact_at.unwrap_or(since)).after(ELECTION_TIMEOUT)

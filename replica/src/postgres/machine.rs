@@ -71,8 +71,8 @@ impl<W: World> Machine<W> {
 
     /// Replaces the state by `table`, the state after entry `last`. Returns the old table.
     ///
-    /// If this `rewinds` the state, all waits end. The replay that follows passes through states from
-    /// before their requests, in which their leases may be free.
+    /// If this `rewinds` the state, all waits end. The replay that follows passes through states
+    /// from before their requests, in which their leases may be free.
     pub(super) fn install(&mut self, last: EntryId, table: Table, rewinds: bool) -> Table {
         self.tip = Tip { id: last, body: None };
         self.snapshots.reset();

@@ -80,7 +80,8 @@ pub struct Options {
     pub window: Window,
     /// The log growth in bytes that triggers a snapshot and a clean-up.
     pub snapshot_log_bytes: u64,
-    /// The least number of entries that a clean-up keeps, so that a lagging server needs no snapshot.
+    /// The least number of entries that a clean-up keeps, so that a lagging server needs no
+    /// snapshot.
     pub entries_kept: u64,
     /// The most commands that may wait in each class, up to [`lease::QUEUE_MAX`].
     pub commands: usize,

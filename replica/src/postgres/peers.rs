@@ -59,7 +59,8 @@ pub(super) fn serve(context: &Context, frame: &[u8]) -> Result<ReplyFuture, Wire
 /// Passes a request to the driver.
 ///
 /// A sender in another term may have applied entries that the database has lost. It would compare a
-/// read index with the wrong entries, and its commands would have deadlines on the wrong lease clock.
+/// read index with the wrong entries, and its commands would have deadlines on the wrong lease
+/// clock.
 fn relay(context: &Context, term: u64, request: PeerRequest) -> ReplyFuture {
     let is_other_term = term != context.leadership().term;
     let rejection = match request {

@@ -148,8 +148,8 @@ impl Pipeline {
         self.sent = self.written;
     }
 
-    /// Compares the slots with `log`, read from the last confirmed entry on, and schedules the missing
-    /// ones to be sent again. Returns false if the term cannot continue.
+    /// Compares the slots with `log`, read from the last confirmed entry on, and schedules the
+    /// missing ones to be sent again. Returns false if the term cannot continue.
     pub(super) fn reconcile(&mut self, log: &[Entry]) -> bool {
         let own = std::iter::once(self.confirmed).chain(self.slots.iter().map(|slot| slot.append.id()));
         let is_own = !log.is_empty() && log.iter().map(|entry| entry.id).eq(own.take(log.len()));

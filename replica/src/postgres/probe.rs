@@ -1,6 +1,7 @@
 //! Failure detector: finds out whether this server's clients would be better off at another server.
 //!
-//! A follower probes the leader in every round. A server that sees no new entries probes all members.
+//! A follower probes the leader in every round. A server that sees no new entries probes all
+//! members.
 //!
 //! | observation | conclusion |
 //! |---|---|
@@ -24,8 +25,8 @@ use super::wire::{Request, ServerStatus};
 use crate::World;
 use crate::contact::{Contact, ROUND, SILENT_ROUNDS};
 
-/// A server is cut off from the database once it has missed new entries in this many rounds. A single
-/// round may only show the last entries before an outage, or the first after it.
+/// A server is cut off from the database once it has missed new entries in this many rounds. A
+/// single round may only show the last entries before an outage, or the first after it.
 const MISSED_ROUNDS: u32 = 3;
 
 /// Probes until the engine ends.
@@ -65,7 +66,8 @@ pub(super) async fn probe_servers<W: World>(remotes: Arc<Remotes<W>>) {
     }
 }
 
-/// The history of the rounds. It counts rounds instead of time, so a pause of this server is harmless.
+/// The history of the rounds. It counts rounds instead of time, so a pause of this server is
+/// harmless.
 #[derive(Debug, Default)]
 struct Detector {
     /// The other server that led in the last round.

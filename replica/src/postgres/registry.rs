@@ -1,4 +1,5 @@
-//! Keeps this server's row in the table `servers`, and reads the other rows into the state's roster.
+//! Keeps this server's row in the table `servers`, and reads the other rows into the state's
+//! roster.
 //!
 //! The table only tells servers where to find each other. No promise depends on it.
 

@@ -1,8 +1,8 @@
 //! Settles the batches that were in flight when this server stopped leading.
 //!
 //! The server reads the log as a follower. Another entry at a batch's index proves that the batch
-//! was not appended. The batch's own entry proves less: a commit is visible even if its wait for the
-//! standby was cancelled. It is acknowledged only once a later commit is known to be durable.
+//! was not appended. The batch's own entry proves less: a commit is visible even if its wait for
+//! the standby was cancelled. It is acknowledged only once a later commit is known to be durable.
 
 use futures_channel::oneshot;
 use lease::Ttl;
