@@ -17,7 +17,7 @@ const ADMIN_ROLES = ["operator", "app-admin"];
 const NO_ANSWER = "Not available: the leader did not provide it.";
 
 /**
- * Grants store no start time. For a grant from before its own start, a member knows a lower bound.
+ * Grants store no start time. For an old grant, the leader knows only a lower bound.
  * @param {Held} held
  * @param {Queue["grant"]} age
  */
@@ -26,7 +26,7 @@ function heldFor(held, age) {
   const time = duration(age.held_for_ms);
   if (!age.exact) return `at least ${time}`;
   if (age.held_for_ms >= DAY_MS) return time;
-  return `${time}, since ${timeOfDay(Date.now() - age.held_for_ms)}`;
+  return `${time}, since about ${timeOfDay(Date.now() - age.held_for_ms)}`;
 }
 
 /**

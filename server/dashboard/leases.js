@@ -161,7 +161,7 @@ export class LeaseList {
       button("Next", next !== undefined && (() => this.#turnTo([...pages, next]))),
     );
     const held = note(
-      `${count(this.#heldIn(this.#filter.namespace))} held in `,
+      `In total, ${count(this.#heldIn(this.#filter.namespace))} held in `,
       namespace ? userText(namespace) : "all namespaces",
     );
     render(

@@ -23,7 +23,7 @@ export function loginForm(signIn, reason) {
     "form",
     { class: "card login" },
     heading("Sign in"),
-    note("This cluster requires a token. The page forgets it when you close or reload the tab."),
+    note("Paste a token of this cluster. The page forgets it when you close or reload the tab."),
     problem,
     field("Token", input),
     html("button", { class: "primary" }, "Sign in"),

@@ -46,6 +46,8 @@ function report(error) {
   if (hasCode(error, "unauthenticated")) {
     return signOut(context && "Your credential has expired or was revoked.");
   }
+  // At its connection limit, a member serves only operators and auditors that identify themselves.
+  if (!context && hasCode(error, "overloaded")) return signOut(errorMessage(error));
   if (!error) refreshedAt = Date.now();
   showProblem(error);
 }

@@ -18,6 +18,14 @@ export function healthBadge({ health }) {
 }
 
 /**
+ * Shows the parts between backticks as code.
+ * @param {string} message
+ */
+function withCommands(message) {
+  return message.split("`").map((part, index) => (index % 2 ? html("code", {}, part) : part));
+}
+
+/**
  * A banner for each reason why the cluster or a member is not healthy.
  * @param {Status} status
  */
@@ -25,15 +33,16 @@ export function healthReasons(status) {
   // The members' own reasons say more than this summary of them.
   const reasons = status.reasons.filter(({ code }) => code !== "member_unhealthy");
   const subjects = [
-    { title: "Cluster", health: status.health, reasons },
+    { title: "Cluster", reasons },
     ...status.members.map((member) => ({ title: `Member ${member.id}`, ...member })),
   ];
-  return subjects.flatMap(({ title, health, reasons }) =>
-    reasons.map(({ code, message }) =>
+  return subjects.flatMap(({ title, reasons }) =>
+    reasons.map(({ code, severity, message }) =>
       banner(
-        TONES[health],
+        TONES[severity],
         html("strong", {}, `${title}: `),
-        `${message} (`,
+        ...withCommands(message),
+        " (",
         html("code", {}, code),
         ")",
       ),

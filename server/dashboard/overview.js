@@ -33,7 +33,7 @@ const samples = new Samples();
 function tiles(status) {
   const healthy = status.members.filter(({ health }) => health === "ok");
   return definitions("tiles", {
-    Leader: status.leader ?? "none",
+    Leader: status.leader ? `Member ${status.leader}` : "none",
     "Healthy members": `${healthy.length} of ${status.members.length}`,
     "Leases held": count(status.held),
     Waiters: status.waiters === undefined ? "unknown" : count(status.waiters),

@@ -97,7 +97,7 @@ export interface Queue {
 
 export interface Health {
   health: "ok" | "warning" | "critical" | "unknown";
-  reasons: { code: string; message: string }[];
+  reasons: { code: string; severity: Health["health"]; message: string }[];
 }
 
 export interface Status extends Health {
