@@ -1,0 +1,340 @@
+# Run with `promtool test rules alerts.test.yml`. Each case has a faulty cluster and a healthy one,
+# and checks a time at which the alert is silent and a time at which it fires.
+rule_files:
+  - alerts.yml
+
+tests:
+  - name: no member has a leader
+    interval: 1m
+    input_series:
+      - series: tenure_has_leader{job="tenure",instance="a"}
+        values: 1 0x9
+      - series: tenure_has_leader{job="tenure-healthy",instance="b"}
+        values: 1x10
+      - series: tenure_has_leader{job="tenure-healthy",instance="c"}
+        values: 0x10
+    alert_rule_test:
+      - { alertname: TenureNoLeader, eval_time: 1m, exp_alerts: [] }
+      - alertname: TenureNoLeader
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: tenure }
+            exp_annotations:
+              summary: Cluster tenure has no leader.
+              runbook_url: docs/monitoring.md#no-leader
+
+  - name: a scrape fails
+    interval: 1m
+    input_series:
+      - series: up{job="tenure",instance="a"}
+        values: 1 0x9
+      - series: up{job="tenure-healthy",instance="b"}
+        values: 1x10
+      - series: up{job="node",instance="c"}
+        values: 0x10
+    alert_rule_test:
+      - { alertname: TenureMemberDown, eval_time: 1m, exp_alerts: [] }
+      - alertname: TenureMemberDown
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: tenure, instance: a }
+            exp_annotations:
+              summary: Prometheus cannot scrape a.
+              runbook_url: docs/monitoring.md#member-down
+
+  - name: an expiry is a loss, and a release is not
+    interval: 1m
+    input_series:
+      - series: tenure_grant_ends_total{job="tenure",instance="a",reason="expired"}
+        values: 0 0 1x8
+      - series: tenure_grant_ends_total{job="tenure-healthy",instance="b",reason="expired"}
+        values: 7x10
+      - series: tenure_grant_ends_total{job="tenure-healthy",instance="b",reason="released"}
+        values: 0+9x10
+    alert_rule_test:
+      - { alertname: TenureLeasesLost, eval_time: 8m, exp_alerts: [] }
+      - alertname: TenureLeasesLost
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: tenure }
+            exp_annotations:
+              summary: Leases of cluster tenure expired in the last 5 minutes.
+              runbook_url: docs/monitoring.md#leases-lost
+
+  - name: extends are slow
+    interval: 1m
+    input_series:
+      - series: tenure_extend_duration_seconds_bucket{job="tenure",instance="a",le="0.05"}
+        values: 0x10
+      - series: tenure_extend_duration_seconds_bucket{job="tenure-healthy",instance="b",le="0.05"}
+        values: 0+60x10
+      - series: tenure_extend_duration_seconds_bucket{job="tenure",instance="a",le="1"}
+        values: 0+60x10
+      - series: tenure_extend_duration_seconds_bucket{job="tenure-healthy",instance="b",le="1"}
+        values: 0+60x10
+      - series: tenure_extend_duration_seconds_bucket{job="tenure",instance="a",le="+Inf"}
+        values: 0+60x10
+      - series: tenure_extend_duration_seconds_bucket{job="tenure-healthy",instance="b",le="+Inf"}
+        values: 0+60x10
+    alert_rule_test:
+      - { alertname: TenureSlowExtends, eval_time: 4m, exp_alerts: [] }
+      - alertname: TenureSlowExtends
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: tenure }
+            exp_annotations:
+              summary: The p99 of extends in cluster tenure is above 500 ms.
+              runbook_url: docs/monitoring.md#slow-extends
+
+  - name: syncs are slow
+    interval: 1m
+    input_series:
+      - series: tenure_disk_sync_duration_seconds_bucket{job="tenure",instance="a",le="0.05"}
+        values: 0x10
+      - series: tenure_disk_sync_duration_seconds_bucket{job="tenure-healthy",instance="b",le="0.05"}
+        values: 0+60x10
+      - series: tenure_disk_sync_duration_seconds_bucket{job="tenure",instance="a",le="1"}
+        values: 0+60x10
+      - series: tenure_disk_sync_duration_seconds_bucket{job="tenure-healthy",instance="b",le="1"}
+        values: 0+60x10
+      - series: tenure_disk_sync_duration_seconds_bucket{job="tenure",instance="a",le="+Inf"}
+        values: 0+60x10
+      - series: tenure_disk_sync_duration_seconds_bucket{job="tenure-healthy",instance="b",le="+Inf"}
+        values: 0+60x10
+    alert_rule_test:
+      - { alertname: TenureSlowDisk, eval_time: 2m, exp_alerts: [] }
+      - alertname: TenureSlowDisk
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: tenure, instance: a }
+            exp_annotations:
+              summary: The disk or database of a syncs slowly.
+              runbook_url: docs/monitoring.md#slow-disk
+
+  - name: a sync never completes
+    interval: 1m
+    input_series:
+      - series: tenure_unsynced_seconds{job="tenure",instance="a"}
+        values: 0+60x10
+      - series: tenure_unsynced_seconds{job="tenure-healthy",instance="b"}
+        values: 0.004x10
+    alert_rule_test:
+      - { alertname: TenureSlowDisk, eval_time: 2m, exp_alerts: [] }
+      - alertname: TenureSlowDisk
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: tenure, instance: a }
+            exp_annotations:
+              summary: The disk or database of a syncs slowly.
+              runbook_url: docs/monitoring.md#slow-disk
+
+  - name: commits are slow
+    interval: 1m
+    input_series:
+      - series: tenure_commit_duration_seconds_bucket{job="tenure",instance="a",le="0.05"}
+        values: 0x10
+      - series: tenure_commit_duration_seconds_bucket{job="tenure-healthy",instance="b",le="0.05"}
+        values: 0+60x10
+      - series: tenure_commit_duration_seconds_bucket{job="tenure",instance="a",le="1"}
+        values: 0+60x10
+      - series: tenure_commit_duration_seconds_bucket{job="tenure-healthy",instance="b",le="1"}
+        values: 0+60x10
+      - series: tenure_commit_duration_seconds_bucket{job="tenure",instance="a",le="+Inf"}
+        values: 0+60x10
+      - series: tenure_commit_duration_seconds_bucket{job="tenure-healthy",instance="b",le="+Inf"}
+        values: 0+60x10
+    alert_rule_test:
+      - { alertname: TenureSlowCommits, eval_time: 4m, exp_alerts: [] }
+      - alertname: TenureSlowCommits
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: tenure }
+            exp_annotations:
+              summary: The p99 of commits in cluster tenure is above 250 ms.
+              runbook_url: docs/monitoring.md#slow-disk
+
+  - name: a member lacks many entries
+    interval: 1m
+    input_series:
+      - series: tenure_member_lag_entries{job="tenure",instance="a",member="2"}
+        values: 5000x10
+      - series: tenure_member_lag_entries{job="tenure-healthy",instance="b",member="2"}
+        values: 900x10
+    alert_rule_test:
+      - { alertname: TenureMemberLagging, eval_time: 1m, exp_alerts: [] }
+      - alertname: TenureMemberLagging
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: tenure, member: "2" }
+            exp_annotations:
+              summary: Member 2 of cluster tenure lags behind the leader.
+              runbook_url: docs/monitoring.md#lagging-member
+
+  - name: the leader does not hear a member
+    interval: 1m
+    input_series:
+      - series: tenure_member_contact_age_seconds{job="tenure",instance="a",member="2"}
+        values: 20+60x10
+      - series: tenure_member_contact_age_seconds{job="tenure-healthy",instance="b",member="2"}
+        values: 0.1x10
+    alert_rule_test:
+      - { alertname: TenureMemberLagging, eval_time: 1m, exp_alerts: [] }
+      - alertname: TenureMemberLagging
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: tenure, member: "2" }
+            exp_annotations:
+              summary: Member 2 of cluster tenure lags behind the leader.
+              runbook_url: docs/monitoring.md#lagging-member
+
+  - name: a member does not hear the leader
+    interval: 1m
+    input_series:
+      - series: tenure_leader_contact_age_seconds{job="tenure",instance="a"}
+        values: 20+60x10
+      - series: tenure_leader_contact_age_seconds{job="tenure-healthy",instance="b"}
+        values: 0.1x10
+      - series: tenure_member_info{job="tenure",instance="a",member="2"}
+        values: 1x10
+      - series: tenure_member_info{job="tenure-healthy",instance="b",member="2"}
+        values: 1x10
+    alert_rule_test:
+      - { alertname: TenureMemberLagging, eval_time: 1m, exp_alerts: [] }
+      - alertname: TenureMemberLagging
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: tenure, member: "2" }
+            exp_annotations:
+              summary: Member 2 of cluster tenure lags behind the leader.
+              runbook_url: docs/monitoring.md#lagging-member
+
+  - name: a drain is not ended
+    interval: 1m
+    input_series:
+      - series: tenure_draining{job="tenure",instance="a"}
+        values: 1x70
+      - series: tenure_draining{job="tenure-healthy",instance="b"}
+        values: 1x30 0x40
+    alert_rule_test:
+      - { alertname: TenureMemberLeftDraining, eval_time: 59m, exp_alerts: [] }
+      - alertname: TenureMemberLeftDraining
+        eval_time: 61m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: tenure, instance: a }
+            exp_annotations:
+              summary: Member a has been draining for an hour.
+              runbook_url: docs/monitoring.md#member-left-draining
+
+  - name: a certificate reaches its last 14 days
+    interval: 1m
+    input_series:
+      - series: tenure_certificate_expiry_timestamp_seconds{job="tenure",instance="a",port="peer",kind="leaf"}
+        values: 1209900x10
+      - series: tenure_certificate_expiry_timestamp_seconds{job="tenure-healthy",instance="b",port="peer",kind="leaf"}
+        values: 9000000x10
+    alert_rule_test:
+      - { alertname: TenureCertificateExpiring, eval_time: 4m, exp_alerts: [] }
+      - alertname: TenureCertificateExpiring
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: tenure, instance: a, port: peer, kind: leaf }
+            exp_annotations:
+              summary: The leaf certificate of the peer port of a has less than 14 days left.
+              runbook_url: docs/monitoring.md#expiring-certificate
+
+  - name: a token reaches its last 7 days
+    interval: 1m
+    input_series:
+      - series: tenure_token_expiry_timestamp_seconds{job="tenure",instance="a",role="unit"}
+        values: 605100x10
+      - series: tenure_token_expiry_timestamp_seconds{job="tenure-healthy",instance="b",role="unit"}
+        values: 9000000x10
+    alert_rule_test:
+      - { alertname: TenureTokenExpiring, eval_time: 4m, exp_alerts: [] }
+      - alertname: TenureTokenExpiring
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: tenure, role: unit }
+            exp_annotations:
+              summary: A token with the role unit in cluster tenure has less than 7 days left.
+              runbook_url: docs/monitoring.md#expiring-token
+
+  - name: little disk is free
+    interval: 1m
+    input_series:
+      - series: tenure_disk_free_bytes{job="tenure",instance="a"}
+        values: 90x20
+      - series: tenure_disk_free_bytes{job="tenure-healthy",instance="b"}
+        values: 110x20
+      - series: tenure_disk_size_bytes{job="tenure",instance="a"}
+        values: 1000x20
+      - series: tenure_disk_size_bytes{job="tenure-healthy",instance="b"}
+        values: 1000x20
+    alert_rule_test:
+      - { alertname: TenureDiskFillingUp, eval_time: 9m, exp_alerts: [] }
+      - alertname: TenureDiskFillingUp
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: tenure, instance: a }
+            exp_annotations:
+              summary: The disk of a is nearly full, or will be within 4 hours.
+              runbook_url: docs/monitoring.md#disk-filling-up
+
+  - name: free disk shrinks quickly
+    interval: 1m
+    input_series:
+      - series: tenure_disk_free_bytes{job="tenure",instance="a"}
+        values: 390-5x20
+      - series: tenure_disk_free_bytes{job="tenure-healthy",instance="b"}
+        values: 900-5x20
+      - series: tenure_disk_size_bytes{job="tenure",instance="a"}
+        values: 1000x20
+      - series: tenure_disk_size_bytes{job="tenure-healthy",instance="b"}
+        values: 1000x20
+    alert_rule_test:
+      - { alertname: TenureDiskFillingUp, eval_time: 9m, exp_alerts: [] }
+      - alertname: TenureDiskFillingUp
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: tenure, instance: a }
+            exp_annotations:
+              summary: The disk of a is nearly full, or will be within 4 hours.
+              runbook_url: docs/monitoring.md#disk-filling-up
+
+  - name: connections approach the limit
+    interval: 1m
+    input_series:
+      - series: tenure_connections{job="tenure",instance="a"}
+        values: 15000x10
+      - series: tenure_connections{job="tenure-healthy",instance="b"}
+        values: 14000x10
+      - series: tenure_connections_limit{job="tenure",instance="a"}
+        values: 18000x10
+      - series: tenure_connections_limit{job="tenure-healthy",instance="b"}
+        values: 18000x10
+    alert_rule_test:
+      - { alertname: TenureConnectionsRunningOut, eval_time: 1m, exp_alerts: [] }
+      - alertname: TenureConnectionsRunningOut
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: tenure, instance: a }
+            exp_annotations:
+              summary: Member a uses more than 80 % of its connections.
+              runbook_url: docs/monitoring.md#connections-running-out
+
+  - name: audit lines are lost
+    interval: 1m
+    input_series:
+      - series: tenure_audit_lines_lost_total{job="tenure",instance="a"}
+        values: 0 0 3x8
+      - series: tenure_audit_lines_lost_total{job="tenure-healthy",instance="b"}
+        values: 5x10
+    alert_rule_test:
+      - { alertname: TenureAuditLinesLost, eval_time: 1m, exp_alerts: [] }
+      - alertname: TenureAuditLinesLost
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: tenure, instance: a }
+            exp_annotations:
+              summary: Member a could not write lines of its audit log.
+              runbook_url: docs/monitoring.md#lost-audit-lines

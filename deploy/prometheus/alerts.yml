@@ -1,0 +1,130 @@
+# Alerts for Tenure. Each `runbook_url` names the section of the documentation that says what to do.
+groups:
+  - name: tenure
+    rules:
+      - alert: TenureNoLeader
+        expr: max by (job) (tenure_has_leader) == 0
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: Cluster {{ $labels.job }} has no leader.
+          runbook_url: docs/monitoring.md#no-leader
+
+      - alert: TenureMemberDown
+        expr: up{job=~"tenure.*"} == 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: Prometheus cannot scrape {{ $labels.instance }}.
+          runbook_url: docs/monitoring.md#member-down
+
+      - alert: TenureLeasesLost
+        expr: sum by (job) (increase(tenure_grant_ends_total{reason="expired"}[5m])) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: Leases of cluster {{ $labels.job }} expired in the last 5 minutes.
+          runbook_url: docs/monitoring.md#leases-lost
+
+      - alert: TenureSlowExtends
+        expr: |
+          histogram_quantile(0.99, sum by (job, le) (rate(tenure_extend_duration_seconds_bucket[5m]))) > 0.5
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The p99 of extends in cluster {{ $labels.job }} is above 500 ms.
+          runbook_url: docs/monitoring.md#slow-extends
+
+      - alert: TenureSlowDisk
+        expr: |
+          histogram_quantile(0.99, sum by (job, instance, le) (rate(tenure_disk_sync_duration_seconds_bucket[5m]))) > 0.1
+          or max by (job, instance) (tenure_unsynced_seconds) > 1
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: The disk or database of {{ $labels.instance }} syncs slowly.
+          runbook_url: docs/monitoring.md#slow-disk
+
+      - alert: TenureSlowCommits
+        expr: |
+          histogram_quantile(0.99, sum by (job, le) (rate(tenure_commit_duration_seconds_bucket[5m]))) > 0.25
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The p99 of commits in cluster {{ $labels.job }} is above 250 ms.
+          runbook_url: docs/monitoring.md#slow-disk
+
+      - alert: TenureMemberLagging
+        expr: |
+          max by (job, member) (
+            tenure_member_lag_entries > 1000
+            or tenure_member_contact_age_seconds > 10
+            or (tenure_leader_contact_age_seconds > 10) * on (job, instance) group_left (member) tenure_member_info
+          )
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: Member {{ $labels.member }} of cluster {{ $labels.job }} lags behind the leader.
+          runbook_url: docs/monitoring.md#lagging-member
+
+      - alert: TenureMemberLeftDraining
+        expr: tenure_draining == 1
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: Member {{ $labels.instance }} has been draining for an hour.
+          runbook_url: docs/monitoring.md#member-left-draining
+
+      - alert: TenureCertificateExpiring
+        expr: tenure_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        labels:
+          severity: warning
+        annotations:
+          summary: The {{ $labels.kind }} certificate of the {{ $labels.port }} port of {{ $labels.instance }} has less than 14 days left.
+          runbook_url: docs/monitoring.md#expiring-certificate
+
+      - alert: TenureTokenExpiring
+        expr: min by (job, role) (tenure_token_expiry_timestamp_seconds) - time() < 7 * 86400
+        labels:
+          severity: warning
+        annotations:
+          summary: A token with the role {{ $labels.role }} in cluster {{ $labels.job }} has less than 7 days left.
+          runbook_url: docs/monitoring.md#expiring-token
+
+      - alert: TenureDiskFillingUp
+        expr: |
+          tenure_disk_free_bytes / tenure_disk_size_bytes < 0.1
+          or (
+            tenure_disk_free_bytes / tenure_disk_size_bytes < 0.4
+            and predict_linear(tenure_disk_free_bytes[1h], 4 * 3600) < 0
+          )
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: The disk of {{ $labels.instance }} is nearly full, or will be within 4 hours.
+          runbook_url: docs/monitoring.md#disk-filling-up
+
+      - alert: TenureConnectionsRunningOut
+        expr: tenure_connections / tenure_connections_limit > 0.8
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: Member {{ $labels.instance }} uses more than 80 % of its connections.
+          runbook_url: docs/monitoring.md#connections-running-out
+
+      - alert: TenureAuditLinesLost
+        expr: increase(tenure_audit_lines_lost_total[15m]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: Member {{ $labels.instance }} could not write lines of its audit log.
+          runbook_url: docs/monitoring.md#lost-audit-lines
