@@ -1,0 +1,102 @@
+// Tokens and roles over TLS, and the responses at `/` to clients that are not browsers.
+
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { once } from "node:events";
+import { get } from "node:http";
+import { after, afterEach, describe, it } from "node:test";
+import {
+  assertAccessible,
+  card,
+  click,
+  closeTabs,
+  column,
+  fact,
+  open,
+  shows,
+  shutDown,
+  signIn,
+} from "./support/browser.js";
+import { initCluster, startCluster, startDevMember } from "./support/cluster.js";
+
+const [member] = await startCluster(1);
+await member.claim("mysql", "mysql/0", { namespace: "shop" });
+await member.claim("other", "alice");
+
+describe("access", () => {
+  afterEach(closeTabs);
+  after(shutDown);
+
+  it("asks for a valid token, and stores it nowhere", async () => {
+    const page = await open(member, "lease?name=other", "tenure-token-wrong");
+    await shows(page.getByRole("alert"), /not valid/);
+    await assertAccessible(page);
+    await signIn(page, ` ${member.token} `);
+    await click(page, "Pin");
+    await click(page.getByRole("dialog"), "Pin");
+    await shows(column(card(page, "Pins"), "Owner"), ["admin"]);
+
+    assert.deepEqual(await page.context().storageState(), { cookies: [], origins: [] });
+    assert.equal(await page.evaluate(() => sessionStorage.length), 0);
+    assert.equal(page.url(), `${member.url}/#/lease?name=other`);
+    await page.reload();
+    await signIn(page, member.token);
+    await click(page, "Sign out");
+    await shows(page.getByRole("heading"), ["Sign in"]);
+  });
+
+  it("shows a reader its namespace without actions, until its token is revoked", async () => {
+    const token = await member.createToken("guest", "reader", "--namespace", "shop");
+    const page = await open(member, "", token);
+    await shows(page.getByRole("link"), ["Leases", "mysql"]);
+    await page.getByRole("link", { name: "mysql" }).click();
+    await shows(fact(page, "Holder"), ["mysql/0"]);
+    await shows(page.getByRole("button"), ["Sign out"]);
+    await member.cli("token", "revoke", token.split("-")[2]);
+    await shows(page.getByRole("heading"), ["Sign in"]);
+    await shows(page.getByRole("alert"), /revoked/);
+  });
+
+  it("shows a unit its own lease", async () => {
+    const page = await open(
+      member,
+      "",
+      await member.createToken("mysql/1", "unit", "--namespace", "shop"),
+    );
+    await shows(fact(page, "Holder"), ["mysql/0"]);
+  });
+
+  it("lets an operator sign in when all connections are taken", async () => {
+    const [full] = await initCluster(1);
+    await full.start({ env: { TENURE_LIMITS_CONNECTIONS: "1" } });
+    await full.claim("wanted", "alice");
+    await full.enqueue("wanted", "bob");
+    const page = await open(full, "", "");
+    await shows(page.getByRole("alert"), /connections are open/);
+    await signIn(page, full.token);
+    await shows(page.getByRole("code"), /connections_high/);
+  });
+
+  it("leaves / to Juju's clients and to scripts", async () => {
+    const { url } = await startDevMember("--juju");
+    assert.equal((await (await fetch(url)).json()).error.code, "not_found");
+    assert.equal((await fetch(`${url}/dashboard/types.d.ts`)).status, 404);
+    const accept = "text/html";
+    const page = await fetch(url, { headers: { accept } });
+    assert.match(
+      page.headers.get("content-security-policy") ?? "",
+      /^default-src 'none'; script-src 'self';/,
+    );
+
+    const handshake = {
+      connection: "upgrade",
+      upgrade: "websocket",
+      "sec-websocket-version": "13",
+      "sec-websocket-key": randomBytes(16).toString("base64"),
+    };
+    const request = get(url, { headers: { accept, ...handshake } });
+    const [response] = await Promise.race([once(request, "upgrade"), once(request, "response")]);
+    response.socket.destroy();
+    assert.equal(response.statusCode, 101);
+  });
+});

@@ -1,0 +1,65 @@
+// The alert rules, the scrape configuration and the Grafana dashboard in deploy/.
+
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { after, describe, it } from "node:test";
+import { BOARD, BOARD_FILE } from "./grafana/board.js";
+import { ROWS } from "./grafana/panels.js";
+import { startCluster } from "./support/cluster.js";
+import { Prometheus } from "./support/prometheus.js";
+import { eventually, run, stopAll } from "./support/system.js";
+
+const CASES_FILE = "deploy/prometheus/alerts.test.yml";
+const rules = readFileSync("deploy/prometheus/alerts.yml", "utf8");
+
+describe("deploy", () => {
+  after(stopAll);
+
+  it("the alert rules pass their cases", async () => {
+    await run("promtool", ["test", "rules", CASES_FILE]);
+  });
+
+  it("every alert has a case, and links to a section that names it", () => {
+    const sections = readFileSync("docs/monitoring.md", "utf8").split(/^#+ /m);
+    const alerts = rules.split("- alert: ").slice(1);
+    assert.ok(alerts.length >= 7);
+    for (const alert of alerts) {
+      const [name] = alert.split("\n");
+      assert.ok(readFileSync(CASES_FILE, "utf8").includes(`- alertname: ${name}\n`), name);
+      const anchor = alert.match(/runbook_url: docs\/monitoring.md#(.*)/)?.[1];
+      const section = sections.find((text) =>
+        text.toLowerCase().replaceAll(" ", "-").startsWith(`${anchor}\n`),
+      );
+      assert.ok(section?.includes(name), name);
+    }
+  });
+
+  it("the Grafana dashboard matches its source", () => {
+    assert.deepEqual(
+      JSON.parse(readFileSync(BOARD_FILE, "utf8")),
+      BOARD,
+      "run `tests/monitoring/run fix`",
+    );
+  });
+
+  it("a real cluster has data for every panel and every alert", async () => {
+    const members = await startCluster(3);
+    const prometheus = await Prometheus.start(members);
+    await members[0].createToken("temporary", "reader", "--expires", "720h");
+    await members[0].exercise("lease");
+    for (const { title, queries } of Object.values(ROWS).flat()) {
+      for (const query of Object.entries(queries)) {
+        await eventually(async () => {
+          assert.ok(
+            Object.values(await prometheus.lines(query)).some(Number.isFinite),
+            `${title}: ${query}`,
+          );
+        });
+      }
+    }
+    for (const metric of (rules + JSON.stringify(BOARD.templating)).match(/tenure_\w+/g) ??
+      assert.fail()) {
+      await eventually(async () => assert.notDeepEqual(await prometheus.query(metric), [], metric));
+    }
+  });
+});

@@ -1,0 +1,15 @@
+import js from "@eslint/js";
+
+export default [
+  js.configs.recommended,
+  {
+    rules: {
+      // TypeScript checks this, and knows the globals of browsers and Node.js.
+      "no-undef": "off",
+      eqeqeq: "error",
+      "max-lines": ["error", 500],
+      "no-var": "error",
+      "prefer-const": "error",
+    },
+  },
+];

@@ -1,0 +1,209 @@
+// The panels of the Grafana dashboard. `tests/monitoring/run fix` writes deploy/grafana/tenure.json
+// from them.
+
+/**
+ * @typedef {object} Graph
+ * @property {string} title
+ * @property {string} description
+ * @property {string} unit The id of a unit in Grafana.
+ * @property {Record<string, string>} queries The legend and the PromQL of each query.
+ */
+
+/** @param {string} metric */
+const of = (metric) => `${metric}{job="$job"}`;
+/** @param {string} metric */
+const rate = (metric) => `rate(${of(metric)}[$__rate_interval])`;
+/** @param {string} expression */
+const perMember = (expression) => ({ "{{instance}}": expression });
+
+/**
+ * @param {number} fraction
+ * @param {string} operation
+ */
+function quantile(fraction, operation, labels = "le") {
+  const buckets = rate(`tenure_${operation}_duration_seconds_bucket`);
+  return `histogram_quantile(${fraction}, sum by (${labels}) (${buckets}))`;
+}
+
+/** @param {string} operation */
+function quantiles(operation) {
+  return {
+    p99: quantile(0.99, operation),
+    p90: quantile(0.9, operation),
+    p50: quantile(0.5, operation),
+  };
+}
+
+/** @type {Record<string, Graph[]>} The panels of each row. */
+export const ROWS = {
+  Members: [
+    {
+      title: "Leader",
+      description: "1 for the member that leads.",
+      unit: "none",
+      queries: perMember(of("tenure_is_leader")),
+    },
+    {
+      title: "Member lag",
+      description: "Log entries that each member lacks, as the leader sees it. Raft only.",
+      unit: "short",
+      queries: { "member {{member}}": `max by (member) (${of("tenure_member_lag_entries")})` },
+    },
+    {
+      title: "Time since leader contact",
+      description:
+        "How long each member has not heard from the leader, or the leader from a quorum.",
+      unit: "s",
+      queries: perMember(of("tenure_leader_contact_age_seconds")),
+    },
+    {
+      title: "Draining",
+      description: "1 for a member that sends its clients elsewhere.",
+      unit: "none",
+      queries: perMember(of("tenure_draining")),
+    },
+  ],
+  Leases: [
+    {
+      title: "Leases held",
+      description: "Leases that have a holder. The members should agree.",
+      unit: "short",
+      queries: perMember(of("tenure_leases_held")),
+    },
+    {
+      title: "Ended grants by reason",
+      description: "An expired grant is a lost lease: its holder did not extend it in time.",
+      unit: "ops",
+      queries: { "{{reason}}": `sum by (reason) (${rate("tenure_grant_ends_total")})` },
+    },
+    {
+      title: "Waiters",
+      description: "Acquires in the queues of leases, and calls that wait for a lease to be free.",
+      unit: "short",
+      queries: { "in queues": `sum(${of("tenure_waiters")})`, waits: `sum(${of("tenure_waits")})` },
+    },
+    {
+      title: "Requests",
+      description: "Extends, claims and new grants per second.",
+      unit: "ops",
+      queries: {
+        extends: `sum(${rate("tenure_extend_duration_seconds_count")})`,
+        claims: `sum(${rate("tenure_claim_duration_seconds_count")})`,
+        grants: `sum(${rate("tenure_grants_total")})`,
+      },
+    },
+    {
+      title: "Rejections by code",
+      description: "The code held is normal when holders compete.",
+      unit: "ops",
+      queries: {
+        all: `sum(${rate("tenure_rejections_total")})`,
+        "{{code}}": `sum by (code) (${rate("tenure_rejections_total")}) > 0`,
+      },
+    },
+    {
+      title: "Release to next grant",
+      description: "Time from a release until the next waiter has confirmed its grant.",
+      unit: "s",
+      queries: quantiles("handover"),
+    },
+  ],
+  Latency: [
+    {
+      title: "Extend latency",
+      description: "Measured at the member that the client called.",
+      unit: "s",
+      queries: quantiles("extend"),
+    },
+    {
+      title: "Claim latency",
+      description: "Measured at the member that the client called.",
+      unit: "s",
+      queries: quantiles("claim"),
+    },
+    {
+      title: "Commit latency",
+      description: "Time until a quorum, or PostgreSQL, has stored a batch.",
+      unit: "s",
+      queries: quantiles("commit"),
+    },
+    {
+      title: "Disk sync time",
+      description:
+        "The p99 of log syncs (Raft only), and the age of the oldest write that is not synced.",
+      unit: "s",
+      queries: {
+        "{{instance}} p99": quantile(0.99, "disk_sync", "instance, le"),
+        "{{instance}} unsynced": of("tenure_unsynced_seconds"),
+      },
+    },
+  ],
+  Resources: [
+    {
+      title: "Connections",
+      description: "Open client connections, and the sessions among them.",
+      unit: "short",
+      queries: {
+        ...perMember(of("tenure_connections")),
+        "{{instance}} sessions": of("tenure_sessions"),
+      },
+    },
+    {
+      title: "Connections against the limit",
+      description: "At 100 %, a member rejects new clients.",
+      unit: "percentunit",
+      queries: perMember(`${of("tenure_connections")} / ${of("tenure_connections_limit")}`),
+    },
+    {
+      title: "CPU",
+      description: "100 % is one core.",
+      unit: "percentunit",
+      queries: perMember(rate("process_cpu_seconds_total")),
+    },
+    {
+      title: "Memory",
+      description: "Resident memory of each member.",
+      unit: "bytes",
+      queries: perMember(of("process_resident_memory_bytes")),
+    },
+    {
+      title: "Free disk",
+      description: "Free space on the file system of the data folder. Raft only.",
+      unit: "bytes",
+      queries: perMember(of("tenure_disk_free_bytes")),
+    },
+    {
+      title: "Log and snapshot size",
+      description: "The log shrinks after each snapshot. Raft only.",
+      unit: "bytes",
+      queries: {
+        "{{instance}} log": of("tenure_log_size_bytes"),
+        "{{instance}} snapshot": of("tenure_snapshot_size_bytes"),
+      },
+    },
+  ],
+  Security: [
+    {
+      title: "Certificate expiry",
+      description: "Days until the first certificate of each member expires. Empty without TLS.",
+      unit: "suffix: days",
+      queries: perMember(
+        `(min by (instance) (${of("tenure_certificate_expiry_timestamp_seconds")}) - time()) / 86400`,
+      ),
+    },
+    {
+      title: "Token expiry",
+      description: "Days until the first token of each role expires. Empty if no token expires.",
+      unit: "suffix: days",
+      queries: {
+        "{{role}}": `(min by (role) (${of("tenure_token_expiry_timestamp_seconds")}) - time()) / 86400`,
+      },
+    },
+    {
+      title: "Lost audit lines",
+      description: "Lines that each member could not write since it started.",
+      unit: "short",
+      queries: perMember(of("tenure_audit_lines_lost_total")),
+    },
+  ],
+};

@@ -1,0 +1,181 @@
+// The list of leases and the page of one lease, in a real browser.
+
+/** @import { Page } from "playwright-core" */
+import assert from "node:assert/strict";
+import { after, afterEach, describe, it } from "node:test";
+import {
+  assertAccessible,
+  card,
+  click,
+  closeTabs,
+  column,
+  fact,
+  newTab,
+  open,
+  shows,
+  shutDown,
+} from "./support/browser.js";
+import { numbered, startDevMember } from "./support/cluster.js";
+import { eventually } from "./support/system.js";
+
+const member = await startDevMember();
+
+/** @param {Page} page */
+const names = (page) => column(card(page, "Current leases"), "Name");
+
+describe("leases", () => {
+  afterEach(closeTabs);
+  after(shutDown);
+
+  it("the event stream shows a claim without a reload", async () => {
+    const page = await newTab();
+    // Disables the periodic refresh, so that only an event can cause one.
+    await page.addInitScript(`{
+      const original = setTimeout;
+      window.setTimeout = (callback, ms) => (ms > 1000 ? 0 : original(callback, ms));
+    }`);
+    await page.goto(`${member.url}/#/leases`);
+    await shows(card(page, "Current leases"), /No leases/);
+    const claims = numbered("live/", 3);
+    for (const [index, name] of claims.entries()) {
+      await member.claim(name, "alice");
+      await shows(names(page), claims.slice(0, index + 1));
+    }
+  });
+
+  it("an expired lease moves to the recent ends", async () => {
+    const pin = { name: "brief", entity: "test" };
+    await member.call("/v1/pin", pin);
+    await member.claim("brief", "alice", { ttl_ms: 1000 });
+    const page = await open(member, "leases?prefix=brief");
+    await shows(names(page), ["brief"]);
+    await member.call("/v1/unpin", pin);
+    await shows(names(page), []);
+    await shows(card(page, "Recently ended").getByRole("row"), /brief.*alice.*expired/);
+  });
+
+  it("searches by prefix, holder and namespace, and keeps the search in the address", async () => {
+    await member.claim("db/a", "alice");
+    await member.claim("db/b", "bob");
+    await member.claim("db/c", "bob", { namespace: "team/x" });
+    await member.claim("web", "bob");
+    const page = await open(member, "leases");
+    await page.getByLabel("Name starts with").fill("db/");
+    await click(page, "Search");
+    await shows(names(page), ["db/a", "db/b", "db/c"]);
+    await page.getByLabel("Holder is").fill("bob");
+    await click(page, "Search");
+    await shows(names(page), ["db/b", "db/c"]);
+    await page.getByRole("combobox").selectOption("team/x");
+    await shows(names(page), ["db/c"]);
+    await page.getByRole("link", { name: "db/c" }).click();
+    await shows(fact(page, "Holder"), ["bob"]);
+    await page.goBack();
+    await shows(names(page), ["db/c"]);
+  });
+
+  it("limits its requests during a flood of events, and among many leases", async () => {
+    const flooded = await startDevMember();
+    const page = await newTab();
+    const opened = page.waitForResponse(/v1\/watch/);
+    await page.goto(`${flooded.url}/#/leases`);
+    await opened;
+    let reads = 0;
+    const started = performance.now();
+    page.on("request", (request) => (reads += Number(request.url().includes("/v1/leases"))));
+    const closed = page.waitForEvent("requestfailed", (request) =>
+      request.url().includes("/v1/watch"),
+    );
+    await Promise.all([closed, flooded.claimAll(numbered("n", 20_001))]);
+    await shows(card(page, "Current leases"), /20,001 held/);
+    assert.ok(reads <= 3 + (performance.now() - started) / 500, `${reads} reads`);
+    await page.getByLabel("Holder is").fill("worker");
+    await click(page, "Search");
+    await shows(page.getByRole("main"), /does not update itself/);
+  });
+
+  it("pages and sorts", async () => {
+    const page = await open(member, "leases?namespace=many");
+    const all = numbered("n", 1010);
+    await member.claimAll(all, (index) => ({
+      namespace: "many",
+      ttl_ms: 10_000_500 - 1000 * index,
+    }));
+    await shows(names(page), all.slice(0, 50));
+
+    await click(page, "Next");
+    await shows(names(page), all.slice(50, 100));
+    await click(page, "Previous");
+    await shows(names(page), all.slice(0, 50));
+    await click(page, "TTL");
+    await shows(names(page), all.slice(950, 1000).reverse());
+    await shows(page.getByRole("main"), /Sorted only within/);
+    await click(page, "Next");
+    await shows(names(page), all.slice(900, 950).reverse());
+    await click(page, "TTL");
+    await shows(names(page), all.slice(0, 50));
+  });
+
+  it("shows a lease's holder, age, queue and history", async () => {
+    await member.call("/v1/release", await member.claim("story", "alice"));
+    await member.call("/v1/revoke", {
+      ...(await member.claim("story", "bob")),
+      now: true,
+      why: "bad disk",
+    });
+    await member.claim("story", "carol", { ttl_ms: 1000 });
+    await eventually(() => member.claim("story", "dave"));
+    for (const holder of ["zoe", "erin"]) await member.enqueue("story", holder);
+    const page = await open(member, "lease?name=story");
+    await shows(fact(page, "Holder"), ["dave"]);
+    await shows(fact(page, "Held for"), /\d m?s/);
+    await shows(fact(page, "Time left"), /^5\d min/);
+    await shows(card(page, "Queue").getByRole("listitem"), ["zoe", "erin"]);
+    await shows(column(card(page, "History"), "Holder"), ["carol", "bob", "alice"]);
+    await shows(column(card(page, "History"), "Reason"), /^expired.*\nrevoked bad disk\nreleased/);
+  });
+
+  it("shows markup, URL syntax and 256 bytes as text, also at 360 px", async () => {
+    const texts = ["<script>alert(1)</script>", "W".repeat(256), "a?b=%2F&c#d+ä"];
+    for (const text of texts) {
+      const claim = () => member.claim(text, text, { namespace: "<b>", value: text });
+      await member.call("/v1/revoke", { ...(await claim()), now: true, why: text });
+      await claim();
+      await member.call("/v1/pin", { namespace: "<b>", name: text, entity: text, why: text });
+    }
+    const page = await open(member, "leases?namespace=<b>");
+    await shows(names(page), texts);
+    await assertAccessible(page);
+    for (const text of texts) {
+      await names(page).getByText(text).click();
+      await shows(page.getByRole("heading", { level: 1 }), [text]);
+      await shows(fact(page, "Value"), [text]);
+      await shows(column(page.getByRole("main"), "Reason"), [text, `revoked ${text}`]);
+      if (text.length === 256) {
+        await assertAccessible(page);
+        await click(page, "Transfer");
+        await assertAccessible(page);
+      }
+      await page.goBack();
+    }
+    await assert.rejects(page.evaluate("document.body.innerHTML = '<b>'"), /TrustedHTML/);
+  });
+
+  it("reports that the member is down, and recovers", async () => {
+    await member.claim("outage/1", "alice");
+    const page = await open(member, "leases?namespace=default&prefix=outage/");
+    await shows(names(page), ["outage/1"]);
+    await member.kill();
+    await shows(page.getByRole("alert"), /does not respond.*data below is from/);
+    const stream = page.waitForResponse(
+      (response) => response.ok() && response.url().includes("/v1/watch"),
+    );
+    await member.start();
+    await member.claim("outage/2", "alice");
+    await shows(names(page), ["outage/1", "outage/2"]);
+    await shows(page.getByRole("alert"), [""]);
+    await stream;
+    await page.getByRole("link", { name: "outage/1" }).click();
+    await shows(fact(page, "Held for"), /\d/);
+  });
+});

@@ -1,0 +1,39 @@
+// The arithmetic behind the overview's rates and quantiles.
+
+/** @import { Status } from "../../server/dashboard/types.js" */
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { Samples, quantile, rate, totalSinceStart } from "../../server/dashboard/samples.js";
+
+/** @param {(object | undefined)[]} reports */
+function status(...reports) {
+  return /** @type {Status} */ ({
+    members: reports.map((report, id) => ({ id: `${id}`, report })),
+  });
+}
+
+it("rates skip restarts, absent members and long pauses", () => {
+  const samples = new Samples();
+  samples.add(status({ uptime_ms: 1000, grants: 0 }, { uptime_ms: 9000, grants: 50 }), 0);
+  samples.add(status({ uptime_ms: 3000, grants: 10 }, { uptime_ms: 11_000, grants: 54 }), 2000);
+  samples.add(status({ uptime_ms: 5000, grants: 12 }, { uptime_ms: 500, grants: 99 }), 4000);
+  samples.add(status({ uptime_ms: 7000, grants: 18 }, undefined), 6000);
+  samples.add(status({ uptime_ms: 61_000, grants: 99 }), 60_000);
+  const rates = samples.intervals.map((interval) => rate(interval, ({ grants }) => grants));
+  assert.deepEqual(rates, [undefined, 7, 1, 3, undefined]);
+  samples.add(status(), 310_000);
+  assert.equal(samples.intervals.length, 2);
+});
+
+it("quantiles interpolate within the buckets of all members", () => {
+  const reports = [
+    [50, 0, 0],
+    [0, 40, 10],
+  ].map((buckets) => ({ latency: { extend: { buckets } } }));
+  const total = totalSinceStart(status(...reports));
+  assert.deepEqual(
+    [0.25, 0.5, 0.7, 0.99].map((fraction) => quantile(fraction, "extend", [10, 20], total)),
+    [5, 10, 15, 20],
+  );
+  assert.equal(quantile(0.5, "claim", [10, 20], total), undefined);
+});
