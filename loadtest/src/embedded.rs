@@ -1,11 +1,12 @@
-//! The embedded server of a run: a child process with a temporary data folder and a port chosen by
-//! the system.
+//! The embedded server of a run: a child process on a loopback port, with a temporary data folder
+//! or a PostgreSQL store.
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader};
 use std::process::Child;
 use std::time::Duration;
 
+use database::Url;
 use serde::Serialize;
 use tempfile::TempDir;
 
@@ -46,29 +47,31 @@ pub(crate) struct EmbeddedServer {
     child: Child,
     /// Where it listens.
     pub(crate) endpoint: String,
-    _folder: TempDir,
+    folder: TempDir,
 }
 
 impl EmbeddedServer {
     /// Starts `tenure serve --dev` and waits until it listens. With the Juju protocol, any agent
-    /// may claim for any holder, and logins have no rate limit.
+    /// may claim for any holder, and logins have no rate limit. Port 0 selects a free port.
     ///
     /// # Errors
     /// The server cannot be started, or exits before it listens. The error includes the end of its
     /// log.
-    pub(crate) fn start(protocol: Protocol) -> io::Result<EmbeddedServer> {
+    pub(crate) fn start(protocol: Protocol, store: Option<&Url>, port: u16) -> io::Result<EmbeddedServer> {
         let folder = TempDir::with_prefix("tenure-claimer-")?;
         let log = folder.path().join("log");
-        let mut child = crate::process::tenure()?
-            .args(["serve", "--dev", "--listen", "127.0.0.1:0", TIED_FLAG, "--data"])
-            .arg(folder.path().join("data"))
-            .args(protocol.flags())
-            .envs(protocol.settings())
-            .stderr(File::create(&log)?)
-            .spawn()?;
+        let mut command = crate::process::tenure()?;
+        command.args(["serve", "--dev", "--listen", &format!("127.0.0.1:{port}"), TIED_FLAG]);
+        match store {
+            // Other users could read a password on the command line.
+            Some(url) => command.env("TENURE_STORE_URL", url.expose()),
+            None => command.arg("--data").arg(folder.path().join("data")),
+        };
+        let mut child =
+            command.args(protocol.flags()).envs(protocol.settings()).stderr(File::create(&log)?).spawn()?;
         let stdout = child.stdout.take().ok_or_else(|| io::Error::other("the node has no stdout"))?;
         match BufReader::new(stdout).lines().map_while(Result::ok).find_map(|line| listening(&line)) {
-            Some(endpoint) => Ok(EmbeddedServer { child, endpoint, _folder: folder }),
+            Some(endpoint) => Ok(EmbeddedServer { child, endpoint, folder }),
             None => {
                 let status = child.wait()?;
                 let tail = crate::process::log_tail(&log);
@@ -77,6 +80,11 @@ impl EmbeddedServer {
                 )))
             }
         }
+    }
+
+    /// The end of the server's log.
+    pub(crate) fn log_tail(&self) -> String {
+        crate::process::log_tail(&self.folder.path().join("log"))
     }
 
     /// The server's process id.

@@ -5,7 +5,7 @@
 //!   workload ──▶ shares ──▶ workers: a thread or child processes ──▶ recorder ──▶ lines, report
 //!                             │ holder: claim, extend, wait             │
 //!                             ▼                                         ▼
-//!                           target: Tenure, Juju or etcd             checker
+//!                           target: Tenure, Juju, etcd or rows       checker
 //! ```
 //!
 //! It is modelled on the tool that measured Juju's leases in "Lease Scale testing (2.5.0 vs
@@ -36,6 +36,7 @@ pub mod history;
 mod holder;
 pub mod latency;
 mod lines;
+mod postgres;
 mod printer;
 mod process;
 mod recorder;
@@ -48,14 +49,17 @@ pub mod workload;
 
 pub use embedded::TIED_FLAG;
 pub use lines::Style;
+pub use postgres::Store;
 pub use printer::OutputStream;
 pub use process::Usage;
 pub use workers::{CHILD_FLAG, child};
 
 use crate::embedded::{EmbeddedServer, Protocol};
+use crate::postgres::{Database, rows};
 use crate::report::{Counters, Report};
+use crate::target::Contender;
 use crate::workers::Workers;
-use crate::workload::Workload;
+use crate::workload::{Access, Workload};
 
 /// The options of a load test.
 pub struct Run {
@@ -65,6 +69,8 @@ pub struct Run {
     pub processes: Option<usize>,
     /// Whether to start an embedded server. Its address replaces the workload's endpoints.
     pub embedded: bool,
+    /// The database of the embedded server, or of `postgres-rows`.
+    pub store: Option<Store>,
     /// The verbosity of the output lines.
     pub style: Style,
     /// The destination of the output lines.
@@ -106,10 +112,21 @@ pub fn run(mut run: Run) -> Result<Report, RunError> {
     // Validate the number of processes before starting anything.
     run.workload.split(processes, history::Nanos(0))?;
     let protocol = if run.workload.access.juju.is_some() { Protocol::Juju } else { Protocol::Session };
-    let node = if run.embedded { Some(EmbeddedServer::start(protocol)?) } else { None };
+    let (database, node);
+    if run.workload.access.service == Contender::PostgresRows {
+        let rows = rows::create(&run.store.unwrap_or_default())?;
+        run.workload.access = Access::rows(&rows.url, rows::POOL);
+        (database, node) = (Some(rows), None);
+    } else {
+        database = run.store.as_ref().map(Database::open).transpose()?;
+        let store = database.as_ref().map(|database| &database.url);
+        node = run.embedded.then(|| EmbeddedServer::start(protocol, store, 0)).transpose()?;
+    }
     if let Some(node) = &node {
         run.workload.access.endpoints = vec![node.endpoint.clone()];
     }
+    let pids: Vec<u32> =
+        node.iter().map(EmbeddedServer::pid).chain(database.as_ref().and_then(Database::pid)).collect();
     let pace = run.workload.pace;
     let start = clock::now().plus(pace.real(pace.sleep));
     let mut workers = Workers::start(run.workload.split(processes, start)?)?;
@@ -117,13 +134,13 @@ pub fn run(mut run: Run) -> Result<Report, RunError> {
         checker: checker::Checker::new(&run.workload.holders, run.workload.tokens()),
         printer: printer::Printer::new(run.lines_to, run.workload.leases()),
         writer: lines::Writer { style: run.style, holders: run.workload.holders, pace, start },
-        counters: Counters::default(),
+        counters: Counters { pool: run.workload.access.pool, ..Counters::default() },
         held_over_time: Vec::new(),
         causes: BTreeMap::new(),
     };
     let until = pace.duration.map(|duration| start.plus(pace.real(duration)));
     let end = recorder.record(&mut workers, until, &run.stop)?;
-    let servers = node.iter().filter_map(|node| process::usage(node.pid())).collect();
+    let servers = process::usage(&pids);
     workers.stop();
     recorder.finish(&workers, end, servers)
 }

@@ -1,5 +1,6 @@
 //! Helpers for server processes: resource usage from `/proc`, shutdown and logs.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
@@ -13,7 +14,8 @@ use serde::Serialize;
 /// rate.
 const TICKS_PER_SECOND: f64 = 100.0;
 
-/// The resource usage of a server process.
+/// The resource usage of a server process and its children. PostgreSQL has a child for each
+/// connection.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub struct Usage {
     /// The process id.
@@ -24,26 +26,61 @@ pub struct Usage {
     pub cpu_seconds: f64,
 }
 
-/// Returns the usage of process `pid`, or `None` if it has exited.
-pub(crate) fn usage(pid: u32) -> Option<Usage> {
-    let status = std::fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
-    let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
-    Some(Usage { pid, rss_bytes: rss_bytes(&status)?, cpu_seconds: cpu_seconds(&stat)? })
+/// Returns the usage of each process in `pids` that still runs.
+pub(crate) fn usage(pids: &[u32]) -> Vec<Usage> {
+    if pids.is_empty() {
+        return Vec::new();
+    }
+    let entries = std::fs::read_dir("/proc").into_iter().flatten().flatten();
+    let all = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
+    let stats: BTreeMap<u32, Stat> =
+        all.filter_map(|pid| Some((pid, Stat::parse(&read(pid, "stat")?)?))).collect();
+    let of_family = |&pid: &u32| {
+        let mut ticks = stats.get(&pid)?.ticks;
+        let (mut private, mut shared) = memory(&read(pid, "status")?)?;
+        for (child, stat) in stats.iter().filter(|(_, stat)| stat.parent == pid) {
+            let (own, mapped) = read(*child, "status").and_then(|status| memory(&status)).unwrap_or_default();
+            ticks += stat.ticks;
+            private += own;
+            // A sum would count the program and the shared buffers once for each child.
+            shared = shared.max(mapped);
+        }
+        Some(Usage { pid, rss_bytes: private + shared, cpu_seconds: ticks as f64 / TICKS_PER_SECOND })
+    };
+    pids.iter().filter_map(of_family).collect()
 }
 
-fn rss_bytes(status: &str) -> Option<u64> {
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
-    let kibibytes: u64 = line.trim().strip_suffix("kB")?.trim().parse().ok()?;
-    Some(kibibytes * 1024)
+/// Reads a file of `/proc/PID`.
+pub(crate) fn read(pid: u32, file: &str) -> Option<String> {
+    std::fs::read_to_string(format!("/proc/{pid}/{file}")).ok()
 }
 
-fn cpu_seconds(stat: &str) -> Option<f64> {
-    // The program name is in parentheses and may contain spaces and parentheses. Count fields from
-    // the last `)`.
-    let mut behind_name = stat.rsplit_once(')')?.1.split_whitespace().skip(11);
-    let user: f64 = behind_name.next()?.parse().ok()?;
-    let system: f64 = behind_name.next()?.parse().ok()?;
-    Some((user + system) / TICKS_PER_SECOND)
+/// The anonymous resident memory and the rest of it, in bytes.
+fn memory(status: &str) -> Option<(u64, u64)> {
+    let bytes = |field: &str| {
+        let line = status.lines().find_map(|line| line.strip_prefix(field))?;
+        Some(line.trim().strip_suffix("kB")?.trim().parse::<u64>().ok()? * 1024)
+    };
+    let (all, anonymous) = (bytes("VmRSS:")?, bytes("RssAnon:").unwrap_or(0));
+    Some((anonymous, all.saturating_sub(anonymous)))
+}
+
+/// Fields of `/proc/PID/stat`.
+#[derive(Debug, PartialEq)]
+struct Stat {
+    parent: u32,
+    /// User and kernel time, including that of children that have exited.
+    ticks: u64,
+}
+
+impl Stat {
+    fn parse(stat: &str) -> Option<Stat> {
+        // The program name is in parentheses and may contain spaces and parentheses. Count fields
+        // from the last `)`.
+        let fields: Vec<&str> = stat.rsplit_once(')')?.1.split_whitespace().collect();
+        let ticks = fields.get(11..15)?.iter().map(|field| field.parse::<u64>().ok()).sum::<Option<u64>>()?;
+        Some(Stat { parent: fields[1].parse().ok()?, ticks })
+    }
 }
 
 /// A command that runs this binary, with pipes for stdin and stdout.
@@ -52,8 +89,8 @@ pub(crate) fn tenure() -> io::Result<Command> {
     static PROGRAM: LazyLock<io::Result<PathBuf>> = LazyLock::new(std::env::current_exe);
     let missing = |error| io::Error::other(format!("cannot locate the tenure executable: {error}"));
     let mut command = Command::new(PROGRAM.as_ref().map_err(missing)?);
-    // Measure the default configuration, whatever file the environment names.
-    command.env_remove("TENURE_CONFIG");
+    // A file or database that the environment names is meant for another server.
+    command.env_remove("TENURE_CONFIG").env_remove("TENURE_STORE_URL").env_remove("TENURE_MIRROR_POSTGRES");
     // Ctrl-C must reach only this process, which stops its children after the last measurement.
     command.process_group(0).stdin(Stdio::piped()).stdout(Stdio::piped());
     Ok(command)
@@ -80,24 +117,40 @@ pub(crate) fn log_tail(path: &Path) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{cpu_seconds, rss_bytes, usage};
+    use super::*;
 
     #[test]
     fn resident_memory_is_read_in_bytes() {
-        assert_eq!(rss_bytes("Name:\ttenure\nVmRSS:\t   2048 kB\nThreads: 3\n"), Some(2_097_152));
-        assert_eq!(rss_bytes("Name:\ttenure\n"), None);
+        assert_eq!(memory("Name:\ttenure\nVmRSS:\t   2048 kB\nRssAnon: 2047 kB\n"), Some((2_096_128, 1_024)));
+        assert_eq!(memory("Name:\ttenure\n"), None);
     }
 
     #[test]
     fn cpu_time_is_parsed_after_any_program_name() {
-        let stat = "42 (odd ) name) S 1 42 42 0 -1 4194304 100 0 0 0 150 50 0 0 20 0 1 0 100 1000 10";
-        assert_eq!(cpu_seconds(stat), Some(2.0));
-        assert_eq!(cpu_seconds("42"), None);
+        let stat = "42 (odd ) name) S 1 42 42 0 -1 4194304 100 0 0 0 150 50 7 3 20 0 1 0 100 1000 10";
+        assert_eq!(Stat::parse(stat), Some(Stat { parent: 1, ticks: 210 }));
+        assert_eq!(Stat::parse("42"), None);
     }
 
     #[test]
     fn only_a_live_process_has_usage() {
-        assert!(usage(std::process::id()).is_some_and(|usage| usage.rss_bytes > 0));
-        assert_eq!(usage(u32::MAX), None);
+        assert!(usage(&[std::process::id()])[0].rss_bytes > 0);
+        assert_eq!(usage(&[u32::MAX]), []);
+    }
+
+    #[test]
+    fn cpu_time_includes_running_children() {
+        // The parent only waits. Its child counts, reports that, and waits for the end of stdin.
+        let script = "(i=0; while [ $i -lt 200000 ]; do i=$((i+1)); done; echo; read line); true";
+        let mut parent = Command::new("sh")
+            .args(["-c", script])
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .spawn()
+            .unwrap();
+        io::Read::read_exact(parent.stdout.as_mut().unwrap(), &mut [0]).unwrap();
+        let own = Stat::parse(&read(parent.id(), "stat").unwrap()).unwrap().ticks;
+        assert!(usage(&[parent.id()])[0].cpu_seconds > own as f64 / TICKS_PER_SECOND);
+        parent.wait().unwrap();
     }
 }

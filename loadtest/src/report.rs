@@ -16,6 +16,8 @@ use crate::process::Usage;
 pub struct Counters {
     /// Open connections.
     pub connections: u64,
+    /// The size of the connection pool, if holders share one.
+    pub pool: Option<usize>,
     /// Whether any holder has ever connected.
     pub reached: bool,
     /// Grants that their holders lost.
@@ -42,7 +44,7 @@ impl Counters {
     pub fn observe(&mut self, event: &Event) {
         match &event.kind {
             EventKind::Connected { .. } => {
-                self.connections += 1;
+                self.connections = self.pool.map_or(self.connections + 1, |pool| pool as u64);
                 self.reached = true;
             }
             EventKind::Disconnected => self.connections = self.connections.saturating_sub(1),
@@ -88,7 +90,7 @@ pub struct Report {
     pub wait_ms: Quantiles,
     /// Pairs of nominal seconds since the start and leases held at that time.
     pub held_over_time: Vec<(f64, usize)>,
-    /// Resource usage of the embedded server.
+    /// Resource usage of each server that the run started.
     pub servers: Vec<Usage>,
     /// The duration and call counts, for the text report only.
     #[serde(skip)]

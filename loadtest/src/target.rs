@@ -15,14 +15,17 @@ pub(crate) const DEADLINE: Duration = Duration::from_secs(5);
 
 /// A service under test.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum)]
-#[serde(rename_all = "lowercase")]
+#[serde(rename_all = "kebab-case")]
 pub enum Contender {
     /// Tenure.
     #[default]
     #[value(skip)]
     Tenure,
-    /// The etcd in PATH, such as the one from Debian's etcd-server.
+    /// The etcd in PATH, such as the one from Debian's etcd-server, with three members.
     Etcd,
+    /// postgres-rows: one row per lease in PostgreSQL, and one transaction per call.
+    #[value(name = "postgres", alias = "postgres-rows")]
+    PostgresRows,
 }
 
 impl Contender {
@@ -31,6 +34,7 @@ impl Contender {
         match self {
             Contender::Tenure => "tenure",
             Contender::Etcd => "etcd",
+            Contender::PostgresRows => "postgres-rows",
         }
     }
 }
@@ -133,4 +137,10 @@ pub enum CallError {
         /// The error message.
         why: String,
     },
+}
+
+/// Abandons a call after [`DEADLINE`].
+pub(crate) async fn within_deadline<F: Future>(call: F) -> Result<F::Output, CallError> {
+    let answer = tokio::time::timeout(DEADLINE, call).await;
+    answer.map_err(|_| CallError::Unknown { why: format!("no answer within {DEADLINE:?}") })
 }

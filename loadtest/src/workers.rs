@@ -24,6 +24,7 @@ use crate::runner::{Message, run_holders};
 use crate::target::Contender;
 use crate::targets::etcd::EtcdTarget;
 use crate::targets::juju::Juju;
+use crate::targets::rows::RowsTarget;
 use crate::targets::session::TenureTarget;
 use crate::workload::Share;
 
@@ -151,6 +152,7 @@ fn run_share(share: &Share, out: Sender<Message>, stop: oneshot::Receiver<()>) -
         }
         (Contender::Tenure, Some(login)) => run_holders(share, Juju::new(access, login.clone()), out, stop),
         (Contender::Etcd, _) => run_holders(share, EtcdTarget, out, stop),
+        (Contender::PostgresRows, _) => run_holders(share, RowsTarget::new(access), out, stop),
     };
     worked.map_err(|error| error.to_string())
 }

@@ -92,12 +92,28 @@ pub struct Access {
     pub endpoints: Vec<String>,
     /// TLS files, if the servers use TLS.
     pub trust: Option<Trust>,
-    /// The holders' bearer token. Without one, they use the certificate or are anonymous.
+    /// The holders' bearer token. Without one, they use the certificate or are anonymous. For
+    /// `postgres-rows`, it is the database URL with its password.
     pub token: Option<Credential>,
     /// If set, holders use the Juju protocol with this login. Otherwise they use sessions.
     pub juju: Option<Login>,
     /// The leases' namespace.
     pub namespace: String,
+    /// The size of the connection pool, if holders have no connections of their own.
+    pub pool: Option<usize>,
+}
+
+impl Access {
+    /// Access to the table of `postgres-rows`.
+    pub(crate) fn rows(url: &database::Url, pool: usize) -> Access {
+        Access {
+            service: Contender::PostgresRows,
+            endpoints: vec![url.to_string()],
+            token: Some(Credential(url.expose())),
+            pool: Some(pool),
+            ..Access::default()
+        }
+    }
 }
 
 /// The complete workload of a run.
@@ -212,6 +228,11 @@ impl Workload {
             )));
         }
         shares.retain(|share| !share.holders.is_empty());
+        let count = shares.len();
+        for (at, share) in shares.iter_mut().enumerate() {
+            // These parts add up to the whole pool.
+            share.access.pool = self.access.pool.map(|pool| ((pool + at) / count).max(1));
+        }
         Ok(shares)
     }
 }

@@ -7,13 +7,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use clap::Args;
+use clap::{Args, ValueEnum};
 use loadtest::credential::Credential;
+use loadtest::target::Contender;
 use loadtest::workload::{Access, Pace, Workload, check_holder, make_holders};
 use loadtest::{OutputStream, Run, RunError, Style};
 use tenure_client::Endpoint;
 
-use super::{JsonOutput, TargetArg, tls_files};
+use super::{JsonOutput, parse_store, tls_files};
 use crate::connect::ENDPOINTS_DEFAULT;
 use crate::credentials::CredentialArgs;
 use crate::exit::{Exit, Failure, exit_by_signal};
@@ -101,12 +102,27 @@ pub(crate) struct Claimer {
     /// Start a server in a temporary folder, and test against it.
     #[arg(long, conflicts_with = "hosts")]
     embedded: bool,
+    /// The database for --embedded or --target postgres-rows: a URL, or "postgres" for a temporary
+    /// one. An embedded server joins the cluster in the URL's schema, if there is one.
+    #[arg(long, value_name = "postgres|URL", conflicts_with = "hosts")]
+    store: Option<String>,
     /// Write the figures as JSON to FILE; "-" is stdout, and the lines then go to stderr.
     #[arg(long, value_name = "FILE")]
     json: Option<PathBuf>,
     /// Run as a worker of another claimer: read instructions from stdin and ignore the environment.
     #[arg(long, hide = true)]
     child: bool,
+}
+
+/// The protocol of a load test.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum TargetArg {
+    /// Tenure's session protocol.
+    Tenure,
+    /// The protocol of Juju's agents.
+    Juju,
+    /// For comparison: one row per lease in the database of --store, without a Tenure server.
+    PostgresRows,
 }
 
 fn scale(text: &str) -> Result<f64, String> {
@@ -126,6 +142,7 @@ pub(crate) fn run(args: &Claimer) -> Result<Exit, Failure> {
         workload: workload(args)?,
         processes: args.processes,
         embedded: args.embedded,
+        store: parse_store(args.store.as_deref())?,
         style: if args.quiet { Style::Quiet } else { Style::Verbose },
         lines_to: if json.is_stdout() { OutputStream::Stderr } else { OutputStream::Stdout },
         stop: stop_on_signal(),
@@ -140,10 +157,25 @@ pub(crate) fn run(args: &Claimer) -> Result<Exit, Failure> {
 }
 
 impl Claimer {
-    /// Rejects `--endpoints` together with `--embedded` or `--hosts`. TENURE_ENDPOINTS is only a
-    /// default, so it does not conflict.
+    /// Checks that the flags name one set of servers. TENURE_ENDPOINTS is only a default, so it
+    /// does not conflict.
     fn check_servers(&self) -> Result<(), Failure> {
-        let places = [(self.embedded, "--embedded"), (self.hosts.is_some(), "--hosts")];
+        match (self.target, self.embedded, &self.store) {
+            (TargetArg::PostgresRows, false, None) => {
+                return Err(Failure::usage(
+                    "--target postgres-rows needs a database: add --store URL, or --embedded",
+                ));
+            }
+            (TargetArg::Tenure | TargetArg::Juju, false, Some(_)) => {
+                return Err(Failure::usage("--store needs --embedded, or --target postgres-rows"));
+            }
+            _ => {}
+        }
+        let places = [
+            (self.embedded, "--embedded"),
+            (self.hosts.is_some(), "--hosts"),
+            (self.store.is_some(), "--store"),
+        ];
         match places.into_iter().find(|(is_named, _)| *is_named) {
             Some((_, flag)) if is_given("--endpoints") => {
                 Err(Failure::usage(format!("{flag} cannot be used with --endpoints; give one of them")))
@@ -186,6 +218,10 @@ fn workload(args: &Claimer) -> Result<Workload, Failure> {
             let trust = tls_files(&args.credentials, &endpoints)?;
             let token = args.credentials.secret(&endpoints)?.map(Credential);
             (endpoints, trust, token, None)
+        }
+        TargetArg::PostgresRows => {
+            let access = Access { service: Contender::PostgresRows, ..Access::default() };
+            return Ok(Workload { access, holders, pace });
         }
         TargetArg::Juju => {
             let (endpoints, trust, login) = juju::resolve(args)?;

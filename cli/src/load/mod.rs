@@ -8,8 +8,8 @@ use std::fs::File;
 use std::io::{self, Write};
 use std::path::Path;
 
-use clap::{Subcommand, ValueEnum};
-use loadtest::{RunError, workload};
+use clap::Subcommand;
+use loadtest::{RunError, Store, workload};
 use serde::Serialize;
 use tenure_client::Endpoint;
 
@@ -41,13 +41,11 @@ impl From<RunError> for Failure {
     }
 }
 
-/// The protocol of a load test.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum TargetArg {
-    /// Tenure's session protocol.
-    Tenure,
-    /// The protocol of Juju's agents.
-    Juju,
+/// Parses the value of `--store`. clap would repeat an invalid value, which may have a password.
+fn parse_store(value: Option<&str>) -> Result<Option<Store>, Failure> {
+    let invalid =
+        |error| Failure::usage(format!("--store takes the word postgres or a database URL: {error}"));
+    value.map(str::parse).transpose().map_err(invalid)
 }
 
 /// The destination of `--json FILE`.

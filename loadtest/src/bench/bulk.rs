@@ -58,7 +58,8 @@ pub fn measure(mut bulk: Bulk, options: &ServerOptions) -> Result<Report<Bulk>, 
     raise_file_limit(bulk.holders)?;
     let Bulk { leases, holders, frame, seconds, runs, members } = bulk;
     let load = Load { operation: Operation::Extend(leases), holders, seconds, frame: Some(frame) };
-    let (rounds, setting) =
-        compare(Schedule { runs, members, vs: None }, options, |servers| servers.closed_loop(load))?;
+    let (rounds, setting) = compare(Schedule { runs, members, vs: None, pool: None }, options, |servers| {
+        servers.closed_loop(load)
+    })?;
     Ok(rounds.report("bulk", bulk, setting, "each extend returned its own token"))
 }

@@ -6,14 +6,14 @@ use serde::Serialize;
 
 use super::rounds::{Round, Rounds, alternate};
 use super::servers::Servers;
-use super::{Contender, Environment, ServerOptions};
-use crate::RunError;
+use super::{Contender, Environment, ServerOptions, count};
+use crate::{RunError, broken};
 
 /// The rounds of a benchmark.
 #[derive(Clone, Copy, Debug, Args, Serialize)]
 pub struct Schedule {
-    /// Also measure this service, in alternating rounds. It must be installed. It runs with three
-    /// members, real disk syncs and no TLS.
+    /// Also measure this service, in alternating rounds. It must be installed. It runs with real
+    /// disk syncs and no TLS.
     #[arg(long, value_name = "SERVICE", conflicts_with = "tls")]
     pub vs: Option<Contender>,
     /// Number of rounds, each on fresh servers; medians are reported [default: 1, or 3 with --vs].
@@ -27,21 +27,30 @@ pub struct Schedule {
     /// Number of members in the temporary cluster.
     #[arg(long, value_name = "N", default_value = "3")]
     pub members: u64,
+    /// With --vs postgres: the size of its connection pool [default: 64].
+    #[arg(long, value_name = "N", value_parser = count(1..=96), requires = "vs")]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pool: Option<usize>,
 }
 
 /// Runs all rounds, each on fresh servers. Returns their results and the environment.
 pub(super) fn compare(
-    Schedule { runs, members, vs }: Schedule,
+    Schedule { runs, members, vs, pool }: Schedule,
     options: &ServerOptions,
     round: impl Fn(&Servers) -> Result<Round, RunError>,
 ) -> Result<(Rounds, Environment), RunError> {
-    let other = vs.map(|_| crate::etcd::servers::version()).transpose()?;
+    if vs == Some(Contender::Etcd) {
+        // Fail before the first round if it is not installed.
+        crate::etcd::servers::version().map_err(|error| broken(format!("{error}, or omit --vs")))?;
+    }
     let services: Vec<_> = std::iter::once(Contender::Tenure).chain(vs).collect();
-    let mut setting = None;
+    let (mut setting, mut other) = (None, None);
     let rounds = alternate(runs, &services, |service| {
-        let servers = Servers::start(service, options, members)?;
+        let servers = Servers::start(service, options, members, pool)?;
         if let Servers::Tenure(deployment) = &servers {
             setting.get_or_insert_with(|| deployment.environment());
+        } else if other.is_none() {
+            other = Some(servers.version()?);
         }
         round(&servers)
     })?;

@@ -17,7 +17,7 @@ impl Cost {
     /// Samples the processes. Returns `None` if one has exited, or if there are none, as with
     /// external servers.
     pub(crate) fn of(pids: &[u32]) -> Option<Cost> {
-        let used: Vec<_> = pids.iter().filter_map(|pid| usage(*pid)).collect();
+        let used = usage(pids);
         // A partial sum would understate the cost.
         (!used.is_empty() && used.len() == pids.len()).then(|| Cost {
             cpu_seconds: used.iter().map(|used| used.cpu_seconds).sum(),

@@ -29,14 +29,15 @@ impl Deployment {
                 Connector::new(options.endpoints.clone(), options.trust.clone(), options.token.clone())?;
             return Ok(Deployment { connector, protocol: options.protocol, processes: Processes::Nothing });
         }
-        let (connector, processes) = if members > 1 || options.tls || options.observers > 0 {
-            let cluster = Cluster::start(members, options)?;
-            (cluster.connector().clone(), Processes::Cluster(Box::new(cluster)))
-        } else {
-            let node = EmbeddedServer::start(options.protocol)?;
-            let endpoint = node.endpoint.parse().map_err(|_| broken("the node has no address"))?;
-            (Connector::new(vec![endpoint], None, None)?, Processes::Node(node))
-        };
+        let (connector, processes) =
+            if members > 1 || options.tls || options.observers > 0 || options.store.is_some() {
+                let cluster = Cluster::start(members, options)?;
+                (cluster.connector().clone(), Processes::Cluster(Box::new(cluster)))
+            } else {
+                let node = EmbeddedServer::start(options.protocol, None, 0)?;
+                let endpoint = node.endpoint.parse().map_err(|_| broken("the node has no address"))?;
+                (Connector::new(vec![endpoint], None, None)?, Processes::Node(node))
+            };
         Ok(Deployment { connector, protocol: options.protocol, processes })
     }
 
@@ -63,7 +64,10 @@ impl Deployment {
     }
 
     pub(crate) fn environment(&self) -> Environment {
-        let mut setting = Environment::of(&self.connector.endpoints);
+        let mut setting = match &self.processes {
+            Processes::Cluster(cluster) => cluster.environment(),
+            _ => Environment::of(&self.connector.endpoints),
+        };
         setting.protocol = self.protocol;
         setting.own_node = !self.is_external();
         setting

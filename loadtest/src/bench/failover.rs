@@ -12,6 +12,8 @@
 //! the longest time that any session went without a response. It includes the lost connection, the
 //! election, the new leader's first entries and the pause between two extends.
 //!
+//! `new_leader_ms` runs from the kill until a member reports that it leads and is ready.
+//!
 //! One more lease is never extended, and reaches its deadline while there is no leader. `late_ms`
 //! runs from its holder's deadline to the response to a wait. The killed member restarts and
 //! catches up before the next kill.
@@ -38,7 +40,7 @@ use tokio::time::{sleep, timeout};
 use super::cluster::Cluster;
 use super::requests::{expiry_lateness, granted};
 use super::waiters::{HOME_AFTER, WaiterPool};
-use super::{Environment, Figure, Report, ServerOptions, broken, count, on_two_threads};
+use super::{Figure, Report, ServerOptions, broken, count, on_two_threads};
 use crate::RunError;
 use crate::connector::Connector;
 use crate::latency::Latencies;
@@ -117,7 +119,7 @@ pub fn measure(failover: Failover, options: &ServerOptions) -> Result<Report<Fai
     }
     let mut cluster = Cluster::start(failover.members, options)?;
     let connector = cluster.connector().clone();
-    let (mut gap, mut late) = (Latencies::default(), Latencies::default());
+    let [mut gap, mut late, mut new_leader] = <[Latencies; 3]>::default();
     let (lost, granted, connections, elections) = on_two_threads(async {
         let fleet = Fleet::claim(failover.leases, &connector).await?;
         let mut pool =
@@ -132,9 +134,11 @@ pub fn measure(failover: Failover, options: &ServerOptions) -> Result<Report<Fai
                     fleet.reset_gaps();
                     let short = fleet.start_expiry(run).await?;
                     let killed = cluster.kill(&leader)?;
+                    tokio::task::block_in_place(|| cluster.leader())?;
+                    new_leader.record(killed.elapsed());
                     gap.record(fleet.recover(killed).await?);
                     late.record(short.await.map_err(broken)??);
-                    tokio::task::block_in_place(|| cluster.wait_for_restart())?;
+                    tokio::task::block_in_place(|| cluster.wait_for_restart(&leader))?;
                 }
                 Fault::Reconnect => {
                     sleep(BETWEEN_WAVES).await;
@@ -165,12 +169,16 @@ pub fn measure(failover: Failover, options: &ServerOptions) -> Result<Report<Fai
         ("gap_ms", Figure::percentiles(&gap)),
         ("lost", Figure::Count(lost)),
         ("connections", Figure::Count(connections)),
-        ("elections", Figure::Count(elections)),
     ]);
+    // With PostgreSQL, terms follow the clock, so their difference counts nothing.
+    if options.store.is_none() {
+        figures.insert("elections", Figure::Count(elections));
+    }
     if failover.fault == Fault::Kill {
+        figures.insert("new_leader_ms", Figure::percentiles(&new_leader));
         figures.insert("late_ms", Figure::percentiles(&late));
     }
-    Ok(Report::new("failover", failover, Environment::of(&connector.endpoints), figures, checked))
+    Ok(Report::new("failover", failover, cluster.environment(), figures, checked))
 }
 
 fn lease(number: usize) -> String {

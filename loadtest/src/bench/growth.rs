@@ -108,7 +108,7 @@ fn measure_extends(growth: Growth, leases: usize) -> Result<Report<extend::Exten
         leases: Some(leases),
         holders: growth.holders,
         seconds: growth.seconds,
-        schedule: Schedule { runs: growth.runs, members: 3, vs: None },
+        schedule: Schedule { runs: growth.runs, members: 3, vs: None, pool: None },
     };
     let report = extend::measure(extend, &ServerOptions::default())?;
     let failed = ["lost", "errors"].into_iter().find(|name| figure(&report, name).is_ok_and(|it| it > 0.0));

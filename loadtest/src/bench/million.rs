@@ -35,7 +35,7 @@ use tokio::time::sleep;
 use super::cluster::Cluster;
 use super::cost::Cost;
 use super::requests::{claim_all, count_held, granted, padded_claims};
-use super::{Environment, Figure, Figures, Report, ServerOptions, broken, count, on_two_threads};
+use super::{Figure, Figures, Report, ServerOptions, broken, count, on_two_threads};
 use crate::RunError;
 use crate::connector::Connector;
 use crate::latency::Latencies;
@@ -86,7 +86,7 @@ impl fmt::Display for Million {
 /// A check failed, or the benchmark could not run.
 pub fn measure(million: Million, options: &ServerOptions) -> Result<Report<Million>, RunError> {
     let mut cluster = Cluster::start(million.members, options)?;
-    let setting = Environment::of(&cluster.connector().endpoints);
+    let setting = cluster.environment();
     let figures = on_two_threads(run(million, &mut cluster))?;
     let checked = vec![
         format!("each member took at least {SNAPSHOTS_EACH} snapshot while the probes extended"),
@@ -278,7 +278,7 @@ async fn extend_in_turn(owner: Owner, stop: Arc<AtomicBool>) -> Result<Vec<Durat
 /// Fills the log until each member has taken its snapshots. Returns their total number.
 async fn fill_log(connector: &Connector, cluster: &Cluster) -> Result<usize, RunError> {
     let session = connector.session(0, TIMEOUT).await?;
-    let mut seen = snapshots(cluster.data())?;
+    let mut seen = snapshots(cluster.data()?)?;
     let before = seen.len();
     let wanted = before + SNAPSHOTS_EACH * cluster.pids().len();
     let began = Instant::now();
@@ -290,7 +290,7 @@ async fn fill_log(connector: &Connector, cluster: &Cluster) -> Result<usize, Run
         let grants = granted(&session, claims.collect()).await?;
         session.bulk(grants.into_iter().map(Step::Release).collect()).await.map_err(broken)?;
         sleep(FILLER_EVERY).await;
-        seen.extend(snapshots(cluster.data())?);
+        seen.extend(snapshots(cluster.data()?)?);
         if began.elapsed() > SNAPSHOTS_WITHIN {
             return Err(RunError::Broken(format!(
                 "after {SNAPSHOTS_WITHIN:?} of filling the log, the members took only {} of {} \
@@ -321,7 +321,7 @@ fn restart(cluster: &mut Cluster) -> Result<Duration, RunError> {
     tokio::task::block_in_place(|| {
         let member = cluster.follower()?;
         let killed = cluster.kill(&member)?;
-        cluster.wait_for_restart()?;
+        cluster.wait_for_restart(&member)?;
         Ok(killed.elapsed())
     })
 }

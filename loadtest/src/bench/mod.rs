@@ -18,7 +18,7 @@ use crate::credential::Credential;
 pub use crate::embedded::Protocol;
 pub use crate::target::Contender;
 use crate::workload::Trust;
-use crate::{RunError, broken, on_one_thread};
+use crate::{RunError, Store, broken, on_one_thread};
 pub use comparison::Schedule;
 use deployment::Deployment;
 pub use report::{Environment, Figure, Figures, Report};
@@ -43,6 +43,7 @@ pub mod overload;
 mod report;
 mod requests;
 mod rounds;
+mod rows;
 pub(crate) mod servers;
 pub mod storm;
 mod tenure;
@@ -66,6 +67,8 @@ pub struct ServerOptions {
     pub observers: u64,
     /// The protocol that clients use with temporary servers.
     pub protocol: Protocol,
+    /// The database of temporary servers and of `postgres-rows`. Without it, servers use Raft.
+    pub store: Option<Store>,
 }
 
 /// Parses the value of a flag that counts something.

@@ -23,6 +23,9 @@ pub struct Environment {
     #[serde(rename = "door")]
     pub(super) protocol: Protocol,
     endpoints: Vec<String>,
+    /// The version of PostgreSQL, if it is the store of the temporary servers.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) store: Option<String>,
     /// The version of the service that Tenure was compared with.
     #[serde(skip_serializing_if = "Option::is_none")]
     beside: Option<String>,
@@ -39,8 +42,15 @@ impl Environment {
             tls: endpoints.iter().any(Endpoint::is_tls),
             protocol: Protocol::Session,
             endpoints: endpoints.iter().map(ToString::to_string).collect(),
+            store: None,
             beside: None,
         }
+    }
+
+    /// The versions of Tenure and of its store.
+    pub(super) fn software(&self) -> String {
+        let store = self.store.as_ref().map(|store| format!(" on {store}")).unwrap_or_default();
+        format!("tenure {}{store}", self.version)
     }
 
     /// A placeholder for a run without rounds.
@@ -68,8 +78,10 @@ impl fmt::Display for Environment {
         let tls = if self.tls && self.own_node { ", TLS" } else { "" };
         write!(
             f,
-            "{node}{protocol}{tls}; tenure {}, {} build, {} processors",
-            self.version, self.build, self.processors
+            "{node}{protocol}{tls}; {}, {} build, {} processors",
+            self.software(),
+            self.build,
+            self.processors
         )?;
         self.beside.as_ref().map_or(Ok(()), |other| write!(f, "; compared with {other}"))
     }

@@ -1,6 +1,7 @@
 //! The running servers of any service under test.
 
 use std::collections::BTreeMap;
+use std::rc::Rc;
 
 use super::closed_loop::{Load, Service};
 use super::rounds::Round;
@@ -8,25 +9,44 @@ use super::tenure::Tenure;
 use super::{Contender, Deployment, Protocol, ServerOptions, agents, on_one_thread};
 use crate::RunError;
 use crate::etcd::servers::EtcdCluster;
+use crate::postgres::Database;
+use crate::postgres::rows::{self, Pool};
 use crate::workload::Access;
 
 /// The servers of one round. Dropping this stops the temporary ones.
 pub(crate) enum Servers {
     Tenure(Box<Deployment>),
     Etcd(EtcdCluster),
+    Rows { database: Box<Database>, pool: usize },
 }
 
 impl Servers {
-    /// Starts a service. `members` applies only to Tenure.
+    /// Starts a service. `members` applies only to Tenure, and `pool` only to `postgres-rows`.
     pub(crate) fn start(
         service: Contender,
         options: &ServerOptions,
         members: u64,
+        pool: Option<usize>,
     ) -> Result<Servers, RunError> {
         Ok(match service {
             Contender::Tenure => Servers::Tenure(Box::new(Deployment::find(options, members)?)),
             Contender::Etcd => Servers::Etcd(EtcdCluster::start()?),
+            Contender::PostgresRows => Servers::Rows {
+                database: Box::new(rows::create(&options.store.clone().unwrap_or_default())?),
+                pool: pool.unwrap_or(rows::POOL),
+            },
         })
+    }
+
+    /// The name and version of the software.
+    pub(crate) fn version(&self) -> Result<String, RunError> {
+        match self {
+            Servers::Tenure(deployment) => Ok(deployment.environment().software()),
+            Servers::Etcd(_) => crate::etcd::servers::version(),
+            Servers::Rows { database, pool } => {
+                Ok(format!("rows in {}, pool of {pool}", database.version()?))
+            }
+        }
     }
 
     /// The server processes. Empty for external servers.
@@ -34,6 +54,7 @@ impl Servers {
         match self {
             Servers::Tenure(deployment) => deployment.pids(),
             Servers::Etcd(etcd) => etcd.pids(),
+            Servers::Rows { database, .. } => database.pid().into_iter().collect(),
         }
     }
 
@@ -49,6 +70,7 @@ impl Servers {
                 ..base
             },
             Servers::Etcd(etcd) => Access { service: Contender::Etcd, endpoints: etcd.urls.clone(), ..base },
+            Servers::Rows { database, pool } => Access::rows(&database.url, *pool),
         }
     }
 
@@ -61,6 +83,9 @@ impl Servers {
                     load.round(&Tenure::at(deployment).with_frame(load.frame), &pids).await
                 }
                 Servers::Etcd(etcd) => load.round(etcd, &pids).await,
+                Servers::Rows { database, pool } => {
+                    load.round(&Rc::new(Pool::open(&database.url, *pool).await?), &pids).await
+                }
             }
         })
     }
@@ -70,6 +95,7 @@ impl Servers {
         match self {
             Servers::Tenure(deployment) => Tenure::at(deployment).held(prefix).await,
             Servers::Etcd(etcd) => etcd.held(prefix).await,
+            Servers::Rows { database, .. } => Pool::open(&database.url, 1).await?.list(prefix).await,
         }
     }
 }

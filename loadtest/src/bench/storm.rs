@@ -212,7 +212,7 @@ impl Observations {
             grants: BTreeMap::new(),
             last_claim: Nanos(0),
             all_held: None,
-            counters: Counters::default(),
+            counters: Counters { pool: workload.access.pool, ..Counters::default() },
             why: None,
         }
     }
@@ -289,9 +289,9 @@ impl Observations {
         match (verdict.is_clean(), contender) {
             (true, _) => {}
             (false, Contender::Tenure) => return Err(broken(verdict)),
-            // etcd gives different guarantees, so a violation is reported with its results and is
-            // not an error.
-            (false, Contender::Etcd) => round.why = Some(verdict.to_string()),
+            // Other services give different guarantees, so a violation is reported with their
+            // results and is not an error.
+            (false, _) => round.why = Some(verdict.to_string()),
         }
         round.add("all_held_s", Figure::Number(all_held.since(start).as_secs_f64()));
         round.add("connections", Figure::Count(self.counters.connections));

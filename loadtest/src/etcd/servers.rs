@@ -25,8 +25,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 pub(crate) fn version() -> Result<String, RunError> {
     let missing = |program: &str, package: &str, error: &io::Error| {
         RunError::Broken(format!(
-            "{program} cannot be run ({error}): install it (on Debian: apt-get install {package}), or \
-             omit --vs"
+            "{program} cannot be run ({error}): install it (on Debian: apt-get install {package})"
         ))
     };
     // `setpriv` makes etcd exit if the benchmark is killed.

@@ -13,7 +13,7 @@ use tonic::{Code, Status};
 use crate::clock;
 use crate::etcd::client::{ClaimOutcome, Client, KeepAlive};
 use crate::history::Nanos;
-use crate::target::{Attempt, CallError, DEADLINE, GrantInfo, HolderSpec, Session, Target};
+use crate::target::{Attempt, CallError, DEADLINE, GrantInfo, HolderSpec, Session, Target, within_deadline};
 
 /// Connects each holder to its endpoint.
 pub(crate) struct EtcdTarget;
@@ -74,19 +74,14 @@ impl Session for EtcdSession {
     // until it expires.
     async fn claim(&mut self, _: Attempt) -> Result<GrantInfo, CallError> {
         let sent = clock::now();
-        timeout(DEADLINE, self.take(sent)).await.unwrap_or_else(|_| Err(unanswered()))
+        within_deadline(self.take(sent)).await?
     }
 
     async fn extend(&mut self, token: u64) -> Result<GrantInfo, CallError> {
         let sent = clock::now();
-        match timeout(DEADLINE, self.prolong(token.cast_signed(), sent)).await {
-            Ok(answer) => answer,
-            Err(_) => {
-                // Otherwise the next extend would read this one's response.
-                self.keep_alive = None;
-                Err(unanswered())
-            }
-        }
+        let answer = within_deadline(self.prolong(token.cast_signed(), sent)).await;
+        // Otherwise the next extend would read this one's response.
+        answer.inspect_err(|_| self.keep_alive = None)?
     }
 
     async fn wait(&mut self, after: Option<u64>) -> Result<(), CallError> {
@@ -94,10 +89,6 @@ impl Session for EtcdSession {
         let lease = self.spec.lease.clone();
         self.client.until_deleted(&lease, from).await.map_err(classify)
     }
-}
-
-fn unanswered() -> CallError {
-    CallError::Unknown { why: format!("no answer within {DEADLINE:?}") }
 }
 
 fn classify(status: Status) -> CallError {

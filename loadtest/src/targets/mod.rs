@@ -2,4 +2,5 @@
 
 pub(crate) mod etcd;
 pub(crate) mod juju;
+pub(crate) mod rows;
 pub(crate) mod session;

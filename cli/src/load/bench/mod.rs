@@ -14,11 +14,10 @@ use loadtest::bench::{
 };
 use serde::Serialize;
 
-use self::servers::{ServerArgs, ServerFlags, TlsArg, WithTarget};
+use self::servers::{ClusterArgs, ServerArgs, ServerFlags, TlsArg, WithTarget};
 use super::JsonOutput;
 use crate::exit::{Exit, Failure};
 use crate::output::{say, write_out};
-use crate::parse;
 
 /// Benchmark one property of the service; results are checked for correctness.
 #[derive(Debug, Args)]
@@ -32,7 +31,7 @@ enum Benchmark {
     /// Measure the time from a release until the next waiter's grant, and until its confirmation.
     Handover(Invocation<handover::Handover, ServerArgs>),
     /// Measure how leader crashes or waves of reconnects affect holders, on a temporary cluster.
-    Failover(Invocation<failover::Failover, TlsArg>),
+    Failover(Invocation<failover::Failover, ClusterArgs>),
     /// Measure how late leases expire, one at a time and many at once.
     Expiry(Invocation<expiry::Expiry, ServerArgs>),
     /// Measure extends per second and the server cost of one extend.
@@ -86,7 +85,7 @@ pub(crate) fn bench(args: &Bench) -> Result<Exit, Failure> {
 
 /// The command line of a benchmark with parameters `P`.
 #[derive(Debug, Args)]
-#[command(mut_arg("members", |flag| flag.value_parser(parse::members())))]
+#[command(mut_arg("members", servers::members))]
 struct Invocation<P: Args, S: Args> {
     #[command(flatten)]
     parameters: P,

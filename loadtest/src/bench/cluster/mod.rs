@@ -1,30 +1,26 @@
-//! A temporary cluster for a benchmark: `tenure dev-cluster` on free ports, in a temporary folder.
-//! It restarts members that are killed, and stops when dropped.
+//! A temporary cluster for a benchmark, with either store. It stops when dropped.
 
-use std::fs::File;
-use std::io::{BufRead, BufReader};
+mod raft;
+mod stateless;
+
 use std::net::SocketAddr;
-use std::path::{Path, PathBuf};
-use std::process::Child;
-use std::sync::mpsc::{Receiver, channel};
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use client::{Endpoint, Tls, fetch};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde::Deserialize;
-use tempfile::TempDir;
 
-use super::ServerOptions;
+use self::raft::DevCluster;
+use self::stateless::StatelessServers;
+use super::{Environment, ServerOptions};
 use crate::RunError;
 use crate::connector::Connector;
-use crate::embedded::TIED_FLAG;
 use crate::workload::Trust;
 
 /// Timeout for the cluster to start, for a member to catch up, and for an election.
 const TIMEOUT: Duration = Duration::from_secs(60);
-/// Time allowed for a graceful stop before the cluster is killed.
-const STOP_MAX: Duration = Duration::from_secs(15);
 /// Interval between readiness probes.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Timeout of one readiness probe. The next poll retries it.
@@ -32,14 +28,14 @@ const ANSWER_WITHIN: Duration = Duration::from_millis(250);
 
 /// The members' processes.
 pub(crate) struct Cluster {
-    child: Child,
-    /// Receives a member each time it starts or restarts.
-    started: Receiver<MemberProcess>,
+    processes: Processes,
     members: Vec<MemberProcess>,
     connector: Connector,
-    log: PathBuf,
-    data: PathBuf,
-    _folder: TempDir,
+}
+
+enum Processes {
+    Raft(DevCluster),
+    Stateless(Box<StatelessServers>),
 }
 
 /// The latest process of a member.
@@ -56,6 +52,8 @@ struct Readiness {
     #[serde(default)]
     ready: bool,
     #[serde(default)]
+    member: Option<String>,
+    #[serde(default)]
     leader: Option<String>,
     #[serde(default)]
     term: Option<String>,
@@ -68,39 +66,26 @@ impl Cluster {
     /// # Errors
     /// A member cannot be started, or is not ready within a minute.
     pub(crate) fn start(members: u64, options: &ServerOptions) -> Result<Cluster, RunError> {
-        let folder = TempDir::with_prefix("tenure-bench-")?;
-        let log = folder.path().join("log");
-        let data = folder.path().join("cluster");
-        let mut child = crate::process::tenure()?
-            .args(["dev-cluster", "--restart", TIED_FLAG, "--members", &members.to_string()])
-            .args(["--observers", &options.observers.to_string(), "--data"])
-            .arg(&data)
-            .args(options.tls.then_some("--tls"))
-            .args(options.protocol.flags())
-            .stderr(File::create(&log)?)
-            .spawn()?;
-        let stdout = child.stdout.take();
-        let (sender, started) = channel();
-        std::thread::spawn(move || {
-            let rows = stdout.into_iter().flat_map(|stdout| BufReader::new(stdout).lines());
-            rows.map_while(Result::ok)
-                .filter_map(|row| member(&row))
-                .try_for_each(|member| sender.send(member))
-        });
-        let mut started_first = Vec::new();
-        let members = members + options.observers;
-        for _ in 0..members {
-            match started.recv_timeout(TIMEOUT) {
-                Ok(member) => started_first.push(member),
-                Err(_) => break,
+        let ids = 1..=members + options.observers;
+        let cluster = if let Some(store) = &options.store {
+            if options.observers > 0 {
+                return Err(RunError::Invalid(
+                    "--observers needs Raft; with --store, use more --members".into(),
+                ));
             }
-        }
-        let connector = connector(&started_first, options.tls.then_some(&data))?;
-        let cluster =
-            Cluster { child, started, members: started_first, connector, log, data, _folder: folder };
-        if (cluster.members.len() as u64) < members {
-            return Err(cluster.broken("a member did not start"));
-        }
+            let mut servers = Box::new(StatelessServers::new(store, options.protocol)?);
+            let members = ids.map(|id| servers.start(id, 0)).collect::<Result<Vec<_>, _>>()?;
+            Cluster {
+                connector: connector(&members, None)?,
+                members,
+                processes: Processes::Stateless(servers),
+            }
+        } else {
+            let raft = DevCluster::start(members, options)?;
+            let members = ids.map(|_| raft.next()).collect::<Result<Vec<_>, _>>()?;
+            let connector = connector(&members, options.tls.then_some(raft.data.as_path()))?;
+            Cluster { connector, members, processes: Processes::Raft(raft) }
+        };
         cluster.wait_until_ready()?;
         Ok(cluster)
     }
@@ -116,21 +101,40 @@ impl Cluster {
     }
 
     /// The parent of the members' data folders.
-    pub(crate) fn data(&self) -> &Path {
-        &self.data
+    pub(crate) fn data(&self) -> Result<&Path, RunError> {
+        match &self.processes {
+            Processes::Raft(raft) => Ok(&raft.data),
+            Processes::Stateless(_) => {
+                Err(RunError::Invalid("this benchmark needs Raft: omit --store".into()))
+            }
+        }
     }
 
-    /// The members' processes.
+    pub(crate) fn environment(&self) -> Environment {
+        let mut setting = Environment::of(&self.connector.endpoints);
+        if let Processes::Stateless(servers) = &self.processes {
+            setting.store = Some(servers.version.clone());
+        }
+        setting
+    }
+
+    /// The processes of the members, and then that of their database. Empty if the database is
+    /// external, because the members alone would understate the cost.
     pub(crate) fn pids(&self) -> Vec<u32> {
-        self.members.iter().map(|member| member.pid.cast_unsigned()).collect()
+        let members = self.members.iter().map(|member| member.pid.cast_unsigned());
+        match &self.processes {
+            Processes::Raft(_) => members.collect(),
+            Processes::Stateless(servers) => {
+                servers.database.pid().map_or_else(Vec::new, |database| members.chain([database]).collect())
+            }
+        }
     }
 
     /// Waits for a leader and returns it.
     pub(crate) fn leader(&self) -> Result<MemberProcess, RunError> {
         let began = Instant::now();
         while began.elapsed() < TIMEOUT {
-            let leads = |member: &&MemberProcess| self.leader_of(member) == Some(member.id);
-            if let Some(leader) = self.members.iter().find(leads) {
+            if let Some(leader) = self.members.iter().find(|member| self.leads(member)) {
                 return Ok(leader.clone());
             }
             std::thread::sleep(POLL_INTERVAL);
@@ -159,17 +163,15 @@ impl Cluster {
     }
 
     /// Waits until the killed member has restarted and is ready.
-    pub(crate) fn wait_for_restart(&mut self) -> Result<(), RunError> {
-        let back = self.next()?;
+    pub(crate) fn wait_for_restart(&mut self, killed: &MemberProcess) -> Result<(), RunError> {
+        let back = match &mut self.processes {
+            Processes::Raft(raft) => raft.next()?,
+            Processes::Stateless(servers) => servers.start(killed.id, killed.address.port())?,
+        };
         self.until_ready(&back)?;
         self.members.retain(|member| member.id != back.id);
         self.members.push(back);
         Ok(())
-    }
-
-    fn next(&self) -> Result<MemberProcess, RunError> {
-        let next = self.started.recv_timeout(TIMEOUT);
-        next.map_err(|_| self.broken("a member did not start"))
     }
 
     fn until_ready(&self, member: &MemberProcess) -> Result<(), RunError> {
@@ -183,8 +185,8 @@ impl Cluster {
         Err(self.broken(&format!("member {} was not ready within {TIMEOUT:?}", member.id)))
     }
 
-    fn leader_of(&self, member: &MemberProcess) -> Option<u64> {
-        self.ready(member)?.leader?.parse().ok()
+    fn leads(&self, member: &MemberProcess) -> bool {
+        self.ready(member).is_some_and(|ready| ready.leader.is_some() && ready.leader == ready.member)
     }
 
     /// Probes a member. Returns `None` if it does not answer or is not ready. The probe has its own
@@ -203,27 +205,16 @@ impl Cluster {
     }
 
     fn broken(&self, why: &str) -> RunError {
-        let log = std::fs::read_to_string(&self.log).unwrap_or_default();
-        RunError::Broken(format!("{why}; cluster log:\n{}", log.trim_end()))
+        match &self.processes {
+            Processes::Raft(raft) => raft.broken(why),
+            Processes::Stateless(servers) => servers.broken(why),
+        }
     }
-}
-
-impl Drop for Cluster {
-    fn drop(&mut self) {
-        crate::process::stop(&mut self.child, STOP_MAX);
-    }
-}
-
-/// Parses a row of `dev-cluster`'s output: member, clients, peers, pid, data.
-fn member(row: &str) -> Option<MemberProcess> {
-    let mut cells = row.split('\t');
-    let (id, address) = (cells.next()?.parse().ok()?, cells.next()?.parse().ok()?);
-    Some(MemberProcess { id, address, pid: cells.nth(1)?.parse().ok()? })
 }
 
 /// Builds the connector. With TLS, it uses the certificates that `dev-cluster` wrote to the folder
 /// `secured`.
-fn connector(members: &[MemberProcess], secured: Option<&PathBuf>) -> Result<Connector, RunError> {
+fn connector(members: &[MemberProcess], secured: Option<&Path>) -> Result<Connector, RunError> {
     let scheme = if secured.is_some() { "https" } else { "http" };
     let parse = |member: &MemberProcess| format!("{scheme}://{}", member.address).parse();
     let endpoints: Result<_, _> = members.iter().map(parse).collect();
@@ -245,14 +236,4 @@ async fn readiness(endpoint: &Endpoint, tls: Option<&Tls>) -> Option<Readiness> 
         text.extend_from_slice(&piece);
     }
     serde_json::from_slice(&text).ok()
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn member_row_is_parsed() {
-        let member = super::member("2\t127.0.0.1:41234\t127.0.0.1:41235\t77\t/tmp/c/2").unwrap();
-        assert_eq!((member.id, member.address.port(), member.pid), (2, 41234, 77));
-        assert!(super::member("hello").is_none());
-    }
 }

@@ -1,0 +1,51 @@
+//! `postgres-rows` as a closed-loop service. All holders share one connection pool.
+
+use std::collections::BTreeMap;
+use std::rc::Rc;
+
+use super::closed_loop::{Holder, Service};
+use super::tenure::TTL;
+use crate::postgres::rows::Pool;
+use crate::{RunError, broken};
+
+impl Service for Rc<Pool> {
+    type Holder = RowsHolder;
+
+    async fn connect(&self, number: usize) -> Result<RowsHolder, RunError> {
+        Ok(RowsHolder { pool: Rc::clone(self), holder: format!("holder-{number}"), leases: Vec::new() })
+    }
+
+    async fn held(&self, prefix: &str) -> Result<BTreeMap<String, u64>, RunError> {
+        self.list(prefix).await
+    }
+}
+
+/// A holder, and the name and token of each of its leases.
+pub(super) struct RowsHolder {
+    pool: Rc<Pool>,
+    holder: String,
+    leases: Vec<(String, u64)>,
+}
+
+impl Holder for RowsHolder {
+    async fn claim(&mut self, name: String) -> Result<(), RunError> {
+        let token = self.pool.claim(&name, &self.holder, TTL).await?;
+        let token = token.ok_or_else(|| broken(format!("{name} is already held")))?;
+        self.leases.push((name, token));
+        Ok(())
+    }
+
+    fn turns(&self) -> usize {
+        self.leases.len()
+    }
+
+    async fn extend(&mut self, turn: usize) -> Result<usize, RunError> {
+        let (name, token) = &self.leases[turn];
+        let is_held = self.pool.extend(name, *token, TTL).await?;
+        is_held.then_some(1).ok_or_else(|| broken(format!("{name} has lost token {token}")))
+    }
+
+    fn held_leases(&self) -> Vec<(String, u64)> {
+        self.leases.clone()
+    }
+}
