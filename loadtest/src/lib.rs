@@ -150,3 +150,7 @@ fn on_one_thread<T>(future: impl Future<Output = Result<T, RunError>>) -> Result
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(tokio::task::LocalSet::new().run_until(future))
 }
+
+fn write_file(path: &std::path::Path, bytes: impl AsRef<[u8]>) -> Result<(), RunError> {
+    std::fs::write(path, bytes).map_err(|error| broken(format!("cannot write {}: {error}", path.display())))
+}

@@ -19,7 +19,7 @@ use serde::Serialize;
 use super::comparison::Schedule;
 use super::{Environment, Figure, Figures, Report, ServerOptions, count, extend, memory};
 use crate::RunError;
-use crate::chart::{Chart, Series};
+use crate::chart::{Axis, Chart, Kind, Series};
 
 /// The smallest number of leases and of connections.
 const LEAST: usize = 1_000;
@@ -155,8 +155,13 @@ pub fn charts(report: &Report<Growth>) -> Vec<(&'static str, Chart)> {
         Some(Figure::Numbers(values)) => values.clone(),
         _ => Vec::new(),
     };
-    let line = |name, x, y| Series { name, points: column(x).into_iter().zip(column(y)).collect() };
-    let chart = |title: &str, x, y, series| Chart { title: title.to_owned(), x, y, series };
+    let line = |name: &str, x, y| Series::new(name, Kind::Values, column(x).into_iter().zip(column(y)));
+    let chart = |title: &str, x, y, series| Chart {
+        title: title.to_owned(),
+        x: Axis::Log(x),
+        y: Axis::Linear(y),
+        series,
+    };
     let holders = report.run.holders;
     let extends = format!("Extend latency, {holders} holders with one request in flight each");
     vec![

@@ -3,8 +3,7 @@
 mod servers;
 
 use std::fmt::Display;
-use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 use loadtest::RunError;
@@ -123,20 +122,13 @@ impl GrowthArgs {
         self.output.run(|| {
             let report = growth::measure(self.parameters)?;
             if let Some(folder) = &self.charts {
-                draw(&report, folder)?;
+                growth::charts(&report)
+                    .iter()
+                    .try_for_each(|(file, chart)| chart.save(&folder.join(file)))?;
             }
             Ok(report)
         })
     }
-}
-
-fn draw(report: &Report<growth::Growth>, folder: &Path) -> Result<(), RunError> {
-    for (file, chart) in growth::charts(report) {
-        let path = folder.join(file);
-        let written = fs::write(&path, chart.to_string());
-        written.map_err(|error| RunError::Broken(format!("cannot write {}: {error}", path.display())))?;
-    }
-    Ok(())
 }
 
 /// The `--json FILE` flag.
