@@ -40,6 +40,7 @@ fn assert_shape(json: &Value) {
         "wait_ms",
         "held_over_time",
         "servers",
+        "timeline",
     ];
     promised.sort_unstable();
     assert_eq!(fields, promised);

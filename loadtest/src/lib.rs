@@ -19,10 +19,7 @@
 //! Processes, clocks and sockets are in `workers`, `runner`, `embedded`, `clock`, `process` and
 //! `targets`.
 
-use std::collections::BTreeMap;
 use std::io;
-use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 
 pub mod bench;
 pub mod chart;
@@ -36,6 +33,7 @@ pub mod history;
 mod holder;
 pub mod latency;
 mod lines;
+pub mod plot;
 mod postgres;
 mod printer;
 mod process;
@@ -44,6 +42,7 @@ pub mod report;
 mod runner;
 pub mod target;
 mod targets;
+pub mod timeline;
 mod workers;
 pub mod workload;
 
@@ -56,9 +55,9 @@ pub use workers::{CHILD_FLAG, child};
 
 use crate::embedded::{EmbeddedServer, Protocol};
 use crate::postgres::{Database, rows};
-use crate::report::{Counters, Report};
+use crate::recorder::Recorder;
+use crate::report::Report;
 use crate::target::Contender;
-use crate::workers::Workers;
 use crate::workload::{Access, Workload};
 
 /// The options of a load test.
@@ -75,8 +74,6 @@ pub struct Run {
     pub style: Style,
     /// The destination of the output lines.
     pub lines_to: OutputStream,
-    /// Set this to stop the run gracefully.
-    pub stop: Arc<AtomicBool>,
 }
 
 /// Why a run produced no report.
@@ -103,11 +100,11 @@ impl From<io::Error> for RunError {
     }
 }
 
-/// Runs a workload and checks its history.
+/// Runs a workload and checks its history. The run ends early when `stop` returns true.
 ///
 /// # Errors
 /// The run could not be completed.
-pub fn run(mut run: Run) -> Result<Report, RunError> {
+pub fn run(mut run: Run, stop: impl Fn() -> bool) -> Result<Report, RunError> {
     let processes = run.processes.unwrap_or_else(|| run.workload.processes_default());
     // Validate the number of processes before starting anything.
     run.workload.split(processes, history::Nanos(0))?;
@@ -127,22 +124,14 @@ pub fn run(mut run: Run) -> Result<Report, RunError> {
     }
     let pids: Vec<u32> =
         node.iter().map(EmbeddedServer::pid).chain(database.as_ref().and_then(Database::pid)).collect();
-    let pace = run.workload.pace;
-    let start = clock::now().plus(pace.real(pace.sleep));
-    let mut workers = Workers::start(run.workload.split(processes, start)?)?;
-    let mut recorder = recorder::Recorder {
-        checker: checker::Checker::new(&run.workload.holders, run.workload.tokens()),
-        printer: printer::Printer::new(run.lines_to, run.workload.leases()),
-        writer: lines::Writer { style: run.style, holders: run.workload.holders, pace, start },
-        counters: Counters { pool: run.workload.access.pool, ..Counters::default() },
-        held_over_time: Vec::new(),
-        causes: BTreeMap::new(),
+    let system = match (run.workload.access.service, protocol, &database) {
+        (Contender::Tenure, Protocol::Juju, _) => "juju",
+        (Contender::Tenure, _, Some(_)) => "tenure-postgres",
+        (service, ..) => service.name(),
     };
-    let until = pace.duration.map(|duration| start.plus(pace.real(duration)));
-    let end = recorder.record(&mut workers, until, &run.stop)?;
-    let servers = process::usage(&pids);
-    workers.stop();
-    recorder.finish(&workers, end, servers)
+    let (mut recorder, workers) = Recorder::start(run.workload, processes, pids, run.style, run.lines_to)?;
+    let end = recorder.record(&workers, |_| stop())?;
+    recorder.finish(workers, end, system)
 }
 
 /// Runs a future and the tasks that it spawns on the current thread.

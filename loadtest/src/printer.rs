@@ -20,6 +20,8 @@ pub enum OutputStream {
     Stdout,
     /// To stderr, since stdout carries JSON.
     Stderr,
+    /// Nowhere, and there is no progress bar.
+    Nowhere,
 }
 
 pub(crate) struct Printer {
@@ -36,7 +38,8 @@ pub(crate) struct Printer {
 impl Printer {
     /// Creates a printer. If stderr is a terminal, its bar shows how many of `leases` are held.
     pub(crate) fn new(to: OutputStream, leases: usize) -> Printer {
-        let bar = ProgressBar::new(u64::try_from(leases).unwrap_or(u64::MAX));
+        let bar =
+            if to == OutputStream::Nowhere { ProgressBar::hidden() } else { ProgressBar::new(leases as u64) };
         if let Ok(style) = ProgressStyle::with_template("{elapsed:>6} [{wide_bar}] {pos}/{len} held{msg}") {
             bar.set_style(style);
         }
@@ -46,6 +49,7 @@ impl Printer {
     /// Buffers a line until the next [`Printer::flush`].
     pub(crate) fn take(&mut self, line: OutputLine) {
         match (line, self.to) {
+            (_, OutputStream::Nowhere) => {}
             (OutputLine::Out(text), OutputStream::Stdout) => push(&mut self.out, &text),
             (OutputLine::Out(text), OutputStream::Stderr) => push(&mut self.err, &text),
             (OutputLine::Err(text), _) | (OutputLine::Both(text), OutputStream::Stderr) => {

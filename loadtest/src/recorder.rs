@@ -1,17 +1,19 @@
 //! Receives the workers' events, prints and counts them, and passes them to the checker.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use crate::RunError;
 use crate::checker::Checker;
 use crate::clock;
 use crate::history::{Event, EventKind, Nanos};
-use crate::lines::Writer;
-use crate::printer::{Printer, SECOND};
+use crate::lines::{Style, Writer};
+use crate::printer::{OutputStream, Printer, SECOND};
+use crate::process::usage;
 use crate::report::{Counters, Report};
+use crate::timeline::{Outcome, TimelineBuilder, rounded};
 use crate::workers::Workers;
+use crate::workload::Workload;
 
 /// Interval at which the stop flag is polled.
 const STOP_SEEN_WITHIN: Duration = Duration::from_millis(100);
@@ -19,27 +21,60 @@ const STOP_SEEN_WITHIN: Duration = Duration::from_millis(100);
 /// Maximum events processed between two flushes.
 const BURST_MAX: usize = 4_096;
 
+/// The state of a running load test.
 pub(crate) struct Recorder {
-    pub(crate) writer: Writer,
-    pub(crate) printer: Printer,
-    pub(crate) checker: Checker,
+    writer: Writer,
+    printer: Printer,
+    checker: Checker,
     pub(crate) counters: Counters,
+    /// Nominal seconds since the start, and the leases held then.
     pub(crate) held_over_time: Vec<(f64, usize)>,
+    timeline: TimelineBuilder,
+    /// The server processes to sample.
+    pids: Vec<u32>,
     /// The latest connection error for each endpoint. A successful connection clears it.
-    pub(crate) causes: BTreeMap<String, String>,
+    causes: BTreeMap<String, String>,
+    /// The cause of the first failed call or connection attempt.
+    pub(crate) first_error: Option<String>,
 }
 
 impl Recorder {
-    /// Records events until the run's time is over or `stop` is set.
+    /// Starts the workers of a run.
+    pub(crate) fn start(
+        workload: Workload,
+        processes: usize,
+        pids: Vec<u32>,
+        style: Style,
+        lines_to: OutputStream,
+    ) -> Result<(Recorder, Workers), RunError> {
+        let pace = workload.pace;
+        let start = clock::now().plus(pace.real(pace.sleep));
+        let workers = Workers::start(workload.split(processes, start)?)?;
+        let recorder = Recorder {
+            checker: Checker::new(&workload.holders, workload.tokens()),
+            printer: Printer::new(lines_to, workload.leases()),
+            writer: Writer { style, holders: workload.holders, pace, start },
+            counters: Counters { pool: workload.access.pool, ..Counters::default() },
+            held_over_time: Vec::new(),
+            timeline: TimelineBuilder::default(),
+            pids,
+            causes: BTreeMap::new(),
+            first_error: None,
+        };
+        Ok((recorder, workers))
+    }
+
+    /// Records events until the run's time is over or `stop` returns true. Returns that time.
     ///
     /// # Errors
     /// A worker stopped early, a call was invalid, or the output was closed.
     pub(crate) fn record(
         &mut self,
-        workers: &mut Workers,
-        until: Option<Nanos>,
-        stop: &AtomicBool,
+        workers: &Workers,
+        mut stop: impl FnMut(&Recorder) -> bool,
     ) -> Result<Nanos, RunError> {
+        let pace = self.writer.pace;
+        let until = pace.duration.map(|duration| self.writer.start.plus(pace.real(duration)));
         let mut next_second = self.writer.start.plus(SECOND);
         loop {
             let now = clock::now();
@@ -51,7 +86,7 @@ impl Recorder {
             if self.printer.closed {
                 return Err(RunError::OutputClosed);
             }
-            if stop.load(Ordering::Relaxed) || until.is_some_and(|until| now >= until) {
+            if stop(self) || until.is_some_and(|until| now >= until) {
                 self.printer.flush();
                 return Ok(now);
             }
@@ -61,16 +96,18 @@ impl Recorder {
         }
     }
 
-    /// Processes the last events of the stopped workers, and builds the report.
+    /// Stops the workers, processes their last events, and builds the report.
     ///
     /// # Errors
     /// No holder ever connected.
     pub(crate) fn finish(
         mut self,
-        workers: &Workers,
+        mut workers: Workers,
         end: Nanos,
-        servers: Vec<crate::process::Usage>,
+        system: &str,
     ) -> Result<Report, RunError> {
+        let servers = usage(&self.pids);
+        workers.stop();
         for event in workers.remaining_events(end) {
             self.observe(&event);
         }
@@ -81,7 +118,8 @@ impl Recorder {
         let holders = self.writer.holders.len();
         let lasted = end.since(self.writer.start);
         let verdict = self.checker.finish(end);
-        Ok(Report::new(holders, lasted, &self.counters, verdict, self.held_over_time, servers))
+        let timeline = self.timeline.finish(system, self.writer.pace.scale);
+        Ok(Report::new(holders, lasted, &self.counters, verdict, self.held_over_time, servers, timeline))
     }
 
     fn unreached(&self) -> String {
@@ -108,6 +146,19 @@ impl Recorder {
         }
         self.counters.observe(event);
         self.checker.observe(event);
+        let outcome = match &event.kind {
+            EventKind::Claimed { took, .. } => Outcome::Claimed(*took),
+            EventKind::Extended { took, .. } => Outcome::Extended(*took),
+            EventKind::Lost { .. } => Outcome::Lost,
+            EventKind::ConnectFailed { why, .. }
+            | EventKind::Failed { why, .. }
+            | EventKind::TimedOut { why, .. } => {
+                self.first_error.get_or_insert_with(|| why.clone());
+                Outcome::Failed
+            }
+            _ => return,
+        };
+        self.timeline.record(event.at.since(self.writer.start), outcome);
     }
 
     /// Suppresses repeated connection errors, because every holder keeps retrying.
@@ -126,8 +177,11 @@ impl Recorder {
 
     fn second(&mut self, at: Nanos) {
         let held = self.checker.held(at);
-        let nominal = self.writer.pace.nominal(at.since(self.writer.start));
-        self.held_over_time.push(((nominal.as_secs_f64() * 1_000.0).round() / 1_000.0, held));
+        let real = at.since(self.writer.start);
+        self.held_over_time.push((rounded(self.writer.pace.nominal(real).as_secs_f64()), held));
+        let sample = self.timeline.sample(real);
+        sample.connections = Some(self.counters.connections);
+        sample.rss_bytes = usage(&self.pids).iter().map(|server| server.rss_bytes).reduce(|a, b| a + b);
         self.printer.second(held, self.counters.lost, self.counters.failed());
     }
 }

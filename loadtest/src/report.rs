@@ -10,6 +10,7 @@ use crate::checker::Verdict;
 use crate::history::{Event, EventKind};
 use crate::latency::{Latencies, Quantiles};
 use crate::process::Usage;
+use crate::timeline::Timeline;
 
 /// The counters of a running load test.
 #[derive(Default)]
@@ -92,6 +93,8 @@ pub struct Report {
     pub held_over_time: Vec<(f64, usize)>,
     /// Resource usage of each server that the run started.
     pub servers: Vec<Usage>,
+    /// The course of the run, for `tenure plot`.
+    pub timeline: Timeline,
     /// The duration and call counts, for the text report only.
     #[serde(skip)]
     pub sample_size: SampleSize,
@@ -127,6 +130,7 @@ impl Report {
         verdict: Verdict,
         held_over_time: Vec<(f64, usize)>,
         servers: Vec<Usage>,
+        timeline: Timeline,
     ) -> Report {
         Report {
             leases: verdict.leases,
@@ -142,6 +146,7 @@ impl Report {
             wait_ms: counters.wait.quantiles(),
             held_over_time,
             servers,
+            timeline,
             sample_size: SampleSize {
                 lasted,
                 claims: counters.claim.count(),

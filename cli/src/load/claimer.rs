@@ -3,8 +3,6 @@
 mod juju;
 
 use std::path::PathBuf;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
@@ -14,13 +12,12 @@ use loadtest::workload::{Access, Pace, Workload, check_holder, make_holders};
 use loadtest::{OutputStream, Run, RunError, Style};
 use tenure_client::Endpoint;
 
-use super::{JsonOutput, parse_store, tls_files};
+use super::{JsonOutput, first_signal, parse_store, tls_files};
 use crate::connect::ENDPOINTS_DEFAULT;
 use crate::credentials::CredentialArgs;
-use crate::exit::{Exit, Failure, exit_by_signal};
+use crate::exit::{Exit, Failure};
 use crate::output::say;
 use crate::parse::{self, Endpoints};
-use crate::signals::BlockedSignals;
 use crate::usage::is_given;
 
 /// Run a load test in which holders compete for leases.
@@ -145,9 +142,9 @@ pub(crate) fn run(args: &Claimer) -> Result<Exit, Failure> {
         store: parse_store(args.store.as_deref())?,
         style: if args.quiet { Style::Quiet } else { Style::Verbose },
         lines_to: if json.is_stdout() { OutputStream::Stderr } else { OutputStream::Stdout },
-        stop: stop_on_signal(),
     };
-    let report = match loadtest::run(run) {
+    let signal = first_signal();
+    let report = match loadtest::run(run, || signal.get().is_some()) {
         Err(RunError::OutputClosed) => return Ok(Exit::Done),
         result => result?,
     };
@@ -251,19 +248,4 @@ fn at_port(hosts: &str, scheme: &str, port: u16) -> String {
 
 fn parse_hosts(list: &str) -> Result<Vec<Endpoint>, Failure> {
     Endpoint::parse_list(list).map_err(|error| Failure::usage(format!("--hosts: {error}")))
-}
-
-/// Returns a flag that the first SIGINT or SIGTERM sets, for a graceful stop. A second signal
-/// terminates the process.
-fn stop_on_signal() -> Arc<AtomicBool> {
-    let stop = Arc::new(AtomicBool::new(false));
-    let raised = stop.clone();
-    let signals = BlockedSignals::block();
-    std::thread::spawn(move || {
-        signals.wait();
-        say("stopping; press Ctrl-C again to stop at once");
-        raised.store(true, Ordering::Relaxed);
-        exit_by_signal(signals.wait())
-    });
-    stop
 }

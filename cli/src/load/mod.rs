@@ -1,26 +1,31 @@
-//! `tenure claimer` and `tenure bench`, and the flags that they share. Only these commands use the
+//! The commands that measure the service, and the code that they share. Only these commands use the
 //! crate `loadtest`.
 
 mod bench;
 mod claimer;
+mod plot;
 
 use std::fs::File;
 use std::io::{self, Write};
 use std::path::Path;
+use std::sync::OnceLock;
 
 use clap::Subcommand;
 use loadtest::{RunError, Store, workload};
+use nix::sys::signal::Signal;
 use serde::Serialize;
 use tenure_client::Endpoint;
 
 use crate::credentials::CredentialArgs;
-use crate::exit::{Exit, Failure};
-use crate::output::{json_line, write_out};
+use crate::exit::{Exit, Failure, exit_by_signal};
+use crate::output::{json_line, say, write_out};
+use crate::signals::BlockedSignals;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
     Claimer(Box<claimer::Claimer>),
     Bench(Box<bench::Bench>),
+    Plot(plot::Plot),
 }
 
 impl Command {
@@ -28,6 +33,7 @@ impl Command {
         match self {
             Command::Claimer(args) => claimer::run(args),
             Command::Bench(args) => bench::bench(args),
+            Command::Plot(args) => args.run(),
         }
     }
 }
@@ -85,4 +91,26 @@ impl JsonOutput {
 fn tls_files(flags: &CredentialArgs, endpoints: &[Endpoint]) -> Result<Option<workload::Trust>, Failure> {
     let files = flags.load(endpoints)?.and(flags.files(endpoints)?);
     Ok(files.map(|files| workload::Trust { ca: files.ca, own: files.own.map(|own| (own.cert, own.key)) }))
+}
+
+/// Returns a cell that receives the first SIGINT or SIGTERM, for a graceful stop. A second signal
+/// terminates the process.
+fn first_signal() -> &'static OnceLock<Signal> {
+    static FIRST: OnceLock<Signal> = OnceLock::new();
+    let signals = BlockedSignals::block();
+    std::thread::spawn(move || {
+        let signal = signals.wait();
+        say("stopping; press Ctrl-C again to stop at once");
+        let _ = FIRST.set(signal);
+        exit_by_signal(signals.wait())
+    });
+    &FIRST
+}
+
+/// Creates the folder of `--out`, and checks that it is writable.
+fn create_out(folder: &Path) -> Result<(), Failure> {
+    let created = std::fs::create_dir_all(folder).and_then(|()| tempfile::tempfile_in(folder));
+    created.map(drop).map_err(|error| {
+        Failure::usage(format!("cannot write to --out {}: {error}; use another folder", folder.display()))
+    })
 }

@@ -8,6 +8,7 @@ use serde::Serialize;
 
 use crate::embedded::Protocol;
 use crate::latency::{Latencies, Quantiles};
+use crate::timeline;
 
 /// The results of one service, by name.
 pub type Figures = BTreeMap<&'static str, Figure>;
@@ -157,13 +158,12 @@ pub enum Figure {
     Numbers(#[serde(serialize_with = "each_rounded")] Vec<f64>),
 }
 
-/// Rounds to three decimals. Further digits are noise.
 fn rounded<S: serde::Serializer>(number: &f64, serializer: S) -> Result<S::Ok, S::Error> {
-    serializer.serialize_f64((number * 1_000.0).round() / 1_000.0)
+    serializer.serialize_f64(timeline::rounded(*number))
 }
 
 fn each_rounded<S: serde::Serializer>(numbers: &[f64], serializer: S) -> Result<S::Ok, S::Error> {
-    serializer.collect_seq(numbers.iter().map(|number| (number * 1_000.0).round() / 1_000.0))
+    serializer.collect_seq(numbers.iter().copied().map(timeline::rounded))
 }
 
 impl Figure {

@@ -20,6 +20,7 @@ fn report(counters: &Counters, reasons: &[&str]) -> Report {
         verdict(reasons),
         vec![(1.0, 1), (2.0, 2)],
         vec![server],
+        Default::default(),
     )
 }
 
@@ -82,6 +83,7 @@ fn the_json_has_the_promised_shape() {
         "verdict": "clean", "claim_ms": latency, "extend_ms": latency, "wait_ms": latency,
         "held_over_time": [[1.0, 1], [2.0, 2]],
         "servers": [{"pid": 42, "rss_bytes": 1024, "cpu_seconds": 1.5}],
+        "timeline": {"system": "", "claim_times": [], "samples": []},
     });
     assert_eq!(json, expected);
 }

@@ -1,0 +1,134 @@
+//! The figures of a set of runs: claim time, latency over time, connections and memory.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use crate::RunError;
+use crate::chart::{Axis, Chart, Kind, Series};
+use crate::timeline::{Sample, Timeline, mean};
+
+/// The slowest successful claim that the article quotes for each step of its test: leases, and
+/// milliseconds. Its text does not have the data of its own figure.
+const ARTICLE: [(&str, &[(u32, u32)]); 2] = [
+    ("Juju 2.5.0 (article, slowest quoted)", &[(1_000, 1_652), (2_000, 10_922), (4_000, 35_607)]),
+    (
+        "Juju 2.5.1 (article, slowest quoted)",
+        &[(1_000, 3_547), (2_000, 1_574), (4_000, 5_082), (8_000, 5_122), (16_000, 5_169), (20_000, 6_231)],
+    ),
+];
+
+const TIME: Axis = Axis::Linear("time since the start (s)");
+/// The number of intervals on a latency line, for one run and for several.
+const INTERVALS: (f64, f64) = (120.0, 30.0);
+
+/// Additions to the measured data.
+#[derive(Clone, Debug, Default)]
+pub struct Annotations {
+    /// Whether to show the article's claim times, up to the size of the largest run.
+    pub article: bool,
+    /// The time and description of each fault that the user caused.
+    pub marks: Vec<(Duration, String)>,
+}
+
+/// Returns the figures that have data, with their names.
+pub fn figures(runs: &[Timeline], annotations: &Annotations) -> Vec<(&'static str, Chart)> {
+    let gauge = |title: &str, label, value: fn(&Sample) -> Option<f64>| {
+        let line = |run: &Timeline| {
+            Series::new(
+                &run.system,
+                Kind::Line,
+                run.samples.iter().filter_map(|sample| Some((sample.seconds, value(sample)?))),
+            )
+        };
+        Chart {
+            title: title.to_owned(),
+            x: TIME,
+            y: Axis::Linear(label),
+            series: runs.iter().map(line).collect(),
+        }
+    };
+    let connections =
+        gauge("Client connections", "open connections", |sample| Some(sample.connections? as f64));
+    let memory =
+        gauge("Memory of all servers", "resident memory (MB)", |sample| Some(sample.rss_bytes? as f64 / 1e6));
+    let all = [
+        ("claims", claims(runs, annotations.article)),
+        ("latency", latency(runs, &annotations.marks)),
+        ("connections", connections),
+        ("memory", memory),
+    ];
+    all.into_iter().filter(|(_, chart)| !chart.is_empty()).collect()
+}
+
+/// Writes each figure to `folder` as SVG and PNG, and returns the paths.
+///
+/// # Errors
+/// A file cannot be written.
+pub fn save(figures: &[(&str, Chart)], folder: &Path) -> Result<Vec<PathBuf>, RunError> {
+    let files = figures.iter().flat_map(|(name, chart)| {
+        ["svg", "png"].map(|format| (folder.join(name).with_extension(format), chart))
+    });
+    files.map(|(path, chart)| chart.save(&path).map(|()| path)).collect()
+}
+
+fn claims(runs: &[Timeline], with_article: bool) -> Chart {
+    let line = |run: &Timeline| {
+        Series::new(
+            &run.system,
+            Kind::Line,
+            run.claim_times.iter().map(|group| (group.claims as f64, group.mean_ms)),
+        )
+    };
+    let mut series: Vec<Series> = runs.iter().map(line).collect();
+    if with_article {
+        let most = series.iter().flat_map(|series| &series.points).map(|point| point.0).fold(0.0, f64::max);
+        series.extend(ARTICLE.map(|(name, points)| {
+            let points = points.iter().map(|&(leases, millis)| (f64::from(leases), f64::from(millis)));
+            Series::new(name, Kind::Points, points.filter(|point| point.0 <= most))
+        }));
+    }
+    let title = "Mean claim time as leases are added".to_owned();
+    Chart { title, x: Axis::Linear("successful claims"), y: Axis::Log("claim time (ms)"), series }
+}
+
+/// One run has lines for claims, extends and the slowest call. Several runs have one line each.
+fn latency(runs: &[Timeline], marks: &[(Duration, String)]) -> Chart {
+    let end = runs.iter().flat_map(|run| &run.samples).map(|sample| sample.seconds).fold(1.0, f64::max);
+    let width = (end / if runs.len() == 1 { INTERVALS.0 } else { INTERVALS.1 }).ceil();
+    let summary = |run: &Timeline, suffix: &str, kind, value: fn(&[Sample]) -> Option<f64>| {
+        let intervals = run.samples.chunk_by(|a, b| (a.seconds / width).ceil() == (b.seconds / width).ceil());
+        let points = intervals.filter_map(|samples| Some((samples.last()?.seconds, value(samples)?)));
+        Series::new(format!("{}{suffix}", run.system), kind, points)
+    };
+    let (title, mut series) = if let [run] = runs {
+        (
+            "Latency over time",
+            vec![
+                summary(run, ": claims, mean", Kind::Line, |all| mean(all.iter().map(Sample::claims))),
+                summary(run, ": extends, mean", Kind::Line, |all| mean(all.iter().map(Sample::extends))),
+                summary(run, ": slowest of both", Kind::Line, |all| {
+                    all.iter().filter_map(|one| one.max_ms).reduce(f64::max)
+                }),
+            ],
+        )
+    } else {
+        let both = |all: &[Sample]| mean(all.iter().flat_map(|one| [one.claims(), one.extends()]));
+        (
+            "Mean latency of claims and extends over time",
+            runs.iter().map(|run| summary(run, "", Kind::Line, both)).collect(),
+        )
+    };
+    let faults = runs.iter().flat_map(|run| {
+        [
+            summary(run, ": leases lost", Kind::Events, |all| {
+                all.iter().any(|one| one.lost > 0).then_some(0.0)
+            }),
+            summary(run, ": calls failed", Kind::Events, |all| {
+                all.iter().any(|one| one.failed > 0).then_some(0.0)
+            }),
+        ]
+    });
+    series.extend(faults.filter(|faults| !faults.points.is_empty()));
+    series.extend(marks.iter().map(|(at, text)| Series::new(text, Kind::Events, [(at.as_secs_f64(), 0.0)])));
+    Chart { title: title.to_owned(), x: TIME, y: Axis::Log("latency (ms)"), series }
+}

@@ -1,0 +1,140 @@
+//! Parses the lines of `tenure claimer` and of the article's tool, in both styles (see `lines`).
+//!
+//! Other text is skipped, also in front of an event, so a page that quotes lines is a valid log.
+
+use std::time::Duration;
+
+use input::duration::GoDuration;
+
+use super::Input;
+use crate::timeline::{Outcome, TimelineBuilder};
+
+/// Latencies are rounded to milliseconds, and a logarithmic axis cannot show `0s`. This is the most
+/// that it can stand for.
+const ZERO_LATENCY: Duration = Duration::from_micros(500);
+
+#[derive(Debug, PartialEq)]
+enum Line {
+    /// A call that ended at this time.
+    Call(Duration, Outcome),
+    /// A change of the number of connections at this time.
+    Connections(Duration, i64),
+    /// An event whose time or latency cannot be read.
+    Damaged,
+}
+
+pub(super) fn read(text: &str, name: &str) -> Input {
+    let (mut timeline, mut changes, mut damaged_lines) = (TimelineBuilder::default(), Vec::new(), Vec::new());
+    for (number, line) in (1..).zip(text.lines().flat_map(|line| line.split('\r'))) {
+        let words: Vec<&str> = line.split_whitespace().collect();
+        match (0..words.len()).find_map(|start| parse(&words[start..])) {
+            Some(Line::Call(at, outcome)) => timeline.record(at, outcome),
+            Some(Line::Connections(at, change)) => changes.push((at, change)),
+            Some(Line::Damaged) => damaged_lines.push(number),
+            None => {}
+        }
+    }
+    changes.sort_by_key(|(at, _)| *at);
+    let mut open = 0_u64;
+    for (at, change) in changes {
+        open = open.saturating_add_signed(change);
+        timeline.sample(at).connections = Some(open);
+    }
+    let mut timeline = timeline.finish(name, 1.0);
+    let mut latest = None;
+    for sample in &mut timeline.samples {
+        latest = sample.connections.or(latest);
+        sample.connections = latest;
+    }
+    Input { timelines: vec![timeline], damaged_lines }
+}
+
+/// Parses the event that starts at the first word, if there is one.
+fn parse(words: &[&str]) -> Option<Line> {
+    let [stamp, verb, rest @ ..] = words else { return None };
+    // Concatenated files have a byte-order mark at the start of each part.
+    let stamp = stamp.trim_start_matches('\u{feff}');
+    if !stamp.strip_suffix('s')?.ends_with(|c: char| c.is_ascii_digit()) {
+        return None;
+    }
+    let call = |outcome: Option<Outcome>| Some(Line::Call(duration(stamp)?, outcome?));
+    let has_failed = || rest.windows(2).any(|pair| matches!(pair, ["failed", "in"] | ["timed", "out"]));
+    let line = match *verb {
+        "claimed" => call(latency(rest).map(Outcome::Claimed)),
+        "extended" => call(latency(rest).map(Outcome::Extended)),
+        "lost" => call(latency(rest).and(Some(Outcome::Lost))),
+        "claim" | "extend" | "blocking" if has_failed() => call(Some(Outcome::Failed)),
+        "connected" => duration(stamp).map(|at| Line::Connections(at, 1)),
+        "connection" if rest.contains(&"lost,") => duration(stamp).map(|at| Line::Connections(at, -1)),
+        _ => return None,
+    };
+    Some(line.unwrap_or(Line::Damaged))
+}
+
+/// The duration after the last `in`. An earlier one would be part of a name.
+fn latency(words: &[&str]) -> Option<Duration> {
+    let took = duration(words.windows(2).rfind(|pair| pair[0] == "in")?[1].trim_end_matches(','))?;
+    Some(if took.is_zero() { ZERO_LATENCY } else { took })
+}
+
+/// Go ends every duration with `s`. So `47m` is a truncated `47ms`, not 47 minutes.
+fn duration(word: &str) -> Option<Duration> {
+    GoDuration::parse(word).ok().filter(|_| word.ends_with('s'))?.unsigned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::history::{Call, Event, EventKind, Nanos};
+    use crate::lines::{OutputLine, Style, Writer};
+    use crate::workload::Pace;
+
+    #[test]
+    fn printed_lines_are_read_back_in_both_styles() {
+        let (at, took, held) =
+            (Duration::from_secs(3), Duration::from_millis(91_990), Duration::from_secs(7));
+        let call = |outcome| Some(Line::Call(at, outcome));
+        let why = || "no answer in 5s".to_owned();
+        for style in [Style::Quiet, Style::Verbose] {
+            let writer = Writer {
+                style,
+                holders: vec!["log in 2s /0".into()],
+                pace: Pace::of_ttl(held),
+                start: Nanos(0),
+            };
+            for (kind, expected) in [
+                (EventKind::Claimed { token: 1, until: Nanos(0), took }, call(Outcome::Claimed(took))),
+                (
+                    EventKind::Extended { token: 1, until: Nanos(0), held, took },
+                    call(Outcome::Extended(took)),
+                ),
+                (EventKind::Lost { held, took }, call(Outcome::Lost)),
+                (EventKind::Failed { call: Call::Claim, took, why: why() }, call(Outcome::Failed)),
+                (EventKind::Failed { call: Call::Wait, took, why: why() }, call(Outcome::Failed)),
+                (EventKind::TimedOut { call: Call::Extend, took, why: why() }, call(Outcome::Failed)),
+                (EventKind::Connected { took, pid: 1, number: 1 }, Some(Line::Connections(at, 1))),
+                (EventKind::Disconnected, Some(Line::Connections(at, -1))),
+                (EventKind::Denied { took }, None),
+                (EventKind::Waited { took }, None),
+            ] {
+                let line = writer.line(&Event { at: Nanos(0).plus(at), holder: 0, kind });
+                let text = line.map_or_else(
+                    String::new,
+                    |(OutputLine::Out(text) | OutputLine::Err(text) | OutputLine::Both(text))| text,
+                );
+                assert_eq!(parse(&text.split_whitespace().collect::<Vec<_>>()), expected, "{text}");
+            }
+        }
+    }
+
+    #[test]
+    fn damaged_lines_are_reported_and_not_guessed() {
+        let input = read(
+            "it claimed a/0 in 1s\n> 1.0s claimed a/0 in 0s\n2,5s claimed a/0 in 1s\n3.0s claimed a/0 in 47m",
+            "",
+        );
+        assert_eq!(input.damaged_lines, [3, 4]);
+        let [sample] = input.timelines[0].samples[..] else { panic!("{input:?}") };
+        assert_eq!(sample.claims(), (1, Some(0.5)));
+    }
+}
