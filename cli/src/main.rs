@@ -8,7 +8,7 @@
 //!   watch_commands   watch, history, check
 //!   admin_commands   transfer, revoke, pin, unpin
 //!   docs             completions, man
-//!   load             claimer, bench
+//!   load             claimer, bench, plot, compare
 //! ```
 //!
 //! The commands share these:

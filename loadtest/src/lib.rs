@@ -13,7 +13,8 @@
 //! connection per holder. Unlike that tool, it retries failed calls and verifies the run before it
 //! reports results: see [`checker`].
 //!
-//! The module `bench` has benchmarks of one property each.
+//! The module `bench` has benchmarks of one property each. `compare` runs the load test against
+//! several systems, and `plot` draws the results.
 //!
 //! The logic is pure: `workload`, `lines`, `checker`, `report`, and `holder` apart from its sleeps.
 //! Processes, clocks and sockets are in `workers`, `runner`, `embedded`, `clock`, `process` and
@@ -25,6 +26,7 @@ pub mod bench;
 pub mod chart;
 pub mod checker;
 mod clock;
+pub mod compare;
 mod connector;
 pub mod credential;
 mod embedded;

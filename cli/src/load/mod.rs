@@ -3,6 +3,7 @@
 
 mod bench;
 mod claimer;
+mod compare;
 mod plot;
 
 use std::fs::File;
@@ -26,6 +27,7 @@ pub(crate) enum Command {
     Claimer(Box<claimer::Claimer>),
     Bench(Box<bench::Bench>),
     Plot(plot::Plot),
+    Compare(compare::Compare),
 }
 
 impl Command {
@@ -34,6 +36,7 @@ impl Command {
             Command::Claimer(args) => claimer::run(args),
             Command::Bench(args) => bench::bench(args),
             Command::Plot(args) => args.run(),
+            Command::Compare(args) => args.run(),
         }
     }
 }

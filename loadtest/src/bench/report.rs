@@ -17,8 +17,8 @@ pub type Figures = BTreeMap<&'static str, Figure>;
 #[derive(Clone, Debug, Serialize)]
 pub struct Environment {
     version: &'static str,
-    build: &'static str,
-    processors: usize,
+    pub(crate) build: &'static str,
+    pub(crate) processors: usize,
     pub(super) own_node: bool,
     tls: bool,
     #[serde(rename = "door")]
