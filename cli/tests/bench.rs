@@ -69,7 +69,7 @@ fn failover_loses_no_lease() {
         ),
         "{text}"
     );
-    assert_are_times(&report, &["gap_ms"]);
+    assert_are_times(&report, &["gap_ms", "new_leader_ms"]);
     assert_eq!(report["results"]["tenure"]["lost"], 0, "{report}");
 }
 
@@ -225,4 +225,32 @@ fn etcd_is_compared_or_reported_missing() {
         assert_is_sound(&report, "etcd");
         assert!(report["ratio"].as_f64() > Some(0.0), "{report}");
     }
+}
+
+#[test]
+fn store_is_compared_with_rows() {
+    for bench in ["extend", "claim"] {
+        let args = [bench, "--holders", "10", "--seconds", "1", "--runs", "1"];
+        let (_, report) =
+            measured(&[&args[..], &["--store", "postgres", "--vs", "postgres", "--pool", "4"]].concat());
+        assert!(report["setting"]["store"].is_string() && report["ratio"].as_f64() > Some(0.0), "{report}");
+        // The three processes are two servers and PostgreSQL.
+        assert_eq!(report["run"]["members"], 2);
+        assert_is_sound(&report, "tenure");
+        let [lost, errors, cpu] =
+            figures(&report, "postgres-rows", ["lost", "errors", "server_cpu_us_per_op"]);
+        assert!(lost == 0.0 && errors == 0.0 && cpu > 0.0, "{report}");
+    }
+}
+
+#[test]
+fn store_failover_loses_no_lease_and_leaves_no_schema() {
+    let postgres = database::temporary::Server::start().expect("PostgreSQL starts");
+    let (_, report) = measured(&["failover", "--leases", "200", "--runs", "2", "--store", &postgres.url()]);
+    assert_are_times(&report, &["gap_ms", "new_leader_ms"]);
+    assert_eq!(report["results"]["tenure"]["lost"], 0, "{report}");
+    assert_eq!(
+        postgres.psql("SELECT nspname FROM pg_namespace WHERE nspname LIKE 'tenure%'").expect("a list"),
+        ""
+    );
 }

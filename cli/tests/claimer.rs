@@ -257,3 +257,29 @@ fn unreachable_server_is_reported_once() {
         "six holders, one cause: {stderr}"
     );
 }
+
+#[test]
+fn runs_on_postgresql_are_clean() {
+    let postgres = database::temporary::Server::start().expect("PostgreSQL starts");
+    let url = postgres.url_for("postgres:sesame");
+    let load = ["--leases", "20", "--processes", "2", "--renewtime", "1s", "--duration", "6s", "--json", "-"];
+    for (target, system) in [("--embedded", "tenure-postgres"), ("--target=postgres-rows", "postgres-rows")] {
+        let (json, stderr) = run(&[&[target, "--store", &url], &load[..]].concat());
+        assert!(json["verdict"] == "clean" && json["held"] == 20 && json["lost"] == 0, "{stderr}");
+        assert_eq!(json["timeline"]["system"], system);
+        assert!(!format!("{json}{stderr}").contains("sesame"));
+    }
+    assert_eq!(postgres.psql("SELECT count(*) FROM tenure.leaseholders").expect("a count"), "20");
+}
+
+#[test]
+fn invalid_store_is_rejected_without_its_password() {
+    for args in [
+        &["--store", "postgres"][..],
+        &["--target", "postgres-rows"],
+        &["--embedded", "--store", "mysql://me:sesame@localhost"],
+    ] {
+        let (code, stderr) = beside_others(0, args);
+        assert!(code == Some(2) && stderr.contains("--store") && !stderr.contains("sesame"), "{stderr}");
+    }
+}

@@ -28,11 +28,11 @@ pub(crate) fn version() -> Result<String, RunError> {
             "{program} cannot be run ({error}): install it (on Debian: apt-get install {package})"
         ))
     };
+    let output = Command::new("etcd").arg("--version").output();
+    let output = output.map_err(|error| missing("etcd", "etcd-server", &error))?;
     // `setpriv` makes etcd exit if the benchmark is killed.
     let setpriv = Command::new("setpriv").arg("--version").output();
     setpriv.map_err(|error| missing("setpriv", "util-linux", &error))?;
-    let output = Command::new("etcd").arg("--version").output();
-    let output = output.map_err(|error| missing("etcd", "etcd-server", &error))?;
     let output = String::from_utf8_lossy(&output.stdout).into_owned();
     let version = output.lines().find_map(|line| line.strip_prefix("etcd Version: "));
     Ok(format!("etcd {} x3", version.unwrap_or("of unknown version").trim()))

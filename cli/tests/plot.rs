@@ -1,0 +1,166 @@
+//! `tenure plot` and `tenure compare`, with real servers. Speed is not tested.
+
+#![allow(clippy::unwrap_used, reason = "tests panic on unexpected errors")]
+
+use std::fs;
+use std::process::{Command, Stdio};
+
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+const LOG: &str = r#"Some text, in which a lease was claimed in 5s.
+   1.250s claimed  a0001/0 in 1.2s
+   2.500s claimed  a0002/1 in 800µs
+  31.300s extended a0001/0 held for 30s in 40ms
+...
+ 125.000s lost     a0002/1 after 2m2s in 1m32.5s
+ 130.000s claim of "a0002" for "a0002/2" failed in 5s: lease operation timed out
+"#;
+
+/// A working directory.
+struct Folder(TempDir);
+
+impl Folder {
+    fn new() -> Folder {
+        Folder(tempfile::tempdir().unwrap())
+    }
+
+    fn command(&self, line: &str) -> Command {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_tenure"));
+        command.args(line.split(' ')).current_dir(self.0.path()).stdin(Stdio::null());
+        command
+    }
+
+    /// Checks the exit code. Returns stdout after a success, and otherwise stderr.
+    fn run(&self, line: &str, code: i32) -> String {
+        let output = self.command(line).output().unwrap();
+        assert_eq!(output.status.code(), Some(code), "{line}: {output:?}");
+        String::from_utf8(if code == 0 { output.stdout } else { output.stderr }).unwrap()
+    }
+
+    fn json(&self, line: &str) -> Value {
+        serde_json::from_str(&self.run(line, 0)).unwrap()
+    }
+
+    fn write(&self, file: &str, bytes: impl AsRef<[u8]>) {
+        fs::write(self.0.path().join(file), bytes).unwrap();
+    }
+
+    fn read(&self, file: &str) -> String {
+        String::from_utf8_lossy(&fs::read(self.0.path().join(file)).unwrap()).into_owned()
+    }
+}
+
+#[test]
+fn log_lines_are_counted_however_the_file_was_saved() {
+    let folder = Folder::new();
+    for log in [
+        LOG.to_owned(),
+        format!("\u{feff}{}", LOG.replace('\n', "\r\n")),
+        LOG.replace('\n', "\r"),
+        LOG.replace(' ', "\u{a0}"),
+    ] {
+        folder.write("log", log);
+        assert_eq!(
+            folder.json("plot --counts log"),
+            json!({"claimed": 2, "extended": 1, "lost": 1, "failed": 1})
+        );
+    }
+}
+
+#[test]
+fn figures_mark_faults_and_omit_missing_data() {
+    let folder = Folder::new();
+    folder.write("log", LOG);
+    let files = ["plots/claims.svg", "plots/claims.png", "plots/latency.svg", "plots/latency.png"];
+    assert_eq!(folder.json("plot log --name <b> --mark 1m=restart --json"), json!({"files": files}));
+    let latency = folder.read("plots/latency.svg");
+    for text in ["&lt;b&gt;: leases lost", "calls failed", "restart", "(ms)", "(s)"] {
+        assert!(latency.contains(text), "{text}");
+    }
+    assert!(folder.read("plots/claims.png").starts_with("\u{fffd}PNG\r\n"));
+}
+
+#[test]
+fn unusable_input_is_a_usage_error() {
+    let folder = Folder::new();
+    let inputs: [(&[u8], &str); 4] = [
+        (b"", "no calls"),
+        (b"{\"timeline\":", "line 1"),
+        (b"{\"bench\":\"claim\"}", "timeline"),
+        (b"\xff\xfe1\0", "UTF-16"),
+    ];
+    for (bytes, cause) in inputs {
+        folder.write("input.txt", bytes);
+        let stderr = folder.run("plot input.txt", 2);
+        assert!(stderr.contains("input.txt") && stderr.contains(cause), "{stderr}");
+    }
+    folder.write("log", LOG);
+    for line in ["plot missing", "plot log --mark soon", "plot log log --name one", "plot log --out log"] {
+        folder.run(line, 2);
+    }
+    assert!(!folder.0.path().join("plots").exists());
+}
+
+#[test]
+fn log_and_json_of_one_run_have_equal_counts() {
+    let folder = Folder::new();
+    folder.write(
+        "log",
+        folder.run("claimer --embedded --leases 5 --renewtime 500ms --duration 4s --json run.json", 0),
+    );
+    let counts = folder.json("plot --counts run.json");
+    assert!(counts["claimed"] == 5 && counts["extended"].as_u64() > Some(0), "{counts}");
+    assert_eq!(folder.json("plot --counts log"), counts);
+}
+
+#[test]
+fn comparison_writes_a_complete_report() {
+    let folder = Folder::new();
+    let data = folder.json("compare --leases 20 --ttl 6 --processes 2 --out . --json");
+    let (page, figure, summary) =
+        (folder.read("index.html"), folder.read("claims.svg"), folder.read("summary.csv"));
+    for (at, id) in ["raft-1", "raft-3", "tenure-postgres", "postgres-rows", "etcd"].into_iter().enumerate() {
+        let result = &data["systems"][at];
+        assert!(result["system"] == id && result["held"] == 20 && result["verdict"] == "clean", "{result}");
+        let title = result["timeline"]["system"].as_str().unwrap();
+        assert!(page.contains(title) && figure.contains(title), "{title}");
+        assert!(summary.lines().nth(at + 1).unwrap().starts_with(id), "{summary}");
+    }
+    for link in ["src=\"", "href=\""].iter().flat_map(|start| page.split(start).skip(1)) {
+        assert!(!folder.read(link.split('"').next().unwrap()).is_empty());
+    }
+    assert_eq!(page.matches("<img").count(), 4);
+    for csv in ["claims.csv", "timeline.csv"].map(|file| folder.read(file)) {
+        let mut cells = csv.lines().skip(1).flat_map(|line| line.split(',').skip(1));
+        assert!(cells.all(|cell| cell.is_empty() || cell.parse::<f64>().is_ok()), "{csv}");
+    }
+    assert!(folder.read("commands.txt").contains(data["command"].as_str().unwrap()));
+    folder.run("plot data.json --article --out again.svg", 0);
+    assert_eq!(folder.read("again.svg"), figure);
+}
+
+#[test]
+fn ramp_stops_when_calls_fail() {
+    let folder = Folder::new();
+    let mut compare = folder.command("compare --systems raft-1 --leases 5000 --processes 2 --out .");
+    let output = compare.env("TENURE_LIMITS_CONNECTIONS", "64").output().unwrap();
+    assert_eq!(output.status.code(), Some(1), "{output:?}");
+    let data: Value = serde_json::from_str(&folder.read("data.json")).unwrap();
+    let result = &data["systems"][0];
+    assert!(result["stopped"].is_string() && result["errors"].as_u64() >= Some(10), "{result}");
+    assert!(folder.read("latency.svg").contains("calls failed"));
+}
+
+#[test]
+fn missing_peer_is_reported_before_any_run() {
+    let folder = Folder::new();
+    let output =
+        folder.command("compare --systems raft-1,etcd").env("PATH", folder.0.path()).output().unwrap();
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(3), "{stderr}");
+    assert!(
+        stderr.contains("apt-get install etcd-server") && stderr.contains("--systems raft-1\n"),
+        "{stderr}"
+    );
+}
