@@ -128,11 +128,7 @@ export class LeaseList {
     const inUse = this.#namespaces.map(({ namespace }) => namespace);
     const options = [...new Set([this.#context.identity.namespace ?? "", ...inUse, chosen])].map(
       (value) =>
-        html(
-          "option",
-          { value, "data-key": value, selected: value === chosen },
-          value || "All namespaces",
-        ),
+        html("option", { value, "data-key": value, selected: value === chosen }, value || "All"),
     );
     render(this.#namespaceSelect, ...options);
   }
