@@ -59,11 +59,14 @@ impl<E: Engine> Driver<E> {
             if before.leads && (!leadership.leads || leadership.term != before.term) {
                 self.stop_leading();
             }
-            if leadership.leads && (!before.leads || leadership.term != before.term) {
-                self.begin_leading(now);
-            } else if !leadership.leads {
+            // A follower can become the leader between two steps. Its sync requests must end then
+            // too, because only a follower handles their responses.
+            if !leadership.leads || matches!(Role::of(before, self.me), Role::Follower(_)) {
                 let due = self.waiters.register(leadership.term, &mut self.shared.state().queue);
                 send_all(due);
+            }
+            if leadership.leads && (!before.leads || leadership.term != before.term) {
+                self.begin_leading(now);
             }
         }
         if leadership.leads && self.clock.is_none() {
