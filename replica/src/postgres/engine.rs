@@ -29,9 +29,10 @@ type OnDropped = fn(oneshot::Canceled) -> ProposeResult;
 impl<W: World> Engine for PostgresEngine<W> {
     type ProposeFuture = UnwrapOrElse<oneshot::Receiver<ProposeResult>, OnDropped>;
 
-    /// An entry costs one commit, far less than in Raft. A longer delay would limit a few dozen
-    /// holders to fewer extends than a transaction for each extend achieves.
-    const ENTRY_DELAY: BatchDelay = BatchDelay::new(Ttl::from_millis(1), 32, 128);
+    /// A commit is faster than Raft's, so fewer commands collect during it, and the delay must start
+    /// with smaller entries. It also ends sooner: otherwise a few dozen holders would get fewer
+    /// extends than with a transaction for each.
+    const ENTRY_DELAY: BatchDelay = BatchDelay::new(Ttl::from_millis(2), 8, 64);
 
     fn leadership(&self) -> Leadership {
         self.context.leadership()
