@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Evidence, Finding, MS};
-use crate::history::{Answer, Call, Change, Fact};
+use crate::history::{Answer, Call, Change, Event, Fact};
 
 /// **H3.** All members show the same log, with each change once and in order. An acknowledged call
 /// appears in it exactly once. A refused or unavailable call has no effect. A call with an unknown
@@ -56,13 +56,14 @@ fn acknowledged(evidence: &Evidence<'_>, finding: &mut Finding) {
     let watched = watched.filter(|op| op.claims()).map(|op| op.invoked).max().unwrap_or(0);
     let last = evidence.log[last.granted].index;
     let recovered = evidence.recovered.last().copied().unwrap_or(0);
+    let unobserved = unobserved_grants(evidence);
     for op in evidence.ops.iter().filter(|op| evidence.at(op.invoked) >= recovered) {
         let Some((answer, returned)) = op.answer else { continue };
         match (answer, &op.invoke.call) {
             (Answer::Granted { token }, _) => {
                 finding.count();
-                let grant = evidence.grants.get(token);
-                if grant.is_none_or(|grant| grant.lease != op.invoke.lease) && token <= highest {
+                let lease = evidence.grants.get(token).map(|grant| &grant.lease).or(unobserved.get(token));
+                if lease.is_none_or(|lease| *lease != op.invoke.lease) && token <= highest {
                     let message = format!("token {token} was acknowledged, but is not in the observed log");
                     finding.broken(returned, last, message);
                 }
@@ -90,6 +91,19 @@ fn acknowledged(evidence: &Evidence<'_>, finding: &mut Finding) {
             _ => {}
         }
     }
+}
+
+/// The leases of the grants whose start no watch delivered, by token. A database failover restarts
+/// all watches at once, so only its end may show that such a grant was in the log.
+fn unobserved_grants<'a>(evidence: &Evidence<'a>) -> BTreeMap<u64, &'a str> {
+    let later = evidence.records.iter().skip_while(|record| !matches!(record.what, Fact::Failover(_)));
+    let ends = later.filter_map(|record| match &record.what {
+        Fact::Event(Event { lease, change: Change::Ended { token, .. }, .. }) => {
+            Some((*token, lease.as_str()))
+        }
+        _ => None,
+    });
+    ends.filter(|(token, _)| !evidence.grants.contains_key(token)).collect()
 }
 
 /// Every grant has a call that won it, and no call won two.

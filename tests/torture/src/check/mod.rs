@@ -19,6 +19,9 @@
 //!
 //! Each rule maps the evidence to a [`Finding`] in O(n log n). It also counts the facts that it
 //! checked, because a rule that checked nothing proves nothing. The audit log is not checked.
+//!
+//! A database failover that loses commits splits a history into two branches. The rules then apply
+//! to each branch (`fork.rs`).
 
 mod durable;
 mod early;
@@ -26,6 +29,7 @@ mod evidence;
 mod exclusive;
 mod fault_periods;
 mod fencing;
+mod fork;
 mod late;
 mod linear;
 mod liveness;
@@ -38,6 +42,7 @@ pub use evidence::{Evidence, HistoryError};
 pub use report::Report;
 
 use crate::history::{Nanos, Record};
+use fork::Fork;
 
 pub(crate) const MS: Nanos = 1_000_000;
 pub(crate) const SECOND: Nanos = 1_000 * MS;
@@ -134,6 +139,15 @@ impl Finding {
     pub(crate) fn broken(&mut self, first: usize, second: usize, message: String) {
         self.broken.get_or_insert(Violation { message, first, second });
     }
+
+    /// Combines two findings of one rule. They check many of the same facts, so `checked` is no sum.
+    fn merge(self, other: Finding) -> Finding {
+        Finding {
+            checked: self.checked.max(other.checked),
+            broken: self.broken.or(other.broken),
+            excused: self.excused + other.excused,
+        }
+    }
 }
 
 /// The results of all rules.
@@ -159,6 +173,17 @@ impl Verdict {
 
 type RuleCheck = fn(&Evidence<'_>) -> Finding;
 
+const RULES: [(Rule, RuleCheck); 8] = [
+    (Rule::H1Exclusive, exclusive::exclusive),
+    (Rule::H2Fencing, fencing::fencing),
+    (Rule::H3Durable, durable::durable),
+    (Rule::H4Early, early::early),
+    (Rule::H5Late, late::late),
+    (Rule::H6Linear, linear::linear),
+    (Rule::H7Waiters, waiters::waiters),
+    (Rule::H8Liveness, liveness::liveness),
+];
+
 /// Sorts the records of all processes by time, as [`check`] requires.
 pub fn order(records: &mut [Record]) {
     records.sort_by_key(|record| record.at);
@@ -170,15 +195,24 @@ pub fn order(records: &mut [Record]) {
 /// The history is malformed, for example by a response without a call.
 pub fn check(records: &[Record], limits: Limits) -> Result<Verdict, HistoryError> {
     let evidence = Evidence::new(records, limits)?;
-    let rules: [(Rule, RuleCheck); 8] = [
-        (Rule::H1Exclusive, exclusive::exclusive),
-        (Rule::H2Fencing, fencing::fencing),
-        (Rule::H3Durable, durable::durable),
-        (Rule::H4Early, early::early),
-        (Rule::H5Late, late::late),
-        (Rule::H6Linear, linear::linear),
-        (Rule::H7Waiters, waiters::waiters),
-        (Rule::H8Liveness, liveness::liveness),
-    ];
-    Ok(Verdict { findings: rules.into_iter().map(|(rule, check)| (rule, check(&evidence))).collect() })
+    let Some(fork) = Fork::first(&evidence) else {
+        return Ok(Verdict { findings: RULES.map(|(rule, check)| (rule, check(&evidence))).into() });
+    };
+    let (lost, surviving) = (fork.lost_branch(), fork.surviving_branch());
+    let before = Evidence::new(&lost.records, limits)?;
+    // The surviving branch contains the later failovers.
+    let after = check(&surviving.records, limits)?;
+    let findings = RULES.into_iter().zip(after.findings).map(|((rule, check), (_, after))| {
+        let after = surviving.locate(after);
+        let finding = match rule {
+            // Tokens must rise across both branches.
+            Rule::H2Fencing => check(&evidence),
+            // These rules need the end of the run, which the lost branch lacks.
+            Rule::H5Late | Rule::H8Liveness => after,
+            Rule::H3Durable => lost.locate(check(&before)).merge(after).merge(fork.separation()),
+            _ => lost.locate(check(&before)).merge(after),
+        };
+        (rule, finding)
+    });
+    Ok(Verdict { findings: findings.collect() })
 }

@@ -52,7 +52,8 @@ impl<'a> Report<'a> {
         let lease = leases[violation.second].or(leases[violation.first]);
         let near = |index: &usize| {
             let what = &self.records[*index].what;
-            matches!(what, Fact::Fault(_) | Fact::Leader(_)) || (lease.is_some() && leases[*index] == lease)
+            matches!(what, Fact::Fault(_) | Fact::Failover(_) | Fact::Leader(_))
+                || (lease.is_some() && leases[*index] == lease)
         };
         let mut shown = BTreeSet::new();
         for index in [violation.first, violation.second] {

@@ -17,6 +17,7 @@
 //!   would lapse without a renewal.
 //! * A doubt is stamped when the belief was last observed, or before the release is sent.
 //! * An event is stamped after the watch delivered it.
+//! * A failover is stamped after the old primary has stopped, and before the standby is promoted.
 //! * A lease is identified by a single name. A client's name is also its holder name, and a
 //!   restarted client gets a new one.
 
@@ -65,6 +66,8 @@ pub enum Fact {
     Fault(Fault),
     /// An operator recovered the cluster manually, which may lose grants.
     Recovered(Recovery),
+    /// A standby replaces the primary of the PostgreSQL store.
+    Failover(Failover),
 }
 
 /// The start of a call.
@@ -226,7 +229,7 @@ pub struct ClientExit {
 pub struct Event {
     /// The member that delivered it.
     pub member: u64,
-    /// The watch at that member. A resumed watch keeps its number.
+    /// The watch at that member. A resumed watch keeps its number, unless it was `compacted`.
     pub watch: u64,
     /// The change's revision.
     pub revision: u64,
@@ -319,6 +322,23 @@ pub struct Fault {
 pub struct Recovery {
     /// Its kind: `restore`, `sole_survivor` or `torn_tail`.
     pub how: String,
+}
+
+/// A failover of the database.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Failover {
+    /// The commits that the standby lacks. A synchronous standby lacks none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lost: Option<LostCommits>,
+}
+
+/// The point at which a standby stopped receiving commits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LostCommits {
+    /// The standby has every commit from before this time, and no later one.
+    pub since: Nanos,
+    /// The last revision that the standby has.
+    pub after: u64,
 }
 
 fn is_false(flag: &bool) -> bool {

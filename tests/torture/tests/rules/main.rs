@@ -4,5 +4,6 @@
 mod beliefs;
 mod calls;
 mod clusters;
+mod failovers;
 mod naive;
 mod script;

@@ -8,6 +8,8 @@
 //!   4    m1 sees 1 a granted 7 c1 [unconfirmed]
 //!   990  m1 sees 2 a ended 7 expired
 //!   500  fault 1 kill on [beyond]                    beyond: a clock error above rho
+//!   600  failover [lost after 1 since 300]           the standby's last revision, and its time
+//!   700  m1 resumes 101 b granted 20 c2              like `sees`, by a watch after `compacted`
 //! ```
 
 use torture::check::{Finding, Limits, Report, Rule, Verdict, check, order};
@@ -77,9 +79,9 @@ fn line(line: &str) -> Vec<Record> {
             why: why.into(),
         }),
         [client, "gone"] => Fact::Gone(ClientExit { client: client.into() }),
-        [member, "sees", revision, lease, ref change @ ..] => Fact::Event(Event {
+        [member, verb @ ("sees" | "resumes"), revision, lease, ref change @ ..] => Fact::Event(Event {
             member: number(&member[1..]),
-            watch: 1,
+            watch: if verb == "sees" { 1 } else { 2 },
             revision: number(revision),
             lease: lease.into(),
             change: change_of(change),
@@ -104,6 +106,10 @@ fn line(line: &str) -> Vec<Record> {
             beyond_rho: !beyond.is_empty(),
         }),
         ["recovered", how] => Fact::Recovered(Recovery { how: how.into() }),
+        ["failover"] => Fact::Failover(Failover { lost: None }),
+        ["failover", "lost", "after", after, "since", since] => Fact::Failover(Failover {
+            lost: Some(LostCommits { since: number(since) * MS, after: number(after) }),
+        }),
         _ => return call(at, &words),
     };
     vec![Record { at, what }]
