@@ -9,6 +9,11 @@ pub(crate) fn now() -> Nanos {
     read(ClockId::CLOCK_MONOTONIC)
 }
 
+/// A random seed that differs between runs.
+pub(crate) fn seed() -> u64 {
+    now() % 1_000_000_000
+}
+
 /// Reads a clock through libc, so that libfaketime applies.
 pub(crate) fn read(id: ClockId) -> Nanos {
     let Ok(time) = clock_gettime(id) else { return 0 };

@@ -22,7 +22,7 @@ use std::time::{Duration, Instant};
 use clap::{Parser, Subcommand};
 use tokio::signal::unix::{SignalKind, signal};
 
-use rig::{Cuts, Kind, Length, Run, RunOutcome, Scenario};
+use rig::{Cuts, Kind, Length, Postgres, Run, RunOutcome, Scenario};
 
 /// The rig itself failed.
 pub(crate) const EXIT_RIG: i32 = 3;
@@ -73,6 +73,7 @@ enum Command {
         file: PathBuf,
     },
     Cuts(Cuts),
+    Postgres(Postgres),
     /// List the nemeses.
     Nemeses,
     /// List the scenarios.
@@ -89,6 +90,9 @@ fn main() -> ExitCode {
         Some(Command::Cuts(cuts)) => listen_for_signals()
             .map_err(rig::RunError::from)
             .and_then(|()| rig::run_cuts(cuts, &program(cuts.tenure.as_ref())?)),
+        Some(Command::Postgres(postgres)) => listen_for_signals()
+            .map_err(rig::RunError::from)
+            .and_then(|()| rig::run_postgres(postgres, &program(postgres.tenure.as_ref())?)),
         Some(Command::Nemeses) => {
             Kind::ALL.iter().for_each(|kind| println!("{:<12} {}", kind.word(), kind.doc()));
             Ok(RunOutcome::Clean)
@@ -144,7 +148,7 @@ fn torture(cli: &Cli, kinds: Vec<Kind>) -> Result<RunOutcome, rig::RunError> {
         (None, None) => Length::For(Duration::from_secs(cli.seconds)),
     };
     let tenure = program(cli.tenure.as_ref())?;
-    let seed = cli.seed.unwrap_or_else(|| clock::now() % 1_000_000_000);
+    let seed = cli.seed.unwrap_or_else(clock::seed);
     let mut run = Run { tenure, members: cli.members, seed, kinds, length, keep: cli.keep.clone() };
     if cli.scenarios || !cli.scenario.is_empty() {
         return scenarios(cli, &run);

@@ -1,7 +1,7 @@
 //! Starts and stops client processes in the clients' network namespace.
 
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Child;
 use std::time::{Duration, Instant};
 
@@ -51,6 +51,8 @@ const LAST_CALLS: Duration = Duration::from_secs(20);
 /// A running client process.
 pub(crate) struct Clients {
     pub(crate) number: u64,
+    /// The file of its history.
+    pub(crate) history: PathBuf,
     child: Child,
 }
 
@@ -84,8 +86,9 @@ impl Clients {
         ] {
             command.arg(flag).arg(value.to_string());
         }
-        command.arg("--history").arg(folder.join(format!("clients-{number}.jsonl")));
-        Ok(Clients { number, child: command.spawn()? })
+        let history = folder.join(format!("clients-{number}.jsonl"));
+        command.arg("--history").arg(&history);
+        Ok(Clients { number, history, child: command.spawn()? })
     }
 
     /// The names of its holders.

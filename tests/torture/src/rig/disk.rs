@@ -1,7 +1,7 @@
 //! A member's disk: an ext4 image on a loop device, which can fill up or lose power independently.
 
 use std::fs::{self, File};
-use std::io;
+use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 use super::command::{CommandError, run, try_run};
@@ -42,6 +42,18 @@ impl Disk {
         let length = i64::try_from(bytes.saturating_sub(1 << 20)).unwrap_or(i64::MAX);
         nix::fcntl::fallocate(&file, nix::fcntl::FallocateFlags::empty(), 0, length)?;
         Ok(())
+    }
+
+    /// Fills the free space to the last block.
+    pub(crate) fn fill_completely(&self) -> io::Result<()> {
+        self.fill()?;
+        let mut file = File::options().append(true).open(self.ballast())?;
+        loop {
+            match file.write_all(&[0; 1_024]) {
+                Err(error) if error.kind() == io::ErrorKind::StorageFull => return Ok(()),
+                written => written?,
+            }
+        }
     }
 
     /// Frees the space again.

@@ -24,6 +24,22 @@ pub(crate) struct Setup {
     pub(crate) members: u64,
     /// The cluster's id.
     pub(crate) cluster: u128,
+    /// The URL of the PostgreSQL store. Without it, the members run Raft on their disks.
+    pub(crate) store: Option<String>,
+}
+
+impl Setup {
+    /// The settings of a Raft cluster. Compiles the rig's tools into `folder`.
+    pub(crate) fn make(tenure: &Path, folder: &Path, members: u64, seed: u64) -> io::Result<Setup> {
+        Ok(Setup {
+            tenure: tenure.to_owned(),
+            tools: Tools::make(folder)?,
+            folder: folder.to_owned(),
+            members,
+            cluster: u128::from(seed) + 1,
+            store: None,
+        })
+    }
 }
 
 /// A member, running or not.
@@ -81,7 +97,9 @@ impl Member {
         let mut load = std::ffi::OsString::from("LD_PRELOAD=");
         load.push(preload);
         command.arg(load).arg(&self.setup.tenure).args(["serve", "--config"]).arg(self.settings());
-        if !self.was_started {
+        if let Some(url) = &self.setup.store {
+            command.args(["--store", url]);
+        } else if !self.was_started {
             command.arg("--first-start");
         }
         command.stdout(log.try_clone()?).stderr(log);
@@ -188,10 +206,14 @@ impl Member {
 
     fn toml(&self) -> String {
         let (number, id, data) = (self.number, self.id, self.data());
+        let listener = format!("listen = \"{}:7400\"\ninsecure_plain_listener = true\n", address(number));
+        if self.setup.store.is_some() {
+            // The minimum, so that a long run includes snapshots and the clean-up of the log.
+            return format!("{listener}snapshot.log_bytes = \"1MiB\"\n");
+        }
         let own = format!(
-            "data = {:?}\nlisten = \"{}:7400\"\ninsecure_plain_listener = true\nmember = {id}\ncluster = \"{:032x}\"\n",
+            "{listener}data = {:?}\nmember = {id}\ncluster = \"{:032x}\"\n",
             data.to_string_lossy(),
-            address(number),
             self.setup.cluster,
         );
         if self.setup.members == 1 {

@@ -13,6 +13,7 @@
 mod clients;
 mod command;
 mod cuts;
+mod database;
 mod disk;
 mod faked;
 mod host;
@@ -39,15 +40,15 @@ use torture::check::{Limits, Report, Verdict, check, order};
 use torture::history::{self, Record};
 
 pub(crate) use cuts::{Cuts, run as run_cuts};
-pub(crate) use scenario::{Scenario, run as run_scenario};
+pub(crate) use scenario::{Postgres, Scenario, run as run_scenario, run_postgres};
 pub(crate) use schedule::Kind;
 
 use clients::ClientMix;
 use member::Setup;
 use nemesis::ActiveFault;
+use net::Network;
 use prerequisites::{missing_for, missing_prerequisite};
 use schedule::PlannedFault;
-use tools::Tools;
 use world::World;
 
 /// The options of a run.
@@ -168,14 +169,12 @@ fn in_folder(run: &Run, kinds: &[Kind], folder: &Path) -> Result<(), RunError> {
 }
 
 fn make_world(run: &Run, folder: &Path) -> Result<World, RunError> {
-    let setup = Setup {
-        tenure: run.tenure.clone(),
-        tools: Tools::make(folder)?,
-        folder: folder.to_owned(),
-        members: run.members,
-        cluster: u128::from(run.seed) + 1,
-    };
-    World::make(setup, &format!("{}{}", sweep::NAMESPACES, std::process::id()), run.seed)
+    let setup = Setup::make(&run.tenure, folder, run.members, run.seed)?;
+    World::make(setup, make_network(run.members)?, run.seed)
+}
+
+fn make_network(nodes: u64) -> Result<Network, RunError> {
+    Ok(Network::make(&format!("{}{}", sweep::NAMESPACES, std::process::id()), nodes)?)
 }
 
 /// Waits for the cluster to recover, then stops clients and observers, which completes the
@@ -183,6 +182,10 @@ fn make_world(run: &Run, folder: &Path) -> Result<World, RunError> {
 fn finish(mut world: World) -> Result<(), RunError> {
     until_healed(&world, limits())?;
     world.stop_clients()?;
+    stop_observers(world)
+}
+
+fn stop_observers(world: World) -> Result<(), RunError> {
     // Let every member's watch deliver the last events.
     pause(Duration::from_secs(1))?;
     println!(
@@ -240,6 +243,33 @@ fn until_healed(world: &World, limits: Limits) -> Result<(), RunError> {
 fn pause(length: Duration) -> Result<(), RunError> {
     std::thread::sleep(length);
     if INTERRUPTED.load(Ordering::Acquire) { Err(RunError::Interrupted) } else { Ok(()) }
+}
+
+/// Polls until `poll` returns a value. Returns `None` after the timeout.
+fn poll_for<T>(
+    timeout: Duration,
+    mut poll: impl FnMut() -> Result<Option<T>, RunError>,
+) -> Result<Option<T>, RunError> {
+    let until = Instant::now() + timeout;
+    loop {
+        let value = poll()?;
+        if value.is_some() || Instant::now() > until {
+            return Ok(value);
+        }
+        pause(Duration::from_millis(10))?;
+    }
+}
+
+/// Polls until `poll` returns a value, and fails the run after the contract's time for a recovery.
+/// `what` completes "waited for".
+fn wait_for<T>(what: &str, poll: impl FnMut() -> Result<Option<T>, RunError>) -> Result<T, RunError> {
+    let timeout = Duration::from_nanos(limits().heal);
+    poll_for(timeout, poll)?.ok_or_else(|| RunError::Broken(format!("waited {timeout:?} in vain for {what}")))
+}
+
+/// Like [`wait_for`], for a condition.
+fn wait_until(what: &str, mut holds: impl FnMut() -> Result<bool, RunError>) -> Result<(), RunError> {
+    wait_for(what, || Ok(holds()?.then_some(())))
 }
 
 /// Whether the histories in the folder satisfy every rule.

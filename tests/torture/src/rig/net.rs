@@ -16,7 +16,7 @@ use std::fmt::Write as _;
 
 use super::command::{CommandError, run, run_with, try_run};
 
-/// A node on the bridge: a member's number, or [`CLIENTS`].
+/// A node on the bridge: the number of a member or a database server, or [`CLIENTS`].
 pub(crate) type NodeId = u64;
 
 /// The clients' node.
@@ -29,6 +29,18 @@ pub(crate) struct Drop {
     pub(crate) to: NodeId,
     /// The percentage of packets to drop.
     pub(crate) percent: u64,
+}
+
+impl Drop {
+    /// Drops all packets in one direction.
+    pub(crate) fn all(from: NodeId, to: NodeId) -> Drop {
+        Drop { from, to, percent: 100 }
+    }
+
+    /// Drops all packets in both directions.
+    pub(crate) fn between(a: NodeId, b: NodeId) -> [Drop; 2] {
+        [Drop::all(a, b), Drop::all(b, a)]
+    }
 }
 
 /// The bridge and its nodes.

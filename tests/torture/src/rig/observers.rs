@@ -131,15 +131,21 @@ struct Observer {
 
 impl Observer {
     async fn watch(self, mut phase: watch::Receiver<Phase>) {
-        let mut after = 0;
+        let (mut watch, mut after) = (1, 0);
         loop {
             tokio::select! {
                 _ = phase.wait_for(|phase| *phase == Phase::Stop) => return,
-                failure = self.watch_once(&mut after) => {
-                    // Events that the member has discarded are missing from the history, which
-                    // weakens the check.
-                    if let Failure::Refused(problem) = failure {
-                        eprintln!("torture: the watch of member {} after {after}: {problem}", self.member);
+                failure = self.watch_once(watch, &mut after) => {
+                    match failure {
+                        // The history lacks the skipped events, unless another member delivers them.
+                        Failure::Refused(problem) if problem.code == api::Code::Compacted => {
+                            after = after.max(problem.revision.unwrap_or(0).saturating_sub(1));
+                            watch += 1;
+                        }
+                        Failure::Refused(problem) => {
+                            eprintln!("torture: the watch of member {} after {after}: {problem}", self.member);
+                        }
+                        _ => {}
                     }
                 }
             }
@@ -147,7 +153,7 @@ impl Observer {
         }
     }
 
-    async fn watch_once(&self, after: &mut u64) -> Failure {
+    async fn watch_once(&self, watch: u64, after: &mut u64) -> Failure {
         let mut watcher = match self.begin(*after).await {
             Ok(watcher) => watcher,
             Err(failure) => return failure,
@@ -156,7 +162,7 @@ impl Observer {
             match watcher.next().await {
                 Some(Ok(event)) => {
                     *after = event.revision;
-                    self.saw(event);
+                    self.saw(watch, event);
                 }
                 Some(Err(failure)) => return failure,
                 None => return Failure::Unavailable(client::Unavailable::Closed),
@@ -165,18 +171,13 @@ impl Observer {
     }
 
     async fn begin(&self, after: u64) -> Result<Watcher, Failure> {
-        let session = Session::connect(self.options()).await?;
+        let session = Session::connect(session_options(self.member)).await?;
         let watch =
             api::Watch { namespace: NAMESPACE.to_owned(), name: None, prefix: None, after: Some(after) };
         session.watch(watch).await.into_result()
     }
 
-    fn options(&self) -> Options {
-        let endpoint: Result<Endpoint, _> = format!("{}:7400", address(self.member)).parse();
-        Options { deadline: Duration::from_secs(2), ..Options::new(endpoint.into_iter().collect()) }
-    }
-
-    fn saw(&self, event: api::Event) {
+    fn saw(&self, watch: u64, event: api::Event) {
         let change = match event.what {
             api::What::Granted(grant) => {
                 Change::Granted { token: grant.token, holder: grant.holder, confirmed: grant.confirmed }
@@ -186,7 +187,7 @@ impl Observer {
             _ => Change::Other,
         };
         let (member, revision, lease) = (self.member, event.revision, event.name);
-        self.recorder.note(Fact::Event(Event { member, watch: 1, revision, lease, change }));
+        self.recorder.note(Fact::Event(Event { member, watch, revision, lease, change }));
         self.seen.note(member, |look| look.revision = revision);
     }
 
@@ -244,7 +245,7 @@ impl Observer {
 
     /// Claims and releases a lease through this member only, with a new client.
     async fn probe_once(&self, client: &str, lease: &str) -> bool {
-        let Ok(session) = Session::connect(self.options()).await else { return false };
+        let Ok(session) = Session::connect(session_options(self.member)).await else { return false };
         let ttl = Duration::from_secs(1);
         let op = self.recorder.invoke(client, lease, Some(self.member), Call::Claim { ttl_ms: 1_000 });
         let claim = Claim { namespace: NAMESPACE.to_owned(), ttl, ..Claim::new(lease, client) };
@@ -257,6 +258,12 @@ impl Observer {
         self.recorder.returns(op, answer::of(&outcome, |()| Answer::Done));
         matches!(outcome, Outcome::Done(()))
     }
+}
+
+/// The options of a session that uses only this member.
+pub(crate) fn session_options(member: u64) -> Options {
+    let endpoint: Result<Endpoint, _> = format!("{}:7400", address(member)).parse();
+    Options { deadline: Duration::from_secs(2), ..Options::new(endpoint.into_iter().collect()) }
 }
 
 /// The status that a ready member reports.

@@ -37,9 +37,8 @@ pub(crate) struct World {
 }
 
 impl World {
-    /// Creates the network and disks, and starts the members and observers, but no clients.
-    pub(crate) fn make(setup: Setup, prefix: &str, seed: u64) -> Result<World, RunError> {
-        let network = Network::make(prefix, setup.members)?;
+    /// Creates the disks, and starts the members and observers, but no clients.
+    pub(crate) fn make(setup: Setup, network: Network, seed: u64) -> Result<World, RunError> {
         let recorder = Recorder::create(&setup.folder.join("rig.jsonl"), 0)?;
         let mut members = Vec::new();
         for number in 1..=setup.members {

@@ -32,11 +32,10 @@ impl World {
         let others: Vec<u64> = self.numbers().into_iter().filter(|other| *other != one).collect();
         // A single member has only its clients.
         let other = others.get(random as usize % others.len().max(1)).copied().unwrap_or(CLIENTS);
-        let both = |a, b| [Drop { from: a, to: b, percent: 100 }, Drop { from: b, to: a, percent: 100 }];
         match active.planned.kind {
-            Kind::OneWay if random.is_multiple_of(2) => vec![Drop { from: one, to: other, percent: 100 }],
-            Kind::OneWay => vec![Drop { from: other, to: one, percent: 100 }],
-            Kind::Bridge => both(one, other).to_vec(),
+            Kind::OneWay if random.is_multiple_of(2) => vec![Drop::all(one, other)],
+            Kind::OneWay => vec![Drop::all(other, one)],
+            Kind::Bridge => Drop::between(one, other).to_vec(),
             Kind::Loss => {
                 let percent = 5 + random % 26;
                 let nodes: Vec<u64> = self.numbers().into_iter().chain([CLIENTS]).collect();
@@ -48,7 +47,7 @@ impl World {
             // clients too.
             _ => {
                 let clients = (others.is_empty() || random.is_multiple_of(2)).then_some(CLIENTS);
-                others.into_iter().chain(clients).flat_map(|other| both(one, other)).collect()
+                others.into_iter().chain(clients).flat_map(|other| Drop::between(one, other)).collect()
             }
         }
     }

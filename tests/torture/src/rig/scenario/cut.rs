@@ -38,7 +38,7 @@ pub(super) fn play(stage: &mut Stage) -> Result<Check, RunError> {
             "the others, and those from each other",
         ][round % 3];
         let lasting = stage.begin("quorum-cut", format!("member {leader}, the leader, from {from}"));
-        let both = |(a, b)| [Drop { from: a, to: b, percent: 100 }, Drop { from: b, to: a, percent: 100 }];
+        let both = |(a, b)| Drop::between(a, b);
         stage.world.network.inject(0, pairs.into_iter().flat_map(both).collect())?;
         stage.rest(CUT)?;
         stage.world.network.heal(0)?;

@@ -14,6 +14,7 @@ mod calm;
 mod catch_up;
 mod cut;
 mod histories;
+mod postgres;
 mod stage;
 mod stall;
 mod stuck;
@@ -24,11 +25,11 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use super::clients::ClientMix;
-use super::net::CLIENTS;
 use super::prerequisites::missing_prerequisite;
-use super::readiness::ReadinessPoller;
 use super::{Run, RunError, RunOutcome, finish, judged, make_world, read_all};
 use stage::Stage;
+
+pub(crate) use postgres::{Postgres, run as run_postgres};
 
 /// The available scenarios.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -121,9 +122,6 @@ pub(crate) fn run(run: &Run, scenario: Scenario, length: Duration) -> Result<Run
 }
 
 fn in_folder(run: &Run, scenario: Scenario, length: Duration, folder: &Path) -> Result<(), RunError> {
-    let mut world = make_world(run, folder)?;
-    world.until_ready(Duration::from_secs(30))?;
-    let readiness = ReadinessPoller::start(&world.network.namespace(CLIENTS), &world.numbers())?;
     let mixed = ClientMix { keepers: 6, ..ClientMix::MIXED };
     let mix = match scenario {
         Scenario::QuorumCut => ClientMix { keepers: 20, ..mixed },
@@ -135,10 +133,7 @@ fn in_folder(run: &Run, scenario: Scenario, length: Duration, folder: &Path) -> 
         }
         Scenario::Calm => ClientMix { holders: 2, keepers: 100, waiters: 2, ..mixed },
     };
-    (0..3).try_for_each(|_| world.start_clients(mix))?;
-    let mut stage = Stage { world, readiness, seed: run.seed, failures: Vec::new() };
-    // Let the clients get their leases before the first fault.
-    stage.rest(Duration::from_secs(3))?;
+    let mut stage = Stage::start(make_world(run, folder)?, mix, run.seed)?;
     let check = match scenario {
         Scenario::QuorumCut => cut::play(&mut stage)?,
         Scenario::Back(fault) => catch_up::play(&mut stage, fault)?,
@@ -146,9 +141,14 @@ fn in_folder(run: &Run, scenario: Scenario, length: Duration, folder: &Path) -> 
         Scenario::DiskStall => stall::play(&mut stage)?,
         Scenario::Calm => calm::play(&mut stage, length)?,
     };
-    let Stage { world, readiness, mut failures, .. } = stage;
+    let Stage { world, readiness, failures, .. } = stage;
     drop(readiness);
     finish(world)?;
+    conclude(folder, failures, check)
+}
+
+/// Applies `check` to the complete history, and fails if it or an earlier check has failed.
+fn conclude(folder: &Path, mut failures: Vec<String>, check: Check) -> Result<(), RunError> {
     failures.extend(check(&read_all(folder)?));
     if failures.is_empty() { Ok(()) } else { Err(RunError::Broken(failures.join("\nBROKEN: "))) }
 }

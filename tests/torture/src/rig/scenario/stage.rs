@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use torture::history::{self, Fact};
 
+use crate::rig::clients::ClientMix;
 use crate::rig::command::run;
 use crate::rig::net::{CLIENTS, NodeId, address};
 use crate::rig::readiness::ReadinessPoller;
@@ -25,6 +26,17 @@ pub(super) struct OpenFault {
 }
 
 impl Stage {
+    /// Waits until the members are ready, and starts three client processes.
+    pub(super) fn start(mut world: World, mix: ClientMix, seed: u64) -> Result<Stage, RunError> {
+        world.until_ready(Duration::from_secs(30))?;
+        let readiness = ReadinessPoller::start(&world.network.namespace(CLIENTS), &world.numbers())?;
+        (0..3).try_for_each(|_| world.start_clients(mix))?;
+        let stage = Stage { world, readiness, seed, failures: Vec::new() };
+        // Let the clients get their leases before the first fault.
+        stage.rest(Duration::from_secs(3))?;
+        Ok(stage)
+    }
+
     pub(super) fn say(&self, text: &str) {
         println!("{:>6.1}s {text}", self.world.since().as_secs_f64());
     }
