@@ -45,7 +45,7 @@ pub enum Severity {
     /// There is no problem.
     #[default]
     Ok,
-    /// The member runs, but cannot report its health.
+    /// The member's version cannot report its health.
     Unknown,
     /// Clients are served, but an operator should act.
     Warning,

@@ -1,6 +1,7 @@
 //! Combines the members' reports into the overview of the cluster. This module is pure.
 
 use api::{ClusterStatus, Code, HealthReason, MemberReport, MemberStatus, Severity};
+use lease::Ttl;
 use replica::MemberView;
 use replica::metrics::BUCKET_BOUNDS;
 
@@ -9,6 +10,8 @@ use super::sample::Sample;
 
 /// A member is reported if it lags by more entries. A busy leader writes as many in about 4 s.
 const LAG_MAX: u64 = 1_000;
+/// A member of an old version counts as unreachable if the leader has not heard it for longer.
+const SILENCE_MAX: Ttl = Ttl::from_millis(2_000);
 /// A token is reported this many days before it expires.
 const TOKEN_DAYS_MIN: i64 = 7;
 
@@ -53,6 +56,13 @@ pub(crate) fn overview(own: &Sample, mut entries: Vec<Entry>) -> ClusterStatus {
 }
 
 fn member((view, result): Entry, leader: Option<u64>, leader_report: Option<&MemberReport>) -> MemberStatus {
+    // An old member receives no query, so only the leader notices if it hangs.
+    let result = match (result, view.heard_ago) {
+        (Err(QueryError::Unsupported), Some(ago)) if ago > SILENCE_MAX => {
+            Err(QueryError::Unreachable(format!("silent for {}", api::Span(ago.as_millis()))))
+        }
+        (result, _) => result,
+    };
     let (report, mut reasons) = match result {
         Ok(SelfReport { report, reasons }) => (Some(report), reasons),
         Err(error @ QueryError::Unsupported) => {

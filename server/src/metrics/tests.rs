@@ -132,6 +132,13 @@ fn leader_of_an_old_version_is_no_problem() {
 }
 
 #[test]
+fn silent_member_of_an_old_version_is_unreachable() {
+    let silent = MemberView { heard_ago: Some(Ttl::from_millis(2_001)), ..view(2) };
+    let status = overview(&sample(), vec![(silent, Err(QueryError::Unsupported))]);
+    assert_eq!(status.members[0].reasons[0].code, "unreachable");
+}
+
+#[test]
 fn recording_does_not_allocate() {
     let requests = RequestMetrics::default();
     let allocations = allocation_counter::measure(|| {
