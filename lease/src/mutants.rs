@@ -105,7 +105,7 @@ bugs! {
     /// An installed snapshot counts as applied, but the old table stays.
     InstallKeepsState = "state kept at a snapshot's install" in 20,
     /// Waits are not rechecked after a snapshot is installed.
-    WaitsNotRechecked = "waits not looked at after a snapshot's install" in 400,
+    WaitsNotRechecked = "waits not looked at after a snapshot's install" in 20,
     /// A removed member's id can be added again.
     RemovedIdTaken = "a removed member's id given again" in 20,
     /// The log is purged beyond the last entry of the snapshot.

@@ -53,6 +53,7 @@ define_counters! {
     SnapshotInstalled = "snapshots installed",
     WaitMetSnapshot = "waits pending when a snapshot was installed",
     WaitFreedBySnapshot = "waits for a lease that the snapshot freed",
+    WaitAnsweredBySnapshot = "registered waits answered from a snapshot",
     SegmentPurged = "log segments purged",
     Applied = "distinct entries applied",
     Granted = "grants",
@@ -74,6 +75,11 @@ define_counters! {
 pub struct Counters(BTreeMap<Counter, u64>);
 
 impl Counters {
+    /// How often an event occurred.
+    pub fn get(&self, counter: Counter) -> u64 {
+        self.0.get(&counter).copied().unwrap_or(0)
+    }
+
     pub(crate) fn count(&mut self, counter: Counter) {
         self.add(counter, 1);
     }

@@ -47,6 +47,11 @@ impl Leases {
         NAMES.iter().position(|known| *known == name).unwrap_or(0)
     }
 
+    /// The key of a lease that no simulated client uses.
+    pub(crate) fn other_key(&self, name: &str) -> Key {
+        Key { namespace: self.namespace.clone(), name: parsed(Name::parse(name)) }
+    }
+
     fn key(&self, name: &str) -> Key {
         self.keys[self.index(name)].clone()
     }

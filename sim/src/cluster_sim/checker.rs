@@ -96,6 +96,11 @@ pub(crate) fn count(counter: Counter) {
     CHECKER.with_borrow_mut(|it| it.summary.counters.count(counter));
 }
 
+/// The current value of a counter.
+pub(crate) fn counted(counter: Counter) -> u64 {
+    CHECKER.with_borrow(|it| it.summary.counters.get(counter))
+}
+
 /// Records the result of a check. Only the first violation is kept.
 pub(crate) fn record_check(invariant: &'static str, checked: CheckResult) {
     let Err(what) = checked else { return };

@@ -15,9 +15,10 @@
 //!
 //! * Environment: `executor`, its adapter for openraft in `runtime`, `network` and `disk`.
 //! * Members: `cluster` and `restarts`.
-//! * Load: `clients`, `requests`, `operator`, `membership_operator` and `faults`.
+//! * Load: `clients`, `requests`, `operator`, `membership_operator`, `faults` and `catch_up`.
 //! * Checks: `monitor` polls the members, and `checker` evaluates the invariants.
 
+mod catch_up;
 mod checker;
 mod clients;
 mod cluster;
@@ -91,7 +92,7 @@ const FAULTS: u64 = 60 * SECOND;
 
 /// Runs one seed on a new thread.
 pub fn run(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) {
-    let end = FAULTS + 2 * cluster::RECOVERY_TIMEOUT;
+    let end = FAULTS + 5 * cluster::RECOVERY_TIMEOUT;
     on_a_thread(seed, || run_here(seed, trace, end, random_scenario()))
 }
 
@@ -155,6 +156,7 @@ async fn random_scenario() {
     executor::spawn_in(0, membership_operator::run(cluster.clone(), FAULTS));
     faults::inject(cluster.clone(), clients, FAULTS).await;
     check_recovery(&cluster).await;
+    catch_up::run(&cluster, ENTRIES_KEPT.get()).await;
     checker::close();
     // Keep the cluster alive until the executor is cleared.
     std::future::pending::<()>().await;

@@ -8,8 +8,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use api::{Call, ClientFrame, Code, Reply, ServerFrame};
 use client::machine::{Input, LinkId};
-use lease::Ttl;
-use replica::{Answer, Handle, Proposal, Read, WaitOutcome};
+use lease::{Command, Ttl};
+use replica::{Answer, Handle, Proposal, Read, TransferPolicy, WaitOutcome};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
 use super::checker;
@@ -174,6 +174,18 @@ pub(crate) fn submit(
             handle.read(Read { stale: false, deadline: lease::DEADLINE_DEFAULT, reply });
         }
     }
+}
+
+/// Proposes a command without a client. Returns `None` if the member crashes and drops it.
+pub(crate) fn propose(
+    handle: &Handle,
+    command: Command,
+    deadline: Ttl,
+) -> impl Future<Output = Option<Answer>> + use<> {
+    let (reply, response) = tokio::sync::oneshot::channel();
+    let reply = Box::new(move |answer| drop(reply.send(answer)));
+    handle.propose(Proposal { command, named: None, heir: TransferPolicy::Wait, deadline, reply });
+    async move { response.await.ok() }
 }
 
 fn taken(responder: &Mutex<Option<Responder>>) -> Option<Responder> {
