@@ -144,8 +144,6 @@ bugs! {
     UnknownAsNotAppended = "unknown append reported as not appended" in 100,
     /// A follower does not check that the log still contains its last applied entry.
     FirstRowNotCompared = "last applied entry not compared with the log" in 100,
-    /// The cleanup deletes entries that no snapshot covers.
-    CleanupBeyondSnapshot = "entries deleted beyond the snapshot" in 40,
     /// A disconnected writer that holds the lock on the next index is not terminated.
     WriterNotUnblocked = "blocking writer not terminated" in 40,
     ;

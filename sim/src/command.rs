@@ -7,7 +7,10 @@
 //! ```
 //!
 //! Each planted bug has a budget of seeds, and `--seconds` limits the time per bug. `--few` selects
-//! the bugs with small budgets.
+//! the bugs with small budgets, and `--bug NAME` selects one by its name in `lease::mutants::Bug`.
+//!
+//! `--store raft|postgres` selects the store of the cluster simulation. Without it, seeds run with
+//! Raft, and `--planted` covers both stores.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -17,11 +20,13 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use lease::mutants::Bug;
+
 use crate::counters::Totals;
 use crate::{RunSummary, Trace, Violation};
 
-const USAGE: &str =
-    "usage: --seeds A..B [--cores N] [--seconds N] | --seed N [--trace] | --planted [--few] [--seconds N]";
+const USAGE: &str = "usage: [--store NAME] (--seeds A..B [--cores N] [--seconds N] | --seed N [--trace] \
+                     | --planted [--few] [--bug NAME] [--seconds N])";
 
 /// `--few` skips a planted bug if its seed budget exceeds this many chunks.
 #[cfg(planted)]
@@ -36,27 +41,35 @@ const LINE_MAX: usize = 300;
 pub struct Program {
     /// The name of its binary.
     pub name: &'static str,
-    /// Runs one seed.
-    pub run: fn(u64, Trace) -> (RunSummary, Result<(), Violation>),
     /// Seeds that a thread takes at a time.
     pub chunk: u64,
+    /// The stores that it simulates. Seeds run with the first.
+    pub stores: &'static [Store],
+}
+
+/// The simulation of one store.
+pub struct Store {
+    /// The value of `--store`.
+    pub name: &'static str,
+    /// Runs one seed.
+    pub run: fn(u64, Trace) -> (RunSummary, Result<(), Violation>),
     /// The planted bugs that it must catch.
-    pub bugs: &'static [lease::mutants::Bug],
+    pub bugs: &'static [Bug],
 }
 
 #[derive(Debug, PartialEq, Eq)]
 enum Mode {
     Seeds { seeds: Range<u64>, cores: usize, limit: Option<Duration> },
     Seed(u64, Trace),
-    Planted { few: bool, limit: Option<Duration> },
+    Planted { few: bool, bug: Option<Bug>, limit: Option<Duration> },
 }
 
 /// Parses the arguments and runs the simulation.
-pub fn main(program: Program) -> ExitCode {
-    match parse(std::env::args().skip(1).collect()) {
+pub fn main(mut program: Program) -> ExitCode {
+    match parse(&mut program, std::env::args().skip(1).collect()) {
         Ok(Mode::Seeds { seeds, cores, limit }) => many(program, &seeds, cores, limit),
         Ok(Mode::Seed(seed, trace)) => one(program, seed, trace),
-        Ok(Mode::Planted { few, limit }) => planted(program, few, limit),
+        Ok(Mode::Planted { few, bug, limit }) => planted(program, few, bug, limit),
         Err(why) => {
             eprintln!("{why}\n{USAGE}");
             ExitCode::from(2)
@@ -64,9 +77,10 @@ pub fn main(program: Program) -> ExitCode {
     }
 }
 
-fn parse(args: Vec<String>) -> Result<Mode, String> {
+/// Parses the arguments, and restricts `program` to the selected store.
+fn parse(program: &mut Program, args: Vec<String>) -> Result<Mode, String> {
     let (mut seeds, mut seed, mut planted, mut trace) = (None, None, false, Trace::Off);
-    let (mut few, mut cores, mut seconds) = (false, None, None);
+    let (mut few, mut bug, mut cores, mut seconds) = (false, None, None, None);
     let mut args = args.into_iter();
     while let Some(arg) = args.next() {
         let mut value = || args.next().ok_or(format!("{arg} requires a value"));
@@ -76,22 +90,43 @@ fn parse(args: Vec<String>) -> Result<Mode, String> {
             "--cores" => cores = Some(number(&value()?)?.clamp(1, 1_024) as usize),
             "--seconds" => seconds = Some(Duration::from_secs(number(&value()?)?)),
             "--planted" => planted = true,
+            "--store" => {
+                let store = choose("store", &value()?, program.stores.iter(), |store| store.name.to_owned())?;
+                program.stores = std::slice::from_ref(store);
+            }
+            "--bug" => bug = Some(value()?),
             "--few" => few = true,
             "--trace" => trace = Trace::On,
             other => return Err(format!("unknown argument {other:?}")),
         }
     }
+    let bugs = program.stores.iter().flat_map(|store| store.bugs).copied();
+    let bug = bug.map(|name| choose("bug", &name, bugs, |bug| format!("{bug:?}"))).transpose()?;
     let every = || std::thread::available_parallelism().map_or(1, usize::from);
     match (seeds, seed, planted) {
-        (Some(_), _, _) | (_, Some(_), _) if few => Err("--few requires --planted".to_owned()),
+        (Some(_), _, _) | (_, Some(_), _) if few || bug.is_some() => {
+            Err("--few and --bug require --planted".to_owned())
+        }
         (Some(_), None, false) if trace == Trace::On => Err("--trace requires --seed".to_owned()),
         (Some(seeds), None, false) => {
             Ok(Mode::Seeds { seeds, cores: cores.unwrap_or_else(every), limit: seconds })
         }
         (None, Some(seed), false) => Ok(Mode::Seed(seed, trace)),
-        (None, None, true) => Ok(Mode::Planted { few, limit: seconds }),
+        (None, None, true) => Ok(Mode::Planted { few, bug, limit: seconds }),
         _ => Err("use exactly one of --seeds, --seed and --planted".to_owned()),
     }
+}
+
+fn choose<T>(
+    kind: &str,
+    name: &str,
+    choices: impl Iterator<Item = T> + Clone,
+    name_of: fn(&T) -> String,
+) -> Result<T, String> {
+    choices.clone().find(|choice| name_of(choice) == name).ok_or_else(|| {
+        let names: Vec<String> = choices.map(|choice| name_of(&choice)).collect();
+        format!("unknown {kind} {name:?}: use one of {}", names.join(", "))
+    })
 }
 
 fn number(text: &str) -> Result<u64, String> {
@@ -105,7 +140,7 @@ fn range(text: &str) -> Result<Range<u64>, String> {
 }
 
 fn one(program: Program, seed: u64, trace: Trace) -> ExitCode {
-    let (summary, checked) = (program.run)(seed, trace);
+    let (summary, checked) = (program.stores[0].run)(seed, trace);
     let mut totals = Totals::default();
     totals.add(&summary.counters);
     print!("{}{totals}", summary.trace);
@@ -198,7 +233,7 @@ fn search(
         loop {
             let from = next.fetch_add(program.chunk, Ordering::Relaxed);
             for seed in from..seeds.end.min(from.saturating_add(program.chunk)) {
-                let (summary, checked) = (program.run)(seed, Trace::Off);
+                let (summary, checked) = (program.stores[0].run)(seed, Trace::Off);
                 runs.lock().unwrap_or_else(PoisonError::into_inner).add(&summary, checked.is_ok());
                 if let Err(violation) = checked {
                     let mut found = found.lock().unwrap_or_else(PoisonError::into_inner);
@@ -223,12 +258,10 @@ fn search(
 ///
 /// Only the workspace's crates are recompiled. Dependencies are reused.
 #[cfg(not(planted))]
-fn planted(program: Program, few: bool, limit: Option<Duration>) -> ExitCode {
+fn planted(program: Program, _few: bool, _only: Option<Bug>, _limit: Option<Duration>) -> ExitCode {
     let manifest = concat!(env!("CARGO_MANIFEST_DIR"), "/Cargo.toml");
     let compiler = concat!(env!("CARGO_MANIFEST_DIR"), "/rustc-with-planted-bugs");
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
-    let few = few.then(|| "--few".to_owned());
-    let seconds = limit.map(|limit| ["--seconds".to_owned(), limit.as_secs().to_string()]);
     let run = std::process::Command::new(cargo)
         .args([
             "run",
@@ -240,9 +273,8 @@ fn planted(program: Program, few: bool, limit: Option<Duration>) -> ExitCode {
             "--bin",
             program.name,
         ])
-        .args(["--", "--planted"])
-        .args(few)
-        .args(seconds.into_iter().flatten())
+        .arg("--")
+        .args(std::env::args_os().skip(1))
         .env("RUSTC_WORKSPACE_WRAPPER", compiler)
         .status();
     match run {
@@ -255,13 +287,16 @@ fn planted(program: Program, few: bool, limit: Option<Duration>) -> ExitCode {
 }
 
 #[cfg(planted)]
-fn planted(program: Program, few: bool, limit: Option<Duration>) -> ExitCode {
-    use lease::mutants::{Bug, plant};
+fn planted(program: Program, few: bool, only: Option<Bug>, limit: Option<Duration>) -> ExitCode {
+    use lease::mutants::plant;
 
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
-    let is_wanted = |bug: &&Bug| !few || bug.seeds() <= FEW * program.chunk;
+    let is_wanted =
+        |bug: &&Bug| only.map_or(!few || bug.seeds() <= FEW * program.chunk, |only| only == **bug);
     let (mut caught, mut wanted) = (0, 0);
-    for bug in program.bugs.iter().filter(is_wanted) {
+    let bugs_of = |store: &'static Store| store.bugs.iter().filter(is_wanted).map(move |bug| (store, bug));
+    for (store, bug) in program.stores.iter().flat_map(bugs_of) {
+        let program = Program { stores: std::slice::from_ref(store), ..program };
         wanted += 1;
         plant(*bug);
         let (bug, seeds, began) = (bug.as_str(), bug.seeds(), Instant::now());
@@ -286,8 +321,26 @@ fn planted(program: Program, few: bool, limit: Option<Duration>) -> ExitCode {
 mod tests {
     use super::*;
 
+    const PROGRAM: Program = Program {
+        name: "test",
+        chunk: 1,
+        stores: &[store("raft", Bug::CLUSTER_SIM), store("postgres", Bug::POSTGRES_SIM)],
+    };
+
+    const fn store(name: &'static str, bugs: &'static [Bug]) -> Store {
+        Store { name, run: |_, _| (RunSummary::default(), Ok(())), bugs }
+    }
+
+    #[test]
+    fn bug_must_belong_to_the_selected_store() {
+        let mode = Mode::Planted { few: false, bug: Some(Bug::WarningIgnored), limit: None };
+        assert_eq!(parsed("--planted --bug WarningIgnored --store postgres"), Ok(mode));
+        assert!(parsed("--planted --bug WarningIgnored --store raft").is_err());
+        assert!(parsed("--seed 1 --store etcd").is_err());
+    }
+
     fn parsed(text: &str) -> Result<Mode, String> {
-        parse(text.split_whitespace().map(str::to_owned).collect())
+        parse(&mut { PROGRAM }, text.split_whitespace().map(str::to_owned).collect())
     }
 
     #[test]
@@ -298,8 +351,8 @@ mod tests {
             Ok(Mode::Seeds { seeds: 1..1_000, cores: 1, limit })
         );
         assert_eq!(parsed("--seed 7 --trace"), Ok(Mode::Seed(7, Trace::On)));
-        assert_eq!(parsed("--planted"), Ok(Mode::Planted { few: false, limit: None }));
-        assert_eq!(parsed("--planted --few --seconds 9"), Ok(Mode::Planted { few: true, limit }));
+        assert_eq!(parsed("--planted"), Ok(Mode::Planted { few: false, bug: None, limit: None }));
+        assert_eq!(parsed("--planted --few --seconds 9"), Ok(Mode::Planted { few: true, bug: None, limit }));
         for wrong in [
             "",
             "--seed",

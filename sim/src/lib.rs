@@ -3,7 +3,8 @@
 //!
 //! * [`leader_sim`] runs the real leader logic over an ideal log. It is fast, and covers many
 //!   seeds.
-//! * [`cluster_sim`] runs complete members with Raft and the real storage format.
+//! * [`cluster_sim`] runs complete members with Raft and the real storage format, or with the
+//!   PostgreSQL engine and a model of the database.
 //!
 //! *True time* is the simulator's clock. Every member and client has its own clock, which normally
 //! drifts by at most *rho* ([`lease::RHO_PER_MILLE`]).

@@ -1,6 +1,43 @@
 //! Runs sample and regression seeds of the cluster simulation, and checks that it is deterministic.
 
-use sim::{Trace, Violation, cluster_sim::run, cluster_sim::run_outage};
+use sim::cluster_sim::{run, run_outage, run_postgres};
+use sim::counters::Counter;
+use sim::{RunSummary, Trace, Violation};
+
+type Run = fn(u64, Trace) -> (RunSummary, Result<(), Violation>);
+
+/// Runs seeds from 0 until each of `events` has occurred. All these seeds must be clean.
+fn check_coverage(run: Run, seeds: u64, events: &[Counter]) {
+    let mut missing = events.to_vec();
+    for seed in 0..seeds {
+        let (summary, checked) = run(seed, Trace::Off);
+        assert_eq!(checked, Ok(()));
+        missing.retain(|event| summary.counters.get(*event) == 0);
+        if missing.is_empty() {
+            return;
+        }
+    }
+    panic!("none of {seeds} seeds has {missing:?}");
+}
+
+#[test]
+fn snapshot_answers_a_registered_wait() {
+    check_coverage(run, 20, &[Counter::WaitAnsweredBySnapshot]);
+}
+
+#[test]
+fn postgres_survives_every_kind_of_fault() {
+    use Counter::*;
+    let of_servers = [Killed, Paused, ServerStopped, NetworkCut, DatabaseCut, WaitAnsweredBySnapshot];
+    let of_statements = [StatementLost, ResponseLost, StatementAborted, StatementRanLate, WriterTerminated];
+    let of_database = [DatabaseCrashed, DiskFull, DiskStalled, StandbyWaitCancelled, EntryDeleted];
+    let of_failovers = [ReplacedPrimaryRead, EntryLost, GrantLost, TermLost];
+    check_coverage(
+        run_postgres,
+        40,
+        &[&of_servers[..], &of_statements, &of_database, &of_failovers].concat(),
+    );
+}
 
 #[test]
 fn a_few_seeds_are_clean() {
@@ -13,7 +50,16 @@ fn a_few_seeds_are_clean() {
 
 #[test]
 fn seeds_that_once_failed_are_clean() {
-    let lines = include_str!("../regressions/cluster_sim.txt").lines().filter(|line| !line.starts_with('#'));
+    check_regressions(run, include_str!("../regressions/cluster_sim.txt"));
+}
+
+#[test]
+fn postgres_seeds_that_once_failed_are_clean() {
+    check_regressions(run_postgres, include_str!("../regressions/cluster_sim_postgres.txt"));
+}
+
+fn check_regressions(run: Run, list: &str) {
+    let lines = list.lines().filter(|line| !line.starts_with('#'));
     let seed = |line: &str| line.split_whitespace().next().and_then(|seed| seed.parse().ok());
     let seeds: Vec<u64> = lines
         .map(|line| seed(line).unwrap_or_else(|| panic!("{line:?} does not start with a seed")))
@@ -32,6 +78,15 @@ fn seeds_that_once_failed_are_clean() {
 
 #[test]
 fn the_same_seed_gives_the_same_trace() {
+    check_determinism(run);
+}
+
+#[test]
+fn postgres_seed_gives_the_same_trace() {
+    check_determinism(run_postgres);
+}
+
+fn check_determinism(run: Run) {
     let (first, _) = run(3, Trace::On);
     let (again, _) = run(3, Trace::On);
     assert!(!first.trace.is_empty() && first == again, "seed 3 differs");

@@ -2,11 +2,16 @@
 
 use std::process::ExitCode;
 
+use lease::mutants::Bug;
+use sim::command::{Program, Store};
+
 fn main() -> ExitCode {
-    sim::command::main(sim::command::Program {
+    sim::command::main(Program {
         name: "cluster_sim",
-        run: sim::cluster_sim::run,
         chunk: 1,
-        bugs: lease::mutants::Bug::CLUSTER_SIM,
+        stores: &[
+            Store { name: "raft", run: sim::cluster_sim::run, bugs: Bug::CLUSTER_SIM },
+            Store { name: "postgres", run: sim::cluster_sim::run_postgres, bugs: Bug::POSTGRES_SIM },
+        ],
     })
 }

@@ -2,11 +2,13 @@
 
 use std::process::ExitCode;
 
+use lease::mutants::Bug;
+use sim::command::{Program, Store};
+
 fn main() -> ExitCode {
-    sim::command::main(sim::command::Program {
+    sim::command::main(Program {
         name: "leader_sim",
-        run: sim::leader_sim::run,
         chunk: 64,
-        bugs: lease::mutants::Bug::LEADER_SIM,
+        stores: &[Store { name: "ideal", run: sim::leader_sim::run, bugs: Bug::LEADER_SIM }],
     })
 }

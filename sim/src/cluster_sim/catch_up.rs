@@ -11,6 +11,7 @@ use replica::{Answer, Handle, WaitOutcome};
 use tokio::sync::oneshot;
 
 use super::cluster::{Cluster, RECOVERY_TIMEOUT};
+use super::database::DATABASE_HOST;
 use super::executor::{now, sleep};
 use super::{checker, requests};
 use crate::counters::Counter;
@@ -40,7 +41,7 @@ pub(crate) async fn run(cluster: &Cluster, entries_kept: u64) -> Option<()> {
     checker::trace_event(|| format!("m{follower} receives no entries until the log is compacted"));
     checker::record_disruption(now() + RECOVERY_TIMEOUT);
     let installed = checker::counted(Counter::SnapshotInstalled);
-    cluster.network.cut(leader, follower);
+    cluster.network.cut(if cluster.database.is_some() { DATABASE_HOST } else { leader }, follower);
     execute(&at_leader, Command::Release { token: grant.token }).await?;
     let entries_per_snapshot = cluster.parameters.snapshot_log_bytes / VALUE_BYTES_MAX as u64 + 2;
     for seq in 1..=entries_kept + 3 * entries_per_snapshot {

@@ -1,5 +1,7 @@
 //! Passes the events of a run to the invariants, writes the trace, and keeps the first violation.
 
+pub(crate) mod postgres;
+
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -48,6 +50,19 @@ struct Checker {
     granted: u64,
     /// The highest revision reported to any client.
     max_revision: u64,
+    /// `Some` with the PostgreSQL store. It then replaces `replicas_agree` and `monotonic_clock`.
+    postgres: Option<postgres::LogChecker>,
+    /// A failover to a database with a late clock allows terms up to this one to repeat.
+    repeatable_term: Option<u64>,
+    /// The same for revisions.
+    repeatable_revision: u64,
+}
+
+impl Checker {
+    fn committed(&mut self, entry: &CommittedEntry<'_>) -> Result<(), (&'static str, String)> {
+        self.model.committed(entry).map_err(|what| ("every entry matches the reference model", what))?;
+        self.invariants.committed(entry)
+    }
 }
 
 thread_local! {
@@ -94,6 +109,11 @@ pub(crate) fn voters(voters: u64) {
 /// Increments a counter.
 pub(crate) fn count(counter: Counter) {
     CHECKER.with_borrow_mut(|it| it.summary.counters.count(counter));
+}
+
+/// Adds to a counter.
+pub(crate) fn add(counter: Counter, times: u64) {
+    CHECKER.with_borrow_mut(|it| it.summary.counters.add(counter, times));
 }
 
 /// The current value of a counter.
@@ -143,6 +163,12 @@ pub(crate) fn applied(member: u64, id: LogId, batch: &Batch, applied: &BatchResu
     });
     let at = now();
     let checked = CHECKER.with_borrow_mut(|it| {
+        if let Some(log) = &it.postgres {
+            return log
+                .history
+                .applied(member, id, Some(applied), table)
+                .map_err(|what| ("replicas agree", what));
+        }
         let reads = it.monotonic_clock.reads(member, id.index, table.now());
         reads.map_err(|what| ("the lease clock is monotonic", what))?;
         let is_first = it.replicas_agree.applied(member, id, batch, applied);
@@ -151,10 +177,7 @@ pub(crate) fn applied(member: u64, id: LogId, batch: &Batch, applied: &BatchResu
         }
         count_entry(&mut it.summary, batch, applied);
         let disruption = it.disruption.so_far(at);
-        let committed = CommittedEntry { at, term: id.term, by: 0, batch, applied, table, disruption };
-        let modelled = it.model.committed(&committed);
-        modelled.map_err(|what| ("every entry matches the reference model", what))?;
-        it.invariants.committed(&committed)
+        it.committed(&CommittedEntry { at, term: id.term, by: 0, batch, applied, table, disruption })
     });
     if let Err((invariant, what)) = checked {
         record_check(invariant, Err(what));
@@ -192,6 +215,15 @@ pub(crate) fn restored(member: u64, index: Option<u64>, table: &Table) {
         it.replicas_agree.restored(member, index, table)
     });
     record_check("a snapshot or a restart forgets nothing", checked);
+}
+
+/// Checks a table that a member has installed in place of its state.
+pub(crate) fn installed(member: u64, last: Option<LogId>, table: &Table) {
+    match CHECKER.with_borrow(|it| it.postgres.as_ref().map(|log| log.history.restored(member, last, table)))
+    {
+        Some(checked) => record_check("a snapshot or a restart forgets nothing", checked),
+        None => restored(member, last.map(|id| id.index), table),
+    }
 }
 
 /// Gives the checker access to the pending waits.
@@ -245,6 +277,15 @@ pub(crate) fn record_revision(revision: u64) -> u64 {
         it.max_revision = it.max_revision.max(revision);
         before
     })
+}
+
+/// Checks the revision of a read that began after revision `before` was reported.
+pub(crate) fn check_read(revision: u64, before: u64) {
+    if revision < before && CHECKER.with_borrow(|it| it.repeatable_revision < before) {
+        let problem = format!("a read returned revision {revision} after revision {before} was reported");
+        record_check("no read is stale", Err(problem));
+    }
+    record_revision(revision);
 }
 
 /// Records a client call with deadline `by`.
@@ -305,6 +346,9 @@ pub(crate) fn check_overdue() {
 
 /// Records a member's view of the leader. Returns true for the first report of that term.
 pub(crate) fn record_leader(member: u64, term: u64, leader: u64) -> bool {
+    if CHECKER.with_borrow(|it| Some(term) <= it.repeatable_term) {
+        return false;
+    }
     let known = CHECKER.with_borrow_mut(|it| it.one_leader.known(member, term, leader));
     let news = known.as_ref().is_ok_and(|news| *news);
     if news {

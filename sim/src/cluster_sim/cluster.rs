@@ -13,6 +13,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use replica::{BootstrapMode, Handle, Peer, Status};
 
 use super::checker;
+use super::database::SimDatabase;
 use super::disk::{Disks, Trap};
 use super::executor::{self, Incarnation, with_rng};
 use super::network::SimNetwork;
@@ -31,6 +32,8 @@ pub(crate) struct Host {
     pub(crate) trap: Trap,
     pub(crate) incarnation: Incarnation,
     pub(crate) handle: Option<Handle>,
+    /// Asks the current incarnation to stop gracefully. Only the PostgreSQL store uses it.
+    pub(crate) stop: Option<tokio::sync::oneshot::Sender<()>>,
     /// When the current incarnation finished starting.
     pub(crate) up_at: u64,
     pub(crate) first: BootstrapMode,
@@ -58,6 +61,8 @@ pub(crate) struct Parameters {
 #[derive(Clone)]
 pub(crate) struct Cluster {
     pub(crate) network: SimNetwork,
+    /// `Some` with the PostgreSQL store. All its servers count as voters, and use no disks.
+    pub(crate) database: Option<SimDatabase>,
     /// Pending acquires, and pending waits.
     pub(crate) acquires: Waiters,
     pub(crate) waits: Waiters,
@@ -73,9 +78,10 @@ pub(crate) struct Cluster {
 
 impl Cluster {
     /// Creates the initial voters without starting them.
-    pub(crate) fn new(parameters: Parameters) -> Cluster {
+    pub(crate) fn new(parameters: Parameters, database: Option<SimDatabase>) -> Cluster {
         let cluster = Cluster {
             network: SimNetwork::default(),
+            database,
             acquires: Waiters::default(),
             waits: Waiters::default(),
             parameters,
@@ -106,6 +112,7 @@ impl Cluster {
             trap: Trap::default(),
             incarnation: 0,
             handle: None,
+            stop: None,
             up_at: 0,
             first,
             begun: false,
@@ -183,13 +190,14 @@ impl Cluster {
         self.reconfiguring.store(reconfiguring, Ordering::Relaxed);
     }
 
-    /// Whether a majority of the voters runs.
+    /// Whether a majority of the voters runs. With the PostgreSQL store, one server is enough.
     pub(crate) fn has_quorum(&self) -> bool {
         let voters = self.voters();
         let runs = |id: &&u64| {
             self.handle_of(**id).is_some_and(|(incarnation, _)| executor::runs_since(incarnation).is_some())
         };
-        2 * voters.iter().filter(runs).count() > voters.len()
+        let needed = if self.database.is_some() { 1 } else { voters.len() / 2 + 1 };
+        voters.iter().filter(runs).count() >= needed
     }
 
     /// The members with corrupt disks, rejected or not yet read.

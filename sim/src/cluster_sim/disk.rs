@@ -61,6 +61,11 @@ pub(crate) fn start_log(writer: Writer, on_fatal: OnFatal) -> Log {
 /// Interval between retries on a full disk.
 const ROOM_RETRY: u64 = 500 * MILLI;
 
+/// Draws the duration of a sync.
+pub(crate) fn sync_latency() -> u64 {
+    with_rng(|it| if it.one_in(20) { it.millis(3, 30) } else { it.between(100 * MICRO, 2 * MILLI) })
+}
+
 async fn write(incarnation: Incarnation, log: Log, mut pump: Pump) {
     loop {
         let work = poll_fn(|cx| pump.poll_work(cx));
@@ -73,10 +78,7 @@ async fn write(incarnation: Incarnation, log: Log, mut pump: Pump) {
             None => work.await,
         }
         drive(incarnation, |it| it.pending = true);
-        executor::sleep(with_rng(|it| {
-            if it.one_in(20) { it.millis(3, 30) } else { it.between(100 * MICRO, 2 * MILLI) }
-        }))
-        .await;
+        executor::sleep(sync_latency()).await;
         executor::sleep_until(drive(incarnation, |it| it.stalled_until)).await;
         loop {
             match pump.step() {

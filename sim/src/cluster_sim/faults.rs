@@ -10,8 +10,12 @@ use crate::clock::Seconds;
 use crate::counters::Counter;
 use crate::rng::{MICRO, MILLI};
 
-/// Injects random faults until `faults_end`.
-pub(crate) async fn inject(cluster: Cluster, clients: Vec<Incarnation>, faults_end: u64) {
+/// Calls `inject_one` at random times until `faults_end`.
+pub(crate) async fn inject<F: Future<Output = ()>>(
+    cluster: &Cluster,
+    faults_end: u64,
+    inject_one: impl Fn() -> F,
+) {
     let (breaks, slow) = with_rng(|it| (it.pick(&[0, 0, 3, 20]), it.pick(&[0, 0, 5, 40]) * MILLI));
     cluster.network.set_faults(breaks, slow);
     let fault_interval_ms = with_rng(|it| it.pick(&[1_500, 4_000, 12_000]));
@@ -20,7 +24,7 @@ pub(crate) async fn inject(cluster: Cluster, clients: Vec<Incarnation>, faults_e
         if now() >= faults_end {
             break;
         }
-        inject_one(&cluster, &clients).await;
+        inject_one().await;
     }
     cluster.network.heal();
     cluster.network.set_faults(0, 0);
@@ -31,12 +35,19 @@ pub(crate) async fn inject(cluster: Cluster, clients: Vec<Incarnation>, faults_e
     checker::trace_event(|| "faults stop".to_owned());
 }
 
-async fn inject_one(cluster: &Cluster, clients: &[Incarnation]) {
+/// Draws the member and the duration of a fault.
+pub(crate) fn pick_target(cluster: &Cluster) -> (u64, u64) {
     let ids = cluster.ids();
     let any = with_rng(|it| it.pick(&ids));
     // Aim half of the faults at the leader.
     let member = cluster.leader().filter(|_| with_rng(|it| it.one_in(2))).unwrap_or(any);
     let length = with_rng(|it| if it.one_in(3) { it.millis(500, 4_000) } else { it.millis(20, 500) });
+    (member, length)
+}
+
+/// Injects a fault into a Raft cluster.
+pub(crate) async fn inject_one(cluster: &Cluster, clients: &[Incarnation]) {
+    let (member, length) = pick_target(cluster);
     match with_rng(|it| it.below(14)) {
         0 => crash(cluster, member, CrashKind::Killed),
         1 => crash(cluster, member, CrashKind::PowerCut),
@@ -66,11 +77,11 @@ async fn inject_one(cluster: &Cluster, clients: &[Incarnation]) {
         }
         10 => fill(cluster, member, length + 1_000 * MILLI),
         11 => corrupt(cluster, member),
-        _ => cut(cluster, &ids, member, length),
+        _ => cut(cluster, &cluster.ids(), member, length),
     }
 }
 
-fn crash(cluster: &Cluster, member: u64, how: CrashKind) {
+pub(crate) fn crash(cluster: &Cluster, member: u64, how: CrashKind) {
     let incarnation = cluster.incarnation(member);
     // The member may have been removed since it was chosen.
     if incarnation != 0 && executor::is_alive(incarnation) {
@@ -129,7 +140,7 @@ fn cut_off(cluster: &Cluster, member: u64, length: u64) {
     heal_later(cluster, length);
 }
 
-fn heal_later(cluster: &Cluster, length: u64) {
+pub(crate) fn heal_later(cluster: &Cluster, length: u64) {
     checker::record_disruption(now() + length);
     let network = cluster.network.clone();
     spawn_in(0, async move {
@@ -139,7 +150,7 @@ fn heal_later(cluster: &Cluster, length: u64) {
 }
 
 /// Pauses a process for `length`, like SIGSTOP followed by SIGCONT.
-fn pause_for(incarnation: Incarnation, length: u64, what: Counter) {
+pub(crate) fn pause_for(incarnation: Incarnation, length: u64, what: Counter) {
     if !executor::is_alive(incarnation) {
         return;
     }
@@ -191,7 +202,7 @@ fn corrupt(cluster: &Cluster, member: u64) {
 }
 
 /// Partitions one member: completely, in the outgoing direction, or from all but one other member.
-fn cut(cluster: &Cluster, ids: &[u64], member: u64, length: u64) {
+pub(crate) fn cut(cluster: &Cluster, ids: &[u64], member: u64, length: u64) {
     let other = with_rng(|it| it.pick(ids));
     let shape = with_rng(|it| it.below(3));
     checker::trace_event(|| format!("partition of shape {shape} at m{member} for {}", Seconds(length)));

@@ -17,11 +17,17 @@
 //! * Members: `cluster` and `restarts`.
 //! * Load: `clients`, `requests`, `operator`, `membership_operator`, `faults` and `catch_up`.
 //! * Checks: `monitor` polls the members, and `checker` evaluates the invariants.
+//!
+//! With the PostgreSQL store, `servers` run the real engine over a simulated `database`.
+//! `database_faults` and `attempts` then replace the disk faults and the membership operator.
 
+mod attempts;
 mod catch_up;
 mod checker;
 mod clients;
 mod cluster;
+mod database;
+mod database_faults;
 mod disk;
 mod executor;
 mod faults;
@@ -33,6 +39,7 @@ mod outage;
 mod requests;
 mod restarts;
 mod runtime;
+mod servers;
 mod waiters;
 
 use std::cell::Cell;
@@ -43,6 +50,7 @@ use replica::World;
 use replica::log::{Log, LogId, OnFatal, OpenError, Writer};
 
 use self::cluster::{Cluster, Parameters};
+use self::database::SimDatabase;
 use self::executor::Incarnation;
 use crate::caller::QueueUse;
 use crate::clock::Rate;
@@ -73,9 +81,13 @@ impl World for SimWorld {
 
     fn installed(member: u64, last: Option<LogId>, table: &lease::Table) {
         checker::count(Counter::SnapshotInstalled);
-        checker::trace_event(|| format!("m{member} installs a snapshot"));
-        checker::restored(member, last.map(|id| id.index), table);
+        checker::trace_event(|| format!("m{member} installs a snapshot up to {last:?}"));
+        checker::installed(member, last, table);
         checker::count_waits_at_snapshot(executor::incarnation(), table);
+    }
+
+    fn term_begun(member: u64, id: LogId, _lost: bool, table: &lease::Table) {
+        checker::postgres::term_begun(member, id, table);
     }
 
     fn entries_kept() -> u64 {
@@ -89,11 +101,23 @@ thread_local! {
 
 /// How long faults are injected.
 const FAULTS: u64 = 60 * SECOND;
+/// Time limit of a run: the faults, the recovery, and the phase `catch_up`.
+const END: u64 = FAULTS + 5 * cluster::RECOVERY_TIMEOUT;
 
-/// Runs one seed on a new thread.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Store {
+    Raft,
+    Postgres,
+}
+
+/// Runs one seed with Raft, on a new thread.
 pub fn run(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) {
-    let end = FAULTS + 5 * cluster::RECOVERY_TIMEOUT;
-    on_a_thread(seed, || run_here(seed, trace, end, random_scenario()))
+    on_a_thread(seed, || run_here(seed, trace, END, random_scenario(Store::Raft)))
+}
+
+/// Runs one seed with the PostgreSQL store, on a new thread.
+pub fn run_postgres(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) {
+    on_a_thread(seed, || run_here(seed, trace, END, random_scenario(Store::Postgres)))
 }
 
 /// Runs one seed in which the only fault is a complete partition of three members for 75 s.
@@ -133,28 +157,39 @@ fn run_here(
     (summary, checked)
 }
 
-async fn random_scenario() {
+async fn random_scenario(store: Store) {
     ENTRIES_KEPT.set(executor::with_rng(|it| it.pick(&[0, 10, 100, 1_000])));
     let parameters = executor::with_rng(|it| Parameters {
-        voters: it.pick(&[1, 3, 3, 3, 5]),
+        voters: it.pick(if store == Store::Raft { &[1, 3, 3, 3, 5] } else { &[1, 2, 2, 3, 4] }),
         segment_bytes: it.pick(&[16, 64]) * 1_024,
         snapshot_log_bytes: it.pick(&[1_000, 4_000, 20_000]),
         queue_use: it.pick(&[QueueUse::Often, QueueUse::Often, QueueUse::Never]),
     });
     checker::voters(parameters.voters);
-    let cluster = Cluster::new(parameters);
+    let database = (store == Store::Postgres).then(|| {
+        let is_synchronous = executor::with_rng(|it| it.one_in(2));
+        checker::postgres::begin();
+        checker::trace_event(|| format!("{parameters:?}, synchronous standby: {is_synchronous}"));
+        SimDatabase::new(is_synchronous)
+    });
+    let cluster = Cluster::new(parameters, database);
     let _over = ClusterGuard(cluster.clone());
     checker::set_waits(cluster.waits.clone());
     cluster.ids().into_iter().for_each(|id| cluster.start(id));
-    let clients = (0..executor::with_rng(|it| it.between(2, clients::CLIENTS_MAX as u64)) as usize)
+    let clients: Vec<_> = (0..executor::with_rng(|it| it.between(2, clients::CLIENTS_MAX as u64)) as usize)
         .map(|number| begin_client(number, &cluster))
         .collect();
     executor::spawn_in(0, requests::read(cluster.clone()));
     executor::spawn_in(0, requests::keep_waits_pending(cluster.clone()));
     executor::spawn_in(0, monitor::run(cluster.clone()));
     executor::spawn_in(0, operator::run(cluster.clone(), FAULTS));
-    executor::spawn_in(0, membership_operator::run(cluster.clone(), FAULTS));
-    faults::inject(cluster.clone(), clients, FAULTS).await;
+    if let Some(database) = &cluster.database {
+        executor::spawn_in(0, attempts::run(cluster.clone()));
+        faults::inject(&cluster, FAULTS, || database_faults::inject_one(&cluster, database, &clients)).await;
+    } else {
+        executor::spawn_in(0, membership_operator::run(cluster.clone(), FAULTS));
+        faults::inject(&cluster, FAULTS, || faults::inject_one(&cluster, &clients)).await;
+    }
     check_recovery(&cluster).await;
     catch_up::run(&cluster, ENTRIES_KEPT.get()).await;
     checker::close();

@@ -23,7 +23,8 @@ pub(crate) async fn run(cluster: Cluster) {
             let Some((incarnation, handle)) = cluster.handle_of(member) else { continue };
             let status = handle.status();
             let stays = cluster.stays(member);
-            if stays {
+            // A new server of the PostgreSQL store learns of its leader only from the next entry.
+            if stays && (cluster.database.is_none() || cluster.is_settled(member)) {
                 incarnations.push(incarnation);
             }
             if let Some(leader) = status.leader {

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use openraft_rt::{AsyncRuntime as _, Select2};
 use replica::simulation::asks_for_vote;
-use replica::{Connection, Link, Network, Peers, ResponseFuture, SendError};
+use replica::{Link, Network, ReplyFuture, ResponseFuture, SendError, WireError};
 
 use tokio::sync::oneshot;
 
@@ -22,9 +22,37 @@ use crate::rng::{MICRO, MILLI};
 #[derive(Clone, Default)]
 pub(crate) struct SimNetwork(Arc<Mutex<State>>);
 
+/// Accepts the connections of other members.
+#[derive(Clone)]
+pub(crate) enum PeerPort {
+    Raft(replica::Peers<SimWorld>),
+    Postgres(replica::postgres::Peers),
+}
+
+/// The receiving end of a connection. It takes a frame and returns the reply.
+type Connection = Box<dyn FnMut(&[u8]) -> Result<ReplyFuture, WireError> + Send>;
+
+impl PeerPort {
+    fn connection(&self, caller: u64) -> Connection {
+        match self {
+            PeerPort::Raft(peers) => {
+                let mut connection = peers.connection(caller);
+                Box::new(move |frame| connection.take(frame))
+            }
+            PeerPort::Postgres(peers) => {
+                let mut connection = peers.connection(caller);
+                Box::new(move |frame| connection.take(frame))
+            }
+        }
+    }
+}
+
 #[derive(Default)]
 struct State {
-    up: BTreeMap<u64, (Incarnation, Peers<SimWorld>)>,
+    /// The host of each member id. They differ only with the PostgreSQL store, where a server has a
+    /// new id at each start. All other fields are keyed by host.
+    hosts: BTreeMap<u64, u64>,
+    up: BTreeMap<u64, (Incarnation, PeerPort)>,
     connections: BTreeMap<(u64, u64), OpenConnection>,
     /// Delivery state for each sender and receiver, even before they connect.
     routes: BTreeMap<(u64, u64), Route>,
@@ -45,7 +73,7 @@ type Vote = (u64, u64, u64);
 
 struct OpenConnection {
     incarnation: Incarnation,
-    connection: Arc<Mutex<Connection<SimWorld>>>,
+    connection: Arc<Mutex<Connection>>,
 }
 
 #[derive(Default)]
@@ -59,18 +87,22 @@ struct Route {
 /// One member's access to the network.
 #[derive(Clone)]
 pub(crate) struct Port {
-    pub(crate) from: u64,
-    pub(crate) to: u64,
+    /// The member id of the sender.
+    caller: u64,
+    /// The hosts of the sender and the receiver.
+    from: u64,
+    to: u64,
     /// The address to connect to.
-    pub(crate) address: String,
-    pub(crate) network: SimNetwork,
+    address: String,
+    network: SimNetwork,
 }
 
 impl Network for Port {
     type Link = Port;
 
     fn link(&self, member: u64, address: &str) -> Port {
-        Port { to: member, address: address.to_owned(), ..self.clone() }
+        let to = self.network.state().hosts.get(&member).copied().unwrap_or(member);
+        Port { to, address: address.to_owned(), ..self.clone() }
     }
 }
 
@@ -102,9 +134,11 @@ impl Port {
         if !self.network.listens(self.to, &self.address) {
             return;
         }
-        let Some((incarnation, connection)) = self.network.connection(self.from, self.to) else { return };
+        let Some((incarnation, connection)) = self.network.connection(self.caller, self.from, self.to) else {
+            return;
+        };
         let answering =
-            run_as(incarnation, || connection.lock().unwrap_or_else(PoisonError::into_inner).take(&frame));
+            run_as(incarnation, || connection.lock().unwrap_or_else(PoisonError::into_inner)(&frame));
         let answering = answering.unwrap_or_else(|error| panic!("cannot decode our own frame: {error}"));
         let vote_listener =
             if asks_for_vote(&frame) { self.network.state().vote_listener.take() } else { None };
@@ -132,6 +166,12 @@ impl State {
 }
 
 impl SimNetwork {
+    /// Connects `member`, which runs on `host`, to the network.
+    pub(crate) fn port(&self, host: u64, member: u64) -> Port {
+        self.state().hosts.insert(member, host);
+        Port { caller: member, from: host, to: host, address: String::new(), network: self.clone() }
+    }
+
     /// Breaks the reference cycle between the network and the members at the end of a run.
     pub(crate) fn end(&self) {
         let state = std::mem::take(&mut *self.state());
@@ -167,7 +207,7 @@ impl SimNetwork {
     }
 
     /// Returns the connection for a frame, or `None` if the frame is lost.
-    fn connection(&self, from: u64, to: u64) -> Option<(Incarnation, Arc<Mutex<Connection<SimWorld>>>)> {
+    fn connection(&self, caller: u64, from: u64, to: u64) -> Option<(Incarnation, Arc<Mutex<Connection>>)> {
         let breaks = self.state().breaks;
         if breaks > 0 && with_rng(|it| it.below(1_000)) < breaks {
             let broken = self.state().close((from, to));
@@ -181,7 +221,7 @@ impl SimNetwork {
         }
         let (incarnation, peers) = self.state().up.get(&to)?.clone();
         if self.state().connections.get(&(from, to)).is_none_or(|wire| wire.incarnation != incarnation) {
-            let connection = Arc::new(Mutex::new(run_as(incarnation, || peers.connection(from))));
+            let connection = Arc::new(Mutex::new(run_as(incarnation, || peers.connection(caller))));
             let old = self.state().connections.insert((from, to), OpenConnection { incarnation, connection });
             drop(old);
         }
@@ -214,7 +254,7 @@ impl SimNetwork {
         self.state().listens.insert(member, BTreeSet::from([address]));
     }
 
-    pub(crate) fn join(&self, member: u64, incarnation: Incarnation, peers: Peers<SimWorld>) {
+    pub(crate) fn join(&self, member: u64, incarnation: Incarnation, peers: PeerPort) {
         self.state().up.insert(member, (incarnation, peers));
     }
 

@@ -23,7 +23,7 @@ pub(super) async fn run() {
         queue_use: QueueUse::Often,
     };
     checker::voters(parameters.voters);
-    let cluster = Cluster::new(parameters);
+    let cluster = Cluster::new(parameters, None);
     let _over = super::ClusterGuard(cluster.clone());
     checker::set_waits(cluster.waits.clone());
     cluster.ids().into_iter().for_each(|id| cluster.start(id));

@@ -62,6 +62,9 @@ struct Responder {
 
 impl Responder {
     fn respond(self, response: ReplicaResponse) {
+        if let ReplicaResponse::Answer(answer) = &response {
+            checker::postgres::answered(answer);
+        }
         let reply = front_end::reply(self.key, self.transferred, response);
         self.send_reply(reply);
     }
@@ -240,17 +243,9 @@ pub(crate) async fn read(cluster: Cluster) {
         let Some((_, handle)) = cluster.handle_of(with_rng(|it| it.pick(&ids))) else { continue };
         let before = checker::record_revision(0);
         let reply = Box::new(move |read: Result<(&lease::Table, replica::Reading), _>| {
-            let Ok((_, at)) = read else { return };
-            let checked = if at.revision.0 < before {
-                Err(format!(
-                    "a read returned revision {} after revision {before} was reported",
-                    at.revision.0
-                ))
-            } else {
-                Ok(())
-            };
-            checker::record_check("no read is stale", checked);
-            checker::record_revision(at.revision.0);
+            if let Ok((_, at)) = read {
+                checker::check_read(at.revision.0, before);
+            }
         });
         handle.read(Read { stale: false, deadline: lease::DEADLINE_DEFAULT, reply });
     }

@@ -9,7 +9,7 @@ use replica::{BootstrapMode, Clock, Member, Mono, Options, Parts, Window};
 use super::cluster::Cluster;
 use super::disk::CrashPoint;
 use super::executor::{self, Incarnation, now, sleep, spawn_in, with_rng};
-use super::network::Port;
+use super::network::PeerPort;
 use super::{SimWorld, checker};
 use crate::clock::Rate;
 use crate::counters::Counter;
@@ -46,6 +46,9 @@ pub(crate) enum CrashKind {
 
 impl Cluster {
     pub(crate) fn start(&self, member: u64) {
+        if let Some(database) = &self.database {
+            return self.start_server(member, database);
+        }
         let incarnation = self.new_incarnation();
         let begin = self.host(member, |host| {
             host.incarnation = incarnation;
@@ -65,12 +68,11 @@ impl Cluster {
             marked.host(member, |host| host.begun |= host.incarnation == incarnation);
             Ok(())
         });
-        let (rate, strays) = self.clock_rate(member);
         let parts = Parts::<SimWorld> {
-            clock: Arc::new(DriftingClock { rate, strays }),
+            clock: self.new_clock(member),
             log_disk: Arc::new(disks.log),
             snapshot_disk: Arc::new(disks.snapshots),
-            network: Port { from: member, to: member, address: String::new(), network: self.network.clone() },
+            network: self.network.port(member, member),
             on_fatal,
             on_begun,
         };
@@ -82,6 +84,12 @@ impl Cluster {
                 Err(error) => cluster.on_start_failure(member, incarnation, &error.to_string()),
             }
         });
+    }
+
+    /// Draws the clock of a member's next incarnation.
+    pub(crate) fn new_clock(&self, member: u64) -> Arc<dyn Clock> {
+        let (rate, strays) = self.clock_rate(member);
+        Arc::new(DriftingClock { rate, strays })
     }
 
     fn options(&self, member: u64, first: BootstrapMode, begun: bool, corrupted: bool) -> Options {
@@ -140,7 +148,7 @@ impl Cluster {
         let handle = started.handle();
         let upto = handle.status().applied;
         handle.peek(|table, _| checker::restored(member, Some(upto), table));
-        self.network.join(member, incarnation, started.peers());
+        self.network.join(member, incarnation, PeerPort::Raft(started.peers()));
         self.host(member, |host| {
             host.corrupted = false;
             (host.handle, host.up_at) = (Some(handle), now());
@@ -182,7 +190,8 @@ impl Cluster {
         self.die(member, incarnation, &format!("the power failed at {at:?}"));
     }
 
-    fn die(&self, member: u64, incarnation: Incarnation, why: &str) {
+    /// Ends an incarnation that has exited, and schedules a restart.
+    pub(crate) fn die(&self, member: u64, incarnation: Incarnation, why: &str) {
         checker::trace_event(|| format!("m{member} dies: {why}"));
         // Kill it first, so that none of its tasks can observe the failure.
         executor::kill(incarnation);

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use lease::{Command, EventKind, Outcome, RevokeWhen, Time, Token};
+use lease::{Command, EventKind, Outcome, RevokeWhen, Table, Time, Token};
 
 use super::CommittedEntry;
 
@@ -14,7 +14,7 @@ pub(crate) struct Ledger {
     pub(crate) unconfirmed: BTreeSet<(Time, Token)>,
     /// Grants revoked with effect at their deadline.
     pub(crate) ending: BTreeSet<Token>,
-    /// Grants revoked with immediate effect.
+    /// Grants revoked with immediate effect, or lost in a failover of the database.
     pub(crate) cut: BTreeSet<Token>,
 }
 
@@ -23,13 +23,13 @@ impl Ledger {
         for event in &entry.applied.events {
             match &event.what {
                 EventKind::Granted { token, .. } | EventKind::Confirmed { token, .. } => {
-                    self.refresh(entry, *token)
+                    self.refresh(entry.table, *token)
                 }
                 EventKind::Ended { end, .. } => self.forget(end.token),
                 _ => {}
             }
         }
-        entry.moved().for_each(|token| self.refresh(entry, token));
+        entry.moved().for_each(|token| self.refresh(entry.table, token));
     }
 
     /// Records revokes. Call it before checking ends, because a grant can be revoked and end in the
@@ -44,9 +44,9 @@ impl Ledger {
         }
     }
 
-    fn refresh(&mut self, entry: &CommittedEntry<'_>, token: Token) {
+    pub(super) fn refresh(&mut self, table: &Table, token: Token) {
         self.forget(token);
-        if let Some((_, grant)) = entry.table.grant(token) {
+        if let Some((_, grant)) = table.grant(token) {
             self.deadlines.insert(token, grant.deadline);
             if !grant.confirmed {
                 self.unconfirmed.insert((grant.deadline, token));

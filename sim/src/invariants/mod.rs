@@ -1,12 +1,15 @@
 //! The invariants that must hold under any faults, one per file. Each observes the relevant events
 //! and describes a violation in one sentence.
 
+mod at_most_once;
 mod call_completion;
 mod dead_waiter;
 mod durability;
 mod end_cause;
 mod ledger;
 mod liveness;
+mod log_history;
+mod log_order;
 mod model;
 mod monotonic_clock;
 mod never_early;
@@ -23,10 +26,13 @@ mod tokens_rise;
 
 use lease::{Batch, BatchResult, Command, Outcome, Request, Table, Token};
 
+pub(crate) use at_most_once::AtMostOnce;
 pub(crate) use call_completion::CallCompletion;
 pub(crate) use durability::same_bytes;
 pub(crate) use ledger::Ledger;
 pub(crate) use liveness::{BOUND as SERVED_WITHIN, Liveness, WaiterKind};
+pub(crate) use log_history::LogHistory;
+pub(crate) use log_order::LogOrder;
 pub(crate) use model::Model;
 pub(crate) use monotonic_clock::MonotonicClock;
 pub(crate) use never_early::EarlyEndCheck;
@@ -104,6 +110,17 @@ impl Invariants {
         self.no_absent_holder.committed(entry).map_err(named("no absent caller holds a lease"))?;
         self.ledger.committed(entry);
         dead_waiter::committed(&self.ledger, entry).map_err(named("unconfirmed grants end"))
+    }
+
+    /// Records that `tokens` are all grants after lost history, and that each has its ttl again.
+    pub(crate) fn renewed(&mut self, tokens: &[Token], table: &Table, at: u64, disruption: u64) {
+        self.ledger.deadlines.clear();
+        self.ledger.unconfirmed.clear();
+        self.on_time = LateExpiryCheck::default();
+        for token in tokens {
+            self.ledger.refresh(table, *token);
+            self.on_time.track(table, *token, at, disruption);
+        }
     }
 
     /// Checks that a free key is served in time. `waits` says whether it has pending acquires and

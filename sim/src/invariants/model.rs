@@ -12,6 +12,9 @@
 )]
 mod twin;
 
+use lease::{Recovery, Token};
+use replica::postgres::Content;
+
 use self::twin::Twin;
 use super::{CheckResult, CommittedEntry};
 
@@ -24,6 +27,26 @@ impl Default for Model {
 }
 
 impl Model {
+    /// Applies an entry of the PostgreSQL store without checking it.
+    pub(crate) fn replay(&mut self, term: u64, content: &Content) {
+        match content {
+            Content::Batch(batch) => self.0.apply(term, batch),
+            Content::Begin { lost } => {
+                if *lost {
+                    self.0.recover(term as u32, Recovery::SoleSurvivor);
+                    self.0.revision = term << 22;
+                }
+                self.0.next_token = term << 32 | 1;
+            }
+            Content::Heartbeat | Content::Over { .. } => {}
+        }
+    }
+
+    /// The tokens of all current grants.
+    pub(crate) fn tokens(&self) -> Vec<Token> {
+        self.0.leases.values().filter_map(|lease| Some(lease.grant.as_ref()?.token)).collect()
+    }
+
     /// Checks a committed entry. Call it once for each entry, in order.
     pub(crate) fn committed(&mut self, entry: &CommittedEntry<'_>) -> CheckResult {
         self.0.apply(entry.term, entry.batch);

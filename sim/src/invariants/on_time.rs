@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use lease::{EventKind, Token};
+use lease::{EventKind, Table, Token};
 
 use super::{CheckResult, CommittedEntry};
 use crate::clock::Seconds;
@@ -52,15 +52,19 @@ impl LateExpiryCheck {
     }
 
     fn set(&mut self, entry: &CommittedEntry<'_>, token: Token) {
+        self.track(entry.table, token, entry.at, entry.disruption);
+    }
+
+    /// Bounds the end of a grant by its deadline in `table`, which is the state at time `at`.
+    pub(super) fn track(&mut self, table: &Table, token: Token, at: u64, disruption: u64) {
         self.due.remove(&token);
-        let Some((key, grant)) = entry.table.grant(token) else { return };
-        if entry.table.get(&key).is_some_and(|view| !view.pins.is_empty()) {
+        let Some((key, grant)) = table.grant(token) else { return };
+        if table.get(&key).is_some_and(|view| !view.pins.is_empty()) {
             return;
         }
-        let left = entry.table.now().until(grant.deadline).as_nanos();
+        let left = table.now().until(grant.deadline).as_nanos();
         let most = u128::from(left) * 1_000 / u128::from(1_000 - lease::RHO_PER_MILLE);
-        self.due
-            .insert(token, ExpiryBound { by: entry.at + most as u64 + SLACK, disruption: entry.disruption });
+        self.due.insert(token, ExpiryBound { by: at + most as u64 + SLACK, disruption });
     }
 }
 

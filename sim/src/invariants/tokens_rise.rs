@@ -10,6 +10,11 @@ pub(crate) struct TokenOrder {
 }
 
 impl TokenOrder {
+    /// Allows the tokens from `next` on to be issued again.
+    pub(crate) fn rewind(&mut self, next: Token) {
+        self.last = Some(Token::from_u64(next.as_u64() - 1));
+    }
+
     pub(crate) fn committed(&mut self, entry: &CommittedEntry<'_>) -> CheckResult {
         for event in &entry.applied.events {
             let EventKind::Granted { key, token, .. } = &event.what else { continue };
