@@ -111,6 +111,10 @@ pub(super) fn is_url(key: &str) -> bool {
 type ParseResult<T> = Result<T, String>;
 
 pub(super) fn path(raw: &RawValue) -> ParseResult<PathBuf> {
+    let text = if let RawValue::Path(path) = raw { path.to_str() } else { raw.words() };
+    if text.is_some_and(|text| text.starts_with("postgres://") || text.starts_with("postgresql://")) {
+        return Err("a path: the URL of a database belongs in --store or store.url".to_owned());
+    }
     match raw {
         RawValue::Text(text) | RawValue::Word(text) if input::secret::is_in(text) => {
             Err("the path of the file, not its contents".to_owned())

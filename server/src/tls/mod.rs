@@ -46,8 +46,8 @@ pub(crate) use name::{Name, Role, operator};
 pub(crate) use peers::{PeerConfigs, member_of, peer_port};
 pub(crate) use port::client_port;
 pub(crate) use rejection::{PEER_CA, describe_handshake_error};
-pub(crate) use self_signed::self_signed;
 pub(crate) use reloading_cert::{Expiry, Reload, ReloadingCert};
+pub(crate) use self_signed::self_signed;
 pub(crate) use stream::Stream;
 
 /// The TLS files of one port.
