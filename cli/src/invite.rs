@@ -5,12 +5,12 @@
 
 use std::time::Duration;
 
-use api::{Call, ChangeMembers, Members, Reply};
+use api::{Call, ChangeMembers, ClusterStatus, Members, Reply};
 use input::duration::GoDuration;
 use serde::Serialize;
 use server::JoinToken;
 
-use crate::connect::{ClusterArgs, unexpected_reply};
+use crate::connect::{ClusterArgs, runtime, unexpected_reply};
 use crate::exit::{Exit, Failure};
 use crate::output::{JsonFlag, print, say};
 
@@ -31,6 +31,11 @@ pub(crate) fn invite(
 ) -> Result<Exit, Failure> {
     let call = Call::Members(ChangeMembers::default());
     let Reply::Members(members) = cluster.call(call)? else { return Err(unexpected_reply()) };
+    if uses_database(cluster)? {
+        let message = "this cluster keeps its log in PostgreSQL, so a new server needs no invitation: \
+             start it with the same store.url";
+        return Err(refused(message.to_owned()));
+    }
     check(id, &members)?;
     let cluster = u128::from_str_radix(&members.cluster, 16).map_err(|_| unexpected_reply())?;
     let until = server::wall_seconds() + lifetime.as_secs();
@@ -51,6 +56,12 @@ pub(crate) fn invite(
     let at = if members.peer_ca.is_empty() { "--data DIR" } else { "--config tenure.toml" };
     say(format!("  tenure join {at} --address HOST:PORT --token TOKEN"));
     Ok(Exit::Done)
+}
+
+/// Whether the cluster reports the PostgreSQL store. Versions without a status have only Raft.
+fn uses_database(cluster: &ClusterArgs) -> Result<bool, Failure> {
+    let body = runtime()?.block_on(cluster.download("/v1/status")).unwrap_or_default();
+    Ok(serde_json::from_slice(&body).is_ok_and(|status: ClusterStatus| status.store == "postgresql"))
 }
 
 fn check(id: u64, members: &Members) -> Result<(), Failure> {
