@@ -8,7 +8,7 @@ use crate::support::{Database, Folder, Server, done, exits};
 /// Expects that the restore has ended the grant of `name`, and still protects its holder.
 #[track_caller]
 fn assert_restored(server: &Server, name: &str) {
-    assert_eq!(server.json(&format!("get {name}"))["last_end"]["cause"], "restored");
+    assert_eq!(server.json(&format!("get {name}"))["last_end"]["why"], "restored");
     exits(1, server.command(&format!("claim {name} --holder other")));
 }
 

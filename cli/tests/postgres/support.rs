@@ -15,10 +15,13 @@ use tempfile::{NamedTempFile, TempDir};
 
 use crate::steps::tenure;
 
+/// The timeout for any expected event.
+const PATIENCE: Duration = Duration::from_secs(90);
+
 /// Waits for a condition.
 #[track_caller]
 pub(crate) fn until(what: &str, mut is_so: impl FnMut() -> bool) {
-    let deadline = Instant::now() + Duration::from_secs(90);
+    let deadline = Instant::now() + PATIENCE;
     while !is_so() {
         assert!(Instant::now() < deadline, "timed out waiting until {what}");
         std::thread::sleep(Duration::from_millis(50));
@@ -36,7 +39,15 @@ pub(crate) fn done(mut command: Command) -> String {
 /// Runs a command that must exit with `code`, and returns all its output.
 #[track_caller]
 pub(crate) fn exits(code: i32, mut command: Command) -> String {
-    let output = command.output().unwrap();
+    let mut child =
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    // A server that starts unexpectedly stops when its stdin closes.
+    let stdin = child.stdin.take();
+    std::thread::spawn(move || {
+        std::thread::sleep(PATIENCE);
+        drop(stdin);
+    });
+    let output = child.wait_with_output().unwrap();
     let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
     assert_eq!(output.status.code(), Some(code), "{command:?}: {text}");
     text
@@ -73,7 +84,7 @@ impl Folder {
         command_in(self.0.path(), line)
     }
 
-    /// A `serve` command on a free port. If it starts unexpectedly, it ends because it has no stdin.
+    /// A `serve` command on a free port. The server stops when its stdin closes.
     pub(crate) fn serve_command(&self, flags: &str) -> Command {
         self.command(&format!("serve --listen 127.0.0.1:0 --until-stdin-ends {flags}"))
     }
