@@ -151,9 +151,10 @@ impl NewFolder {
         Ok(())
     }
 
-    /// Whether the old cluster's peer connections had TLS, as they always do with a database.
+    /// Whether a new Raft member gets a peer certificate. After a move from a database, that depends
+    /// on the client port, because `tenure init` needs both CAs to add a member.
     fn has_peer_tls(&self) -> bool {
-        self.config.peer_tls.is_some() || self.config.store.is_some()
+        self.config.peer_tls.is_some() || (self.config.store.is_some() && self.config.tls.is_some())
     }
 
     /// Copies the client port's certificate, key and CA.
