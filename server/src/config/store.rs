@@ -18,9 +18,8 @@ const NO_BOOTSTRAP: &str =
 
 /// The URL in `key`. Its paths are relative to the folder of the file that sets it, like other paths.
 pub(super) fn url(raws: &RawSettings, key: &'static str) -> Option<Url> {
-    const EXPECTED: &str = "a URL such as \"postgres://USER@HOST/DATABASE\"";
-    let url: Url = raws.get(key, |raw| {
-        raw.words().ok_or(EXPECTED)?.parse().map_err(|error| format!("{EXPECTED}: {error}"))
+    let url = raws.get(key, |raw| {
+        Url::parse(raw.words().unwrap_or_default()).map_err(|error| format!("a valid URL: {error}"))
     })?;
     let folder = match raws.effective(key) {
         Some((_, Origin::File { path, .. })) => crate::files::above(path),

@@ -92,6 +92,10 @@ fn every_setting_can_be_set_in_the_file() {
     let expected = Config {
         dev: false,
         data: folder.0.path().join("d"),
+        store: None,
+        mirror: None,
+        spare_listen: Vec::new(),
+        peer_advertise: None,
         listen: "[::1]:0".parse().unwrap(),
         tls: Some(TlsFiles {
             cert: folder.0.path().join("node/a.crt"),
