@@ -80,8 +80,8 @@ pub enum Unavailable {
         /// The suggested pause before a retry.
         retry_after: Ttl,
     },
-    /// This member knows of no leader with a quorum.
-    #[error("no leader with a quorum")]
+    /// This member knows of no leader has contact with the store (Raft quorum or database).
+    #[error("no leader has contact with the store (Raft quorum or database)")]
     NoLeader,
     /// This member has no contact with a quorum: it is cut off, or has not heard a leader for 3 s.
     #[error("this member has no contact with the store (Raft quorum or database)")]
