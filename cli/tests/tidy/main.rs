@@ -20,9 +20,10 @@ const CRATES: &[(&str, &[&str])] = &[
     ("clients/rust", &["api", "clock", "input"]),
     ("client", &["clients/rust"]),
     ("juju", &["api", "input", "lease", "replica"]),
-    ("server", &["api", "clock", "input", "juju", "lease", "replica"]),
-    ("loadtest", &["api", "client", "clock", "input", "juju"]),
-    ("cli", &["api", "clients/rust", "input", "juju", "loadtest", "server"]),
+    ("database", &["input", "lease", "replica"]),
+    ("server", &["api", "clock", "database", "input", "juju", "lease", "replica"]),
+    ("loadtest", &["api", "client", "clock", "database", "input", "juju"]),
+    ("cli", &["api", "clients/rust", "database", "input", "juju", "loadtest", "server"]),
     ("sim", &["api", "client", "lease", "replica"]),
     ("tests/torture", &["api", "client"]),
 ];
