@@ -18,13 +18,15 @@ type Proposals = Arc<Mutex<Vec<(Arc<Batch>, oneshot::Sender<ProposeResult>)>>>;
 struct ManualEngine {
     proposals: Proposals,
     leads: bool,
+    /// The leader while this member does not lead. It never responds.
+    follows: Option<u64>,
 }
 
 impl Engine for ManualEngine {
     type ProposeFuture = Pin<Box<dyn Future<Output = ProposeResult> + Send>>;
 
     fn leadership(&self) -> Leadership {
-        Leadership { term: TERM, leader: self.leads.then_some(1), leads: self.leads }
+        Leadership { term: TERM, leader: self.leads.then_some(1).or(self.follows), leads: self.leads }
     }
 
     async fn propose(&self, batch: Arc<Batch>) -> Option<Self::ProposeFuture> {
@@ -48,7 +50,7 @@ impl Engine for ManualEngine {
     }
 
     fn ask(&self, _: u64, _: Vec<u8>, _: Duration) -> ResponseFuture {
-        Box::pin(pending())
+        Box::pin(ready(Err(crate::SendError::unanswered("the leader is dead"))))
     }
 
     fn drains(&self) -> bool {
@@ -233,4 +235,18 @@ fn acquire_without_a_leader_is_not_begun() {
     rig.shared.give_up(id);
     rig.step();
     assert_eq!(answered.try_recv(), Ok(Answer::NotBegun(Unavailable::NoLeader)));
+}
+
+/// Regression test: the unhandled response woke the driver for ever.
+#[test]
+fn new_leader_drops_its_sync_with_the_old_one() {
+    let (mut rig, _) = Rig::new(false);
+    rig.driver.engine.follows = Some(2);
+    let _waiter = rig.acquire();
+    rig.step();
+    let mut cx = Context::from_waker(std::task::Waker::noop());
+    assert!(rig.driver.poll_outcomes(&mut cx), "the sync request has failed");
+    rig.driver.engine.leads = true;
+    rig.step();
+    assert!(!rig.driver.poll_outcomes(&mut cx));
 }
