@@ -42,6 +42,27 @@ tests:
               summary: Prometheus cannot scrape a.
               runbook_url: docs/monitoring.md#member-down
 
+  - name: a member stops serving without a drain
+    interval: 1m
+    input_series:
+      - series: tenure_serving{job="tenure",instance="a"}
+        values: 1 0x9
+      - series: tenure_serving{job="tenure-healthy",instance="b"}
+        values: 1x10
+      - series: tenure_draining{job="tenure",instance="a"}
+        values: 0x10
+      - series: tenure_draining{job="tenure-healthy",instance="b"}
+        values: 0x10
+    alert_rule_test:
+      - { alertname: TenureMemberNotServing, eval_time: 1m, exp_alerts: [] }
+      - alertname: TenureMemberNotServing
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: tenure, instance: a }
+            exp_annotations:
+              summary: Member a does not serve requests.
+              runbook_url: docs/monitoring.md#member-not-serving
+
   - name: an expiry is a loss, and a release is not
     interval: 1m
     input_series:

@@ -20,6 +20,15 @@ groups:
           summary: Prometheus cannot scrape {{ $labels.instance }}.
           runbook_url: docs/monitoring.md#member-down
 
+      - alert: TenureMemberNotServing
+        expr: tenure_serving == 0 unless tenure_draining == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: Member {{ $labels.instance }} does not serve requests.
+          runbook_url: docs/monitoring.md#member-not-serving
+
       - alert: TenureLeasesLost
         expr: sum by (job) (increase(tenure_grant_ends_total{reason="expired"}[5m])) > 0
         labels:

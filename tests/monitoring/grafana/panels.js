@@ -102,7 +102,7 @@ export const ROWS = {
       },
     },
     {
-      title: "Release to next grant",
+      title: "Release to confirmed grant",
       description: "Time from a release until the next waiter has confirmed its grant.",
       unit: "s",
       queries: quantiles("handover"),
