@@ -84,6 +84,22 @@ export class Api {
   }
 
   /**
+   * Like `get`, for data that a view can do without. Returns `undefined` if the call is refused.
+   * @template T
+   * @param {string} path
+   * @param {Fields} query
+   * @returns {Promise<T | undefined>}
+   */
+  async getOptional(path, query) {
+    try {
+      return await this.get(path, query);
+    } catch (error) {
+      if (hasCode(error, "unauthenticated", "unreachable")) throw error;
+      return undefined;
+    }
+  }
+
+  /**
    * @param {string} path
    * @param {Fields} body
    */

@@ -35,7 +35,7 @@ function reason(end) {
  */
 export function historyTable(ends, { withNames }) {
   if (ends.length === 0) return note("The history has no ended grant.");
-  return table(ends, ({ end }) => end.token, [
+  const rows = table(ends, ({ end }) => end.token, [
     withNames && { title: "Lease", cell: leaseLink },
     { title: "Holder", cell: ({ end }) => userText(end.holder) },
     { title: "Reason", cell: ({ end }) => reason(end) },
@@ -43,4 +43,6 @@ export function historyTable(ends, { withNames }) {
     { title: "Left at last extend", numeric: true, cell: ({ end }) => duration(end.remained_ms) },
     { title: "Token", numeric: true, cell: ({ end }) => end.token },
   ]);
+  const clock = note("These times are on the lease clock, which stops while no lease is held.");
+  return html("div", { class: "stack" }, rows, clock);
 }

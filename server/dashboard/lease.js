@@ -3,7 +3,6 @@
 /** @import { Action } from "./actions.js" */
 /** @import { Context, Ends, Held, Lease, LeaseKey, Queue, View } from "./types.js" */
 import { confirmAction, pin, revoke, transfer, unpin } from "./actions.js";
-import { hasCode } from "./api.js";
 import { html, render } from "./dom.js";
 import { count, duration, timeOfDay } from "./format.js";
 import { historyTable } from "./history.js";
@@ -95,12 +94,12 @@ function historyCard(history) {
 }
 
 /**
- * Lets the page show the lease without its queue or history.
- * @param {unknown} error
+ * Rejects `.` and `..`. The browser resolves them, so a link could make the page call another path.
+ * @param {string} text
  */
-function tolerate(error) {
-  if (hasCode(error, "unauthenticated", "unreachable")) throw error;
-  return undefined;
+function pathSegment(text) {
+  if (text === "." || text === "..") throw new Error(`"${text}" is not a valid name or namespace.`);
+  return encodeURIComponent(text);
 }
 
 /**
@@ -109,7 +108,6 @@ function tolerate(error) {
  * @returns {View}
  */
 export function leaseView({ api, identity, restart }, key) {
-  const path = `v1/leases/${encodeURIComponent(key.namespace)}/${encodeURIComponent(key.name)}`;
   const buttons = html("div", { class: "buttons" });
   const outcome = html("div", { role: "status" });
   const details = html("div", { class: "stack" }, note("Loading…"));
@@ -127,14 +125,15 @@ export function leaseView({ api, identity, restart }, key) {
 
   /** @param {AbortSignal} signal */
   async function refresh(signal) {
+    const path = `v1/leases/${pathSegment(key.namespace)}/${pathSegment(key.name)}`;
     /** @type {Lease} */
     const lease = await api.getOrStale(path);
     /** @type {[Queue?, Ends?]} */
     const [queue, history] = lease.stale
       ? []
       : await Promise.all([
-          api.get("v1/queue", { ...key }).catch(tolerate),
-          api.get("v1/history", { ...key, limit: HISTORY_ENDS }).catch(tolerate),
+          api.getOptional("v1/queue", { ...key }),
+          api.getOptional("v1/history", { ...key, limit: HISTORY_ENDS }),
         ]);
     if (signal.aborted) return;
 

@@ -144,7 +144,7 @@ export class LeaseList {
     /** @type {Ends | undefined} */
     const recent =
       namespace && !page.stale
-        ? await api.get("v1/history", { namespace, limit: RECENT_ENDS })
+        ? await api.getOptional("v1/history", { namespace, limit: RECENT_ENDS })
         : undefined;
     if (signal.aborted) return;
 

@@ -19,7 +19,7 @@ const RATES = {
 const HISTOGRAMS = {
   extend: "Extend",
   claim: "Claim",
-  handover: "Release to next grant",
+  handover: "Release to confirmed grant",
   commit: "Commit",
   disk_sync: "Disk sync",
 };

@@ -28,6 +28,6 @@ export function staleWarning({ member, heard_ago_ms }) {
   const contact = heard_ago_ms === undefined ? "since it started" : `for ${duration(heard_ago_ms)}`;
   return banner(
     "warning",
-    `This may be out of date: member ${member} has not heard from a quorum ${contact}.`,
+    `This may be out of date: member ${member} has been cut off from its cluster ${contact}.`,
   );
 }

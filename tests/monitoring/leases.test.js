@@ -161,6 +161,11 @@ describe("leases", () => {
     await assert.rejects(page.evaluate("document.body.innerHTML = '<b>'"), /TrustedHTML/);
   });
 
+  it("rejects an address that would resolve to another path of the API", async () => {
+    const page = await open(member, "lease?namespace=..&name=count");
+    await shows(page.getByRole("alert"), /not a valid name/);
+  });
+
   it("reports that the member is down, and recovers", async () => {
     await member.claim("outage/1", "alice");
     const page = await open(member, "leases?namespace=default&prefix=outage/");
