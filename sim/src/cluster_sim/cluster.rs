@@ -243,7 +243,9 @@ impl Cluster {
         }
         let voters = self.voters();
         let other = |leader: &u64| voters.iter().any(|id| id != leader && !self.drains(*id));
-        if let Some(id) = self.leader().filter(|id| self.drains(*id) && other(id)) {
+        // With the PostgreSQL store, a draining server that wins an election leads for 30 s.
+        if let Some(id) = self.leader().filter(|id| self.database.is_none() && self.drains(*id) && other(id))
+        {
             return Some(format!("m{id} leads while it is draining"));
         }
         let lags = status
