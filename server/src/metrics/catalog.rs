@@ -101,7 +101,8 @@ const MEMBERS: &[Metric] = &[
     }),
     Gauge.of(
         "tenure_leader_contact_age_seconds",
-        "Time since this member heard from the leader or, as leader, from the store. Before any \
+        "Time since this member heard from the leader or, as leader, from a quorum or the \
+         database. Before any \
          contact, the time since its start.",
         |it| it.heard_ago.map_or_else(|| one(it.uptime), one),
     ),
@@ -149,7 +150,7 @@ const SECURITY: &[Metric] = &[
     ),
     Gauge.of(
         "tenure_token_expiry_timestamp_seconds",
-        "When the first valid token of a role expires.",
+        "The earliest expiry among a role's valid tokens.",
         |it| by("role", it.tokens.iter().map(|(role, until)| (role, Value::timestamp(*until)))),
     ),
     Counter.of(
