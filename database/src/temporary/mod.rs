@@ -154,11 +154,17 @@ impl Server {
         // The reset after each transaction exposes any reliance on session state.
         let config = format!(
             "[databases]\npostgres = host=127.0.0.1 port={} user=postgres\n\
-             [pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = {}\nunix_socket_dir =\nauth_type = any\n\
+             [pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = {}\nunix_socket_dir =\nauth_type = hba\n\
+             auth_hba_file = hba\nauth_file = users\n\
              pool_mode = transaction\nserver_reset_query_always = 1\nserver_login_retry = 1\n",
             self.port(),
             sandbox.port
         );
+        sandbox.append(
+            "hba",
+            "host all postgres 127.0.0.1/32 trust\nhost all all 127.0.0.1/32 scram-sha-256\n",
+        )?;
+        sandbox.append("users", "\"postgres\" \"\"\n")?;
         sandbox.append("pgbouncer.ini", &config)?;
         let mut command = sandbox.command("pgbouncer")?;
         sandbox.start(

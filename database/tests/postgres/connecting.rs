@@ -72,6 +72,7 @@ async fn failures_to_connect_have_their_kind() {
     for (url, kind) in [
         (server.url() + "_missing", ErrorKind::NoDatabase),
         (pooler.url() + "_missing", ErrorKind::NoDatabase),
+        (pooler.url() + "?user=app&password=wrong", ErrorKind::Authentication),
         (server.url() + "?sslmode=require", ErrorKind::Tls),
         (server.url() + "?channel_binding=require", ErrorKind::Authentication),
         (server.url_for("reader"), ErrorKind::ReadOnly),

@@ -139,3 +139,16 @@ async fn stuck_connections_are_replaced_or_ended() {
     assert_eq!(store.unblock().await, Ok(1));
     assert_eq!(retry(async || store.append(entry(3)).await).await, Committed);
 }
+
+/// A pooler may release its server after one response, while the next statement is half forwarded.
+#[tokio::test]
+async fn large_pipelined_appends_pass_through_pgbouncer() {
+    let server = server_with("fsync = off", "");
+    let pooler = server.pgbouncer().unwrap();
+    let store = open(pooler.url()).await;
+    for index in (1..200).step_by(2) {
+        let large = Append { body: vec![7; 5_000 * index as usize].into(), ..entry(index + 1) };
+        let pair = join_all([store.append(entry(index)), store.append(large)]);
+        assert_eq!(timeout(WAIT_MAX, pair).await, Ok(vec![Ok(Committed); 2]), "entry {index}");
+    }
+}
