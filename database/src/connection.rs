@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::task::AbortHandle;
 use tokio_postgres::error::Severity;
 use tokio_postgres::tls::MakeTlsConnect;
+use tokio_postgres::types::Type;
 use tokio_postgres::{AsyncMessage, Client, Config, Socket};
 
 use crate::error::Error;
@@ -19,6 +20,7 @@ pub struct Connection {
     /// The task that owns the socket.
     task: AbortHandle,
     warnings: Arc<AtomicU64>,
+    application_name: String,
 }
 
 impl Connection {
@@ -39,7 +41,15 @@ impl Connection {
                 }
             }
         });
-        Ok(Connection { client, task: task.abort_handle(), warnings })
+        let application_name = config.get_application_name().unwrap_or_default().to_owned();
+        Ok(Connection { client, task: task.abort_handle(), warnings, application_name })
+    }
+
+    /// Whether the backend received this connection's own startup message. A pooler starts backends
+    /// itself, and passes the application name on with `SET` or not at all.
+    pub(crate) async fn is_direct(&self) -> Result<bool, Error> {
+        let query = "SELECT 1 FROM pg_settings WHERE name = 'application_name' AND source = 'client' AND setting = $1";
+        Ok(self.query_typed_opt(query, &[(&self.application_name, Type::TEXT)]).await?.is_some())
     }
 
     /// The number of warnings so far. A statement's warning is counted before its result arrives.

@@ -4,15 +4,17 @@
 //!   closed ──a call──▶ connecting ──▶ open ──lost, read-only, or a call was dropped──▶ closed
 //! ```
 //!
-//! Concurrent calls share the connection, and are pipelined. The callers set the time limits: a
-//! call that is dropped before its response retires the connection, which may be black-holed.
-//! Connecting continues in a task, so a login may take longer than any caller waits.
+//! Concurrent calls share the connection, and are pipelined unless it leads to a pooler.
+//!
+//! The callers set the time limits: a call that is dropped before its response retires the
+//! connection, which may be black-holed. Connecting continues in a task, so a login may take longer
+//! than any caller waits.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::time::Duration;
 
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, OwnedMutexGuard};
 use tokio::task::JoinHandle;
 
 use crate::about::{AboutRow, Owner};
@@ -26,7 +28,7 @@ const GREETING_TIME_MAX: Duration = Duration::from_secs(5);
 
 /// Makes the backend exit if its connection closes while it waits for a lock. Otherwise retired
 /// connections would use up `max_connections` during a `VACUUM FULL`. The setting exists from
-/// PostgreSQL 14. Behind a pooler it may reach other clients, and does not harm them.
+/// PostgreSQL 14.
 const DETECT_CLOSE: &str = "SELECT set_config('client_connection_check_interval', '1s', false)
     WHERE current_setting('client_connection_check_interval', true) = '0'";
 
@@ -54,6 +56,9 @@ struct Link {
     server: i64,
     /// Whether the schema had the expected owner and version when the connection was opened.
     schema_check: Result<(), Error>,
+    /// Behind a pooler, each call holds this lock: pgbouncer 1.18 can leave a large pipelined
+    /// statement unanswered.
+    turn: Option<Arc<Mutex<()>>>,
     /// Once set, new calls use another connection.
     retired: AtomicBool,
 }
@@ -63,6 +68,7 @@ struct Call<'a> {
     session: &'a Session,
     link: Arc<Link>,
     is_usable: bool,
+    _turn: Option<OwnedMutexGuard<()>>,
 }
 
 impl Session {
@@ -100,6 +106,10 @@ impl Session {
 
     async fn begin(&self) -> Result<Call<'_>, Error> {
         let mut state = self.state.lock().await;
+        // Wait for the previous call first, because it may retire the connection.
+        if let State::Open(link) = &*state {
+            drop(link.take_turn().await);
+        }
         let primary = self.primary.load(Ordering::Relaxed);
         let link = loop {
             match &mut *state {
@@ -117,7 +127,7 @@ impl Session {
                 }
             }
         };
-        Ok(Call { session: self, link, is_usable: false })
+        Ok(Call { session: self, _turn: link.take_turn().await, link, is_usable: false })
     }
 }
 
@@ -125,13 +135,27 @@ impl Link {
     async fn open(url: Url, owner: Owner) -> Result<Link, Error> {
         let connection = connect(&url).await?;
         let greeting = async {
-            // Some platforms reject the setting. A lost connection also fails the next statement.
-            let _ = connection.batch_execute(DETECT_CLOSE).await;
+            let is_direct = connection.is_direct().await?;
+            if is_direct {
+                // Some platforms reject the setting. A lost connection also fails the next statement.
+                let _ = connection.batch_execute(DETECT_CLOSE).await;
+            }
             let server = connection.query_typed_one(START_TIME, &[]).await?.try_get(0)?;
-            Ok((server, AboutRow::read(&connection, url.schema()).await?.check(owner)))
+            Ok((is_direct, server, AboutRow::read(&connection, url.schema()).await?.check(owner)))
         };
-        let (server, schema_check) = within(GREETING_TIME_MAX, greeting).await?;
-        Ok(Link { connection: Arc::new(connection), server, schema_check, retired: AtomicBool::new(false) })
+        let (is_direct, server, schema_check) = within(GREETING_TIME_MAX, greeting).await?;
+        let turn = (!is_direct).then(Arc::default);
+        Ok(Link {
+            turn,
+            connection: Arc::new(connection),
+            server,
+            schema_check,
+            retired: AtomicBool::new(false),
+        })
+    }
+
+    async fn take_turn(&self) -> Option<OwnedMutexGuard<()>> {
+        Some(self.turn.clone()?.lock_owned().await)
     }
 
     fn is_open(&self) -> bool {

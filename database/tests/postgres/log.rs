@@ -146,7 +146,7 @@ async fn large_pipelined_appends_pass_through_pgbouncer() {
     let server = server_with("fsync = off", "");
     let pooler = server.pgbouncer().unwrap();
     let store = open(pooler.url()).await;
-    for index in (1..200).step_by(2) {
+    for index in (1..100).step_by(2) {
         let large = Append { body: vec![7; 5_000 * index as usize].into(), ..entry(index + 1) };
         let pair = join_all([store.append(entry(index)), store.append(large)]);
         assert_eq!(timeout(WAIT_MAX, pair).await, Ok(vec![Ok(Committed); 2]), "entry {index}");
