@@ -9,6 +9,7 @@ mod log;
 mod member;
 mod projection;
 mod proxy;
+mod released;
 mod setup;
 mod support;
 mod tls;
