@@ -28,6 +28,19 @@ pub struct Usage {
 
 /// Returns the usage of each process in `pids` that still runs.
 pub(crate) fn usage(pids: &[u32]) -> Vec<Usage> {
+    // A child's RSS would count again the pages that it shares with its parent and siblings. Its
+    // proportional set size does not, but may be unreadable if it belongs to another user.
+    sample(pids, |child| {
+        memory(child, "smaps_rollup", "Pss:").or_else(|| memory(child, "status", "RssAnon:"))
+    })
+}
+
+/// Like [`usage`], but omits the memory of children, which is slow to read.
+pub(crate) fn cpu_usage(pids: &[u32]) -> Vec<Usage> {
+    sample(pids, |_| None)
+}
+
+fn sample(pids: &[u32], child_memory: fn(u32) -> Option<u64>) -> Vec<Usage> {
     if pids.is_empty() {
         return Vec::new();
     }
@@ -37,15 +50,12 @@ pub(crate) fn usage(pids: &[u32]) -> Vec<Usage> {
         all.filter_map(|pid| Some((pid, Stat::parse(&read(pid, "stat")?)?))).collect();
     let of_family = |&pid: &u32| {
         let mut ticks = stats.get(&pid)?.ticks;
-        let (mut private, mut shared) = memory(&read(pid, "status")?)?;
+        let mut rss_bytes = memory(pid, "status", "VmRSS:")?;
         for (child, stat) in stats.iter().filter(|(_, stat)| stat.parent == pid) {
-            let (own, mapped) = read(*child, "status").and_then(|status| memory(&status)).unwrap_or_default();
             ticks += stat.ticks;
-            private += own;
-            // A sum would count the program and the shared buffers once for each child.
-            shared = shared.max(mapped);
+            rss_bytes += child_memory(*child).unwrap_or(0);
         }
-        Some(Usage { pid, rss_bytes: private + shared, cpu_seconds: ticks as f64 / TICKS_PER_SECOND })
+        Some(Usage { pid, rss_bytes, cpu_seconds: ticks as f64 / TICKS_PER_SECOND })
     };
     pids.iter().filter_map(of_family).collect()
 }
@@ -55,14 +65,14 @@ pub(crate) fn read(pid: u32, file: &str) -> Option<String> {
     std::fs::read_to_string(format!("/proc/{pid}/{file}")).ok()
 }
 
-/// The anonymous resident memory and the rest of it, in bytes.
-fn memory(status: &str) -> Option<(u64, u64)> {
-    let bytes = |field: &str| {
-        let line = status.lines().find_map(|line| line.strip_prefix(field))?;
-        Some(line.trim().strip_suffix("kB")?.trim().parse::<u64>().ok()? * 1024)
-    };
-    let (all, anonymous) = (bytes("VmRSS:")?, bytes("RssAnon:").unwrap_or(0));
-    Some((anonymous, all.saturating_sub(anonymous)))
+fn memory(pid: u32, file: &str, field: &str) -> Option<u64> {
+    bytes(&read(pid, file)?, field)
+}
+
+/// Parses a field such as `VmRSS: 2048 kB`.
+fn bytes(text: &str, field: &str) -> Option<u64> {
+    let line = text.lines().find_map(|line| line.strip_prefix(field))?;
+    Some(line.trim().strip_suffix("kB")?.trim().parse::<u64>().ok()? * 1024)
 }
 
 /// Fields of `/proc/PID/stat`.
@@ -121,8 +131,8 @@ mod tests {
 
     #[test]
     fn resident_memory_is_read_in_bytes() {
-        assert_eq!(memory("Name:\ttenure\nVmRSS:\t   2048 kB\nRssAnon: 2047 kB\n"), Some((2_096_128, 1_024)));
-        assert_eq!(memory("Name:\ttenure\n"), None);
+        assert_eq!(bytes("Name:\ttenure\nVmRSS:\t   2048 kB\nRssAnon: 2047 kB\n", "VmRSS:"), Some(2_097_152));
+        assert_eq!(bytes("Name:\ttenure\n", "VmRSS:"), None);
     }
 
     #[test]

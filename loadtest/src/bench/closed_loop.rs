@@ -165,7 +165,7 @@ async fn run<H: Holder>(
     lasts: Duration,
     pids: &[u32],
 ) -> Result<(Vec<H>, Round), RunError> {
-    let mut start = WindowStart { begun: Instant::now(), before: Cost::of(pids) };
+    let mut start = WindowStart { begun: Instant::now(), before: Cost::baseline(pids) };
     let from = start.begun + WARM_UP;
     let until = from + lasts;
     let (warming, answered) = (Responses::default(), Responses::default());
@@ -180,7 +180,7 @@ async fn run<H: Holder>(
     let mut back = done_by(&mut all_back, from).await;
     let warmed_up = back.is_none();
     if warmed_up {
-        start = WindowStart { begun: Instant::now(), before: Cost::of(pids) };
+        start = WindowStart { begun: Instant::now(), before: Cost::baseline(pids) };
         back = done_by(&mut all_back, until).await;
     }
     // Sample the cost before waiting for the last responses.

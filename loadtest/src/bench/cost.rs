@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::process::usage;
+use crate::process::{Usage, cpu_usage, usage};
 
 /// A sample of the resource usage of all server processes.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -17,7 +17,15 @@ impl Cost {
     /// Samples the processes. Returns `None` if one has exited, or if there are none, as with
     /// external servers.
     pub(crate) fn of(pids: &[u32]) -> Option<Cost> {
-        let used = usage(pids);
+        Cost::sum(pids, &usage(pids))
+    }
+
+    /// A sample for [`Cost::cpu_since`] only. It is fast enough to take while clients run.
+    pub(crate) fn baseline(pids: &[u32]) -> Option<Cost> {
+        Cost::sum(pids, &cpu_usage(pids))
+    }
+
+    fn sum(pids: &[u32], used: &[Usage]) -> Option<Cost> {
         // A partial sum would understate the cost.
         (!used.is_empty() && used.len() == pids.len()).then(|| Cost {
             cpu_seconds: used.iter().map(|used| used.cpu_seconds).sum(),

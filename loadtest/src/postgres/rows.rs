@@ -120,8 +120,7 @@ impl Pool {
     /// A failed or cancelled query closes its connection, and a later query opens a new one.
     async fn query(&self, query: Query, values: &[&(dyn ToSql + Sync)]) -> Result<Vec<Row>, RunError> {
         let _permit = self.permits.acquire().await;
-        self.idle.borrow_mut().retain(|(connection, _)| !connection.is_closed());
-        let idle = self.idle.borrow_mut().pop();
+        let idle = self.idle.borrow_mut().pop().filter(|(connection, _)| !connection.is_closed());
         let (connection, statements) = match idle {
             Some(idle) => idle,
             // Boxed, because this large future would otherwise be part of every call.
