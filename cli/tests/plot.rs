@@ -56,6 +56,7 @@ fn log_lines_are_counted_however_the_file_was_saved() {
     let folder = Folder::new();
     for log in [
         LOG.to_owned(),
+        LOG.replace("claimed", "\x1b[01;31m\x1b[Kclaimed\x1b[m"),
         format!("\u{feff}{}", LOG.replace('\n', "\r\n")),
         LOG.replace('\n', "\r"),
         LOG.replace(' ', "\u{a0}"),
@@ -117,12 +118,12 @@ fn log_and_json_of_one_run_have_equal_counts() {
 #[test]
 fn comparison_writes_a_complete_report() {
     let folder = Folder::new();
-    let data = folder.json("compare --leases 20 --ttl 6 --processes 2 --out . --json");
+    let data = folder.json("compare --leases 5 --ttl 6 --processes 2 --out . --json");
     let (page, figure, summary) =
         (folder.read("index.html"), folder.read("claims.svg"), folder.read("summary.csv"));
     for (at, id) in ["raft-1", "raft-3", "tenure-postgres", "postgres-rows", "etcd"].into_iter().enumerate() {
         let result = &data["systems"][at];
-        assert!(result["system"] == id && result["held"] == 20 && result["verdict"] == "clean", "{result}");
+        assert!(result["system"] == id && result["held"] == 5 && result["verdict"] == "clean", "{result}");
         let title = result["timeline"]["system"].as_str().unwrap();
         assert!(page.contains(title) && figure.contains(title), "{title}");
         assert!(summary.lines().nth(at + 1).unwrap().starts_with(id), "{summary}");

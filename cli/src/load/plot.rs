@@ -139,7 +139,9 @@ impl Plot {
             say(format!("{shown}: skipped line {first}, whose time or latency is invalid ({count} in all)"));
         }
         if Counts::of(&input.timelines) == Counts::default() {
-            let message = format!("{shown} has no calls; expected lines like \"1.500s claimed a/0 in 2ms\"");
+            let message = format!(
+                "{shown} has no calls; expected plain JSON, or lines like \"1.500s claimed a/0 in 2ms\""
+            );
             if !self.counts {
                 return Err(Failure::usage(message));
             }

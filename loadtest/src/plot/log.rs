@@ -26,6 +26,8 @@ enum Line {
 pub(super) fn read(text: &str, name: &str) -> Input {
     let (mut timeline, mut changes, mut damaged_lines) = (TimelineBuilder::default(), Vec::new(), Vec::new());
     for (number, line) in (1..).zip(text.lines().flat_map(|line| line.split('\r'))) {
+        // Concatenated files have a byte-order mark at the start of each part.
+        let line = console::strip_ansi_codes(line).replace(['\0', '\u{feff}'], " ");
         let words: Vec<&str> = line.split_whitespace().collect();
         match (0..words.len()).find_map(|start| parse(&words[start..])) {
             Some(Line::Call(at, outcome)) => timeline.record(at, outcome),
@@ -52,8 +54,6 @@ pub(super) fn read(text: &str, name: &str) -> Input {
 /// Parses the event that starts at the first word, if there is one.
 fn parse(words: &[&str]) -> Option<Line> {
     let [stamp, verb, rest @ ..] = words else { return None };
-    // Concatenated files have a byte-order mark at the start of each part.
-    let stamp = stamp.trim_start_matches('\u{feff}');
     if !stamp.strip_suffix('s')?.ends_with(|c: char| c.is_ascii_digit()) {
         return None;
     }
