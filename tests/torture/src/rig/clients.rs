@@ -106,9 +106,8 @@ impl Clients {
         self.child.wait().map(|_| ())
     }
 
-    /// Sends SIGTERM, and waits for the process to finish its last calls.
-    pub(crate) fn stop(&mut self) -> io::Result<()> {
-        self.signal(Signal::SIGTERM)?;
+    /// Waits for the process to finish its last calls after a SIGTERM.
+    pub(crate) fn wait(&mut self) -> io::Result<()> {
         let until = Instant::now() + LAST_CALLS;
         loop {
             match self.child.try_wait()? {

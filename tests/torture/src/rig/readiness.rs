@@ -16,7 +16,6 @@ use torture::history::Nanos;
 use super::net::{NodeId, address};
 use crate::clock;
 
-const EVERY: Duration = Duration::from_millis(20);
 /// The timeout of a poll.
 const ANSWER: Duration = Duration::from_millis(500);
 
@@ -60,7 +59,11 @@ pub(crate) struct ReadinessPoller {
 
 impl ReadinessPoller {
     /// Starts polling.
-    pub(crate) fn start(namespace: &str, nodes: &[NodeId]) -> io::Result<ReadinessPoller> {
+    pub(crate) fn start(
+        namespace: &str,
+        nodes: &[NodeId],
+        interval: Duration,
+    ) -> io::Result<ReadinessPoller> {
         let (samples, stop) = (Arc::<Mutex<Vec<Sample>>>::default(), Arc::new(AtomicBool::new(false)));
         let ask = |node: &NodeId| {
             let (node, samples, stop) = (*node, samples.clone(), stop.clone());
@@ -72,7 +75,7 @@ impl ReadinessPoller {
                     let response = readyz(node).unwrap_or(Readiness::Silent);
                     let sample = Sample { asked, at: clock::now(), node, response };
                     samples.lock().unwrap_or_else(PoisonError::into_inner).push(sample);
-                    std::thread::sleep(EVERY);
+                    std::thread::sleep(interval);
                 }
                 Ok(())
             })

@@ -6,6 +6,7 @@ use std::io;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use nix::sys::signal::Signal;
 use torture::history::{ClientExit, Fact};
 
 use super::RunError;
@@ -107,7 +108,8 @@ impl World {
 
     /// Lets all clients finish.
     pub(crate) fn stop_clients(&mut self) -> Result<(), RunError> {
-        self.clients.iter_mut().try_for_each(|clients| Ok(clients.stop()?))
+        self.clients.iter().try_for_each(|clients| clients.signal(Signal::SIGTERM))?;
+        self.clients.iter_mut().try_for_each(|clients| Ok(clients.wait()?))
     }
 
     pub(crate) fn member(&mut self, number: u64) -> Result<&mut Member, RunError> {

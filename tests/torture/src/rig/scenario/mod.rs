@@ -31,6 +31,9 @@ use stage::Stage;
 
 pub(crate) use postgres::{Postgres, run as run_postgres};
 
+/// The interval between two polls of a member's `/readyz`.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
 /// The available scenarios.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Scenario {
@@ -133,7 +136,7 @@ fn in_folder(run: &Run, scenario: Scenario, length: Duration, folder: &Path) -> 
         }
         Scenario::Calm => ClientMix { holders: 2, keepers: 100, waiters: 2, ..mixed },
     };
-    let mut stage = Stage::start(make_world(run, folder)?, mix, run.seed)?;
+    let mut stage = Stage::start(make_world(run, folder)?, mix, POLL_INTERVAL, run.seed)?;
     let check = match scenario {
         Scenario::QuorumCut => cut::play(&mut stage)?,
         Scenario::Back(fault) => catch_up::play(&mut stage, fault)?,

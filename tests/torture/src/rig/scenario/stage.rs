@@ -27,9 +27,15 @@ pub(super) struct OpenFault {
 
 impl Stage {
     /// Waits until the members are ready, and starts three client processes.
-    pub(super) fn start(mut world: World, mix: ClientMix, seed: u64) -> Result<Stage, RunError> {
+    pub(super) fn start(
+        mut world: World,
+        mix: ClientMix,
+        poll_interval: Duration,
+        seed: u64,
+    ) -> Result<Stage, RunError> {
         world.until_ready(Duration::from_secs(30))?;
-        let readiness = ReadinessPoller::start(&world.network.namespace(CLIENTS), &world.numbers())?;
+        let readiness =
+            ReadinessPoller::start(&world.network.namespace(CLIENTS), &world.numbers(), poll_interval)?;
         (0..3).try_for_each(|_| world.start_clients(mix))?;
         let stage = Stage { world, readiness, seed, failures: Vec::new() };
         // Let the clients get their leases before the first fault.

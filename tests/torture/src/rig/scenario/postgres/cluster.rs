@@ -12,7 +12,7 @@ use crate::clock;
 use crate::rig::database::Database;
 use crate::rig::net::{CLIENTS, NodeId};
 use crate::rig::observers::session_options;
-use crate::rig::readiness::{Readiness, Sample, leads};
+use crate::rig::readiness::{Sample, leads};
 use crate::rig::scenario::stage::Stage;
 use crate::rig::{RunError, wait_for, wait_until};
 use crate::workload::NAMESPACE;
@@ -44,7 +44,9 @@ impl Cluster {
 
     /// Waits for a server that leads now, and returns its term and node.
     pub(super) fn leader(&self) -> Result<(u64, NodeId), RunError> {
-        self.sample("a leader", leads)
+        // A deposed leader may still report itself for a while.
+        let newest = self.stage.readiness.leader();
+        self.sample("a leader", |sample| leads(sample).filter(|leader| Some(*leader) >= newest))
     }
 
     /// Waits until every server is ready, and its watch has delivered the current revision.
@@ -52,11 +54,9 @@ impl Cluster {
         let revision =
             self.call("a count", async |session| session.count(api::Count::default()).await)?.revision;
         for node in self.stage.world.numbers() {
-            self.sample(&format!("server {node} to be ready"), |sample| {
-                (sample.node == node && matches!(sample.response, Readiness::Ready { .. })).then_some(())
-            })?;
-            wait_until(&format!("the watch of server {node} to reach revision {revision}"), || {
-                Ok(self.stage.world.observers.seen.look(node).revision >= revision)
+            wait_until(&format!("server {node} to be ready and deliver revision {revision}"), || {
+                let view = self.stage.world.observers.seen.look(node);
+                Ok(view.ready && view.revision >= revision)
             })?;
         }
         Ok(())

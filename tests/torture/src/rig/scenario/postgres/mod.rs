@@ -38,6 +38,8 @@ use crate::rig::{RunError, RunOutcome, judged, limits, make_network, stop_observ
 use cluster::Cluster;
 
 const SERVERS: u64 = 3;
+/// More frequent polls of `/readyz` would be most of the servers' load.
+const POLL_INTERVAL: Duration = Duration::from_millis(80);
 /// The extenders keep appends in flight, so that faults hit commits.
 const CLIENTS: ClientMix =
     ClientMix { keepers: 4, extenders: 1, keep: Duration::from_secs(10), ..ClientMix::MIXED };
@@ -134,7 +136,7 @@ pub(crate) fn run(options: &Postgres, tenure: &Path) -> Result<RunOutcome, RunEr
         let network = make_network(SERVERS + 2)?;
         let database = Database::start(&programs, folder, &network, [SERVERS + 1, SERVERS + 2])?;
         let setup = Setup { store: Some(database.url()), ..Setup::make(tenure, folder, SERVERS, seed)? };
-        let stage = Stage::start(World::make(setup, network, seed)?, CLIENTS, seed)?;
+        let stage = Stage::start(World::make(setup, network, seed)?, CLIENTS, POLL_INTERVAL, seed)?;
         let mut cluster = Cluster { stage, database, canaries: Vec::new() };
         inject_all(&mut cluster, options)?;
         finish(cluster, folder)
