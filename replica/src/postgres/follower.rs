@@ -136,6 +136,14 @@ impl<W: World> Follower<W> {
     }
 
     fn apply(&mut self, id: EntryId, body: Body, bytes: usize, confirms: bool) {
+        // A replay passes old failovers, which must not look like new ones.
+        if self.known_end.is_some() && matches!(body.content, Content::Begin { lost: true }) {
+            tracing::warn!(
+                term = id.term,
+                "this term began after a failover or restore of the database, which may have lost \
+                 commits: every grant gets its whole ttl again, and watches restart"
+            );
+        }
         let result = self.machine.apply(id, body, bytes);
         self.election.on_applied(id.term);
         self.unsettled.on_applied(id, result, confirms);

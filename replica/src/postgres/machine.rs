@@ -58,11 +58,6 @@ impl<W: World> Machine<W> {
             W::term_begun(self.context.me.id, id.into(), lost, &state.table);
         };
         if lost {
-            tracing::warn!(
-                term = id.term,
-                "this term began after a failover or restore of the database, which may have lost \
-                 commits: every grant gets its whole ttl again, and watches restart"
-            );
             self.context.shared.replace_state(begin);
         } else {
             begin(&mut self.context.shared.state());

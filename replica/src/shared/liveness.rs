@@ -87,7 +87,7 @@ impl Shared {
     pub(crate) fn set_contact(&self, contact: Contact) {
         let before = std::mem::replace(&mut *self.contact(), contact.clone());
         if before != contact {
-            tracing::info!(silent = ?contact.silent, is_cut_off = contact.is_cut_off, "contact with the voters");
+            tracing::info!(silent = ?contact.silent, is_cut_off = contact.is_cut_off, "contact with the members");
             self.poke();
         }
     }
