@@ -208,7 +208,7 @@ impl Member {
         let (number, id, data) = (self.number, self.id, self.data());
         let listener = format!("listen = \"{}:7400\"\ninsecure_plain_listener = true\n", address(number));
         if self.setup.store.is_some() {
-            // The minimum, so that a long run includes snapshots and the clean-up of the log.
+            // The minimum, so that the rig can force a snapshot quickly.
             return format!("{listener}snapshot.log_bytes = \"1MiB\"\n");
         }
         let own = format!(

@@ -19,6 +19,7 @@ mod leader;
 mod leaseholders;
 mod outage;
 mod progress;
+mod snapshot;
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -82,6 +83,8 @@ enum Fault {
     CancelWait,
     /// The primary is killed, with or without a power cut.
     Crash,
+    /// The leader is killed just after it has published a snapshot.
+    Snapshot,
     /// The primary is shut down and started.
     Restart,
     /// A synchronous standby replaces the primary.
@@ -113,6 +116,7 @@ impl Fault {
             Fault::Connection => connections::kill(cluster, variant),
             Fault::CancelWait => connections::cancel_wait(cluster),
             Fault::Crash => outage::crash(cluster, variant),
+            Fault::Snapshot => snapshot::force(cluster),
             Fault::Restart => outage::restart(cluster),
             Fault::SyncFailover => failover::synchronous(cluster, variant),
             Fault::AsyncFailover => failover::asynchronous(cluster, variant),
