@@ -5,7 +5,7 @@
 //! the table is therefore the only credential that a server needs.
 
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
 use replica::postgres::{Database, Registration};
@@ -23,20 +23,15 @@ const READ_PAUSE: Duration = Duration::from_millis(50);
 pub(crate) struct Pinning {
     configs: PeerConfigs,
     database: Arc<dyn Database>,
-    cache: Mutex<Cache>,
-}
-
-/// The last read of the table `servers`.
-struct Cache {
-    /// Empty until the first successful read.
-    servers: Vec<Registration>,
-    /// When the last read began, even if it failed.
-    read_at: Option<Instant>,
+    /// The rows of the last successful read of the table.
+    servers: RwLock<Vec<Registration>>,
+    /// When the last read began. Locked during a read, which only unknown peers wait for.
+    read_at: Mutex<Option<Instant>>,
 }
 
 impl Pinning {
     pub(crate) fn new(configs: PeerConfigs, database: Arc<dyn Database>) -> Pinning {
-        Pinning { configs, database, cache: Mutex::new(Cache { servers: Vec::new(), read_at: None }) }
+        Pinning { configs, database, servers: RwLock::default(), read_at: Mutex::new(None) }
     }
 
     /// The TLS configurations. They accept any certificate, so [`Pinning::check`] must follow.
@@ -56,25 +51,33 @@ impl Pinning {
             ))
         };
         let fingerprint = Fingerprint::of(chain.first().ok_or_else(unknown)?);
-        let arrived = Instant::now();
-        let mut cache = self.cache.lock().await;
-        // A server registers before it connects, so one read serves all callers that waited for it.
-        if !cache.has(peer.member, fingerprint) && cache.read_at.is_none_or(|at| at <= arrived) {
-            if let Some(at) = cache.read_at {
-                sleep_until(at + READ_PAUSE).await;
-            }
-            cache.read_at = Some(Instant::now());
-            cache.servers = self.database.servers().await.map_err(|error| {
-                io::Error::other(format!("its certificate cannot be looked up in the database: {error}"))
-            })?;
+        if !self.knows(peer.member, fingerprint) {
+            self.refresh().await?;
         }
-        if cache.has(peer.member, fingerprint) { Ok(()) } else { Err(unknown()) }
+        if self.knows(peer.member, fingerprint) { Ok(()) } else { Err(unknown()) }
     }
-}
 
-impl Cache {
-    fn has(&self, id: u64, Fingerprint(hash): Fingerprint) -> bool {
-        let mut servers = self.servers.iter().map(|row| &row.server);
+    async fn refresh(&self) -> io::Result<()> {
+        let arrived = Instant::now();
+        let mut read_at = self.read_at.lock().await;
+        if let Some(at) = *read_at {
+            // A server registers before it connects, so one read serves all callers that waited for it.
+            if at > arrived {
+                return Ok(());
+            }
+            sleep_until(at + READ_PAUSE).await;
+        }
+        *read_at = Some(Instant::now());
+        let rows = self.database.servers().await.map_err(|error| {
+            io::Error::other(format!("its certificate cannot be looked up in the database: {error}"))
+        })?;
+        *self.servers.write().unwrap_or_else(PoisonError::into_inner) = rows;
+        Ok(())
+    }
+
+    fn knows(&self, id: u64, Fingerprint(hash): Fingerprint) -> bool {
+        let rows = self.servers.read().unwrap_or_else(PoisonError::into_inner);
+        let mut servers = rows.iter().map(|row| &row.server);
         servers.any(|server| server.id == id && server.certificate.as_deref() == Some(&hash[..]))
     }
 }

@@ -43,7 +43,7 @@ impl Security {
     pub(super) async fn outbound(&self, tcp: TcpStream) -> io::Result<(Stream, VerifiedIdentity)> {
         let Some(configs) = self.configs() else { return Ok((Box::new(tcp), None)) };
         let stream = TlsConnector::from(configs.outbound).connect(no_host(), tcp).await;
-        let stream = stream.map_err(cut_short)?;
+        let stream = if matches!(self, Security::Mutual(_)) { stream.map_err(cut_short)? } else { stream? };
         let who = self.identify(stream.get_ref().1.peer_certificates()).await?;
         Ok((Box::new(LenientEof(stream)), Some(who)))
     }
