@@ -42,7 +42,8 @@ impl LogOrder {
     /// Returns the highest lost term if that clock is behind it. Terms may then repeat.
     pub(crate) fn failed_over(&mut self, last: EntryId, seconds: u64) -> Option<u64> {
         self.has_failed_over = true;
-        self.is_loss_unreported |= last != self.last;
+        // A log that has lost all its entries looks like that of a new cluster.
+        self.is_loss_unreported = last.index > 0 && (self.is_loss_unreported || last != self.last);
         self.last = last;
         let may_repeat = last.term < self.highest_term && seconds < self.highest_term;
         may_repeat.then(|| std::mem::replace(&mut self.highest_term, last.term))

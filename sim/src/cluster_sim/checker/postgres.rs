@@ -7,6 +7,7 @@
 //! |---|---|
 //! | a grant, its instance or its higher ttl, with an asynchronous standby | beliefs in that grant, and its early end |
 //! | a term that is ahead of the new primary's clock | that terms, tokens and revisions exceed the lost ones |
+//! | every entry since the cluster was created | that the loss is reported, and that revisions exceed the lost ones |
 
 use lease::{Outcome, Revision, Time};
 use replica::Answer;
@@ -73,7 +74,7 @@ pub(crate) fn appended(entry: &Entry) {
             return it.committed(&entry);
         }
         it.model.replay(id.term, &record.content);
-        if matches!(record.content, Content::Begin { lost: true }) {
+        if id.index == 1 || matches!(record.content, Content::Begin { lost: true }) {
             it.invariants.renewed(&it.model.tokens(), table, at, disruption);
         }
         Ok(())
@@ -130,6 +131,9 @@ pub(crate) fn failed_over(last: u64, seconds: u64, is_synchronous: bool) {
             it.summary.counters.add(Counter::EntryLost, before.index - last);
             it.summary.counters.add(Counter::TermLost, u64::from(last_id(log).term < before.term));
             log.at_most_once.truncate(last);
+            if last == 0 {
+                it.repeatable_revision = log.highest_revision;
+            }
             it.model = Model::default();
             for record in &log.history.log {
                 it.model.replay(record.id.term, &record.content);
