@@ -47,6 +47,8 @@ fn cases() -> Vec<Case> {
         cluster("backup", ("GET /v1/backup", None), None),
         cluster("members", ("GET /depengine", None), None),
         cluster("members", ("GET /metrics", None), None),
+        cluster("members", ("GET /v1/status", None), None),
+        cluster("count", ("GET /v1/usage", None), None),
         cluster("list-all", ("GET /leases", None), None),
         cluster("change", (REVOKE, None), None),
     ]);
@@ -139,6 +141,15 @@ fn of_one(namespace: &'static str, name: &'static str) -> Vec<Case> {
     );
     put("read", None, (format!("GET /v1/history?{query}"), None), "history", of.clone());
     put("read", None, (format!("GET /v1/watch?{query}"), None), "watch", of.clone());
+    let http = (format!("GET /v1/queue?{query}"), None);
+    cases.push(Case {
+        verb: "read",
+        namespace: Some(namespace),
+        name: Some(name),
+        holder: None,
+        http,
+        session: None,
+    });
     cases
 }
 
@@ -168,8 +179,10 @@ fn may(role: &str, scoped: bool, ask: &Case) -> bool {
 const STEPS: [&str; 3] = ["claim", "extend", "release"];
 const BULK: u64 = 1_000_000;
 
-/// Routes without authorization: the public paths, and the session, which authorizes each call.
-const WITHOUT_A_VERB: [&str; 4] = ["GET /healthz", "GET /readyz", "GET /v1/openapi.json", "GET /v1/session"];
+/// Routes without authorization: the public paths, the caller's own identity, and the session, which
+/// authorizes each call.
+const WITHOUT_A_VERB: [&str; 5] =
+    ["GET /healthz", "GET /readyz", "GET /v1/openapi.json", "GET /v1/whoami", "GET /v1/session"];
 /// Session calls without authorization. `bulk` is authorized per step, and `cancel` affects only
 /// its own session.
 const CALLS_WITHOUT_A_VERB: [&str; 3] = ["hello", "cancel", "bulk"];
