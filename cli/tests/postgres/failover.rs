@@ -40,7 +40,9 @@ fn servers_outlive_a_crash_of_the_database() {
     database.crash().unwrap();
     until("no server is ready", || [&first, &second].iter().all(|it| it.readiness()["ready"] == false));
     assert!(first.get("/readyz").contains("database"), "{}", first.get("/readyz"));
-    exits(3, second.command("claim b --patience 1s"));
+    // The outcome is unknown if the server closes its sessions while the claim waits for a leader.
+    let status = second.command("claim during --patience 1s").output().unwrap().status;
+    assert!(matches!(status.code(), Some(3 | 4)), "{status}");
     first.stop();
 
     database.restart().unwrap();
