@@ -223,7 +223,7 @@ impl Chunks<'_> {
             CHUNK => self.chunk().map(Some),
             TRAILER => self.trailer().map(|()| None),
             other => {
-                Err(self.reader.damaged(format!("neither a chunk nor the trailer begins with {other:#04x}")))
+                Err(self.reader.damaged(format!("expected a chunk or the trailer, found tag {other:#04x}")))
             }
         }
     }

@@ -160,7 +160,7 @@ impl<T: Clone + Send> Reload for ReloadingCert<T> {
         }
         if let (Some(ends), Some(ca)) = (ends(state.texts.ca_until(&self.files)), &self.files.ca) {
             let path = ca.display();
-            tracing::warn!(port, %path, "the CA {ends}: create a new one with `tenure ca add`, in the folder with its key");
+            tracing::warn!(port, %path, "the CA {ends}: create a new one with `tenure ca add`, in the folder with the current CA's key");
         }
     }
 }

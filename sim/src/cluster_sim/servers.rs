@@ -54,7 +54,8 @@ impl Cluster {
         });
     }
 
-    /// Connects a server to the cluster, and returns why it ended. It must not end by itself.
+    /// Connects a server to the cluster, and returns why it ended. Returns an error if the server
+    /// ends without a stop request.
     async fn supervise_server(
         &self,
         host: u64,
