@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 fn sources(root: &Path) -> Vec<(PathBuf, String)> {
     let mut found = Vec::new();
     let mut folders: Vec<PathBuf> = [
-        "api", "loadtest", "cli", "client", "clients", "clock", "input", "juju", "lease", "replica",
-        "server", "sim", "tests",
+        "api", "loadtest", "cli", "client", "clients", "clock", "database", "input", "juju", "lease",
+        "replica", "server", "sim", "tests",
     ]
     .map(|name| root.join(name))
     .into();
