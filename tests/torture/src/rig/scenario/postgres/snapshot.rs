@@ -13,9 +13,8 @@ use crate::workload::NAMESPACE;
 
 /// Each claim of a padding lease writes a value of this size, which is the maximum.
 const VALUE_BYTES: usize = 1_024;
-const LEASES: usize = 32;
-/// Repeated claims add bytes to the log, but no events to the history.
-const CLAIMS_PER_LEASE: usize = 8;
+/// The number of new leases in each call.
+const LEASES: usize = 64;
 
 /// Pads the log until the leader publishes a snapshot, and then kills the leader.
 pub(super) fn force(cluster: &mut Cluster) -> Result<(), RunError> {
@@ -43,10 +42,5 @@ async fn pad(session: Session) -> Outcome<()> {
             ..Claim::new(format!("{prefix}-{number}"), "rig")
         })
     };
-    for _ in 0..CLAIMS_PER_LEASE {
-        if let Err(failure) = session.bulk((0..LEASES).map(step).collect()).await {
-            return Outcome::from(Err(failure));
-        }
-    }
-    Outcome::Done(())
+    Outcome::from(session.bulk((0..LEASES).map(step).collect()).await.map(drop))
 }
