@@ -73,14 +73,16 @@ pub(crate) fn run(cuts: &Cuts, tenure: &Path) -> Result<RunOutcome, RunError> {
     let wanted = if cuts.only.is_empty() { Cut::all() } else { cuts.only.clone() };
     for run in 1..=cuts.runs {
         for cut in &wanted {
+            cluster.leader(READY_WITHIN)?;
+            let extenders =
+                Extenders::start(&clients, cluster.reach()?, cuts.sessions, Duration::from_secs(cuts.ttl))?;
+            wait(CALM)?;
+            // Ask again, because the leader may change once more after the previous cut.
             let leader = cluster.leader(READY_WITHIN)?;
             let node = match cut.at {
                 CutTarget::Leader => leader,
                 CutTarget::Follower => leader % MEMBERS + 1,
             };
-            let extenders =
-                Extenders::start(&clients, cluster.reach()?, cuts.sessions, Duration::from_secs(cuts.ttl))?;
-            wait(CALM)?;
             extenders.reset();
             match cut.way {
                 CutMode::Kill => cluster.kill(node)?,
