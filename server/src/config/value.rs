@@ -42,7 +42,7 @@ impl fmt::Display for RawValue {
 impl RawValue {
     /// Formats the value for a message, hiding secrets.
     pub(super) fn shown(&self, key: &str) -> String {
-        // The password of a malformed URL cannot be told from the rest.
+        // Any part of a malformed URL may be the password.
         if is_secret(key) || is_url(key) {
             return "invalid (the value is not shown)".to_owned();
         }

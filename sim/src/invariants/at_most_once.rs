@@ -1,4 +1,4 @@
-//! An attempt takes effect at most once, and never if its caller was told that nothing was done.
+//! An attempt takes effect at most once, and never if the response said that nothing was done.
 
 use std::collections::{BTreeMap, BTreeSet};
 
