@@ -45,7 +45,7 @@ pub(crate) struct Init {
     /// folder is for the first of them [default: only member 1].
     #[arg(long, value_name = "VOTERS", conflicts_with = "from", value_parser = parse::voters())]
     voters: Option<Voters>,
-    /// Keep the leases in PostgreSQL: postgres://USER@HOST/DATABASE. Any number of servers can start
+    /// Keep the leases in PostgreSQL: postgres://USER@HOST/DATABASE. Several servers can start
     /// from copies of the new folder, so name all of them in --host.
     #[arg(long, value_name = "URL", conflicts_with_all = ["from", "voters"])]
     store: Option<String>,
@@ -90,7 +90,7 @@ pub(crate) fn init(args: &Init) -> Result<Exit, Failure> {
             let operator = name.as_deref().unwrap_or(OPERATOR_DEFAULT);
             if let Some(store) = &args.store {
                 let made = args.params(None).cluster_in_database(operator, &store_url(store)?)?;
-                return cluster(&made, "the settings for any number of servers");
+                return cluster(&made, "the settings for all servers");
             }
             let voters = args.voters.clone().map_or_else(BTreeMap::new, |voters| voters.0);
             let made = args.params(None).cluster(operator, voters)?;

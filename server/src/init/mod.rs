@@ -18,7 +18,7 @@
 //! client CA's certificate.
 //!
 //! A folder for the PostgreSQL store has no `data/` and no `node/peer.*`. Its peer CA only records
-//! the cluster's id. Any number of servers can start from copies of one such folder.
+//! the cluster's id. Several servers can start from copies of one such folder.
 //!
 //! Guarantees:
 //! * The folder is created atomically, and existing files are never overwritten.
