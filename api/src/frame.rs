@@ -1,12 +1,15 @@
 //! The frames of a session WebSocket. Each text frame contains one JSON object.
 
+mod decode;
+
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    Acquire, ChangeMembers, ChangeNamespaces, ChangeTokens, Check, Checked, Claim, Count, Counted, Ending,
-    Ends, Events, Extend, Free, Get, Grant, History, Lease, List, Members, Namespaces, Page, Pin, Problem,
-    Release, Released, Revoke, Tokens, Transfer, Unpin, Wait, Watch, Watching, Welcome,
-};
+use crate::call::{Acquire, Claim, Extend, Pin, Release, Revoke, Transfer, Unpin};
+use crate::claim_all::{AnyClaim, Blocked, ClaimAll};
+use crate::read::{Check, Count, Get, History, List, Wait, Watch};
+use crate::reply::{Checked, Counted, Ending, Ends, Free, Grant, Lease, Page, Released, Watching, Welcome};
+use crate::upgrade::{Upgrade, Upgraded};
+use crate::{ChangeMembers, ChangeNamespaces, ChangeTokens, Events, Members, Namespaces, Problem, Tokens};
 
 /// A frame from the client: a call and its id.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,12 +25,15 @@ pub struct ClientFrame {
 /// A request on a session.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
-#[serde(rename_all = "snake_case")]
+#[serde(rename_all = "snake_case", from = "decode::CallJson")]
 pub enum Call {
     /// Identifies the client program and its API version. Optional; answered by `welcome`.
     Hello(Hello),
     /// Answered by `granted`.
     Claim(Claim),
+    /// Answered by `grants`.
+    #[serde(rename = "claim")]
+    ClaimAll(ClaimAll),
     /// Answered by `granted`.
     Extend(Extend),
     /// Answered by `released`.
@@ -64,6 +70,8 @@ pub enum Call {
     Tokens(ChangeTokens),
     /// Answered by `namespaces`.
     Namespaces(ChangeNamespaces),
+    /// Answered by `upgraded`.
+    Upgrade(Upgrade),
     /// Up to 10,000 steps in one frame. Answered by `bulk`, with one outcome per step, in order.
     Bulk(Vec<Step>),
     /// Cancels a wait, an acquire or a watch. Answered by `cancelled`; the cancelled call gets no
@@ -76,6 +84,7 @@ impl Call {
     pub fn has_effect(&self) -> bool {
         match self {
             Call::Claim(_)
+            | Call::ClaimAll(_)
             | Call::Extend(_)
             | Call::Release(_)
             | Call::Acquire(_)
@@ -83,6 +92,7 @@ impl Call {
             | Call::Revoke(_)
             | Call::Pin(_)
             | Call::Unpin(_)
+            | Call::Upgrade(_)
             | Call::Bulk(_) => true,
             Call::Members(members) => members.change.is_some(),
             Call::Tokens(tokens) => tokens.change.is_some(),
@@ -96,6 +106,15 @@ impl Call {
             | Call::History(_)
             | Call::Check(_)
             | Call::Cancel(_) => false,
+        }
+    }
+}
+
+impl From<AnyClaim> for Call {
+    fn from(claim: AnyClaim) -> Call {
+        match claim {
+            AnyClaim::One(claim) => Call::Claim(claim),
+            AnyClaim::All(claim) => Call::ClaimAll(claim),
         }
     }
 }
@@ -114,7 +133,7 @@ pub enum Step {
 }
 
 /// The client's greeting.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Hello {
@@ -122,6 +141,9 @@ pub struct Hello {
     pub version: u32,
     /// The client's program and version, for the server's log.
     pub agent: String,
+    /// The cluster version that the client needs. A cluster below it refuses with `version`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub needs: Option<u32>,
 }
 
 /// Cancel a wait, an acquire or a watch.
@@ -163,12 +185,14 @@ impl ServerFrame {
 /// A response on a session.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
-#[serde(rename_all = "snake_case")]
+#[serde(rename_all = "snake_case", from = "decode::ReplyJson")]
 pub enum Reply {
     /// The reply to hello.
     Welcome(Welcome),
     /// The reply to claim, acquire and extend.
     Granted(Grant),
+    /// The reply to a claim of several leases, in the order of its `names`.
+    Grants(Vec<Grant>),
     /// The reply to release, transfer, and revoke with `now`: the grant has ended.
     Released(Released),
     /// The reply to revoke: the grant ends at its deadline.
@@ -193,6 +217,8 @@ pub enum Reply {
     Tokens(Tokens),
     /// The reply to namespaces: the settings after the change.
     Namespaces(Namespaces),
+    /// The reply to upgrade.
+    Upgraded(Upgraded),
     /// The reply to check: the token belongs to the current grant.
     Checked(Checked),
     /// The reply to bulk: one outcome per step, in order.
@@ -202,6 +228,20 @@ pub enum Reply {
     Cancelled,
     /// The reply to any call: an error.
     Error(Problem),
+    /// The reply to a claim of several leases: an error that one of them causes.
+    // `skip_deserializing` only omits the variant from the OpenAPI schema, where `error` covers it.
+    #[serde(rename = "error", skip_deserializing)]
+    Blocked(Blocked),
+}
+
+impl Reply {
+    /// The error, if the call failed.
+    pub fn problem(&self) -> Option<&Problem> {
+        match self {
+            Reply::Error(problem) | Reply::Blocked(Blocked { problem, .. }) => Some(problem),
+            _ => None,
+        }
+    }
 }
 
 /// A notification from the server that is not a reply to a call.

@@ -1,8 +1,8 @@
 //! The messages between Tenure's clients and servers: calls, replies, pushes and errors.
 //!
 //! HTTP and the session WebSocket use the same messages. Over HTTP, a call is a request to a path
-//! under `/v1`, with one of the structs in `call` as its body or query. The response is one of the
-//! structs in `reply`, or `{"error": Problem}` with the status of its [`Code`]. On a session
+//! under `/v1`, with a struct such as [`Claim`] as its body or query. The response is a struct such
+//! as [`Grant`], or `{"error": Problem}` with the status of its [`Code`]. On a session
 //! (`/v1/session`), each text frame is one JSON object:
 //!
 //! ```text
@@ -19,34 +19,51 @@
 //! * An unknown field in a request is rejected by name, so that a misspelt option is noticed.
 //! * Replies arrive in any order. The `id` matches a reply to its call.
 //!
+//! [`wire`] has the current messages. The root has those of version 0.1.0, which stay valid.
+//!
 //! This crate has no logic: the server validates names and computes times.
 //!
 //! The default feature `openapi` derives an OpenAPI schema for each message. The doc comments of
 //! the messages become the descriptions in `docs/openapi.json`.
 
 mod call;
+mod claim_all;
+mod debug;
 mod decimal;
+mod event;
 mod frame;
+mod frozen;
 mod inspect;
 mod juju;
 mod members;
 mod namespaces;
 mod problem;
+mod read;
 mod reply;
 mod span;
 mod status;
 mod tokens;
+mod upgrade;
+pub mod wire;
 mod yaml;
 
-pub use call::*;
-pub use frame::*;
+pub use call::{Claim, Pin, Revoke, Transfer, Unpin};
+pub use event::*;
+pub use frame::{Cancel, Going, Push};
+pub use frozen::{
+    Acquire, Call, ClientFrame, Extend, Grant, Held, Hello, Lease, Page, Release, Reply, ServerFrame, Step,
+    Welcome,
+};
 pub use inspect::*;
 pub use juju::*;
 pub use lease as rules;
 pub use members::*;
 pub use namespaces::*;
 pub use problem::*;
-pub use reply::*;
+pub use read::*;
+pub use reply::{
+    Checked, Cooldown, Counted, End, EndOf, Ending, Ends, ErrorBody, Free, Pinned, Released, Stale, Watching,
+};
 pub use span::Span;
 pub use status::*;
 pub use tokens::*;

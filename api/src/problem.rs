@@ -33,7 +33,8 @@ pub struct Problem {
     /// For `held`: whether another instance with the caller's holder name holds the lease.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub by_you: Option<bool>,
-    /// For `lost`: how the grant ended. Absent if the history no longer contains it.
+    /// For `lost`: how the grant ended, if the history still contains it. For `cooldown`: the
+    /// release that started the cooldown, if a release did.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub end: Option<Box<crate::End>>,
     /// How long to wait before retrying, in milliseconds. The server adds jitter.
@@ -122,7 +123,8 @@ macro_rules! codes {
 codes! {
     /// Another holder, or another instance of the same holder, has the lease.
     Held = "held", Refused, 409;
-    /// The lease expired recently. Until the cooldown ends, only its last holder may claim it.
+    /// The lease is in cooldown. After an expiry, only its last holder may claim it. After a
+    /// release with `cooldown_ms`, no client may.
     Cooldown = "cooldown", Refused, 409;
     /// Other clients are waiting in the lease's queue.
     Queued = "queued", Refused, 409;
@@ -137,7 +139,7 @@ codes! {
     NotYours = "not_yours", Refused, 409;
     /// A capacity limit has been reached.
     Full = "full", Refused, 409;
-    /// The settings have changed since they were read.
+    /// The call needs a higher cluster version, or the settings have changed since they were read.
     Version = "version", Refused, 409;
     /// The id is already in use with different contents.
     Conflict = "conflict", Refused, 409;

@@ -1,17 +1,20 @@
-//! Responses and watch events.
+//! Responses.
 
 use serde::{Deserialize, Serialize};
 
 use crate::{Problem, decimal};
 
 /// The response to a successful claim, acquire or extend.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Grant {
     /// The lease's namespace.
     pub namespace: String,
     /// The lease's name.
     pub name: String,
+    /// The slot's number. Present only in the response to an acquire with `slots`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub slot: Option<u32>,
     /// The fencing token, which identifies this grant. It is higher than that of every earlier
     /// grant, and extends do not change it.
     #[serde(with = "decimal")]
@@ -61,7 +64,7 @@ pub struct Free {
 }
 
 /// One lease, as returned by get and list.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Lease {
     /// Its namespace.
@@ -71,7 +74,7 @@ pub struct Lease {
     /// The current grant. Absent if the lease is free.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub held: Option<Held>,
-    /// The cooldown, if one is in effect after an expiry.
+    /// The cooldown, if one is in effect.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cooldown: Option<Cooldown>,
     /// The pins that keep its grant from expiring.
@@ -105,7 +108,7 @@ pub struct Stale {
 }
 
 /// A current grant, as readers see it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Held {
     /// The holder.
@@ -116,6 +119,10 @@ pub struct Held {
     pub token: u64,
     /// Its ttl in milliseconds.
     pub ttl_ms: u64,
+    /// Milliseconds since it was granted, on the lease clock. Absent if it was granted below
+    /// cluster version 3.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub held_for_ms: Option<u64>,
     /// How long until its deadline, in milliseconds, as far as the member that answers knows.
     pub remaining_ms: u64,
     /// Whether its holder has confirmed it.
@@ -131,7 +138,7 @@ pub struct Held {
     pub value: Option<String>,
 }
 
-/// A period after an expiry during which only one holder may claim.
+/// A period after the end of a grant during which at most one holder may claim.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Cooldown {
@@ -174,7 +181,7 @@ pub struct End {
 }
 
 /// A page of a list.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Page {
     /// The leases, ordered by namespace and name.
@@ -258,118 +265,8 @@ pub struct Checked {
     pub revision: u64,
 }
 
-/// The events that the server pushes for a watch.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
-pub struct Events {
-    /// The id of the watch call.
-    pub id: u64,
-    /// The events, in the order of their revisions.
-    pub events: Vec<Event>,
-}
-
-/// One change of one lease.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
-pub struct Event {
-    /// The event's revision. Pass it as `after` to resume the watch.
-    #[serde(with = "decimal")]
-    #[cfg_attr(feature = "openapi", schema(value_type = String))]
-    pub revision: u64,
-    /// The lease's namespace.
-    pub namespace: String,
-    /// The lease's name.
-    pub name: String,
-    /// What happened.
-    #[serde(flatten)]
-    pub what: What,
-}
-
-/// What happened to a lease. Ordinary extends produce no events.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
-#[serde(rename_all = "snake_case")]
-pub enum What {
-    /// It was granted.
-    Granted(EventGrant),
-    /// The holder confirmed a grant from the queue or from a transfer.
-    Confirmed(EventToken),
-    /// The holder changed the value.
-    Valued(EventValue),
-    /// A grant ended.
-    Ended(End),
-    /// A grant was revoked, and ends at its deadline.
-    Ending(EventEnding),
-    /// It was pinned.
-    Pinned(EventPin),
-    /// A pin was removed.
-    Unpinned(EventPin),
-}
-
-/// A grant, as watches see it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
-pub struct EventGrant {
-    /// Its token.
-    #[serde(with = "decimal")]
-    #[cfg_attr(feature = "openapi", schema(value_type = String, example = "41"))]
-    pub token: u64,
-    /// The holder.
-    pub holder: String,
-    /// Whether the grant is confirmed, so that its holder may act on it.
-    pub confirmed: bool,
-    /// The value that the holder has set.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub value: Option<String>,
-}
-
-/// The grant that an event refers to.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
-pub struct EventToken {
-    /// Its token.
-    #[serde(with = "decimal")]
-    #[cfg_attr(feature = "openapi", schema(value_type = String, example = "41"))]
-    pub token: u64,
-}
-
-/// A grant's new value.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
-pub struct EventValue {
-    /// The grant's token.
-    #[serde(with = "decimal")]
-    #[cfg_attr(feature = "openapi", schema(value_type = String, example = "41"))]
-    pub token: u64,
-    /// The value.
-    pub value: String,
-}
-
-/// A grant that was revoked.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
-pub struct EventEnding {
-    /// The grant's token.
-    #[serde(with = "decimal")]
-    #[cfg_attr(feature = "openapi", schema(value_type = String, example = "41"))]
-    pub token: u64,
-    /// The operator's reason.
-    pub reason: String,
-    /// The successor, if the revoke named one.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub heir: Option<String>,
-}
-
-/// A pin that was added or removed.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
-pub struct EventPin {
-    /// The pin's owner.
-    pub entity: String,
-}
-
 /// The response to a hello. It identifies the member and its cluster.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Welcome {
     /// The API's version on this session.
@@ -387,6 +284,12 @@ pub struct Welcome {
     #[serde(with = "decimal")]
     #[cfg_attr(feature = "openapi", schema(value_type = String, example = "1"))]
     pub member: u64,
+    /// The cluster version, as far as this member knows. Older servers omit it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cluster_version: Option<u32>,
+    /// The newest cluster version that this member supports. Older servers omit it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cluster_version_max: Option<u32>,
 }
 
 /// The body of every HTTP error response.

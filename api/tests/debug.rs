@@ -1,6 +1,6 @@
 //! `Debug` output must not reveal an instance.
 
-use api::{Acquire, Call, Claim, Extend, Release, Transfer};
+use api::{Acquire, Call, Claim, Extend, Release, Transfer, wire};
 
 #[test]
 fn no_call_shows_its_instance() {
@@ -14,6 +14,9 @@ fn no_call_shows_its_instance() {
     ];
     for call in calls {
         assert!(!format!("{call:?}").contains("8712345098123"), "{call:?}");
+        assert!(!format!("{:?}", wire::Call::from(call)).contains("8712345098123"));
     }
+    let claim = wire::ClaimAll { instance: Some(instance), ..wire::ClaimAll::default() };
+    assert!(!format!("{claim:?}").contains("8712345098123"));
     assert!(!format!("{:?}", api::rules::Instance(instance)).contains("8712345098123"));
 }

@@ -4,14 +4,16 @@
 #![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 
 use allocation_counter::measure;
-use api::{ClientFrame, ServerFrame};
+use api::wire::{ClientFrame, ServerFrame};
 use proptest::prelude::*;
 use proptest::sample::{Index, select};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 /// Server frames that cover every kind of JSON value.
-const SERVER_FRAMES: [&str; 6] = [
+const SERVER_FRAMES: [&str; 8] = [
+    r#"{"id":6,"reply":{"error":{"code":"held","name":"b","message":"a","token":"4"}}}"#,
+    r#"{"id":7,"reply":{"upgraded":{"cluster_version":3}}}"#,
     r#"{"id":2,"reply":{"bulk":["done",{"error":{"code":"held","message":"a","token":"4","by_you":true}},"cancelled"]}}"#,
     r#"{"id":3,"reply":{"error":{"code":"overloaded","message":"\u00e4","retry_after_ms":7,"revision":"9"}}}"#,
     r#"{"push":{"going":{"why":"stops","reconnect_after_ms":12}}}"#,
@@ -20,7 +22,9 @@ const SERVER_FRAMES: [&str; 6] = [
     r#"{"tomorrow":{"anything":[1,2,3]}}"#,
 ];
 /// Client frames.
-const CLIENT_FRAMES: [&str; 3] = [
+const CLIENT_FRAMES: [&str; 5] = [
+    r#"{"id":4,"call":{"claim":{"names":["a","b"],"holder":"h"}}}"#,
+    r#"{"id":5,"call":{"acquire":{"name":"a","slots":3,"holder":"h"}}}"#,
     r#"{"id":1,"call":{"claim":{"name":"a","holder":"h","instance":"7","seq":"2","ttl_ms":5000,"value":"v"}}}"#,
     r#"{"id":2,"call":{"bulk":[{"release":{"name":"a","token":"1"}},{"extend":{"name":"b","token":"2"}}]}}"#,
     r#"{"id":3,"call":{"cancel":{"id":18446744073709551615}}}"#,
@@ -141,4 +145,28 @@ fn deep_nesting_is_rejected_without_stack_overflow() {
 fn large_bulk_reply_uses_bounded_memory() {
     let answers = vec![r#""done""#; 100_000].join(",");
     assert!(read::<ServerFrame>(&format!(r#"{{"id":1,"reply":{{"bulk":[{answers}]}}}}"#)));
+}
+
+#[test]
+fn frozen_call_round_trips_or_rejects_a_newer_field() {
+    let calls = [
+        (r#"{"extend":{"name":"a","token":"1"@}}"#, r#","value":"v""#),
+        (r#"{"bulk":[{"release":{"name":"a","token":"1"@}}]}"#, r#","cooldown_ms":5"#),
+        (r#"{"acquire":{"name":"a","holder":"h"@}}"#, r#","slots":2"#),
+        (r#"{"hello":{"version":1,"agent":"a"@}}"#, r#","needs":3"#),
+    ];
+    for (call, field) in calls {
+        assert!(read::<api::Call>(&call.replace('@', "")), "{call}");
+        let newer = call.replace('@', field);
+        assert!(read::<api::wire::Call>(&newer) && !read::<api::Call>(&newer), "{newer}");
+    }
+}
+
+#[test]
+fn only_the_current_reply_keeps_the_name_of_a_refusal() {
+    let text = r#"{"error":{"code":"held","name":"b","message":"m"}}"#;
+    let problem = api::Problem::new(api::Code::Held, "m");
+    assert_eq!(api::Reply::Error(problem.clone()), serde_json::from_str(text).unwrap());
+    let blocked = api::wire::Blocked { name: "b".to_owned(), problem };
+    assert_eq!(api::wire::Reply::Blocked(blocked), serde_json::from_str(text).unwrap());
 }

@@ -1,0 +1,197 @@
+//! Messages that have grown since version 0.1.0, in the shape that they had then.
+//!
+//! Programs build these structs with literals and match these enums exhaustively, so a new field or
+//! variant would break them. Each type converts to and from its namesake in [`crate::wire`], which
+//! alone defines the JSON.
+
+#[macro_use]
+mod macros;
+
+use std::convert::Infallible;
+
+use crate::debug::debug_without_instance;
+use crate::{
+    Cancel, ChangeMembers, ChangeNamespaces, ChangeTokens, Check, Checked, Claim, Cooldown, Count, Counted,
+    End, Ending, Ends, Free, Get, History, List, Members, Namespaces, Pin, Pinned, Problem, Push, Released,
+    Revoke, Stale, Tokens, Transfer, Unpin, Wait, Watch, Watching,
+};
+
+mod current {
+    pub(super) use crate::{call::*, frame::*, reply::*};
+}
+
+/// A message uses a field or variant that its type at the crate's root lacks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("`{0}` is newer than this type: use the type of the same name in api::wire")]
+pub struct NewerMessage(&'static str);
+
+impl From<Infallible> for NewerMessage {
+    fn from(never: Infallible) -> NewerMessage {
+        match never {}
+    }
+}
+
+frozen_request! {
+    #[derive(Debug)]
+    Hello { version: u32, agent: String } lacks needs
+}
+
+frozen_request! {
+    #[derive(Default)]
+    Extend {
+        namespace: String, name: String, token: u64, instance: Option<u64>, ttl_ms: Option<u64>,
+        deadline_ms: Option<u64>
+    } lacks value
+}
+
+frozen_request! {
+    #[derive(Default)]
+    Release {
+        namespace: String, name: String, token: u64, instance: Option<u64>, deadline_ms: Option<u64>
+    } lacks cooldown_ms
+}
+
+frozen_request! {
+    #[derive(Default)]
+    Acquire {
+        namespace: String, name: String, holder: String, instance: Option<u64>, seq: Option<u64>,
+        ttl_ms: Option<u64>, value: Option<String>, timeout_ms: Option<u64>
+    } lacks slots
+}
+
+debug_without_instance! {
+    Extend { namespace, name, token, ttl_ms, deadline_ms }
+    Release { namespace, name, token, deadline_ms }
+    Acquire { namespace, name, holder, seq, ttl_ms, value, timeout_ms }
+}
+
+frozen_response! {
+    Welcome {
+        version: u32, server: String, cluster: String, predecessors: Vec<String>, member: u64
+    } lacks cluster_version, cluster_version_max
+}
+
+frozen_response! {
+    Grant {
+        namespace: String, name: String, token: u64, ttl_ms: u64, hold_ms: u64, extend_after_ms: u64,
+        confirmed: bool
+    } lacks slot
+}
+
+frozen_response! {
+    Held {
+        holder: String, token: u64, ttl_ms: u64, remaining_ms: u64, confirmed: bool,
+        ending: Option<String>, ending_heir: Option<String>, value: Option<String>
+    } lacks held_for_ms
+}
+
+frozen_response! {
+    Lease {
+        namespace: String, name: String, held: Option<Held> => optional, cooldown: Option<Cooldown>,
+        pins: Vec<Pinned>, last_end: Option<End>, revision: u64, stale: Option<Stale>
+    }
+}
+
+frozen_response! {
+    Page { leases: Vec<Lease> => each, next: Option<String>, revision: u64, stale: Option<Stale> }
+}
+
+frozen_enum! {
+    Step { Claim(Claim), Extend(Extend), Release(Release);; }
+}
+
+frozen_enum! {
+    Call {
+        Hello(Hello), Claim(Claim), Extend(Extend), Release(Release), Acquire(Acquire), Transfer(Transfer),
+        Revoke(Revoke), Pin(Pin), Unpin(Unpin), Wait(Wait), Watch(Watch), Get(Get), List(List), Count(Count),
+        History(History), Check(Check), Members(ChangeMembers), Tokens(ChangeTokens),
+        Namespaces(ChangeNamespaces), Cancel(Cancel);
+        Bulk(Vec<Step>) => each | try_each;
+    } lacks {
+        current::Call::ClaimAll(_) => Err(NewerMessage("names")),
+        current::Call::Upgrade(_) => Err(NewerMessage("upgrade")),
+    }
+}
+
+frozen_enum! {
+    Reply {
+        Welcome(Welcome), Granted(Grant), Released(Released), Ending(Ending), Free(Free), Page(Page),
+        Counted(Counted), Watching(Watching), Ends(Ends), Members(Members), Tokens(Tokens),
+        Namespaces(Namespaces), Checked(Checked), Error(Problem);
+        Lease(Box<Lease>) => boxed | try_boxed, Bulk(Vec<Reply>) => each | try_each;
+        Done, Cancelled
+    } lacks {
+        current::Reply::Blocked(blocked) => Ok(Reply::Error(blocked.problem)),
+        current::Reply::Grants(_) => Err(NewerMessage("grants")),
+        current::Reply::Upgraded(_) => Err(NewerMessage("upgraded")),
+    }
+}
+
+frozen_struct! {
+    #[derive(Debug)]
+    ClientFrame { id: u64, call: Call => From::from }
+}
+
+frozen_struct! {
+    #[derive(Debug)]
+    ServerFrame { id: Option<u64>, reply: Option<Reply> => optional, push: Option<Push> }
+}
+
+impl TryFrom<current::ClientFrame> for ClientFrame {
+    type Error = NewerMessage;
+
+    fn try_from(frame: current::ClientFrame) -> Result<ClientFrame, NewerMessage> {
+        Ok(ClientFrame { id: frame.id, call: frame.call.try_into()? })
+    }
+}
+
+impl TryFrom<current::ServerFrame> for ServerFrame {
+    type Error = NewerMessage;
+
+    fn try_from(frame: current::ServerFrame) -> Result<ServerFrame, NewerMessage> {
+        let reply = frame.reply.map(Reply::try_from).transpose()?;
+        Ok(ServerFrame { id: frame.id, reply, push: frame.push })
+    }
+}
+
+impl Call {
+    /// Whether the call can change state. If such a call gets no reply, its outcome is unknown.
+    pub fn has_effect(&self) -> bool {
+        // The frequent calls need no copy.
+        matches!(self, Call::Claim(_) | Call::Extend(_) | Call::Bulk(_))
+            || current::Call::from(self.clone()).has_effect()
+    }
+}
+
+impl ServerFrame {
+    /// The frame that answers call `id`.
+    pub fn reply(id: u64, reply: Reply) -> Self {
+        Self { id: Some(id), reply: Some(reply), push: None }
+    }
+
+    /// The frame for a notification.
+    pub fn push(push: Push) -> Self {
+        Self { id: None, reply: None, push: Some(push) }
+    }
+}
+
+fn optional<A, B: From<A>>(message: Option<A>) -> Option<B> {
+    message.map(B::from)
+}
+
+fn each<A, B: From<A>>(messages: Vec<A>) -> Vec<B> {
+    messages.into_iter().map(B::from).collect()
+}
+
+fn try_each<A, B: TryFrom<A>>(messages: Vec<A>) -> Result<Vec<B>, B::Error> {
+    messages.into_iter().map(B::try_from).collect()
+}
+
+#[allow(clippy::boxed_local, reason = "the variant contains a box")]
+fn boxed<A, B: From<A>>(message: Box<A>) -> Box<B> {
+    Box::new(B::from(*message))
+}
+
+fn try_boxed<A, B: From<A>>(message: Box<A>) -> Result<Box<B>, Infallible> {
+    Ok(boxed(message))
+}

@@ -1,0 +1,13 @@
+//! All messages of the current protocol.
+//!
+//! The types here grow with the protocol. For a program to compile with later versions, it must end
+//! its struct literals with `..Default::default()`, and its matches with a wildcard arm.
+//!
+//! The types at the crate's root never change. Where one differs from its namesake here, `From`
+//! converts it to the current type, and `From` or `TryFrom` converts it back.
+
+pub use crate::frozen::NewerMessage;
+pub use crate::{
+    NAMESPACE_DEFAULT, Span, VERSION, call::*, claim_all::*, event::*, frame::*, inspect::*, members::*,
+    namespaces::*, problem::*, read::*, reply::*, status::*, tokens::*, upgrade::*,
+};
