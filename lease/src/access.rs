@@ -7,14 +7,7 @@
 
 use std::fmt;
 
-use crate::{Holder, Name, Namespace, Refusal};
-
-/// The first `cluster_version` that supports credentials.
-pub const CREDENTIALS_SINCE: u32 = 1;
-/// The first `cluster_version` that supports [`Role::Backup`].
-pub const BACKUP_ROLE_SINCE: u32 = 2;
-/// The newest `cluster_version` that this program supports.
-pub const CLUSTER_VERSION_KNOWN: u32 = BACKUP_ROLE_SINCE;
+use crate::{BACKUP_ROLE_SINCE, CREDENTIALS_SINCE, Holder, Name, Namespace, Refusal};
 
 /// A principal's role, which determines its permissions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

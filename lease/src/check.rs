@@ -57,6 +57,7 @@ impl Table {
         holds!(lease.grant.is_some() || lease.revoked().is_none(), "{key} is free and ending");
         holds!(lease.grant.is_some() || lease.value().is_none(), "{key} is free and has a value");
         holds!(lease.grant.is_some() || !lease.confirmed, "{key} is free and confirmed");
+        holds!(lease.since() <= Some(self.now), "{key} is held since a time after now");
         holds!(lease.pins().len() <= PINS_MAX, "{key} has {} pins", lease.pins().len());
         holds!(lease.pins().is_sorted_by(|a, b| a.0 < b.0), "{key} has unsorted pins");
         if let Some(grant) = &lease.grant {

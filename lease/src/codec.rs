@@ -6,7 +6,7 @@
 //! ```text
 //! batch     ┌───────────┬────────┬─────────┬─────────┬─────────┬──────────────────────────┐
 //!           │ version   │ term   │ stamp   │ sweep   │ count   │ count x request          │
-//!           │ u8 = 1    │ u64    │ u64 ns  │ u32     │ u32     │                          │
+//!           │ u8        │ u64    │ u64 ns  │ u32     │ u32     │                          │
 //!           └───────────┴────────┴─────────┴─────────┴─────────┴──────────────────────────┘
 //!
 //! request   ┌───────────┬──────────────────────────┬──────────────────────────────────────┐
@@ -22,6 +22,10 @@
 //!      7  pin         key, entity text, why text
 //!      8  unpin       key, entity text
 //!      9  set         version u64, count u32, count x change
+//!     10  claim all   count u32 (2 to 16), count x claim: one namespace, different names
+//!     11  extend with value      token u64, ttl u64 ns, value text
+//!     12  release with cooldown  token u64, cooldown u64 ns
+//!     13  initialize  cluster version u32
 //!
 //! key        namespace text, name text
 //! successor  holder text, instance u64, ttl u64 ns, confirm u64 ns
@@ -33,6 +37,9 @@
 //!            audience 16 bytes, expires: option u64 s, revoked u8, claims per second: option u32
 //! role       u8: 0 unit, 1 app-admin, 2 reader, 3 operator, 4 auditor, 5 backup
 //! ```
+//!
+//! Kinds 10 to 12 need cluster version 3. A batch has version 2 if it sets the cluster version to 3
+//! or higher, and version 1 otherwise. Older programs therefore stop at exactly that batch.
 //!
 //! The decoder never panics, and checks every length against the remaining bytes before it
 //! allocates. Its errors name the structure and the byte offset. It rejects:
@@ -119,10 +126,10 @@ impl<'a> Reader<'a> {
         DecodeError::damaged(self.what, offset)
     }
 
-    /// Reads a version, and rejects all but `known`. The error names the version if it is newer.
-    pub(crate) fn version(&mut self, known: u8) -> Result<(), DecodeError> {
+    /// Reads a version from 1 to `known`. The error names the version if it is newer.
+    pub(crate) fn version(&mut self, known: u8) -> Result<u8, DecodeError> {
         match self.u8()? {
-            found if found == known => Ok(()),
+            found if (1..=known).contains(&found) => Ok(found),
             found if found > known => {
                 Err(DecodeError { newer: Some((found, known)), ..self.error_at(self.at - 1) })
             }

@@ -1,8 +1,8 @@
 //! The table's input: batches of commands.
 
 use crate::{
-    Credential, CredentialId, Entity, Holder, Instance, Key, Namespace, NamespaceSettings, Reason, Seq, Time,
-    Token, Ttl, Value,
+    CLAIM_NAMES_MAX, Credential, CredentialId, Entity, Holder, Instance, Key, LOCKS_SINCE, Namespace,
+    NamespaceSettings, Reason, Seq, Time, Token, Ttl, Value,
 };
 
 /// The payload of one log entry, and the input of [`crate::Table::apply`].
@@ -33,6 +33,8 @@ pub struct Request {
 pub enum Command {
     /// Takes a free key. Acts as an extend if the same holder and instance already hold it.
     Claim(Claim),
+    /// Takes several keys, or none of them.
+    ClaimAll(ClaimAll),
     /// Grants a free key to the next waiter. Only the leader creates this command.
     GrantNext(GrantNext),
     /// Moves a grant's deadline forward.
@@ -42,10 +44,27 @@ pub enum Command {
         /// The new deadline is at least this long from now.
         ttl: Ttl,
     },
+    /// Extends a grant, and sets its value.
+    ExtendWithValue {
+        /// The grant's token.
+        token: Token,
+        /// The new deadline is at least this long from now.
+        ttl: Ttl,
+        /// The value to publish to readers.
+        value: Value,
+    },
     /// Ends a grant at its holder's request.
     Release {
         /// The grant's token.
         token: Token,
+    },
+    /// Releases a grant, and starts a cooldown that refuses all claims. If a revoke has named a
+    /// successor, the successor gets the key instead.
+    ReleaseWithCooldown {
+        /// The grant's token.
+        token: Token,
+        /// The length of the cooldown.
+        cooldown: Ttl,
     },
     /// Ends a grant and grants the key to a successor, atomically.
     Transfer {
@@ -54,7 +73,8 @@ pub enum Command {
         /// The new holder.
         to: Successor,
     },
-    /// Ends a grant immediately, or forbids extends so that it ends at its deadline.
+    /// Ends a grant immediately, or forbids extends so that it ends at its deadline. An immediate
+    /// revoke without a successor can also end the cooldown that followed the grant.
     Revoke {
         /// The grant's token.
         token: Token,
@@ -88,6 +108,51 @@ pub enum Command {
         /// The changes, applied atomically.
         changes: Vec<Change>,
     },
+    /// Sets the cluster version of a new cluster, without an event. Refused after the first event.
+    Initialize {
+        /// The version that all first members support.
+        cluster_version: u32,
+    },
+}
+
+impl Command {
+    /// The token by which the command names a grant, if it does.
+    pub fn token(&self) -> Option<Token> {
+        match self {
+            Command::Extend { token, .. }
+            | Command::ExtendWithValue { token, .. }
+            | Command::Release { token }
+            | Command::ReleaseWithCooldown { token, .. }
+            | Command::Transfer { token, .. }
+            | Command::Revoke { token, .. } => Some(*token),
+            Command::Claim(_)
+            | Command::ClaimAll(_)
+            | Command::GrantNext(_)
+            | Command::Pin { .. }
+            | Command::Unpin { .. }
+            | Command::Set { .. }
+            | Command::Initialize { .. } => None,
+        }
+    }
+
+    /// The command's claims, one for each key. Empty for other kinds of command.
+    pub fn claims(&self) -> &[Claim] {
+        match self {
+            Command::Claim(claim) => std::slice::from_ref(claim),
+            Command::ClaimAll(all) => all.claims(),
+            _ => &[],
+        }
+    }
+
+    /// The first `cluster_version` that supports this kind of command.
+    pub fn since(&self) -> u32 {
+        match self {
+            Command::ClaimAll(_) | Command::ExtendWithValue { .. } | Command::ReleaseWithCooldown { .. } => {
+                LOCKS_SINCE
+            }
+            _ => 0,
+        }
+    }
 }
 
 /// A holder's request for a key.
@@ -105,6 +170,28 @@ pub struct Claim {
     pub ttl: Ttl,
     /// The value to publish to readers. `None` keeps the current value.
     pub value: Option<Value>,
+}
+
+/// Claims that are granted together or not at all.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ClaimAll(Vec<Claim>);
+
+impl ClaimAll {
+    /// Returns `None` unless there are 2 to [`CLAIM_NAMES_MAX`] claims, of different names in one
+    /// namespace.
+    pub fn new(claims: Vec<Claim>) -> Option<ClaimAll> {
+        let fits = |(at, claim): (usize, &Claim)| {
+            claim.key.namespace == claims[0].key.namespace
+                && claims[..at].iter().all(|earlier| earlier.key != claim.key)
+        };
+        let is_valid = (2..=CLAIM_NAMES_MAX).contains(&claims.len()) && claims.iter().enumerate().all(fits);
+        is_valid.then_some(ClaimAll(claims))
+    }
+
+    /// The claims, in the order in which they are checked and granted.
+    pub fn claims(&self) -> &[Claim] {
+        &self.0
+    }
 }
 
 /// The leader's grant of a key to the first waiter in its queue.

@@ -102,7 +102,7 @@ impl Table {
         if self.lease(slot).grant.is_some() {
             self.mint(slot);
             let holder = Holder::unchecked(self.lease(slot).holder());
-            self.emit_granted(slot, key, holder, step);
+            self.begin_grant(slot, key, holder, step);
         }
     }
 }

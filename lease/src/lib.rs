@@ -12,7 +12,9 @@
 //!   revoke. That grant is **unconfirmed** until its first extend.
 //! * A revoked grant is **ending** until its deadline. It cannot be extended.
 //! * A **pin** keeps a confirmed grant from expiring.
-//! * A **cooldown** is a period after an expiry in which only the last holder may claim the key.
+//! * A **cooldown** is a period in which claims of an unheld key are refused. After an expiry, it
+//!   still admits the last holder. A key is **done** during a cooldown that its release started.
+//! * A **pool** is the set of leases `NAME/0`, `NAME/1` and so on. The table does not store it.
 //! * An [`End`] records how a grant ended. A namespace's **history** holds its newest ends.
 //!
 //! # Modules, in reading order
@@ -20,18 +22,20 @@
 //! | modules | purpose |
 //! |---|---|
 //! | `types`, `time`, `text`, `limits`, `command`, `outcome`, `event` | inputs and outputs |
-//! | `table` | applies a batch |
+//! | `versions` | which features a cluster may use |
+//! | `table`, `claim_all` | apply a batch |
 //! | `rules` | decides which commands are refused |
 //! | `expiry` | ends grants and cooldowns |
 //! | `record`, `namespace`, `history`, `settings`, `access` | the state |
 //! | `slab`, `names`, `tokens`, `deadline`, `retention` | storage and indexes |
-//! | `views` | reads |
+//! | `views`, `pool` | reads |
 //! | `codec`, `snapshot` | binary formats |
 //! | `recover`, `lineage` | restore from a backup, and recovery from a lost quorum |
 //! | `check`, [`mutants`] | invariants, and planted bugs that test the simulations |
 
 mod access;
 mod check;
+mod claim_all;
 mod codec;
 mod command;
 mod deadline;
@@ -46,6 +50,7 @@ pub mod mutants;
 mod names;
 mod namespace;
 mod outcome;
+mod pool;
 mod record;
 mod recover;
 mod retention;
@@ -58,6 +63,7 @@ mod text;
 mod time;
 mod tokens;
 mod types;
+mod versions;
 mod views;
 
 pub use access::*;
@@ -74,4 +80,5 @@ pub use table::Table;
 pub use text::*;
 pub use time::*;
 pub use types::*;
+pub use versions::*;
 pub use views::*;

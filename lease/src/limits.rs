@@ -19,6 +19,12 @@ pub const TTL_MAX: Ttl = Ttl::from_millis(24 * 60 * 60 * 1000);
 pub const TTL_MIN_DEFAULT: Ttl = Ttl::from_millis(1_000);
 /// The longest cooldown a namespace may set.
 pub const COOLDOWN_MAX: Ttl = Ttl::from_millis(60 * 60 * 1000);
+/// The longest cooldown that a release may start: 366 days.
+pub const RELEASE_COOLDOWN_MAX: Ttl = Ttl::from_millis(366 * 24 * 60 * 60 * 1000);
+/// Names in one claim.
+pub const CLAIM_NAMES_MAX: usize = 16;
+/// Slots of one pool.
+pub const POOL_SLOTS_MAX: u32 = 1_024;
 /// The shortest confirmation timeout for a successor.
 pub const CONFIRM_MIN: Ttl = Ttl::from_millis(500);
 /// The longest confirmation timeout. Within these bounds, the timeout equals the grant's ttl.
@@ -151,6 +157,10 @@ const _: () = assert!(
 );
 const _: () = assert!(RETRY_AFTER_MIN.as_nanos() <= RETRY_AFTER_MAX.as_nanos());
 const _: () = assert!(RETRY_AFTER_MAX.as_nanos() <= DEADLINE_MAX.as_nanos());
+const _: () = assert!(
+    CLAIM_NAMES_MAX < BATCH_COMMANDS_MAX / 2,
+    "a claim must fit into a batch together with a waiter's grant for each of its names"
+);
 const _: () = assert!(PAGE_LEASES_DEFAULT <= PAGE_LEASES_MAX);
 const _: () =
     assert!(SESSION_STEPS_MAX >= FRAME_OPERATIONS_MAX, "a full frame must fit into an idle session");

@@ -1,15 +1,17 @@
 //! The table's output: one outcome for each request.
 
-use crate::{Holder, Instance, Reason, Seq, Time, Token, Ttl};
+use crate::{Holder, Instance, Name, Reason, Seq, Time, Token, Ttl};
 
 /// The result of one request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
     /// A claim, grant-next or transfer succeeded. A repeated claim returns the existing grant.
     Granted(GrantInfo),
+    /// A claim of several names succeeded. The grants are in the order of the names.
+    GrantedAll(Vec<GrantInfo>),
     /// An extend succeeded: the deadline is at least the requested ttl from now.
     Extended(GrantInfo),
-    /// A release or an immediate revoke ended the grant.
+    /// A release or an immediate revoke ended the grant, or a revoke ended its cooldown.
     Released {
         /// The grant's token.
         token: Token,
@@ -21,7 +23,7 @@ pub enum Outcome {
         /// When it ends at the latest.
         deadline: Time,
     },
-    /// A pin or unpin succeeded.
+    /// A pin, an unpin or the initialization succeeded.
     Done,
     /// The settings were changed.
     Set {
@@ -59,12 +61,34 @@ pub enum Refusal {
         /// Whether the current holder has the claimant's name.
         by_you: bool,
     },
-    /// The key is in a cooldown.
+    /// The key is in a cooldown after an expiry or a restore.
     Cooldown {
         /// The only holder that may claim it. `None` after a restore, when all claims are refused.
         holder: Option<Holder>,
         /// The remaining time.
         remaining: Ttl,
+    },
+    /// The key is in a cooldown that its release started. Waiting for the key is pointless, because
+    /// its work is done for this period.
+    Done {
+        /// The remaining time.
+        remaining: Ttl,
+        /// The released grant.
+        end: Box<End>,
+    },
+    /// A claim of several names granted none of them.
+    OneOf {
+        /// The first name that was refused.
+        name: Name,
+        /// The refusal of that name. It is never another `OneOf`.
+        refusal: Box<Refusal>,
+    },
+    /// The cluster version is too low for this kind of request.
+    ClusterVersion {
+        /// The first version that supports the request.
+        needed: u32,
+        /// The cluster's version.
+        current: u32,
     },
     /// The token's grant has ended, and the same holder and instance have a newer grant.
     StaleToken {
@@ -90,7 +114,7 @@ pub enum Refusal {
     Late,
     /// The batch was stamped in another term and had no effect. Retrying is safe.
     Retry,
-    /// The ttl is outside the namespace's range.
+    /// The ttl is outside the namespace's range, or a release's cooldown is too long.
     Ttl {
         /// The requested ttl.
         ttl: Ttl,

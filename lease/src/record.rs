@@ -14,6 +14,7 @@
 //! history. A table holds millions of records, so the struct is limited to 88 bytes. The name and
 //! holder share one allocation, and rarely used fields are boxed.
 
+use std::num::NonZeroU64;
 use std::sync::Arc;
 
 use crate::{
@@ -53,6 +54,25 @@ pub(crate) struct Grant {
     pub(crate) deadline: Time,
     /// The time left at the last extend, or the full duration before the first extend.
     pub(crate) remained: Ttl,
+    /// When the grant began. Unknown if the cluster version was too low then.
+    pub(crate) since: StartTime,
+}
+
+/// An optional [`Time`], stored as nanoseconds plus one. It is never zero, so an `Option<Grant>`
+/// needs no tag, and the field adds nothing to the size of a record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct StartTime(NonZeroU64);
+
+impl StartTime {
+    pub(crate) const UNKNOWN: StartTime = StartTime(NonZeroU64::MAX);
+
+    pub(crate) fn new(time: Time) -> StartTime {
+        StartTime(NonZeroU64::MIN.saturating_add(time.as_nanos()))
+    }
+
+    pub(crate) fn get(self) -> Option<Time> {
+        (self != StartTime::UNKNOWN).then(|| Time::from_nanos(self.0.get() - 1))
+    }
 }
 
 /// Fields that most leases do not need.
@@ -153,7 +173,12 @@ impl Lease {
     /// Whether all claims are refused, because a holder may still believe in a grant from before a
     /// restore.
     pub(crate) fn is_unclaimable(&self) -> bool {
-        self.cooldown().is_some_and(|cooldown| cooldown.admitted.is_none())
+        self.cooldown().is_some_and(|cooldown| cooldown.why == EndReason::Restored)
+    }
+
+    /// When the grant began, if there is one and its start is known.
+    pub(crate) fn since(&self) -> Option<Time> {
+        self.grant.as_ref()?.since.get()
     }
 
     /// When the grant or cooldown expires. A confirmed, pinned grant never does, unless it is
@@ -241,6 +266,11 @@ impl Lease {
         self.extras_mut().cooldown = Some(Box::new(cooldown));
     }
 
+    /// Starts a cooldown that refuses all claims. `why` and `token` describe the preceding grant.
+    pub(crate) fn block(&mut self, until: Time, why: EndReason, token: Token) {
+        self.extras_mut().cooldown = Some(Box::new(Cooldown { until, admitted: None, why, token }));
+    }
+
     /// Gives the claimant a confirmed grant.
     pub(crate) fn grant_claim(&mut self, now: Time, token: Token, claim: &Claim) {
         self.end_cooldown();
@@ -252,6 +282,7 @@ impl Lease {
             ttl: claim.ttl,
             deadline: now.after(claim.ttl),
             remained: claim.ttl,
+            since: StartTime::UNKNOWN,
         };
         self.hold(claim.holder.as_str(), grant);
         if claim.value.is_some() {
@@ -270,6 +301,7 @@ impl Lease {
             ttl: heir.ttl,
             deadline: now.after(heir.confirm),
             remained: heir.confirm,
+            since: StartTime::UNKNOWN,
         };
         self.hold(heir.holder.as_str(), grant);
     }
@@ -288,6 +320,7 @@ impl Lease {
     pub(crate) fn extend(&mut self, now: Time, ttl: Ttl) -> bool {
         let Some(grant) = &mut self.grant else { return false };
         grant.remained = now.until(grant.deadline);
+        crate::planted!(ExtendMovesSince if grant.since.get().is_some() => grant.since = StartTime::new(now));
         let deadline = now.after(ttl);
         if deadline > grant.deadline {
             grant.deadline = deadline;

@@ -9,7 +9,7 @@
 //!
 //! Keys that are missing from the table are not protected.
 
-use crate::record::{Cooldown, Lease, Slot};
+use crate::record::{Lease, Slot};
 use crate::table::BatchState;
 use crate::{BatchResult, EndReason, Revision, Table, Time, Token};
 
@@ -25,8 +25,8 @@ pub enum Recovery {
     /// From a cluster's last member: every grant stays valid for at least its ttl from now.
     SoleSurvivor,
     /// From either source, if the operator knows that all holders have stopped. Ends every grant,
-    /// and frees the keys that an earlier restore blocked. Cooldowns after expiries stay, because
-    /// they are the namespace's own policy.
+    /// and frees the keys that an earlier restore blocked. Other cooldowns stay: they are the
+    /// namespace's own policy, or show that a job is done.
     DiscardGrants,
 }
 
@@ -85,8 +85,7 @@ impl Table {
         self.end(slot, EndReason::Restored, None, step);
         if how == Recovery::Restore {
             let until = self.now.after(ttl);
-            let cooldown = Cooldown { until, admitted: None, why: EndReason::Restored, token };
-            self.edit(slot, |lease| lease.extras_mut().cooldown = Some(Box::new(cooldown)));
+            self.edit(slot, |lease| lease.block(until, EndReason::Restored, token));
         }
         if let Some(slot) = step.maybe_unused.take() {
             self.collect_garbage(slot);

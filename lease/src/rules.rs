@@ -2,7 +2,7 @@
 //! [`Table::refusal`] share this code.
 //!
 //! A command is validated after any overdue grant or cooldown of its lease has ended. The checks
-//! run in this order: overtaken claim (`late`), ttl, current holder, capacity.
+//! run in this order: cluster version, overtaken claim (`late`), ttl, current holder, capacity.
 //!
 //! * A claim by the grant's own holder and instance acts as an extend, even if the grant is pinned
 //!   or unconfirmed. If the grant is ending, the refusal is `ending`, because `held` would suggest
@@ -13,7 +13,7 @@
 //! * A grant to the next waiter is always refused during a cooldown. The queue is served when the
 //!   cooldown ends.
 //! * A release, transfer or revoke of an ended grant is `lost`. Only an extend can get
-//!   `stale_token`.
+//!   `stale_token`. Exception: an immediate revoke without a successor ends the grant's cooldown.
 //! * A successor's ttl is checked when the successor is named, not when it gets the grant.
 //!   Transfers and revokes need no capacity, because their key already counts.
 
@@ -22,8 +22,9 @@ use std::sync::Arc;
 
 use crate::record::{Grant, Lease, Slot};
 use crate::{
-    Change, Claim, Command, End, Entity, Holder, Instance, Key, NAMESPACES_MAX, Namespace, PINS_MAX, Refusal,
-    Resource, Settings, Successor, TTL_MAX, Table, Time, Token, Ttl, planted,
+    Change, Claim, Command, End, EndReason, Entity, Holder, Instance, Key, LOCKS_SINCE, NAMESPACES_MAX,
+    Namespace, PINS_MAX, RELEASE_COOLDOWN_MAX, Refusal, Resource, RevokeWhen, Settings, Successor, TTL_MAX,
+    Table, Time, Token, Ttl, planted,
 };
 
 impl Table {
@@ -33,6 +34,9 @@ impl Table {
     /// Only the command's own lease is expired first. A namespace that is full of overdue, unswept
     /// grants still counts as full.
     pub fn refusal(&self, now: Time, command: &Command) -> Option<Refusal> {
+        if let Err(refusal) = self.settings.require(command.since()) {
+            return Some(refusal);
+        }
         let now = now.max(self.now);
         let lease = self.locate(command).and_then(|slot| self.settled(slot, now));
         self.validate(now, lease.as_deref(), command).err()
@@ -45,8 +49,13 @@ impl Table {
         lease.is_none_or(|lease| lease.is_free())
     }
 
+    /// The refusal [`Refusal::Done`], if `key` is in a cooldown that its release started.
+    pub fn done(&self, key: &Key) -> Option<Refusal> {
+        done(self.now, self.settled(self.slot(key)?, self.now)?.as_ref())
+    }
+
     /// The lease as it would be after its overdue grant or cooldown has ended.
-    fn settled(&self, slot: Slot, now: Time) -> Option<Cow<'_, Lease>> {
+    pub(crate) fn settled(&self, slot: Slot, now: Time) -> Option<Cow<'_, Lease>> {
         let lease = self.slab.get(slot)?;
         if !lease.is_over(now) {
             return Some(Cow::Borrowed(lease));
@@ -56,17 +65,13 @@ impl Table {
         Some(Cow::Owned(lease))
     }
 
-    /// Finds the record that `command` touches, by key or by token.
+    /// Finds the single record that `command` touches, by key or by token.
     pub(crate) fn locate(&self, command: &Command) -> Option<Slot> {
         match command {
             Command::Claim(claim) => self.slot(&claim.key),
             Command::GrantNext(grant_next) => self.slot(&grant_next.key),
             Command::Pin { key, .. } | Command::Unpin { key, .. } => self.slot(key),
-            Command::Extend { token, .. }
-            | Command::Release { token }
-            | Command::Transfer { token, .. }
-            | Command::Revoke { token, .. } => self.tokens.get(*token).map(|(slot, _)| slot),
-            Command::Set { .. } => None,
+            _ => self.tokens.get(command.token()?).map(|(slot, _)| slot),
         }
     }
 
@@ -78,33 +83,65 @@ impl Table {
         command: &Command,
     ) -> Result<(), Refusal> {
         match command {
-            Command::Claim(claim) => self.validate_claim(now, lease, claim),
+            Command::Claim(claim) => {
+                self.validate_claimant(now, lease, claim)?;
+                self.validate_capacity(&claim.key, lease)
+            }
+            Command::ClaimAll(all) => self.validate_claim_all(now, all),
             Command::GrantNext(grant_next) => {
                 self.validate_grant_next(now, lease, &grant_next.key, &grant_next.to)
             }
-            Command::Extend { token, ttl } => self.validate_extend(lease, *token, *ttl),
-            Command::Release { token } => self.live_grant(lease, *token).map(|_| ()),
+            Command::ExtendWithValue { .. }
+                if planted!(ValueWithoutToken) && lease.is_some_and(|it| it.grant.is_some()) =>
+            {
+                Ok(())
+            }
+            Command::Extend { token, ttl } | Command::ExtendWithValue { token, ttl, .. } => {
+                self.validate_extend(lease, *token, *ttl)
+            }
+            Command::ReleaseWithCooldown { cooldown, .. } if *cooldown > RELEASE_COOLDOWN_MAX => {
+                Err(Refusal::Ttl { ttl: *cooldown, min: Ttl::ZERO, max: RELEASE_COOLDOWN_MAX })
+            }
+            Command::Release { token } | Command::ReleaseWithCooldown { token, .. } => {
+                self.live_grant(lease, *token).map(|_| ())
+            }
             Command::Transfer { token, to } => self.validate_transfer(lease, *token, to),
+            Command::Revoke { token, when: RevokeWhen::Now, heir: None, .. }
+                if self.has_revocable_cooldown(lease, *token) =>
+            {
+                Ok(())
+            }
             Command::Revoke { token, heir, .. } => self.validate_revoke(lease, *token, heir.as_ref()),
             Command::Pin { key, entity, .. } => self.validate_pin(lease, key, entity),
             Command::Unpin { .. } => Ok(()),
             Command::Set { version, changes } => self.validate_set(*version, changes).map(|_| ()),
+            Command::Initialize { .. } if self.revision.0 == 0 => Ok(()),
+            Command::Initialize { .. } => {
+                Err(Refusal::Settings("only a new cluster can be initialized".to_owned()))
+            }
         }
     }
 
-    fn validate_claim(&self, now: Time, lease: Option<&Lease>, claim: &Claim) -> Result<(), Refusal> {
+    /// Validates everything about a claim except capacity.
+    pub(crate) fn validate_claimant(
+        &self,
+        now: Time,
+        lease: Option<&Lease>,
+        claim: &Claim,
+    ) -> Result<(), Refusal> {
         if lease.is_some_and(|lease| is_overtaken(lease, claim)) {
             return Err(Refusal::Late);
         }
         self.settings_of(&claim.key.namespace).check_ttl(claim.ttl)?;
-        let Some(lease) = lease else { return self.validate_capacity(&claim.key, None) };
+        let Some(lease) = lease else { return Ok(()) };
         match (&lease.grant, lease.cooldown()) {
             (Some(grant), _) if !belongs(lease, grant, claim) => Err(held(now, lease, grant, &claim.holder)),
             (Some(_), _) => not_ending(lease),
+            (None, _) if planted!(DoneKeyClaimed) && done(now, lease).is_some() => Ok(()),
             (None, Some(cooldown)) if cooldown.admitted.as_ref() != Some(&claim.holder) => {
                 Err(cooling(now, lease))
             }
-            (None, _) => self.validate_capacity(&claim.key, Some(lease)),
+            (None, _) => Ok(()),
         }
     }
 
@@ -147,6 +184,14 @@ impl Table {
         heir.map_or(Ok(()), |heir| self.validate_successor(namespace, heir))
     }
 
+    /// Whether `lease` is in the cooldown that followed `token`, and the cluster version allows
+    /// revoking it.
+    fn has_revocable_cooldown(&self, lease: Option<&Lease>, token: Token) -> bool {
+        let cooldown = lease.and_then(Lease::cooldown);
+        self.settings.cluster_version >= LOCKS_SINCE
+            && cooldown.is_some_and(|cooldown| cooldown.token == token || planted!(AnyTokenEndsCooldown))
+    }
+
     fn validate_pin(&self, lease: Option<&Lease>, key: &Key, entity: &Entity) -> Result<(), Refusal> {
         let pins = lease.map_or(&[][..], Lease::pins);
         if pins.iter().any(|(present, _)| present == entity) {
@@ -185,21 +230,28 @@ impl Table {
         if lease.is_some_and(Lease::counts) {
             return Ok(());
         }
-        let limit = self.settings_of(&key.namespace).leases_max;
-        let Some(space) = self.spaces.find(&key.namespace) else {
-            return if self.spaces.len() >= NAMESPACES_MAX {
-                Err(Refusal::Full { what: Resource::Namespaces, limit: NAMESPACES_MAX as u64 })
-            } else if limit == 0 {
-                Err(Refusal::Full { what: Resource::Leases, limit })
-            } else {
-                Ok(())
-            };
-        };
-        // In a dry run, `lease` is a copy in which an overdue grant or cooldown has ended. The
-        // stored record may still count towards the limit, so subtract it.
-        let recorded = self.slot(key).and_then(|slot| self.slab.get(slot));
-        let others = space.leases - u64::from(recorded.is_some_and(Lease::counts));
-        if others >= limit { Err(Refusal::Full { what: Resource::Leases, limit }) } else { Ok(()) }
+        self.validate_one_more(&key.namespace, self.leases_except(&key.namespace, [key]))
+    }
+
+    /// The number of leases in `namespace` other than `keys`. In a dry run, the stored records of
+    /// `keys` may still count although their grants or cooldowns are over.
+    pub(crate) fn leases_except<'a>(
+        &self,
+        namespace: &Namespace,
+        keys: impl IntoIterator<Item = &'a Key>,
+    ) -> u64 {
+        let Some(space) = self.spaces.find(namespace) else { return 0 };
+        let records = keys.into_iter().filter_map(|key| space.names.get(key.name.as_str(), &self.slab));
+        space.leases - records.filter(|slot| self.lease(*slot).counts()).count() as u64
+    }
+
+    /// Checks that `namespace` can have another lease if it has `used` leases.
+    pub(crate) fn validate_one_more(&self, namespace: &Namespace, used: u64) -> Result<(), Refusal> {
+        if self.spaces.len() >= NAMESPACES_MAX && self.spaces.find(namespace).is_none() {
+            return Err(Refusal::Full { what: Resource::Namespaces, limit: NAMESPACES_MAX as u64 });
+        }
+        let limit = self.settings_of(namespace).leases_max;
+        if used >= limit { Err(Refusal::Full { what: Resource::Leases, limit }) } else { Ok(()) }
     }
 
     /// Returns the lease if `token` is its live grant. Otherwise the refusal says how that grant
@@ -264,7 +316,12 @@ fn held(now: Time, lease: &Lease, grant: &Grant, claimant: &Holder) -> Refusal {
 
 fn cooling(now: Time, lease: &Lease) -> Refusal {
     let (holder, until) = lease.cooldown().map_or((None, now), |it| (it.admitted.clone(), it.until));
-    Refusal::Cooldown { holder, remaining: now.until(until) }
+    done(now, lease).unwrap_or(Refusal::Cooldown { holder, remaining: now.until(until) })
+}
+
+fn done(now: Time, lease: &Lease) -> Option<Refusal> {
+    let cooldown = lease.cooldown().filter(|cooldown| cooldown.why == EndReason::Released)?;
+    Some(Refusal::Done { remaining: now.until(cooldown.until), end: Box::new(End::clone(lease.last_end()?)) })
 }
 
 /// Turns `lost` into `stale_token` if the same holder and instance have a newer grant on the key.

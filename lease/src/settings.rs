@@ -72,7 +72,10 @@ impl NamespaceSettings {
     }
 
     /// Refuses a ttl outside this namespace's range.
-    pub(crate) fn check_ttl(&self, ttl: Ttl) -> Result<(), Refusal> {
+    ///
+    /// # Errors
+    /// [`Refusal::Ttl`].
+    pub fn check_ttl(&self, ttl: Ttl) -> Result<(), Refusal> {
         if (self.ttl_min..=self.ttl_max).contains(&ttl) {
             Ok(())
         } else {
@@ -85,6 +88,15 @@ impl Settings {
     /// The limits of `namespace`.
     pub fn of(&self, namespace: &Namespace) -> NamespaceSettings {
         self.namespaces.get(namespace).copied().unwrap_or_default()
+    }
+
+    /// Checks that the cluster version is at least `needed`.
+    ///
+    /// # Errors
+    /// [`Refusal::ClusterVersion`].
+    pub fn require(&self, needed: u32) -> Result<(), Refusal> {
+        let current = self.cluster_version;
+        if current < needed { Err(Refusal::ClusterVersion { needed, current }) } else { Ok(()) }
     }
 
     /// Returns a copy with `changes` applied, if `version` is current and all changes are valid.

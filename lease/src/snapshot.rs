@@ -6,7 +6,7 @@
 //!
 //! ```text
 //! section   ┌────────┬─────────────┬──────────────┬───────────────────────┐
-//!           │ tag u8 │ version = 1 │ length u32   │ body, of that length  │
+//!           │ tag u8 │ version u8  │ length u32   │ body, of that length  │
 //!           └────────┴─────────────┴──────────────┴───────────────────────┘
 //!
 //! Sections come in this order. Those marked * occur any number of times, at most 256 KiB each.
@@ -31,6 +31,7 @@
 //!       16  pins       count u8 (1 to 16), count x (entity text, why text), sorted by entity
 //!       32  ending     why text, option successor (only with 1)
 //!       64  cooldown   until u64 ns, admitted holder: option text, why, token u64 (not with 1)
+//!      128  since      u64 ns (only with 1, and from cluster version 3 on)
 //!
 //! end           token u64, holder text, instance u64, seq u64, why, at u64 ns, remained u64 ns
 //! why           u8: 0 expired, 1 unconfirmed, 2 released, 3 transferred,
@@ -40,6 +41,8 @@
 //!
 //! Texts, options, successors, limits and credentials use the batch [codec](crate::codec). A table
 //! without credentials has no section 7, so versions that predate credentials can read it.
+//! The settings section has version 2 from cluster version 3 on, so that older programs refuse the
+//! snapshot. In all other cases, a section has version 1.
 //!
 //! A member that loaded an invalid snapshot would diverge permanently. The decoder therefore
 //! rejects the whole snapshot if:
@@ -57,6 +60,7 @@ use crate::codec::Writer;
 use crate::history::History;
 use crate::record::{Lease, NamespaceId};
 use crate::slab::{Page, walk};
+use crate::versions::format_for;
 use crate::{Namespace, Revision, Settings, Table, Time, Token};
 
 const VERSION: u8 = 1;
@@ -142,7 +146,7 @@ impl FrozenTable {
     }
 
     fn settings(&self) -> Vec<u8> {
-        section(SETTINGS, |writer| {
+        let mut bytes = section(SETTINGS, |writer| {
             writer.u64(self.settings.version);
             writer.u32(self.settings.cluster_version);
             writer.u32(self.settings.namespaces.len() as u32);
@@ -150,7 +154,9 @@ impl FrozenTable {
                 writer.text(namespace.as_str());
                 writer.limits(limits);
             }
-        })
+        });
+        bytes[1] = format_for(self.settings.cluster_version);
+        bytes
     }
 
     fn namespaces(&self) -> Vec<u8> {

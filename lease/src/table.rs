@@ -14,7 +14,7 @@
 //! Details:
 //! * A command **touches** the lease of its key or token. That lease is **settled** first: an
 //!   overdue grant or cooldown ends, even if the command is then refused. A command that missed its
-//!   `not_after`, or is from another term, touches nothing.
+//!   `not_after`, is from another term, or needs a higher cluster version touches nothing.
 //! * If the command itself lets a grant expire, such as an unpin after the deadline, the grant ends
 //!   at the next sweep or touch.
 //! * A key counts as a lease while it is held, pinned or in a cooldown. Other records exist only
@@ -32,13 +32,13 @@
 use crate::deadline::Deadlines;
 use crate::error::broken;
 use crate::namespace::Namespaces;
-use crate::record::{Lease, Revocation, Slot};
+use crate::record::{Lease, Revocation, Slot, StartTime};
 use crate::slab::Slab;
 use crate::tokens::{TokenState, Tokens};
 use crate::{
     Batch, BatchResult, Change, Claim, Command, EndReason, Entity, Event, EventKind, GrantInfo, GrantNext,
-    Holder, Key, Outcome, Reason, Refusal, Request, Revision, RevokeWhen, Settings, Successor, Time, Token,
-    Ttl, planted,
+    Holder, Key, LOCKS_SINCE, Outcome, Reason, Refusal, Request, Revision, RevokeWhen, Settings, Successor,
+    Time, Token, Ttl, Value, planted,
 };
 
 /// The number of commands for which records are prefetched together.
@@ -143,6 +143,12 @@ impl Table {
         if late {
             return Outcome::Refused(Refusal::Late);
         }
+        if let Err(refusal) = self.settings.require(request.command.since()) {
+            return Outcome::Refused(refusal);
+        }
+        if let Command::ClaimAll(all) = &request.command {
+            return self.apply_claim_all(all, step);
+        }
         let slot = self.locate(&request.command);
         if let Some(slot) = slot {
             self.settle(slot, step);
@@ -161,11 +167,23 @@ impl Table {
     /// Executes a validated command.
     fn execute(&mut self, slot: Option<Slot>, command: &Command, step: &mut BatchState) -> Outcome {
         match command {
-            Command::Claim(claim) => self.claim(slot, claim, step),
+            Command::Claim(claim) => Outcome::Granted(self.claim(slot, claim, step)),
+            Command::ClaimAll(_) => broken("a claim of several names has no single record"),
             Command::GrantNext(grant_next) => self.grant_next(slot, grant_next, step),
-            Command::Extend { ttl, .. } => self.extend(existing(slot), *ttl, step),
-            Command::Release { token } => self.release(existing(slot), *token, step),
+            Command::Extend { ttl, .. } => Outcome::Extended(self.extend(existing(slot), *ttl, step)),
+            Command::ExtendWithValue { token, ttl, value } => {
+                let granted = self.extend(existing(slot), *ttl, step);
+                self.set_value(existing(slot), *token, value, step);
+                Outcome::Extended(granted)
+            }
+            Command::Release { token } => self.release(existing(slot), *token, Ttl::ZERO, step),
+            Command::ReleaseWithCooldown { token, cooldown } => {
+                self.release(existing(slot), *token, *cooldown, step)
+            }
             Command::Transfer { to, .. } => self.transfer(existing(slot), to, step),
+            Command::Revoke { token, .. } if self.lease(existing(slot)).grant.is_none() => {
+                self.revoke_cooldown(existing(slot), *token, step)
+            }
             Command::Revoke { token, why, when, heir } => {
                 let revoked = Revocation { why: why.clone(), heir: heir.clone() };
                 self.revoke(existing(slot), *token, revoked, *when, step)
@@ -173,10 +191,14 @@ impl Table {
             Command::Pin { key, entity, why } => self.pin(slot, key, entity, why, step),
             Command::Unpin { key, entity } => self.unpin(slot, key, entity, step),
             Command::Set { version, changes } => self.set(*version, changes, step),
+            Command::Initialize { cluster_version } => {
+                self.settings.cluster_version = self.settings.cluster_version.max(*cluster_version);
+                Outcome::Done
+            }
         }
     }
 
-    fn claim(&mut self, slot: Option<Slot>, claim: &Claim, step: &mut BatchState) -> Outcome {
+    pub(crate) fn claim(&mut self, slot: Option<Slot>, claim: &Claim, step: &mut BatchState) -> GrantInfo {
         let slot = slot.unwrap_or_else(|| self.create_record(&claim.key, Some(claim.holder.as_str())));
         if self.lease(slot).grant.is_some() {
             return self.claim_again(slot, claim, step);
@@ -188,25 +210,27 @@ impl Table {
         }
         let (now, token) = (self.now, self.mint(slot));
         self.edit(slot, |lease| lease.grant_claim(now, token, claim));
-        self.emit_granted(slot, claim.key.clone(), claim.holder.clone(), step)
+        self.begin_grant(slot, claim.key.clone(), claim.holder.clone(), step)
     }
 
     /// A claim by the current holder acts as an extend, and keeps the token.
-    fn claim_again(&mut self, slot: Slot, claim: &Claim, step: &mut BatchState) -> Outcome {
-        let Outcome::Extended(granted) = self.extend(slot, claim.ttl, step) else {
-            broken("an extend did not extend")
-        };
-        let lease = self.lease_mut(slot);
-        if let Some(grant) = &mut lease.grant {
+    fn claim_again(&mut self, slot: Slot, claim: &Claim, step: &mut BatchState) -> GrantInfo {
+        let granted = self.extend(slot, claim.ttl, step);
+        if let Some(grant) = &mut self.lease_mut(slot).grant {
             grant.instance = claim.instance;
             grant.seq = claim.seq;
         }
-        if let Some(value) = claim.value.as_ref().filter(|value| lease.value() != Some(value)) {
-            lease.extras_mut().value = Some(value.clone());
-            let what = EventKind::Valued { key: self.key(slot), token: granted.token, value: value.clone() };
-            self.emit(what, step);
+        if let Some(value) = &claim.value {
+            self.set_value(slot, granted.token, value, step);
         }
-        Outcome::Granted(granted)
+        granted
+    }
+
+    fn set_value(&mut self, slot: Slot, token: Token, value: &Value, step: &mut BatchState) {
+        if self.lease(slot).value() != Some(value) {
+            self.lease_mut(slot).extras_mut().value = Some(value.clone());
+            self.emit(EventKind::Valued { key: self.key(slot), token, value: value.clone() }, step);
+        }
     }
 
     fn grant_next(&mut self, slot: Option<Slot>, grant_next: &GrantNext, step: &mut BatchState) -> Outcome {
@@ -214,11 +238,11 @@ impl Table {
             slot.unwrap_or_else(|| self.create_record(&grant_next.key, Some(grant_next.to.holder.as_str())));
         let (now, token) = (self.now, self.mint(slot));
         self.edit(slot, |lease| lease.grant_successor(now, token, &grant_next.to));
-        self.emit_granted(slot, grant_next.key.clone(), grant_next.to.holder.clone(), step)
+        Outcome::Granted(self.begin_grant(slot, grant_next.key.clone(), grant_next.to.holder.clone(), step))
     }
 
     /// The hot path: it writes the record, and nothing else.
-    fn extend(&mut self, slot: Slot, ttl: Ttl, step: &mut BatchState) -> Outcome {
+    fn extend(&mut self, slot: Slot, ttl: Ttl, step: &mut BatchState) -> GrantInfo {
         let now = self.now;
         let lease = self.lease_mut(slot);
         let confirms = lease.extend(now, ttl);
@@ -227,11 +251,29 @@ impl Table {
             let what = EventKind::Confirmed { key: self.key(slot), token: granted.token };
             self.emit(what, step);
         }
-        Outcome::Extended(granted)
+        granted
     }
 
-    fn release(&mut self, slot: Slot, token: Token, step: &mut BatchState) -> Outcome {
+    fn release(&mut self, slot: Slot, token: Token, cooldown: Ttl, step: &mut BatchState) -> Outcome {
+        planted!(CooldownBeforeSuccessor if cooldown > Ttl::ZERO => self.edit(slot, Lease::forget_revoke));
         self.end(slot, EndReason::Released, None, step);
+        // The key has a new grant already if a revoke named a successor.
+        if cooldown > Ttl::ZERO && self.lease(slot).grant.is_none() {
+            let until = self.now.after(cooldown);
+            self.edit(slot, |lease| lease.block(until, EndReason::Released, token));
+        }
+        Outcome::Released { token }
+    }
+
+    /// Ends the cooldown that followed the grant with `token`.
+    fn revoke_cooldown(&mut self, slot: Slot, token: Token, step: &mut BatchState) -> Outcome {
+        // If this batch made the grant, its key was free before the batch or is already in `freed`.
+        let key = self.key(slot);
+        if token < step.first && !step.applied.freed.contains(&key) {
+            step.applied.freed.push(key);
+        }
+        self.edit(slot, Lease::end_cooldown);
+        step.maybe_unused = Some(slot);
         Outcome::Released { token }
     }
 
@@ -333,15 +375,22 @@ impl Table {
         step.applied.events.push(Event { revision: self.revision, what });
     }
 
-    /// Emits the event for the new grant of `slot`. The caller passes `key` and `holder` to avoid
-    /// allocating them again.
-    pub(crate) fn emit_granted(
+    /// Records the start of the new grant of `slot`, and emits its event. The caller passes `key`
+    /// and `holder` to avoid allocating them again.
+    pub(crate) fn begin_grant(
         &mut self,
         slot: Slot,
         key: Key,
         holder: Holder,
         step: &mut BatchState,
-    ) -> Outcome {
+    ) -> GrantInfo {
+        let since = StartTime::new(self.now);
+        // Below this version, older members must be able to read this member's snapshots.
+        if self.settings.cluster_version >= LOCKS_SINCE
+            && let Some(grant) = &mut self.lease_mut(slot).grant
+        {
+            grant.since = since;
+        }
         let lease = self.lease(slot);
         let Some(grant) = &lease.grant else { broken("a new grant is missing") };
         let outcome = granted(lease, grant.ttl);
@@ -353,7 +402,7 @@ impl Table {
             value: lease.value().cloned(),
         };
         self.emit(what, step);
-        Outcome::Granted(outcome)
+        outcome
     }
 }
 

@@ -42,6 +42,8 @@ pub struct GrantView {
     pub ttl: Ttl,
     /// When it ends.
     pub deadline: Time,
+    /// When it began. `None` if it was granted below cluster version [`crate::LOCKS_SINCE`].
+    pub since: Option<Time>,
     /// Whether its holder has confirmed it.
     pub confirmed: bool,
     /// The operator's reason, if the grant was revoked.
@@ -52,7 +54,7 @@ pub struct GrantView {
     pub value: Option<Value>,
 }
 
-/// A cooldown after an expiry or a restore.
+/// A cooldown after an expiry, a release or a restore.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CooldownView {
     /// When it ends.
@@ -272,6 +274,7 @@ impl Lease {
             token: grant.token,
             ttl: grant.ttl,
             deadline: grant.deadline,
+            since: grant.since.get(),
             confirmed: self.confirmed,
             ending: self.revoked().map(|revoked| revoked.why.clone()),
             heir: self.revoked().and_then(Revocation::successor_name).cloned(),

@@ -21,7 +21,7 @@ use crate::members::{MemberChange, MemberChangeError, MemberView};
 use crate::metrics::{GrantAge, Metrics};
 use crate::network::{ResponseFuture, SendError};
 use crate::queue::WaiterView;
-use crate::request::{Proposal, Read, WaitId};
+use crate::request::{PoolRequest, Proposal, Read, WaitId};
 use crate::response::{Answer, Reading, ReplyFn, WaitOutcome};
 use crate::shared::Shared;
 use crate::status::{Age, Status};
@@ -70,7 +70,14 @@ impl Handle {
     /// none. There is no deadline: the caller ends the wait with [`Handle::give_up`] or
     /// [`Handle::leave`].
     pub fn acquire(&self, claim: Claim, reply: ReplyFn<Answer>) -> WaitId {
-        self.shared.acquire(claim, reply)
+        self.shared.acquire(claim, None, reply)
+    }
+
+    /// Like [`Handle::acquire`], for the lowest free slot of the pool `claim.key`. The grant arrives
+    /// as [`Answer::Slot`]. A holder and instance that already have a slot get that one.
+    pub fn acquire_slot(&self, claim: Claim, pool: PoolRequest, reply: ReplyFn<Answer>) -> WaitId {
+        let pool = PoolRequest { slots: pool.slots.clamp(1, lease::POOL_SLOTS_MAX), ..pool };
+        self.shared.acquire(claim, Some(pool), reply)
     }
 
     /// Cancels an acquire and frees its position. The acquire is still answered. If a grant is in
@@ -177,7 +184,7 @@ impl Handle {
     }
 
     /// The first `limit` waiters of `key` in order, and the number of all its waiters. Only the
-    /// leader has any.
+    /// leader has any. A slot's waiters include those of its pool that may get it.
     pub fn waiters(&self, key: &Key, limit: usize) -> (Vec<WaiterView>, usize) {
         let state = self.shared.state();
         (state.queue.waiters(key, limit), state.queue.waiter_count(key))

@@ -22,6 +22,7 @@
 //! key      text namespace, text name; a text is its length as u16, then UTF-8
 //! change   1 joins     id u64 │ ticket? │ length u32 │ lease::Request with its claim
 //!          2 given up  id u64        3 left  id u64
+//!          4 joins a pool  as 1 │ slots u32 │ waits u8
 //! update   1 ticket    id u64 │ ticket
 //!          2 answer    id u64 │ length u32 │ answer
 //! ticket   term u64 │ number u64
@@ -29,16 +30,20 @@
 //! answer   1 decided       reading │ lease::Outcome      2 not yours    reading │ mismatch u8 │ held?: holder text, token u64
 //!          3 queued        reading                       4 not waiting  reading        5 replaced  reading
 //!          6 unavailable   why u8 │ retry after u64 ns   7 unknown      8 not its turn  reading
+//!          9 slot          reading │ slot u32 │ lease::Outcome: granted                10 one queued  reading │ name text
 //! reading  revision u64 │ lease clock u64 ns
 //! ```
 //!
 //! A field marked `?` is optional, and preceded by a presence byte. Integers are little-endian.
+//! Change 4 and answers 9 and 10 are sent only from cluster version 3 on.
 
+mod answers;
 mod grant_identity;
 mod members;
 
-use lease::{Claim, Command, DecodeError, Holder, Key, Name, Outcome, Request, Revision, Time, Token, Ttl};
+use lease::{Claim, Command, DecodeError, Key, Name, POOL_SLOTS_MAX, Request, Ttl};
 
+use answers::{answer, put_answer};
 use grant_identity::{named, put_named};
 
 use crate::bootstrap::BootstrapStage;
@@ -49,8 +54,8 @@ use crate::frame::{
 };
 use crate::members::{MemberChange, MemberChangeError, MemberView};
 use crate::queue::Ticket;
-use crate::request::{GrantIdentity, TransferPolicy};
-use crate::response::{Answer, Reading, TokenMismatch, Unavailable};
+use crate::request::{GrantIdentity, PoolRequest, TransferPolicy};
+use crate::response::Answer;
 
 /// A request to another member, usually the leader.
 #[derive(Clone, Debug, PartialEq)]
@@ -104,7 +109,7 @@ pub(crate) struct SyncRequest {
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum WaiterChange {
     /// A new acquire, with its ticket from an earlier leader if it has one.
-    Joins { id: u64, claim: Claim, ticket: Option<Ticket> },
+    Joins { id: u64, claim: Claim, pool: Option<PoolRequest>, ticket: Option<Ticket> },
     /// The acquire was cancelled.
     GivenUp(u64),
     /// The acquire's connection is gone.
@@ -334,12 +339,16 @@ fn forwarded(from: &mut Reader<'_>) -> Result<ForwardedCommand, DecodeError> {
 
 fn put_change(change: &WaiterChange, to: &mut Vec<u8>) {
     match change {
-        WaiterChange::Joins { id, claim, ticket } => {
-            to.push(1);
+        WaiterChange::Joins { id, claim, pool, ticket } => {
+            to.push(if pool.is_some() { 4 } else { 1 });
             put_u64(*id, to);
             put_option(ticket.as_ref(), to, put_ticket);
             let request = Request { not_after: None, command: Command::Claim(claim.clone()) };
             put_sized(to, |to| request.encode(to));
+            if let Some(pool) = pool {
+                put_u32(pool.slots as usize, to);
+                to.push(u8::from(pool.waits));
+            }
         }
         WaiterChange::GivenUp(id) => {
             to.push(2);
@@ -355,12 +364,13 @@ fn put_change(change: &WaiterChange, to: &mut Vec<u8>) {
 fn change(from: &mut Reader<'_>) -> Result<WaiterChange, DecodeError> {
     let (kind, id) = (from.u8()?, from.u64()?);
     Ok(match kind {
-        1 => {
+        1 | 4 => {
             let ticket = option(from, ticket)?;
             let length = from.u32()? as usize;
             match Request::decode(from.take(length)?)? {
                 Request { not_after: None, command: Command::Claim(claim) } => {
-                    WaiterChange::Joins { id, claim, ticket }
+                    let pool = (kind == 4).then(|| pool_request(from)).transpose()?;
+                    WaiterChange::Joins { id, claim, pool, ticket }
                 }
                 _ => return Err(from.damaged()),
             }
@@ -369,6 +379,11 @@ fn change(from: &mut Reader<'_>) -> Result<WaiterChange, DecodeError> {
         3 => WaiterChange::Left(id),
         _ => return Err(from.damaged()),
     })
+}
+
+fn pool_request(from: &mut Reader<'_>) -> Result<PoolRequest, DecodeError> {
+    let pool = PoolRequest { slots: from.u32()?, waits: from.flag()? };
+    if (1..=POOL_SLOTS_MAX).contains(&pool.slots) { Ok(pool) } else { Err(from.damaged()) }
 }
 
 fn put_update(update: &WaiterUpdate, to: &mut Vec<u8>) {
@@ -393,89 +408,6 @@ fn update(from: &mut Reader<'_>) -> Result<WaiterUpdate, DecodeError> {
         2 => WaiterUpdate::Answer(id, sized(from, answer)?),
         _ => return Err(from.damaged()),
     })
-}
-
-fn put_answer(answer: &Answer, to: &mut Vec<u8>) {
-    match answer {
-        Answer::Decided { outcome, at } => {
-            put_reading(1, at, to);
-            outcome.encode(to);
-        }
-        Answer::NotYours { mismatch, held, at } => {
-            put_reading(2, at, to);
-            to.push(u8::from(*mismatch == TokenMismatch::OtherInstance));
-            put_option(held.as_ref(), to, |(holder, token), to| {
-                put_text(holder.as_str(), to);
-                put_u64(token.as_u64(), to);
-            });
-        }
-        Answer::Queued { at } => put_reading(3, at, to),
-        Answer::NotWaiting { at } => put_reading(4, at, to),
-        Answer::Replaced { at } => put_reading(5, at, to),
-        // Only this member can vouch for `NotBegun`, so it is sent as `Unavailable`.
-        Answer::Unavailable(why) | Answer::NotBegun(why) => {
-            to.push(6);
-            let (why, retry_after) = match why {
-                Unavailable::Overloaded { retry_after } => (0, *retry_after),
-                Unavailable::NoLeader => (1, Ttl::ZERO),
-                // Older versions do not know `Unanswered`, and a leader never reports it.
-                Unavailable::Behind | Unavailable::Unanswered => (2, Ttl::ZERO),
-                Unavailable::Stopping => (3, Ttl::ZERO),
-                Unavailable::DiskFull => (4, Ttl::ZERO),
-                Unavailable::DiskStalled => (5, Ttl::ZERO),
-            };
-            to.push(why);
-            put_u64(retry_after.as_nanos(), to);
-        }
-        Answer::Unknown => to.push(7),
-        Answer::NotItsTurn { at } => put_reading(8, at, to),
-    }
-}
-
-/// Decodes an answer, which must use all of `from`.
-fn answer(mut from: Reader<'_>) -> Result<Answer, DecodeError> {
-    let kind = from.u8()?;
-    let answer = match kind {
-        1 => Answer::Decided { at: reading(&mut from)?, outcome: Outcome::decode(from.rest())? },
-        2 => {
-            let at = reading(&mut from)?;
-            let mismatch =
-                if from.flag()? { TokenMismatch::OtherInstance } else { TokenMismatch::OtherLease };
-            let held =
-                option(&mut from, |from| Ok((text(from, Holder::parse)?, Token::from_u64(from.u64()?))))?;
-            Answer::NotYours { mismatch, held, at }
-        }
-        3 => Answer::Queued { at: reading(&mut from)? },
-        4 => Answer::NotWaiting { at: reading(&mut from)? },
-        5 => Answer::Replaced { at: reading(&mut from)? },
-        8 => Answer::NotItsTurn { at: reading(&mut from)? },
-        6 => {
-            let (why, retry_after) = (from.u8()?, Ttl::from_nanos(from.u64()?));
-            Answer::Unavailable(match why {
-                0 => Unavailable::Overloaded { retry_after },
-                _ if retry_after > Ttl::ZERO => return Err(from.damaged()),
-                1 => Unavailable::NoLeader,
-                2 => Unavailable::Behind,
-                3 => Unavailable::Stopping,
-                4 => Unavailable::DiskFull,
-                5 => Unavailable::DiskStalled,
-                _ => return Err(from.damaged()),
-            })
-        }
-        7 => Answer::Unknown,
-        _ => return Err(from.damaged()),
-    };
-    if from.is_at_end() { Ok(answer) } else { Err(from.damaged()) }
-}
-
-fn put_reading(kind: u8, at: &Reading, to: &mut Vec<u8>) {
-    to.push(kind);
-    put_u64(at.revision.0, to);
-    put_u64(at.now.as_nanos(), to);
-}
-
-fn reading(from: &mut Reader<'_>) -> Result<Reading, DecodeError> {
-    Ok(Reading { revision: Revision(from.u64()?), now: Time::from_nanos(from.u64()?) })
 }
 
 fn put_ticket(ticket: &Ticket, to: &mut Vec<u8>) {

@@ -1,4 +1,4 @@
-//! The first-come, first-served queues of waiters, one for each lease.
+//! The first-come, first-served queues of waiters, one for each lease and each pool.
 //!
 //! An *acquire* is a request that claims a lease or waits for it. A *waiter* is identified by key,
 //! holder and instance, and its *ticket* is its position.
@@ -22,27 +22,31 @@
 //! * Each acquire is answered at most once. A cancelled acquire gets `NotItsTurn` only if it can no
 //!   longer be granted.
 //! * Within one term, waiters that stay connected are granted in ticket order.
-//! * A free key with a live waiter is in `ready`, or has a `GrantNext` in flight.
+//! * A free key with a live waiter is `ready`, or has a `GrantNext` in flight.
+//! * A pool's waiter has at most one `GrantNext` in flight.
+//! * No acquire waits for a key that was released with a cooldown. A pool skips such a slot.
 //!
 //! Only the leader keeps queues. A follower sends its acquires to the leader (`waiter_sync`), and
 //! the leader tracks them by follower (`waiter_sessions`).
 
 mod cancellation;
+mod grants;
 mod lease_queue;
+mod pools;
+mod queues;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 
-use lease::{
-    BatchResult, CONFIRM_MAX, CONFIRM_MIN, Claim, EventKind, GrantInfo, GrantNext, GrantView, Holder,
-    Instance, Key, Refusal, Successor, Table, Token, Ttl,
-};
+use lease::{Claim, GrantInfo, Holder, Instance, Key, Refusal, Ttl};
 
 use crate::clock::Mono;
+use crate::request::PoolRequest;
 use crate::response::{Answer, Reading, ReplyFn, Unavailable};
 pub use lease_queue::WaiterView;
 
-pub(crate) use lease_queue::Ticket;
 use lease_queue::{LeaseQueue, Presence, Waiter};
+pub(crate) use lease_queue::{Ticket, confirm};
+use queues::{QueueId, Queues};
 
 /// How long a disconnected waiter keeps its position: long enough to reconnect.
 pub const TICKET_RETENTION: Ttl = Ttl::from_millis(5_000);
@@ -66,12 +70,12 @@ pub(crate) enum AcquireChange {
 pub(crate) struct Queue {
     /// The unanswered acquires, by id.
     acquires: BTreeMap<u64, Acquire>,
-    /// The queue of each lease that has waiters or a `GrantNext` in flight. Empty on a follower.
-    queues: BTreeMap<Key, LeaseQueue>,
-    /// The keys that must be checked for a grant.
-    ready: BTreeSet<Key>,
+    /// The queues of leases and pools. Empty on a follower.
+    queues: Queues,
+    /// The queued acquires that do not want to wait for a slot. Some may have been answered since.
+    single_attempts: Vec<u64>,
     /// When each absent waiter expires, in order of time.
-    absent: VecDeque<(Mono, Key, Ticket)>,
+    absent: VecDeque<(Mono, QueueId, Ticket)>,
     /// The number of the last ticket that this member issued.
     last_ticket: u64,
     /// The changes not yet sent to the leader; `None` while this member leads.
@@ -84,6 +88,10 @@ pub(crate) struct Queue {
 /// An acquire that is not answered yet.
 struct Acquire {
     claim: Claim,
+    /// Set if `claim.key` names a pool.
+    pool: Option<PoolRequest>,
+    /// The acquire must not be sent to the leader yet, because the leader may not support pools.
+    is_held_back: bool,
     reply: ReplyFn<Answer>,
     /// The position in this member's queue, or in the leader's.
     place: Option<Ticket>,
@@ -97,6 +105,11 @@ struct Acquire {
 }
 
 impl Acquire {
+    fn queue_id(&self) -> QueueId {
+        let key = self.claim.key.clone();
+        if self.pool.is_some() { QueueId::Pool(key) } else { QueueId::Lease(key) }
+    }
+
     /// Whether the acquire may take effect.
     fn is_known(&self) -> bool {
         self.is_begun || self.place.is_some()
@@ -111,8 +124,8 @@ impl Default for Queue {
     fn default() -> Queue {
         Queue {
             acquires: BTreeMap::new(),
-            queues: BTreeMap::new(),
-            ready: BTreeSet::new(),
+            queues: Queues::default(),
+            single_attempts: Vec::new(),
             absent: VecDeque::new(),
             last_ticket: 0,
             changed: Some(Vec::new()),
@@ -127,7 +140,7 @@ impl Queue {
         self.acquires.len()
     }
 
-    /// Whether any lease has a queue on this member.
+    /// Whether any lease or pool has a queue on this member.
     pub(crate) fn has_queues(&self) -> bool {
         !self.queues.is_empty()
     }
@@ -137,13 +150,18 @@ impl Queue {
         &mut self,
         id: u64,
         claim: Claim,
+        pool: Option<PoolRequest>,
         via: Option<RemoteAcquire>,
         place: Option<Ticket>,
         reply: ReplyFn<Answer>,
     ) {
         let (given_up, is_begun, won) = (false, false, None);
-        self.acquires.insert(id, Acquire { claim, reply, place, via, given_up, is_begun, won });
-        self.note(AcquireChange::Added(id));
+        let is_held_back = pool.is_some() && via.is_none();
+        self.acquires
+            .insert(id, Acquire { claim, pool, is_held_back, reply, place, via, given_up, is_begun, won });
+        if !is_held_back {
+            self.note(AcquireChange::Added(id));
+        }
     }
 
     fn note(&mut self, changed: AcquireChange) {
@@ -155,8 +173,8 @@ impl Queue {
     /// Drops the queues after a loss of leadership. Local acquires will be sent to the next leader.
     /// Followers resend their own.
     pub(crate) fn follow(&mut self) -> Vec<DueAnswer> {
-        self.queues.clear();
-        self.ready.clear();
+        self.queues = Queues::default();
+        self.single_attempts.clear();
         self.absent.clear();
         self.acquires.retain(|_, acquire| acquire.via.is_none());
         self.resend_all()
@@ -186,7 +204,8 @@ impl Queue {
             }
         });
         let due = due.collect();
-        self.changed = Some(self.acquires.keys().copied().map(AcquireChange::Added).collect());
+        let sendable = self.acquires.iter().filter(|(_, acquire)| !acquire.is_held_back);
+        self.changed = Some(sendable.map(|(id, _)| AcquireChange::Added(*id)).collect());
         due
     }
 
@@ -213,10 +232,10 @@ impl Queue {
     /// Whether acquire `id` has a ticket from an earlier leader, or one is kept for its holder and
     /// instance.
     pub(crate) fn has_ticket(&self, id: u64) -> bool {
-        self.acquires.get(&id).is_some_and(|Acquire { claim, place, .. }| {
+        self.acquires.get(&id).is_some_and(|acquire @ Acquire { claim, place, .. }| {
             let kept =
                 |queue: &LeaseQueue| queue.tickets.contains_key(&(claim.holder.clone(), claim.instance));
-            place.is_some() || self.queues.get(&claim.key).is_some_and(kept)
+            place.is_some() || self.queues.get(&acquire.queue_id()).is_some_and(kept)
         })
     }
 
@@ -239,16 +258,16 @@ impl Queue {
 
     /// Starts or stops skipping the waiters that came through `member`.
     pub(crate) fn set_silent(&mut self, member: u64, silent: bool) {
-        let Queue { acquires, queues, ready, .. } = self;
+        let Queue { acquires, queues, .. } = self;
         for (id, acquire) in
             acquires.iter().filter(|(_, acquire)| acquire.via.is_some_and(|via| via.member == member))
         {
-            let queue = queues.get_mut(&acquire.claim.key);
+            let queue = queues.get_mut(&acquire.queue_id());
             let waiter = queue.zip(acquire.place).and_then(|(queue, place)| queue.waiters.get_mut(&place));
             let is_it = |waiter: &&mut Waiter| waiter.acquire_id() == Some(*id) && !acquire.given_up;
             let Some(waiter) = waiter.filter(is_it) else { continue };
             waiter.presence = if silent { Presence::Silent(*id) } else { Presence::Connected(*id) };
-            ready.insert(acquire.claim.key.clone());
+            queues.mark_ready(acquire.queue_id());
         }
     }
 
@@ -276,11 +295,12 @@ impl Queue {
         if self.acquires.get(&id)?.given_up {
             return self.take(id).map(|reply| (reply, Answer::NotItsTurn { at }));
         }
-        let Queue { acquires, queues, ready, last_ticket, .. } = self;
-        let Acquire { claim, place, is_begun, .. } = acquires.get_mut(&id)?;
+        let Queue { acquires, queues, last_ticket, .. } = self;
+        let queue_id = acquires.get(&id)?.queue_id();
+        let Acquire { claim, pool, place, is_begun, .. } = acquires.get_mut(&id)?;
         *is_begun = true;
         let identity = (claim.holder.clone(), claim.instance);
-        let queue = queues.entry(claim.key.clone()).or_default();
+        let queue = queues.open(&claim.key, *pool);
         let kept = place.filter(|place| !queue.waiters.contains_key(place));
         let ticket = *queue.tickets.entry(identity.clone()).or_insert_with(|| {
             kept.unwrap_or_else(|| {
@@ -295,12 +315,20 @@ impl Queue {
             let late = Answer::Decided { outcome: lease::Outcome::Refused(Refusal::Late), at };
             return (other != id).then(|| self.take(id).map(|reply| (reply, late))).flatten();
         }
+        let has_offer = queue.offers.iter().any(|(_, waiter)| *waiter == identity);
         queue.waiters.insert(
             ticket,
-            Waiter { identity, seq: claim.seq, ttl: claim.ttl, presence: Presence::Connected(id) },
+            Waiter {
+                identity,
+                seq: claim.seq,
+                ttl: claim.ttl,
+                presence: Presence::Connected(id),
+                pool: *pool,
+                has_offer,
+            },
         );
         *place = Some(ticket);
-        ready.insert(claim.key.clone());
+        queues.mark_ready(queue_id);
         let replaced =
             before.and_then(|(acquire, _)| acquire).and_then(|acquire| acquires.remove(&acquire))?;
         Some((replaced.reply, Answer::Replaced { at }))
@@ -309,7 +337,7 @@ impl Queue {
     /// Whether a claim of a free lease would overtake a waiter.
     pub(crate) fn would_overtake(&self, claim: &Claim) -> bool {
         lease::planted!(ClaimPastQueue => return false);
-        let first = self.queues.get(&claim.key).and_then(LeaseQueue::first);
+        let first = self.queues.first(&claim.key, |_| true);
         first.is_some_and(|(_, waiter)| {
             waiter.identity.0 != claim.holder || waiter.identity.1 != claim.instance
         })
@@ -317,160 +345,57 @@ impl Queue {
 
     /// The instance and requested ttl of the first live waiter of `holder` for `key`.
     pub(crate) fn waiter(&self, key: &Key, holder: &Holder) -> Option<(Instance, Ttl)> {
-        let live = self.queues.get(key)?.live();
-        live.map(|(_, waiter)| waiter)
-            .find(|waiter| waiter.identity.0 == *holder)
-            .map(|it| (it.identity.1, it.ttl))
+        let (_, waiter) = self.queues.first(key, |waiter| waiter.identity.0 == *holder)?;
+        Some((waiter.identity.1, waiter.ttl))
     }
 
-    /// Updates the queues after an applied batch. Returns the answers for the granted waiters.
-    pub(crate) fn on_applied(&mut self, applied: &BatchResult, table: &Table, at: Reading) -> Vec<DueAnswer> {
-        self.freed(&applied.freed);
-        let mut due = Vec::new();
-        for event in &applied.events {
-            match &event.what {
-                EventKind::Granted { key, token, confirmed, .. } => {
-                    due.extend(self.granted(key, *token, table, at));
-                    if *confirmed {
-                        self.confirmed(key, *token, table);
-                    }
-                }
-                EventKind::Confirmed { key, token } => self.confirmed(key, *token, table),
-                _ => {}
-            }
-        }
-        due
-    }
-
-    /// Marks keys that may have become free as ready.
-    fn freed(&mut self, keys: &[Key]) {
-        if !self.queues.is_empty() {
-            self.ready.extend(keys.iter().filter(|key| self.queues.contains_key(key)).cloned());
-        }
-    }
-
-    /// Answers the waiter that was granted `token`, always as unconfirmed.
-    ///
-    /// The grant may come from an older claim of the same instance, stamped before this acquire was
-    /// sent. A client that counted the ttl from its acquire would then believe in the lease for too
-    /// long.
-    fn granted(&mut self, key: &Key, token: Token, table: &Table, at: Reading) -> Option<DueAnswer> {
-        let queue = self.queues.get(key)?;
-        let (_, GrantView { holder, instance, ttl, deadline, .. }) = table.grant(token)?;
-        let place = *queue.tickets.get(&(holder, instance))?;
-        let id = queue.waiters.get(&place)?.acquire_id()?;
-        let acquire = self.remove(id)?;
-        let outcome = lease::Outcome::Granted(GrantInfo { token, ttl, deadline, confirmed: false });
-        Some((acquire.reply, Answer::Decided { outcome, at }))
-    }
-
-    /// Drops an absent waiter once its grant is confirmed. Until then it might return to confirm.
-    fn confirmed(&mut self, key: &Key, token: Token, table: &Table) {
-        let Some(queue) = self.queues.get_mut(key) else { return };
-        let Some((_, GrantView { holder, instance, .. })) = table.grant(token) else { return };
-        let place = queue.tickets.get(&(holder, instance)).copied();
-        if let Some(place) =
-            place.filter(|at| queue.waiters.get(at).is_some_and(|it| it.acquire_id().is_none()))
-        {
-            queue.remove(place);
-            self.remove_if_empty(key);
-        }
-    }
-
-    /// Returns the grant for the next ready key that is free and has no `GrantNext` in flight.
-    pub(crate) fn next_ready_grant(&mut self, table: &Table) -> Option<GrantNext> {
-        loop {
-            let key = self.ready.pop_first()?;
-            if let Some(turn) = table.is_free(&key).then(|| self.grant_next(&key)).flatten() {
-                return Some(turn);
-            }
-        }
-    }
-
-    /// Whether any key needs to be checked for a grant.
-    pub(crate) fn has_ready(&self) -> bool {
-        !self.ready.is_empty()
-    }
-
-    /// Returns the grant for the first live waiter of `key`, unless one is already in flight.
-    pub(crate) fn grant_next(&mut self, key: &Key) -> Option<GrantNext> {
-        let queue = self.queues.get_mut(key).filter(|queue| queue.grant_in_flight.is_none())?;
-        let (_, waiter) = queue.first()?;
-        let (identity, ttl) = (waiter.identity.clone(), waiter.ttl);
-        queue.grant_in_flight = Some(identity.clone());
-        let to = Successor { holder: identity.0, instance: identity.1, ttl, confirm: confirm(ttl) };
-        Some(GrantNext { key: key.clone(), to })
-    }
-
-    /// Completes the `GrantNext` on `key`. `refusal` is `None` if it succeeded or its outcome is
-    /// unknown. Answers the waiter if it can never be granted, or has cancelled.
-    pub(crate) fn settle(&mut self, key: &Key, refusal: Option<Refusal>, at: Reading) -> Option<DueAnswer> {
-        let queue = self.queues.get_mut(key)?;
-        let identity = queue.grant_in_flight.take()?;
-        let waiter = queue.tickets.get(&identity).and_then(|ticket| queue.waiters.get(ticket));
-        let id = waiter.and_then(Waiter::acquire_id);
-        let given_up = waiter.is_some_and(|waiter| matches!(waiter.presence, Presence::GivenUp(_)));
-        self.ready.insert(key.clone());
-        self.remove_if_empty(key);
-        let answer = match refusal {
-            Some(refusal) if is_transient(&refusal) && given_up => Answer::NotItsTurn { at },
-            Some(refusal) if is_transient(&refusal) => return None,
-            Some(refusal) => Answer::Decided { outcome: lease::Outcome::Refused(refusal), at },
-            None if given_up => Answer::Unknown,
-            None => return None,
-        };
-        Some((self.take(id?)?, answer))
-    }
-
-    /// The number of waiters of `key`.
+    /// The number of waiters that may get the lease `key`.
     pub(crate) fn waiter_count(&self, key: &Key) -> usize {
-        self.queues.get(key).map_or(0, |queue| queue.waiters.len())
+        let count = |(id, slot)| match id {
+            QueueId::Lease(_) => self.queues.get(&id).map_or(0, |queue| queue.waiters.len()),
+            QueueId::Pool(_) => self.queues.waiters(&id, slot).count(),
+        };
+        self.queues.of(key).map(count).sum()
     }
 
-    /// The first `limit` waiters of `key`, in order.
+    /// The first `limit` waiters that may get the lease `key`, in order.
     pub(crate) fn waiters(&self, key: &Key, limit: usize) -> Vec<WaiterView> {
-        let waiters = self.queues.get(key).into_iter().flat_map(|queue| &queue.waiters);
-        let shown = |(ticket, waiter): (&Ticket, &Waiter)| WaiterView {
+        let mut waiters: Vec<_> =
+            self.queues.of(key).flat_map(|(id, slot)| self.queues.waiters(&id, slot).take(limit)).collect();
+        waiters.sort_by_key(|(ticket, _)| *ticket);
+        let view = |(ticket, waiter): (Ticket, &Waiter)| WaiterView {
             ticket: (ticket.term, ticket.number),
             holder: waiter.identity.0.clone(),
             instance: waiter.identity.1,
             live: waiter.is_live(),
+            slots: waiter.pool.map(|pool| pool.slots),
         };
-        waiters.take(limit).map(shown).collect()
+        waiters.into_iter().take(limit).map(view).collect()
+    }
+
+    /// The waiter of acquire `id`, if it is queued here.
+    fn waiter_mut(&mut self, id: u64) -> Option<&mut Waiter> {
+        let acquire = self.acquires.get(&id)?;
+        let waiter = self.queues.get_mut(&acquire.queue_id())?.waiters.get_mut(&acquire.place?);
+        waiter.filter(|waiter| waiter.acquire_id() == Some(id))
     }
 
     fn remove(&mut self, id: u64) -> Option<Acquire> {
         let acquire = self.acquires.remove(&id)?;
         // A later acquire of the same holder and instance may have taken over the position.
-        let queue = self.queues.get_mut(&acquire.claim.key).zip(acquire.place);
+        let queue = self.queues.get_mut(&acquire.queue_id()).zip(acquire.place);
         if let Some((queue, ticket)) = queue
             && queue.waiters.get(&ticket).is_some_and(|waiter| waiter.acquire_id() == Some(id))
         {
             queue.remove(ticket);
-            self.remove_if_empty(&acquire.claim.key);
+            self.queues.remove_if_unused(&acquire.queue_id());
         }
         Some(acquire)
     }
-
-    fn remove_if_empty(&mut self, key: &Key) {
-        if self
-            .queues
-            .get(key)
-            .is_some_and(|queue| queue.waiters.is_empty() && queue.grant_in_flight.is_none())
-        {
-            self.queues.remove(key);
-            self.ready.remove(key);
-        }
-    }
 }
 
-/// The confirmation timeout of a grant with this ttl. A holder must confirm a grant if it cannot
-/// know when the grant started.
-pub(crate) fn confirm(ttl: Ttl) -> Ttl {
-    ttl.min(CONFIRM_MAX).max(CONFIRM_MIN)
-}
-
-/// Whether a refused `GrantNext` or acquire can succeed once the lease is free.
+/// Whether a refused `GrantNext` or acquire should wait until the lease is free. A waiter that
+/// outlasted `Done` would repeat a finished job at the end of the cooldown.
 pub(crate) fn is_transient(refusal: &Refusal) -> bool {
     matches!(refusal, Refusal::Held { .. } | Refusal::Cooldown { .. } | Refusal::Retry)
 }

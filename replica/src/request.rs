@@ -44,6 +44,16 @@ pub struct GrantIdentity {
     pub holder: Option<Holder>,
 }
 
+/// Which slots of a pool an acquire may get, and whether it waits for one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PoolRequest {
+    /// The caller's size of the pool, from 1 to [`lease::POOL_SLOTS_MAX`]. It gets a lower slot
+    /// number than this.
+    pub slots: u32,
+    /// If false, the answer is [`Answer::NotItsTurn`] as soon as the leader finds no slot for it.
+    pub waits: bool,
+}
+
 /// A request to read the table.
 pub struct Read {
     /// If true, reads the local state, which may be old. Otherwise the read is linearizable, which

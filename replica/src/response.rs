@@ -1,6 +1,6 @@
 //! The replica's responses to requests.
 
-use lease::{Holder, Outcome, Revision, Time, Token, Ttl};
+use lease::{GrantInfo, Holder, Name, Outcome, Revision, Time, Token, Ttl};
 
 /// Called exactly once, on the replica's thread: it must not block.
 pub type ReplyFn<T> = Box<dyn FnOnce(T) + Send>;
@@ -12,6 +12,15 @@ pub enum Answer {
     Decided {
         /// The table's decision.
         outcome: Outcome,
+        /// The state that the answer is based on.
+        at: Reading,
+    },
+    /// The acquire got a slot of its pool.
+    Slot {
+        /// The slot's number.
+        slot: u32,
+        /// The grant of the slot's lease. It is always reported as unconfirmed.
+        grant: GrantInfo,
         /// The state that the answer is based on.
         at: Reading,
     },
@@ -29,12 +38,19 @@ pub enum Answer {
         /// The state that the answer is based on.
         at: Reading,
     },
+    /// A claim of several names granted none, because one of them is free but has waiters.
+    OneQueued {
+        /// The first such name.
+        name: Name,
+        /// The state that the answer is based on.
+        at: Reading,
+    },
     /// The successor of a transfer is not waiting for the lease.
     NotWaiting {
         /// The state that the answer is based on.
         at: Reading,
     },
-    /// The acquire was cancelled and will not be granted.
+    /// The acquire will not be granted: it was cancelled, or did not want to wait for a slot.
     NotItsTurn {
         /// The state that the answer is based on.
         at: Reading,
@@ -80,7 +96,7 @@ pub enum Unavailable {
         /// The suggested pause before a retry.
         retry_after: Ttl,
     },
-    /// This member knows of no leader has contact with the store (Raft quorum or database).
+    /// This member knows of no leader that has contact with the store (Raft quorum or database).
     #[error("no leader has contact with the store (Raft quorum or database)")]
     NoLeader,
     /// This member has no contact with a quorum: it is cut off, or has not heard a leader for 3 s.

@@ -76,6 +76,7 @@ impl Shared {
             removed: BTreeSet::new(),
             led: None,
             rewinds: 0,
+            first_version: 0,
         };
         Shared {
             clock,

@@ -5,7 +5,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
-use lease::{Batch, BatchResult, Claim, Command, Key, Table};
+use lease::{Batch, BatchResult, Claim, Key, Table};
 
 use crate::driver::{Driver, MemberIdentity, SnapshotTrigger};
 use crate::engine::Engine;
@@ -33,6 +33,8 @@ pub struct ServedFrame {
     pub takes_out: bool,
     /// The claims that the frame forwards.
     pub claims: Vec<Claim>,
+    /// The first cluster version whose members can all decode the frame.
+    pub since: u32,
 }
 
 impl<E: Engine> Leader<E> {
@@ -80,15 +82,24 @@ impl<E: Engine> Leader<E> {
         let takes_out = matches!(&ask, PeerRequest::Sync(request) if request.changes.iter().any(leaves));
         let claims = match &ask {
             PeerRequest::Commands(commands) => {
-                commands.iter().filter_map(|it| claim(&it.request.command)).collect()
+                commands.iter().flat_map(|it| it.request.command.claims()).cloned().collect()
             }
             _ => Vec::new(),
+        };
+        let joins_pool = |change: &WaiterChange| matches!(change, WaiterChange::Joins { pool: Some(_), .. });
+        let since = match &ask {
+            PeerRequest::Commands(commands) => {
+                commands.iter().map(|it| it.request.command.since()).max().unwrap_or(0)
+            }
+            PeerRequest::Sync(request) if request.changes.iter().any(joins_pool) => lease::LOCKS_SINCE,
+            _ => 0,
         };
         let said = self.shared.serve(ask);
         Ok(ServedFrame {
             answering: Box::pin(async move { encode_response(&said.await) }),
             takes_out,
             claims,
+            since,
         })
     }
 
@@ -105,12 +116,5 @@ impl<E: Engine> Leader<E> {
     /// The end of the grace, if this member leads and has anchored its lease clock.
     pub fn grace_ends(&self) -> Option<Mono> {
         self.driver.grace_ends()
-    }
-}
-
-fn claim(command: &Command) -> Option<Claim> {
-    match command {
-        Command::Claim(claim) => Some(claim.clone()),
-        _ => None,
     }
 }

@@ -23,6 +23,7 @@ use lease::{Claim, Ttl};
 use crate::clock::Mono;
 use crate::peer_messages::{SyncRequest, SyncResponse, WaiterChange, WaiterUpdate};
 use crate::queue::{RemoteAcquire, TICKET_RETENTION, Ticket};
+use crate::request::PoolRequest;
 use crate::response::{Answer, ReplyFn};
 
 /// How long a request is held while there is no update. The follower then sends the next one.
@@ -75,6 +76,7 @@ pub(crate) enum QueueCommand {
         via: RemoteAcquire,
         registration: Registration,
         claim: Claim,
+        pool: Option<PoolRequest>,
         ticket: Option<Ticket>,
     },
     GiveUp(u64),
@@ -219,11 +221,18 @@ impl Session {
         new_id: impl FnOnce() -> u64,
     ) -> Option<QueueCommand> {
         match change {
-            WaiterChange::Joins { id, claim, ticket } => {
+            WaiterChange::Joins { id, claim, pool, ticket } => {
                 let ours = new_id();
                 self.acquires.insert(id, ours);
                 let via = RemoteAcquire { member, id };
-                Some(QueueCommand::Acquire { id: ours, via, registration: self.registration, claim, ticket })
+                Some(QueueCommand::Acquire {
+                    id: ours,
+                    via,
+                    registration: self.registration,
+                    claim,
+                    pool,
+                    ticket,
+                })
             }
             // Keep the id: the acquire will still be answered.
             WaiterChange::GivenUp(id) => self.acquires.get(&id).copied().map(QueueCommand::GiveUp),

@@ -156,7 +156,7 @@ fn change(changed: AcquireChange, queue: &Queue) -> Option<WaiterChange> {
         AcquireChange::Added(id) => {
             let ticket: Option<Ticket> = queue.ticket(id);
             // If the acquire is already gone, a later change reports that.
-            WaiterChange::Joins { id, claim: queue.claim(id)?.clone(), ticket }
+            WaiterChange::Joins { id, claim: queue.claim(id)?.clone(), pool: queue.pool_request(id), ticket }
         }
         AcquireChange::GivenUp(id) => WaiterChange::GivenUp(id),
         AcquireChange::Left(id) => WaiterChange::Left(id),

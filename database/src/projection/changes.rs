@@ -44,11 +44,12 @@ pub(super) struct Holding {
 }
 
 impl Holding {
-    /// Only a grant's event has its age. Without that, the time since the last extend is the
-    /// closest that the lease table knows.
+    /// A grant from before cluster version 3 has no start time, and only its event has its age.
+    /// Without either, the time since the last extend is the best estimate.
     pub(super) fn new(grant: GrantView, age: Option<Ttl>, now: Time) -> Holding {
         let since_extend =
             if grant.confirmed { grant.deadline.until(now.after(grant.ttl)) } else { Ttl::ZERO };
+        let age = age.or(grant.since.map(|since| since.until(now)));
         Holding { grant, age: age.unwrap_or(since_extend) }
     }
 }

@@ -1,14 +1,16 @@
 //! Encodes and decodes batches. The parent module describes the format.
 
 use crate::codec::{Reader, Writer};
+use crate::versions::format_for;
 use crate::{
-    Batch, Change, Claim, Command, CredentialId, DecodeError, Entity, GrantNext, Holder, Instance, Namespace,
-    Reason, Request, RevokeWhen, Seq, Token, Value,
+    Batch, CLUSTER_VERSION_KNOWN, Change, Claim, ClaimAll, Command, CredentialId, DecodeError, Entity,
+    GrantNext, Holder, Instance, Namespace, Reason, Request, RevokeWhen, Seq, Token, Value,
 };
 
-const VERSION: u8 = 1;
-/// The size of the smallest request: a release without `not_after`.
-const REQUEST_BYTES_MIN: usize = 1 + 1 + 8;
+/// The size of the smallest request: an `Initialize` without `not_after`.
+const REQUEST_BYTES_MIN: usize = 1 + 1 + 4;
+/// The minimum size of a claim.
+const CLAIM_BYTES_MIN: usize = 3 * 2 + 3 * 8 + 1;
 /// The minimum size of a change.
 const CHANGE_BYTES_MIN: usize = 1 + 3;
 
@@ -21,6 +23,10 @@ const REVOKE: u8 = 6;
 const PIN: u8 = 7;
 const UNPIN: u8 = 8;
 const SET: u8 = 9;
+const CLAIM_ALL: u8 = 10;
+const EXTEND_WITH_VALUE: u8 = 11;
+const RELEASE_WITH_COOLDOWN: u8 = 12;
+const INITIALIZE: u8 = 13;
 
 const CLUSTER_VERSION: u8 = 1;
 const NAMESPACE: u8 = 2;
@@ -30,7 +36,7 @@ impl Batch {
     /// Appends the encoded batch. See docs/format.md.
     pub fn encode(&self, into: &mut Vec<u8>) {
         let mut writer = Writer(into);
-        writer.u8(VERSION);
+        writer.u8(self.version());
         writer.u64(self.term);
         writer.time(self.stamp);
         writer.u32(self.sweep);
@@ -44,12 +50,27 @@ impl Batch {
     /// The bytes are malformed, or have an unknown version or command.
     pub fn decode(bytes: &[u8]) -> Result<Batch, DecodeError> {
         let mut reader = Reader::new(bytes, "a batch");
-        reader.version(VERSION)?;
+        let version = reader.version(format_for(CLUSTER_VERSION_KNOWN))?;
         let (term, stamp, sweep) = (reader.u64()?, reader.time()?, reader.u32()?);
         let count = reader.count(REQUEST_BYTES_MIN)?;
         let requests = (0..count).map(|_| reader.request()).collect::<Result<_, _>>()?;
         reader.end()?;
-        Ok(Batch { term, stamp, sweep, requests })
+        let batch = Batch { term, stamp, sweep, requests };
+        if batch.version() == version { Ok(batch) } else { reader.damaged_before(bytes.len()) }
+    }
+
+    /// The format version, which depends on the highest cluster version that the batch sets.
+    fn version(&self) -> u8 {
+        let of_change = |change: &Change| match change {
+            Change::ClusterVersion(version) => Some(*version),
+            _ => None,
+        };
+        let versions = self.requests.iter().filter_map(|request| match &request.command {
+            Command::Initialize { cluster_version } => Some(*cluster_version),
+            Command::Set { changes, .. } => changes.iter().filter_map(of_change).max(),
+            _ => None,
+        });
+        format_for(versions.max().unwrap_or(0))
     }
 }
 
@@ -81,13 +102,22 @@ impl Writer<'_> {
     fn command(&mut self, command: &Command) {
         match command {
             Command::Claim(claim) => self.claim(claim),
+            Command::ClaimAll(all) => {
+                self.u32(all.claims().len() as u32);
+                all.claims().iter().for_each(|claim| self.claim(claim));
+            }
             Command::GrantNext(grant_next) => {
                 self.key(&grant_next.key);
                 self.successor(&grant_next.to);
             }
-            Command::Extend { token, ttl } => {
+            Command::Extend { token, ttl } | Command::ReleaseWithCooldown { token, cooldown: ttl } => {
                 self.u64(token.as_u64());
                 self.ttl(*ttl);
+            }
+            Command::ExtendWithValue { token, ttl, value } => {
+                self.u64(token.as_u64());
+                self.ttl(*ttl);
+                self.text(value.as_str());
             }
             Command::Release { token } => self.u64(token.as_u64()),
             Command::Transfer { token, to } => {
@@ -114,6 +144,7 @@ impl Writer<'_> {
                 self.u32(changes.len() as u32);
                 changes.iter().for_each(|change| self.change(change));
             }
+            Command::Initialize { cluster_version } => self.u32(*cluster_version),
         }
     }
 
@@ -157,6 +188,10 @@ fn kind_of(command: &Command) -> u8 {
         Command::Pin { .. } => PIN,
         Command::Unpin { .. } => UNPIN,
         Command::Set { .. } => SET,
+        Command::ClaimAll(_) => CLAIM_ALL,
+        Command::ExtendWithValue { .. } => EXTEND_WITH_VALUE,
+        Command::ReleaseWithCooldown { .. } => RELEASE_WITH_COOLDOWN,
+        Command::Initialize { .. } => INITIALIZE,
     }
 }
 
@@ -164,7 +199,7 @@ impl Reader<'_> {
     fn request(&mut self) -> Result<Request, DecodeError> {
         let kind = self.u8()?;
         // Check the kind now, so that the error points at the first invalid byte.
-        if !(CLAIM..=SET).contains(&kind) {
+        if !(CLAIM..=INITIALIZE).contains(&kind) {
             return self.damaged_before(1);
         }
         let not_after = self.option(Reader::time)?;
@@ -191,6 +226,16 @@ impl Reader<'_> {
             },
             UNPIN => Command::Unpin { key: self.key()?, entity: self.text(Entity::stored)? },
             SET => self.set()?,
+            CLAIM_ALL => Command::ClaimAll(self.claim_all()?),
+            EXTEND_WITH_VALUE => Command::ExtendWithValue {
+                token: self.token()?,
+                ttl: self.ttl()?,
+                value: self.text(Value::stored)?,
+            },
+            RELEASE_WITH_COOLDOWN => {
+                Command::ReleaseWithCooldown { token: self.token()?, cooldown: self.ttl()? }
+            }
+            INITIALIZE => Command::Initialize { cluster_version: self.u32()? },
             _ => return self.damaged(),
         })
     }
@@ -204,6 +249,12 @@ impl Reader<'_> {
             ttl: self.ttl()?,
             value: self.option(|reader| reader.text(Value::stored))?,
         })
+    }
+
+    fn claim_all(&mut self) -> Result<ClaimAll, DecodeError> {
+        let count = self.count(CLAIM_BYTES_MIN)?;
+        let claims = (0..count).map(|_| self.claim()).collect::<Result<_, _>>()?;
+        ClaimAll::new(claims).map_or_else(|| self.damaged(), Ok)
     }
 
     fn set(&mut self) -> Result<Command, DecodeError> {

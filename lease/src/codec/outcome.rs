@@ -4,7 +4,7 @@
 //! kind 1  granted    grant                    2  extended   grant
 //!      3  released   token u64                4  ending     token u64, deadline u64 ns
 //!      5  done                                6  set        version u64
-//!      7  refused    refusal
+//!      7  refused    refusal                  8  granted all  count u32, count x grant
 //!
 //! grant     token u64, ttl u64 ns, deadline u64 ns, confirmed u8
 //! refusal   1  held         holder text, token u64, remaining u64 ns, by you u8
@@ -14,22 +14,34 @@
 //!           7  late                                8  retry
 //!           9  ttl          ttl, min, max: each u64 ns
 //!          10  full         what u8, limit u64    11  version      current u64
-//!          12  settings     text
+//!          12  settings     text                  13  done         remaining u64 ns, end
+//!          14  one of       name text, any other refusal
+//!          15  cluster version  needed u32, current u32
 //! ```
 
 use super::{Reader, Writer};
-use crate::{DecodeError, GrantInfo, Holder, Outcome, Refusal, Resource, Token};
+use crate::{DecodeError, GrantInfo, Holder, Name, Outcome, Refusal, Resource, Token};
 
 /// The text of a settings refusal is truncated to this many bytes.
 const SETTINGS_TEXT_MAX: usize = 4_096;
+/// The size of an encoded grant.
+const GRANT_BYTES: usize = 3 * 8 + 1;
+/// The kind of the only refusal that contains another.
+const ONE_OF: u8 = 14;
 
 impl Outcome {
     /// Appends the outcome's bytes.
     pub fn encode(&self, into: &mut Vec<u8>) {
         let mut to = Writer(into);
         match self {
-            Outcome::Granted(granted) => to.granted(1, granted),
-            Outcome::Extended(granted) => to.granted(2, granted),
+            Outcome::Granted(granted) => {
+                to.u8(1);
+                to.granted(granted);
+            }
+            Outcome::Extended(granted) => {
+                to.u8(2);
+                to.granted(granted);
+            }
             Outcome::Released { token } => {
                 to.u8(3);
                 to.u64(token.as_u64());
@@ -48,6 +60,11 @@ impl Outcome {
                 to.u8(7);
                 to.refusal(refusal);
             }
+            Outcome::GrantedAll(grants) => {
+                to.u8(8);
+                to.u32(grants.len() as u32);
+                grants.iter().for_each(|granted| to.granted(granted));
+            }
         }
     }
 
@@ -65,6 +82,10 @@ impl Outcome {
             5 => Outcome::Done,
             6 => Outcome::Set { version: from.u64()? },
             7 => Outcome::Refused(from.refusal()?),
+            8 => {
+                let count = from.count(GRANT_BYTES)?;
+                Outcome::GrantedAll((0..count).map(|_| from.granted()).collect::<Result<_, _>>()?)
+            }
             _ => return from.damaged_before(1),
         };
         from.end()?;
@@ -73,8 +94,7 @@ impl Outcome {
 }
 
 impl Writer<'_> {
-    fn granted(&mut self, kind: u8, granted: &GrantInfo) {
-        self.u8(kind);
+    fn granted(&mut self, granted: &GrantInfo) {
         self.u64(granted.token.as_u64());
         self.ttl(granted.ttl);
         self.time(granted.deadline);
@@ -134,6 +154,21 @@ impl Writer<'_> {
                 self.u8(12);
                 self.text(&why[..why.floor_char_boundary(SETTINGS_TEXT_MAX)]);
             }
+            Refusal::Done { remaining, end } => {
+                self.u8(13);
+                self.ttl(*remaining);
+                self.ended(end);
+            }
+            Refusal::OneOf { name, refusal } => {
+                self.u8(ONE_OF);
+                self.text(name.as_str());
+                self.refusal(refusal);
+            }
+            Refusal::ClusterVersion { needed, current } => {
+                self.u8(15);
+                self.u32(*needed);
+                self.u32(*current);
+            }
         }
     }
 }
@@ -149,7 +184,18 @@ impl Reader<'_> {
     }
 
     fn refusal(&mut self) -> Result<Refusal, DecodeError> {
-        Ok(match self.u8()? {
+        match self.u8()? {
+            ONE_OF => {
+                let (name, kind) = (self.text(Name::stored)?, self.u8()?);
+                Ok(Refusal::OneOf { name, refusal: Box::new(self.simple_refusal(kind)?) })
+            }
+            kind => self.simple_refusal(kind),
+        }
+    }
+
+    /// Reads a refusal that contains no other, so that the input cannot cause deep recursion.
+    fn simple_refusal(&mut self, kind: u8) -> Result<Refusal, DecodeError> {
+        Ok(match kind {
             1 => Refusal::Held {
                 holder: self.text(Holder::stored)?,
                 token: self.token()?,
@@ -181,6 +227,8 @@ impl Reader<'_> {
                 let fits = |text: &str| (text.len() <= SETTINGS_TEXT_MAX).then(|| text.to_owned());
                 Refusal::Settings(self.text(fits)?)
             }
+            13 => Refusal::Done { remaining: self.ttl()?, end: Box::new(self.ended()?) },
+            15 => Refusal::ClusterVersion { needed: self.u32()?, current: self.u32()? },
             _ => return self.damaged_before(1),
         })
     }

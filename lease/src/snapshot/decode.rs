@@ -8,9 +8,10 @@ use crate::record::{Lease, NamespaceId, Slot};
 use crate::snapshot::record::{ITEM_BYTES_MIN, LEASE_BYTES_MIN};
 use crate::snapshot::{CREDENTIALS, ENDS, HEAD, LEASES, NAMESPACES, SETTINGS, TAIL, VERSION};
 use crate::tokens::TokenState;
+use crate::versions::format_for;
 use crate::{
-    CREDENTIALS_MAX, CREDENTIALS_SINCE, CredentialId, DecodeError, NAMESPACES_MAX, Namespace, Revision,
-    SLOTS_MAX, Table, Time, Token,
+    CLUSTER_VERSION_KNOWN, CREDENTIALS_MAX, CREDENTIALS_SINCE, CredentialId, DecodeError, LOCKS_SINCE,
+    NAMESPACES_MAX, Namespace, Revision, SLOTS_MAX, Table, Time, Token,
 };
 
 /// The minimum size of an encoded credential with its id.
@@ -55,7 +56,8 @@ impl Decoder {
         if reader.u8().is_err() || !follows(self.tag, tag) {
             return Reader::new(bytes, name_of(tag)).damaged();
         }
-        reader.version(VERSION)?;
+        let version =
+            reader.version(if tag == SETTINGS { format_for(CLUSTER_VERSION_KNOWN) } else { VERSION })?;
         if reader.u32()? as usize != reader.left() {
             return reader.damaged_before(4);
         }
@@ -65,7 +67,7 @@ impl Decoder {
         }
         match tag {
             HEAD => self.head(&mut reader)?,
-            SETTINGS => self.settings(&mut reader)?,
+            SETTINGS => self.settings(version, &mut reader)?,
             CREDENTIALS => self.credentials(&mut reader)?,
             NAMESPACES => self.namespaces(&mut reader)?,
             LEASES => self.leases(&mut reader)?,
@@ -83,10 +85,13 @@ impl Decoder {
         Ok(())
     }
 
-    fn settings(&mut self, reader: &mut Reader<'_>) -> Result<(), DecodeError> {
+    fn settings(&mut self, version: u8, reader: &mut Reader<'_>) -> Result<(), DecodeError> {
         let settings = &mut self.table.settings;
         settings.version = reader.u64()?;
         settings.cluster_version = reader.u32()?;
+        if version != format_for(settings.cluster_version) {
+            return reader.damaged_before(4);
+        }
         for _ in 0..reader.count(2 + 36)? {
             let (namespace, limits) = (reader.text(Namespace::stored)?, reader.limits()?);
             let follows = settings.namespaces.last_key_value().is_none_or(|(last, _)| *last < namespace);
@@ -170,6 +175,12 @@ impl Decoder {
                 return false;
             }
             table.tokens.set(grant.token, slot, TokenState::Live);
+        }
+        if lease
+            .since()
+            .is_some_and(|since| since > table.now || table.settings.cluster_version < LOCKS_SINCE)
+        {
+            return false;
         }
         table.count_record(lease);
         if let Some(due) = lease.due() {

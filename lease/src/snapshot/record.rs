@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::codec::{Reader, Writer};
 use crate::history::Item;
-use crate::record::{Cooldown, Grant, Lease, NamespaceId, Revocation, Slot};
+use crate::record::{Cooldown, Grant, Lease, NamespaceId, Revocation, Slot, StartTime};
 use crate::{
     DecodeError, End, EndReason, Entity, Holder, Instance, Name, PINS_MAX, Reason, Seq, Token, Value,
 };
@@ -16,6 +16,7 @@ const LAST_END: u8 = 8;
 const PINS: u8 = 16;
 const ENDING: u8 = 32;
 const COOLDOWN: u8 = 64;
+const SINCE: u8 = 128;
 
 /// The minimum size of an encoded lease.
 pub(crate) const LEASE_BYTES_MIN: usize = 4 + 4 + 2 + 1;
@@ -44,6 +45,9 @@ impl Writer<'_> {
         }
         if let Some(cooldown) = lease.cooldown() {
             self.cooldown(cooldown);
+        }
+        if let Some(since) = lease.since() {
+            self.time(since);
         }
     }
 
@@ -120,16 +124,13 @@ fn flags_of(lease: &Lease) -> u8 {
         | flag(PINS, !lease.pins().is_empty())
         | flag(ENDING, lease.revoked().is_some())
         | flag(COOLDOWN, lease.cooldown().is_some())
+        | flag(SINCE, lease.since().is_some())
 }
 
-/// False for unknown flags, for grant fields without a grant, and for a grant with a cooldown.
+/// False for grant fields without a grant, and for a grant with a cooldown.
 fn is_possible(flags: u8) -> bool {
     let has = |flag| flags & flag != 0;
-    if has(HELD) {
-        !has(COOLDOWN) && flags < 128
-    } else {
-        !has(CONFIRMED) && !has(VALUE) && !has(ENDING) && flags < 128
-    }
+    if has(HELD) { !has(COOLDOWN) } else { !has(CONFIRMED) && !has(VALUE) && !has(ENDING) && !has(SINCE) }
 }
 
 impl Reader<'_> {
@@ -168,6 +169,14 @@ impl Reader<'_> {
         if has(COOLDOWN) {
             lease.extras_mut().cooldown = Some(Box::new(self.cooldown()?));
         }
+        if has(SINCE)
+            && let Some(grant) = &mut lease.grant
+        {
+            grant.since = StartTime::new(self.time()?);
+            if grant.since == StartTime::UNKNOWN {
+                return self.damaged_before(8);
+            }
+        }
         Ok((slot, lease))
     }
 
@@ -179,6 +188,7 @@ impl Reader<'_> {
             ttl: self.ttl()?,
             deadline: self.time()?,
             remained: self.ttl()?,
+            since: StartTime::UNKNOWN,
         })
     }
 

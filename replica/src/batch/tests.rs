@@ -142,7 +142,7 @@ fn grant_next_is_adjacent_to_its_command() {
     let grant = GrantNext { key, to: to() };
     let placement = |command: &Command| match command {
         it if *it == release(1) => GrantPlacement::After(grant.clone()),
-        it if *it == claim("b") => GrantPlacement::Before(grant.clone()),
+        it if *it == claim("b") => GrantPlacement::Before(vec![grant.clone()]),
         it if *it == claim("c") => GrantPlacement::Defer,
         _ => GrantPlacement::None,
     };

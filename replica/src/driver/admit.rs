@@ -14,8 +14,8 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use lease::{
-    CREDENTIALS_SINCE, Claim, Command, GrantOwner, Holder, Instance, Outcome, Refusal, TTL_DEFAULT, Time,
-    Token, Ttl,
+    CREDENTIALS_SINCE, Claim, Command, GrantOwner, Holder, Instance, Name, Outcome, Refusal, TTL_DEFAULT,
+    Time, Token, Ttl,
 };
 
 use super::role::Role;
@@ -47,6 +47,8 @@ pub(super) struct Barrier {
 pub(super) enum BarrierWaiter {
     Read(Read, Mono),
     Refusal(PendingCommand),
+    /// The pool acquire with this id, which the applied table refuses.
+    PoolRefusal(u64),
     Wait(u64),
     Watch(PendingWatch),
     /// A follower's ReadIndex request.
@@ -58,7 +60,7 @@ impl<E: Engine> Driver<E> {
     /// barrier, and the rest go to the batcher.
     pub(super) fn check_new(&mut self, now: Mono) {
         let Some(clock) = &self.clock else { return };
-        if self.unchecked.is_empty() {
+        if self.unchecked.is_empty() || self.is_initializing {
             return;
         }
         if self.engine.disk_full().is_some_and(|disk_full| disk_full.waiting) {
@@ -84,7 +86,7 @@ impl<E: Engine> Driver<E> {
                     answers.push((pending.origin, Answer::NotYours { mismatch, held, at }));
                 }
                 Check::Joins(id) => joining.push(id),
-                Check::Refused(_) | Check::Queued | Check::NotWaiting => {
+                Check::Refused(_) | Check::Queued | Check::OneQueued(_) | Check::NotWaiting => {
                     self.awaiting_barrier.push(BarrierWaiter::Refusal(pending));
                 }
             }
@@ -122,7 +124,7 @@ impl<E: Engine> Driver<E> {
             return self.refuse_reads(Unavailable::Behind);
         }
         let (of, passed): (_, Pin<Box<dyn Future<Output = Option<u64>> + Send>>) = match self.role {
-            Role::Leader if self.clock.is_some() => {
+            Role::Leader if self.clock.is_some() && !self.is_initializing => {
                 let passed = self.engine.read_barrier();
                 (None, Box::pin(async move { passed.await.then_some(0) }))
             }
@@ -203,13 +205,18 @@ impl<E: Engine> Driver<E> {
                 wake();
             }
             BarrierWaiter::Refusal(pending) => self.decide_again(pending),
+            BarrierWaiter::PoolRefusal(id) => self.decide_pool_again(id),
             BarrierWaiter::Index(reply, _) => reply(self.shared.state().applied.map(|id| id.index)),
         }
     }
 
     /// Checks a command again after its barrier, and proposes it if the refusal no longer holds.
     fn decide_again(&mut self, pending: PendingCommand) {
-        if self.clock.is_none() {
+        if let Some(refusal) = self.version_refusal(&pending.request.command) {
+            return self.answer(pending.origin, refusal);
+        }
+        // A command without `not_after` began to wait before this member became the leader.
+        if self.clock.is_none() || (pending.is_own() && pending.request.not_after.is_none()) {
             return self.unchecked.push(pending);
         }
         let mut state = self.shared.state();
@@ -231,6 +238,7 @@ impl<E: Engine> Driver<E> {
             Check::NotYours { mismatch, held } => Answer::NotYours { mismatch, held, at },
             Check::NotWaiting => Answer::NotWaiting { at },
             Check::Queued => Answer::Queued { at },
+            Check::OneQueued(name) => Answer::OneQueued { name, at },
             Check::Refused(refusal) => Answer::Decided { outcome: Outcome::Refused(refusal), at },
         };
         self.answer(pending.origin, answer);
@@ -248,6 +256,8 @@ enum Check {
     Refused(Refusal),
     /// The claim would overtake waiters.
     Queued,
+    /// The claim of several names would overtake the waiters of this name.
+    OneQueued(Name),
     /// The transfer names a successor that is not waiting.
     NotWaiting,
     /// The acquire with this id must join the queue.
@@ -257,14 +267,14 @@ enum Check {
 fn check(state: &State, lease_now: Time, in_grace: bool, pending: &mut PendingCommand) -> Check {
     let command = &mut pending.request.command;
     // This covers ended grants too: a caller must not mistake the end of another grant for its own.
-    if let (Some(named), Some(token)) = (&pending.named, token_of(command))
+    if let (Some(named), Some(token)) = (&pending.named, command.token())
         && let Some(grant) = state.table.grant_owner(token)
         && let Some(mismatch) = grant_mismatch(named, grant).or_else(|| holder_mismatch(state, named, token))
     {
         let grant = state.table.get(&named.key).and_then(|lease| lease.grant);
         return Check::NotYours { mismatch, held: grant.map(|grant| (grant.holder, grant.token)) };
     }
-    if let Command::Extend { token, ttl } = command
+    if let Command::Extend { token, ttl } | Command::ExtendWithValue { token, ttl, .. } = command
         && *ttl == Ttl::ZERO
     {
         *ttl = state.table.grant(*token).map_or(TTL_DEFAULT, |(_, grant)| grant.ttl);
@@ -278,6 +288,16 @@ fn check(state: &State, lease_now: Time, in_grace: bool, pending: &mut PendingCo
     match (command, &pending.origin) {
         (Command::Transfer { .. }, _) if !found && pending.heir == TransferPolicy::Wait => Check::NotWaiting,
         (Command::Claim(claim), origin) => check_claim(state, lease_now, in_grace, claim, origin),
+        (Command::ClaimAll(all), _) => {
+            lease::planted!(ClaimAllPastQueue => return Check::Passes);
+            let overtakes = |claim: &&Claim| {
+                state.table.is_open(lease_now, &claim.key) && state.queue.would_overtake(claim)
+            };
+            all.claims()
+                .iter()
+                .find(overtakes)
+                .map_or(Check::Passes, |claim| Check::OneQueued(claim.key.name.clone()))
+        }
         _ => Check::Passes,
     }
 }
@@ -344,7 +364,7 @@ impl<E: Engine> Driver<E> {
         if state.table.settings().cluster_version >= CREDENTIALS_SINCE {
             return None;
         }
-        let token = token_of(&pending.request.command);
+        let token = pending.request.command.token();
         let named = pending.named.as_mut()?;
         let mismatch = token.and_then(|token| holder_mismatch(&state, named, token));
         named.holder = None;
@@ -377,18 +397,4 @@ fn resolve_successor(state: &State, command: &mut Command) -> bool {
     }
     (heir.instance, heir.confirm) = (instance, confirm(heir.ttl));
     waiter.is_some()
-}
-
-fn token_of(command: &Command) -> Option<Token> {
-    match command {
-        Command::Extend { token, .. }
-        | Command::Release { token }
-        | Command::Transfer { token, .. }
-        | Command::Revoke { token, .. } => Some(*token),
-        Command::Claim(_)
-        | Command::GrantNext(_)
-        | Command::Pin { .. }
-        | Command::Unpin { .. }
-        | Command::Set { .. } => None,
-    }
 }

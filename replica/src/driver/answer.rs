@@ -8,6 +8,7 @@ use crate::clock::LeaseClock;
 use crate::engine::Engine;
 use crate::queue::{DueAnswer, is_transient};
 use crate::response::{Answer, Reading, Unavailable, send_all};
+use crate::shared::State;
 
 impl<E: Engine> Driver<E> {
     pub(super) fn answer(&mut self, origin: Origin, answer: Answer) {
@@ -40,16 +41,14 @@ impl<E: Engine> Driver<E> {
             },
             Origin::Queue(key) => {
                 let mut state = self.shared.state();
-                match answer {
-                    Answer::Decided { outcome: Outcome::Refused(refusal), at } => {
-                        state.queue.settle(&key, Some(refusal), at)
-                    }
-                    Answer::Decided { at, .. } => state.queue.settle(&key, None, at),
-                    _ => {
-                        let at = state.reading();
-                        state.queue.settle(&key, None, at)
-                    }
-                }
+                let (refusal, at) = match answer {
+                    Answer::Decided { outcome: Outcome::Refused(refusal), at } => (Some(refusal), at),
+                    _ => (None, state.reading()),
+                };
+                let State { table, queue, .. } = &mut *state;
+                let due = queue.settle(&key, refusal, table, at);
+                drop(state);
+                return send_all(due);
             }
         };
         send_all(due);
@@ -103,9 +102,13 @@ impl<E: Engine> Driver<E> {
             Some(term) => state.queue.join(id, term, at),
             None => state.queue.resend(id),
         };
+        // The key may have been released with a cooldown since the acquire found it held.
+        let State { table, queue, .. } = &mut *state;
+        let key = queue.claim(id).map(|claim| claim.key.clone());
+        let dismissed = key.map(|key| queue.dismiss_if_done(&key, table, at)).unwrap_or_default();
         drop(state);
         self.send_ticket(id);
-        send_all(due);
+        send_all(due.into_iter().chain(dismissed));
     }
 
     /// Retries commands. A `GrantNext` is not retried: the queue makes a new one for the waiter

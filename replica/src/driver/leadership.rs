@@ -79,6 +79,7 @@ impl<E: Engine> Driver<E> {
                 self.clock = Some(LeaseClock::anchor(leadership.term, state.table.now(), now));
                 self.last_stamp = state.table.now();
                 self.last_sealed = now;
+                self.is_initializing = true;
             }
         }
         self.check_quorum_contact(now);
@@ -87,7 +88,7 @@ impl<E: Engine> Driver<E> {
     fn begin_leading(&mut self, now: Mono) {
         let acquires = self.shared.state().queue.lead();
         self.unchecked.extend(self.batcher.drain());
-        self.claim_acquires(acquires, now);
+        self.start_acquires(acquires, now);
     }
 
     /// Re-routes requests after a loss of leadership. Local commands go to the new leader, acquires
@@ -215,7 +216,7 @@ impl<E: Engine> Driver<E> {
         self.refuse_reads(Unavailable::Behind);
     }
 
-    /// Rejects the requests that wait for a barrier, except commands.
+    /// Rejects the requests that wait for a barrier, except commands and acquires.
     pub(super) fn refuse_reads(&mut self, why: Unavailable) {
         let under_way = self.barrier.iter_mut().flat_map(|barrier| std::mem::take(&mut barrier.waiters));
         let waiters: Vec<BarrierWaiter> =
@@ -231,8 +232,8 @@ impl<E: Engine> Driver<E> {
                         reply(WaitOutcome::Unavailable(why));
                     }
                 }
-                BarrierWaiter::Refusal(pending) => {
-                    self.awaiting_barrier.push(BarrierWaiter::Refusal(pending))
+                BarrierWaiter::Refusal(_) | BarrierWaiter::PoolRefusal(_) => {
+                    self.awaiting_barrier.push(waiter)
                 }
             }
         }

@@ -114,7 +114,7 @@ fn expired_absent_waiter_does_not_spin_the_driver() {
     };
     let forgotten_at = {
         let mut state = shared.state();
-        state.queue.add(1, claim(), None, None, Box::new(drop));
+        state.queue.add(1, claim(), None, None, None, Box::new(drop));
         assert!(state.queue.join(1, 1, Reading::default()).is_none());
         state.queue.leave(1, Mono(0));
         state.queue.next_absent().unwrap()

@@ -9,7 +9,7 @@ use crate::engine::Engine;
 use crate::events::WatchError;
 use crate::inbox::Stage;
 use crate::response::{Answer, Unavailable, WaitOutcome, send_all};
-use crate::waits::Waits;
+use crate::shared::State;
 
 /// The interval between scans for timeouts while any request waits.
 const OVERDUE_SCAN: Ttl = Ttl::from_millis(10);
@@ -36,7 +36,7 @@ impl<E: Engine> Driver<E> {
             self.barrier.iter_mut().map(|barrier| &mut barrier.waiters).chain([&mut self.awaiting_barrier]);
         let mut state = self.shared.state();
         state.queue.forget_absent(now);
-        let is_over = |waiter: &BarrierWaiter| waiter.is_overdue(now) || waiter.is_given_up(&state.waits);
+        let is_over = |waiter: &BarrierWaiter| waiter.is_overdue(now) || waiter.is_given_up(&state);
         let over: Vec<BarrierWaiter> =
             barriers.flat_map(|list| list.extract_if(.., |waiter| is_over(waiter))).collect();
         drop(state);
@@ -46,7 +46,7 @@ impl<E: Engine> Driver<E> {
                 BarrierWaiter::Refusal(pending) => late.push(pending),
                 BarrierWaiter::Watch(watch) => (watch.reply)(Err(WatchError::Unavailable(why))),
                 BarrierWaiter::Index(reply, _) => reply(None),
-                BarrierWaiter::Wait(_) => {}
+                BarrierWaiter::Wait(_) | BarrierWaiter::PoolRefusal(_) => {}
             }
         }
         self.answer_all(late, &Answer::Unavailable(why));
@@ -109,17 +109,21 @@ impl<E: Engine> Driver<E> {
 }
 
 impl BarrierWaiter {
-    fn is_given_up(&self, waits: &Waits) -> bool {
-        matches!(self, BarrierWaiter::Wait(id) if !waits.contains(*id))
+    fn is_given_up(&self, state: &State) -> bool {
+        match self {
+            BarrierWaiter::Wait(id) => !state.waits.contains(*id),
+            BarrierWaiter::PoolRefusal(id) => state.queue.claim(*id).is_none(),
+            _ => false,
+        }
     }
 
-    // A wait has no deadline here: the front end cancels it.
+    // A wait or an acquire has no deadline here: the front end cancels it.
     fn is_overdue(&self, now: Mono) -> bool {
         match self {
             BarrierWaiter::Read(_, due) | BarrierWaiter::Index(_, due) => *due <= now,
             BarrierWaiter::Refusal(pending) => pending.due <= now,
             BarrierWaiter::Watch(watch) => watch.due <= now,
-            BarrierWaiter::Wait(_) => false,
+            BarrierWaiter::Wait(_) | BarrierWaiter::PoolRefusal(_) => false,
         }
     }
 }

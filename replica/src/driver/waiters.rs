@@ -184,7 +184,7 @@ impl<E: Engine> Driver<E> {
         for command in commands {
             let mut state = self.shared.state();
             match command {
-                QueueCommand::Acquire { id, via, registration, claim, ticket } => {
+                QueueCommand::Acquire { id, via, registration, claim, pool, ticket } => {
                     if state.queue.len() >= ACQUIRES_MAX {
                         drop(state);
                         let full = Unavailable::Overloaded { retry_after: RETRY_AFTER };
@@ -197,9 +197,9 @@ impl<E: Engine> Driver<E> {
                             shared.post(via, registration, answer);
                         }
                     };
-                    state.queue.add(id, claim, Some(via), ticket, Box::new(reply));
+                    state.queue.add(id, claim, pool, Some(via), ticket, Box::new(reply));
                     drop(state);
-                    self.claim_acquires(vec![id], now);
+                    self.start_acquires(vec![id], now);
                     // The next step checks the claim.
                     self.shared.poke();
                 }

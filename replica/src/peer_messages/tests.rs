@@ -1,6 +1,7 @@
-use lease::{GrantInfo, Instance, Namespace, Refusal, Seq, Value};
+use lease::{GrantInfo, Holder, Instance, Namespace, Outcome, Refusal, Revision, Seq, Time, Token, Value};
 
 use super::*;
+use crate::response::{Reading, TokenMismatch, Unavailable};
 
 const AT: Reading = Reading { revision: Revision(7), now: Time::from_nanos(8) };
 const TICKET: Ticket = Ticket { term: 3, number: 4 };
@@ -40,8 +41,8 @@ pub(crate) fn requests() -> Vec<PeerRequest> {
         forwarded(Command::Claim(claim()), None, TransferPolicy::Wait),
     ];
     let changes = vec![
-        WaiterChange::Joins { id: 1, claim: claim(), ticket: Some(TICKET) },
-        WaiterChange::Joins { id: 2, claim: claim(), ticket: None },
+        WaiterChange::Joins { id: 1, claim: claim(), pool: None, ticket: Some(TICKET) },
+        WaiterChange::Joins { id: 2, claim: claim(), pool: None, ticket: None },
         WaiterChange::GivenUp(3),
         WaiterChange::Left(4),
     ];
@@ -167,7 +168,7 @@ fn waiter_must_join_with_a_claim() {
         session_id: 0,
         next_update: 0,
         from: 0,
-        changes: vec![WaiterChange::Joins { id: 1, claim: claim(), ticket: None }],
+        changes: vec![WaiterChange::Joins { id: 1, claim: claim(), pool: None, ticket: None }],
     });
     let mut bytes = request_bytes(&message);
     let mut request = Vec::new();

@@ -212,7 +212,12 @@ impl<W: World> Follower<W> {
             return Ok(());
         };
         let (id, bytes) = (append.id(), append.body.len());
-        match within::<W::Runtime, _>(STATEMENT_TIMEOUT, self.context.database.append(append)).await {
+        let outcome = within::<W::Runtime, _>(STATEMENT_TIMEOUT, self.context.database.append(append)).await;
+        // The server that begins the first term creates the cluster.
+        if self.machine.tip.body.is_none() && !matches!(outcome, Ok(AppendOutcome::Rejected)) {
+            self.context.shared.state().first_version = W::first_cluster_version();
+        }
+        match outcome {
             Ok(AppendOutcome::Committed) => {
                 self.apply(id, body, bytes, true);
                 if self.context.is_reluctant() {

@@ -24,16 +24,15 @@ impl Queue {
         self.note(AcquireChange::GivenUp(id));
         let acquire = self.acquires.get_mut(&id)?;
         acquire.given_up = true;
-        let queue = self.queues.get_mut(&acquire.claim.key);
-        let waiter = queue.zip(acquire.place).and_then(|(queue, place)| {
-            let waiter = queue.waiters.get_mut(&place).filter(|waiter| waiter.acquire_id() == Some(id))?;
-            Some((queue.grant_in_flight.as_ref() == Some(&waiter.identity), waiter))
-        });
-        match waiter {
-            Some((false, _)) => self.take(id).map(|reply| (reply, Answer::NotItsTurn { at })),
-            Some((true, waiter)) => {
+        let is_held_back = acquire.is_held_back;
+        match self.waiter_mut(id) {
+            Some(waiter) if waiter.has_offer => {
                 waiter.presence = Presence::GivenUp(id);
                 None
+            }
+            Some(_) => self.take(id).map(|reply| (reply, Answer::NotItsTurn { at })),
+            None if is_held_back => {
+                self.take(id).map(|reply| (reply, Answer::NotBegun(Unavailable::NoLeader)))
             }
             None => {
                 // A serving leader never calls `end_given_up`, so drop answered ids here. The
@@ -102,28 +101,28 @@ impl Queue {
         if self.is_given_up(id) {
             return drop(self.remove(id));
         }
-        let Some(Acquire { claim, place, .. }) = self.acquires.remove(&id) else { return };
+        let Some(acquire) = self.acquires.remove(&id) else { return };
         self.note(AcquireChange::Left(id));
-        let Some(ticket) = place else { return };
-        let queue = self.queues.get_mut(&claim.key);
+        let Some(ticket) = acquire.place else { return };
+        let queue = self.queues.get_mut(&acquire.queue_id());
         if let Some(waiter) = queue.and_then(|queue| queue.waiters.get_mut(&ticket)) {
             let until = now.after(TICKET_RETENTION);
             waiter.presence = Presence::Absent { until };
-            self.absent.push_back((until, claim.key, ticket));
+            self.absent.push_back((until, acquire.queue_id(), ticket));
         }
     }
 
     /// Drops the absent waiters that have expired.
     pub(crate) fn forget_absent(&mut self, now: Mono) {
-        while let Some((_, key, ticket)) = self.absent.pop_front_if(|(at, ..)| *at <= now) {
-            let Some(queue) = self.queues.get_mut(&key) else { continue };
+        while let Some((_, id, ticket)) = self.absent.pop_front_if(|(at, ..)| *at <= now) {
+            let Some(queue) = self.queues.get_mut(&id) else { continue };
             // The waiter may have returned and left again, with a later expiry.
             let is_over =
                 |waiter: &Waiter| matches!(waiter.presence, Presence::Absent { until } if until <= now);
             if queue.waiters.get(&ticket).is_some_and(is_over) {
                 queue.remove(ticket);
             }
-            self.remove_if_empty(&key);
+            self.queues.remove_if_unused(&id);
         }
     }
 

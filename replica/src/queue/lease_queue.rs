@@ -1,10 +1,11 @@
-//! The leader's queue of waiters for one lease.
+//! The leader's queue of waiters for one lease or one pool.
 
 use std::collections::BTreeMap;
 
-use lease::{Holder, Instance, Seq, Ttl};
+use lease::{CONFIRM_MAX, CONFIRM_MIN, GrantNext, Holder, Instance, Key, Seq, Successor, Ttl};
 
 use crate::clock::Mono;
+use crate::request::PoolRequest;
 
 /// A waiter's position: the leader's term, and a sequence number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -19,8 +20,9 @@ pub(super) type WaiterId = (Holder, Instance);
 pub(super) struct LeaseQueue {
     pub(super) waiters: BTreeMap<Ticket, Waiter>,
     pub(super) tickets: BTreeMap<WaiterId, Ticket>,
-    /// The waiter that has a `GrantNext` in flight.
-    pub(super) grant_in_flight: Option<WaiterId>,
+    /// The waiters that have a `GrantNext` in flight, by slot. A lease has only slot 0. An entry
+    /// stays if its waiter leaves.
+    pub(super) offers: Vec<(u32, WaiterId)>,
 }
 
 pub(super) struct Waiter {
@@ -28,6 +30,10 @@ pub(super) struct Waiter {
     pub(super) seq: Seq,
     pub(super) ttl: Ttl,
     pub(super) presence: Presence,
+    /// `None` in a lease's queue.
+    pub(super) pool: Option<PoolRequest>,
+    /// Whether the queue's `offers` name this waiter.
+    pub(super) has_offer: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,18 +56,49 @@ impl Waiter {
         }
     }
 
+    /// Whether `slot` is within this waiter's pool size.
+    pub(super) fn accepts(&self, slot: u32) -> bool {
+        self.pool.is_none_or(|pool| slot < pool.slots || lease::planted!(PoolSizeIgnored))
+    }
+
     pub(super) fn is_live(&self) -> bool {
         matches!(self.presence, Presence::Connected(_))
     }
 }
 
 impl LeaseQueue {
-    pub(super) fn live(&self) -> impl Iterator<Item = (&Ticket, &Waiter)> {
-        self.waiters.iter().filter(|(_, waiter)| waiter.is_live())
+    /// Whether the queue has neither waiters nor a `GrantNext` in flight.
+    pub(super) fn is_unused(&self) -> bool {
+        self.waiters.is_empty() && self.offers.is_empty()
     }
 
-    pub(super) fn first(&self) -> Option<(&Ticket, &Waiter)> {
-        self.live().next()
+    pub(super) fn waiter(&self, identity: &WaiterId) -> Option<&Waiter> {
+        self.waiters.get(self.tickets.get(identity)?)
+    }
+
+    /// Whether a `GrantNext` of `slot` is in flight for a waiter of this queue.
+    pub(super) fn is_offered(&self, slot: u32) -> bool {
+        self.offers.iter().any(|(offered, _)| *offered == slot)
+    }
+
+    /// Returns the grant of `slot`, whose lease is `key`, and records it as in flight.
+    pub(super) fn offer(&mut self, ticket: Ticket, slot: u32, key: &Key) -> Option<GrantNext> {
+        let waiter = self.waiters.get_mut(&ticket)?;
+        waiter.has_offer = true;
+        lease::planted!(SlotOfferNotMarked => waiter.has_offer = waiter.pool.is_none());
+        self.offers.push((slot, waiter.identity.clone()));
+        let ((holder, instance), ttl) = (waiter.identity.clone(), waiter.ttl);
+        Some(GrantNext { key: key.clone(), to: Successor { holder, instance, ttl, confirm: confirm(ttl) } })
+    }
+
+    /// Records that the grant of `slot` is no longer in flight. Returns its waiter, if still queued.
+    pub(super) fn end_offer(&mut self, slot: u32) -> Option<&Waiter> {
+        let at = self.offers.iter().position(|(offered, _)| *offered == slot)?;
+        let (_, identity) = self.offers.swap_remove(at);
+        let waiter = self.waiters.get_mut(self.tickets.get(&identity)?)?;
+        waiter.has_offer = false;
+        lease::planted!(SlotOfferNotCleared => waiter.has_offer = waiter.pool.is_some());
+        Some(waiter)
     }
 
     pub(super) fn remove(&mut self, ticket: Ticket) {
@@ -82,4 +119,12 @@ pub struct WaiterView {
     pub instance: Instance,
     /// Whether it is connected, and can therefore be granted the lease.
     pub live: bool,
+    /// Its pool size, if it waits for any slot of a pool.
+    pub slots: Option<u32>,
+}
+
+/// The confirmation timeout of a grant with this ttl. A holder must confirm a grant if it cannot
+/// know when the grant started.
+pub(crate) fn confirm(ttl: Ttl) -> Ttl {
+    ttl.min(CONFIRM_MAX).max(CONFIRM_MIN)
 }

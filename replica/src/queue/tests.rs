@@ -1,6 +1,8 @@
 use std::sync::{Arc, Mutex};
 
-use lease::{Batch, Command, Name, Namespace, Outcome, Request, SWEEP_MAX, Seq, Time};
+use lease::{
+    Batch, Command, GrantNext, Name, Namespace, Outcome, Request, SWEEP_MAX, Seq, Table, Time, Token,
+};
 
 use super::*;
 use crate::response::send_all;
@@ -50,7 +52,7 @@ impl Rig {
     fn acquire(&mut self, id: u64, claim: Claim) {
         let told = Arc::clone(&self.told);
         let reply = Box::new(move |answer| told.lock().unwrap().push((id, answer)));
-        self.queue.add(id, claim, None, None, reply);
+        self.queue.add(id, claim, None, None, None, reply);
     }
 
     fn give_up(&mut self, id: u64) {
@@ -92,7 +94,7 @@ impl Rig {
     }
 
     fn settle(&mut self, key: &Key, refusal: Option<Refusal>) {
-        let due = self.queue.settle(key, refusal, Reading::default());
+        let due = self.queue.settle(key, refusal, &self.table, Reading::default());
         send_all(due);
     }
 
@@ -352,7 +354,7 @@ fn late_acquire_does_not_displace_a_newer_one() {
     let place = rig.queue.ticket(1);
     let told = Arc::clone(&rig.told);
     let reply = Box::new(move |answer| told.lock().unwrap().push((2, answer)));
-    rig.queue.add(2, claim("h1", 1, 1), None, place, reply);
+    rig.queue.add(2, claim("h1", 1, 1), None, None, place, reply);
     let due = rig.queue.join(2, 1, Reading::default());
     send_all(due);
     let told = rig.answers();
@@ -369,9 +371,9 @@ fn deposed_leader_keeps_local_acquires_and_tickets() {
     rig.queue.lead();
     rig.join(1, claim("h1", 1, 1));
     let place = rig.queue.ticket(1).unwrap();
-    rig.queue.add(2, claim("h2", 1, 1), None, None, Box::new(|_| {}));
+    rig.queue.add(2, claim("h2", 1, 1), None, None, None, Box::new(|_| {}));
     let via = RemoteAcquire { member: 2, id: 9 };
-    rig.queue.add(3, claim("h3", 1, 1), Some(via), None, Box::new(|_| {}));
+    rig.queue.add(3, claim("h3", 1, 1), None, Some(via), None, Box::new(|_| {}));
     rig.queue.follow();
     assert!(!rig.queue.has_queues() && !rig.queue.has_ready(), "a follower keeps no queues");
     assert_eq!(
@@ -392,7 +394,7 @@ fn ticket_of_an_earlier_term_goes_first() {
     let earlier = Some(Ticket { term: 0, number: 7 });
     let told = Arc::clone(&rig.told);
     let reply = move |answer| told.lock().unwrap().push((2, answer));
-    rig.queue.add(2, claim("h2", 1, 1), None, earlier, Box::new(reply));
+    rig.queue.add(2, claim("h2", 1, 1), None, None, earlier, Box::new(reply));
     assert!(rig.queue.join(2, 1, Reading::default()).is_none());
     assert_eq!(rig.queue.ticket(2), earlier);
     let queue: Vec<_> =
@@ -404,7 +406,7 @@ fn ticket_of_an_earlier_term_goes_first() {
 fn waiters_of_a_silent_member_are_skipped() {
     let (mut rig, _) = Rig::held();
     let via = RemoteAcquire { member: 2, id: 9 };
-    rig.queue.add(1, claim("h1", 1, 1), Some(via), None, Box::new(|_| {}));
+    rig.queue.add(1, claim("h1", 1, 1), None, Some(via), None, Box::new(|_| {}));
     rig.queue.join(1, 1, Reading::default());
     rig.join(2, claim("h2", 1, 1));
     rig.queue.set_silent(2, true);

@@ -44,6 +44,7 @@ pub(crate) async fn begin<W: World>(
         }
         (false, _, BootstrapMode::Alone) => {
             write_mark::<W>(mark).await.map_err(at_once)?;
+            shared.state().first_version = W::first_cluster_version();
             raft.form(BTreeMap::from([(me, Peer::default())])).await?;
         }
         (false, _, BootstrapMode::With(voters)) => {
@@ -97,6 +98,8 @@ async fn form<W: World>(
             BootstrapStage::Forming | BootstrapStage::Ready => Ok(Polling::Others),
         })
         .await?;
+        let version = first_version(&raft, &others).await;
+        shared.state().first_version = version;
         write_mark::<W>(mark).await?;
         shared.set_bootstrap_stage(BootstrapStage::Ready);
     }
@@ -111,6 +114,22 @@ async fn form<W: World>(
     raft.enable_voting();
     shared.poke();
     Ok(())
+}
+
+/// The cluster version of the new cluster: 0 unless all other voters support this program's. Waits
+/// for their responses, because the cluster cannot form without them anyway.
+async fn first_version<W: World>(raft: &Raft<W>, others: &BTreeMap<u64, Peer>) -> u32 {
+    let wanted = W::first_cluster_version();
+    for (id, peer) in others.iter().filter(|_| wanted > 0) {
+        for round in 0_u32.. {
+            match request_version(raft, *id, &peer.address).await {
+                Some(known) if known < wanted => return 0,
+                Some(_) => break,
+                None => pause::<W>(round, &BTreeSet::from([*id])).await,
+            }
+        }
+    }
+    wanted
 }
 
 /// How polling continues after a voter has reported its stage.
@@ -143,16 +162,21 @@ async fn poll_voters<W: World>(
         if missing.is_empty() {
             break;
         }
-        if round % POLLS_PER_LOG_LINE == POLLS_PER_LOG_LINE - 1 {
-            tracing::warn!(
-                ?missing,
-                "a new cluster forms once all its voters respond: start the missing voters, and check \
-                 that peer.voters is the same on every voter"
-            );
-        }
-        W::Runtime::sleep(POLL_INTERVAL).await;
+        pause::<W>(round, &missing).await;
     }
     Ok(())
+}
+
+/// Sleeps until the next poll, and sometimes logs which voters are `missing`.
+async fn pause<W: World>(round: u32, missing: &BTreeSet<u64>) {
+    if round % POLLS_PER_LOG_LINE == POLLS_PER_LOG_LINE - 1 {
+        tracing::warn!(
+            ?missing,
+            "a new cluster forms once all its voters respond: start the missing voters, and check \
+             that peer.voters is the same on every voter"
+        );
+    }
+    W::Runtime::sleep(POLL_INTERVAL).await;
 }
 
 /// Requests another member's bootstrap stage. Returns `None` if it does not respond.

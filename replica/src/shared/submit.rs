@@ -11,7 +11,7 @@ use crate::events::{Wake, WatchError, WatchTarget};
 use crate::inbox::{PendingChange, PendingWatch, Stage};
 use crate::members::{ChangeResult, MemberChange, MemberChangeError};
 use crate::queue::RemoteAcquire;
-use crate::request::{Proposal, Read, WaitId};
+use crate::request::{PoolRequest, Proposal, Read, WaitId};
 use crate::response::{Answer, ReplyFn, Unavailable, WaitOutcome, send_all};
 use crate::waiter_sessions::Registration;
 use crate::waits::notify_free;
@@ -32,9 +32,9 @@ impl Shared {
         for proposal in proposals {
             // The priorities match the batcher's: extends are rejected last, and claims first.
             let capacity = match &proposal.command {
-                Command::Extend { .. } => 2 * self.capacity,
-                Command::Claim(_) if is_full => 0,
-                Command::Claim(_) => self.capacity,
+                Command::Extend { .. } | Command::ExtendWithValue { .. } => 2 * self.capacity,
+                Command::Claim(_) | Command::ClaimAll(_) if is_full => 0,
+                Command::Claim(_) | Command::ClaimAll(_) => self.capacity,
                 _ => self.capacity + self.capacity / 2,
             };
             if inbox.proposals.len() + backlog < capacity {
@@ -98,7 +98,7 @@ impl Shared {
         self.state().waits.cancel(wait.0)
     }
 
-    pub(crate) fn acquire(&self, claim: Claim, reply: ReplyFn<Answer>) -> WaitId {
+    pub(crate) fn acquire(&self, claim: Claim, pool: Option<PoolRequest>, reply: ReplyFn<Answer>) -> WaitId {
         let id = self.new_id();
         let mut state = self.state();
         let mut inbox = self.inbox();
@@ -107,7 +107,7 @@ impl Shared {
             reply(Answer::NotBegun(why));
             return WaitId(id);
         }
-        state.queue.add(id, claim, None, None, reply);
+        state.queue.add(id, claim, pool, None, None, reply);
         drop(state);
         inbox.acquires.push(id);
         drop(inbox);

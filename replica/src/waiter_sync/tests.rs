@@ -74,7 +74,7 @@ impl Rig {
         self.asked += 1;
         let id = self.asked;
         let answered = Arc::clone(&self.answered);
-        self.queue.add(id, claim(id), None, None, Box::new(move |_| answered.lock().unwrap().push(id)));
+        self.queue.add(id, claim(id), None, None, None, Box::new(move |_| answered.lock().unwrap().push(id)));
     }
 
     fn send(&mut self) {

@@ -1,0 +1,57 @@
+//! Claims of several names: all are granted in one step, or none.
+//!
+//! Each name follows the rules of a single claim, except that the names count towards the
+//! namespace's limit together. All names are settled, even if the first one is refused.
+
+use crate::table::BatchState;
+use crate::{ClaimAll, Outcome, Refusal, Table, Time, planted};
+
+impl Table {
+    /// Settles, validates and executes the claims.
+    pub(crate) fn apply_claim_all(&mut self, all: &ClaimAll, step: &mut BatchState) -> Outcome {
+        let claims = all.claims();
+        for claim in claims {
+            if let Some(slot) = self.slot(&claim.key) {
+                self.settle(slot, step);
+            }
+        }
+        let outcome = match self.validate_claim_all(self.now, all) {
+            Ok(()) => Outcome::GrantedAll(
+                claims.iter().map(|claim| self.claim(self.slot(&claim.key), claim, step)).collect(),
+            ),
+            Err(refusal) => {
+                let first = &claims[0];
+                planted!(PartialClaim if self.is_free(&first.key) => self.claim(self.slot(&first.key), first, step));
+                Outcome::Refused(refusal)
+            }
+        };
+        // Unused records are removed last, because validation needs their last ends. Each removal
+        // can remove other records too, so every key is looked up again.
+        if step.maybe_unused.take().is_some() {
+            for claim in claims {
+                if let Some(slot) = self.slot(&claim.key) {
+                    self.collect_garbage(slot);
+                }
+            }
+        }
+        outcome
+    }
+
+    /// Validates the claims as if their overdue grants and cooldowns had ended at `now`.
+    pub(crate) fn validate_claim_all(&self, now: Time, all: &ClaimAll) -> Result<(), Refusal> {
+        let claims = all.claims();
+        let leases: Vec<_> = claims.iter().map(|claim| self.settled(self.slot(&claim.key)?, now)).collect();
+        let namespace = &claims[0].key.namespace;
+        let mut used = self.leases_except(namespace, claims.iter().map(|claim| &claim.key))
+            + leases.iter().flatten().filter(|lease| lease.counts()).count() as u64;
+        for (claim, lease) in claims.iter().zip(&leases) {
+            let named = |refusal| Refusal::OneOf { name: claim.key.name.clone(), refusal: Box::new(refusal) };
+            self.validate_claimant(now, lease.as_deref(), claim).map_err(named)?;
+            if !lease.as_ref().is_some_and(|lease| lease.counts()) {
+                self.validate_one_more(namespace, used).map_err(named)?;
+                used += 1;
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,20 @@
+//! The cluster versions. A feature that older programs cannot read or apply is refused until the
+//! replicated setting `cluster_version` has reached the feature's version.
+
+/// The first `cluster_version` that supports credentials.
+pub const CREDENTIALS_SINCE: u32 = 1;
+/// The first `cluster_version` that supports [`Role::Backup`](crate::Role::Backup).
+pub const BACKUP_ROLE_SINCE: u32 = 2;
+/// The first `cluster_version` that supports pools, claims of several names, releases with a
+/// cooldown, revokes of cooldowns, extends with a value, and the start time of grants.
+pub const LOCKS_SINCE: u32 = 3;
+/// The newest `cluster_version` that this program supports.
+pub const CLUSTER_VERSION_KNOWN: u32 = LOCKS_SINCE;
+
+/// The format version of a batch or snapshot section that sets `cluster_version`.
+///
+/// Older programs accept any cluster version, and would then apply claims and revokes differently.
+/// The higher format version makes them stop instead.
+pub(crate) const fn format_for(cluster_version: u32) -> u8 {
+    if cluster_version >= LOCKS_SINCE { 2 } else { 1 }
+}

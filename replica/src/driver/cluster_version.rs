@@ -1,0 +1,42 @@
+//! Sets the cluster version of a new cluster, and keeps newer commands away from older leaders.
+
+use lease::{Command, DEADLINE_DEFAULT, Outcome};
+
+use super::{Driver, pending};
+use crate::clock::Mono;
+use crate::engine::Engine;
+use crate::request::{Proposal, TransferPolicy};
+use crate::response::Answer;
+
+impl<E: Engine> Driver<E> {
+    /// Proposes the cluster version of a new cluster, until it is applied. Commands and barriers wait
+    /// meanwhile, so that no client is refused because of version 0.
+    pub(super) fn initialize_cluster(&mut self, now: Mono) {
+        if !self.is_initializing {
+            return;
+        }
+        let state = self.shared.state();
+        let cluster_version = state.first_version;
+        let command = Command::Initialize { cluster_version };
+        self.is_initializing = self.clock.is_some()
+            && state.table.settings().cluster_version < cluster_version
+            && state.table.refusal(state.table.now(), &command).is_none();
+        drop(state);
+        if self.is_initializing && self.batcher.len() == 0 && self.in_flight.is_empty() {
+            let (heir, deadline) = (TransferPolicy::Wait, DEADLINE_DEFAULT);
+            let proposal = Proposal { command, named: None, heir, deadline, reply: Box::new(drop) };
+            self.enqueue(pending(proposal, now.after(deadline)), now);
+        }
+    }
+
+    /// The refusal of `command` if the applied cluster version does not support it. Such a command
+    /// must not be forwarded: an older leader would reject its whole frame.
+    pub(super) fn version_refusal(&self, command: &Command) -> Option<Answer> {
+        if command.since() == 0 || lease::planted!(VersionNotChecked) {
+            return None;
+        }
+        let state = self.shared.state();
+        let refusal = state.table.settings().require(command.since()).err()?;
+        Some(Answer::Decided { outcome: Outcome::Refused(refusal), at: state.reading() })
+    }
+}

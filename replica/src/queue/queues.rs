@@ -1,0 +1,177 @@
+//! All queues of the leader, and the choice of the waiter that gets a lease next.
+//!
+//! The lease `gpu/1` can be granted from two queues: its own, and that of the pool `gpu`. Tickets
+//! are numbered across all queues, so the lowest eligible ticket of both comes first. A pool's
+//! waiter is eligible if the slot is within its size, and no other slot is in flight for it.
+//!
+//! Each pool tracks its *candidates*, the slots that may be free. Every free slot is a candidate or
+//! has a `GrantNext` in flight, so a pool never has to scan its slots again.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use lease::{GrantNext, Key, Table};
+
+use super::lease_queue::{LeaseQueue, Ticket, Waiter};
+use crate::request::PoolRequest;
+
+/// Names a queue. The pool `gpu` and the lease `gpu` have separate queues.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum QueueId {
+    // Pools sort first. Serving a slot's own queue first could give that slot to a pool's waiter
+    // although a lower slot is free.
+    Pool(Key),
+    Lease(Key),
+}
+
+/// The queues that have waiters or a `GrantNext` in flight.
+#[derive(Default)]
+pub(super) struct Queues {
+    leases: BTreeMap<Key, LeaseQueue>,
+    pools: BTreeMap<Key, Pool>,
+    /// The queues that must be checked for a grant.
+    ready: BTreeSet<QueueId>,
+}
+
+#[derive(Default)]
+struct Pool {
+    queue: LeaseQueue,
+    /// The largest size that a waiter has requested since the queue was created.
+    size: u32,
+    /// The slots that may be free. All are below `size`.
+    candidates: BTreeSet<u32>,
+}
+
+impl Queues {
+    pub(super) fn is_empty(&self) -> bool {
+        self.leases.is_empty() && self.pools.is_empty()
+    }
+
+    pub(super) fn get(&self, id: &QueueId) -> Option<&LeaseQueue> {
+        match id {
+            QueueId::Pool(key) => self.pools.get(key).map(|pool| &pool.queue),
+            QueueId::Lease(key) => self.leases.get(key),
+        }
+    }
+
+    pub(super) fn get_mut(&mut self, id: &QueueId) -> Option<&mut LeaseQueue> {
+        match id {
+            QueueId::Pool(key) => self.pools.get_mut(key).map(|pool| &mut pool.queue),
+            QueueId::Lease(key) => self.leases.get_mut(key),
+        }
+    }
+
+    /// Returns the queue for a new waiter, and creates it if necessary.
+    pub(super) fn open(&mut self, key: &Key, request: Option<PoolRequest>) -> &mut LeaseQueue {
+        let Some(PoolRequest { slots, .. }) = request else {
+            return self.leases.entry(key.clone()).or_default();
+        };
+        let pool = self.pools.entry(key.clone()).or_default();
+        pool.candidates.extend(pool.size..slots);
+        pool.size = pool.size.max(slots);
+        &mut pool.queue
+    }
+
+    pub(super) fn remove_if_unused(&mut self, id: &QueueId) {
+        if self.get(id).is_some_and(LeaseQueue::is_unused) {
+            self.ready.remove(id);
+            match id {
+                QueueId::Pool(key) => drop(self.pools.remove(key)),
+                QueueId::Lease(key) => drop(self.leases.remove(key)),
+            }
+        }
+    }
+
+    /// The existing queues from which the lease `key` can be granted, each with the lease's slot
+    /// number in that queue.
+    pub(super) fn of(&self, key: &Key) -> impl Iterator<Item = (QueueId, u32)> + use<> {
+        let own = self.leases.contains_key(key).then(|| (QueueId::Lease(key.clone()), 0));
+        let pool = if self.pools.is_empty() { None } else { key.pool() };
+        let pool = pool.filter(|(pool, slot)| self.pools.get(pool).is_some_and(|pool| *slot < pool.size));
+        own.into_iter().chain(pool.map(|(pool, slot)| (QueueId::Pool(pool), slot)))
+    }
+
+    /// The waiters of one queue that accept `slot`, in order.
+    pub(super) fn waiters<'a>(
+        &'a self,
+        id: &QueueId,
+        slot: u32,
+    ) -> impl Iterator<Item = (Ticket, &'a Waiter)> + use<'a> {
+        let waiters = self.get(id).into_iter().flat_map(|queue| &queue.waiters);
+        waiters.filter(move |(_, waiter)| waiter.accepts(slot)).map(|(ticket, waiter)| (*ticket, waiter))
+    }
+
+    /// The first live waiter for the lease `key` that `is_wanted`.
+    pub(super) fn first(&self, key: &Key, is_wanted: impl Fn(&Waiter) -> bool) -> Option<(Ticket, &Waiter)> {
+        let mut firsts = self.of(key).filter_map(|(id, slot)| {
+            self.waiters(&id, slot).find(|(_, waiter)| waiter.is_live() && is_wanted(waiter))
+        });
+        lease::planted!(PoolServedLast => return firsts.next());
+        firsts.min_by_key(|(ticket, _)| *ticket)
+    }
+
+    /// The queue that has a `GrantNext` of the lease `key` in flight, and the slot number there.
+    pub(super) fn offering(&self, key: &Key) -> Option<(QueueId, u32)> {
+        self.of(key).find(|(id, slot)| self.get(id).is_some_and(|queue| queue.is_offered(*slot)))
+    }
+
+    /// Returns the grant of `key` to its first eligible waiter, unless one is already in flight.
+    pub(super) fn grant_next(&mut self, key: &Key) -> Option<GrantNext> {
+        if self.offering(key).is_some() {
+            return None;
+        }
+        let (ticket, waiter) = self.first(key, |waiter| !waiter.has_offer)?;
+        let (id, slot) =
+            self.of(key).find(|(id, _)| matches!(id, QueueId::Pool(_)) == waiter.pool.is_some())?;
+        self.get_mut(&id)?.offer(ticket, slot, key)
+    }
+
+    /// Schedules a queue to be checked for a grant.
+    pub(super) fn mark_ready(&mut self, id: QueueId) {
+        self.ready.insert(id);
+    }
+
+    pub(super) fn has_ready(&self) -> bool {
+        !self.ready.is_empty()
+    }
+
+    /// Records that the lease `key` may have become free.
+    pub(super) fn mark_freed(&mut self, key: &Key) {
+        for (id, slot) in self.of(key) {
+            if let QueueId::Pool(pool) = &id
+                && let Some(pool) = self.pools.get_mut(pool)
+            {
+                lease::planted!(FreedSlotForgotten => continue);
+                pool.candidates.insert(slot);
+            }
+            self.ready.insert(id);
+        }
+    }
+
+    /// Returns the next grant of a free lease. `None` means that no queue is ready any more.
+    pub(super) fn next_ready_grant(&mut self, table: &Table) -> Option<GrantNext> {
+        loop {
+            let key = match self.ready.pop_first()? {
+                QueueId::Lease(key) => Some(key),
+                QueueId::Pool(pool) => self.take_candidate(pool),
+            };
+            if let Some(grant) = key.filter(|key| table.is_free(key)).and_then(|key| self.grant_next(&key)) {
+                return Some(grant);
+            }
+        }
+    }
+
+    /// Removes the pool's lowest candidate if a waiter is eligible for it, and keeps the pool ready.
+    /// Otherwise no waiter is eligible for a higher slot either.
+    fn take_candidate(&mut self, key: Key) -> Option<Key> {
+        let Pool { queue, candidates, .. } = self.pools.get_mut(&key)?;
+        let slot = *candidates.first()?;
+        queue
+            .waiters
+            .values()
+            .find(|waiter| waiter.is_live() && !waiter.has_offer && waiter.accepts(slot))?;
+        candidates.remove(&slot);
+        let candidate = key.pool_slot(slot);
+        self.ready.insert(QueueId::Pool(key));
+        candidate
+    }
+}
