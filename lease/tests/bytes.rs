@@ -95,10 +95,24 @@ fn claim() -> BoxedStrategy<Claim> {
         .boxed()
 }
 
+/// `count` copies of a claim, with different names.
+fn numbered(claim: &Claim, count: u32) -> Vec<Claim> {
+    (0..count).map(|n| Claim { key: claim.key.pool_slot(n).unwrap(), ..claim.clone() }).collect()
+}
+
 fn command() -> BoxedStrategy<Command> {
     let when = prop_oneof![Just(RevokeWhen::AtDeadline), Just(RevokeWhen::Now)];
     prop_oneof![
         claim().prop_map(Command::Claim),
+        (claim(), 2..=4_u32)
+            .prop_map(|(claim, count)| Command::ClaimAll(ClaimAll::new(numbered(&claim, count)).unwrap())),
+        (token(), ttl(), text(Value::parse)).prop_map(|(token, ttl, value)| Command::ExtendWithValue {
+            token,
+            ttl,
+            value
+        }),
+        (token(), ttl()).prop_map(|(token, cooldown)| Command::ReleaseWithCooldown { token, cooldown }),
+        (0..5_u32).prop_map(|cluster_version| Command::Initialize { cluster_version }),
         (key(), heir()).prop_map(|(key, to)| Command::GrantNext(GrantNext { key, to })),
         (token(), ttl()).prop_map(|(token, ttl)| Command::Extend { token, ttl }),
         token().prop_map(|token| Command::Release { token }),
@@ -255,9 +269,10 @@ fn unknown_version_or_command_is_rejected_with_its_offset() {
         bytes[at] = with;
         Batch::decode(&bytes).unwrap_err().offset
     };
-    assert_eq!(refused(0, 2), 0, "version 2");
+    assert_eq!(refused(0, 2), 0, "version 2 without a new cluster version");
+    assert_eq!(refused(0, 3), 0, "version 3");
     assert_eq!(refused(0, 0), 0, "version 0");
-    assert_eq!(refused(25, 10), 25, "an unknown command");
+    assert_eq!(refused(25, 14), 25, "an unknown command");
     assert_eq!(refused(24, 0xff), 21, "four billion requests");
 }
 
@@ -282,6 +297,10 @@ fn claimed(text: &str, ttl_s: u64) -> Command {
         ttl: Ttl::from_millis(ttl_s * 1_000),
         value: Some(Value::parse("host1").unwrap()),
     })
+}
+
+fn upgrade(version: u64, to: u32) -> Command {
+    Command::Set { version, changes: vec![Change::ClusterVersion(to)] }
 }
 
 /// A table with one of everything that a snapshot can hold.
@@ -325,6 +344,8 @@ fn rich() -> Table {
         vec![Command::Release { token: token(5) }, Command::Transfer { token: token(6), to: heir }],
     );
     apply(&mut table, 11, vec![]);
+    let done = Command::ReleaseWithCooldown { token: table.next_token(), cooldown: Ttl::from_millis(9) };
+    apply(&mut table, 11, vec![upgrade(1, LOCKS_SINCE), claimed("b3", 10), done, claimed("b4", 10)]);
     table
 }
 
@@ -387,9 +408,10 @@ fn newer_snapshot_version_is_rejected() {
     // Juju's acceptance case 6, for our format.
     for at in 0..6 {
         let mut newer = sections(&rich());
-        newer[at][1] = 2;
+        let known = newer[at][1];
+        newer[at][1] += 1;
         let error = thaw(&newer).unwrap_err();
-        assert_eq!((error.offset, error.newer), (1, Some((2, 1))));
+        assert_eq!((error.offset, error.newer), (1, Some((known + 1, known))));
         assert!(error.to_string().ends_with("upgrade this program"));
     }
 }
@@ -410,4 +432,36 @@ fn a_large_table_makes_sections_of_at_most_256_kib() {
     let restored = thaw(&written).unwrap();
     assert_eq!(restored.count(&Filter::default()), 20_000);
     assert!(sections(&restored) == written);
+}
+
+fn encoded_alone(command: Command) -> Vec<u8> {
+    encoded(&Batch {
+        term: 1,
+        stamp: Time::ZERO,
+        sweep: 0,
+        requests: vec![Request { not_after: None, command }],
+    })
+}
+
+#[test]
+fn format_version_rises_only_with_cluster_version_3() {
+    for (cluster_version, format) in [(2, 1), (3, 2)] {
+        for command in [upgrade(0, cluster_version), Command::Initialize { cluster_version }] {
+            assert_eq!(encoded_alone(command.clone())[0], format);
+            let mut table = Table::new(0);
+            apply(&mut table, 0, vec![command]);
+            assert_eq!(sections(&table)[1][..2], [2, format]);
+        }
+    }
+}
+
+#[test]
+fn claim_of_several_needs_2_to_16_names_of_one_namespace() {
+    let claim = |text| claimed(text, 1).claims()[0].clone();
+    let accepted = [0, 1, 2, 16, 17].map(|count| ClaimAll::new(numbered(&claim("a"), count)).is_some());
+    assert_eq!(accepted, [false, false, true, true, false]);
+    assert_eq!(ClaimAll::new(vec![claim("a1"), claim("b1")]), None);
+    let mut bytes = encoded_alone(Command::ClaimAll(ClaimAll::new(vec![claim("aX"), claim("aY")]).unwrap()));
+    *bytes.iter_mut().find(|byte| **byte == b'Y').unwrap() = b'X';
+    assert!(Batch::decode(&bytes).is_err(), "a name occurs twice");
 }

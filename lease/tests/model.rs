@@ -86,8 +86,17 @@ fn command(twin: &Twin) -> BoxedStrategy<Command> {
     let reason = || select(vec!["", "upgrade", "move"]).prop_map(|why| Reason::parse(why).unwrap());
     let when = select(vec![RevokeWhen::AtDeadline, RevokeWhen::Now]);
     let version = twin.settings.version;
+    let cooldown = select(vec![0, 1, SECOND, 60 * SECOND, u64::MAX]).prop_map(Ttl::from_nanos);
+    let upgrade = Command::Set { version, changes: vec![Change::ClusterVersion(LOCKS_SINCE)] };
+    let upgrade = select(vec![upgrade, Command::Initialize { cluster_version: LOCKS_SINCE }]);
     prop_oneof![
         8 => claim().prop_map(Command::Claim),
+        4 => claim_all().prop_map(Command::ClaimAll),
+        3 => upgrade,
+        2 => (token.clone(), ttl(), value())
+            .prop_map(|(token, ttl, value)| Command::ExtendWithValue { token, ttl, value }),
+        3 => (token.clone(), cooldown)
+            .prop_map(|(token, cooldown)| Command::ReleaseWithCooldown { token, cooldown }),
         2 => (key(), heir()).prop_map(|(key, to)| Command::GrantNext(GrantNext { key, to })),
         5 => (token.clone(), ttl()).prop_map(|(token, ttl)| Command::Extend { token, ttl }),
         2 => token.clone().prop_map(|token| Command::Release { token }),
@@ -115,9 +124,22 @@ fn ttl() -> impl Strategy<Value = Ttl> {
     select(vec![300, 1_000, 2_000, 2_001, 30_000]).prop_map(Ttl::from_millis)
 }
 
+fn value() -> impl Strategy<Value = Value> {
+    select(vec!["", "host:1"]).prop_map(|value| Value::parse(value).unwrap())
+}
+
+fn claim_all() -> impl Strategy<Value = ClaimAll> {
+    let names = proptest::sample::subsequence(vec![0, 1, 2], 2..=3).prop_shuffle();
+    (claim(), 0..2u8, names).prop_map(|(claim, namespace, names)| {
+        ClaimAll::new(
+            names.into_iter().map(|name| Claim { key: key(namespace, name), ..claim.clone() }).collect(),
+        )
+        .unwrap()
+    })
+}
+
 fn claim() -> impl Strategy<Value = Claim> {
-    let value =
-        proptest::option::of(select(vec!["", "host:1"]).prop_map(|value| Value::parse(value).unwrap()));
+    let value = proptest::option::of(value());
     (0..2u8, 0..3u8, holder(), 0..3u64, 0..5u64, ttl(), value).prop_map(
         |(namespace, name, holder, instance, seq, ttl, value)| Claim {
             key: key(namespace, name),

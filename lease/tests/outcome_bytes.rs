@@ -21,6 +21,10 @@ fn end(why: EndReason) -> End {
     }
 }
 
+fn one_of(refusal: Refusal) -> Refusal {
+    Refusal::OneOf { name: Name::parse("a").unwrap(), refusal: Box::new(refusal) }
+}
+
 fn refusals() -> Vec<Refusal> {
     let holder = Holder::parse("mysql/1").unwrap();
     let remaining = Ttl::from_millis(5);
@@ -46,6 +50,9 @@ fn refusals() -> Vec<Refusal> {
         Refusal::Ending { deadline: Time::from_nanos(4) },
         Refusal::Late,
         Refusal::Retry,
+        Refusal::Done { remaining, end: Box::new(end(EndReason::Released)) },
+        Refusal::ClusterVersion { needed: 3, current: 1 },
+        one_of(Refusal::Late),
         Refusal::Ttl { ttl: remaining, min: Ttl::from_millis(1), max: Ttl::from_millis(2) },
         Refusal::Version { current: 6 },
         Refusal::Settings("ttl_min is too long".to_owned()),
@@ -66,6 +73,7 @@ fn outcomes() -> Vec<Outcome> {
         Outcome::Released { token: token(4) },
         Outcome::Ending { token: token(5), deadline: Time::from_nanos(6) },
         Outcome::Done,
+        Outcome::GrantedAll(vec![granted, GrantInfo { token: token(2), ..granted }]),
         Outcome::Set { version: 7 },
     ];
     others.into_iter().chain(refusals().into_iter().map(Outcome::Refused)).collect()
@@ -87,6 +95,11 @@ fn outcomes_round_trip_and_wrong_lengths_are_rejected() {
         }
         assert!(Outcome::decode(&[&bytes[..], &[0]].concat()).is_err(), "{outcome:?} with a trailing byte");
     }
+}
+
+#[test]
+fn nested_refusal_is_rejected() {
+    assert!(Outcome::decode(&encoded(&Outcome::Refused(one_of(one_of(Refusal::Late))))).is_err());
 }
 
 #[test]
@@ -126,7 +139,7 @@ proptest! {
     }
 
     #[test]
-    fn corrupt_outcome_is_rejected_or_canonical(which in 0_usize..28, at: prop::sample::Index, by in 1_u8..=255) {
+    fn corrupt_outcome_is_rejected_or_canonical(which in 0_usize..32, at: prop::sample::Index, by in 1_u8..=255) {
         let outcomes = outcomes();
         let mut bytes = encoded(&outcomes[which % outcomes.len()]);
         let at = at.index(bytes.len());

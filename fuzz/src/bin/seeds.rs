@@ -94,7 +94,7 @@ fn segment() -> Vec<u8> {
     [&checkpoint[..], &rest.concat()].concat()
 }
 
-/// Batches that leave held, pinned, revoked and expired leases.
+/// Batches that leave held, pinned, revoked, expired and done leases.
 fn batches() -> Result<[Batch; 2], Failure> {
     let key = |name| Ok::<Key, Failure>(Key { namespace: Namespace::parse("n")?, name: Name::parse(name)? });
     let claim = |name, ttl| {
@@ -110,12 +110,18 @@ fn batches() -> Result<[Batch; 2], Failure> {
     let why = Reason::parse("repair")?;
     let pin = Command::Pin { key: key("c")?, entity: Entity::parse("machine-0")?, why: why.clone() };
     let revoke = Command::Revoke { token: Token::from_u64(2), why, when: RevokeWhen::AtDeadline, heir: None };
+    let both = lease::ClaimAll::new([claim("e", 5_000)?.claims(), claim("f", 5_000)?.claims()].concat());
+    let (token, ttl) = (Token::from_u64(4), Ttl::from_millis(5_000));
+    let upgraded = vec![
+        claim("d", 5_000)?,
+        Command::Set { version: 0, changes: vec![lease::Change::ClusterVersion(lease::LOCKS_SINCE)] },
+        Command::ClaimAll(both.ok_or("the names cannot be claimed together")?),
+        Command::ExtendWithValue { token, ttl, value: Value::parse("w")? },
+        Command::ReleaseWithCooldown { token, cooldown: ttl },
+    ];
     let at = |millis, commands: Vec<Command>| {
         let requests = commands.into_iter().map(|command| Request { not_after: None, command }).collect();
         Batch { term: 1, stamp: Time::ZERO.after(Ttl::from_millis(millis)), sweep: 10, requests }
     };
-    Ok([
-        at(0, vec![claim("a", 1_000)?, claim("b", 60_000)?, pin, revoke]),
-        at(2_000, vec![claim("d", 5_000)?]),
-    ])
+    Ok([at(0, vec![claim("a", 1_000)?, claim("b", 60_000)?, pin, revoke]), at(2_000, upgraded)])
 }

@@ -1,6 +1,8 @@
 //! The reference model: a second implementation of the lease rules, with plain maps and full scans
 //! instead of indexes.
 
+#[path = "twin_locks.rs"]
+mod locks;
 #[path = "twin_lookup.rs"]
 mod lookup;
 
@@ -109,7 +111,7 @@ impl Twin {
         }
         if how == Recovery::DiscardGrants {
             for (key, lease) in self.leases.clone() {
-                if lease.cooldown.is_some_and(|(cooldown, _)| cooldown.admitted.is_none()) {
+                if lease.cooldown.is_some_and(|(cooldown, _)| cooldown.why == EndReason::Restored) {
                     self.leases.get_mut(&key).unwrap().cooldown = None;
                     self.note_freed(&key);
                     self.forget();
@@ -195,6 +197,7 @@ impl Twin {
             ttl: heir.ttl,
             deadline: self.now.after(heir.confirm),
             confirmed: false,
+            since: self.since(),
             ending: None,
             heir: None,
             value: None,
@@ -249,6 +252,10 @@ impl Twin {
                 Ok(Outcome::Done)
             }
             Command::Set { version, changes } => self.set(*version, changes),
+            Command::ClaimAll(all) => self.claim_all(all.claims()),
+            Command::ExtendWithValue { token, ttl, value } => self.extend_with_value(*token, *ttl, value),
+            Command::ReleaseWithCooldown { token, cooldown } => self.release_with_cooldown(*token, *cooldown),
+            Command::Initialize { cluster_version } => self.initialize(*cluster_version),
         }
     }
 
@@ -282,7 +289,7 @@ impl Twin {
         if let Some((cooldown, _)) = &lease.cooldown
             && cooldown.admitted.as_ref() != Some(holder)
         {
-            return Err(self.cooling(cooldown));
+            return Err(self.cooling(&lease, cooldown));
         }
         self.room(key)?;
         let grant = GrantView {
@@ -293,6 +300,7 @@ impl Twin {
             ttl: *ttl,
             deadline: self.now.after(*ttl),
             confirmed: true,
+            since: self.since(),
             ending: None,
             heir: None,
             value: value.clone(),
@@ -308,7 +316,7 @@ impl Twin {
             return Err(self.held(grant, &to.holder));
         }
         if let Some((cooldown, _)) = &lease.cooldown {
-            return Err(self.cooling(cooldown));
+            return Err(self.cooling(&lease, cooldown));
         }
         self.room(key)?;
         Ok(self.grant_unconfirmed(key, to))
@@ -345,6 +353,9 @@ impl Twin {
         when: RevokeWhen,
         heir: &Option<Successor>,
     ) -> Result<Outcome, Refusal> {
+        if when == RevokeWhen::Now && heir.is_none() && self.revoke_cooldown(token) {
+            return Ok(Outcome::Released { token });
+        }
         let key = self.live_grant(token)?;
         heir.iter().try_for_each(|heir| self.check_heir(&key, heir))?;
         let lease = self.leases.get_mut(&key).unwrap();

@@ -63,7 +63,13 @@ impl Twin {
         }
     }
 
-    pub(crate) fn cooling(&self, cooldown: &CooldownView) -> Refusal {
+    pub(crate) fn cooling(&self, lease: &Lease, cooldown: &CooldownView) -> Refusal {
+        if cooldown.why == EndReason::Released {
+            return Refusal::Done {
+                remaining: self.now.until(cooldown.until),
+                end: Box::new(lease.last_end.clone().unwrap()),
+            };
+        }
         Refusal::Cooldown { holder: cooldown.admitted.clone(), remaining: self.now.until(cooldown.until) }
     }
 

@@ -100,8 +100,17 @@ pub(crate) fn command(name: &str, args: &mut Args<'_>, seq: &mut u64) -> Result<
         "grant_next" => {
             Command::GrantNext(GrantNext { key: args.lease()?, to: args.heir()?.ok_or("to= is missing")? })
         }
-        "extend" => Command::Extend { token: args.token()?, ttl: args.ttl("ttl")?.ok_or("ttl= is missing")? },
-        "release" => Command::Release { token: args.token()? },
+        "extend" => {
+            let (token, ttl) = (args.token()?, args.ttl("ttl")?.ok_or("ttl= is missing")?);
+            match args.key("value") {
+                Some(value) => Command::ExtendWithValue { token, ttl, value: Value::parse(value)? },
+                None => Command::Extend { token, ttl },
+            }
+        }
+        "release" => match args.ttl("cooldown")? {
+            Some(cooldown) => Command::ReleaseWithCooldown { token: args.token()?, cooldown },
+            None => Command::Release { token: args.token()? },
+        },
         "transfer" => Command::Transfer { token: args.token()?, to: args.heir()?.ok_or("to= is missing")? },
         "revoke" => Command::Revoke {
             token: args.token()?,
@@ -112,6 +121,7 @@ pub(crate) fn command(name: &str, args: &mut Args<'_>, seq: &mut u64) -> Result<
         "pin" => Command::Pin { key: args.lease()?, entity: args.entity()?, why: args.why()? },
         "unpin" => Command::Unpin { key: args.lease()?, entity: args.entity()? },
         "set" => set(args)?,
+        "initialize" => Command::Initialize { cluster_version: args.needed("cluster")?.parse()? },
         other => return Err(format!("there is no command {other}").into()),
     })
 }
@@ -119,14 +129,22 @@ pub(crate) fn command(name: &str, args: &mut Args<'_>, seq: &mut u64) -> Result<
 fn claim(args: &mut Args<'_>, next_seq: &mut u64) -> Result<Command> {
     let seq = args.number("seq")?.unwrap_or(*next_seq);
     *next_seq = seq + 1;
-    Ok(Command::Claim(Claim {
+    let first = Claim {
         key: args.lease()?,
         holder: Holder::parse(args.needed("holder")?)?,
         instance: args.instance()?,
         seq: Seq(seq),
         ttl: args.ttl("ttl")?.unwrap_or(Ttl::from_millis(10_000)),
         value: args.key("value").map(Value::parse).transpose()?,
-    }))
+    };
+    let mut claims = vec![first.clone()];
+    while let Ok(text) = args.positional() {
+        claims.push(Claim { key: key(text)?, ..first.clone() });
+    }
+    if claims.len() == 1 {
+        return Ok(Command::Claim(first));
+    }
+    Ok(Command::ClaimAll(ClaimAll::new(claims).ok_or("these keys cannot be claimed together")?))
 }
 
 /// `set version=0 ns=db cooldown=5s`, `set version=1 ns=db default=1`, `set version=2 cluster=3`.

@@ -38,6 +38,9 @@ fn span(nanos: u64) -> String {
 pub(crate) fn outcome(outcome: &Outcome) -> String {
     match outcome {
         Outcome::Granted(it) => format!("granted {}", granted(it)),
+        Outcome::GrantedAll(all) => {
+            all.iter().map(|it| format!("granted {}", granted(it))).collect::<Vec<_>>().join("\n")
+        }
         Outcome::Extended(it) => format!("extended {}", granted(it)),
         Outcome::Released { token: it } => format!("released token={}", token(*it)),
         Outcome::Ending { token: it, deadline } => {
@@ -64,6 +67,11 @@ fn refused(refusal: &Refusal) -> String {
             format!("cooldown for {holder}, {}", ttl(*remaining))
         }
         Refusal::Cooldown { holder: None, remaining } => format!("unclaimable for {}", ttl(*remaining)),
+        Refusal::Done { remaining, end: it } => format!("done for {}, {}", ttl(*remaining), end(it)),
+        Refusal::OneOf { name, refusal } => format!("{name}: {}", refused(refusal)),
+        Refusal::ClusterVersion { needed, current } => {
+            format!("needs cluster version {needed}, not {current}")
+        }
         Refusal::StaleToken { current } => format!("stale token, current={}", token(*current)),
         Refusal::Lost { end: Some(it) } => format!("lost, {}", end(it)),
         Refusal::Lost { end: None } => "lost, nothing is known of it".into(),
@@ -126,6 +134,7 @@ pub(crate) fn view(view: &LeaseView) -> String {
         line += &format!(" {} i={} seq={} token={}", it.holder, it.instance.0, it.seq.0, token(it.token));
         line += &format!(" ttl={} deadline={}", ttl(it.ttl), time(it.deadline));
         line += if it.confirmed { "" } else { " unconfirmed" };
+        line += &it.since.map_or(String::new(), |since| format!(" since={}", time(since)));
         line += &it.ending.as_ref().map_or(String::new(), |why| format!(" ending={:?}", why.as_str()));
         line += &next(it.heir.as_ref());
         line += &it.value.as_ref().map_or(String::new(), |value| format!(" value={value}"));

@@ -45,6 +45,12 @@ pub(crate) fn requests() -> Vec<PeerRequest> {
         WaiterChange::Joins { id: 2, claim: claim(), pool: None, ticket: None },
         WaiterChange::GivenUp(3),
         WaiterChange::Left(4),
+        WaiterChange::Joins {
+            id: 5,
+            claim: claim(),
+            pool: Some(PoolRequest { slots: POOL_SLOTS_MAX, waits: true }),
+            ticket: Some(TICKET),
+        },
     ];
     let request = SyncRequest {
         member: 1,
@@ -90,6 +96,8 @@ fn answers() -> Vec<Answer> {
         Answer::NotYours { mismatch: TokenMismatch::OtherLease, held: None, at: AT },
         Answer::NotYours { mismatch: TokenMismatch::OtherInstance, held: Some((holder, token)), at: AT },
         Answer::Queued { at: AT },
+        Answer::OneQueued { name: key_of("x").name, at: AT },
+        Answer::Slot { slot: 2, grant: granted, at: AT },
         Answer::NotWaiting { at: AT },
         Answer::Replaced { at: AT },
         Answer::NotItsTurn { at: AT },

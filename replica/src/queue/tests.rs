@@ -1,7 +1,12 @@
+mod done;
+mod pool_model;
+mod pools;
+
 use std::sync::{Arc, Mutex};
 
 use lease::{
-    Batch, Command, GrantNext, Name, Namespace, Outcome, Request, SWEEP_MAX, Seq, Table, Time, Token,
+    Batch, Command, GrantNext, Name, Namespace, Outcome, Request, SWEEP_MAX, Seq, Successor, Table, Time,
+    Token,
 };
 
 use super::*;
@@ -50,9 +55,32 @@ impl Rig {
     }
 
     fn acquire(&mut self, id: u64, claim: Claim) {
+        self.add(id, claim, None);
+    }
+
+    /// A leader's rig at the newest cluster version.
+    fn upgraded() -> Rig {
+        let mut rig = Rig { table: Table::new(0), ..Rig::default() };
+        rig.queue.lead();
+        rig.apply(vec![Command::Initialize { cluster_version: lease::LOCKS_SINCE }]);
+        rig
+    }
+
+    fn join_pool(&mut self, id: u64, claim: Claim, pool: PoolRequest) {
+        self.add(id, claim, Some(pool));
+        send_all(self.queue.admit_to_pool(id, 1, &self.table, Reading::default()).unwrap());
+    }
+
+    /// Releases a lease with a cooldown of `millis`.
+    fn finish(&mut self, name: &str, millis: u64) {
+        let token = self.table.get(&key(name)).unwrap().grant.unwrap().token;
+        self.apply(vec![Command::ReleaseWithCooldown { token, cooldown: Ttl::from_millis(millis) }]);
+    }
+
+    fn add(&mut self, id: u64, claim: Claim, pool: Option<PoolRequest>) {
         let told = Arc::clone(&self.told);
         let reply = Box::new(move |answer| told.lock().unwrap().push((id, answer)));
-        self.queue.add(id, claim, None, None, None, reply);
+        self.queue.add(id, claim, pool, None, None, reply);
     }
 
     fn give_up(&mut self, id: u64) {
@@ -82,15 +110,18 @@ impl Rig {
     fn turns(&mut self) -> Vec<String> {
         let turns: Vec<GrantNext> = std::iter::from_fn(|| self.queue.next_ready_grant(&self.table)).collect();
         let names = turns.iter().map(|turn| turn.to.holder.as_str().to_owned()).collect();
-        for turn in turns {
-            let key = turn.key.clone();
-            let refusal = match self.apply(vec![Command::GrantNext(turn)]).remove(0) {
-                Outcome::Refused(refusal) => Some(refusal),
-                _ => None,
-            };
-            self.settle(&key, refusal);
-        }
+        turns.into_iter().for_each(|turn| self.commit(turn));
         names
+    }
+
+    /// Applies and settles a grant.
+    fn commit(&mut self, turn: GrantNext) {
+        let key = turn.key.clone();
+        let refusal = match self.apply(vec![Command::GrantNext(turn)]).remove(0) {
+            Outcome::Refused(refusal) => Some(refusal),
+            _ => None,
+        };
+        self.settle(&key, refusal);
     }
 
     fn settle(&mut self, key: &Key, refusal: Option<Refusal>) {
@@ -275,8 +306,8 @@ fn failed_grant_is_not_retried_after_cancellation() {
         rig.release();
         rig.queue.next_ready_grant(&rig.table).unwrap();
         rig.give_up(1);
-        let due = rig.queue.settle(&key("a"), refusal, Reading::default());
-        assert_eq!(due.map(|(_, answer)| answer), Some(answer));
+        let due = rig.queue.settle(&key("a"), refusal, &rig.table, Reading::default());
+        assert_eq!(due.into_iter().next().map(|(_, answer)| answer), Some(answer));
         assert!(rig.turns().is_empty() && !rig.queue.has_queues());
     }
 }
@@ -412,7 +443,7 @@ fn waiters_of_a_silent_member_are_skipped() {
     rig.queue.set_silent(2, true);
     assert!(rig.queue.would_overtake(&claim("h3", 1, 1)));
     assert_eq!(rig.queue.grant_next(&key("a")).unwrap().to.holder.as_str(), "h2");
-    rig.queue.settle(&key("a"), None, Reading::default());
+    rig.queue.settle(&key("a"), None, &rig.table, Reading::default());
     rig.queue.set_silent(2, false);
     assert_eq!(rig.queue.grant_next(&key("a")).unwrap().to.holder.as_str(), "h1");
 }

@@ -1,5 +1,6 @@
 //! Several members in one process, over links that the test can cut.
 
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
@@ -19,6 +20,15 @@ pub struct ClusterWorld;
 impl World for ClusterWorld {
     type Runtime = TokioRuntime;
     type Network = Port;
+
+    fn first_cluster_version() -> u32 {
+        FIRST_VERSION.get()
+    }
+}
+
+thread_local! {
+    /// The version at which this test's clusters start.
+    pub static FIRST_VERSION: Cell<u32> = const { Cell::new(lease::CLUSTER_VERSION_KNOWN) };
 }
 
 /// The frame kind of a snapshot chunk.

@@ -1,0 +1,83 @@
+//! The reference model's rules of cluster version 3, expressed through the older commands.
+
+use lease::*;
+
+use super::Twin;
+
+impl Twin {
+    fn require_version(&self) -> Result<(), Refusal> {
+        match self.settings.cluster_version {
+            current @ ..3 => Err(Refusal::ClusterVersion { needed: 3, current }),
+            _ => Ok(()),
+        }
+    }
+
+    pub(super) fn since(&self) -> Option<Time> {
+        self.require_version().is_ok().then_some(self.now)
+    }
+
+    pub(super) fn initialize(&mut self, version: u32) -> Result<Outcome, Refusal> {
+        if self.revision > 0 {
+            return Err(Refusal::Settings("only a new cluster can be initialized".to_owned()));
+        }
+        self.settings.cluster_version = self.settings.cluster_version.max(version);
+        Ok(Outcome::Done)
+    }
+
+    /// Makes the claims one by one on a copy, and keeps the copy only if all succeed.
+    pub(super) fn claim_all(&mut self, claims: &[Claim]) -> Result<Outcome, Refusal> {
+        self.require_version()?;
+        claims.iter().for_each(|claim| self.touch(&claim.key));
+        let (mut copy, mut grants) = (self.clone(), Vec::new());
+        for claim in claims {
+            let named = |refusal| Refusal::OneOf { name: claim.key.name.clone(), refusal: Box::new(refusal) };
+            let Outcome::Granted(grant) = copy.claim(claim).map_err(named)? else { unreachable!() };
+            grants.push(grant);
+        }
+        *self = copy;
+        Ok(Outcome::GrantedAll(grants))
+    }
+
+    pub(super) fn extend_with_value(
+        &mut self,
+        token: Token,
+        ttl: Ttl,
+        value: &Value,
+    ) -> Result<Outcome, Refusal> {
+        self.require_version()?;
+        let outcome = self.extend(token, ttl)?;
+        let key = self.key_of(token).unwrap();
+        let grant = self.leases.get_mut(&key).unwrap().grant.as_mut().unwrap();
+        if grant.value.replace(value.clone()).as_ref() != Some(value) {
+            self.event(EventKind::Valued { key, token, value: value.clone() });
+        }
+        Ok(outcome)
+    }
+
+    pub(super) fn release_with_cooldown(&mut self, token: Token, cooldown: Ttl) -> Result<Outcome, Refusal> {
+        self.require_version()?;
+        let key = self.live_grant(token);
+        if cooldown > RELEASE_COOLDOWN_MAX {
+            return Err(Refusal::Ttl { ttl: cooldown, min: Ttl::ZERO, max: RELEASE_COOLDOWN_MAX });
+        }
+        let outcome = self.command(&Command::Release { token })?;
+        let lease = self.leases.get_mut(&key?).unwrap();
+        if lease.grant.is_none() && cooldown > Ttl::ZERO {
+            let view =
+                CooldownView { until: self.now.after(cooldown), admitted: None, why: EndReason::Released };
+            lease.cooldown = Some((view, token));
+        }
+        Ok(outcome)
+    }
+
+    /// Ends the cooldown that followed `token`, and returns whether there was one.
+    pub(super) fn revoke_cooldown(&mut self, token: Token) -> bool {
+        let Some(key) = self.key_of(token).filter(|_| self.require_version().is_ok()) else { return false };
+        self.touch(&key);
+        let ended = self.leases.get_mut(&key).unwrap().cooldown.take_if(|(_, after)| *after == token);
+        if ended.is_some() {
+            self.note_freed(&key);
+        }
+        ended.is_some()
+    }
+}

@@ -1,0 +1,102 @@
+//! Rules of pools that the model does not cover. The pool is `a`.
+
+use lease::{Change, NamespaceSettings};
+
+use super::*;
+
+const TWO: PoolRequest = PoolRequest { slots: 2, waits: true };
+
+/// A rig in which h0 and h1 have the slots 0 and 1.
+fn full() -> Rig {
+    let mut rig = Rig::upgraded();
+    rig.join_pool(10, claim("h0", 1, 1), TWO);
+    rig.join_pool(11, claim("h1", 1, 1), TWO);
+    rig.turns();
+    assert_eq!(slots(&rig), [(10, 0), (11, 1)]);
+    rig
+}
+
+/// The answered acquires and their slots. Each answer must be an unconfirmed slot.
+fn slots(rig: &Rig) -> Vec<(u64, u32)> {
+    let slot = |(id, answer)| match answer {
+        Answer::Slot { slot, grant: GrantInfo { confirmed: false, .. }, .. } => (id, slot),
+        other => panic!("{other:?}"),
+    };
+    rig.answers().into_iter().map(slot).collect()
+}
+
+#[test]
+fn repeated_acquire_gets_the_slot_that_it_has() {
+    let mut rig = full();
+    rig.finish("a/0", 0);
+    rig.join_pool(1, claim("h1", 1, 2), TWO);
+    assert_eq!((rig.turns().len(), slots(&rig)), (0, vec![(1, 1)]));
+}
+
+#[test]
+fn waiter_that_returns_during_its_grant_gets_no_second_slot() {
+    let mut rig = Rig::upgraded();
+    rig.join_pool(1, claim("h1", 1, 1), TWO);
+    let grant = rig.queue.next_ready_grant(&rig.table).unwrap();
+    rig.give_up(1);
+    rig.queue.leave(1, Mono(0));
+    rig.join_pool(2, claim("h1", 1, 2), TWO);
+    assert!(rig.turns().is_empty());
+    rig.commit(grant);
+    assert_eq!(slots(&rig), [(2, 0)]);
+}
+
+#[test]
+fn done_slot_is_skipped() {
+    let mut rig = full();
+    rig.join_pool(1, claim("h2", 1, 1), TWO);
+    let refused = rig.queue.grant_next(&key("a/0")).unwrap();
+    rig.finish("a/0", 1_000);
+    rig.commit(refused);
+    rig.finish("a/1", 0);
+    rig.turns();
+    assert_eq!(slots(&rig), [(1, 1)]);
+}
+
+#[test]
+fn waiter_counts_only_for_slots_within_its_size() {
+    let mut rig = full();
+    let waiter = claim("h2", 7, 1);
+    rig.join_pool(1, waiter.clone(), TWO);
+    for (name, waits) in [("a/0", true), ("a/1", true), ("a/2", false), ("a/01", false), ("a", false)] {
+        assert_eq!(rig.queue.would_overtake(&Claim { key: key(name), ..claim("h3", 1, 1) }), waits, "{name}");
+        assert_eq!(rig.queue.waiter(&key(name), &waiter.holder).is_some(), waits, "{name}");
+        assert_eq!(rig.queue.waiter_count(&key(name)), usize::from(waits), "{name}");
+    }
+}
+
+#[test]
+fn single_attempt_ends_only_if_no_slot_is_left() {
+    let (mut rig, at) = (full(), Reading::default());
+    rig.finish("a/1", 0);
+    rig.join_pool(1, claim("h2", 1, 1), PoolRequest { waits: false, ..TWO });
+    rig.join_pool(2, claim("h3", 1, 1), PoolRequest { waits: false, ..TWO });
+    assert!(rig.queue.end_single_attempts(at).is_empty(), "the pool has not been served yet");
+    let grant = rig.queue.next_ready_grant(&rig.table).unwrap();
+    assert!(rig.turns().is_empty());
+    send_all(rig.queue.end_single_attempts(at));
+    assert_eq!(rig.answers(), [(2, Answer::NotItsTurn { at })]);
+    rig.commit(grant);
+    assert_eq!(slots(&rig), [(1, 1)]);
+}
+
+#[test]
+fn full_namespace_refuses_the_waiter() {
+    let mut rig = full();
+    let limits = NamespaceSettings { leases_max: 2, ..NamespaceSettings::default() };
+    rig.apply(vec![Command::Set {
+        version: 0,
+        changes: vec![Change::Namespace(key("a").namespace, Some(limits))],
+    }]);
+    rig.join_pool(1, claim("h2", 1, 1), PoolRequest { slots: 3, ..TWO });
+    rig.turns();
+    assert!(matches!(
+        rig.answers()[..],
+        [(1, Answer::Decided { outcome: Outcome::Refused(Refusal::Full { .. }), .. })]
+    ));
+}
