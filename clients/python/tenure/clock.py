@@ -7,6 +7,8 @@ which no time daemon adjusts. Setting the date affects neither.
 Comparing totals is not enough. After one suspend, CLOCK_BOOTTIME is always ahead, even while a
 daemon slows it down. So the clock divides time into intervals, and adds the larger advance in
 each. A new interval starts when the two clocks have drifted apart.
+
+macOS has no CLOCK_BOOTTIME. Its CLOCK_MONOTONIC runs during a suspend, and takes that place.
 """
 
 import threading
@@ -21,14 +23,17 @@ SECOND = 1_000 * MS
 APART = 100_000
 QUICK = 1_000
 
+BOOTTIME: int = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
+RAW: int = getattr(time, "CLOCK_MONOTONIC_RAW", time.CLOCK_MONOTONIC)
+
 Pair = tuple[int, int, int]
 
 
 def read_clocks() -> Pair:
     """CLOCK_BOOTTIME, CLOCK_MONOTONIC_RAW, and how long it took to read them, in ns."""
-    raw = time.clock_gettime_ns(time.CLOCK_MONOTONIC_RAW)
-    boottime = time.clock_gettime_ns(time.CLOCK_BOOTTIME)
-    return boottime, raw, time.clock_gettime_ns(time.CLOCK_MONOTONIC_RAW) - raw
+    raw = time.clock_gettime_ns(RAW)
+    boottime = time.clock_gettime_ns(BOOTTIME)
+    return boottime, raw, time.clock_gettime_ns(RAW) - raw
 
 
 class Clock:
@@ -36,7 +41,8 @@ class Clock:
 
     def __init__(self, read: Callable[[], Pair] = read_clocks) -> None:
         self._read = read
-        self._lock = threading.Lock()
+        # Reentrant, because a signal handler may check a lease while its thread reads the clock.
+        self._lock = threading.RLock()
         self._from = read()
         self._before = self._elapsed = 0
 

@@ -16,6 +16,7 @@ import os
 import select
 import selectors
 import socket
+import sys
 import weakref
 
 Process = tuple[int, int]
@@ -35,9 +36,12 @@ async def dial(host: str, port: int) -> socket.socket:
     loop = asyncio.get_running_loop()
     _loops.add(loop)
     causes: list[OSError] = []
-    for family, kind, protocol, _, address in await loop.getaddrinfo(
-        host, port, type=socket.SOCK_STREAM
-    ):
+    try:
+        addresses = await loop.getaddrinfo(host, port, type=socket.SOCK_STREAM)
+    except RuntimeError:
+        # Thread pools stop when the main thread ends, but other threads may still hold leases.
+        addresses = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)
+    for family, kind, protocol, _, address in addresses:
         connection = socket.socket(family, kind, protocol)
         _sockets.add(connection)
         try:
@@ -81,6 +85,8 @@ def _separate(loop: asyncio.AbstractEventLoop) -> None:
     parent's wake-up socket, and the parent would miss the completion of threads and name
     lookups.
     """
+    if sys.platform != "linux":
+        return  # A child does not inherit the kqueue of macOS.
     selector = getattr(loop, "_selector", None)  # uvloop has none, and separates its loops itself.
     if not isinstance(selector, selectors.EpollSelector) or not selector.get_map():
         return

@@ -9,7 +9,9 @@ import codecs
 import contextlib
 import os
 import re
+import tempfile
 from collections.abc import Iterator
+from pathlib import Path
 
 #: From BEGIN to END. The line breaks may be missing, spaces, or spelled out as `\\n`, as in a JSON
 #: string.
@@ -57,14 +59,17 @@ def _block(match: re.Match[str], path: str) -> str:
 
 @contextlib.contextmanager
 def readable(path: str) -> Iterator[str]:
-    """The path of a repaired in-memory copy of `path`. `ssl` loads keys only from files."""
-    descriptor = os.memfd_create("tenure")
-    try:
-        with open(descriptor, "w", encoding="utf-8", closefd=False) as file:
-            file.write(repair(read_text(path), path))
-        in_memory = f"/proc/self/fd/{descriptor}"
-        yield (
-            in_memory if os.path.exists(in_memory) else path
-        )  # Without /proc, the file is used unrepaired.
-    finally:
-        os.close(descriptor)
+    """The path of a repaired copy of `path`. `ssl` loads keys only from files."""
+    text = repair(read_text(path), path).encode()
+    if hasattr(os, "memfd_create") and os.path.isdir("/proc/self/fd"):
+        with open(os.memfd_create("tenure"), "wb") as memory:
+            memory.write(text)
+            memory.flush()
+            yield f"/proc/self/fd/{memory.fileno()}"
+    elif Path(path).read_bytes() == text:
+        yield path  # Copy a key to disk only if it needs the repair.
+    else:
+        with tempfile.NamedTemporaryFile(prefix="tenure-") as private:
+            private.write(text)
+            private.flush()
+            yield private.name
