@@ -1,11 +1,18 @@
 """Checks of arguments, and the random instance."""
 
+import itertools
 import math
 import secrets
+from collections.abc import Iterable
+from unicodedata import normalize
+
+COOLDOWN_SECONDS_MAX = 366 * 86_400
+SLOTS_MAX = 1_024
+NAMES_MAX = 16
 
 
 def random_instance() -> int:
-    """A random, nonzero 64-bit instance for a session."""
+    """A random, nonzero 64-bit instance."""
     return secrets.randbelow((1 << 64) - 1) + 1
 
 
@@ -18,3 +25,36 @@ def seconds(argument: str, value: float) -> float:
             f"{argument} is {value!r}: give seconds as a finite number >= 0, such as {argument}=15"
         )
     return value
+
+
+def cooldown_ms(argument: str, value: float) -> int:
+    """Converts a cooldown or a period from seconds."""
+    if seconds(argument, value) > COOLDOWN_SECONDS_MAX:
+        raise ValueError(
+            f"{argument} is {value!r} seconds: give at most {COOLDOWN_SECONDS_MAX} (366 days)"
+        )
+    return round(value * 1_000)
+
+
+def pool_size(slots: int) -> int:
+    """Returns `slots` if it is a valid size of a pool."""
+    if isinstance(slots, bool) or not isinstance(slots, int):
+        raise TypeError(f"slots is {slots!r}: give a whole number, such as slots=3")
+    if not 1 <= slots <= SLOTS_MAX:
+        raise ValueError(f"slots is {slots}: give 1 to {SLOTS_MAX}")
+    return slots
+
+
+def sorted_names(names: Iterable[str]) -> list[str]:
+    """Normalizes the names of several leases, and sorts them by their UTF-8 bytes."""
+    given = list(names)
+    if isinstance(names, str) or not all(isinstance(name, str) for name in given):
+        raise TypeError(f'names is {names!r}: give a list of strings, such as ["a", "b"]')
+    if not 1 <= len(given) <= NAMES_MAX:
+        raise ValueError(f"names has {len(given)} items: give 1 to {NAMES_MAX}")
+    # The order of code points is the order of UTF-8 bytes.
+    ordered = sorted(normalize("NFC", name) for name in given)
+    for name, following in itertools.pairwise(ordered):
+        if name == following:
+            raise ValueError(f"names contains {name!r} twice: give each lease once")
+    return ordered

@@ -28,6 +28,7 @@ class Lost:
     * `given_up`: this session's transfer was refused, and `reason` has the code. The program
       stopped being the holder when the transfer was sent.
     * `unheard`: no extend succeeded in time. The grant may last a little longer in the cluster.
+    * `closed`: the session was closed while another thread used the lease. It ends at its ttl.
     * `forked`: this process is a child of the holder.
     * `revoked`: an operator revoked the grant.
     * `refused`: the cluster refused an extend; see `reason`.
@@ -40,8 +41,7 @@ class Lost:
     why: str
     #: The operator's reason if it was revoked, or why an extend or a transfer was refused.
     reason: str | None = None
-    #: How the grant ended, if the cluster reported it: `token`, `holder`, `why`, `reason`,
-    #: `ago_ms`, `remained_ms`.
+    #: How the grant ended, if the cluster reported it. It has the fields of `End`.
     end: dict[str, Any] | None = None
 
     def __str__(self) -> str:

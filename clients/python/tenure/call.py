@@ -15,10 +15,11 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
+from .cancel import CancelScope
 from .clock import MS, SECOND, Clock
 from .link import Link, Reply
 from .links import Links, pause
-from .outcome import EFFECTS, TenureError, Unavailable, Unknown, Verdict, judge, refusal
+from .outcome import EFFECTS, TenureError, Unavailable, Unknown, Verdict, fits, judge, refusal
 
 #: The longest time to wait for an answer before the call is sent through the next endpoint, in
 #: seconds.
@@ -69,6 +70,9 @@ class Call:
             patience = ttl / 6
         self._patience = min(PATIENCE_MAX, patience or math.inf)
         self._unanswered: list[Attempt] = []
+        #: The frames of overdue attempts on earlier links. Their success still counts.
+        self._overdue: list[tuple[Link, int]] = []
+        self._late_success: tuple[dict[str, Any], int] | None = None
         self._tries = 0
         self._last: dict[str, Any] | None = None
         #: Until when an unanswered attempt can still take effect.
@@ -81,22 +85,48 @@ class Call:
         successful attempt. `next_seq` supplies a new sequence number after the error `late`.
         """
         try:
-            while True:
-                link = await self._link()
-                attempt, reply = await self._attempt(link)
-                if reply is None:
-                    continue
-                verdict, answer = self._judge(link, attempt, reply)
-                if verdict is Verdict.DONE:
-                    return answer, attempt.sent_at
-                if verdict in (Verdict.AGAIN, Verdict.DOUBT):
-                    if answer["code"] == "late" and next_seq is not None:
-                        # An earlier attempt may have won a grant that has since ended. A new
-                        # number makes this a new claim, which older attempts cannot override.
-                        self.body["seq"] = str(next_seq())
-                    await self._back_off(link, answer)
+            with CancelScope() as scope:
+                return await self._retry(scope, next_seq)
+            assert self._late_success is not None, "only a late success cancels the scope"
+            return self._late_success
         finally:
+            for link, frame in self._overdue:
+                link.forget(frame)
             self.loose = max([self.loose, *(one.not_after for one in self._unanswered)])
+
+    async def _retry(
+        self, scope: CancelScope, next_seq: Callable[[], int] | None
+    ) -> tuple[dict[str, Any], int]:
+        while True:
+            link = await self._link()
+            if self.verb == "extend":
+                self._check_time()  # Belief may have ended while the link was opened.
+            attempt, reply = await self._attempt(link, scope)
+            if reply is None:
+                continue
+            verdict, answer = self._judge(link, attempt, reply)
+            if verdict is Verdict.DONE:
+                return answer, attempt.sent_at
+            if verdict in (Verdict.AGAIN, Verdict.DOUBT):
+                if answer["code"] == "late" and next_seq is not None:
+                    if "names" in self.body and self._unanswered:
+                        # An earlier attempt may still hold some leases. The cleanup finds them.
+                        raise Unknown(len(self._unanswered), answer)
+                    # An earlier attempt may have won a grant that has since ended. A new number
+                    # makes this a new claim, which older attempts cannot override.
+                    self.body["seq"] = str(next_seq())
+                await self._back_off(link, answer)
+
+    def _listen(self, attempt: Attempt, reply: asyncio.Future[Reply], scope: CancelScope) -> None:
+        seq = self.body.get("seq")
+
+        def accept(_: object) -> None:
+            verdict, answer = fits(self.verb, self.body, reply.result() or {})
+            if verdict is Verdict.DONE and seq == self.body.get("seq"):
+                self._late_success = (answer, attempt.sent_at)
+                scope.cancel()
+
+        reply.add_done_callback(accept)
 
     async def _link(self) -> Link:
         while True:
@@ -106,7 +136,7 @@ class Call:
             except TimeoutError:
                 self._check_time()
 
-    async def _attempt(self, link: Link) -> tuple[Attempt, Reply]:
+    async def _attempt(self, link: Link, scope: CancelScope) -> tuple[Attempt, Reply]:
         # Read the clock before sending, because belief counts from this time.
         sent_at = self._clock.now()
         body, not_after = self._timed(sent_at)
@@ -126,11 +156,13 @@ class Call:
                     overdue = self._clock.now() + int(self._patience * SECOND)
                     if len(self._links.endpoints) > 1:
                         link.leave("an answer was overdue")
+                        self._overdue.append((link, frame))
+                        self._listen(attempt, reply, scope)
                         break
                     # Resending on a working connection would not help. Replace it if it is dead.
                     link.probe(self._patience)
         finally:
-            if not reply.done():
+            if not reply.done() and (link, frame) not in self._overdue:
                 link.forget(frame)
             if self.verb == "acquire":
                 # While an acquire is open, its member can claim for it, with a deadline of 5 s.
@@ -151,7 +183,9 @@ class Call:
         if self.verb in EFFECTS and self.verb != "acquire":
             body["deadline_ms"] = left_ms
         if "timeout_ms" in body:
-            body["timeout_ms"] = max(1, body["timeout_ms"] - (now - self._began) // MS)
+            # Only a pool accepts 0, which means "try once".
+            least = 0 if "slots" in body else 1
+            body["timeout_ms"] = max(least, body["timeout_ms"] - (now - self._began) // MS)
         return body, now + (left_ms + NOT_AFTER_MARGIN_MS) * MS
 
     # Drops attempts of an acquire that can have no effect any more: the next one is answered with
@@ -185,7 +219,7 @@ class Call:
             # An older attempt may have won the grant that causes `still_held`. Once no older
             # attempt can take effect, one more attempt gets a definite response.
             settled = self.verb == "acquire" and all(one.not_after <= now for one in others)
-            if answer["code"] != "still_held" or not settled:
+            if answer["code"] not in ("still_held", "cooldown") or not settled:
                 raise Unknown(len(others), answer)
         return verdict, answer
 

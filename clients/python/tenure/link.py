@@ -17,6 +17,7 @@ from .fork import dial
 from .outcome import STANDING
 
 AGENT = "tenure-python 0.1.0"
+HELLO = {"version": 1, "agent": AGENT}
 #: The longest reply, in bytes, that a member may send.
 REPLY_BYTES_MAX = 16 * 1024 * 1024
 #: How long a replaced connection stays open for outstanding responses, in seconds.
@@ -114,7 +115,7 @@ class Link:
 
     # No call may be sent before the member has identified its cluster.
     async def _greet(self) -> None:
-        reply = await self.send("hello", {"version": 1, "agent": AGENT})[1]
+        reply = await self.send("hello", HELLO)[1]
         if reply is None:
             raise ConnectionError(self.cause)
         if "welcome" not in reply:
@@ -138,7 +139,8 @@ class Link:
         """Drops a reply that is no longer needed, and cancels the call if the member keeps it
         open."""
         self._pending.pop(frame, None)
-        self._streams.pop(frame, None)
+        if stream := self._streams.pop(frame, None):
+            stream.queue.put_nowait(None)  # Wakes its reader.
         if frame in self._standing:
             self._standing.discard(frame)
             self._post({"cancel": {"id": frame}})
@@ -224,6 +226,8 @@ class Link:
         elif "events" in push:
             self._events(push["events"]["id"], push["events"]["events"])
         elif "unreadable" in push:
+            if list(self._pending) == [self._last]:
+                self._answer(self._last, {"error": push["unreadable"]})
             self.lose("a frame that the server could not read")
         elif "going" in push:
             self.away_after = push["going"]["reconnect_after_ms"] / 1_000

@@ -13,7 +13,7 @@ from ssl import SSLContext
 
 from . import tls
 from .cluster import Belonging, ForeignCluster
-from .fork import process
+from .fork import Process, process
 from .link import Link
 from .outcome import Unavailable
 
@@ -21,6 +21,7 @@ CONNECT_SECONDS_MAX = 2.0
 #: Sessions that lose a member at the same time reconnect over this period, in seconds.
 SPREAD_SECONDS = 0.25
 PORT_DEFAULT = 7400
+CLOSED = "this session is closed; open another"
 
 _log = logging.getLogger("tenure")
 
@@ -62,6 +63,14 @@ def pause(tries: int, ttl: float | None) -> float:
     return most * random.uniform(0.5, 1.0)
 
 
+def inherited(opener: Process) -> Unavailable:
+    """The error for a call on a session that another process opened."""
+    return Unavailable(
+        f"process {opener[0]} opened this session, and this process is forked from it: "
+        "open another session after the fork"
+    )
+
+
 class Links:
     """The connections of one session. `at_stake` returns the shortest ttl of the grants that may
     exist, in seconds."""
@@ -96,14 +105,17 @@ class Links:
         """Whether the session is closed, or was inherited through a fork."""
         return self._is_closed or self.process != process()
 
+    @property
+    def has_connected(self) -> bool:
+        """Whether the session has ever had a link."""
+        return self._belonging.cluster is not None
+
     def check_open(self) -> None:
         """Raises Unavailable if the session is closed, or belongs to another process."""
         if self.process != process():
-            raise Unavailable(
-                f"process {self.process[0]} opened this session, and this one is forked from it; open another here"
-            )
+            raise inherited(self.process)
         if self._is_closed:
-            raise Unavailable("this session is closed; open another")
+            raise Unavailable(CLOSED)
 
     async def first(self) -> bool:
         """Opens the first link. False if no endpoint can be reached."""

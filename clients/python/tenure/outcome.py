@@ -4,12 +4,21 @@ Pure."""
 import enum
 from typing import Any
 
-from .belief import RHO_PER_MILLE
+from .belief import RHO_PER_MILLE, Lost
 from .clock import MS
+from .results import End
 
 
 class TenureError(Exception):
     """Every outcome other than success."""
+
+    # Process pools and Celery pickle exceptions. The default would call `__init__` with the text.
+    def __reduce__(self) -> tuple[Any, ...]:
+        return _unpickle, (type(self), self.args), vars(self)
+
+
+def _unpickle(kind: type[TenureError], args: tuple[Any, ...]) -> TenureError:
+    return kind.__new__(kind, *args)
 
 
 class Refused(TenureError):
@@ -25,8 +34,51 @@ class Refused(TenureError):
 
     @property
     def end(self) -> dict[str, Any] | None:
-        """How the grant ended, if the code is `lost` and the history has it."""
+        """How the last grant ended, if the code is `lost` or `cooldown` and the history has it."""
         return self.problem.get("end")
+
+
+class Done(Refused):
+    """The job of `once` has already run in this period. The code is `cooldown`."""
+
+    @property
+    def end(self) -> End | None:
+        """The end of the run that finished the job, if the history still has it."""
+        return End(end) if (end := super().end) else None
+
+    @property
+    def remaining(self) -> float:
+        """The seconds from the refusal until the job can run again."""
+        return int(self.problem.get("remaining_ms", 0)) / 1_000
+
+
+class NestedHold(Refused):
+    """The caller holds the lease already, and would wait for itself. The code is `held`."""
+
+
+class LeaseLost(TenureError):
+    """The lease ended while the program was using it. Another client may hold it now."""
+
+    def __init__(self, name: str, lost: Lost, was_stalled: bool = False) -> None:
+        advice = _ADVICE.get("stalled" if was_stalled else lost.why, "")
+        super().__init__(f"lease {name!r}: {lost}. {advice}Another client may hold the lease now")
+        self.name, self.lost = name, lost
+
+    def raise_or_note(self, error: BaseException | None) -> None:
+        """Raises this exception, or adds it as a note to the `error` that is already on its way."""
+        if error is None:
+            raise self
+        if not (isinstance(error, LeaseLost) and error.lost.token == self.lost.token):
+            error.add_note(str(self))
+
+
+_ADVICE = {
+    "stalled": "No extend was sent, because the process was paused or a call blocked the event "
+    "loop: move blocking calls to a thread, or raise the ttl. ",
+    "unheard": "No extend succeeded in time: check the connection to the cluster, and look for "
+    "calls that block the event loop. ",
+    "forked": "A forked child does not hold its parent's leases: open a session in the child. ",
+}
 
 
 class BadCall(Refused):
@@ -66,6 +118,7 @@ GONE = frozenset(("lost", "stale_token", "not_yours"))
 
 #: The reply that fits each call.
 ANSWERS = {
+    "hello": "welcome",
     "claim": "granted",
     "acquire": "granted",
     "extend": "granted",
@@ -133,8 +186,16 @@ def fits(verb: str, body: dict[str, Any], reply: dict[str, Any]) -> tuple[Verdic
     """Whether the reply fits this call: a claim's grant must be for its lease, other answers for
     its token."""
     kind, answer = next(iter(reply.items()), ("", None))
+    if "names" in body:
+        is_whole = kind == "grants" and isinstance(answer, list) and _fits_all(body, answer)
+        return (Verdict.DONE if is_whole else Verdict.NONSENSE), reply
     if kind not in ANSWERS[verb].split() or not isinstance(answer, dict):
         return Verdict.NONSENSE, {}
+    if "slots" in body:
+        slot = answer.get("slot")
+        if type(slot) is not int or not 0 <= slot < body["slots"]:
+            return Verdict.NONSENSE, {}
+        body = body | {"name": f"{body['name']}/{slot}"}
     told = (
         ("namespace", "name")
         if verb in ("claim", "acquire")
@@ -151,6 +212,14 @@ def fits(verb: str, body: dict[str, Any], reply: dict[str, Any]) -> tuple[Verdic
     )
     same = all(str(answer.get(field)) == str(body[field]) for field in told)
     return (Verdict.DONE if whole and same else Verdict.NONSENSE), answer
+
+
+def _fits_all(body: dict[str, Any], grants: list[Any]) -> bool:
+    leases = [{"namespace": body["namespace"], "name": name} for name in body["names"]]
+    return len(grants) == len(leases) and all(
+        fits("claim", lease, {"granted": grant})[0] is Verdict.DONE
+        for lease, grant in zip(leases, grants, strict=True)
+    )
 
 
 def refused_repeat(

@@ -1,5 +1,4 @@
-"""SIGTERM, by which containers and service managers stop a program: leases are released before it
-ends.
+"""Releases leases on SIGTERM, the signal with which service managers stop a program.
 
     SIGTERM ──▶ each task that opened a session is cancelled, as Ctrl-C cancels the main task
             ──▶ its `async with` blocks end: the work first, then the lease, then the session
@@ -7,7 +6,7 @@ ends.
 
 This happens only where the program leaves SIGTERM at its default, which would end it at once. A
 handler that a program or framework sets, before or after a session opens, is never replaced. A
-second SIGTERM ends the process at once.
+second SIGTERM ends the process at once. `sync/shutdown.py` does the same for threads.
 """
 
 import asyncio
@@ -22,6 +21,8 @@ EXIT_CODE = 128 + signal.SIGTERM
 
 _open: list["Termination"] = []
 _mask = threading.local()
+#: Called by the signal handler, in the main thread. Set while a session of `tenure.sync` is open.
+stop_threads: Callable[[], None] | None = None
 
 
 class Termination:
@@ -39,17 +40,15 @@ class Termination:
         if threading.current_thread() is not threading.main_thread():
             return  # Only the main thread may set a handler.
         # During a shutdown, keep the default handler, so that a second SIGTERM ends the process.
-        is_ending = any(one._is_asked for one in _open)
-        if signal.getsignal(signal.SIGTERM) is signal.SIG_DFL and not is_ending:
-            signal.signal(signal.SIGTERM, _on_signal)
+        if not any(one._is_asked for one in _open):
+            install()
         _open.append(self)
 
     def end(self) -> None:
         """The session is closed."""
         if self in _open:
             _open.remove(self)
-        if not _open and threading.current_thread() is threading.main_thread():
-            _restore()
+        uninstall_if_unused()
 
     def is_last(self) -> bool:
         """Whether SIGTERM closed this session, and no other is still to be closed."""
@@ -78,12 +77,29 @@ class Termination:
             raise SystemExit(EXIT_CODE)
 
 
+def install() -> None:
+    """Handles SIGTERM, unless the program has a handler. Only the main thread can do this."""
+    is_main = threading.current_thread() is threading.main_thread()
+    if is_main and signal.getsignal(signal.SIGTERM) is signal.SIG_DFL:
+        signal.signal(signal.SIGTERM, _on_signal)
+
+
+def uninstall_if_unused() -> None:
+    """Restores the default action if no session is open."""
+    if not _open and stop_threads is None and threading.current_thread() is threading.main_thread():
+        _restore()
+
+
 def _on_signal(number: int, _frame: FrameType | None) -> None:
     _restore()
     running = [one for one in _open if one.is_running()]
     for one in running:
         one.ask()
-    if not running:
+    if stop_threads is not None:
+        stop_threads()
+        if not running:
+            raise SystemExit(EXIT_CODE)
+    elif not running:
         signal.raise_signal(number)
 
 
@@ -109,6 +125,8 @@ def _after_in_parent() -> None:
 
 
 def _after_in_child() -> None:
+    global stop_threads
+    stop_threads = None
     _open.clear()
     _restore()
     signal.pthread_sigmask(signal.SIG_SETMASK, _mask.before)

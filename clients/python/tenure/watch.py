@@ -2,13 +2,11 @@
 
 from dataclasses import dataclass
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Self
+from typing import Any, Self
 
+from .channel import Channel
 from .link import Link, Stream
 from .outcome import UNAVAILABLE, Unavailable, refusal
-
-if TYPE_CHECKING:
-    from .session import Session
 
 
 @dataclass(frozen=True)
@@ -38,10 +36,10 @@ class Watcher:
     last event that was read. Raises Refused (`compacted`) if older events are gone: read the state
     again, and watch from there. Raises Unavailable if more than 10,000 events are unread."""
 
-    def __init__(self, session: "Session", body: dict[str, Any]) -> None:
+    def __init__(self, channel: Channel, body: dict[str, Any]) -> None:
         #: The last revision that was read: another watch can continue here.
         self.revision: int = 0
-        self._session, self._body = session, body
+        self._channel, self._body = channel, body
         self._frame: tuple[Link, int] | None = None
         self._stream: Stream | None = None
         self._closed = False
@@ -49,7 +47,7 @@ class Watcher:
 
     async def begin(self, ends: int | None) -> None:
         """Starts the watch after the last revision that was read; `ends` as for a call."""
-        call = self._session.call("watch", self._body, ends=ends)
+        call = self._channel.call("watch", self._body, ends=ends)
         watching, _ = await call.run()
         assert call.frame is not None
         link, frame = self._frame = call.frame
@@ -72,7 +70,7 @@ class Watcher:
         while not self._unread:
             if self._closed:
                 raise StopAsyncIteration
-            self._session.check_open()
+            self._channel.check_usable()
             if self._stream is None:
                 await self.begin(None)
                 continue
@@ -96,6 +94,11 @@ class Watcher:
         self.revision = event.revision
         self._body["after"] = str(event.revision)
         return event
+
+    def _put_back(self, event: Event) -> None:
+        """Keeps an event for the next read, because its reader was interrupted."""
+        self._unread.insert(0, event)
+        self.revision = event.revision - 1
 
     async def __aenter__(self) -> Self:
         return self

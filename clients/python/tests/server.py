@@ -2,12 +2,17 @@
 
 import asyncio
 import contextlib
+import http.client
+import json
 import os
 import pathlib
 import signal
 import subprocess
 import sys
 import tempfile
+import time
+import unittest
+import urllib.parse
 from collections.abc import Callable
 from typing import Any, TypeVar
 
@@ -54,6 +59,17 @@ class Server:
         line = self.process.stdout.readline()
         assert line.startswith("listening on "), f"{line!r}: {(self.folder / 'stderr').read_text()}"
         self.listen = line.split()[-1]
+
+    def wait_for_queue(self, name: str, waiters: int = 1) -> None:
+        """Blocks until the lease has exactly this number of waiters."""
+        query = urllib.parse.urlencode({"name": name})
+
+        def total() -> object:
+            with contextlib.closing(http.client.HTTPConnection(self.listen)) as connection:
+                connection.request("GET", f"/v1/queue?{query}")
+                return json.load(connection.getresponse()).get("total")
+
+        wait_until(lambda: total() == waiters)
 
     def kill(self) -> None:
         """Kills the server with SIGKILL."""
@@ -109,6 +125,43 @@ async def until(what: Callable[[], Found], seconds: float = 20.0) -> Found:
         while not (found := what()):
             await asyncio.sleep(0.005)
         return found
+
+
+def wait_until(condition: Callable[[], object], seconds: float = 30.0) -> None:
+    """The blocking form of `until`."""
+    deadline = time.monotonic() + seconds
+    while not condition():
+        assert time.monotonic() < deadline, f"the condition was false for {seconds} s"
+        time.sleep(0.02)
+
+
+class ServerTest(unittest.TestCase):
+    """Tests that share a server. Each uses only leases that start with `self.name`."""
+
+    server: Server
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.server = Server(cls.enterClassContext(contextlib.ExitStack()))
+
+    @property
+    def name(self) -> str:
+        return self.id().rpartition(".")[2]
+
+
+class SessionTest(ServerTest, unittest.IsolatedAsyncioTestCase):
+    """Tests with two asyncio sessions."""
+
+    async def asyncSetUp(self) -> None:
+        asyncio.get_running_loop().set_debug(False)
+        self.session = await self.enterAsyncContext(session(self.server))
+        self.other = await self.enterAsyncContext(session(self.server))
+
+    async def queued(self, name: str, waiters: int = 1) -> None:
+        await asyncio.to_thread(self.server.wait_for_queue, name, waiters)
+
+    async def revoke(self, guard: tenure.Guard) -> None:
+        await self.other.revoke(guard.name, guard.token, now=True)
 
 
 def session(server: Server) -> tenure.Session:

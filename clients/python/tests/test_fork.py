@@ -1,6 +1,7 @@
 """A forked child holds nothing, and does nothing to its parent's connection."""
 
 import asyncio
+import concurrent.futures
 import contextlib
 import json
 import os
@@ -37,8 +38,12 @@ class Forks(unittest.IsolatedAsyncioTestCase):
 
     async def test_child_does_not_wait_for_a_lock_of_another_thread(self) -> None:
         async with session(self.server) as one, await one.hold("a", holder="h") as guard:
-            with one.clock._lock:
-                self.assertFalse(forked(guard.is_held))
+            with concurrent.futures.ThreadPoolExecutor(1) as other:
+                other.submit(one.clock._lock.acquire).result()
+                try:
+                    self.assertFalse(forked(guard.is_held))
+                finally:
+                    other.submit(one.clock._lock.release).result()
 
     async def test_child_cannot_call_through_the_parents_session(self) -> None:
         async with session(self.server) as one:

@@ -24,10 +24,9 @@ async def session_with(*members: Member) -> AsyncIterator[tenure.Session]:
             yield session
         finally:
             # Skip the releases, which would wait for a response.
-            for guard in list(session._guards.values()):
-                guard._keeper.cancel()
-            session._guards.clear()
-            for key in session._keys.values():
+            for guard in session._claimer.guards():
+                guard._grant.end(tenure.Lost(guard.token, "closed"))
+            for key in session._claimer.keys.cleanups.values():
                 key.released.set()
             await session.close()
 
@@ -77,6 +76,53 @@ class Rules(unittest.IsolatedAsyncioTestCase):
             self.assertEqual(first.body["seq"], again.body["seq"])
             await again.grant()
             self.assertTrue((await claim).is_held())
+
+    async def test_late_success_on_the_old_link_counts_from_its_own_send_time(self) -> None:
+        slow, other = Member(), Member()
+        async with session_with(slow, other) as session:
+            claim = asyncio.create_task(session.claim("a", holder="h", ttl=3, within=30))
+            first = await slow.asked("claim")
+            received_at = session.clock.now()
+            await other.asked("claim")
+            await first.grant(ttl_ms=100_000)
+            self.assertLess((await claim).safe_until, received_at + 98_000_000_000)
+
+    async def test_slot_outside_the_pool_is_not_accepted(self) -> None:
+        member = Member()
+        async with session_with(member) as session:
+            hold = asyncio.create_task(session.hold("p", holder="h", slots=2))
+            slot = {"namespace": "default", "name": "p/2", "slot": 2, "token": "7"}
+            times = {"ttl_ms": 9_000, "hold_ms": 0, "extend_after_ms": 0, "confirmed": False}
+            await (await member.asked("acquire")).reply({"granted": slot | times})
+            await (await member.asked("acquire")).refuse("bad_name")
+            with self.assertRaises(tenure.BadCall):
+                await hold
+
+    async def test_refused_cooldown_is_followed_by_a_plain_release(self) -> None:
+        member = Member()
+        async with session_with(member) as session:
+            guard = await guarded(session, member)
+            release = asyncio.create_task(guard.release(cooldown=60))
+            await (await member.asked("release")).refuse("version")
+            with self.assertRaises(tenure.Refused):
+                await release
+            self.assertNotIn("cooldown_ms", (await member.asked("release")).body)
+
+    async def test_late_claim_of_several_releases_the_rest(self) -> None:
+        member = Member()
+        async with session_with(member) as session:
+            claim = asyncio.create_task(session.claim_all(["b", "a"], holder="h", within=3))
+            first = await member.asked("claim")
+            await first.refuse("unknown", retry_after_ms=0)
+            await (await member.asked("claim")).refuse("late")
+            with self.assertRaises(tenure.Unknown):
+                await claim
+            reads = [await member.asked("get") for _ in range(2)]
+            for read in reads:
+                held = {"held": {"holder": "h", "token": "9"}} if read.body["name"] == "b" else {}
+                await read.reply({"lease": held})
+            release = (await member.asked("release")).body
+            self.assertEqual((release["name"], release["instance"]), ("b", first.body["instance"]))
 
     async def test_claim_with_too_short_a_ttl_gets_its_refusal(self) -> None:
         home, other = Member(), Member()
@@ -217,12 +263,12 @@ class Rules(unittest.IsolatedAsyncioTestCase):
                 await transfer
             await (await member.asked("release")).reply({"released": {"token": "7"}})
 
-    async def test_a_second_guard_on_a_lease_is_refused(self) -> None:
+    async def test_a_second_claim_of_a_lease_is_refused(self) -> None:
         member = Member()
         async with session_with(member) as session:
             await guarded(session, member)
             with self.assertRaises(tenure.Refused) as caught:
-                await session.hold("a", holder="h")
+                await session.claim("a", holder="h")
             self.assertEqual(
                 (caught.exception.code, caught.exception.problem["by_you"]), ("held", True)
             )

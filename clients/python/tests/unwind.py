@@ -28,7 +28,7 @@ async def main(endpoint: str) -> None:
         is_awake = True
         try:
             # The keeper wakes the loop within a second, whatever became of its wake-up socket.
-            guard._keeper.cancel()
+            guard._grant._keeper.cancel()
             async with asyncio.timeout(5):
                 await asyncio.to_thread(int)
         except TimeoutError:

@@ -1,0 +1,84 @@
+"""What all parts of a session share: its connections, its clock and its background tasks."""
+
+import asyncio
+from collections.abc import Coroutine
+from typing import Any, TypeVar
+
+from .arguments import random_instance
+from .call import DEADLINE_SECONDS, Call
+from .clock import SECOND, Clock
+from .fork import process
+from .links import Links
+from .names import composed
+from .results import Fields
+
+Result = TypeVar("Result")
+
+
+class Channel:
+    """Prepares calls. It belongs to the process and the event loop that use it first."""
+
+    def __init__(self, links: Links, clock: Clock) -> None:
+        self.links, self.clock = links, clock
+        #: The session's instance. `key.py` describes when a claim uses another.
+        self.instance = random_instance()
+        #: Background tasks that the session waits for before it closes.
+        self.tasks: set[asyncio.Task[Any]] = set()
+        self._seq = 0
+        self._loop: asyncio.AbstractEventLoop | None = None
+
+    def is_inherited(self) -> bool:
+        """Whether this process inherited the session by a fork."""
+        return self.links.process != process()
+
+    def check_usable(self) -> None:
+        """Raises if the session is closed, or belongs to another process or event loop."""
+        loop = asyncio.get_running_loop()
+        # A program may create its session before it forks, and open it in each child. Each child
+        # then needs its own instance.
+        if self._loop is None and self.is_inherited():
+            self.links.process, self.instance = process(), random_instance()
+        self.links.check_open()
+        if self._loop is not loop and self.links.has_connected:
+            raise RuntimeError(
+                "this session belongs to another event loop: open one session in each loop, "
+                "or share a session of tenure.sync between threads"
+            )
+        self._loop = loop
+
+    def call(self, verb: str, body: Fields, *, ends: int | None = -1, **timing: Any) -> Call:
+        """Prepares a call. `ends` is its deadline in ns of holder time, or None for no deadline.
+        The default is 5 s from now. `Call` describes the `timing` arguments."""
+        self.check_usable()
+        body = composed({field: value for field, value in body.items() if value is not None})
+        ends = self.after(DEADLINE_SECONDS) if ends == -1 else ends
+        return Call(self.links, self.clock, verb, body, ends=ends, **timing)
+
+    async def ask(self, verb: str, **body: Any) -> Fields:
+        """Sends a call with the default deadline, and returns its response."""
+        return (await self.call(verb, body).run())[0]
+
+    def spawn(self, work: Coroutine[Any, Any, Result]) -> asyncio.Task[Result]:
+        """Starts one of the background `tasks`."""
+        task = asyncio.create_task(work)
+        self.tasks.add(task)
+        task.add_done_callback(self.tasks.discard)
+        return task
+
+    def next_seq(self) -> int:
+        """The sequence number for a new claim."""
+        self._seq += 1
+        return self._seq
+
+    def after(self, seconds: float) -> int:
+        """The holder time that is `seconds` from now."""
+        return self.clock.now() + int(seconds * SECOND)
+
+    def until(self, instant: int) -> float:
+        """The seconds until a holder time, or zero if it has passed."""
+        return max(0, instant - self.clock.now()) / SECOND
+
+    async def sleep_until(self, instant: int) -> None:
+        """Sleeps in short steps, because the loop's clock can be slower, or stop in a suspend."""
+        while left := self.until(instant):
+            await asyncio.sleep(min(left, 1.0))

@@ -1,0 +1,186 @@
+"""One grant of a session, from its confirmation to its end. A task extends it.
+
+held ─┬─ release or transfer ─────────────▶ released, transferred
+      ├─ the cluster reports the end ─────▶ the reported reason
+      ├─ revoked, and safe_until passes ──▶ revoked
+      └─ no extend succeeds in time ──────▶ unheard
+"""
+
+import asyncio
+import contextlib
+from collections.abc import Callable
+
+from .belief import Belief, Lost
+from .call import DEADLINE_SECONDS
+from .channel import Channel
+from .clock import SECOND
+from .key import Key, Keys
+from .outcome import GONE, REFUSED, LeaseLost, Refused, TenureError, Unknown
+from .results import End, Fields
+
+
+class Grant:
+    """Any thread may call `lost`, `remaining` and `error`. The rest runs on the session's loop."""
+
+    def __init__(self, channel: Channel, keys: Keys, key: Key, belief: Belief) -> None:
+        self.channel, self.key, self.belief = channel, key, belief
+        #: When belief began, in holder time.
+        self.began = channel.clock.now()
+        #: Whether the program ended the grant by a release or transfer, while it was held.
+        self.is_given_up = False
+        #: Called once, when belief has ended and before any release is sent.
+        self.listeners: list[Callable[[], None]] = []
+        #: The task or thread that asked for the grant, until a `with` block takes it over.
+        self.owner: object = None
+        self._keys = keys
+        self._has_ended = False
+        self._extend_started = 0
+        self._keeper = asyncio.create_task(self._keep())
+
+    @property
+    def ttl(self) -> float:
+        """In seconds."""
+        return self.belief.ttl_ms / 1_000
+
+    @property
+    def safe_until(self) -> int:
+        """The end of belief, in holder time."""
+        return 0 if self.channel.is_inherited() else self.belief.safe_until or 0
+
+    def lost(self) -> Lost | None:
+        """Why the grant is over, or None."""
+        # A forked child must not wait for the clock's lock: its owner may be a parent's thread.
+        if self.channel.is_inherited():
+            return Lost(self.belief.token, "forked")
+        return self.belief.lost(self.channel.clock.now())
+
+    def remaining(self) -> float:
+        """The seconds until `safe_until`, or zero if the grant is over."""
+        return 0.0 if self.lost() else self.belief.remaining(self.channel.clock.now()) / SECOND
+
+    def error(self, lost: Lost) -> LeaseLost:
+        """The exception that reports a loss."""
+        was_stalled = lost.why == "unheard" and self._extend_started < self.belief.extend_at
+        return LeaseLost(self.key.name, lost, was_stalled)
+
+    def settle(self) -> None:
+        """If the grant is over, notifies the listeners and starts the cleanup. Idempotent."""
+        lost = self.lost()
+        if lost is not None and not self._has_ended and not self.channel.is_inherited():
+            self.end(lost)
+            # Unless the cluster reported its end, the grant may still exist.
+            is_gone = lost.end or lost.why == "lost"
+            self._keys.leave(self.key, None if is_gone else self.key.body(lost.token))
+
+    def end(self, lost: Lost) -> None:
+        """Ends the belief and the extends, and sends nothing."""
+        self._has_ended = True
+        self.key.stood_until = min(self.safe_until, self.channel.clock.now())
+        self.belief.end(lost)
+        self._keeper.cancel()
+        for listener in list(self.listeners):
+            listener()
+
+    def give_up(self, verb: str, fields: Fields) -> asyncio.Task[TenureError | None] | None:
+        """Ends the belief now, and starts a release or transfer. The task returns the call's error.
+        There is no task if the grant was already over."""
+        if self.lost() is not None:
+            self.settle()
+            return None
+        self.channel.check_usable()
+        self.is_given_up = True
+        self.end(Lost(self.belief.token, "released" if verb == "release" else "transferred"))
+        return self.channel.spawn(self._send_end(verb, fields))
+
+    async def extend(self, ends: int, value: str | None = None) -> None:
+        """Sends one extend, with its retries."""
+        body = self.key.body(self.belief.token) | {"ttl_ms": self.belief.ttl_ms, "value": value}
+        # An extend after `safe_until` would prolong a grant that its holder already saw as lost.
+        call = self.channel.call("extend", body, ttl=self.ttl, ends=min(ends, self.safe_until))
+        try:
+            grant, sent_at = await call.run()
+        except TenureError as error:
+            if lost := reported_loss(self.belief.token, refusal_of(error)):
+                self.belief.end(lost)
+                self.settle()
+            raise
+        self.belief.extended(sent_at, self.channel.clock.now(), grant)
+
+    async def _send_end(self, verb: str, fields: Fields) -> TenureError | None:
+        body = self.key.body(self.belief.token)
+        ends = self.channel.after(DEADLINE_SECONDS)
+        if fields.get("cooldown_ms"):
+            # If this release fails, the job runs again. Try for as long as the grant lasts.
+            ends = max(ends, self.safe_until)
+        retry: Fields | None = body | fields if verb == "release" else body
+        try:
+            await self.channel.call(verb, body | fields, ttl=self.ttl, ends=ends).run()
+            retry = None
+        except Refused as no:
+            # After a refused transfer or cooldown, the grant still needs a plain release.
+            retry = body if fields and no.code not in GONE else None
+            if verb == "transfer":
+                self.belief.gave_up(no.code, no.end)
+            return no
+        except TenureError as error:
+            return error
+        except asyncio.CancelledError:
+            return Unknown(1, None)  # The session is closing, and has stopped waiting.
+        finally:
+            self._keys.leave(self.key, retry)
+        return None
+
+    async def _keep(self) -> None:
+        belief = self.belief
+        while self.lost() is None:
+            now = self.channel.clock.now()
+            if belief.doom is not None:
+                await self.channel.sleep_until(self.safe_until)
+            elif now < belief.extend_at:
+                await self.channel.sleep_until(min(belief.extend_at, self.safe_until))
+            else:
+                self._extend_started = now
+                try:
+                    await self.extend(self.safe_until)
+                except TenureError as error:
+                    await self._extend_failed(refusal_of(error))
+        self.settle()
+
+    async def _extend_failed(self, problem: Fields | None) -> None:
+        if self.lost() is not None:
+            return
+        token = self.belief.token
+        # `unauthenticated` says nothing about the lease. One member's wrong clock can cause it.
+        if problem is None or problem["code"] == "unauthenticated":
+            await asyncio.sleep(min(0.1, self.ttl / 8, self.remaining()))
+        elif problem["code"] == "ending":
+            self.belief.doom = Lost(token, "revoked")
+            with contextlib.suppress(TenureError):
+                self.belief.doom = Lost(token, "revoked", await self._revoke_reason())
+        else:
+            self.belief.doom = Lost(token, "refused", problem["message"])
+
+    async def _revoke_reason(self) -> str | None:
+        body = {"namespace": self.key.namespace, "name": self.key.name}
+        lease, _ = await self.channel.call("get", body, ends=self.safe_until).run()
+        for part, field in (("held", "ending"), ("last_end", "reason")):
+            if lease.get(part, {}).get("token") == self.belief.token:
+                reason: str | None = lease[part].get(field)
+                return reason
+        return None
+
+
+def refusal_of(error: TenureError) -> Fields | None:
+    """The refusal of a call's last attempt. It describes the lease correctly, even if the effect of
+    an earlier attempt is unknown."""
+    if isinstance(error, Unknown) and error.last is not None and error.last["code"] in REFUSED:
+        return error.last
+    return error.problem if isinstance(error, Refused) else None
+
+
+def reported_loss(token: int, problem: Fields | None) -> Lost | None:
+    """The loss that a refusal reports, if any."""
+    if problem is None or problem["code"] not in GONE:
+        return None
+    end = End(problem.get("end") or {})
+    return Lost(token, end.why, end.reason, end) if end else Lost(token, "lost")

@@ -1,0 +1,240 @@
+"""The behaviour that guards of one lease and of several leases share: checks, notification of a
+loss, cancellation of work, and the end of a `with` block."""
+
+import asyncio
+import contextlib
+import inspect
+import logging
+import threading
+from collections.abc import Awaitable, Callable, Iterator
+from types import TracebackType
+from typing import Any, Self, TypeVar
+
+from . import blocks
+from .belief import Lost
+from .blocks import Block
+from .cancel import CancelScope
+from .grant import Grant, reported_loss
+from .outcome import LeaseLost, Refused, TenureError
+from .results import Fields
+
+Result = TypeVar("Result")
+
+_log = logging.getLogger("tenure")
+
+
+class Holding:
+    """One or more grants. They count as held only while each of them is held."""
+
+    def __init__(self, *grants: Grant) -> None:
+        self._grants = grants
+        self._channel = grants[0].channel
+        self._blocks: list[Block] = []
+        #: Whether `reuse` returned this guard while it had no block. The next must not release.
+        self._is_borrowed = False
+        #: Whether the outermost block has ended.
+        self._is_finished = False
+
+    def is_held(self) -> bool:
+        """Whether this process may act as the holder now. Thread-safe."""
+        return self.remaining() > 0
+
+    def remaining(self) -> float:
+        """The seconds until the lease is lost unless an extend succeeds; zero if it is not held."""
+        remaining = min(grant.remaining() for grant in self._grants)
+        if not remaining:
+            self._note_loss_seen()
+        return remaining
+
+    def ensure_held(self) -> None:
+        """Raises LeaseLost unless the lease is held. Thread-safe."""
+        if error := self._error():
+            raise error
+
+    async def lost(self) -> Lost:
+        """Waits until the lease is lost, and returns the reason. Works without a connection."""
+        ended = asyncio.Event()
+        with self._listening(ended.set):
+            while (error := self._error()) is None:
+                await ended.wait()
+        self.settle()
+        self._note_loss_seen()
+        return error.lost
+
+    async def run(
+        self, work: Awaitable[Result] | Callable[..., Awaitable[Result]], /, *args: Any
+    ) -> Result:
+        """Awaits `work`, or `work(*args)`, and returns its result. If the lease is lost, cancels
+        the work, waits until it has ended, and raises LeaseLost. Does not release the lease."""
+        if error := self._error():
+            if inspect.iscoroutine(work):
+                work.close()
+            elif isinstance(work, asyncio.Future):
+                work.cancel()
+            raise error
+        scope, block = CancelScope(), Block(self._grants, releases=False)
+
+        def stop() -> None:
+            # The work may release the lease itself, and then continues.
+            if asyncio.current_task() is not scope.task or self._loss() is not None:
+                scope.cancel()
+
+        blocks.enter(block)
+        try:
+            with scope, self._listening(stop):
+                result = await _awaitable(work, args)
+        finally:
+            block.is_open = False
+        if error := self._error() if scope.is_cancelled else self._loss():
+            raise error
+        return result
+
+    def on_lost(self, callback: Callable[[Lost], object]) -> None:
+        """Calls `callback` once if the lease is lost, but not if the program gives it up. It may be
+        an async function. If it raises, the logger `tenure` reports the exception."""
+        if not callable(callback):
+            raise TypeError(f"on_lost needs a function of one argument, not {callback!r}")
+        self._on_loss(lambda name, lost: self._channel.spawn(_call_back(callback, name, lost)))
+
+    def settle(self) -> None:
+        """If the lease is lost, lets the session claim it again. Idempotent."""
+        for grant in self._grants:
+            grant.settle()
+
+    async def __aenter__(self) -> Self:
+        self._open_block()
+        return self
+
+    async def __aexit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        trace: TracebackType | None,
+    ) -> None:
+        block = self._close_block()
+        loss = await self._finish(block, error)
+        if loss is not None and error is None and self._has_handled_loss(block):
+            _log.warning("%s", loss)
+        elif loss is not None:
+            loss.raise_or_note(error)
+
+    def _has_handled_loss(self, _block: Block) -> bool:
+        """Whether the end of this block only logs a loss, instead of raising it."""
+        return False
+
+    def _release_fields(self, _error: BaseException | None) -> Fields:
+        """Further fields for the release after a block that ended with this exception."""
+        return {}
+
+    def _open_block(self) -> Block:
+        is_inner = any(outer in self._blocks for outer in blocks.enclosing(self._grants[0]))
+        block = Block(self._grants, releases=not (is_inner or self._is_borrowed))
+        self._is_borrowed = False
+        self._blocks.append(block)
+        blocks.enter(block)
+        if block.releases:
+            for grant in self._grants:
+                grant.owner = None
+        return block
+
+    def _close_block(self) -> Block:
+        own = [block for block in blocks.enclosing(self._grants[0]) if block in self._blocks]
+        # A framework may enter a block in one task or thread, and leave it in another.
+        block = own[-1] if own else next(iter(self._blocks), Block(self._grants, releases=True))
+        self._blocks = [other for other in self._blocks if other is not block]
+        block.is_open = False
+        return block
+
+    async def _finish(self, block: Block, error: BaseException | None) -> LeaseLost | None:
+        """Releases the grants, unless the block is an inner one. Returns the loss, if any."""
+        if not block.releases:
+            return self._error() if self._is_finished else self._loss()
+        self._is_finished = True
+        fields = self._release_fields(error)
+        for grant, failure in await self._give_up("release", fields):
+            problem = failure.problem if isinstance(failure, Refused) else None
+            if lost := reported_loss(grant.belief.token, problem):
+                return grant.error(lost)
+            # Without a cooldown, a failed release does no harm: the grant ends at its ttl.
+            if fields:
+                message = "the job %r ran, but may run again, because its release failed: %s"
+                _log.warning(message, grant.key.name, failure)
+        return self._loss()
+
+    async def _give_up(self, verb: str, fields: Fields) -> list[tuple[Grant, TenureError]]:
+        """Ends all beliefs at once, and returns the failures. The calls survive a cancellation."""
+        calls = {grant: call for grant in self._grants if (call := grant.give_up(verb, fields))}
+        if calls:
+            await asyncio.wait(calls.values())
+        return [(grant, error) for grant, call in calls.items() if (error := call.result())]
+
+    async def _end(self, verb: str, fields: Fields) -> None:
+        """Like `_give_up`, but raises the first failure."""
+        for _, error in await self._give_up(verb, fields):
+            raise error
+
+    def _error(self) -> LeaseLost | None:
+        """The end of any grant, whatever its cause."""
+        return self._loss() or next(
+            (grant.error(lost) for grant in self._grants if (lost := grant.lost())), None
+        )
+
+    def _loss(self) -> LeaseLost | None:
+        """The end of any grant that the program did not give up."""
+        for grant in self._grants:
+            if (lost := grant.lost()) and not grant.is_given_up:
+                return grant.error(lost)
+        return None
+
+    def _on_loss(self, start: Callable[[str, Lost], object]) -> None:
+        """Calls `start` once, with the name of the first lease that is lost. Thread-safe."""
+        first = threading.Lock()
+
+        def notify() -> None:
+            if (error := self._loss()) and first.acquire(blocking=False):
+                start(error.name, error.lost)
+
+        for grant in self._grants:
+            grant.listeners.append(notify)
+        notify()
+
+    def _note_loss_seen(self) -> None:
+        for block in blocks.enclosing(self._grants[0]):
+            block.saw_loss = True
+
+    @contextlib.contextmanager
+    def _listening(self, listener: Callable[[], None]) -> Iterator[None]:
+        for grant in self._grants:
+            grant.listeners.append(listener)
+        try:
+            yield
+        finally:
+            for grant in self._grants:
+                grant.listeners.remove(listener)
+
+
+def _awaitable(
+    work: Awaitable[Result] | Callable[..., Awaitable[Result]], args: tuple[Any, ...]
+) -> Awaitable[Result]:
+    started = work(*args) if callable(work) else work
+    if not inspect.isawaitable(started):
+        raise TypeError(
+            "run needs a coroutine or an async function, because it cannot cancel a blocking "
+            "function: use tenure.sync for blocking work"
+        )
+    return started
+
+
+async def _call_back(callback: Callable[[Lost], object], name: str, lost: Lost) -> None:
+    with logging_failure(name):
+        if inspect.isawaitable(result := callback(lost)):
+            await result
+
+
+@contextlib.contextmanager
+def logging_failure(name: str) -> Iterator[None]:
+    """Logs the exception of an `on_lost` callback, which has no caller to raise it to."""
+    try:
+        yield
+    except Exception:
+        _log.exception("the on_lost callback of lease %r raised; its work may still run", name)

@@ -1,0 +1,34 @@
+"""The rules of a job that runs once a period. Pure.
+
+A run counts for 0.9 periods from its start. With a whole period, the scheduler's next tick would
+often come a few milliseconds too early, and be skipped.
+"""
+
+from dataclasses import dataclass
+
+from .belief import RHO_PER_MILLE
+from .clock import MS
+
+
+@dataclass(frozen=True)
+class Period:
+    """The interval of a job's schedule."""
+
+    ms: int
+    #: Whether a run that raises an exception also counts.
+    count_failures: bool
+
+    @property
+    def run_counts_ms(self) -> int:
+        """How long a run counts from its start. It is also the longest wait in the queue."""
+        return self.ms - self.ms // 10
+
+    def cooldown_ms(self, run_ns: int) -> int:
+        """The cooldown after a run of this duration."""
+        # Our clock may be faster than the lease clock, and must not shorten the period.
+        run_ms = run_ns // MS * (1_000 - RHO_PER_MILLE) // (1_000 + RHO_PER_MILLE)
+        return max(0, self.run_counts_ms - run_ms)
+
+    def is_almost_over(self, remaining_ms: int) -> bool:
+        """Whether to wait for the end of a cooldown, and then run the job."""
+        return remaining_ms <= self.ms // 10

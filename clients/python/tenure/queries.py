@@ -1,0 +1,115 @@
+"""The calls of a session that need no guard: reads, waits, watches and revokes."""
+
+from .arguments import seconds
+from .call import DEADLINE_SECONDS
+from .channel import Channel
+from .claimer import WAIT_SLACK
+from .results import Fields, HistoryEntry, Lease, Revocation, TokenCheck
+from .watch import Watcher
+
+# In the class, `list` is a method.
+Leases = list[Lease]
+History = list[HistoryEntry]
+
+
+class Queries:
+    """A base class of `Session`."""
+
+    def __init__(self, channel: Channel) -> None:
+        self._channel = channel
+
+    async def wait(
+        self,
+        name: str,
+        *,
+        after: int | None = None,
+        timeout: float | None = None,
+        namespace: str = "default",
+    ) -> int:
+        """Waits until the lease is free, and returns that revision. Refused as `still_held`
+        after the timeout. Pass the revision of a refused claim as `after` to ignore older
+        states.
+        """
+        body: Fields = {
+            "namespace": namespace,
+            "name": name,
+            "after": None if after is None else str(after),
+        }
+        body["timeout_ms"] = (
+            None if timeout is None else max(1, round(seconds("timeout", timeout) * 1_000))
+        )
+        ends = None if timeout is None else self._channel.after(timeout + WAIT_SLACK)
+        free, _ = await self._channel.call("wait", body, ends=ends).run()
+        return int(free["revision"])
+
+    async def get(self, name: str, *, namespace: str = "default") -> Lease:
+        """Reads one lease. A lease that was never claimed reads as free."""
+        return Lease(await self._channel.ask("get", namespace=namespace, name=name))
+
+    async def list(
+        self, *, namespace: str | None = None, prefix: str | None = None, holder: str | None = None
+    ) -> Leases:
+        """All matching leases. They are read in pages, and may change between two of them."""
+        leases: Leases = []
+        after = None
+        while True:
+            page = await self._channel.ask(
+                "list", namespace=namespace, prefix=prefix, holder=holder, limit=1_000, after=after
+            )
+            leases += map(Lease, page["leases"])
+            after = page.get("next")
+            if after is None:
+                return leases
+
+    async def count(
+        self, *, namespace: str | None = None, prefix: str | None = None, holder: str | None = None
+    ) -> int:
+        """The number of matching leases that are held."""
+        count = await self._channel.ask("count", namespace=namespace, prefix=prefix, holder=holder)
+        return int(count["held"])
+
+    async def history(
+        self, name: str | None = None, *, namespace: str = "default", limit: int | None = None
+    ) -> History:
+        """How grants ended, newest first."""
+        history = await self._channel.ask("history", namespace=namespace, name=name, limit=limit)
+        return [HistoryEntry(entry) for entry in history["ends"]]
+
+    async def check(self, name: str, token: int, *, namespace: str = "default") -> TokenCheck:
+        """For a resource that fences. Refused as `stale_token`, `not_yours` or `lost` unless the
+        token is the current grant's."""
+        check = await self._channel.ask("check", namespace=namespace, name=name, token=str(token))
+        return TokenCheck(check)
+
+    async def revoke(
+        self, name: str, token: int, *, why: str = "", now: bool = False, namespace: str = "default"
+    ) -> Revocation:
+        """Revokes a grant, as an operator. It ends at its deadline. With `now`, it ends
+        immediately, although its holder may still be acting on it. `now` also ends the cooldown
+        that followed the grant, for example to run a job of `once` again.
+        """
+        grant = {"namespace": namespace, "name": name, "token": str(token)}
+        return Revocation(await self._channel.ask("revoke", **grant, why=why, now=now))
+
+    async def watch(
+        self,
+        *,
+        name: str | None = None,
+        prefix: str | None = None,
+        after: int | None = None,
+        namespace: str = "default",
+    ) -> Watcher:
+        """Watches one lease, a name prefix or a whole namespace. Starts after the revision
+        `after`, or else now. Returns when the watch has started.
+        """
+        body = {
+            "namespace": namespace,
+            "name": name,
+            "prefix": prefix,
+            "after": None if after is None else str(after),
+        }
+        watcher = Watcher(
+            self._channel, {field: value for field, value in body.items() if value is not None}
+        )
+        await watcher.begin(self._channel.after(DEADLINE_SECONDS))
+        return watcher

@@ -1,0 +1,40 @@
+"""A request for a lease, with checked arguments and normalized names."""
+
+from dataclasses import dataclass
+
+from .arguments import seconds
+from .names import composed
+from .period import Period
+from .results import Fields
+
+
+@dataclass(frozen=True)
+class Request:
+    """The server checks the limits of names, values and the ttl, which depend on its settings."""
+
+    namespace: str
+    #: The lease, or the pool if `slots` is set.
+    name: str
+    holder: str
+    ttl_ms: int
+    value: str | None
+    slots: int | None = None
+    period: Period | None = None
+
+    @staticmethod
+    def of(namespace: str, name: str, holder: str, ttl: float, value: str | None) -> "Request":
+        """From the arguments of a call."""
+        names = composed({"namespace": namespace, "name": name, "holder": holder})
+        return Request(**names, ttl_ms=round(seconds("ttl", ttl) * 1_000), value=value)
+
+    def is_satisfied_by(self, namespace: str, name: str) -> bool:
+        """Whether this lease is the requested one, or a slot of the requested pool."""
+        if namespace != self.namespace:
+            return False
+        if self.slots is None:
+            return name == self.name
+        return any(name == f"{self.name}/{slot}" for slot in range(self.slots))
+
+    def body(self) -> Fields:
+        """The fields of a claim or acquire, without the instance and seq."""
+        return {field: value for field, value in vars(self).items() if field != "period"}

@@ -1,0 +1,112 @@
+"""The results of reads. Each is a dict with the fields of the API, and has them as typed attributes.
+
+`lease.held` is `lease["held"]`, or None if the response lacks that optional field. Fields that a
+newer server adds are available by key.
+"""
+
+from collections.abc import Callable
+from typing import Any, Generic, TypeVar, cast
+
+Value = TypeVar("Value", covariant=True)
+Fields = dict[str, Any]
+
+
+class Field(Generic[Value]):
+    """An attribute that reads the key of the same name."""
+
+    def __init__(self, convert: Callable[[Any], Value]) -> None:
+        self._convert = convert
+
+    def __set_name__(self, owner: type, name: str) -> None:
+        self._name = name
+
+    def __get__(self, result: Fields | None, owner: type | None = None) -> Value:
+        if result is None:
+            return cast(Value, self)  # Read from the class, as by `help`.
+        return self._convert(result.get(self._name))
+
+
+def optional(convert: Callable[[Any], Value]) -> Field[Value | None]:
+    """A field that is None if the response lacks it."""
+    return Field(lambda value: None if value is None else convert(value))
+
+
+class End(Fields):
+    """How a grant ended."""
+
+    token = Field(int)
+    holder = Field(str)
+    #: `expired`, `unconfirmed`, `released`, `transferred`, `revoked` or `restored`.
+    why = Field(str)
+    #: The operator's reason for a revoke.
+    reason = optional(str)
+    ago_ms = Field(int)
+    #: The time that was left at the last extend.
+    remained_ms = Field(int)
+
+
+class Held(Fields):
+    """The current grant of a lease."""
+
+    holder = Field(str)
+    token = Field(int)
+    ttl_ms = Field(int)
+    remaining_ms = Field(int)
+    confirmed = Field(bool)
+    value = optional(str)
+    #: The grant's age. None if it was made before cluster version 3.
+    held_for_ms = optional(int)
+    #: The operator's reason, if the grant is revoked and ends at its deadline.
+    ending = optional(str)
+    ending_heir = optional(str)
+
+
+class Cooldown(Fields):
+    """A time in which only the `admitted` holder, if any, may claim a lease."""
+
+    remaining_ms = Field(int)
+    admitted = optional(str)
+
+
+class Pin(Fields):
+    """A pin, which keeps a grant from expiring."""
+
+    entity = Field(str)
+    why = optional(str)
+
+
+class Lease(Fields):
+    """The result of `get`, and an item of `list`."""
+
+    namespace = Field(str)
+    name = Field(str)
+    held = optional(Held)
+    cooldown = optional(Cooldown)
+    pins = Field(lambda pins: [Pin(pin) for pin in pins or ()])
+    last_end = optional(End)
+    revision = Field(int)
+
+
+class HistoryEntry(Fields):
+    """An item of `history`."""
+
+    namespace = Field(str)
+    name = Field(str)
+    end = Field(End)
+
+
+class TokenCheck(Fields):
+    """The result of `check`: the token belongs to the current grant."""
+
+    token = Field(int)
+    holder = Field(str)
+    remaining_ms = Field(int)
+    revision = Field(int)
+
+
+class Revocation(Fields):
+    """The result of `revoke`."""
+
+    token = Field(int)
+    #: The time until the grant ends. None after a revoke with `now`.
+    remaining_ms = optional(int)

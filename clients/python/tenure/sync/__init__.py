@@ -1,0 +1,22 @@
+"""The blocking API, for scripts, Flask, Django and Celery. A background thread extends the leases.
+
+    session = tenure.sync.connect("localhost:7400")
+    with session.hold("db/primary", holder="mysql/0", ttl=15) as guard:
+        guard.run(work, guard.token)
+
+All threads of a process can share one session. Calls, results and exceptions are those of the
+asyncio API, which runs on the background thread.
+
+Modules:
+    session, guard, watch  blocking wrappers of the asyncio classes
+    runner                 the background thread and its event loop
+    interrupt              raises an exception in a thread, to cancel its work
+    shutdown               releases leases on SIGTERM and at exit
+"""
+
+from .guard import Guard, Guards
+from .interrupt import Cancelled
+from .session import Session, connect
+from .watch import Watcher
+
+__all__ = ["Cancelled", "Guard", "Guards", "Session", "Watcher", "connect"]

@@ -1,0 +1,199 @@
+"""Blocking guards. Any thread may use them. `tenure.Guard` documents the calls in full."""
+
+import asyncio
+import contextlib
+import inspect
+import threading
+from collections.abc import Awaitable, Callable, Iterator, Mapping
+from types import TracebackType
+from typing import ParamSpec, Self, TypeVar
+
+from .. import blocks, guard, holding
+from ..belief import Lost
+from ..blocks import Block
+from ..outcome import Unavailable
+from .interrupt import Interruption
+from .runner import Runner, reject_event_loop
+
+Arguments = ParamSpec("Arguments")
+Result = TypeVar("Result")
+
+
+class Holding:
+    """One or more leases. After a loss, the end of the `with` block always raises LeaseLost."""
+
+    def __init__(self, runner: Runner, inner: holding.Holding) -> None:
+        self._runner, self._inner = runner, inner
+
+    def is_held(self) -> bool:
+        """Whether this process may act as the holder now."""
+        return self._inner.is_held()
+
+    def remaining(self) -> float:
+        """The seconds until the lease is lost unless an extend succeeds; zero if it is not held."""
+        return self._inner.remaining()
+
+    def ensure_held(self) -> None:
+        """Raises LeaseLost unless the lease is held."""
+        self._inner.ensure_held()
+
+    def lost(self, timeout: float | None = None) -> Lost | None:
+        """Waits until the lease is lost, and returns the reason. None after `timeout` seconds."""
+        with contextlib.suppress(TimeoutError, Unavailable):
+            self._runner.call(lambda: asyncio.wait_for(self._inner.lost(), timeout))
+        return error.lost if (error := self._inner._error()) else None
+
+    def run(
+        self,
+        work: Callable[Arguments, Result],
+        /,
+        *args: Arguments.args,
+        **kwargs: Arguments.kwargs,
+    ) -> Result:
+        """Calls `work` in this thread, and returns its result. If the lease is lost, raises
+        Cancelled inside the work, and then LeaseLost here. Does not release the lease.
+
+        Outside the main thread, the work first finishes its current blocking call."""
+        reject_event_loop()
+        _check_function("run", work)
+        inner, interruption = self._inner, Interruption()
+        results: list[Result] = []
+
+        def stop() -> None:
+            # The work may release the lease itself, and then continues.
+            if blocks.calling_thread.get() is not interruption.thread or inner._loss():
+                interruption.cancel()
+
+        block = Block(inner._grants, releases=False)
+        try:
+            blocks.enter(block)
+            self._runner.blocks[block] = interruption.thread
+            with inner._listening(stop):
+                self.ensure_held()
+                is_complete = interruption.call(lambda: results.append(work(*args, **kwargs)))
+        finally:
+            block.is_open = False
+            self._runner.blocks.pop(block, None)
+        if error := inner._loss() if is_complete else inner._error():
+            raise error
+        return results[0]
+
+    def on_lost(self, callback: Callable[[Lost], object]) -> None:
+        """Calls `callback` once, in a new thread, if the lease is lost, but not if the program
+        gives it up. If it raises, the logger `tenure` reports the exception."""
+        _check_function("on_lost", callback)
+
+        def call_back(name: str, lost: Lost) -> None:
+            with holding.logging_failure(name):
+                callback(lost)
+
+        def start(name: str, lost: Lost) -> None:
+            with holding.logging_failure(name):  # No thread can start while the program exits.
+                threading.Thread(target=call_back, args=(name, lost), daemon=True).start()
+
+        self._inner._on_loss(start)
+
+    def __enter__(self) -> Self:
+        reject_event_loop()
+        self._runner.blocks[self._inner._open_block()] = threading.current_thread()
+        return self
+
+    def __exit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        trace: TracebackType | None,
+    ) -> None:
+        block = self._inner._close_block()
+        try:
+            loss = self._runner.call(lambda: self._inner._finish(block, error), is_release=True)
+        except Unavailable:  # The session is closed or inherited.
+            loss = self._inner._loss()
+        finally:
+            self._runner.blocks.pop(block, None)
+        if loss is not None:
+            loss.raise_or_note(error)
+
+    def __repr__(self) -> str:
+        return repr(self._inner)
+
+    # Does nothing if all leases have ended, even if the session is closed or inherited.
+    def _give_up(self, call: Callable[[], Awaitable[None]]) -> None:
+        if any(grant.lost() is None for grant in self._inner._grants):
+            self._runner.call(call, is_release=True)
+
+
+class Guard(Holding):
+    """A lease that this process holds until the `with` block ends, `release` is called, or the
+    lease is lost."""
+
+    _inner: guard.Guard
+
+    def __init__(self, runner: Runner, inner: guard.Guard) -> None:
+        super().__init__(runner, inner)
+        self.namespace, self.name, self.holder = inner.namespace, inner.name, inner.holder
+        #: The fencing token, and the number of the slot if the lease came from a pool.
+        self.token, self.slot = inner.token, inner.slot
+
+    @property
+    def ttl(self) -> float:
+        """How long the grant lasts after its last extend, in seconds."""
+        return self._inner.ttl
+
+    @property
+    def ending(self) -> Lost | None:
+        """Why the lease will be lost after `remaining()` seconds, if that is known."""
+        return self._inner.ending
+
+    def held_for(self) -> float:
+        """The seconds since this guard got the lease, or zero if it is not held."""
+        return self._inner.held_for()
+
+    def set_value(self, value: str) -> None:
+        """Replaces the value that readers of the lease see."""
+        self.ensure_held()
+        self._runner.call(lambda: self._inner.set_value(value))
+
+    def release(self, *, cooldown: float = 0) -> None:
+        """Ends the grant. No client can claim the lease for `cooldown` seconds."""
+        self._give_up(lambda: self._inner.release(cooldown=cooldown))
+
+    def done(self) -> None:
+        """Ends a job of `once` as a success, for programs without a `with` block."""
+        self.ensure_held()
+        self._runner.call(self._inner.done, is_release=True)
+
+    def transfer(self, to: str, *, force: bool = False) -> None:
+        """Hands the grant to another holder, which waits in the queue."""
+        self._give_up(lambda: self._inner.transfer(to, force=force))
+
+
+class Guards(Holding, Mapping[str, Guard]):
+    """Several leases, as a mapping from name to guard."""
+
+    _inner: guard.Guards
+
+    def __init__(self, runner: Runner, inner: guard.Guards, guards: list[Guard]) -> None:
+        super().__init__(runner, inner)
+        self._guards = {one.name: one for one in guards}
+
+    def release(self) -> None:
+        """Releases all leases."""
+        self._give_up(self._inner.release)
+
+    def __getitem__(self, name: str) -> Guard:
+        return self._guards[self._inner[name].name]
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self._inner)
+
+    def __len__(self) -> int:
+        return len(self._inner)
+
+
+def _check_function(call: str, function: object) -> None:
+    if not callable(function) or inspect.iscoroutinefunction(function):
+        raise TypeError(
+            f"{call} of tenure.sync needs a function that is not async: pass the function without "
+            "calling it, or use tenure.connect for async code"
+        )

@@ -1,0 +1,71 @@
+"""Cancels blocking work by raising an exception in its thread, as Ctrl-C does in the main thread.
+
+CPython raises the exception when the thread next runs Python code. In the main thread, a signal
+also ends a blocking call such as `time.sleep`. Other threads first finish such a call.
+"""
+
+import ctypes
+import signal
+import threading
+import time
+from collections.abc import Callable
+
+#: Ignored by default, so a handler that does nothing does not change the program's behaviour.
+WAKE_SIGNAL = signal.SIGURG
+
+
+class Cancelled(BaseException):
+    """Raised inside the work of `guard.run` when the lease is lost. Do not catch it. It is not an
+    `Exception`, so `except Exception` lets it pass."""
+
+
+def raise_in(thread: threading.Thread, kind: type[BaseException]) -> None:
+    """Schedules an exception in another thread."""
+    if thread.ident is None:
+        return
+    ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread.ident), ctypes.py_object(kind))
+    if thread is threading.main_thread() and signal.getsignal(WAKE_SIGNAL) is _wake:
+        signal.pthread_kill(thread.ident, WAKE_SIGNAL)
+
+
+def _wake(*_: object) -> None:
+    """Runs Python code during a blocking call, so that the scheduled exception is raised."""
+
+
+class Interruption:
+    """One call that another thread can cancel. No exception arrives after `call` has returned."""
+
+    def __init__(self) -> None:
+        self.thread = threading.current_thread()
+        self._lock = threading.Lock()
+        self._is_running = False
+        #: Set by `cancel`. Each call has its own subclass, so a nested call does not catch it.
+        self._kind: type[Cancelled] | None = None
+        is_main = self.thread is threading.main_thread()
+        if is_main and signal.getsignal(WAKE_SIGNAL) is signal.SIG_DFL:
+            signal.signal(WAKE_SIGNAL, _wake)
+
+    def call(self, work: Callable[[], None]) -> bool:
+        """Runs `work`, and returns false if it was cancelled."""
+        try:
+            try:
+                self._is_running = True
+                if self._kind is None:
+                    work()
+            finally:
+                self._is_running = False
+                # Waits for a concurrent `cancel`, and then receives its exception here.
+                with self._lock:
+                    time.sleep(0)
+        except Cancelled as error:
+            if type(error) is not self._kind:
+                raise
+        return self._kind is None
+
+    def cancel(self) -> None:
+        """Raises Cancelled in the work. Only the first call does, so that cleanup can finish."""
+        with self._lock:
+            if self._kind is None:
+                self._kind = type("Cancelled", (Cancelled,), {})
+                if self._is_running:
+                    raise_in(self.thread, self._kind)

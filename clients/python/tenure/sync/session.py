@@ -1,0 +1,113 @@
+"""The blocking session. Its methods take their signatures and documentation from the asyncio
+session, so the two cannot differ."""
+
+import asyncio
+import functools
+import weakref
+from collections.abc import Awaitable, Callable
+from ssl import SSLContext
+from typing import Concatenate, ParamSpec, Self, TypeVar
+
+from .. import guard, session, watch
+from ..holding import Holding
+from .guard import Guard, Guards
+from .runner import Runner, reject_event_loop
+from .watch import Watcher
+
+Arguments = ParamSpec("Arguments")
+Inner = TypeVar("Inner")
+Result = TypeVar("Result")
+
+
+def connect(*endpoints: str, tls: SSLContext | None = None, token: str | None = None) -> "Session":
+    """A session that all threads can share. The arguments are those of `tenure.connect`.
+
+    It connects at its first call or `with` block, and raises Unavailable there if no member can be
+    reached. It closes at the end of that block, at `close`, or when the program exits."""
+    return Session(session.connect(*endpoints, tls=tls, token=token))
+
+
+def _wrapped(
+    method: Callable[Concatenate[session.Session, Arguments], Awaitable[Inner]],
+    wrap: Callable[["Session", Inner], Result],
+) -> Callable[Concatenate["Session", Arguments], Result]:
+    """The blocking form of a method. `wrap` converts its result."""
+
+    def call(self: "Session", /, *args: Arguments.args, **kwargs: Arguments.kwargs) -> Result:
+        inner, began = self._runner.session, 0
+
+        async def work() -> Inner:
+            nonlocal began
+            began = inner.clock.now()
+            return await method(inner, *args, **kwargs)
+
+        return wrap(self, self._runner.call(work, discard=lambda result: _discard(result, began)))
+
+    functools.update_wrapper(call, method)
+    return call
+
+
+def _blocking(
+    method: Callable[Concatenate[session.Session, Arguments], Awaitable[Result]],
+) -> Callable[Concatenate["Session", Arguments], Result]:
+    """The blocking form of a method whose result needs no wrapper."""
+    return _wrapped(method, lambda _, result: result)
+
+
+def _discard(result: object, began: int) -> None:
+    """Ends a watch or the grants that an interrupted caller never received."""
+    if isinstance(result, watch.Watcher):
+        result.close()
+    for grant in result._grants if isinstance(result, Holding) else ():
+        if grant.began >= began:  # An older grant is reused, and belongs to an outer block.
+            grant.give_up("release", {})
+
+
+class Session:
+    """Created by `connect`. Thread-safe. Threads queue for a lease like any other client."""
+
+    def __init__(self, inner: session.Session) -> None:
+        self._runner = Runner(inner)
+        #: Lets `reuse` return the same wrapper.
+        self._guards: weakref.WeakValueDictionary[guard.Guard, Guard]
+        self._guards = weakref.WeakValueDictionary()
+
+    def _wrap_guard(self, inner: guard.Guard) -> Guard:
+        return self._guards.setdefault(inner, Guard(self._runner, inner))
+
+    def _wrap_guards(self, inner: guard.Guards) -> Guards:
+        return Guards(self._runner, inner, [self._wrap_guard(one) for one in inner.values()])
+
+    def _wrap_watcher(self, inner: watch.Watcher) -> Watcher:
+        return Watcher(self._runner, inner)
+
+    hold = _wrapped(session.Session.hold, _wrap_guard)
+    claim = _wrapped(session.Session.claim, _wrap_guard)
+    once = _wrapped(session.Session.once, _wrap_guard)
+    hold_all = _wrapped(session.Session.hold_all, _wrap_guards)
+    claim_all = _wrapped(session.Session.claim_all, _wrap_guards)
+    watch = _wrapped(session.Session.watch, _wrap_watcher)
+    wait = _blocking(session.Session.wait)
+    get = _blocking(session.Session.get)
+    list = _blocking(session.Session.list)
+    count = _blocking(session.Session.count)
+    history = _blocking(session.Session.history)
+    check = _blocking(session.Session.check)
+    revoke = _blocking(session.Session.revoke)
+
+    def close(self) -> None:
+        """Releases the leases, and ends the background thread. If another thread stays in a guard's
+        block for 3 s more, that lease is lost but not released, and ends at its ttl."""
+        reject_event_loop()
+        self._runner.close()
+
+    def __enter__(self) -> Self:
+        try:
+            self._runner.call(lambda: asyncio.sleep(0))  # The first call connects.
+        except BaseException:
+            self._runner.close()
+            raise
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
