@@ -76,7 +76,7 @@ async fn install_first_token(service: Arc<Service>, first: FirstToken) {
                 if pause == TRY_EVERY_MAX {
                     // Stop making clients wait for the token.
                     service.set_first_token_waits(false);
-                    if let CallResult::Reply(api::Reply::Error(why)) = done {
+                    if let CallResult::Reply(api::wire::Reply::Error(why)) = done {
                         tracing::warn!(%why, "the first operator's token (auth.first_token) is not installed yet");
                     }
                 }

@@ -43,12 +43,22 @@ impl TokenBucket {
     /// # Errors
     /// The bucket is empty. The error is the time until the next token.
     pub(crate) fn take(&mut self, rate: Rate, now: Instant) -> Result<(), Duration> {
+        self.take_many(1, rate, now)
+    }
+
+    /// Takes `count` tokens if at least one is left. Later calls wait for the deficit, so a count
+    /// above the burst can succeed, and the average rate still holds.
+    ///
+    /// # Errors
+    /// As [`TokenBucket::take`].
+    pub(crate) fn take_many(&mut self, count: u32, rate: Rate, now: Instant) -> Result<(), Duration> {
         let owed = self.full_at.map_or(Duration::ZERO, |full_at| full_at.saturating_duration_since(now));
         let owed = owed.saturating_add(rate.interval);
         let wait = owed.saturating_sub(rate.interval.saturating_mul(rate.burst));
         if !wait.is_zero() {
             return Err(wait);
         }
+        let owed = owed.saturating_add(rate.interval.saturating_mul(count.saturating_sub(1)));
         self.full_at = Some(now.checked_add(owed).ok_or(rate.interval)?);
         Ok(())
     }
@@ -57,6 +67,13 @@ impl TokenBucket {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn count_above_the_burst_delays_later_calls() {
+        let (rate, now, mut bucket) = (Rate::per_second(1, 5), Instant::now(), TokenBucket::FULL);
+        assert_eq!(bucket.take_many(16, rate, now), Ok(()));
+        assert_eq!(bucket.take(rate, now), Err(Duration::from_secs(12)));
+    }
 
     #[test]
     fn bucket_allows_its_burst_and_then_its_rate() {

@@ -48,6 +48,7 @@ fn every_route_is_described_and_every_reference_resolves() {
         "post /v1/claim",
         "get /v1/count",
         "post /v1/extend",
+        "get /v1/hello",
         "get /v1/history",
         "get /v1/leases",
         "get /v1/leases/{namespace}/{name}",
@@ -66,6 +67,7 @@ fn every_route_is_described_and_every_reference_resolves() {
         "post /v1/tokens",
         "post /v1/transfer",
         "post /v1/unpin",
+        "post /v1/upgrade",
         "get /v1/usage",
         "get /v1/wait",
         "get /v1/watch",
@@ -79,10 +81,12 @@ fn every_route_is_described_and_every_reference_resolves() {
         let pointer = reference.strip_prefix('#').unwrap();
         assert!(document.pointer(pointer).is_some(), "{reference} does not resolve");
     }
+    let mut ids = std::collections::BTreeSet::new();
     // Each call has a success response, and each response has a description.
     for (path, methods) in document["paths"].as_object().unwrap() {
         for call in methods.as_object().unwrap().values() {
             assert!(call["summary"].is_string(), "{path}");
+            assert!(ids.insert(call["operationId"].as_str().unwrap()), "{path} repeats an operation id");
             let responses = call["responses"].as_object().unwrap();
             assert!(
                 responses.keys().any(|status| ["200", "204", "101"].contains(&status.as_str())),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::{Code, Problem, Reply, Wait};
+use api::wire::{Code, Problem, Reply, Wait};
 use lease::Ttl;
 
 use super::connection::{Connection, Identity};

@@ -10,7 +10,7 @@
 
 use std::collections::BTreeMap;
 
-use api::{Call, Lease, List, Pin, Reply, Unpin};
+use api::wire::{Call, Lease, List, Pin, Reply, Unpin};
 use serde::Deserialize;
 use serde_json::json;
 

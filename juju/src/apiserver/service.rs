@@ -1,6 +1,6 @@
 //! What Juju's API needs from the server.
 
-use api::{Call, Problem, Reply, Wait};
+use api::wire::{Call, Problem, Reply, Wait};
 use lease::Role;
 
 /// The lease service, as one connection sees it. The implementation authorizes and audits every

@@ -145,17 +145,21 @@ impl Setting {
 
 /// Variables that are not settings. The program reads them, or sets them for a command that runs
 /// under a lease.
-const ENV_ELSE: [&str; 11] = [
+const ENV_ELSE: [&str; 15] = [
     "TENURE_CA",
     "TENURE_CERT",
     "TENURE_CONFIG",
     "TENURE_CREDENTIAL",
     "TENURE_ENDPOINTS",
+    "TENURE_HELD",
     "TENURE_HOLDER",
     "TENURE_KEY",
     "TENURE_LEASE",
+    "TENURE_LEASES",
     "TENURE_NAMESPACE",
+    "TENURE_SLOT",
     "TENURE_TOKEN",
+    "TENURE_TOKENS",
     "TENURE_TOKEN_FILE",
 ];
 

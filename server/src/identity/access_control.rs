@@ -178,18 +178,33 @@ impl AccessControl {
         operation: Operation,
         scope: Scope<'_>,
     ) -> Result<(), AccessDenied> {
+        self.check_all(caller, operation, &[scope])
+    }
+
+    /// Like [`AccessControl::check`], for an operation on several scopes. Each scope needs the
+    /// right, and counts against the claim rate.
+    pub(crate) fn check_all(
+        &self,
+        caller: &Caller,
+        operation: Operation,
+        scopes: &[Scope<'_>],
+    ) -> Result<(), AccessDenied> {
         if !self.is_authenticated(caller) {
             return Err(AccessDenied::Unknown);
         }
-        if let Err(denied) = authorize(&caller.principal, operation, scope) {
-            self.refuse(caller, operation, scope, "denied");
-            return Err(AccessDenied::Denied(denied));
+        for &scope in scopes {
+            if let Err(denied) = authorize(&caller.principal, operation, scope) {
+                self.refuse(caller, operation, scope, "denied");
+                return Err(AccessDenied::Denied(denied));
+            }
         }
         if let (Operation::Claim, Principal { source: Source::Token(id), claims_per_second: Some(rate), .. }) =
             (operation, &*caller.principal)
-            && let Err(again) = self.quotas.take(*id, *rate, Instant::now())
+            && let Err(again) = self.quotas.take(*id, scopes.len() as u32, *rate, Instant::now())
         {
-            self.refuse(caller, operation, scope, "over quota");
+            for &scope in scopes {
+                self.refuse(caller, operation, scope, "over quota");
+            }
             return Err(AccessDenied::RateExceeded(again));
         }
         Ok(())
@@ -228,8 +243,18 @@ impl AccessControl {
         operation: Operation,
         scope: Scope<'_>,
     ) -> Option<PendingAuditEntry> {
-        let audited = self.audit.is_some() && is_audited(operation);
-        audited.then(|| PendingAuditEntry {
+        if is_audited(operation) { self.any_audit_entry(caller, operation, scope) } else { None }
+    }
+
+    /// Starts an audit entry, even for an operation that is usually not audited. Returns `None` if
+    /// there is no audit log.
+    pub(crate) fn any_audit_entry(
+        self: &Arc<Self>,
+        caller: &Caller,
+        operation: Operation,
+        scope: Scope<'_>,
+    ) -> Option<PendingAuditEntry> {
+        self.audit.is_some().then(|| PendingAuditEntry {
             access_control: Arc::clone(self),
             principal: Arc::clone(&caller.principal),
             entry: Some(Entry::of(caller, operation, scope)),
@@ -339,10 +364,16 @@ pub(crate) struct CallPermit {
 }
 
 impl CallPermit {
+    /// Adds a description to the audit entry, if there is one.
+    pub(crate) fn about(self, what: impl ToString) -> CallPermit {
+        CallPermit { audit_entry: self.audit_entry.map(|entry| entry.about(what)), ..self }
+    }
+
     /// Writes the audit entry, if there is one, and releases the quota slot.
     pub(crate) fn finish(self, outcome: AuditOutcome, token: Option<Token>) {
         if let Some(audit_entry) = self.audit_entry {
             audit_entry.outcome(outcome, token);
         }
+        drop(self.slot);
     }
 }

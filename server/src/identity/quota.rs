@@ -17,17 +17,23 @@ const BURST_SECONDS: u32 = 5;
 pub(crate) struct Quotas(Mutex<BTreeMap<CredentialId, TokenBucket>>);
 
 impl Quotas {
-    /// Counts one claim of credential `id` against its rate.
+    /// Counts `claims` claims of credential `id` against its rate.
     ///
     /// # Errors
     /// The rate is exceeded. The error is the time until the next claim is allowed.
-    pub(crate) fn take(&self, id: CredentialId, per_second: u32, now: Instant) -> Result<(), Duration> {
+    pub(crate) fn take(
+        &self,
+        id: CredentialId,
+        claims: u32,
+        per_second: u32,
+        now: Instant,
+    ) -> Result<(), Duration> {
         let rate = Rate::per_second(per_second, per_second.saturating_mul(BURST_SECONDS));
         let mut buckets = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if !buckets.contains_key(&id) && buckets.len() >= lease::CREDENTIALS_MAX {
             buckets.retain(|_, bucket| !bucket.is_full(now));
         }
-        buckets.entry(id).or_default().take(rate, now)
+        buckets.entry(id).or_default().take_many(claims, rate, now)
     }
 }
 
@@ -38,7 +44,7 @@ mod tests {
     #[test]
     fn each_credential_gets_its_burst_and_then_its_rate() {
         let (quotas, start) = (Quotas::default(), Instant::now());
-        let take = |id, after| quotas.take(CredentialId(id), 2, start + Duration::from_millis(after));
+        let take = |id, after| quotas.take(CredentialId(id), 1, 2, start + Duration::from_millis(after));
         for _ in 0..10 {
             assert_eq!(take(1, 0), Ok(()));
         }

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use api::{Code, Reply};
+use api::wire::{Code, Reply};
 use replica::metrics::Histogram;
 
 /// The counters that all protocols of a member share.
@@ -30,6 +30,7 @@ impl RequestMetrics {
     pub(crate) fn count_errors(&self, reply: &Reply) {
         match reply {
             Reply::Error(problem) => self.count_rejection(problem.code),
+            Reply::Blocked(blocked) => self.count_rejection(blocked.problem.code),
             Reply::Bulk(steps) => steps.iter().for_each(|step| self.count_errors(step)),
             _ => {}
         }

@@ -18,18 +18,20 @@ use std::time::{Duration, Instant};
 use api::{Code, Problem};
 use axum::extract::{FromRequestParts, Request, State};
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, HeaderValue, header};
+use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::Response;
 
 use super::RouterState;
-use super::reply::problem;
+use super::reply::{problem, problem_as};
 use crate::identity::{AuthFailure, Caller, LookupRateExceeded, Principal};
 use crate::service::{Service, lookup_rate_exceeded, unauthenticated};
 use crate::tls::{Name, Role, wall_seconds};
 
 /// Paths that need no authentication. `/readyz` shows its details only to authenticated callers.
 const PUBLIC_PATHS: [&str; 3] = ["/healthz", "/readyz", "/v1/openapi.json"];
+/// The header with the id of the cluster that a request is meant for.
+static CLUSTER_HEADER: HeaderName = HeaderName::from_static("tenure-cluster");
 const SCHEME: &str = "bearer ";
 /// How long a request with an unknown token waits for the cluster's first token to be installed.
 /// This is shorter than a client's timeout for one endpoint.
@@ -86,6 +88,13 @@ pub(super) async fn authenticate(
     if is_public(request.uri().path()) {
         return next.run(request).await;
     }
+    // Checked first, because another cluster's credential would only fail as `unauthenticated`.
+    if is_misdirected(&protocols.service, request.headers()) {
+        let message = "this member is not in the cluster that Tenure-Cluster names. Nothing was done; check the \
+             endpoints, or call GET /v1/hello without the header";
+        let error = Problem::new(Code::BadRequest, message).in_field("Tenure-Cluster");
+        return problem_as(StatusCode::MISDIRECTED_REQUEST, error);
+    }
     match principal_of(&protocols.service, request.headers(), peer, presented.as_deref()).await {
         Ok(principal) => {
             let caller = protocols.service.access_control.admit(principal, peer);
@@ -108,6 +117,14 @@ pub(super) async fn authenticate(
         }
     }
     next.run(request).await
+}
+
+/// Whether the request is meant for another cluster. A connection pool or a load balancer can
+/// change servers unnoticed, so an HTTP client cannot rely on its `hello`.
+fn is_misdirected(service: &Service, headers: &HeaderMap) -> bool {
+    headers.get(&CLUSTER_HEADER).is_some_and(|id| {
+        id.to_str().ok().and_then(|id| u128::from_str_radix(id, 16).ok()) != Some(service.identity().0)
+    })
 }
 
 /// Whether a path needs no authentication.

@@ -47,8 +47,6 @@ enum Chunk {
 #[utoipa::path(
     get, path = "/v1/backup", tag = "operator",
     responses(
-        (status = 401, description = "`unauthenticated`", body = ErrorBody),
-        (status = 403, description = "`forbidden`", body = ErrorBody),
         (status = 200, description = "The backup. It is complete only if it ends with its trailer", content_type = "application/octet-stream"),
         (status = 503, description = "`overloaded` while another backup is running, `behind`, `no_leader`, `stopping`", body = ErrorBody),
     )

@@ -3,9 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::{
-    Acquire, Call, Check, Checked, Claim, Code, Count, Counted, Ending, Ends, ErrorBody, Extend, Free, Get,
-    Grant, History, Lease, List, Page, Pin, Problem, Release, Released, Reply, Revoke, Transfer, Unpin, Wait,
+use api::wire::{
+    Acquire, AnyClaim, Call, Check, Checked, Code, Count, Counted, Ends, ErrorBody, Extend, Free, Get, Grant,
+    Grants, History, Lease, List, Page, Pin, Problem, Release, Released, Reply, Revoke, Transfer, Unpin,
+    Wait,
 };
 use axum::extract::rejection::{PathRejection, QueryRejection};
 use axum::extract::{Path, Query, Request, State};
@@ -29,23 +30,28 @@ use crate::service::{
     unauthenticated,
 };
 
+/// The response to a claim: a grant for `name`, or several for `names`.
+#[derive(serde::Serialize, utoipa::ToSchema)]
+#[serde(untagged)]
+#[allow(dead_code, reason = "only the OpenAPI document uses it")]
+enum ClaimResponse {
+    One(Grant),
+    All(Grants),
+}
+
 /// Claim a free lease. If this holder and instance already hold it, extend it.
+///
+/// With `names`, all the leases are granted, or none.
 #[utoipa::path(
-    post, path = "/v1/claim", tag = "leases", request_body = Claim,
+    post, path = "/v1/claim", tag = "leases", request_body = AnyClaim,
     responses(
-        (status = 200, description = "Granted", body = Grant),
+        (status = 200, description = "Granted", body = ClaimResponse),
         (status = 400, description = "`bad_request`, `bad_name`, `bad_ttl`", body = ErrorBody),
-        (status = 401, description = "`unauthenticated`", body = ErrorBody),
-        (status = 403, description = "`forbidden`", body = ErrorBody),
-        (status = 409, description = "`held`, `cooldown`, `queued`, `full`", body = ErrorBody),
-        (status = 413, description = "`too_large`", body = ErrorBody),
-        (status = 415, description = "The content type is not application/json", body = ErrorBody),
-        (status = 503, description = "Nothing was done: `overloaded`, `late`, `behind`, `no_leader`, `stopping`, `disk_full`", body = ErrorBody),
-        (status = 504, description = "`unknown`: the command may have been applied", body = ErrorBody),
+        (status = 409, description = "`held`, `cooldown`, `queued`, `ending`, `full`, `version`", body = ErrorBody),
     )
 )]
-pub(super) async fn claim(context: RequestContext, Body(claim): Body<Claim>) -> Response {
-    answer(&context, Call::Claim(claim)).await
+pub(super) async fn claim(context: RequestContext, Body(claim): Body<AnyClaim>) -> Response {
+    answer(&context, claim.into()).await
 }
 
 /// Move a grant's deadline to at least its ttl from now.
@@ -54,13 +60,7 @@ pub(super) async fn claim(context: RequestContext, Body(claim): Body<Claim>) -> 
     responses(
         (status = 200, description = "Extended", body = Grant),
         (status = 400, description = "`bad_request`, `bad_name`, `bad_ttl`", body = ErrorBody),
-        (status = 401, description = "`unauthenticated`", body = ErrorBody),
-        (status = 403, description = "`forbidden`", body = ErrorBody),
-        (status = 409, description = "`lost`, `stale_token`, `ending`, `not_yours`", body = ErrorBody),
-        (status = 413, description = "`too_large`", body = ErrorBody),
-        (status = 415, description = "The content type is not application/json", body = ErrorBody),
-        (status = 503, description = "Nothing was done: `overloaded`, `late`, `behind`, `no_leader`, `stopping`, `disk_full`", body = ErrorBody),
-        (status = 504, description = "`unknown`: the command may have been applied", body = ErrorBody),
+        (status = 409, description = "`lost`, `stale_token`, `ending`, `not_yours`, `version`", body = ErrorBody),
     )
 )]
 pub(super) async fn extend(context: RequestContext, Body(extend): Body<Extend>) -> Response {
@@ -73,13 +73,7 @@ pub(super) async fn extend(context: RequestContext, Body(extend): Body<Extend>) 
     responses(
         (status = 200, description = "Released", body = Released),
         (status = 400, description = "`bad_request`, `bad_name`", body = ErrorBody),
-        (status = 401, description = "`unauthenticated`", body = ErrorBody),
-        (status = 403, description = "`forbidden`", body = ErrorBody),
-        (status = 409, description = "`lost`, `stale_token`, `not_yours`", body = ErrorBody),
-        (status = 413, description = "`too_large`", body = ErrorBody),
-        (status = 415, description = "The content type is not application/json", body = ErrorBody),
-        (status = 503, description = "Nothing was done: `overloaded`, `late`, `behind`, `no_leader`, `stopping`, `disk_full`", body = ErrorBody),
-        (status = 504, description = "`unknown`: the command may have been applied", body = ErrorBody),
+        (status = 409, description = "`lost`, `stale_token`, `not_yours`, `version`", body = ErrorBody),
     )
 )]
 pub(super) async fn release(context: RequestContext, Body(release): Body<Release>) -> Response {
@@ -108,9 +102,6 @@ pub(super) struct ReadOptions {
     responses(
         (status = 200, description = "The lease", body = Lease),
         (status = 400, description = "`bad_name`, `bad_request`", body = ErrorBody),
-        (status = 401, description = "`unauthenticated`", body = ErrorBody),
-        (status = 403, description = "`forbidden`", body = ErrorBody),
-        (status = 503, description = "`overloaded`, `behind`, `no_leader`, `stopping`", body = ErrorBody),
     )
 )]
 pub(super) async fn get(
@@ -139,9 +130,6 @@ pub(super) async fn get_unnamed(context: RequestContext, Path(namespace): Path<S
     responses(
         (status = 200, description = "A page", body = Page),
         (status = 400, description = "`bad_request`, `bad_name`", body = ErrorBody),
-        (status = 401, description = "`unauthenticated`", body = ErrorBody),
-        (status = 403, description = "`forbidden`", body = ErrorBody),
-        (status = 503, description = "`overloaded`, `behind`, `no_leader`, `stopping`", body = ErrorBody),
     )
 )]
 pub(super) async fn list(context: RequestContext, uri: Uri) -> Response {
@@ -154,9 +142,6 @@ pub(super) async fn list(context: RequestContext, uri: Uri) -> Response {
     responses(
         (status = 200, description = "The count", body = Counted),
         (status = 400, description = "`bad_request`, `bad_name`", body = ErrorBody),
-        (status = 401, description = "`unauthenticated`", body = ErrorBody),
-        (status = 403, description = "`forbidden`", body = ErrorBody),
-        (status = 503, description = "`overloaded`, `behind`, `no_leader`, `stopping`", body = ErrorBody),
     )
 )]
 pub(super) async fn count(context: RequestContext, uri: Uri) -> Response {
@@ -169,10 +154,7 @@ pub(super) async fn count(context: RequestContext, uri: Uri) -> Response {
     responses(
         (status = 200, description = "The lease is free", body = Free),
         (status = 400, description = "`bad_request`, `bad_name`, `index_ahead`", body = ErrorBody),
-        (status = 401, description = "`unauthenticated`", body = ErrorBody),
-        (status = 403, description = "`forbidden`", body = ErrorBody),
         (status = 409, description = "`still_held`", body = ErrorBody),
-        (status = 503, description = "`overloaded`, `behind`, `no_leader`, `stopping`", body = ErrorBody),
     )
 )]
 pub(super) async fn wait(
@@ -197,13 +179,7 @@ pub(super) async fn wait(
     responses(
         (status = 200, description = "Granted", body = Grant),
         (status = 400, description = "`bad_request`, `bad_name`, `bad_ttl`", body = ErrorBody),
-        (status = 401, description = "`unauthenticated`", body = ErrorBody),
-        (status = 403, description = "`forbidden`", body = ErrorBody),
-        (status = 409, description = "`still_held`, `queued`, `full`", body = ErrorBody),
-        (status = 413, description = "`too_large`", body = ErrorBody),
-        (status = 415, description = "The content type is not application/json", body = ErrorBody),
-        (status = 503, description = "Nothing was done: `overloaded`, `late`, `behind`, `no_leader`, `stopping`, `disk_full`", body = ErrorBody),
-        (status = 504, description = "`unknown`: the command may have been applied", body = ErrorBody),
+        (status = 409, description = "`still_held`, `cooldown`, `queued`, `ending`, `full`, `version`", body = ErrorBody),
     )
 )]
 pub(super) async fn acquire(
@@ -273,28 +249,30 @@ impl Drop for CancelGuard {
     responses(
         (status = 200, description = "Transferred: the grant of that token has ended", body = Released),
         (status = 400, description = "`bad_request`, `bad_name`, `bad_ttl`", body = ErrorBody),
-        (status = 401, description = "`unauthenticated`", body = ErrorBody),
-        (status = 403, description = "`forbidden`", body = ErrorBody),
         (status = 409, description = "`not_waiting`, `lost`, `ending`, `not_yours`", body = ErrorBody),
-        (status = 503, description = "Nothing was done: `overloaded`, `late`, `behind`, `no_leader`, `stopping`, `disk_full`", body = ErrorBody),
-        (status = 504, description = "`unknown`: the command may have been applied", body = ErrorBody),
     )
 )]
 pub(super) async fn transfer(context: RequestContext, Body(transfer): Body<Transfer>) -> Response {
     answer(&context, Call::Transfer(transfer)).await
 }
 
+/// The response to a revoke.
+#[derive(utoipa::ToSchema)]
+#[allow(dead_code, reason = "only the OpenAPI document uses it")]
+struct RevokeResponse {
+    /// The grant's token.
+    token: String,
+    /// When the grant ends at the latest, in milliseconds from now. Absent if it has ended.
+    remaining_ms: Option<u64>,
+}
+
 /// Revoke a grant. It can no longer be extended and ends at its deadline, or at once with `now`.
 #[utoipa::path(
     post, path = "/v1/revoke", tag = "operator", request_body = Revoke,
     responses(
-        (status = 200, description = "The grant ends at its deadline. With `now`, it has ended and only `token` is returned", body = Ending),
+        (status = 200, description = "The grant ends at its deadline. With `now`, it has ended and only `token` is returned", body = RevokeResponse),
         (status = 400, description = "`bad_request`, `bad_name`, `bad_ttl`", body = ErrorBody),
-        (status = 401, description = "`unauthenticated`", body = ErrorBody),
-        (status = 403, description = "`forbidden`", body = ErrorBody),
         (status = 409, description = "`lost`, `not_yours`", body = ErrorBody),
-        (status = 503, description = "Nothing was done: `overloaded`, `late`, `behind`, `no_leader`, `stopping`, `disk_full`", body = ErrorBody),
-        (status = 504, description = "`unknown`: the command may have been applied", body = ErrorBody),
     )
 )]
 pub(super) async fn revoke(context: RequestContext, Body(revoke): Body<Revoke>) -> Response {
@@ -307,11 +285,7 @@ pub(super) async fn revoke(context: RequestContext, Body(revoke): Body<Revoke>) 
     responses(
         (status = 204, description = "The lease is pinned"),
         (status = 400, description = "`bad_request`, `bad_name`", body = ErrorBody),
-        (status = 401, description = "`unauthenticated`", body = ErrorBody),
-        (status = 403, description = "`forbidden`", body = ErrorBody),
         (status = 409, description = "`full`: the lease already has 16 pins", body = ErrorBody),
-        (status = 503, description = "Nothing was done: `overloaded`, `late`, `behind`, `no_leader`, `stopping`, `disk_full`", body = ErrorBody),
-        (status = 504, description = "`unknown`: the command may have been applied", body = ErrorBody),
     )
 )]
 pub(super) async fn pin(context: RequestContext, Body(pin): Body<Pin>) -> Response {
@@ -324,10 +298,6 @@ pub(super) async fn pin(context: RequestContext, Body(pin): Body<Pin>) -> Respon
     responses(
         (status = 204, description = "The pin no longer exists"),
         (status = 400, description = "`bad_request`, `bad_name`", body = ErrorBody),
-        (status = 401, description = "`unauthenticated`", body = ErrorBody),
-        (status = 403, description = "`forbidden`", body = ErrorBody),
-        (status = 503, description = "Nothing was done: `overloaded`, `late`, `behind`, `no_leader`, `stopping`, `disk_full`", body = ErrorBody),
-        (status = 504, description = "`unknown`: the command may have been applied", body = ErrorBody),
     )
 )]
 pub(super) async fn unpin(context: RequestContext, Body(unpin): Body<Unpin>) -> Response {
@@ -340,9 +310,6 @@ pub(super) async fn unpin(context: RequestContext, Body(unpin): Body<Unpin>) -> 
     responses(
         (status = 200, description = "The ended grants", body = Ends),
         (status = 400, description = "`bad_request`, `bad_name`", body = ErrorBody),
-        (status = 401, description = "`unauthenticated`", body = ErrorBody),
-        (status = 403, description = "`forbidden`", body = ErrorBody),
-        (status = 503, description = "`overloaded`, `behind`, `no_leader`, `stopping`", body = ErrorBody),
     )
 )]
 pub(super) async fn history(context: RequestContext, uri: Uri) -> Response {
@@ -355,11 +322,8 @@ pub(super) async fn history(context: RequestContext, uri: Uri) -> Response {
     responses(
         (status = 200, description = "The token is current", body = Checked),
         (status = 400, description = "`bad_request`, `bad_name`", body = ErrorBody),
-        (status = 401, description = "`unauthenticated`", body = ErrorBody),
-        (status = 403, description = "`forbidden`", body = ErrorBody),
         (status = 409, description = "Not current: `not_yours` for a token of another lease, `stale_token` if there is a newer \
              grant, otherwise `lost`", body = ErrorBody),
-        (status = 503, description = "`overloaded`, `behind`, `no_leader`, `stopping`", body = ErrorBody),
     )
 )]
 pub(super) async fn check(context: RequestContext, uri: Uri) -> Response {
@@ -372,7 +336,14 @@ pub(super) async fn no_query(request: Request, next: Next) -> Response {
     let uri = request.uri();
     let takes_one = matches!(
         uri.path(),
-        "/v1/leases" | "/v1/count" | "/v1/wait" | "/v1/history" | "/v1/check" | "/v1/watch" | "/v1/queue"
+        "/v1/leases"
+            | "/v1/count"
+            | "/v1/wait"
+            | "/v1/history"
+            | "/v1/check"
+            | "/v1/watch"
+            | "/v1/queue"
+            | "/v1/hello"
     );
     let introspects = uri.path().strip_prefix("/introspection").unwrap_or(uri.path());
     let takes_one = takes_one || matches!(introspects, "/leases" | "/leases/revoke");
@@ -410,7 +381,7 @@ pub(super) async fn not_found(uri: Uri) -> Response {
 pub(super) async fn method_not_allowed(method: Method, uri: Uri) -> Response {
     let takes = match uri.path() {
         "/v1/claim" | "/v1/extend" | "/v1/release" | "/v1/acquire" | "/v1/transfer" | "/v1/revoke"
-        | "/v1/pin" | "/v1/unpin" => Method::POST,
+        | "/v1/pin" | "/v1/unpin" | "/v1/upgrade" => Method::POST,
         _ => Method::GET,
     };
     let message = format!("{} does not take {method}: use {takes}", clean(uri.path()));

@@ -16,10 +16,7 @@ use crate::identity::Source;
     responses(
         (status = 200, description = "The queue", body = LeaseQueue),
         (status = 400, description = "`bad_request`, `bad_name`", body = ErrorBody),
-        (status = 401, description = "`unauthenticated`", body = ErrorBody),
-        (status = 403, description = "`forbidden`", body = ErrorBody),
         (status = 404, description = "`not_found`: the leader's version lacks this call", body = ErrorBody),
-        (status = 503, description = "`overloaded`, `behind`, `no_leader`, `stopping`", body = ErrorBody),
     )
 )]
 pub(super) async fn queue(context: RequestContext, uri: Uri) -> Response {
@@ -34,8 +31,6 @@ pub(super) async fn queue(context: RequestContext, uri: Uri) -> Response {
     get, path = "/v1/usage", tag = "leases",
     responses(
         (status = 200, description = "The namespaces that the caller may read", body = NamespacesInUse),
-        (status = 401, description = "`unauthenticated`", body = ErrorBody),
-        (status = 403, description = "`forbidden`", body = ErrorBody),
     )
 )]
 pub(super) async fn usage(context: RequestContext) -> Response {
@@ -47,7 +42,6 @@ pub(super) async fn usage(context: RequestContext) -> Response {
     get, path = "/v1/whoami", tag = "member",
     responses(
         (status = 200, description = "The caller's identity", body = CallerIdentity),
-        (status = 401, description = "`unauthenticated`", body = ErrorBody),
     )
 )]
 pub(super) async fn whoami(context: RequestContext) -> Json<CallerIdentity> {

@@ -7,7 +7,8 @@
 
 use std::convert::Infallible;
 
-use api::{Call, Code, ErrorBody, Get, Problem, Reply, is_model_uuid};
+use api::is_model_uuid;
+use api::wire::{Call, Code, Get, Problem, Reply};
 use axum::body::{Body, Bytes};
 use axum::extract::{Query, Request, State};
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
@@ -35,8 +36,6 @@ const REVOKED_WITHIN_MS: u64 = 15_000;
     get, path = "/depengine", tag = "member",
     responses(
         (status = 200, description = "The report", content_type = "text/plain"),
-        (status = 401, description = "`unauthenticated`", body = ErrorBody),
-        (status = 403, description = "`forbidden`", body = ErrorBody),
     )
 )]
 pub(super) async fn depengine(State(protocols): State<RouterState>, context: RequestContext) -> Response {
@@ -53,8 +52,6 @@ pub(super) async fn depengine(State(protocols): State<RouterState>, context: Req
     get, path = "/metrics", tag = "member",
     responses(
         (status = 200, description = "The metrics", content_type = "text/plain"),
-        (status = 401, description = "`unauthenticated`", body = ErrorBody),
-        (status = 403, description = "`forbidden`", body = ErrorBody),
     )
 )]
 pub(super) async fn metrics(State(protocols): State<RouterState>, context: RequestContext) -> Response {
@@ -75,9 +72,6 @@ pub(super) async fn metrics(State(protocols): State<RouterState>, context: Reque
     ),
     responses(
         (status = 200, description = "The leases", content_type = "text/plain"),
-        (status = 400, description = "`bad_request`", body = ErrorBody),
-        (status = 401, description = "`unauthenticated`", body = ErrorBody),
-        (status = 403, description = "`forbidden`", body = ErrorBody),
     )
 )]
 pub(super) async fn leases(context: RequestContext, uri: Uri) -> Response {
@@ -129,7 +123,7 @@ fn pairs(uri: &Uri) -> Result<Vec<(String, String)>, Problem> {
 
 /// Revoke a Juju lease immediately. The parameters may be in a form body or in the query.
 #[utoipa::path(
-    post, path = "/leases/revoke", tag = "operator",
+    post, path = "/leases/revoke", operation_id = "revoke_juju_lease", tag = "operator",
     params(
         ("model" = String, Query, description = "The model's UUID"),
         ("lease" = Option<String>, Query, description = "The application, or the entity of a singular lease (default: the model)"),
@@ -137,12 +131,8 @@ fn pairs(uri: &Uri) -> Result<Vec<(String, String)>, Problem> {
     ),
     responses(
         (status = 200, description = "The lease was revoked", content_type = "text/plain"),
-        (status = 400, description = "A parameter is missing, or the lease is not held", content_type = "text/plain"),
-        (status = 401, description = "`unauthenticated`", body = ErrorBody),
-        (status = 403, description = "`forbidden`", body = ErrorBody),
+        (status = 400, description = "A parameter is missing, or the lease is not held", content((String = "text/plain"), (api::ErrorBody = "application/json"))),
         (status = 405, description = "The method is not POST", content_type = "text/plain"),
-        (status = 503, description = "Nothing was done: `overloaded`, `late`, `behind`, `no_leader`, `stopping`, `disk_full`", body = ErrorBody),
-        (status = 504, description = "`unknown`: it may have been done", body = ErrorBody),
     )
 )]
 pub(super) async fn revoke(context: RequestContext, uri: Uri, headers: HeaderMap, body: Bytes) -> Response {
@@ -164,7 +154,7 @@ pub(super) async fn revoke(context: RequestContext, uri: Uri, headers: HeaderMap
 /// Rejects methods other than POST with Juju's message.
 pub(super) async fn revoke_is_a_post(method: Method, _: Request) -> Response {
     let words = format!("revoking a lease requires a POST request, got \"{}\"", clean(method.as_str()));
-    text_response(StatusCode::METHOD_NOT_ALLOWED, &words)
+    ([(header::ALLOW, "POST")], text_response(StatusCode::METHOD_NOT_ALLOWED, &words)).into_response()
 }
 
 /// A response with one line of plain text.

@@ -135,7 +135,7 @@ fn check_depth(text: &str) -> Result<(), Problem> {
 
 #[cfg(test)]
 mod tests {
-    use api::{Claim, ClientFrame, Extend};
+    use api::wire::{Claim, ClientFrame, Extend};
     use proptest::prelude::*;
 
     use super::*;

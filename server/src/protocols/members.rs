@@ -1,6 +1,6 @@
 //! HTTP handlers for cluster membership.
 
-use api::{Call, ChangeMembers, ErrorBody, Members};
+use api::wire::{Call, ChangeMembers, ErrorBody, Members, Upgrade, Upgraded};
 use axum::http::Uri;
 use axum::response::Response;
 
@@ -10,13 +10,9 @@ use super::http::{ReadOptions, answer, answer_query};
 
 /// List the members as the leader sees them. With `stale`, return this member's local view.
 #[utoipa::path(
-    get, path = "/v1/members", tag = "member", params(ReadOptions),
+    get, path = "/v1/members", operation_id = "list_members", tag = "member", params(ReadOptions),
     responses(
         (status = 200, description = "By id", body = Members),
-        (status = 400, description = "`bad_request`", body = ErrorBody),
-        (status = 401, description = "`unauthenticated`", body = ErrorBody),
-        (status = 403, description = "`forbidden`", body = ErrorBody),
-        (status = 503, description = "`no_leader`, `stopping`", body = ErrorBody),
     )
 )]
 pub(super) async fn list(context: RequestContext, uri: Uri) -> Response {
@@ -26,17 +22,25 @@ pub(super) async fn list(context: RequestContext, uri: Uri) -> Response {
 
 /// Change the cluster's membership. Any member accepts this request.
 #[utoipa::path(
-    post, path = "/v1/members", tag = "operator", request_body = ChangeMembers,
+    post, path = "/v1/members", operation_id = "change_members", tag = "operator", request_body = ChangeMembers,
     responses(
         (status = 200, description = "The members after the change", body = Members),
-        (status = 400, description = "`bad_request`", body = ErrorBody),
-        (status = 401, description = "`unauthenticated`", body = ErrorBody),
-        (status = 403, description = "`forbidden`", body = ErrorBody),
         (status = 409, description = "`members`: the change would break a rule, which the message names", body = ErrorBody),
-        (status = 503, description = "Nothing was done: `no_leader`, `stopping`", body = ErrorBody),
         (status = 504, description = "`unknown`: the change may have been applied; list the members to check", body = ErrorBody),
     )
 )]
 pub(super) async fn change(context: RequestContext, Body(change): Body<ChangeMembers>) -> Response {
     answer(&context, Call::Members(change)).await
+}
+
+/// Raise the cluster version. Older programs cannot be members afterwards.
+#[utoipa::path(
+    post, path = "/v1/upgrade", tag = "operator", request_body = Upgrade,
+    responses(
+        (status = 200, description = "The cluster version after the upgrade", body = Upgraded),
+        (status = 409, description = "`members`: a member is too old, or did not respond; `version`", body = ErrorBody),
+    )
+)]
+pub(super) async fn upgrade(context: RequestContext, Body(upgrade): Body<Upgrade>) -> Response {
+    answer(&context, Call::Upgrade(upgrade)).await
 }

@@ -8,6 +8,7 @@ pub(crate) mod connection_admission;
 mod dashboard;
 pub(crate) mod handshake;
 pub(crate) mod health;
+mod hello;
 mod http;
 mod inspect;
 mod introspection;
@@ -83,6 +84,8 @@ pub(crate) fn router(protocols: RouterState, names: origin::AllowedHosts) -> Rou
         .route("/v1/status", get(status::status))
         .route("/v1/wait", get(http::wait))
         .route("/v1/members", get(members::list).post(members::change))
+        .route("/v1/upgrade", post(members::upgrade))
+        .route("/v1/hello", get(hello::hello))
         .route("/v1/tokens", get(tokens::list).post(tokens::change))
         .route("/v1/namespaces", get(tokens::namespaces).post(tokens::change_namespace))
         .route("/v1/session", get(session::session))

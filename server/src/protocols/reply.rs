@@ -1,6 +1,6 @@
 //! Converts replies and problems to HTTP responses.
 
-use api::{Code, ErrorBody, Problem, Reply};
+use api::wire::{Code, ErrorBody, Grants, Problem, Reply};
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
@@ -22,7 +22,11 @@ pub(super) fn reply(reply: Reply) -> Response {
         Reply::Checked(checked) => Json(checked).into_response(),
         Reply::Done => StatusCode::NO_CONTENT.into_response(),
         Reply::Error(error) => problem(error),
-        Reply::Welcome(_) | Reply::Bulk(_) | Reply::Watching(_) | Reply::Cancelled => {
+        Reply::Blocked(blocked) => error_response(status_of(&blocked.problem), &blocked.problem, &blocked),
+        Reply::Grants(grants) => Json(Grants { grants }).into_response(),
+        Reply::Welcome(welcome) => Json(welcome).into_response(),
+        Reply::Upgraded(upgraded) => Json(upgraded).into_response(),
+        Reply::Bulk(_) | Reply::Watching(_) | Reply::Cancelled => {
             debug_assert!(false, "this reply exists only in sessions");
             problem(Problem::new(Code::NotFound, "this reply exists only in sessions"))
         }
@@ -36,15 +40,27 @@ pub(super) fn json_or_problem(result: Result<impl serde::Serialize, Problem>) ->
 
 /// The HTTP response for a problem, with the status of its code.
 pub(super) fn problem(error: Problem) -> Response {
-    let status = StatusCode::from_u16(error.code.status()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-    problem_as(status, error)
+    problem_as(status_of(&error), error)
+}
+
+fn status_of(error: &Problem) -> StatusCode {
+    StatusCode::from_u16(error.code.status()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR)
 }
 
 /// The HTTP response for a problem, with a more specific status than its code has.
 pub(super) fn problem_as(status: StatusCode, error: Problem) -> Response {
+    error_response(status, &error, &error)
+}
+
+/// The response for `error`, with `fields` as its JSON.
+fn error_response(status: StatusCode, error: &Problem, fields: &impl serde::Serialize) -> Response {
+    #[derive(serde::Serialize)]
+    struct Body<T> {
+        error: T,
+    }
     let retry_after = error.retry_after_ms.map(|millis| HeaderValue::from(millis.div_ceil(1_000)));
     // The code is attached for the metrics, which `overflow::guard` updates.
-    let mut response = (status, Extension(error.code), Json(ErrorBody { error })).into_response();
+    let mut response = (status, Extension(error.code), Json(Body { error: fields })).into_response();
     if let Some(seconds) = retry_after {
         response.headers_mut().insert(header::RETRY_AFTER, seconds);
     }
@@ -53,7 +69,7 @@ pub(super) fn problem_as(status: StatusCode, error: Problem) -> Response {
 
 /// The HTTP/1.1 response for a problem, as text, for a connection that never reaches the router.
 pub(super) fn raw_problem(error: Problem) -> String {
-    let status = StatusCode::from_u16(error.code.status()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+    let status = status_of(&error);
     let retry = error.retry_after_ms.map(|millis| format!("retry-after: {}\r\n", millis.div_ceil(1_000)));
     let body = serde_json::to_string(&ErrorBody { error }).unwrap_or_default();
     let headers = format!("{}content-length: {}", retry.unwrap_or_default(), body.len());

@@ -1,6 +1,6 @@
 //! The HTTP handler for the cluster's overview, and this member's answers to the other members.
 
-use api::{ClusterStatus, ErrorBody};
+use api::ClusterStatus;
 use axum::extract::State;
 use axum::response::Response;
 use tokio::sync::mpsc::Receiver;
@@ -22,9 +22,6 @@ use crate::service::PeerQuery;
     get, path = "/v1/status", tag = "member",
     responses(
         (status = 200, description = "The overview, whatever the cluster's health", body = ClusterStatus),
-        (status = 401, description = "`unauthenticated`", body = ErrorBody),
-        (status = 403, description = "`forbidden`", body = ErrorBody),
-        (status = 503, description = "`overloaded`", body = ErrorBody),
     )
 )]
 pub(super) async fn status(State(protocols): State<RouterState>, context: RequestContext) -> Response {

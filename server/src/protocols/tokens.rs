@@ -1,6 +1,6 @@
 //! HTTP handlers for client tokens and namespace settings.
 
-use api::{Call, ChangeNamespaces, ChangeTokens, ErrorBody, Namespaces, Tokens};
+use api::wire::{Call, ChangeNamespaces, ChangeTokens, ErrorBody, Namespaces, Tokens};
 use axum::response::Response;
 
 use super::authentication::RequestContext;
@@ -9,12 +9,9 @@ use super::http::answer;
 
 /// List the client tokens, without their secrets.
 #[utoipa::path(
-    get, path = "/v1/tokens", tag = "operator",
+    get, path = "/v1/tokens", operation_id = "list_tokens", tag = "operator",
     responses(
         (status = 200, description = "By id", body = Tokens),
-        (status = 401, description = "`unauthenticated`", body = ErrorBody),
-        (status = 403, description = "`forbidden`", body = ErrorBody),
-        (status = 503, description = "`overloaded`, `behind`, `no_leader`, `stopping`", body = ErrorBody),
     )
 )]
 pub(super) async fn list(context: RequestContext) -> Response {
@@ -23,16 +20,13 @@ pub(super) async fn list(context: RequestContext) -> Response {
 
 /// Create, revoke or forget a token. The caller generates the secret and sends only its hash.
 #[utoipa::path(
-    post, path = "/v1/tokens", tag = "operator", request_body = ChangeTokens,
+    post, path = "/v1/tokens", operation_id = "change_tokens", tag = "operator", request_body = ChangeTokens,
     responses(
         (status = 200, description = "The tokens after the change", body = Tokens),
         (status = 400, description = "`bad_request`, `bad_name`", body = ErrorBody),
-        (status = 401, description = "`unauthenticated`", body = ErrorBody),
-        (status = 403, description = "`forbidden`", body = ErrorBody),
         (status = 404, description = "`not_found`: there is no such token", body = ErrorBody),
         (status = 409, description = "`conflict`: a different token has that id; `members`: a member is too old to support tokens; \
              `version`", body = ErrorBody),
-        (status = 503, description = "Nothing was done: `no_leader`, `stopping`", body = ErrorBody),
         (status = 504, description = "`unknown`: the change may have been applied; list the tokens to check", body = ErrorBody),
     )
 )]
@@ -45,9 +39,6 @@ pub(super) async fn change(context: RequestContext, Body(change): Body<ChangeTok
     get, path = "/v1/namespaces", tag = "operator",
     responses(
         (status = 200, description = "By name", body = Namespaces),
-        (status = 401, description = "`unauthenticated`", body = ErrorBody),
-        (status = 403, description = "`forbidden`", body = ErrorBody),
-        (status = 503, description = "`overloaded`, `behind`, `no_leader`, `stopping`", body = ErrorBody),
     )
 )]
 pub(super) async fn namespaces(context: RequestContext) -> Response {
@@ -60,10 +51,7 @@ pub(super) async fn namespaces(context: RequestContext) -> Response {
     responses(
         (status = 200, description = "The namespaces after the change", body = Namespaces),
         (status = 400, description = "`bad_request`, `bad_name`", body = ErrorBody),
-        (status = 401, description = "`unauthenticated`", body = ErrorBody),
-        (status = 403, description = "`forbidden`", body = ErrorBody),
         (status = 409, description = "`version`", body = ErrorBody),
-        (status = 503, description = "Nothing was done: `no_leader`, `stopping`", body = ErrorBody),
         (status = 504, description = "`unknown`: the change may have been applied; list the namespaces to check", body = ErrorBody),
     )
 )]

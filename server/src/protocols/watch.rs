@@ -48,10 +48,7 @@ const KEEP_ALIVE: Duration = Duration::from_secs(15);
     responses(
         (status = 200, description = "A stream: `id` is the revision, `event` what happened, `data` the event", body = Event, content_type = "text/event-stream"),
         (status = 400, description = "`bad_request`, `bad_name`, `index_ahead`", body = ErrorBody),
-        (status = 401, description = "`unauthenticated`", body = ErrorBody),
-        (status = 403, description = "`forbidden`", body = ErrorBody),
         (status = 410, description = "`compacted`: list again, and watch after the revision of the list's first page", body = ErrorBody),
-        (status = 503, description = "`overloaded`, `behind`, `no_leader`, `stopping`", body = ErrorBody),
     )
 )]
 pub(super) async fn watch(
@@ -100,7 +97,7 @@ async fn begin(
     match tokio::time::timeout(BEGINS_WITHIN, begun).await {
         Ok(Ok(CallResult::Watching(Ok(_)))) => {}
         Ok(Ok(done)) => match done.reply(&mut rand::random) {
-            api::Reply::Error(error) => return Err(error),
+            api::wire::Reply::Error(error) => return Err(error),
             _ => return Err(unanswered(false)),
         },
         Ok(Err(_)) | Err(_) => return Err(unanswered(false)),

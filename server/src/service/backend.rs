@@ -5,9 +5,9 @@ use std::time::Duration;
 use lease::{Claim, Key, Revision, Table, Token, Ttl};
 use replica::metrics::{GrantAge, Metrics};
 use replica::{
-    Age, Answer, EventPage, FrozenState, Handle, MemberChange, MemberChangeError, MemberView, Proposal, Read,
-    Reading, ReplyFn, ResponseFuture, Status, Unavailable, WaitId, WaitOutcome, WaiterView, Wake, WatchError,
-    WatchTarget,
+    Age, Answer, EventPage, FrozenState, Handle, MemberChange, MemberChangeError, MemberView, PoolRequest,
+    Proposal, Read, Reading, ReplyFn, ResponseFuture, Status, Unavailable, WaitId, WaitOutcome, WaiterView,
+    Wake, WatchError, WatchTarget,
 };
 
 /// A replica as the service sees it.
@@ -24,6 +24,8 @@ pub(crate) trait Backend: Send + Sync + 'static {
     fn wait(&self, key: Key, after: Option<Revision>, reply: ReplyFn<WaitOutcome>) -> Ticket;
     /// As [`Handle::acquire`].
     fn acquire(&self, claim: Claim, reply: ReplyFn<Answer>) -> Ticket;
+    /// As [`Handle::acquire_slot`].
+    fn acquire_slot(&self, claim: Claim, pool: PoolRequest, reply: ReplyFn<Answer>) -> Ticket;
     /// As [`Handle::give_up`].
     fn give_up(&self, ticket: Ticket);
     /// As [`Handle::leave`].
@@ -131,6 +133,10 @@ impl Backend for Handle {
 
     fn acquire(&self, claim: Claim, reply: ReplyFn<Answer>) -> Ticket {
         Ticket::Replica(Handle::acquire(self, claim, reply))
+    }
+
+    fn acquire_slot(&self, claim: Claim, pool: PoolRequest, reply: ReplyFn<Answer>) -> Ticket {
+        Ticket::Replica(Handle::acquire_slot(self, claim, pool, reply))
     }
 
     fn give_up(&self, ticket: Ticket) {

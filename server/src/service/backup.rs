@@ -7,7 +7,7 @@ use lease::{DEADLINE_DEFAULT, Ttl};
 use replica::{FrozenState, Read, Unavailable};
 use tokio::sync::oneshot;
 
-use super::{Service, responses, stopping, unanswered};
+use super::{Service, stopping, unanswered, unavailable};
 use crate::admission::Permit;
 
 /// Maximum concurrent backups. Each backup keeps a frozen copy of the whole table in memory, while
@@ -25,7 +25,7 @@ impl Service {
         }
         self.backups.enter().ok_or_else(|| {
             let why = Unavailable::Overloaded { retry_after: Ttl::from_millis(5_000) };
-            responses::unavailable(why, rand::random())
+            unavailable::unavailable(why, rand::random())
         })
     }
 
@@ -44,7 +44,7 @@ impl Service {
         passed
             .await
             .map_err(|_| unanswered(false))?
-            .map_err(|why| responses::unavailable(why, rand::random()))
+            .map_err(|why| unavailable::unavailable(why, rand::random()))
     }
 
     /// Freezes the local state. Call [`Service::barrier`] first to ensure that it is current.

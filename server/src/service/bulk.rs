@@ -3,11 +3,11 @@
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 
-use api::{Code, Problem, Step};
+use api::wire::{Code, Problem, Step};
 use lease::FRAME_OPERATIONS_MAX;
 
 use super::responder::{AuditedResponder, TimedResponder};
-use super::{CallResult, Responder, Service, prepare, responses, rights};
+use super::{CallResult, Responder, Service, prepare, rights, unavailable};
 use crate::identity::{self, AuditOutcome, Caller, Scope};
 
 /// Starts all steps of a bulk call. An invalid step fails without affecting the others.
@@ -34,7 +34,7 @@ pub(super) fn begin(service: &Service, caller: &Arc<Caller>, steps: Vec<Step>, r
             let audit_entry = audit_entry.about(format_args!("a bulk call of {} claims", steps.len()));
             audit_entry.outcome(AuditOutcome::Refused(Code::Overloaded.as_str()), None);
         }
-        return responder.reject(responses::overloaded(after, rand::random()));
+        return responder.reject(unavailable::overloaded(after, rand::random()));
     }
     let results = steps.iter().map(|_| None).collect();
     let collector =
@@ -45,7 +45,7 @@ pub(super) fn begin(service: &Service, caller: &Arc<Caller>, steps: Vec<Step>, r
         let responder = StepResponder { collector: Arc::clone(&collector), index };
         let (operation, scope) = rights::operation_of_step(&step);
         let responder = match service.permit(caller, operation, scope) {
-            Ok(permit) => AuditedResponder::new(permit, responder),
+            Ok(permit) => AuditedResponder::new(service.describe_step(caller, permit, &step), responder),
             Err(problem) => {
                 responder.reject(problem);
                 continue;

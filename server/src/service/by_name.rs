@@ -10,7 +10,7 @@
 //! decides the outcome. An extend of an ended grant fails as `lost`, and a claim with an old seq as
 //! `late`. Neither has an effect, so the caller can select again after a read barrier.
 
-use api::{Call, Claim, Extend};
+use api::wire::{Call, Claim, Extend};
 use lease::{Holder, LeaseView};
 
 use super::{Service, parse};
@@ -45,7 +45,7 @@ impl Service {
                 token,
                 instance: Some(BY_NAME),
                 ttl_ms: Some(claim.ttl_ms),
-                deadline_ms: None,
+                ..Extend::default()
             }),
             Some(OwnGrant::Ended { seq }) => Call::Claim(claim.with_seq(seq.saturating_add(1))),
             None => Call::Claim(claim.with_seq(1)),
@@ -110,7 +110,7 @@ impl OwnGrant {
 mod tests {
     use std::sync::Arc;
 
-    use api::Reply;
+    use api::wire::Reply;
     use lease::Ttl;
 
     use super::*;
@@ -166,11 +166,11 @@ mod tests {
         let mut newest = grant.token;
         for expected in 2..5 {
             bench.fake.pass(Ttl::from_millis(5_001));
-            let ends = Call::Release(api::Release {
+            let ends = Call::Release(api::wire::Release {
                 namespace: "n".into(),
                 name: "mysql".into(),
                 token: newest,
-                ..api::Release::default()
+                ..api::wire::Release::default()
             });
             assert!(matches!(bench.ask(ends), Reply::Error(_)), "it has expired");
             let call = bench.call("mysql/0");

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use api::{Problem, Reply, Stale};
+use api::wire::{Problem, Reply, Stale};
 use lease::{
     Credential, CredentialId, End, GrantView, Key, LeaseView, Namespace, NamespaceSettings, Refusal,
     Revision, Token,
@@ -22,6 +22,15 @@ pub(crate) enum CallResult {
     Answered {
         /// The request.
         request: LeaseRequest,
+        /// The response.
+        answer: Answer,
+    },
+    /// The replica's response to a claim of several leases.
+    ClaimedAll {
+        /// The leases' namespace.
+        namespace: String,
+        /// Their names, as the caller spelled them.
+        names: Vec<String>,
         /// The response.
         answer: Answer,
     },
@@ -110,12 +119,14 @@ pub(crate) struct LeaseRequest {
     pub(crate) action: LeaseAction,
     /// Whether some leases are hidden from the caller. If so, the reply mentions no other lease.
     pub(crate) is_restricted: bool,
+    /// Whether this revoke would end a cooldown if the cluster version were higher.
+    pub(crate) needs_upgrade: bool,
 }
 
 impl LeaseRequest {
     /// A request of a caller who may see all leases.
     pub(super) fn of(namespace: String, name: String, action: LeaseAction) -> LeaseRequest {
-        LeaseRequest { namespace, name, action, is_restricted: false }
+        LeaseRequest { namespace, name, action, is_restricted: false, needs_upgrade: false }
     }
 
     /// Restricts the reply to what `caller` may see.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use api::{
+use api::wire::{
     Checked, Cooldown, End, EndOf, Ends, Event, EventEnding, EventGrant, EventPin, EventToken, EventValue,
     Held, Lease, Member, NamespaceView, Namespaces, Page, Pinned, TokenView, Tokens, What,
 };
@@ -80,6 +80,7 @@ pub(super) fn lease_of(view: LeaseView, at: Reading) -> Lease {
             holder: grant.holder.as_str().to_owned(),
             token: grant.token.as_u64(),
             ttl_ms: grant.ttl.as_millis(),
+            held_for_ms: grant.since.map(|since| since.until(at.now).as_millis()),
             remaining_ms: at.now.until(grant.deadline).as_millis(),
             confirmed: grant.confirmed,
             ending: grant.ending.map(|why| why.as_str().to_owned()),

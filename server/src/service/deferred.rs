@@ -10,11 +10,14 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use lease::{Claim, Command, DEADLINE_DEFAULT, Key, Outcome, RETRY_AFTER_MIN, Refusal, Revision};
-use replica::{Answer, Proposal, Reading, ReplyFn, TransferPolicy, Unavailable, WaitOutcome};
+use replica::{Answer, PoolRequest, Proposal, Reading, ReplyFn, TransferPolicy, Unavailable, WaitOutcome};
 
 use super::legacy_keys::{self, LegacyKeys};
 use super::respell::move_pins;
 use super::{Backend, Service, Ticket};
+
+/// Nothing was done, and the client should retry shortly.
+const RETRY: Answer = Answer::NotBegun(Unavailable::Overloaded { retry_after: RETRY_AFTER_MIN });
 
 /// Where a wait or an acquire is registered.
 pub(super) enum Registration {
@@ -44,7 +47,7 @@ fn as_acquire_result(answer: Answer) -> Answer {
         | Answer::Decided {
             outcome: Outcome::Refused(Refusal::Held { .. } | Refusal::Cooldown { .. } | Refusal::Retry),
             ..
-        } => Answer::NotBegun(Unavailable::Overloaded { retry_after: RETRY_AFTER_MIN }),
+        } => RETRY,
         answer => answer,
     }
 }
@@ -111,15 +114,9 @@ impl Service {
 
     /// Registers an acquire.
     pub(super) fn acquire_for(&self, mut claim: Claim, reply: ReplyFn<Answer>) -> Registration {
-        let is_plain = |text: &str| self.legacy_keys.is_plain(text);
-        if !(is_plain(claim.key.namespace.as_str()) && is_plain(claim.key.name.as_str())) {
-            self.load_legacy_keys();
-            if !self.legacy_keys.is_loaded() {
-                // The legacy keys are not loaded yet, and one may be held. Nothing was done, so the
-                // client can retry.
-                reply(Answer::NotBegun(Unavailable::Overloaded { retry_after: RETRY_AFTER_MIN }));
-                return Registration::Answered;
-            }
+        if !self.knows_spellings(&claim.key) {
+            reply(RETRY);
+            return Registration::Answered;
         }
         let old = self.held_elsewhere(&claim.key);
         let is_spelt = !self.legacy_keys.other_keys(&claim.key).is_empty();
@@ -151,19 +148,60 @@ impl Service {
             }
         }
         let (backend, known) = (Arc::clone(&self.backend), Arc::clone(&self.legacy_keys));
-        let begin = move |claim: Claim, reply| {
+        self.acquire_after(old, reply, move |reply| {
             if is_spelt {
                 take_over(&backend, &known, &claim.key);
             }
             backend.acquire(claim, reply)
-        };
+        })
+    }
+
+    /// Registers an acquire of a slot. The leader may grant any slot, so the call is deferred until
+    /// no slot is held under a legacy key.
+    pub(super) fn acquire_slot_for(
+        &self,
+        claim: Claim,
+        pool: PoolRequest,
+        reply: ReplyFn<Answer>,
+    ) -> Registration {
+        if !self.knows_spellings(&claim.key) {
+            reply(RETRY);
+            return Registration::Answered;
+        }
+        let spelt = self.legacy_keys.slots_of(&claim.key, pool.slots);
+        let old = spelt.iter().flat_map(|slot| self.held_elsewhere(slot)).collect();
+        let (backend, known) = (Arc::clone(&self.backend), Arc::clone(&self.legacy_keys));
+        self.acquire_after(old, reply, move |reply| {
+            for slot in &spelt {
+                take_over(&backend, &known, slot);
+            }
+            backend.acquire_slot(claim, pool, reply)
+        })
+    }
+
+    /// Whether all legacy keys of `key` are known. If not, starts loading them.
+    fn knows_spellings(&self, key: &Key) -> bool {
+        if self.legacy_keys.is_plain_key(key) {
+            return true;
+        }
+        self.load_legacy_keys();
+        self.legacy_keys.is_loaded()
+    }
+
+    /// Calls `begin` once the legacy keys in `old` are free.
+    fn acquire_after(
+        &self,
+        old: Vec<Key>,
+        reply: ReplyFn<Answer>,
+        begin: impl FnOnce(ReplyFn<Answer>) -> Ticket + Send + 'static,
+    ) -> Registration {
         if old.is_empty() {
-            return Registration::Begun(begin(claim, reply));
+            return Registration::Begun(begin(reply));
         }
         self.deferred(
             old,
             Box::new(move |go| match go {
-                Ok(()) => Some(begin(claim, reply)),
+                Ok(()) => Some(begin(reply)),
                 Err(why) => {
                     let over = Answer::NotItsTurn { at: Reading::default() };
                     reply(why.map_or(over, Answer::NotBegun));

@@ -96,7 +96,7 @@ impl Fake {
         let mut command = proposal.command.clone();
         // The real leader makes the same check.
         if let (Some(named), Some(grant)) =
-            (&proposal.named, token_of(&command).and_then(|it| state.table.grant_owner(it)))
+            (&proposal.named, command.token().and_then(|it| state.table.grant_owner(it)))
             && !grant.is_of(&named.key)
         {
             return Answer::NotYours {
@@ -119,16 +119,6 @@ impl Fake {
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-fn token_of(command: &Command) -> Option<Token> {
-    match command {
-        Command::Extend { token, .. }
-        | Command::Release { token }
-        | Command::Transfer { token, .. }
-        | Command::Revoke { token, .. } => Some(*token),
-        _ => None,
-    }
 }
 
 fn reading(table: &Table) -> Reading {
@@ -204,6 +194,11 @@ impl Backend for Fake {
             None => state.waits.push((ticket, key, reply)),
         }
         Ticket::Fake(ticket)
+    }
+
+    /// Claims slot 0, because the fake has no queues.
+    fn acquire_slot(&self, claim: lease::Claim, _: replica::PoolRequest, reply: ReplyFn<Answer>) -> Ticket {
+        self.acquire(lease::Claim { key: claim.key.pool_slot(0).unwrap(), ..claim }, reply)
     }
 
     fn acquire(&self, claim: lease::Claim, reply: ReplyFn<Answer>) -> Ticket {

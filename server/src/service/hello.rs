@@ -5,7 +5,7 @@
 //! joined member does not know the predecessors, so it accepts no session until it has received the
 //! cluster's state.
 
-use api::{Code, Hello, Problem, Reply, Welcome};
+use api::wire::{Code, Hello, Problem, Reply, Welcome};
 
 use super::Service;
 
@@ -15,11 +15,15 @@ impl Service {
         Service { joins, ..self }
     }
 
-    /// Responds to `hello`.
+    /// Responds to `hello` from local state, without checking `needs`.
     pub(crate) fn hello(&self, hello: &Hello) -> Reply {
         if hello.version == api::VERSION {
             let predecessors = self.predecessors().iter().map(|id| format!("{id:032x}")).collect();
-            return Reply::Welcome(Welcome { predecessors, ..self.welcome.clone() });
+            return Reply::Welcome(Welcome {
+                predecessors,
+                cluster_version: Some(self.cluster_version()),
+                ..self.welcome.clone()
+            });
         }
         let message = format!("version {} is not supported: use version {}", hello.version, api::VERSION);
         Reply::Error(Problem::new(Code::BadRequest, message).in_field("call.hello.version"))

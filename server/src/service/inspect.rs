@@ -7,7 +7,7 @@ use lease::Key;
 use replica::Unavailable;
 
 use super::peer_query::{PeerQuery, admit};
-use super::{Service, page, parse, responses, rights};
+use super::{Service, page, parse, rights, unavailable};
 use crate::identity::{Caller, Operation, Scope};
 use crate::metrics::QueryError;
 use crate::spelling::composed;
@@ -38,15 +38,15 @@ impl Service {
             return Err(no_leader());
         }
         let mut grant = None;
-        self.backend
-            .look(&mut |table, _| grant = self.legacy_keys.get(table, &key).and_then(|lease| lease.grant));
-        let grant = grant.and_then(|grant| {
-            let known = self.backend.grant_age(grant.token)?;
-            Some(GrantAge {
-                token: grant.token.as_u64(),
-                held_for_ms: known.age.as_millis(),
-                exact: known.is_exact,
-            })
+        self.backend.look(&mut |table, at| {
+            grant = self.legacy_keys.get(table, &key).and_then(|lease| lease.grant).zip(Some(at.now))
+        });
+        let grant = grant.and_then(|(grant, now)| {
+            let (age, exact) = match grant.since {
+                Some(since) => (since.until(now), true),
+                None => self.backend.grant_age(grant.token).map(|known| (known.age, known.is_exact))?,
+            };
+            Some(GrantAge { token: grant.token.as_u64(), held_for_ms: age.as_millis(), exact })
         });
         let (waiters, total) = self.backend.waiters(&key, limit);
         let waiters = waiters
@@ -81,5 +81,5 @@ fn validate(request: &GetQueue) -> Result<(Key, usize), Problem> {
 }
 
 fn no_leader() -> Problem {
-    responses::unavailable(Unavailable::NoLeader, rand::random())
+    unavailable::unavailable(Unavailable::NoLeader, rand::random())
 }

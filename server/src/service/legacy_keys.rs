@@ -58,6 +58,19 @@ impl LegacyKeys {
         text.is_ascii() && (self.0.get().is_some_and(|known| !known.has_ascii) || !is_odd_ascii(text))
     }
 
+    /// Whether the lease of `key` cannot be stored under any other key.
+    pub(super) fn is_plain_key(&self, key: &Key) -> bool {
+        self.is_plain(key.namespace.as_str()) && self.is_plain(key.name.as_str())
+    }
+
+    /// The slots of a pool that may have legacy keys: all or none.
+    pub(super) fn slots_of(&self, pool: &Key, slots: u32) -> Vec<Key> {
+        if self.is_plain_key(pool) {
+            return Vec::new();
+        }
+        (0..slots).filter_map(|slot| pool.pool_slot(slot)).collect()
+    }
+
     /// The other keys under which the lease of `key` may be stored.
     pub(super) fn other_keys(&self, key: &Key) -> Vec<Key> {
         let known = self.0.get().and_then(|known| known.keys.get(key)).into_iter().flatten();

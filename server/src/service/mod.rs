@@ -21,8 +21,10 @@ mod bulk;
 mod by_name;
 mod call_result;
 mod check;
+mod claim_all;
 mod convert;
 mod deferred;
+mod describe;
 #[cfg(test)]
 pub(crate) mod fake;
 mod hello;
@@ -36,6 +38,7 @@ mod parse;
 mod peer_query;
 mod prepare;
 mod reads;
+mod refusals;
 mod respell;
 mod responder;
 mod responses;
@@ -47,6 +50,8 @@ mod tests;
 mod time;
 mod timeouts;
 mod tokens;
+mod unavailable;
+mod version;
 mod waits;
 mod watch;
 
@@ -58,7 +63,7 @@ use std::sync::{
 };
 use std::time::{Duration, Instant};
 
-use api::{Call, Code, Problem, Welcome};
+use api::wire::{Call, Code, Problem, Welcome};
 use lease::{DEADLINE_DEFAULT, DEADLINE_MAX, Ttl};
 
 pub(crate) use backend::{Backend, Ticket};
@@ -117,8 +122,14 @@ impl Service {
     /// Creates the service on top of a member's replica.
     pub(crate) fn new(backend: Arc<dyn Backend>, cluster: u128, member: u64) -> Service {
         let server = concat!("tenure ", env!("CARGO_PKG_VERSION")).to_owned();
-        let (cluster_id, predecessors) = (format!("{cluster:032x}"), Vec::new());
-        let welcome = Welcome { version: api::VERSION, server, cluster: cluster_id, predecessors, member };
+        let welcome = Welcome {
+            version: api::VERSION,
+            server,
+            cluster: format!("{cluster:032x}"),
+            member,
+            cluster_version_max: Some(lease::CLUSTER_VERSION_KNOWN),
+            ..Welcome::default()
+        };
         let backups = ConcurrencyLimit::new(backup::BACKUPS_MAX);
         let (stopping, access_control) = (AtomicBool::new(false), Arc::new(AccessControl::open(cluster)));
         let first_token = AtomicBool::new(false);
@@ -154,8 +165,8 @@ impl Service {
         self.stopping.store(true, Ordering::Release);
     }
 
-    /// Starts a call and sends its result to `responder`. Hellos, waits, acquires, watches and
-    /// cancels have their own entry points.
+    /// Starts a call and sends its result to `responder`. Waits, acquires, watches and cancels have
+    /// their own entry points.
     pub(crate) fn submit(&self, caller: &Arc<Caller>, call: Call, responder: impl Responder) {
         if self.is_stopping() {
             return responder.reject(stopping());
@@ -166,11 +177,12 @@ impl Service {
             None => self.reauthenticate(caller).map(|()| CallPermit::default()),
         };
         let responder = match permitted {
-            Ok(permit) => AuditedResponder::new(tokens::about(permit, &call), responder),
+            Ok(permit) => AuditedResponder::new(self.describe(caller, permit, &call), responder),
             Err(problem) => return responder.reject(problem),
         };
         match call {
             Call::Claim(claim) => self.propose(caller, prepare::claim(claim), responder),
+            Call::ClaimAll(claim) => self.claim_all(caller, claim, responder),
             Call::Extend(extend) => self.propose(caller, prepare::extend(extend), responder),
             Call::Release(release) => self.propose(caller, prepare::release(release), responder),
             Call::Bulk(steps) => bulk::begin(self, caller, steps, responder),
@@ -178,7 +190,7 @@ impl Service {
             Call::List(list) => self.list(&list, responder),
             Call::Count(count) => self.count(&count, responder),
             Call::Transfer(transfer) => self.propose(caller, prepare::transfer(transfer), responder),
-            Call::Revoke(revoke) => self.propose(caller, prepare::revoke(revoke), responder),
+            Call::Revoke(revoke) => self.propose(caller, self.prepare_revoke(revoke), responder),
             Call::Pin(pin) => self.propose(caller, prepare::pin(pin), responder),
             Call::Unpin(unpin) => self.propose(caller, prepare::unpin(unpin), responder),
             Call::History(history) => self.history(&history, responder),
@@ -186,10 +198,12 @@ impl Service {
             Call::Members(members) => self.members(members, responder),
             Call::Tokens(tokens) => self.tokens(tokens, responder),
             Call::Namespaces(namespaces) => self.namespaces(namespaces, responder),
-            Call::Hello(_) | Call::Wait(_) | Call::Acquire(_) | Call::Watch(_) | Call::Cancel(_) => {
+            Call::Upgrade(upgrade) => self.upgrade(&upgrade, responder),
+            Call::Hello(hello) => self.hello_with_needs(&hello, responder),
+            Call::Wait(_) | Call::Acquire(_) | Call::Watch(_) | Call::Cancel(_) => {
                 responder.reject(Problem::new(
                     Code::NotFound,
-                    "hello, wait, acquire, watch and cancel cannot be submitted as ordinary calls",
+                    "wait, acquire, watch and cancel cannot be submitted as ordinary calls",
                 ));
             }
         }
@@ -215,6 +229,8 @@ impl Service {
 pub(crate) fn response_timeout(call: &Call) -> Duration {
     let deadline_ms = match call {
         Call::Claim(claim) => claim.deadline_ms,
+        Call::ClaimAll(claim) => claim.deadline_ms,
+        Call::Upgrade(upgrade) => upgrade.deadline_ms,
         Call::Extend(extend) => extend.deadline_ms,
         Call::Release(release) => release.deadline_ms,
         Call::Transfer(transfer) => transfer.deadline_ms,
@@ -240,13 +256,13 @@ pub(crate) fn response_timeout(call: &Call) -> Duration {
 /// had no effect.
 pub(crate) fn unanswered(is_command: bool) -> Problem {
     if is_command {
-        responses::unknown()
+        unavailable::unknown()
     } else {
-        responses::overloaded(Ttl::from_millis(200), rand::random())
+        unavailable::overloaded(Ttl::from_millis(200), rand::random())
     }
 }
 
 /// The error for a call that arrives during shutdown.
 pub(crate) fn stopping() -> Problem {
-    responses::stopping(rand::random())
+    unavailable::stopping(rand::random())
 }

@@ -6,8 +6,9 @@ use std::time::Duration;
 use api::{Code, Problem, Span};
 use lease::{
     DEADLINE_DEFAULT, DEADLINE_MAX, Entity, Filter, Holder, Instance, InvalidName, Key, NAME_BYTES_MAX,
-    NAMESPACE_BYTES_MAX, Name, Namespace, PAGE_LEASES_MAX, Quoted, Reason, Seq, TTL_DEFAULT, TTL_MAX,
-    TTL_MIN, TTL_MIN_DEFAULT, Token, Ttl, VALUE_BYTES_MAX, Value, WAIT_MAX, WHY_BYTES_MAX,
+    NAMESPACE_BYTES_MAX, Name, Namespace, PAGE_LEASES_MAX, POOL_SLOTS_MAX, Quoted, RELEASE_COOLDOWN_MAX,
+    Reason, Seq, TTL_DEFAULT, TTL_MAX, TTL_MIN, TTL_MIN_DEFAULT, Token, Ttl, VALUE_BYTES_MAX, Value,
+    WAIT_MAX, WHY_BYTES_MAX,
 };
 
 use crate::spelling::composed;
@@ -135,6 +136,7 @@ pub(crate) fn bounds(field: &str) -> Option<String> {
         "ttl_ms" | "heir_ttl_ms" => millis(TTL_MIN, TTL_MAX),
         "deadline_ms" => millis(least, DEADLINE_MAX),
         "timeout_ms" => millis(least, WAIT_MAX),
+        "slots" => Some(format!("give 1 to {POOL_SLOTS_MAX}")),
         "limit" => Some(format!("give 1 to {PAGE_LEASES_MAX}")),
         _ => None,
     }
@@ -148,6 +150,30 @@ pub(super) fn deadline(deadline_ms: Option<u64>) -> Result<Ttl, Problem> {
 /// The timeout of a wait; `None` means no timeout.
 pub(super) fn timeout(timeout_ms: Option<u64>) -> Result<Option<Duration>, Problem> {
     Ok(millis("timeout_ms", timeout_ms, WAIT_MAX)?.map(Duration::from_millis))
+}
+
+/// The cooldown of a release; `None` for a plain release.
+pub(super) fn cooldown(cooldown_ms: Option<u64>) -> Result<Option<Ttl>, Problem> {
+    let cooldown_ms = cooldown_ms.filter(|millis| *millis > 0);
+    Ok(millis("cooldown_ms", cooldown_ms, RELEASE_COOLDOWN_MAX)?.map(Ttl::from_millis))
+}
+
+/// The size of the pool `key`. Each slot must have a valid name.
+pub(super) fn slots(key: &Key, slots: u32) -> Result<u32, Problem> {
+    if !(1..=POOL_SLOTS_MAX).contains(&slots) {
+        let message = format!("slots {slots} is out of bounds: give 1 to {POOL_SLOTS_MAX}");
+        return Err(Problem::new(Code::BadRequest, message).in_field("slots"));
+    }
+    let last = slots - 1;
+    if key.pool_slot(last).is_none() {
+        let message = format!(
+            "name {} with the slot's suffix /{last} exceeds the limit of {NAME_BYTES_MAX} bytes: choose a \
+             shorter one",
+            Quoted(key.name.as_str())
+        );
+        return Err(Problem::new(Code::BadName, message).in_field("name"));
+    }
+    Ok(slots)
 }
 
 /// Checks that an optional number of milliseconds is between 1 and `max`.

@@ -1,7 +1,7 @@
 //! Converts a call to a proposal: the command, the grant that it targets, and the deadline.
 
-use api::{Code, Problem, Step};
-use lease::{Claim, Command, Holder, Instance, RevokeWhen, Successor, Ttl};
+use api::wire::{Code, Problem, Step};
+use lease::{Claim, Command, Holder, Instance, Key, RevokeWhen, Seq, Successor, Ttl};
 use replica::{GrantIdentity, Proposal, TransferPolicy, WatchTarget};
 
 use super::{CallResult, LeaseAction, LeaseRequest, Responder, parse};
@@ -15,7 +15,7 @@ pub(super) struct Draft {
     deadline: Ttl,
 }
 
-type PrepareResult<T> = Result<(LeaseRequest, T), Problem>;
+pub(super) type PrepareResult<T> = Result<(LeaseRequest, T), Problem>;
 
 impl Draft {
     fn new(command: Command, deadline_ms: Option<u64>) -> Result<Draft, Problem> {
@@ -65,20 +65,26 @@ pub(super) fn step(step: Step) -> PrepareResult<Draft> {
     }
 }
 
-pub(super) fn extend(extend: api::Extend) -> PrepareResult<Draft> {
+pub(super) fn extend(extend: api::wire::Extend) -> PrepareResult<Draft> {
     // Zero makes the leader use the grant's current ttl.
     let ttl = extend.ttl_ms.map_or(Ok(Ttl::ZERO), parse::ttl)?;
     let token = parse::token(extend.token)?;
     let request = LeaseRequest::of(extend.namespace, extend.name, LeaseAction::Extend(token));
-    let command = Command::Extend { token, ttl };
+    let command = match &extend.value {
+        Some(value) => Command::ExtendWithValue { token, ttl, value: parse::value(value)? },
+        None => Command::Extend { token, ttl },
+    };
     let draft = Draft::of(&request, extend.instance, command, extend.deadline_ms)?;
     Ok((request, draft))
 }
 
-pub(super) fn release(release: api::Release) -> PrepareResult<Draft> {
+pub(super) fn release(release: api::wire::Release) -> PrepareResult<Draft> {
     let token = parse::token(release.token)?;
     let request = LeaseRequest::of(release.namespace, release.name, LeaseAction::Release(token));
-    let command = Command::Release { token };
+    let command = match parse::cooldown(release.cooldown_ms)? {
+        Some(cooldown) => Command::ReleaseWithCooldown { token, cooldown },
+        None => Command::Release { token },
+    };
     let draft = Draft::of(&request, release.instance, command, release.deadline_ms)?;
     Ok((request, draft))
 }
@@ -92,8 +98,8 @@ pub(super) fn claim(claim: api::Claim) -> PrepareResult<Draft> {
 }
 
 /// The claim that an acquire begins with.
-pub(super) fn acquire(acquire: api::Acquire) -> PrepareResult<Claim> {
-    let api::Acquire { namespace, name, holder, instance, seq, ttl_ms, value, timeout_ms: _ } = acquire;
+pub(super) fn acquire(acquire: api::wire::Acquire) -> PrepareResult<Claim> {
+    let api::wire::Acquire { namespace, name, holder, instance, seq, ttl_ms, value, .. } = acquire;
     let request = LeaseRequest::of(namespace, name, LeaseAction::Claim);
     let claim = claimed(&request, &holder, instance, seq, ttl_ms, value.as_deref())?;
     Ok((request, claim))
@@ -107,9 +113,20 @@ fn claimed(
     ttl_ms: Option<u64>,
     value: Option<&str>,
 ) -> Result<Claim, Problem> {
-    let (instance, seq) = parse::instance(instance, seq, rand::random)?;
+    let identity = parse::instance(instance, seq, rand::random)?;
+    claim_of(parse::key(&request.namespace, &request.name)?, holder, identity, ttl_ms, value)
+}
+
+/// Validates the remaining fields of a claim of `key`.
+pub(super) fn claim_of(
+    key: Key,
+    holder: &str,
+    (instance, seq): (Instance, Seq),
+    ttl_ms: Option<u64>,
+    value: Option<&str>,
+) -> Result<Claim, Problem> {
     Ok(Claim {
-        key: parse::key(&request.namespace, &request.name)?,
+        key,
         holder: parse::holder(holder)?,
         instance,
         seq,

@@ -23,7 +23,7 @@ mod tests;
 
 use std::sync::Arc;
 
-use lease::{Claim, Command, DEADLINE_DEFAULT, Key, LeaseView, Outcome, Refusal, Table};
+use lease::{Claim, ClaimAll, Command, DEADLINE_DEFAULT, Key, LeaseView, Outcome, Refusal, Table};
 use replica::{Answer, Proposal, Read, Reading, ReplyFn, TransferPolicy};
 
 use super::legacy_keys::{self, LegacyKeys};
@@ -33,6 +33,10 @@ const VALUE: &str = "this lease is stored under an older spelling of its name, s
      was done; release it and claim it again";
 const HEIR: &str = "this lease is stored under an older spelling of its name, so it cannot be transferred. Nothing was \
      done; release or revoke it without an heir, then let the successor claim it";
+const COOLDOWN: &str = "this lease is stored under an older spelling of its name, so it cannot have a cooldown. \
+     Nothing was done; release it without one";
+const SEVERAL: &str = "you hold this lease under an older spelling of its name, so it cannot be claimed together \
+     with others; release it first";
 
 /// What to do with a proposal.
 enum Decision {
@@ -122,24 +126,28 @@ impl Service {
 
 /// Whether each name in the proposal has only one possible spelling.
 fn is_plain(known: &LegacyKeys, proposal: &Proposal) -> bool {
-    let of = |key: &Key| known.is_plain(key.namespace.as_str()) && known.is_plain(key.name.as_str());
+    let of = |key: &Key| known.is_plain_key(key);
     let is_named_plainly = proposal.named.as_ref().is_none_or(|named| {
         of(&named.key) && named.holder.as_ref().is_none_or(|holder| holder.as_str().is_ascii())
     });
     is_named_plainly
         && match &proposal.command {
-            Command::Claim(claim) => of(&claim.key) && claim.holder.as_str().is_ascii(),
             Command::Pin { key, entity, .. } | Command::Unpin { key, entity } => {
                 of(key) && entity.as_str().is_ascii()
             }
-            _ => true,
+            command => {
+                command.claims().iter().all(|claim| of(&claim.key) && claim.holder.as_str().is_ascii())
+            }
         }
 }
 
 /// Replaces the names in a proposal with their stored spellings. Returns false if the lease is in
 /// force under a legacy key and the proposal must go through `decide`.
 fn respell(known: &LegacyKeys, table: &Table, proposal: &mut Proposal) -> bool {
-    let (token, has_heir) = match &mut proposal.command {
+    let (token, affects_waiters) = match &mut proposal.command {
+        Command::ClaimAll(all) => {
+            return all.claims().iter().all(|claim| known.in_force(table, &claim.key).is_empty());
+        }
         Command::Claim(claim) => {
             claim.holder = legacy_keys::holder(table.get(&claim.key).as_ref(), &claim.holder);
             return known.in_force(table, &claim.key).is_empty();
@@ -148,16 +156,18 @@ fn respell(known: &LegacyKeys, table: &Table, proposal: &mut Proposal) -> bool {
             *entity = legacy_keys::entity(table.get(key).as_ref(), entity);
             return known.in_force(table, key).is_empty();
         }
-        Command::Extend { token, .. } | Command::Release { token } => (*token, false),
-        Command::Transfer { token, .. } => (*token, true),
+        Command::Extend { token, .. }
+        | Command::ExtendWithValue { token, .. }
+        | Command::Release { token } => (*token, false),
+        Command::Transfer { token, .. } | Command::ReleaseWithCooldown { token, .. } => (*token, true),
         Command::Revoke { token, heir, .. } => (*token, heir.is_some()),
-        Command::GrantNext(_) | Command::Set { .. } => return true,
+        Command::GrantNext(_) | Command::Set { .. } | Command::Initialize { .. } => return true,
     };
     let Some(named) = &mut proposal.named else { return true };
     legacy_keys::respell(table, named, token);
-    // A successor queues under the normalized key, so it cannot receive a grant that has a legacy
-    // key.
-    !has_heir || legacy_keys::is_composed(&named.key)
+    // Waiters queue under the normalized key, so a transfer or a cooldown under a legacy key would
+    // not reach them.
+    !affects_waiters || legacy_keys::is_composed(&named.key)
 }
 
 /// Decides what to do with a proposal. `table` must come from a linearizable read.
@@ -196,8 +206,33 @@ fn decide(
             proposals.push(proposal);
             Decision::Propose(proposals)
         }
+        Command::ClaimAll(all) => match refusal_of_several(known, table, all) {
+            Some(refusal) => Decision::Answer(proposal.reply, refused(refusal)),
+            None => {
+                let pins = |claim: &Claim| move_pins(backend, &claim.key, &known.in_force(table, &claim.key));
+                let mut proposals: Vec<_> = all.claims().iter().flat_map(pins).collect();
+                proposals.push(proposal);
+                Decision::Propose(proposals)
+            }
+        },
+        Command::ReleaseWithCooldown { .. } => {
+            Decision::Answer(proposal.reply, refused(Refusal::Settings(COOLDOWN.to_owned())))
+        }
         _ => Decision::Answer(proposal.reply, refused(Refusal::Settings(HEIR.to_owned()))),
     }
+}
+
+/// The refusal for the first of several leases that a legacy key keeps from being claimed.
+fn refusal_of_several(known: &LegacyKeys, table: &Table, all: &ClaimAll) -> Option<Refusal> {
+    let mut spelt = all.claims().iter().filter(|claim| !known.in_force(table, &claim.key).is_empty());
+    spelt.find_map(|claim| {
+        let refusal = match decide_claim(known, table, claim) {
+            Ok(None) => return None,
+            Ok(Some(_)) => Refusal::Settings(SEVERAL.to_owned()),
+            Err(refusal) => refusal,
+        };
+        Some(Refusal::OneOf { name: claim.key.name.clone(), refusal: Box::new(refusal) })
+    })
 }
 
 /// Decides a claim of a lease that is in force under a legacy key. Returns an extend if the caller

@@ -6,6 +6,7 @@
 //! | `SessionResponder` | the outbox of a session |
 //! | `StepResponder` | one position in the reply to a bulk call |
 //! | [`AuditedResponder`] | the audit log, and then another responder |
+//! | `GroupResponder` | an audit entry for each lease of a claim, and then another responder |
 //! | [`TimedResponder`] | a latency histogram, and then another responder |
 //! | [`NoResponder`] | nowhere |
 //!
@@ -80,6 +81,10 @@ impl<R: Responder> Responder for TimedResponder<R> {
                 LeaseAction::Extend(_) => self.metrics.extend.record(self.began.elapsed()),
                 _ => {}
             }
+        } else if let CallResult::ClaimedAll { answer, .. } = &result
+            && !matches!(answer, Answer::Unavailable(_))
+        {
+            self.metrics.claim.record(self.began.elapsed());
         }
         self.inner.respond(result);
     }
@@ -106,19 +111,28 @@ impl<R> AuditedResponder<R> {
 impl<R: Responder> Responder for AuditedResponder<R> {
     fn respond(self, result: CallResult) {
         let (outcome, token) = audit_outcome(&result, self.is_acquire);
-        self.permit.finish(outcome, token);
+        let permit = match &result {
+            CallResult::Answered { answer: Answer::Slot { slot, .. }, .. } => {
+                self.permit.about(format_args!("slot {slot}"))
+            }
+            _ => self.permit,
+        };
+        permit.finish(outcome, token);
         self.inner.respond(result);
     }
 }
 
 /// The audit outcome of a change, and the token of the affected grant.
-fn audit_outcome(done: &CallResult, is_acquire: bool) -> (AuditOutcome, Option<Token>) {
+pub(super) fn audit_outcome(done: &CallResult, is_acquire: bool) -> (AuditOutcome, Option<Token>) {
     let answer = match done {
-        CallResult::Answered { answer, .. } => answer,
-        CallResult::Members(Ok(_), _) | CallResult::Tokens(_) | CallResult::Namespaces(_) => {
+        CallResult::Answered { answer, .. } | CallResult::ClaimedAll { answer, .. } => answer,
+        CallResult::Members(Ok(_), _)
+        | CallResult::Tokens(_)
+        | CallResult::Namespaces(_)
+        | CallResult::Reply(api::wire::Reply::Upgraded(_)) => {
             return (AuditOutcome::Effective("done"), None);
         }
-        CallResult::Reply(api::Reply::Error(problem)) => return (AuditOutcome::of(problem), None),
+        CallResult::Reply(api::wire::Reply::Error(problem)) => return (AuditOutcome::of(problem), None),
         CallResult::Members(Err(replica::MemberChangeError::Unknown), _) => {
             return (AuditOutcome::Effective("unknown"), None);
         }
@@ -136,6 +150,8 @@ fn audit_outcome(done: &CallResult, is_acquire: bool) -> (AuditOutcome, Option<T
         Answer::Decided { outcome: Outcome::Released { token }, .. } => ("released", Some(*token)),
         Answer::Decided { outcome: Outcome::Ending { token, .. }, .. } => ("ending", Some(*token)),
         Answer::Decided { outcome: Outcome::Done | Outcome::Set { .. }, .. } => ("done", None),
+        Answer::Decided { outcome: Outcome::GrantedAll(_), .. } => ("granted", None),
+        Answer::Slot { grant, .. } => ("granted", Some(grant.token)),
         Answer::Unknown => ("unknown", None),
         // An interrupted acquire may have a claim in flight. It counts as effective, so that
         // sampling never omits its audit entry.

@@ -13,7 +13,7 @@ use api::{Code, Problem};
 use lease::{Change, Command, Outcome, Refusal, Settings, Ttl};
 use replica::{Answer, MemberChange, MemberChangeError, Proposal, Read, TransferPolicy};
 
-use super::{Backend, CallResult, Responder, responses};
+use super::{Backend, CallResult, Responder, unavailable};
 
 /// Maximum attempts when concurrent changes conflict.
 const TRIES: u32 = 8;
@@ -88,7 +88,7 @@ impl<R: Responder> SettingsUpdate<R> {
                 // other error would tell the client that nothing was done.
                 let reply = Box::new(move |table: Result<(&lease::Table, _), _>| match table {
                     Ok((table, _)) => responder.respond(view(table.settings())),
-                    Err(_) => responder.reject(responses::unknown()),
+                    Err(_) => responder.reject(unavailable::unknown()),
                 });
                 self.backend.read(Read { stale: false, deadline: self.deadline, reply });
             }
@@ -105,7 +105,7 @@ impl<R: Responder> SettingsUpdate<R> {
                 Code::Version,
                 "the change kept conflicting with other changes of the settings: try again",
             )),
-            _ => self.responder.reject(responses::unknown()),
+            _ => self.responder.reject(unavailable::unknown()),
         });
         let command = Command::Set { version, changes };
         backend.propose(Proposal { command, named: None, heir: TransferPolicy::Wait, deadline, reply });

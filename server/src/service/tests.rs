@@ -1,10 +1,13 @@
 //! The service on a fake replica. `tests/messages.txt` covers the wording of errors.
 
 mod messages;
+mod version;
 
 use std::sync::{Arc, mpsc};
 
-use api::{Call, Claim, Code, Extend, Get, Grant, Hello, List, Problem, Release, Reply, Stale, Step, Wait};
+use api::wire::{
+    Call, Claim, Code, Extend, Get, Grant, Hello, List, Problem, Release, Reply, Stale, Step, Wait,
+};
 use replica::{Answer, Reading, TokenMismatch, Unavailable};
 
 use super::fake::Fake;
@@ -331,7 +334,7 @@ fn a_page_of_the_largest_leases_fits_into_a_frame() {
     let (mut seen, mut pages) = (0, 0);
     loop {
         let reply = bench.call(Call::List(list.clone()));
-        let frame = serde_json::to_string(&api::ServerFrame::reply(1, reply.clone())).unwrap();
+        let frame = serde_json::to_string(&api::wire::ServerFrame::reply(1, reply.clone())).unwrap();
         assert!(frame.len() <= lease::REPLY_BYTES_MAX, "{} bytes", frame.len());
         let Reply::Page(page) = reply else { panic!("no page") };
         (seen, pages) = (seen + page.leases.len(), pages + 1);
@@ -410,7 +413,7 @@ fn deadline_applies_to_proposal_and_response_timeout() {
 #[test]
 fn unsupported_hello_names_the_supported_version() {
     let bench = Bench::new();
-    let hello = |version| Hello { version, agent: "test".into() };
+    let hello = |version| Hello { version, agent: "test".into(), needs: None };
     assert!(
         matches!(bench.service.hello(&hello(1)), Reply::Welcome(welcome) if welcome.cluster.ends_with("07"))
     );

@@ -12,10 +12,12 @@
 use std::sync::Arc;
 
 use api::{Code, Problem};
-use lease::{Key, LeaseView, Quoted, Revision, Ttl};
+use lease::{Key, LeaseView, Quoted, Revision, Table, Ttl};
 use replica::{Read, Reading, Unavailable};
 
-use super::responses::{lease_named, unavailable};
+use super::legacy_keys::LegacyKeys;
+use super::refusals::lease_named;
+use super::unavailable::unavailable;
 use super::{CallResult, Responder, Service, retry_after_ms};
 
 /// The deadline for reading the lease after an acquire has timed out.
@@ -54,26 +56,45 @@ fn acquire(key: &Key, view: Option<LeaseView>, at: Reading) -> Problem {
     })
 }
 
+/// The error for a timed-out acquire of a slot.
+fn pool(key: &Key, slots: u32, table: &Table, known: &LegacyKeys, at: Reading) -> Problem {
+    let mut keys = (0..slots).filter_map(|slot| key.pool_slot(slot));
+    if let Some(free) = keys.find(|slot| table.is_free(slot) && is_free(known.get(table, slot).as_ref())) {
+        return undecided(&free, at);
+    }
+    still_held(key, None, at, |lease, _| {
+        format!("{lease} had no free slot (of {slots}) within the call's timeout_ms: acquire it again")
+    })
+}
+
 impl Service {
     /// Responds to a timed-out acquire, which the leader cancelled at the revision in `at`. Older
     /// local state may show the wrong holder, so in that case the lease is read after a read
     /// barrier.
-    pub(super) fn respond_timed_out(&self, key: Key, at: Reading, responder: impl Responder) {
+    pub(super) fn respond_timed_out(
+        &self,
+        key: Key,
+        slots: Option<u32>,
+        at: Reading,
+        responder: impl Responder,
+    ) {
+        let known = Arc::clone(&self.legacy_keys);
+        let explain = move |table: &Table, at| match slots {
+            Some(slots) => pool(&key, slots, table, &known, at),
+            None => acquire(&key, known.get(table, &key), at),
+        };
         let mut problem = None;
-        self.backend.look(&mut |table, own| {
-            problem =
-                (at.revision <= own.revision).then(|| acquire(&key, self.legacy_keys.get(table, &key), own));
-        });
+        self.backend
+            .look(&mut |table, own| problem = (at.revision <= own.revision).then(|| explain(table, own)));
         if let Some(problem) = problem {
             return responder.reject(problem);
         }
-        let stored = Arc::clone(&self.legacy_keys);
         self.backend.read(Read {
             stale: false,
             deadline: READ_WITHIN,
             reply: Box::new(move |read| {
                 responder.respond(match read {
-                    Ok((table, at)) => CallResult::refused(acquire(&key, stored.get(table, &key), at)),
+                    Ok((table, at)) => CallResult::refused(explain(table, at)),
                     Err(why) => CallResult::Unavailable(why),
                 });
             }),

@@ -4,12 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api::Problem;
-use lease::{Key, Revision};
-use replica::Answer;
+use lease::{Claim, DEADLINE_DEFAULT, Key, Revision};
+use replica::{Answer, PoolRequest};
 
 use super::deferred::{EndReason, Registration};
 use super::responder::AuditedResponder;
-use super::{CallResult, Responder, Service, parse, prepare, stopping, timeouts};
+use super::{CallResult, LeaseRequest, Responder, Service, parse, prepare, stopping, timeouts};
 use crate::identity::{self, Caller, Scope};
 
 /// A handle to a pending wait or acquire.
@@ -26,6 +26,27 @@ enum WaitKind {
     Wait { after: Option<Revision> },
     /// Completes when the lease is granted to the caller.
     Acquire,
+}
+
+/// A validated acquire.
+struct PreparedAcquire {
+    request: LeaseRequest,
+    claim: Claim,
+    pool: Option<PoolRequest>,
+    timeout: Option<Duration>,
+}
+
+impl PreparedAcquire {
+    fn of(acquire: api::wire::Acquire) -> Result<PreparedAcquire, Problem> {
+        let slots = acquire.slots;
+        // A pool has no claim, so a timeout of 0 tries it once. That still takes a round trip.
+        let waits = slots.is_none() || acquire.timeout_ms != Some(0);
+        let timeout =
+            parse::timeout(if waits { acquire.timeout_ms } else { Some(DEADLINE_DEFAULT.as_millis()) })?;
+        let (request, claim) = prepare::acquire(acquire)?;
+        let slots = slots.map(|slots| parse::slots(&claim.key, slots)).transpose()?;
+        Ok(PreparedAcquire { request, claim, pool: slots.map(|slots| PoolRequest { slots, waits }), timeout })
+    }
 }
 
 impl Service {
@@ -63,18 +84,16 @@ impl Service {
     pub(crate) fn acquire(
         self: &Arc<Self>,
         caller: &Caller,
-        acquire: api::Acquire,
+        acquire: api::wire::Acquire,
         responder: impl Responder,
     ) -> Result<(PendingWait, Option<Duration>), Problem> {
         if self.is_stopping() {
             return Err(stopping());
         }
-        let api::Acquire { namespace, name, holder, .. } = &acquire;
+        let api::wire::Acquire { namespace, name, holder, .. } = &acquire;
         let scope = Scope::Lease { namespace, name, holder: Some(holder) };
         let permit = self.permit(caller, identity::Operation::Claim, scope)?;
-        let prepared = parse::timeout(acquire.timeout_ms)
-            .and_then(|timeout| prepare::acquire(acquire).map(|prepared| (timeout, prepared)));
-        let (timeout, (request, claim)) = match prepared {
+        let PreparedAcquire { request, claim, pool, timeout } = match PreparedAcquire::of(acquire) {
             Ok(prepared) => prepared,
             Err(problem) => {
                 permit.finish(identity::AuditOutcome::of(&problem), None);
@@ -85,10 +104,15 @@ impl Service {
         let key = claim.key.clone();
         let (service, asks) = (Arc::downgrade(self), key.clone());
         let reply = move |answer| match (answer, service.upgrade()) {
-            (Answer::NotItsTurn { at }, Some(service)) => service.respond_timed_out(asks, at, responder),
+            (Answer::NotItsTurn { at }, Some(service)) => {
+                service.respond_timed_out(asks, pool.map(|pool| pool.slots), at, responder)
+            }
             (answer, _) => responder.respond(CallResult::Answered { request, answer }),
         };
-        let registration = self.acquire_for(claim, Box::new(reply));
+        let registration = match pool {
+            Some(pool) => self.acquire_slot_for(claim, pool, Box::new(reply)),
+            None => self.acquire_for(claim, Box::new(reply)),
+        };
         Ok((PendingWait { service: Arc::clone(self), registration, key, what: WaitKind::Acquire }, timeout))
     }
 

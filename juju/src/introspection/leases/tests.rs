@@ -11,6 +11,7 @@ const NOW: u64 = 100_000;
 
 fn view(namespace: &str, name: &str, held: Option<(&str, u64, u64)>) -> LeaseView {
     let grant = held.map(|(holder, ttl, remaining)| GrantView {
+        since: None,
         holder: Holder::parse(holder).unwrap(),
         instance: Instance(7),
         seq: Seq(1),

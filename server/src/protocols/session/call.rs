@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use api::{Call, Cancel, ClientFrame, Code, Problem, Push, Reply, ServerFrame, Step, Watch};
+use api::wire::{Call, Cancel, ClientFrame, Code, Problem, Push, Reply, ServerFrame, Step, Watch};
 
 use super::outbox::{Kind, Outbox};
 use crate::identity::Caller;
@@ -29,7 +29,9 @@ pub(super) fn begin(
     };
     let id = frame.id;
     let begun = match frame.call {
-        Call::Hello(hello) => return Some(ServerFrame::reply(id, service.hello(&hello))),
+        Call::Hello(hello) if hello.needs.is_none() => {
+            return Some(ServerFrame::reply(id, service.hello(&hello)));
+        }
         Call::Cancel(cancel) => return Some(ServerFrame::reply(id, give_up(outbox, cancel))),
         Call::Wait(wait) => outbox.begin(id, Kind::Wait, None).and_then(|ticket| {
             begin_wait(outbox, (id, ticket), now, |responder| service.wait(caller, &wait, responder))

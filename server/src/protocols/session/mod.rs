@@ -63,8 +63,7 @@ pub(crate) struct SessionTimeouts {
 #[utoipa::path(
     get, path = "/v1/session", tag = "session",
     responses(
-        (status = 101, description = "A session: each text frame is a ClientFrame to the server, a ServerFrame to the client", body = api::ServerFrame),
-        (status = 401, description = "`unauthenticated`", body = api::ErrorBody),
+        (status = 101, description = "A session: each text frame is a ClientFrame to the server, a ServerFrame to the client", body = api::wire::ServerFrame),
         (status = 400, description = "The request is not a WebSocket upgrade", body = api::ErrorBody),
         (status = 503, description = "`no_leader`: the member has joined, but has not received the cluster's state yet", body = api::ErrorBody),
     )

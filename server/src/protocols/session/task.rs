@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::task::{Context, Waker};
 use std::time::{Duration, Instant};
 
-use api::{Code, Events, Problem, Push, Reply, ServerFrame};
+use api::wire::{Code, Events, Problem, Push, Reply, ServerFrame};
 use axum::extract::ws::{Message, close_code};
 use lease::Ttl;
 use tokio_tungstenite::tungstenite::error::{CapacityError, Error};

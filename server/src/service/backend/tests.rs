@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use api::{Call, Claim, Code, Get, Problem, Reply};
+use api::wire::{Call, Claim, Code, Get, Problem, Reply};
 use openraft_rt_tokio::TokioRuntime;
 use replica::log::{MemoryDisk, UnprovableTail};
 use replica::{BootstrapMode, NoNetwork, Options, Parts, Unavailable, Window};

@@ -2,7 +2,9 @@
 
 use std::sync::{Arc, mpsc};
 
-use api::{Acquire, Call, Claim, Code, Extend, Get, List, Pin, Problem, Release, Reply, Revoke, Unpin, Wait};
+use api::wire::{
+    Acquire, Call, Claim, Code, Extend, Get, List, Pin, Problem, Release, Reply, Revoke, Unpin, Wait,
+};
 use lease::{Command, Filter, Holder, Instance, Key, Name, Namespace, Seq, Token, Ttl};
 use replica::{Answer, Proposal, TransferPolicy};
 
@@ -317,4 +319,50 @@ fn two_spellings_are_never_held_at_once() {
             assert!(held.len() <= 1 && held.iter().all(|name| is_same(name, COMPOSED)), "{held:?}");
         }
     }
+}
+
+#[test]
+fn legacy_grant_blocks_a_claim_of_several_and_takes_no_cooldown() {
+    let bench = Bench::new();
+    bench.stored(Command::Initialize { cluster_version: lease::LOCKS_SINCE });
+    let token = bench.stored_claim(DECOMPOSED, "old");
+    let names = vec![text("a"), text(COMPOSED)];
+    let both = Call::ClaimAll(api::wire::ClaimAll {
+        namespace: text("n"),
+        names,
+        holder: text("new"),
+        ..Default::default()
+    });
+    let Reply::Blocked(blocked) = bench.call(both.clone()) else { panic!("the lease is held") };
+    assert_eq!((blocked.name.as_str(), blocked.problem.code), (COMPOSED, Code::Held));
+
+    let done = Release {
+        namespace: text("n"),
+        name: text(COMPOSED),
+        token,
+        cooldown_ms: Some(1),
+        ..Release::default()
+    };
+    assert_eq!(bench.code(Call::Release(done)), Some(Code::BadRequest));
+    assert_eq!(bench.held(), [DECOMPOSED]);
+    bench.call(release(COMPOSED, token));
+    bench.call(both);
+    assert_eq!(bench.held(), ["a", COMPOSED]);
+}
+
+#[test]
+fn pool_waits_for_a_slot_under_a_legacy_key() {
+    let (bench, old) = (Bench::new(), format!("{DECOMPOSED}/0"));
+    let token = bench.stored_claim(&old, "old");
+    let acquire = Acquire {
+        namespace: text("n"),
+        name: text(COMPOSED),
+        slots: Some(2),
+        holder: text("new"),
+        ..Acquire::default()
+    };
+    let _waiting = bench.service.acquire(&Caller::anyone(), acquire, mpsc::channel().0).unwrap();
+    assert_eq!(bench.held(), [old.as_str()]);
+    bench.call(release(&old, token));
+    assert_eq!(bench.held(), [format!("{COMPOSED}/0")]);
 }

@@ -2,7 +2,7 @@
 
 use std::sync::mpsc;
 
-use api::{Call, Reply, Wait};
+use api::wire::{Call, Reply, Wait};
 use replica::Answer;
 
 use super::*;
@@ -13,7 +13,7 @@ use crate::service::tests::{Bench, claim};
 fn timed_out_acquire_leaves_its_result_to_the_replica() {
     let bench = Bench::new();
     bench.fake.fall_silent();
-    let acquire = api::Acquire {
+    let acquire = api::wire::Acquire {
         namespace: "default".into(),
         name: "a".into(),
         holder: "h1".into(),
@@ -33,7 +33,7 @@ fn timeout_errors_name_the_lease() {
     let (waiting, _) = bench.service.wait(&Caller::anyone(), &wait, |_| {}).unwrap();
     let problem = waiting.time_out().unwrap();
     assert!(problem.message.contains(named), "{problem}");
-    let acquire = api::Acquire {
+    let acquire = api::wire::Acquire {
         namespace: "default".into(),
         name: "a".into(),
         holder: "h2".into(),
@@ -53,7 +53,7 @@ fn timeout_on_a_free_lease_is_unavailable_not_held() {
     let bench = Bench::new();
     bench.fake.answer_next(Answer::NotItsTurn { at: Reading::default() });
     let (sender, receiver) = mpsc::channel();
-    let acquire = api::Acquire {
+    let acquire = api::wire::Acquire {
         namespace: "default".into(),
         name: "a".into(),
         holder: "h1".into(),

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use api::Reply;
+use api::wire::Reply;
 
 use super::*;
 use crate::service::Service;
@@ -131,7 +131,7 @@ fn mute() -> Arc<Service> {
 
 fn acquire(service: &Arc<Service>) -> PendingWait {
     let [namespace, name, holder] = ["default", "a", "h"].map(str::to_owned);
-    let acquire = api::Acquire { namespace, name, holder, ..Default::default() };
+    let acquire = api::wire::Acquire { namespace, name, holder, ..Default::default() };
     service.acquire(&crate::identity::Caller::anyone(), acquire, |_| {}).unwrap().0
 }
 
