@@ -1,10 +1,12 @@
 //! The Rust API of Tenure's first release. New programs should use [`tenure_client`].
 //!
 //! [`Session`] and [`Guard`] wrap the types of that crate, and return an [`Outcome`] instead of a
-//! `Result`. All other types are shared, some under an older name.
+//! `Result`. They and [`machine`] use the messages at the root of `api`, not those in `api::wire`.
+//! All other types are shared, some under an older name.
 
 #![allow(clippy::result_large_err, reason = "the signatures are fixed")]
 
+pub mod machine;
 mod outcome;
 mod session;
 
@@ -20,11 +22,3 @@ pub use tenure_client::{
     PORT_DEFAULT, Revocation as Revoked, Step, StepOutput as Stepped, Tls, TlsError, TlsFiles, Transfer,
     Unavailable, Unknown, Watcher,
 };
-
-/// See [`tenure_client::machine`].
-pub mod machine {
-    pub use tenure_client::machine::{
-        Config, Effect, End, ForeignEndpoint as Foreign, Input, LinkId, Machine, OpId, Request as Ask,
-        Response as Done,
-    };
-}

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use tenure_client::{api, compat};
 
+use crate::machine::downgrade;
 use crate::{
     Acquire, Belonging, Claim, Failure, Grant, Instant, Lost, LostWhy, Options, Outcome, Revoked, Step,
     Stepped, Transfer, Watcher,
@@ -69,14 +70,22 @@ impl Session {
         async fn revoke(revoke: api::Revoke) -> Outcome<Revoked>;
         async fn pin(pin: api::Pin) -> Outcome<()>;
         async fn unpin(unpin: api::Unpin) -> Outcome<()>;
-        async fn get(namespace: &str, name: &str) -> Outcome<api::Lease>;
-        async fn list(list: api::List) -> Outcome<api::Page>;
         async fn count(count: api::Count) -> Outcome<api::Counted>;
         async fn history(history: api::History) -> Outcome<api::Ends>;
         async fn check(namespace: &str, name: &str, token: u64) -> Outcome<api::Checked>;
         async fn wait(namespace: &str, name: &str, after: Option<u64>, timeout: Option<Duration>)
             -> Outcome<api::Free>;
         async fn watch(watch: api::Watch) -> Outcome<Watcher>;
+    }
+
+    /// See [`tenure_client::Session::get`].
+    pub async fn get(&self, namespace: &str, name: &str) -> Outcome<api::Lease> {
+        self.0.get(namespace, name).await.map(api::Lease::from).into()
+    }
+
+    /// See [`tenure_client::Session::list`].
+    pub async fn list(&self, list: api::List) -> Outcome<api::Page> {
+        self.0.list(list).await.map(api::Page::from).into()
     }
 
     /// See [`tenure_client::Session::with_deadline`].
@@ -101,7 +110,7 @@ impl Session {
 
     /// See [`tenure_client::Session::call`].
     pub async fn call(&self, call: api::Call, deadline: Duration) -> Result<api::Reply, Failure> {
-        self.0.call(call, deadline).await
+        self.0.call(call.into(), deadline).await.map(downgrade)
     }
 
     /// See [`tenure_client::Session::close`].

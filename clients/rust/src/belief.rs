@@ -13,6 +13,7 @@
 use std::time::Duration;
 
 use api::rules::{Ttl, surely_within};
+use api::wire;
 
 use crate::Instant;
 
@@ -28,7 +29,7 @@ pub(crate) struct Belief {
 impl Belief {
     /// Starts a belief from a response. The attempt was sent at `sent_at`, and the response arrived
     /// at `now`.
-    pub(crate) fn begin(sent_at: Instant, now: Instant, grant: &api::Grant) -> Belief {
+    pub(crate) fn begin(sent_at: Instant, now: Instant, grant: &wire::Grant) -> Belief {
         let mut belief =
             Belief { token: grant.token, ttl: Duration::ZERO, safe_until: None, extend_at: Instant::ZERO };
         belief.extended(sent_at, now, grant);
@@ -36,7 +37,7 @@ impl Belief {
     }
 
     /// Records a successful claim or extend of this grant.
-    pub(crate) fn extended(&mut self, mut sent_at: Instant, now: Instant, grant: &api::Grant) {
+    pub(crate) fn extended(&mut self, mut sent_at: Instant, now: Instant, grant: &wire::Grant) {
         debug_assert_eq!(grant.token, self.token, "an extend keeps its token");
         self.ttl = Duration::from_millis(grant.ttl_ms);
         api::rules::planted!(DeadlineFromReceipt => sent_at = now);
@@ -81,7 +82,7 @@ impl Belief {
 }
 
 /// Until when a response lets the caller act as the holder. `None` if the grant is unconfirmed.
-pub(crate) fn safe_until(sent_at: Instant, grant: &api::Grant) -> Option<Instant> {
+pub(crate) fn safe_until(sent_at: Instant, grant: &wire::Grant) -> Option<Instant> {
     // Count from the send time, because the cluster may have granted the lease as soon as the
     // request arrived. Cap `hold_ms`, so that a server bug cannot make the belief last longer than
     // the ttl and the clock rates allow.
@@ -90,7 +91,7 @@ pub(crate) fn safe_until(sent_at: Instant, grant: &api::Grant) -> Option<Instant
     grant.confirmed.then(|| sent_at.after(Duration::from_millis(hold_ms)))
 }
 
-fn extend_after(grant: &api::Grant) -> Duration {
+fn extend_after(grant: &wire::Grant) -> Duration {
     // Use a third of the ttl if the server gives no time, or one too late for a retry.
     let third = grant.ttl_ms / 3;
     let said = grant.extend_after_ms;
@@ -101,9 +102,9 @@ fn extend_after(grant: &api::Grant) -> Duration {
 mod tests {
     use super::*;
 
-    fn grant(ttl_ms: u64, hold_ms: u64, extend_after_ms: u64, confirmed: bool) -> api::Grant {
+    fn grant(ttl_ms: u64, hold_ms: u64, extend_after_ms: u64, confirmed: bool) -> wire::Grant {
         let (namespace, name) = ("default".to_owned(), "a".to_owned());
-        api::Grant { namespace, name, token: 7, ttl_ms, hold_ms, extend_after_ms, confirmed }
+        wire::Grant { namespace, name, token: 7, ttl_ms, hold_ms, extend_after_ms, confirmed, slot: None }
     }
 
     const T: fn(u64) -> Instant = Instant::from_millis;

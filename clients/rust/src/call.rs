@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::wire;
+
 use crate::Grant;
 use crate::clock::millis;
 use crate::validity::Validity;
@@ -73,15 +75,15 @@ impl Acquire {
         Acquire { namespace, name, holder, ttl, value, timeout: None }
     }
 
-    pub(crate) fn into_call(self) -> api::Acquire {
-        api::Acquire {
+    pub(crate) fn into_call(self) -> wire::Acquire {
+        wire::Acquire {
             namespace: self.namespace,
             name: self.name,
             holder: self.holder,
             ttl_ms: Some(millis(self.ttl)),
             value: self.value,
             timeout_ms: self.timeout.map(millis),
-            ..api::Acquire::default()
+            ..wire::Acquire::default()
         }
     }
 }
@@ -111,7 +113,7 @@ impl Grant {
             namespace: self.namespace().to_owned(),
             name: self.name().to_owned(),
             token: self.token(),
-            instance,
+            instance: self.instance_or(instance),
             to: transfer.to,
             force: transfer.force,
             ttl_ms: transfer.ttl.map(millis),
@@ -119,23 +121,25 @@ impl Grant {
         }
     }
 
-    pub(crate) fn extend_call(&self, instance: u64, ttl: Duration) -> api::Extend {
-        api::Extend {
+    pub(crate) fn extend_call(&self, instance: u64, ttl: Duration) -> wire::Extend {
+        wire::Extend {
             namespace: self.namespace().to_owned(),
             name: self.name().to_owned(),
             token: self.token(),
-            instance: Some(instance),
+            instance: Some(self.instance_or(instance)),
             ttl_ms: Some(millis(ttl)),
+            value: None,
             deadline_ms: None,
         }
     }
 
-    pub(crate) fn release_call(&self, instance: u64) -> api::Release {
-        api::Release {
+    pub(crate) fn release_call(&self, instance: u64) -> wire::Release {
+        wire::Release {
             namespace: self.namespace().to_owned(),
             name: self.name().to_owned(),
             token: self.token(),
-            instance: Some(instance),
+            instance: Some(self.instance_or(instance)),
+            cooldown_ms: None,
             deadline_ms: None,
         }
     }
@@ -153,11 +157,11 @@ pub enum Step {
 }
 
 impl Step {
-    pub(crate) fn into_call(self, instance: u64) -> api::Step {
+    pub(crate) fn into_call(self, instance: u64) -> wire::Step {
         match self {
-            Step::Claim(claim) => api::Step::Claim(claim.into_call()),
-            Step::Extend(grant, ttl) => api::Step::Extend(grant.extend_call(instance, ttl)),
-            Step::Release(grant) => api::Step::Release(grant.release_call(instance)),
+            Step::Claim(claim) => wire::Step::Claim(claim.into_call()),
+            Step::Extend(grant, ttl) => wire::Step::Extend(grant.extend_call(instance, ttl)),
+            Step::Release(grant) => wire::Step::Release(grant.release_call(instance)),
         }
     }
 

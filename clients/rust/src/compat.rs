@@ -1,13 +1,13 @@
-//! Entry points for the package `client`, which reports HTTP 401 as an unreachable endpoint.
+//! Entry points for the package `client`, which keeps the behaviour of the first release.
 
 use std::time::Duration;
 
-use crate::error::AuthFailure;
+use crate::error::ApiVersion;
 use crate::{Bearer, ClusterBinding, Download, Endpoint, Error, Options, Session, Tls};
 
 /// See [`Session::open_in`].
 pub fn open(options: Options, binding: ClusterBinding) -> Result<Session, Error> {
-    Session::start(options, binding, AuthFailure::Unreachable)
+    Session::start(options, binding, ApiVersion::FirstRelease)
 }
 
 /// See [`Session::connect_in`].
@@ -15,12 +15,12 @@ pub async fn connect(options: Options, binding: ClusterBinding) -> Result<Sessio
     open(options, binding)?.connected().await
 }
 
-/// See [`crate::fetch()`].
+/// See [`crate::fetch()`]. Unlike that function, this one sends the token even without TLS.
 pub async fn fetch(
     endpoints: &[Endpoint],
     (tls, token): (Option<&Tls>, Option<&Bearer>),
     path: &str,
     timeout: Duration,
 ) -> Result<Download, Error> {
-    crate::fetch::download(endpoints, (tls, token), path, timeout, AuthFailure::Unreachable).await
+    crate::fetch::download(endpoints, (tls, token), path, timeout, ApiVersion::FirstRelease).await
 }

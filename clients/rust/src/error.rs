@@ -79,21 +79,21 @@ pub struct EndpointError {
     pub cause: String,
 }
 
-/// How to report that every endpoint has rejected the credentials with HTTP 401.
+/// Selects the behaviour of this crate, or the one that the package `client` promises.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum AuthFailure {
-    /// As a refusal with the code `unauthenticated`.
-    Refused,
-    /// Like any other failure to connect. The package `client` promises this.
-    Unreachable,
+pub(crate) enum ApiVersion {
+    /// HTTP 401 at every endpoint is a refusal with the code `unauthenticated`.
+    Current,
+    /// HTTP 401 is an ordinary failure to connect, and a download sends its token even without TLS.
+    FirstRelease,
 }
 
-impl AuthFailure {
+impl ApiVersion {
     /// The error after all `tries` have failed. `rejected` names the endpoints that sent HTTP 401.
-    pub(crate) fn error(self, tries: Vec<EndpointError>, rejected: &[String]) -> Error {
+    pub(crate) fn connect_error(self, tries: Vec<EndpointError>, rejected: &[String]) -> Error {
         let all_rejected = !tries.is_empty() && tries.iter().all(|it| rejected.contains(&it.endpoint));
         match self {
-            AuthFailure::Refused if all_rejected => {
+            ApiVersion::Current if all_rejected => {
                 let message = format!("authentication failed at {}", Tries(&tries));
                 Error::Refused(Problem::new(Code::Unauthenticated, message))
             }
@@ -133,4 +133,43 @@ impl fmt::Display for Unknown {
         }
         f.write_str("; the call may have taken effect, or may still do so: repeat it, or check with get")
     }
+}
+
+/// The error of a request for several leases.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{error}")]
+#[non_exhaustive]
+pub struct LeaseSetError {
+    /// Why the request failed.
+    pub error: Error,
+    /// The lease that caused the refusal, if one did.
+    pub name: Option<String>,
+}
+
+impl From<Error> for LeaseSetError {
+    fn from(error: Error) -> LeaseSetError {
+        LeaseSetError { error, name: None }
+    }
+}
+
+impl From<LeaseSetError> for Error {
+    fn from(error: LeaseSetError) -> Error {
+        error.error
+    }
+}
+
+/// The lease after a pool's last slot is held, so another client probably uses a larger size.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "pool {pool:?} has size {slots} here, but {holder:?} holds slot {slots}, so more than {slots} may run \
+     at once; give all clients the same size"
+)]
+#[non_exhaustive]
+pub struct PoolSizeWarning {
+    /// The pool's name.
+    pub pool: String,
+    /// The size that this client requested.
+    pub slots: u32,
+    /// The holder of the lease `POOL/SLOTS`.
+    pub holder: String,
 }

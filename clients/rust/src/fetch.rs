@@ -15,8 +15,9 @@ use hyper::{Request, StatusCode};
 use hyper_util::rt::TokioIo;
 use tokio::net::TcpStream;
 
-use crate::error::{AuthFailure, EndpointError, Error, Unavailable};
+use crate::error::{ApiVersion, EndpointError, Error, Unavailable};
 use crate::tls::{self, Tls};
+use crate::token::require_private;
 use crate::{Bearer, Endpoint};
 
 /// The delay between two rounds through the endpoints.
@@ -45,7 +46,8 @@ pub struct DownloadError {
 }
 
 /// Sends a GET request for `path` to each endpoint in turn, until one succeeds or `timeout` has
-/// passed. Requires a tokio runtime.
+/// passed. Requires a tokio runtime. Like a session, it sends a token to another machine only over
+/// TLS.
 ///
 /// # Errors
 /// A member's refusal, or the failures of the last round through the endpoints.
@@ -55,7 +57,7 @@ pub async fn fetch(
     path: &str,
     timeout: Duration,
 ) -> Result<Download, Error> {
-    download(endpoints, (tls, token), path, timeout, AuthFailure::Refused).await
+    download(endpoints, (tls, token), path, timeout, ApiVersion::Current).await
 }
 
 pub(crate) async fn download(
@@ -63,7 +65,7 @@ pub(crate) async fn download(
     (tls, token): (Option<&Tls>, Option<&Bearer>),
     path: &str,
     timeout: Duration,
-    auth_failure: AuthFailure,
+    api_version: ApiVersion,
 ) -> Result<Download, Error> {
     let until = Instant::now() + timeout;
     loop {
@@ -75,7 +77,7 @@ pub(crate) async fn download(
                 requests.push(async move {
                     let (within, mut rejected) =
                         (until.saturating_duration_since(Instant::now()), Vec::new());
-                    (ask(endpoint, (tls, token), path, within, &mut rejected).await, rejected)
+                    (ask(endpoint, (tls, token), path, within, api_version, &mut rejected).await, rejected)
                 });
             }
             let Ok(finished) = tokio::time::timeout(HEDGE_AFTER, requests.next()).await else { continue };
@@ -91,7 +93,7 @@ pub(crate) async fn download(
         if until.saturating_duration_since(Instant::now()) <= PAUSE {
             return Err(match answered {
                 Some(problem) => Error::Unavailable(Unavailable::Answered(problem)),
-                None => auth_failure.error(tries, &rejected),
+                None => api_version.connect_error(tries, &rejected),
             });
         }
         tokio::time::sleep(PAUSE).await;
@@ -104,6 +106,7 @@ async fn ask(
     (tls, token): (Option<&Tls>, Option<&Bearer>),
     path: &str,
     within: Duration,
+    api_version: ApiVersion,
     rejected: &mut Vec<String>,
 ) -> Result<Download, Error> {
     let unreachable = |cause: String| {
@@ -115,6 +118,9 @@ async fn ask(
     let asked = async {
         let tcp = TcpStream::connect((endpoint.host(), endpoint.port())).await;
         let tcp = tcp.map_err(|error| tls::cause(&error, None))?;
+        if token.is_some() && matches!(api_version, ApiVersion::Current) {
+            require_private(endpoint.is_tls(), tcp.peer_addr().ok())?;
+        }
         let stream = tls::secure(tcp, endpoint, tls).await?;
         let shaken = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await;
         let (mut sender, connection) = shaken.map_err(|error| cause(&error, tls))?;

@@ -3,6 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::wire;
+
+use crate::machine::{Instance, slot_number};
 use crate::validity::Validity;
 use crate::{Clock, Instant};
 
@@ -15,6 +18,10 @@ pub struct Grant {
     namespace: Arc<str>,
     name: Arc<str>,
     token: u64,
+    session_instance: u64,
+    /// Set only for a pool slot.
+    pub(crate) slot_instance: Option<Instance>,
+    since: Instant,
     ttl: Duration,
     extend_after: Duration,
     pub(crate) validity: Arc<Validity>,
@@ -22,11 +29,20 @@ pub struct Grant {
 }
 
 impl Grant {
-    pub(crate) fn new(grant: api::Grant, validity: Arc<Validity>, clock: Arc<dyn Clock>) -> Grant {
+    pub(crate) fn new(
+        grant: wire::Grant,
+        session_instance: u64,
+        slot_instance: Option<Instance>,
+        validity: Arc<Validity>,
+        clock: Arc<dyn Clock>,
+    ) -> Grant {
         Grant {
             namespace: grant.namespace.into(),
             name: grant.name.into(),
             token: grant.token,
+            session_instance,
+            slot_instance,
+            since: validity.since(&*clock),
             ttl: Duration::from_millis(grant.ttl_ms),
             extend_after: Duration::from_millis(grant.extend_after_ms),
             validity,
@@ -48,6 +64,27 @@ impl Grant {
     /// and with each write.
     pub fn token(&self) -> u64 {
         self.token
+    }
+
+    /// The slot's number, if the grant comes from [`Session::hold_slot`](crate::Session::hold_slot).
+    pub fn slot(&self) -> Option<u32> {
+        self.slot_instance.and_then(|_| slot_number(&self.name))
+    }
+
+    /// The instance that holds the grant: the session's, or a separate one for a pool slot. Keep it
+    /// secret: it proves that a call comes from the holder.
+    pub fn instance(&self) -> u64 {
+        self.instance_or(self.session_instance)
+    }
+
+    pub(crate) fn instance_or(&self, session_instance: u64) -> u64 {
+        self.slot_instance.map_or(session_instance, |instance| instance.0)
+    }
+
+    /// The time since the program received the grant, on the session's clock. An extend does not
+    /// reset it.
+    pub fn held_for(&self) -> Duration {
+        self.since.until(self.clock.now())
     }
 
     /// How long the grant lasts from its last claim or extend.

@@ -13,9 +13,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::wire;
+
 use crate::mailbox::Command;
 use crate::session::{SessionState, WAIT_SLACK};
-use crate::{Acquire, Error, Grant, Instant, Loss, LossReason, Session};
+use crate::{Acquire, Claim, Error, Grant, Instant, Loss, LossReason, PoolSizeWarning, Session};
 
 /// A grant that the session extends automatically. A guard keeps its session open.
 ///
@@ -28,6 +30,7 @@ pub struct Guard {
     grant: Grant,
     /// Set by `into_grant`: dropping the guard must not release the lease.
     detached: bool,
+    pub(crate) pool_warning: Option<Box<PoolSizeWarning>>,
 }
 
 impl Session {
@@ -38,7 +41,7 @@ impl Session {
     /// releases any grant that arrives later.
     pub async fn acquire(&self, acquire: Acquire) -> Result<Grant, Error> {
         let within = acquire.timeout.map(|timeout| timeout.saturating_add(WAIT_SLACK));
-        self.grant(api::Call::Acquire(acquire.into_call()), within, None).await
+        self.grant(wire::Call::Acquire(acquire.into_call()), within, None).await
     }
 
     /// Acquires a lease, and extends it automatically until the guard is dropped.
@@ -46,11 +49,18 @@ impl Session {
         self.acquire(acquire).await.map(|grant| self.guard(grant))
     }
 
+    /// Like [`Session::hold`], but never waits, so it ignores the timeout. If the lease is not
+    /// free, the call is refused with `held`, `queued` or `cooldown`.
+    pub async fn try_hold(&self, acquire: Acquire) -> Result<Guard, Error> {
+        let Acquire { namespace, name, holder, ttl, value, timeout: _ } = acquire;
+        self.claim(Claim { namespace, name, holder, ttl, value }).await.map(|grant| self.guard(grant))
+    }
+
     /// Creates a guard for a grant of this session. Use only one guard per grant: with several,
     /// releasing or dropping one ends the grant for all.
     pub fn guard(&self, grant: Grant) -> Guard {
         self.keep(&grant);
-        Guard { session: self.clone(), grant, detached: false }
+        Guard { session: self.clone(), grant, detached: false, pool_warning: None }
     }
 }
 
@@ -64,6 +74,41 @@ impl Guard {
     /// The guarded grant.
     pub fn grant(&self) -> &Grant {
         &self.grant
+    }
+
+    /// The slot's number, if the guard comes from [`Session::hold_slot`].
+    pub fn slot(&self) -> Option<u32> {
+        self.grant.slot()
+    }
+
+    /// Set if [`Session::hold_slot`] found that another client uses a larger size for the pool.
+    pub fn pool_warning(&self) -> Option<&PoolSizeWarning> {
+        self.pool_warning.as_deref()
+    }
+
+    /// The time since the program received the grant. See [`Grant::held_for`].
+    pub fn held_for(&self) -> Duration {
+        self.grant.held_for()
+    }
+
+    /// Replaces the value that readers of the lease see. Requires cluster version 3.
+    ///
+    /// The call is refused with `lost` if the lease is no longer held. If the session had to retry,
+    /// an earlier attempt can still set this value until shortly after the call's deadline.
+    pub async fn set_value(&self, value: impl Into<String>) -> Result<(), Error> {
+        // An extend after `safe_until` could restore a grant that the program treats as lost.
+        let within = self.remaining().min(self.session.deadline);
+        if !self.is_held() {
+            let message = format!(
+                "lease {:?} is no longer held under token {}. The value was not set; acquire the lease again",
+                self.grant.name(),
+                self.token()
+            );
+            return Err(Error::Refused(api::Problem::new(api::Code::Lost, message)));
+        }
+        let extend = self.grant.extend_call(self.session.instance(), self.grant.ttl());
+        let call = wire::Call::Extend(wire::Extend { value: Some(value.into()), ..extend });
+        self.session.grant(call, Some(within), Some(self.grant.validity.clone())).await.map(|_| ())
     }
 
     /// Whether the program may act as the holder now. See [`Grant::is_held`].
@@ -106,6 +151,11 @@ impl Guard {
     /// immediately, whatever the result.
     pub async fn release(self) -> Result<(), Error> {
         self.session.release(&self.grant).await
+    }
+
+    /// Releases the lease with a cooldown. See [`Session::release_with_cooldown`].
+    pub async fn release_with_cooldown(self, cooldown: Duration) -> Result<(), Error> {
+        self.session.release_with_cooldown(&self.grant, cooldown).await
     }
 }
 
@@ -163,168 +213,13 @@ async fn lost(session: Arc<SessionState>, grant: Grant) -> Loss {
 
 fn release_in_background(session: &SessionState, grant: &Grant) {
     let (namespace, name) = (grant.namespace().to_owned(), grant.name().to_owned());
-    session.mailbox.post(Command::Disown { namespace, name, token: grant.token() });
+    session.mailbox.post(Command::Disown {
+        namespace,
+        name,
+        token: grant.token(),
+        instance: grant.slot_instance,
+    });
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::Clock;
-    use crate::mailbox::Mailbox;
-    use crate::validity::Validity;
-
-    /// Holder time that follows the runtime's paused clock.
-    struct PausedClock(tokio::time::Instant);
-
-    impl Clock for PausedClock {
-        fn now(&self) -> Instant {
-            Instant::ZERO.after(self.0.elapsed())
-        }
-    }
-
-    const TOKEN: u64 = 7;
-
-    // A guard without a session task. The test plays the task.
-    fn guarded() -> (Arc<Mailbox>, Arc<Validity>, Guard) {
-        let mailbox = Arc::new(Mailbox::default());
-        let clock: Arc<dyn Clock> = Arc::new(PausedClock(tokio::time::Instant::now()));
-        let shared = Arc::new(SessionState { mailbox: mailbox.clone(), clock: clock.clone(), instance: 1 });
-        let session = Session { shared, deadline: Duration::from_secs(5) };
-        let validity = Validity::new();
-        let grant = api::Grant {
-            namespace: "default".to_owned(),
-            name: "a".to_owned(),
-            token: TOKEN,
-            ttl_ms: 10_000,
-            hold_ms: 9_000,
-            extend_after_ms: 3_000,
-            confirmed: true,
-        };
-        let guard = session.guard(Grant::new(grant, validity.clone(), clock));
-        (mailbox, validity, guard)
-    }
-
-    fn held(until_ms: u64) -> (Arc<Mailbox>, Arc<Validity>, Guard) {
-        let (mailbox, validity, guard) = guarded();
-        validity.hold(Some(Instant::from_millis(until_ms)));
-        (mailbox, validity, guard)
-    }
-
-    /// Drains the mailbox. Returns the tokens to extend automatically and the tokens to release.
-    fn commands(mailbox: &Mailbox) -> (Vec<u64>, Vec<u64>) {
-        let (mut kept, mut disowned) = (Vec::new(), Vec::new());
-        for command in mailbox.take() {
-            match command {
-                Command::Keep { token, .. } => kept.push(token),
-                Command::Disown { token, .. } => disowned.push(token),
-                _ => panic!("another letter"),
-            }
-        }
-        (kept, disowned)
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn lost_resolves_at_safe_until() {
-        let (mailbox, _validity, guard) = held(9_000);
-        assert_eq!(commands(&mailbox), (vec![TOKEN], vec![]));
-        assert!(guard.is_held() && guard.remaining() == Duration::from_secs(9));
-        let lost = guard.lost().await;
-        assert_eq!(lost, Loss { token: TOKEN, why: LossReason::Expired });
-        assert!(guard.session.now() >= Instant::from_millis(9_000));
-        assert!(guard.session.now() < Instant::from_millis(9_010));
-        assert!(!guard.is_held() && guard.safe_until().is_none());
-        // The session must release the grant, in case a late extend succeeds.
-        assert_eq!(commands(&mailbox), (vec![], vec![TOKEN]));
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn extend_postpones_the_loss() {
-        let (_mailbox, validity, guard) = held(9_000);
-        let lost = tokio::spawn(guard.lost());
-        for second in 1..=10 {
-            tokio::time::sleep(Duration::from_secs(3)).await;
-            validity.hold(Some(Instant::from_millis(second * 3_000 + 9_000)));
-            assert!(!lost.is_finished() && guard.is_held());
-        }
-        assert!(lost.await.is_ok_and(|lost| lost.why == LossReason::Expired));
-        assert!(guard.session.now() >= Instant::from_millis(39_000));
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn loss_reaches_current_and_later_waiters() {
-        let (mailbox, validity, guard) = held(9_000);
-        let waiting: Vec<_> = (0..3).map(|_| tokio::spawn(guard.lost())).collect();
-        tokio::time::sleep(Duration::from_secs(1)).await;
-        let why = LossReason::Ended(api::Problem::new(api::Code::Lost, "gone"));
-        validity.end(why.clone());
-        for lost in waiting {
-            assert!(lost.await.is_ok_and(|lost| lost.why == why));
-        }
-        assert_eq!(guard.lost().await.why, why);
-        assert_eq!(guard.session.now(), Instant::from_millis(1_000));
-        commands(&mailbox);
-        drop(guard);
-        assert_eq!(commands(&mailbox), (vec![], vec![]), "there is nothing to release");
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn lost_is_cancel_safe() {
-        let (_mailbox, validity, guard) = held(9_000);
-        for _ in 0..3 {
-            let early = tokio::time::timeout(Duration::from_secs(1), guard.lost()).await;
-            assert!(early.is_err());
-        }
-        let waiting = tokio::spawn(guard.lost());
-        tokio::task::yield_now().await;
-        drop(guard.lost());
-        validity.end(LossReason::Released);
-        assert!(waiting.await.is_ok_and(|lost| lost.why == LossReason::Released));
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn revoked_guard_is_held_until_safe_until() {
-        let (_mailbox, validity, guard) = held(9_000);
-        assert_eq!(guard.ending(), None);
-        validity.set_extend_refusal(LossReason::Revoked { reason: None });
-        let why = LossReason::Revoked { reason: Some("drill".to_owned()) };
-        validity.set_extend_refusal(why.clone());
-        assert!(guard.is_held());
-        assert_eq!(guard.ending(), Some(why.clone()));
-        assert_eq!(guard.lost().await.why, why);
-        assert_eq!(why.reason(), Some("drill"));
-        assert!(guard.session.now() >= Instant::from_millis(9_000));
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn unconfirmed_guard_expires_only_after_confirmation() {
-        let (_mailbox, validity, guard) = guarded();
-        assert!(!guard.is_held());
-        let lost = tokio::spawn(guard.lost());
-        tokio::time::sleep(Duration::from_secs(100)).await;
-        assert!(!lost.is_finished());
-        validity.hold(Some(Instant::from_millis(101_000)));
-        assert!(lost.await.is_ok_and(|lost| lost.why == LossReason::Expired));
-        assert!(guard.session.now() >= Instant::from_millis(101_000));
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn into_grant_does_not_release() {
-        let (mailbox, _validity, guard) = held(9_000);
-        commands(&mailbox);
-        let grant = guard.into_grant();
-        assert!(grant.is_held());
-        drop(grant);
-        assert_eq!(commands(&mailbox), (vec![], vec![]));
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn drop_ends_belief_and_releases() {
-        let (mailbox, _validity, guard) = held(9_000);
-        let (grant, lost) = (guard.grant().clone(), guard.lost());
-        commands(&mailbox);
-        drop(guard);
-        assert!(!grant.is_held() && grant.is_over());
-        assert_eq!(lost.await.why, LossReason::Released);
-        assert_eq!(commands(&mailbox), (vec![], vec![TOKEN]));
-    }
-}
+mod tests;

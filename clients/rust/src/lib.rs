@@ -34,9 +34,11 @@
 //! | [`Session`] | one connection for many leases and concurrent calls, with retries and failover |
 //! | [`Guard`] | a lease that is extended automatically, and released on drop |
 //! | [`Grant`] | a lease that the program extends and releases itself |
+//! | [`LeaseSet`], [`Guards`] | several leases that are held together; see [`Session::hold_all`] |
+//! | [`Period`], [`Job`] | a job that runs once a period; see [`Session::once`] |
 //! | [`Watcher`] | a stream of changes |
 //! | [`Error`] | a call was refused, the cluster was unavailable, or the outcome is unknown |
-//! | [`api`] | all messages of the protocol |
+//! | [`api::wire`] | all messages of the protocol |
 //!
 //! # Guarantees
 //!
@@ -76,11 +78,15 @@ mod feed;
 mod fetch;
 mod grant;
 mod guard;
+mod lease_set;
 mod loss;
 pub mod machine;
 mod mailbox;
+mod once;
 mod operations;
 mod options;
+mod period;
+mod pool;
 mod session;
 mod task;
 mod tls;
@@ -95,9 +101,10 @@ mod watcher;
 struct UserGuide;
 
 pub use api;
+pub use api::wire::{Lease, Page};
 pub use api::{
-    Checked, Code, Count, Counted, Ends, Event, Free, History, Kind, Lease, List, NAMESPACE_DEFAULT, Page,
-    Pin, Problem, Revoke, Unpin, Watch, What,
+    Checked, Code, Count, Counted, Ends, Event, Free, History, Kind, List, NAMESPACE_DEFAULT, Pin, Problem,
+    Revoke, Unpin, Watch, What,
 };
 pub use call::*;
 pub use clock::{Clock, HolderClock, Instant};
@@ -107,9 +114,12 @@ pub use error::*;
 pub use fetch::{Download, DownloadError, fetch};
 pub use grant::Grant;
 pub use guard::Guard;
+pub use lease_set::{Guards, LeaseSet};
 pub use loss::{Loss, LossReason};
-pub use machine::ForeignEndpoint;
+pub use machine::{ForeignEndpoint, normalized};
+pub use once::{Job, Once};
 pub use options::*;
+pub use period::{InvalidPeriod, Period};
 pub use session::Session;
 pub use tls::{ClientCertFiles, Tls, TlsError, TlsFiles};
 pub use token::{BEARER_START, Bearer, InvalidToken};

@@ -9,11 +9,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::task::Waker;
 
+use api::wire;
 use futures_util::task::AtomicWaker;
 use tokio::sync::oneshot;
 
 use crate::feed::Feed;
-use crate::machine::{OpId, Request, Response};
+use crate::machine::{Instance, OpId, Request, Response};
 use crate::validity::Validity;
 use crate::{Error, Instant, LossReason};
 
@@ -32,9 +33,9 @@ pub(crate) enum Command {
     /// The caller has stopped waiting for this call.
     Abandon { op: OpId },
     /// Extend this grant automatically.
-    Keep { namespace: String, name: String, token: u64 },
+    Keep { namespace: String, name: String, token: u64, instance: Option<Instance> },
     /// Release this grant, because no caller uses it.
-    Disown { namespace: String, name: String, token: u64 },
+    Disown { namespace: String, name: String, token: u64, instance: Option<Instance> },
     /// Close the session.
     Close { done: oneshot::Sender<()> },
 }
@@ -94,8 +95,8 @@ impl Mailbox {
     /// Asks the session to release the grants in a result that no caller will read.
     pub(crate) fn disown(&self, result: Result<Response, Error>) {
         match result {
-            Ok(Response::Granted { grant: api::Grant { namespace, name, token, .. }, .. }) => {
-                self.post(Command::Disown { namespace, name, token });
+            Ok(Response::Granted { grant: wire::Grant { namespace, name, token, .. }, instance, .. }) => {
+                self.post(Command::Disown { namespace, name, token, instance });
             }
             Ok(Response::Bulk(parts)) => parts.into_iter().for_each(|part| self.disown(part)),
             _ => {}

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use api::wire;
+
 use crate::machine::Request;
 use crate::session::unexpected;
 use crate::{Error, Grant, LossReason, Revocation, Session, Transfer};
@@ -12,56 +14,59 @@ impl Session {
     /// is not waiting, the session releases the lease.
     pub async fn transfer(&self, grant: &Grant, transfer: Transfer) -> Result<(), Error> {
         grant.validity.end(LossReason::Released);
-        let call = api::Call::Transfer(grant.transfer_call(self.instance(), transfer));
+        let call = wire::Call::Transfer(grant.transfer_call(self.instance(), transfer));
         self.ask(Request::Call(call), Some(self.deadline)).await.map(|_| ())
     }
 
     /// Revokes a grant, as an operator.
     pub async fn revoke(&self, revoke: api::Revoke) -> Result<Revocation, Error> {
-        match self.answer(api::Call::Revoke(revoke)).await? {
-            api::Reply::Released(released) => Ok(Revocation::Ended(released)),
-            api::Reply::Ending(ending) => Ok(Revocation::Ending(ending)),
+        match self.answer(wire::Call::Revoke(revoke)).await? {
+            wire::Reply::Released(released) => Ok(Revocation::Ended(released)),
+            wire::Reply::Ending(ending) => Ok(Revocation::Ending(ending)),
             _ => Err(unexpected()),
         }
     }
 
     /// Pins a lease, so that its grant does not expire.
     pub async fn pin(&self, pin: api::Pin) -> Result<(), Error> {
-        self.answer(api::Call::Pin(pin)).await.map(|_| ())
+        self.answer(wire::Call::Pin(pin)).await.map(|_| ())
     }
 
     /// Removes a pin.
     pub async fn unpin(&self, unpin: api::Unpin) -> Result<(), Error> {
-        self.answer(api::Call::Unpin(unpin)).await.map(|_| ())
+        self.answer(wire::Call::Unpin(unpin)).await.map(|_| ())
     }
 
     /// Reads one lease.
-    pub async fn get(&self, namespace: &str, name: &str) -> Result<api::Lease, Error> {
-        let call =
-            api::Call::Get(api::Get { namespace: namespace.to_owned(), name: name.to_owned(), stale: false });
+    pub async fn get(&self, namespace: &str, name: &str) -> Result<wire::Lease, Error> {
+        let call = wire::Call::Get(api::Get {
+            namespace: namespace.to_owned(),
+            name: name.to_owned(),
+            stale: false,
+        });
         self.answer(call).await.and_then(lease)
     }
 
     /// Reads a page of leases.
-    pub async fn list(&self, list: api::List) -> Result<api::Page, Error> {
-        self.answer(api::Call::List(list)).await.and_then(page)
+    pub async fn list(&self, list: api::List) -> Result<wire::Page, Error> {
+        self.answer(wire::Call::List(list)).await.and_then(page)
     }
 
     /// Counts the leases that are held.
     pub async fn count(&self, count: api::Count) -> Result<api::Counted, Error> {
-        self.answer(api::Call::Count(count)).await.and_then(counted)
+        self.answer(wire::Call::Count(count)).await.and_then(counted)
     }
 
     /// Lists ended grants, newest first.
     pub async fn history(&self, history: api::History) -> Result<api::Ends, Error> {
-        self.answer(api::Call::History(history)).await.and_then(ends)
+        self.answer(wire::Call::History(history)).await.and_then(ends)
     }
 
     /// Checks that a token belongs to the lease's current grant, for fencing. Otherwise the call is
     /// refused with `stale_token` or `lost`.
     pub async fn check(&self, namespace: &str, name: &str, token: u64) -> Result<api::Checked, Error> {
         let (namespace, name) = (namespace.to_owned(), name.to_owned());
-        self.answer(api::Call::Check(api::Check { namespace, name, token })).await.and_then(checked)
+        self.answer(wire::Call::Check(api::Check { namespace, name, token })).await.and_then(checked)
     }
 
     /// Waits until the lease is free, or until `timeout`. Pass the revision of a refused claim as
@@ -75,36 +80,54 @@ impl Session {
     ) -> Result<api::Free, Error> {
         let (namespace, name) = (namespace.to_owned(), name.to_owned());
         let timeout_ms = timeout.map(crate::clock::millis);
-        let call = api::Call::Wait(api::Wait { namespace, name, after, timeout_ms });
+        let call = wire::Call::Wait(api::Wait { namespace, name, after, timeout_ms });
         let within = timeout.map(|timeout| timeout.saturating_add(crate::session::WAIT_SLACK));
         self.reply(call, within).await.and_then(free)
     }
 
-    async fn answer(&self, call: api::Call) -> Result<api::Reply, Error> {
+    /// Checks that the cluster version is at least `version`. Otherwise the call is refused with
+    /// the code `version`.
+    pub async fn require_cluster_version(&self, version: u32) -> Result<(), Error> {
+        // The state machine fills in the agent.
+        let hello = wire::Hello { version: api::VERSION, agent: String::new(), needs: Some(version) };
+        match self.answer(wire::Call::Hello(hello)).await {
+            // An old server does not know the field `needs`.
+            Err(Error::Refused(problem)) if problem.code == api::Code::BadRequest => {
+                let message = format!(
+                    "this call needs cluster version {version}, and the server is too old for it. Nothing \
+                     was done; upgrade all members, then run `tenure members upgrade`"
+                );
+                Err(Error::Refused(api::Problem::new(api::Code::Version, message)))
+            }
+            result => result.map(|_| ()),
+        }
+    }
+
+    async fn answer(&self, call: wire::Call) -> Result<wire::Reply, Error> {
         self.reply(call, Some(self.deadline)).await
     }
 }
 
-fn free(reply: api::Reply) -> Result<api::Free, Error> {
-    if let api::Reply::Free(free) = reply { Ok(free) } else { Err(unexpected()) }
+fn free(reply: wire::Reply) -> Result<api::Free, Error> {
+    if let wire::Reply::Free(free) = reply { Ok(free) } else { Err(unexpected()) }
 }
 
-fn lease(reply: api::Reply) -> Result<api::Lease, Error> {
-    if let api::Reply::Lease(lease) = reply { Ok(*lease) } else { Err(unexpected()) }
+fn lease(reply: wire::Reply) -> Result<wire::Lease, Error> {
+    if let wire::Reply::Lease(lease) = reply { Ok(*lease) } else { Err(unexpected()) }
 }
 
-fn page(reply: api::Reply) -> Result<api::Page, Error> {
-    if let api::Reply::Page(page) = reply { Ok(page) } else { Err(unexpected()) }
+fn page(reply: wire::Reply) -> Result<wire::Page, Error> {
+    if let wire::Reply::Page(page) = reply { Ok(page) } else { Err(unexpected()) }
 }
 
-fn counted(reply: api::Reply) -> Result<api::Counted, Error> {
-    if let api::Reply::Counted(counted) = reply { Ok(counted) } else { Err(unexpected()) }
+fn counted(reply: wire::Reply) -> Result<api::Counted, Error> {
+    if let wire::Reply::Counted(counted) = reply { Ok(counted) } else { Err(unexpected()) }
 }
 
-fn ends(reply: api::Reply) -> Result<api::Ends, Error> {
-    if let api::Reply::Ends(ends) = reply { Ok(ends) } else { Err(unexpected()) }
+fn ends(reply: wire::Reply) -> Result<api::Ends, Error> {
+    if let wire::Reply::Ends(ends) = reply { Ok(ends) } else { Err(unexpected()) }
 }
 
-fn checked(reply: api::Reply) -> Result<api::Checked, Error> {
-    if let api::Reply::Checked(checked) = reply { Ok(checked) } else { Err(unexpected()) }
+fn checked(reply: wire::Reply) -> Result<api::Checked, Error> {
+    if let wire::Reply::Checked(checked) = reply { Ok(checked) } else { Err(unexpected()) }
 }

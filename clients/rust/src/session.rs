@@ -4,9 +4,11 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::wire;
 use tokio::sync::oneshot;
 
-use crate::error::AuthFailure;
+use crate::clock::millis;
+use crate::error::ApiVersion;
 use crate::machine::{OpId, Request, Response};
 use crate::mailbox::{Command, Mailbox};
 use crate::task::Task;
@@ -77,13 +79,13 @@ impl Session {
     /// # Errors
     /// See [`Session::open`].
     pub fn open_in(options: Options, binding: ClusterBinding) -> Result<Session, Error> {
-        Session::start(options, binding, AuthFailure::Refused)
+        Session::start(options, binding, ApiVersion::Current)
     }
 
     pub(crate) fn start(
         options: Options,
         binding: ClusterBinding,
-        auth_failure: AuthFailure,
+        api_version: ApiVersion,
     ) -> Result<Session, Error> {
         let clock: Arc<dyn Clock> = match options.clock.clone() {
             Some(clock) => clock,
@@ -96,7 +98,7 @@ impl Session {
         let instance = instance();
         let deadline = options.deadline;
         let (seed, task_clock) = (rand::random(), clock.clone());
-        tokio::spawn(Task::new(options, binding, auth_failure, instance, seed, task_clock, mailbox.clone()));
+        tokio::spawn(Task::new(options, binding, api_version, instance, seed, task_clock, mailbox.clone()));
         Ok(Session { shared: Arc::new(SessionState { mailbox, clock, instance }), deadline })
     }
 
@@ -125,19 +127,29 @@ impl Session {
     /// Claims a free lease. An unanswered attempt is retried on another endpoint until the
     /// deadline. If the caller stops waiting, the session releases any grant that arrives later.
     pub async fn claim(&self, claim: Claim) -> Result<Grant, Error> {
-        self.grant(api::Call::Claim(claim.into_call()), Some(self.deadline), None).await
+        self.grant(wire::Call::Claim(claim.into_call()), Some(self.deadline), None).await
     }
 
     /// Moves the grant's deadline to at least `ttl` from now.
     pub async fn extend(&self, grant: &Grant, ttl: Duration) -> Result<Grant, Error> {
-        let call = api::Call::Extend(grant.extend_call(self.shared.instance, ttl));
+        let call = wire::Call::Extend(grant.extend_call(self.shared.instance, ttl));
         self.grant(call, Some(self.deadline), Some(grant.validity.clone())).await
     }
 
     /// Releases the lease. The program stops being the holder immediately, whatever the result.
     pub async fn release(&self, grant: &Grant) -> Result<(), Error> {
+        self.release_with_cooldown(grant, Duration::ZERO).await
+    }
+
+    /// Like [`Session::release`], but no client can claim the lease until `cooldown` has passed.
+    /// The limit is 366 days. A cooldown other than zero requires cluster version 3.
+    ///
+    /// If the cluster refuses the cooldown, the session releases the lease without it.
+    pub async fn release_with_cooldown(&self, grant: &Grant, cooldown: Duration) -> Result<(), Error> {
         grant.validity.end(LossReason::Released);
-        let call = api::Call::Release(grant.release_call(self.shared.instance));
+        let cooldown_ms = Some(millis(cooldown)).filter(|ms| *ms > 0);
+        let call =
+            wire::Call::Release(wire::Release { cooldown_ms, ..grant.release_call(self.shared.instance) });
         self.ask(Request::Call(call), Some(self.deadline)).await.map(|_| ())
     }
 
@@ -145,7 +157,12 @@ impl Session {
     /// is no longer held. If a manual extend later restores the grant, call this again.
     pub fn keep(&self, grant: &Grant) {
         let (namespace, name) = (grant.namespace().to_owned(), grant.name().to_owned());
-        self.shared.mailbox.post(Command::Keep { namespace, name, token: grant.token() });
+        self.shared.mailbox.post(Command::Keep {
+            namespace,
+            name,
+            token: grant.token(),
+            instance: grant.slot_instance,
+        });
     }
 
     /// Sends up to 10,000 steps in one frame of at most 1 MiB. Returns one result per step, in
@@ -157,7 +174,7 @@ impl Session {
     pub async fn bulk(&self, steps: Vec<Step>) -> Result<Vec<Result<StepOutput, Error>>, Error> {
         let validities: Vec<_> = steps.iter().map(Step::validity).collect();
         let steps = steps.into_iter().map(|step| step.into_call(self.shared.instance)).collect();
-        let done = self.ask(Request::Call(api::Call::Bulk(steps)), Some(self.deadline)).await?;
+        let done = self.ask(Request::Call(wire::Call::Bulk(steps)), Some(self.deadline)).await?;
         let Response::Bulk(parts) = done else { return Err(unexpected()) };
         Ok(parts
             .into_iter()
@@ -166,20 +183,26 @@ impl Session {
             .collect())
     }
 
-    /// Sends any [`api::Call`] except a watch.
+    /// Sends any [`wire::Call`] except a watch.
     ///
     /// A claim or acquire without an instance gets this session's instance, and the session tracks
     /// its grant. An extend or release without an instance requires an operator or app-admin.
     /// `deadline` also limits how long an acquire waits.
-    pub async fn call(&self, call: api::Call, deadline: Duration) -> Result<api::Reply, Error> {
-        if matches!(call, api::Call::Watch(_)) {
+    ///
+    /// If one lease prevents a claim of several, the result is `Ok` with [`wire::Reply::Blocked`].
+    pub async fn call(&self, call: wire::Call, deadline: Duration) -> Result<wire::Reply, Error> {
+        if matches!(call, wire::Call::Watch(_)) {
             let message = "a watch has more than one answer: use Session::watch";
             return Err(Error::Refused(api::Problem::new(api::Code::BadRequest, message)));
         }
+        let claims_all = matches!(call, wire::Call::ClaimAll(_));
         Ok(match self.ask(Request::Call(call), Some(deadline)).await? {
             Response::Reply(reply) => reply,
-            Response::Granted { grant, .. } => api::Reply::Granted(grant),
-            Response::Bulk(parts) => api::Reply::Bulk(parts.into_iter().map(part_reply).collect()),
+            Response::Granted { grant, .. } => wire::Reply::Granted(grant),
+            Response::Bulk(parts) if claims_all => {
+                wire::Reply::Grants(parts.into_iter().map(part_grant).collect::<Result<_, _>>()?)
+            }
+            Response::Bulk(parts) => wire::Reply::Bulk(parts.into_iter().map(part_reply).collect()),
             Response::Ready => return Err(unexpected()),
         })
     }
@@ -194,11 +217,15 @@ impl Session {
 
     pub(crate) async fn grant(
         &self,
-        call: api::Call,
+        call: wire::Call,
         within: Option<Duration>,
         validity: Option<Arc<Validity>>,
     ) -> Result<Grant, Error> {
         let done = self.ask(Request::Call(call), within).await?;
+        self.grant_in(done, validity)
+    }
+
+    pub(crate) fn grant_in(&self, done: Response, validity: Option<Arc<Validity>>) -> Result<Grant, Error> {
         match self.stepped(done, validity)? {
             StepOutput::Granted(grant) => Ok(grant),
             StepOutput::Released => Err(unexpected()),
@@ -207,19 +234,35 @@ impl Session {
 
     fn stepped(&self, done: Response, validity: Option<Arc<Validity>>) -> Result<StepOutput, Error> {
         match done {
-            Response::Granted { grant, safe_until } => {
+            Response::Granted { grant, safe_until, instance } => {
                 let validity = validity
                     .or_else(|| self.shared.mailbox.validity(grant.token))
                     .unwrap_or_else(Validity::ended);
                 validity.hold(safe_until);
-                Ok(StepOutput::Granted(Grant::new(grant, validity, self.shared.clock.clone())))
+                Ok(StepOutput::Granted(Grant::new(
+                    grant,
+                    self.instance(),
+                    instance,
+                    validity,
+                    self.shared.clock.clone(),
+                )))
             }
-            Response::Reply(api::Reply::Released(_)) => Ok(StepOutput::Released),
+            Response::Reply(wire::Reply::Released(_)) => Ok(StepOutput::Released),
             _ => Err(unexpected()),
         }
     }
 
-    pub(crate) async fn reply(&self, call: api::Call, within: Option<Duration>) -> Result<api::Reply, Error> {
+    /// The deadline of a call that waits for at most `timeout`, or tries once if that is zero.
+    pub(crate) fn wait_deadline(&self, timeout: Option<Duration>) -> Option<Duration> {
+        timeout
+            .map(|timeout| if timeout.is_zero() { self.deadline } else { timeout.saturating_add(WAIT_SLACK) })
+    }
+
+    pub(crate) async fn reply(
+        &self,
+        call: wire::Call,
+        within: Option<Duration>,
+    ) -> Result<wire::Reply, Error> {
         match self.ask(Request::Call(call), within).await? {
             Response::Reply(reply) => Ok(reply),
             _ => Err(unexpected()),
@@ -231,7 +274,11 @@ impl Session {
         let (answer, answered) = oneshot::channel();
         let op = self.shared.mailbox.next_op();
         let mut waiting = PendingCall { mailbox: &self.shared.mailbox, op, answered, is_read: false };
-        let has_effect = matches!(&ask, Request::Call(call) if call.has_effect());
+        let has_effect = match &ask {
+            Request::Ready => false,
+            Request::Call(call) => call.has_effect(),
+            Request::HoldAll { .. } => true,
+        };
         let posted = self.shared.mailbox.post(Command::Ask { op, ask, ends, answer });
         let result = (&mut waiting.answered).await;
         waiting.is_read = true;
@@ -300,18 +347,22 @@ pub(crate) fn unexpected() -> Error {
     Error::Unknown(Unknown { unanswered: 1, last: None })
 }
 
+fn part_grant(part: Result<Response, Error>) -> Result<wire::Grant, Error> {
+    if let Response::Granted { grant, .. } = part? { Ok(grant) } else { Err(unexpected()) }
+}
+
 // Converts the result of a bulk step back to its wire format, for `Session::call`.
-fn part_reply(part: Result<Response, Error>) -> api::Reply {
-    let unknown = |text: String| api::Reply::Error(api::Problem::new(api::Code::Unknown, text));
+fn part_reply(part: Result<Response, Error>) -> wire::Reply {
+    let unknown = |text: String| wire::Reply::Error(api::Problem::new(api::Code::Unknown, text));
     match part {
-        Ok(Response::Granted { grant, .. }) => api::Reply::Granted(grant),
+        Ok(Response::Granted { grant, .. }) => wire::Reply::Granted(grant),
         Ok(Response::Reply(reply)) => reply,
         Ok(Response::Ready | Response::Bulk(_)) => unknown("the response does not match the step".to_owned()),
         Err(Error::Refused(problem) | Error::Unavailable(Unavailable::Answered(problem))) => {
-            api::Reply::Error(problem)
+            wire::Reply::Error(problem)
         }
         // In the cluster, this session holds the lease until its release completes.
-        Err(Error::Unavailable(cause @ Unavailable::LetGo { token })) => api::Reply::Error(api::Problem {
+        Err(Error::Unavailable(cause @ Unavailable::LetGo { token })) => wire::Reply::Error(api::Problem {
             token: Some(token),
             by_you: Some(true),
             ..api::Problem::new(api::Code::Held, cause.to_string())
@@ -329,7 +380,7 @@ mod tests {
     #[test]
     fn pending_release_is_reported_as_held() {
         let reply = part_reply(Err(Error::Unavailable(Unavailable::LetGo { token: 7 })));
-        let api::Reply::Error(problem) = reply else { panic!("{reply:?}") };
+        let wire::Reply::Error(problem) = reply else { panic!("{reply:?}") };
         assert_eq!((problem.code, problem.token, problem.by_you), (api::Code::Held, Some(7), Some(true)));
         assert!(problem.message.contains("token 7"), "{problem}");
     }

@@ -7,10 +7,11 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use api::wire;
 use tokio::sync::oneshot;
 use tokio::time::Sleep;
 
-use crate::error::AuthFailure;
+use crate::error::ApiVersion;
 use crate::feed::Feed;
 use crate::machine::{Config, Effect, End, Input, LinkId, Machine, OpId, Request, Response};
 use crate::mailbox::{Command, Mailbox};
@@ -33,7 +34,7 @@ pub(crate) struct Task {
     connect_timeout: Duration,
     on_link: Option<OnLink>,
     on_foreign: Option<OnForeign>,
-    auth_failure: AuthFailure,
+    api_version: ApiVersion,
     /// The endpoints at which the latest connection failed with HTTP 401.
     rejected: Vec<String>,
     transports: Vec<Transport>,
@@ -53,7 +54,7 @@ impl Task {
     pub(crate) fn new(
         options: Options,
         binding: ClusterBinding,
-        auth_failure: AuthFailure,
+        api_version: ApiVersion,
         instance: u64,
         seed: u64,
         clock: Arc<dyn Clock>,
@@ -81,7 +82,7 @@ impl Task {
             connect_timeout: options.connect_timeout,
             on_link: options.on_link,
             on_foreign: binding.on_foreign,
-            auth_failure,
+            api_version,
             rejected: Vec::new(),
             transports: Vec::new(),
             answers: BTreeMap::new(),
@@ -102,7 +103,7 @@ impl Task {
                 Command::Watch { op, watch, ends, answer, feed } => {
                     self.answers.insert(op, answer);
                     self.feeds.insert(op, feed);
-                    let ask = Request::Call(api::Call::Watch(watch));
+                    let ask = Request::Call(wire::Call::Watch(watch));
                     self.inputs.push_back(Input::Ask { op, ask, ends });
                 }
                 Command::Abandon { op } => {
@@ -110,11 +111,11 @@ impl Task {
                     self.feeds.remove(&op);
                     self.inputs.push_back(Input::Abandon { op });
                 }
-                Command::Keep { namespace, name, token } => {
-                    self.inputs.push_back(Input::Keep { namespace, name, token });
+                Command::Keep { namespace, name, token, instance } => {
+                    self.inputs.push_back(Input::Keep { namespace, name, token, instance });
                 }
-                Command::Disown { namespace, name, token } => {
-                    self.inputs.push_back(Input::Disown { namespace, name, token });
+                Command::Disown { namespace, name, token, instance } => {
+                    self.inputs.push_back(Input::Disown { namespace, name, token, instance });
                 }
                 Command::Close { done } => self.end(Some(done)),
             }
@@ -240,7 +241,7 @@ impl Task {
             Effect::Done { op, result } => {
                 let result = result.map_err(|error| match error {
                     Error::Unavailable(Unavailable::Unreachable(tries)) => {
-                        self.auth_failure.error(tries, &self.rejected)
+                        self.api_version.connect_error(tries, &self.rejected)
                     }
                     error => error,
                 });
@@ -284,7 +285,7 @@ impl Task {
         }
     }
 
-    fn send(&mut self, link: LinkId, frame: &api::ClientFrame) {
+    fn send(&mut self, link: LinkId, frame: &wire::ClientFrame) {
         let limit = api::rules::FRAME_BYTES_MAX;
         let problem = match serde_json::to_string(frame) {
             Ok(text) if text.len() <= limit => {
@@ -303,7 +304,7 @@ impl Task {
             }
         };
         // The frame was not sent. Report the error as the server would.
-        let frame = api::ServerFrame::reply(frame.id, api::Reply::Error(problem));
+        let frame = wire::ServerFrame::reply(frame.id, wire::Reply::Error(problem));
         self.inputs.push_back(Input::Answer { link, frame });
     }
 
@@ -342,8 +343,8 @@ impl Task {
     }
 }
 
-fn is_welcome(frame: &api::ServerFrame) -> bool {
-    matches!(frame.reply, Some(api::Reply::Welcome(_)))
+fn is_welcome(frame: &wire::ServerFrame) -> bool {
+    matches!(frame.reply, Some(wire::Reply::Welcome(_)))
 }
 
 impl Future for Task {

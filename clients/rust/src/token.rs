@@ -1,6 +1,7 @@
 //! Bearer tokens, which authenticate a client. They are unrelated to fencing tokens.
 
 use std::fmt;
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 /// The prefix of every bearer token.
@@ -36,6 +37,14 @@ impl Bearer {
     }
 }
 
+/// Checks that a connection to `peer` may carry a token, which an eavesdropper could use.
+pub(crate) fn require_private(is_tls: bool, peer: Option<SocketAddr>) -> Result<(), String> {
+    if is_tls || peer.is_some_and(|peer| peer.ip().to_canonical().is_loopback()) {
+        return Ok(());
+    }
+    Err("sending a token to another machine requires TLS: use https:// in the address".to_owned())
+}
+
 impl fmt::Debug for Bearer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Bearer(…)")
@@ -45,6 +54,13 @@ impl fmt::Debug for Bearer {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn token_needs_tls_or_loopback() {
+        let peers = ["127.0.0.1:1", "[::1]:1", "192.0.2.1:1", "unknown"].map(|peer| peer.parse().ok());
+        assert_eq!(peers.map(|peer| require_private(false, peer).is_ok()), [true, true, false, false]);
+        assert_eq!(peers.map(|peer| require_private(true, peer).is_ok()), [true; 4]);
+    }
 
     #[test]
     fn token_is_trimmed_and_redacted() {

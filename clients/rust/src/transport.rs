@@ -10,6 +10,7 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use api::rules::REPLY_BYTES_MAX;
+use api::wire;
 use futures_util::{Sink, Stream as _};
 use tokio::net::TcpStream;
 use tokio_tungstenite::WebSocketStream;
@@ -21,6 +22,7 @@ use tokio_tungstenite::tungstenite::{Bytes, Error, Message};
 
 use crate::machine::LinkId;
 use crate::tls::{self, Stream, Tls};
+use crate::token::require_private;
 use crate::{Bearer, Endpoint};
 
 /// The size of the read buffer. The library's default would cost 128 KiB of resident memory per
@@ -66,7 +68,7 @@ enum State {
 #[derive(Debug)]
 pub(crate) enum Event {
     Opened,
-    Frame(Box<api::ServerFrame>),
+    Frame(Box<wire::ServerFrame>),
     /// A ping or pong.
     Heard,
     Lost(String),
@@ -201,10 +203,8 @@ async fn connect(
             .map_err(|error| tls::cause(&error, None))?;
         // Calls are small, so Nagle's algorithm would delay them.
         tcp.set_nodelay(true).map_err(|error| tls::cause(&error, None))?;
-        // An eavesdropper could use the token.
-        if token.is_some() && !endpoint.is_tls() && !tcp.peer_addr().is_ok_and(|to| to.ip().is_loopback()) {
-            let cause = "sending a token to another machine requires TLS: use https:// in the address";
-            return Err(ConnectError::from(cause.to_owned()));
+        if token.is_some() {
+            require_private(endpoint.is_tls(), tcp.peer_addr().ok())?;
         }
         let stream = tls::secure(tcp, &endpoint, tls.as_ref()).await?;
         let config = WebSocketConfig::default()

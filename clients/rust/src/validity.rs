@@ -4,16 +4,18 @@
 //! task. The number only increases, until the belief ends permanently and it becomes zero.
 
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use tokio::sync::Notify;
 
-use crate::{Instant, LossReason};
+use crate::{Clock, Instant, LossReason};
 
 #[derive(Debug)]
 pub(crate) struct Validity {
     /// `OVER`, `UNCONFIRMED`, or `safe_until` in nanoseconds.
     until: AtomicU64,
+    /// When a caller first received the grant.
+    since: OnceLock<Instant>,
     reasons: Mutex<Reasons>,
     changed: Notify,
 }
@@ -33,6 +35,7 @@ impl Validity {
     pub(crate) fn new() -> Arc<Validity> {
         Arc::new(Validity {
             until: AtomicU64::new(UNCONFIRMED),
+            since: OnceLock::new(),
             reasons: Mutex::new(Reasons::default()),
             changed: Notify::new(),
         })
@@ -43,6 +46,11 @@ impl Validity {
         let validity = Validity::new();
         validity.end(LossReason::Expired);
         validity
+    }
+
+    /// When a caller first received the grant. The first call records the time.
+    pub(crate) fn since(&self, clock: &dyn Clock) -> Instant {
+        *self.since.get_or_init(|| clock.now())
     }
 
     /// Extends the belief, unless it has ended permanently.

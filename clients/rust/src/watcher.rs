@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use api::wire;
 use tokio::sync::oneshot;
 
 use crate::feed::Feed;
@@ -38,7 +39,7 @@ impl Session {
         let mut watcher = Watcher { session: self.clone(), op, feed: feed.clone(), revision: 0 };
         self.shared.mailbox.post(Command::Watch { op, watch, ends, answer, feed });
         let closed = Err(Error::Unavailable(Unavailable::Closed));
-        let Response::Reply(api::Reply::Watching(watching)) = answered.await.unwrap_or(closed)? else {
+        let Response::Reply(wire::Reply::Watching(watching)) = answered.await.unwrap_or(closed)? else {
             return Err(unexpected());
         };
         watcher.revision = after.unwrap_or(watching.revision);

@@ -13,11 +13,13 @@
 //!   from the send time of that call.
 //! * When an acquire ends, its open attempts are cancelled and a grant that is still being
 //!   confirmed is released. The session then checks whether an unanswered attempt has won a grant.
+//! * An acquire from a pool learns its lease from the response. Every slot is granted unconfirmed,
+//!   so a slot that an unanswered attempt has won ends by itself and needs no check.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::{Call, Code, Problem};
+use api::wire::{self, Call, Code, Problem};
 
 use super::deadlines::not_after_cancel;
 use super::op::{Attempt, Op, Purpose, Stage, is_cancellable};
@@ -54,16 +56,19 @@ impl Op {
 impl Machine {
     /// Whether the grant needs a confirmation, because it is unconfirmed or its `safe_until` has
     /// already passed.
-    pub(super) fn must_confirm(now: Instant, attempt: &Attempt, grant: &api::Grant) -> bool {
+    pub(super) fn must_confirm(now: Instant, attempt: &Attempt, grant: &wire::Grant) -> bool {
         belief::safe_until(attempt.sent_at, grant).is_none_or(|until| until <= now)
     }
 
     /// Starts the confirmation of an acquire's grant.
-    pub(super) fn confirm(&mut self, now: Instant, id: OpId, grant: &api::Grant) {
+    pub(super) fn confirm(&mut self, now: Instant, id: OpId, grant: &wire::Grant) {
         let by = self.next_own_op();
         let Some(op) = self.ops.get_mut(&id) else { return };
         let Some(Call::Acquire(acquire)) = op.call() else { return };
         let call = confirming(acquire, grant);
+        if acquire.slots.is_some() {
+            op.slot = Part::from(&call).own_lease(self.instances);
+        }
         op.stage = Stage::Confirming { by, token: grant.token };
         self.arm_op(id);
         let window = Duration::from_millis(grant.ttl_ms).clamp(WINDOW_MIN, WINDOW_MAX);
@@ -74,15 +79,23 @@ impl Machine {
     /// the acquire rejoins the queue.
     pub(super) fn confirmed(&mut self, now: Instant, by: OpId, id: OpId, result: &Result<Response, Error>) {
         let Some(op) = self.ops.get_mut(&id) else { return };
-        if !matches!(op.stage, Stage::Confirming { by: present, .. } if present == by) {
+        let Stage::Confirming { by: pending, token } = op.stage else { return };
+        if pending != by {
             return;
         }
         match result {
-            Ok(Response::Granted { safe_until: Some(until), .. }) if *until > now => {
-                self.finish(now, id, result.clone());
+            Ok(Response::Granted { grant, safe_until: Some(until), instance }) if *until > now => {
+                // The response to an extend has no slot number.
+                let slot = op.slot.as_ref().and_then(|_| slot_number(&grant.name));
+                let grant = wire::Grant { slot, ..grant.clone() };
+                self.finish(
+                    now,
+                    id,
+                    Ok(Response::Granted { grant, safe_until: Some(*until), instance: *instance }),
+                );
             }
             // The grant is confirmed, but the response arrived after `safe_until`.
-            Ok(Response::Granted { grant, safe_until: Some(_) }) => {
+            Ok(Response::Granted { grant, safe_until: Some(_), .. }) => {
                 let grant = grant.clone();
                 self.confirm(now, id, &grant);
             }
@@ -90,7 +103,15 @@ impl Machine {
                 op.last = Some(problem.clone());
                 self.finish(now, id, result.clone());
             }
-            _ => self.wait_again(now, id),
+            _ => {
+                // The slot may still be granted, and no check would find it.
+                let has_ended =
+                    matches!(result, Err(Error::Refused(problem)) if problem.code != Code::Ending);
+                if let Some(slot) = op.slot.take().filter(|_| !has_ended) {
+                    self.release_unwanted(now, &slot, token);
+                }
+                self.wait_again(now, id);
+            }
         }
     }
 
@@ -111,7 +132,7 @@ impl Machine {
             op.cancelled(now, frame);
             if cancelled {
                 let call = Call::Cancel(api::Cancel { id: frame });
-                let frame = api::ClientFrame { id: self.next_frame(), call };
+                let frame = wire::ClientFrame { id: self.next_frame(), call };
                 self.out.push(Effect::Send { link, frame });
             }
         }
@@ -147,11 +168,11 @@ impl Machine {
     }
 }
 
-/// The call that confirms `grant`. A grant from the queue has no value, and only a claim can set
-/// one.
-fn confirming(acquire: &api::Acquire, grant: &api::Grant) -> Call {
+/// The call that confirms `grant`. A grant from the queue has no value, so the call sets it. That
+/// needs a claim, because clusters older than pools accept no value in an extend.
+fn confirming(acquire: &wire::Acquire, grant: &wire::Grant) -> Call {
     match &acquire.value {
-        Some(value) => Call::Claim(api::Claim {
+        Some(value) if acquire.slots.is_none() => Call::Claim(api::Claim {
             namespace: acquire.namespace.clone(),
             name: acquire.name.clone(),
             holder: acquire.holder.clone(),
@@ -159,16 +180,22 @@ fn confirming(acquire: &api::Acquire, grant: &api::Grant) -> Call {
             value: Some(value.clone()),
             ..api::Claim::default()
         }),
-        None => Call::Extend(api::Extend {
+        value => Call::Extend(wire::Extend {
             namespace: acquire.namespace.clone(),
-            name: acquire.name.clone(),
+            name: grant.name.clone(),
             token: grant.token,
             instance: acquire.instance,
             // The grant's current ttl may be only the confirmation timeout.
             ttl_ms: Some(acquire.ttl_ms.unwrap_or(api::rules::TTL_DEFAULT.as_millis())),
+            value: value.clone(),
             deadline_ms: None,
         }),
     }
+}
+
+/// The number in a slot's name, `POOL/NUMBER`.
+pub(crate) fn slot_number(name: &str) -> Option<u32> {
+    name.rsplit_once('/')?.1.parse().ok()
 }
 
 /// Whether a refusal means only that the grant has ended or is ending.

@@ -18,6 +18,8 @@
 
 use std::time::Duration;
 
+use api::wire;
+
 use super::op::Stage;
 use super::{Effect, LinkId, Machine, OpId, Request, Timer};
 use crate::{EndpointError, Instant, backoff};
@@ -413,9 +415,9 @@ impl Machine {
     /// Sends the hello and returns its frame id.
     fn greet(&mut self, link: LinkId) -> Option<u64> {
         let agent = self.config.agent.clone()?;
-        let call = api::Call::Hello(api::Hello { version: api::VERSION, agent });
+        let call = wire::Call::Hello(wire::Hello { version: api::VERSION, agent, needs: None });
         let id = self.next_frame();
-        self.out.push(Effect::Send { link, frame: api::ClientFrame { id, call } });
+        self.out.push(Effect::Send { link, frame: wire::ClientFrame { id, call } });
         Some(id)
     }
 

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use api::Call;
 use api::rules::CLAMP;
+use api::wire::{self, Call};
 
 use crate::Instant;
 use crate::clock::millis;
@@ -32,6 +32,11 @@ pub(super) fn not_after_cancel(now: Instant) -> Instant {
     not_after(now, ACQUIRE_DEADLINE)
 }
 
+/// Whether the call asks for a free slot of a pool without waiting for one.
+pub(super) fn tries_pool_once(call: &Call) -> bool {
+    matches!(call, Call::Acquire(wire::Acquire { slots: Some(_), timeout_ms: Some(0), .. }))
+}
+
 /// Returns a copy of the call with its remaining time as the deadline, so that no attempt outlives
 /// the caller's timeout. Also returns that deadline.
 pub(super) fn with_deadline(
@@ -47,12 +52,14 @@ pub(super) fn with_deadline(
     let mut call = call.clone();
     match &mut call {
         Call::Claim(claim) => claim.deadline_ms = deadline_ms,
+        Call::ClaimAll(claim) => claim.deadline_ms = deadline_ms,
+        Call::Upgrade(upgrade) => upgrade.deadline_ms = deadline_ms,
         Call::Extend(extend) => extend.deadline_ms = deadline_ms,
         Call::Release(release) => release.deadline_ms = deadline_ms,
         Call::Bulk(steps) => steps.iter_mut().for_each(|step| match step {
-            api::Step::Claim(claim) => claim.deadline_ms = deadline_ms,
-            api::Step::Extend(extend) => extend.deadline_ms = deadline_ms,
-            api::Step::Release(release) => release.deadline_ms = deadline_ms,
+            wire::Step::Claim(claim) => claim.deadline_ms = deadline_ms,
+            wire::Step::Extend(extend) => extend.deadline_ms = deadline_ms,
+            wire::Step::Release(release) => release.deadline_ms = deadline_ms,
         }),
         Call::Transfer(transfer) => transfer.deadline_ms = deadline_ms,
         Call::Revoke(revoke) => revoke.deadline_ms = deadline_ms,
@@ -61,7 +68,8 @@ pub(super) fn with_deadline(
         Call::Members(members) => members.deadline_ms = deadline_ms,
         Call::Tokens(tokens) => tokens.deadline_ms = deadline_ms,
         Call::Namespaces(namespaces) => namespaces.deadline_ms = deadline_ms,
-        Call::Wait(api::Wait { timeout_ms, .. }) | Call::Acquire(api::Acquire { timeout_ms, .. }) => {
+        call if tries_pool_once(call) => {}
+        Call::Wait(api::Wait { timeout_ms, .. }) | Call::Acquire(wire::Acquire { timeout_ms, .. }) => {
             let spent = millis(began.until(now));
             *timeout_ms = timeout_ms.map(|timeout_ms| timeout_ms.saturating_sub(spent).max(1));
         }

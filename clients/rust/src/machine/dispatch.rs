@@ -12,7 +12,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::Call;
+use api::wire::{self, Call};
 
 use super::deadlines::{ACQUIRE_DEADLINE, not_after, with_deadline};
 use super::lease_name::Names;
@@ -43,6 +43,7 @@ impl Machine {
     ) {
         let (ask, names, ttl) = match ask {
             Request::Ready => (Request::Ready, Names::default(), None),
+            Request::HoldAll { claim, timeout } => return self.begin_hold_all(now, id, claim, timeout, ends),
             Request::Call(mut call) => match self.prepare(now, id, &mut call, &purpose) {
                 Ok(names) => {
                     let ttl = match purpose {
@@ -52,7 +53,11 @@ impl Machine {
                     (Request::Call(call), names, ttl)
                 }
                 Err(problem) => {
-                    self.out.push(Effect::Done { op: id, result: Err(Error::Refused(problem)) });
+                    let result = Err(Error::Refused(problem));
+                    match purpose {
+                        Purpose::HoldAll(request) => self.fail_hold_all(now, request, result),
+                        _ => self.out.push(Effect::Done { op: id, result }),
+                    }
                     return;
                 }
             },
@@ -60,6 +65,7 @@ impl Machine {
         let op = Op {
             ask: Arc::new(ask),
             names,
+            slot: None,
             purpose,
             began: now,
             ends,
@@ -193,7 +199,7 @@ impl Machine {
         let give_up_at = op.attempt_timeout().map(|attempt_timeout| now.after(attempt_timeout));
         op.stage = Stage::InFlight { frame, link, give_up_at };
         self.frames.insert(frame, (id, link));
-        self.out.push(Effect::Send { link, frame: api::ClientFrame { id: frame, call } });
+        self.out.push(Effect::Send { link, frame: wire::ClientFrame { id: frame, call } });
     }
 
     fn give_up(&mut self, now: Instant, id: OpId, link: LinkId) {
@@ -221,7 +227,7 @@ impl Machine {
     /// Handles a caller that has stopped waiting. Reads, cancellable calls and unsent calls end
     /// now. Other calls continue, so that any grant they win can be released.
     pub(super) fn abandon(&mut self, now: Instant, id: OpId) {
-        let Some(op) = self.ops.get_mut(&id) else { return };
+        let Some(op) = self.ops.get_mut(&id) else { return self.abandon_hold_all(now, id) };
         op.abandoned = true;
         let goes_on = op.call().is_some_and(|call| call.has_effect() && !is_cancellable(call));
         if goes_on && !op.attempts.is_empty() {
@@ -247,8 +253,14 @@ impl Machine {
                 Some(unknown) => Error::Unknown(unknown),
                 None => Error::Unavailable(Unavailable::Closed),
             };
-            self.report(id, &op, Err(failure));
+            match op.purpose {
+                Purpose::HoldAll(request) if !op.abandoned => {
+                    self.out.push(Effect::Done { op: request, result: Err(failure) })
+                }
+                _ => self.report(id, &op, Err(failure)),
+            }
         }
+        self.hold_alls.clear();
         self.frames.clear();
         self.timers = super::Timers::default();
     }

@@ -3,6 +3,9 @@
 use std::fmt;
 use std::time::Duration;
 
+use api::wire;
+
+use super::instance::Instance;
 use crate::{Error, Instant};
 
 /// The state machine's fixed configuration.
@@ -46,7 +49,15 @@ pub enum Request {
     /// Wait until the session has connected, or all endpoints have failed.
     Ready,
     /// A call, answered by a reply.
-    Call(api::Call),
+    Call(wire::Call),
+    /// Wait until the session holds several leases at once, and extend them automatically. The
+    /// result is the same as that of a claim of several leases.
+    HoldAll {
+        /// The leases. The session sets `instance` and `seq`. A single name is allowed.
+        claim: wire::ClaimAll,
+        /// How long to wait. Zero tries once, and `None` waits indefinitely.
+        timeout: Option<Duration>,
+    },
 }
 
 /// The result of a successful request.
@@ -57,14 +68,24 @@ pub enum Response {
     /// The result of a claim, acquire or extend.
     Granted {
         /// The member's response.
-        grant: api::Grant,
+        grant: wire::Grant,
         /// Until when the caller may act as the holder. `None` if it may not.
         safe_until: Option<Instant>,
+        /// For a pool slot: the instance that holds it. Every call about the grant must use it.
+        instance: Option<Instance>,
     },
-    /// The result of any other call.
-    Reply(api::Reply),
-    /// The results of a bulk call, one per step, in order.
+    /// The result of any other call. Also the refusal [`wire::Reply::Blocked`], because
+    /// [`Error`] has no field for its lease name.
+    Reply(wire::Reply),
+    /// The results of a bulk call, or the grants of a claim of several leases, in order.
     Bulk(Vec<Result<Response, Error>>),
+}
+
+impl Response {
+    /// The refusal of a request for several leases because of the lease `name`.
+    pub(super) fn blocked(name: String, problem: api::Problem) -> Response {
+        Response::Reply(wire::Reply::Blocked(wire::Blocked { name, problem }))
+    }
 }
 
 /// An event that the state machine handles.
@@ -92,6 +113,8 @@ pub enum Input {
         name: String,
         /// The grant's token.
         token: u64,
+        /// The `instance` of the grant's [`Response::Granted`].
+        instance: Option<Instance>,
     },
     /// The caller wants this grant to be extended automatically.
     Keep {
@@ -101,6 +124,8 @@ pub enum Input {
         name: String,
         /// The grant's token.
         token: u64,
+        /// The `instance` of the grant's [`Response::Granted`].
+        instance: Option<Instance>,
     },
     /// A connection requested by [`Effect::Open`] is ready.
     Opened {
@@ -124,7 +149,7 @@ pub enum Input {
         /// The connection.
         link: LinkId,
         /// The frame.
-        frame: api::ServerFrame,
+        frame: wire::ServerFrame,
     },
     /// The time requested by [`Effect::Wake`] has come.
     Wake,
@@ -147,7 +172,7 @@ pub enum Effect {
         /// The connection.
         link: LinkId,
         /// The frame.
-        frame: api::ClientFrame,
+        frame: wire::ClientFrame,
     },
     /// Send a ping.
     Ping {

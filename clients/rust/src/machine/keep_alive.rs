@@ -5,16 +5,16 @@
 //!   grant.
 //! * It reads why an operator revoked a grant.
 //!
-//! `leases` defines the other terms, and the per-lease state that these calls change.
+//! `leases` defines the other terms. `lease_state` has the state that these calls change.
 
 use std::time::Duration;
 
-use api::{Call, Code, Kind, Problem, Reply};
+use api::wire::{self, Call, Code, Kind, Problem, Reply};
 
 use super::lease_name::LeaseName;
-use super::leases::Cleanup;
+use super::lease_state::Cleanup;
 use super::op::{Op, Purpose};
-use super::part::{Part, parts};
+use super::part::parts;
 use super::{Effect, End, Machine, OpId, Request, Response, Timer};
 use crate::belief::Belief;
 use crate::clock::millis;
@@ -38,19 +38,21 @@ impl Machine {
     /// Releases a grant that no caller uses.
     pub(super) fn release_unwanted(&mut self, now: Instant, name: &LeaseName, token: u64) {
         let lease = self.leases.entry(name.clone()).or_default();
+        let cooldown_ms = lease.release_cooldown_ms.filter(|_| lease.last_ended_token == token);
         if lease.cleanup == Cleanup::Releasing {
             // Only one release runs at a time. The check after the pending release will find this
             // grant.
-            self.begin_release(now, name, token);
+            self.begin_release(now, name, token, cooldown_ms);
             return;
         }
         lease.cleanup = Cleanup::Releasing;
         let id = self.next_own_op();
-        let call = Call::Release(api::Release {
+        let call = Call::Release(wire::Release {
             namespace: name.namespace(),
             name: name.name(),
             token,
-            instance: Some(self.config.instance),
+            instance: Some(self.instances.number(name.instance())),
+            cooldown_ms,
             deadline_ms: None,
         });
         let ends = Some(now.after(CLEANUP_DEADLINE));
@@ -105,15 +107,14 @@ impl Machine {
             for attempt in &op.attempts {
                 self.record_unanswered(part, name, attempt.not_after);
             }
-            if let (Part::Claim(_) | Part::Acquire(_), true, Some(token)) =
-                (part, op.abandoned, granted(result, at))
-            {
+            if let (Some(_), true, Some(token)) = (part.claimant(), op.abandoned, granted(result, at)) {
                 self.release_unwanted(now, name, token);
             }
             self.settle(name);
         }
         match &op.purpose {
             Purpose::Caller => {}
+            Purpose::HoldAll(request) => self.record_hold_all_call(now, *request, id, result),
             Purpose::AutoExtend(name) => self.finish_auto_extend(now, name, result),
             Purpose::Check(name) => self.finish_check(now, id, name, result),
             Purpose::ReleaseUnwanted(name) => self.finish_release(now, name, result),
@@ -126,12 +127,13 @@ impl Machine {
         let id = self.next_own_op();
         let Some(lease) = self.leases.get_mut(name) else { return };
         let Some(belief) = lease.belief() else { return };
-        let call = Call::Extend(api::Extend {
+        let call = Call::Extend(wire::Extend {
             namespace: name.namespace(),
             name: name.name(),
             token: belief.token(),
-            instance: Some(self.config.instance),
+            instance: Some(self.instances.number(name.instance())),
             ttl_ms: Some(millis(belief.ttl())),
+            value: None,
             deadline_ms: None,
         });
         // Stop trying when the belief ends. A later extend would restore a grant that the caller
@@ -275,7 +277,7 @@ fn refusal(failure: &Error) -> Option<&Problem> {
 }
 
 /// The operator's reason for revoking the grant with this token.
-fn reason_of(lease: &api::Lease, token: u64) -> Option<String> {
+fn reason_of(lease: &wire::Lease, token: u64) -> Option<String> {
     let ending = lease.held.as_ref().filter(|held| held.token == token).and_then(|held| held.ending.clone());
     let ended = lease.last_end.as_ref().filter(|end| end.token == token);
     ending.or_else(|| ended.and_then(|end| end.reason.clone()))

@@ -3,13 +3,16 @@
 use std::fmt;
 use std::sync::Arc;
 
-/// The namespace and name of a lease. Cheap to clone.
+use super::instance::Instance;
+
+/// The namespace and name of a lease, and for a pool slot the instance that acquired it. The
+/// cluster treats each instance as a separate client, so each has its own state. Cheap to clone.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct LeaseName(Arc<(String, String)>);
+pub(super) struct LeaseName(Arc<(String, String, Option<Instance>)>);
 
 impl LeaseName {
-    pub(super) fn new(namespace: String, name: String) -> LeaseName {
-        LeaseName(Arc::new((namespace, name)))
+    pub(super) fn new(namespace: String, name: String, instance: Option<Instance>) -> LeaseName {
+        LeaseName(Arc::new((namespace, name, instance)))
     }
 
     pub(super) fn parts(&self) -> (&str, &str) {
@@ -22,6 +25,11 @@ impl LeaseName {
 
     pub(super) fn name(&self) -> String {
         self.0.1.clone()
+    }
+
+    /// `None` stands for the session's instance.
+    pub(super) fn instance(&self) -> Option<Instance> {
+        self.0.2
     }
 }
 

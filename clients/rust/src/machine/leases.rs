@@ -1,4 +1,4 @@
-//! What the session knows about each lease that its calls name.
+//! How calls and their responses change what the session knows about each lease.
 //!
 //! Terms:
 //! * *Belief*: the session's conclusion that its caller may act as the holder, and until when
@@ -23,12 +23,13 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use api::{Call, Code, Problem};
+use api::wire::{self, Call, Code, Problem};
 
 use super::lease_name::{LeaseName, Names};
+use super::lease_state::LeaseState;
 use super::op::{Attempt, Purpose};
 use super::part::{Part, parts};
-use super::{Effect, End, Machine, OpId, spelling};
+use super::{Effect, End, Machine, OpId, Timer, spelling};
 use crate::Instant;
 use crate::belief::Belief;
 
@@ -40,132 +41,10 @@ pub(super) fn named_parts<'a>(
     parts(call).zip(names).filter_map(|(part, name)| Some((part, name.as_ref()?)))
 }
 
-/// What the session knows about one lease.
-///
-/// `belief`, `auto_extend` and `extend_refusal` describe the grant. These combinations occur:
-///
-/// ```text
-///   belief  auto_extend  extend_refusal
-///   None    false        None            not held
-///   Some    false        None            held; the caller extends it
-///   Some    true         None            held; the session extends it
-///   Some    false        Some            held until it expires; the cluster refused an extend
-///   Some    true         Some            the same; the caller asked again for automatic extends
-/// ```
-#[derive(Debug, Default)]
-pub(super) struct LeaseState {
-    /// The holder that the latest claim or acquire named. `None` before the first one.
-    pub(super) holder: Option<String>,
-    /// The belief in the current grant. Its token is greater than `last_ended_token`.
-    pub(super) belief: Option<Belief>,
-    /// Whether the session extends the grant without being asked.
-    pub(super) auto_extend: bool,
-    /// Why the cluster refused to extend the grant. Reported as the cause when the belief expires.
-    pub(super) extend_refusal: Option<End>,
-
-    /// The highest token of a grant that has ended or is being released or transferred; 0 if there
-    /// is none. Never decreases. No response restores belief in this token or a lower one.
-    pub(super) last_ended_token: u64,
-    /// Whether a release or transfer of `last_ended_token` still lacks proof that the grant has
-    /// ended. If so, the session checks the lease.
-    pub(super) release_unresolved: bool,
-    /// Until when a release of `last_ended_token` may still take effect, although the cluster
-    /// refused it as `not_yours`. The session must remember the token until then.
-    ///
-    /// This happens after a forced transfer. The grant belongs to no instance until the new
-    /// holder's next claim takes it over, under the same token.
-    pub(super) late_release_until: Option<Instant>,
-
-    /// When to check the lease for an unwanted grant. This is the time after which no unanswered
-    /// claim can take effect, or the retry time of a failed check or release. `None` if no claim
-    /// has an unknown outcome.
-    pub(super) check_at: Option<Instant>,
-    /// The holders that unanswered claims named. A check releases a grant that one of them holds.
-    pub(super) unanswered_holders: BTreeSet<String>,
-    /// The search for an unwanted grant, and its release.
-    pub(super) cleanup: Cleanup,
-
-    /// The claim or acquire that has no outcome yet. While there is one, another claim is refused.
-    pub(super) claim_op: Option<OpId>,
-    /// The automatic extend that has no outcome yet.
-    pub(super) extend_op: Option<OpId>,
-    /// The number of pending calls that name this lease, including the session's background calls.
-    pub(super) pending_calls: u32,
-}
-
-/// The progress of finding and releasing an unwanted grant.
-///
-/// ```text
-///   Idle ──a check is due──▶ Checking ──unwanted grant found──▶ Releasing ──outcome──▶ Idle
-///                               └──no such grant, or a newer call names the lease──▶ Idle
-///   Idle or Checking ──a caller gives up its grant──▶ Releasing
-/// ```
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Cleanup {
-    #[default]
-    Idle,
-    /// This call reads the lease.
-    Checking(OpId),
-    /// A release of the unwanted grant has no outcome yet.
-    Releasing,
-}
-
-impl LeaseState {
-    pub(super) fn belief(&self) -> Option<&Belief> {
-        self.belief.as_ref()
-    }
-
-    /// When the session drops the belief. A caller that extends manually may do so after
-    /// `safe_until`, so the belief is then kept for one more ttl.
-    pub(super) fn belief_ends_at(&self) -> Option<Instant> {
-        let belief = self.belief()?;
-        Some(match belief.safe_until() {
-            Some(safe_until) if self.auto_extend || self.extend_refusal.is_some() => safe_until,
-            Some(safe_until) => safe_until.after(belief.ttl()),
-            None => belief.extend_at().after(belief.ttl()),
-        })
-    }
-
-    /// Delays the next automatic extend after a failed one.
-    pub(super) fn delay_extend(&mut self, now: Instant) {
-        if let Some(belief) = &mut self.belief {
-            belief.put_off(now.after(belief.ttl() / 8));
-        }
-    }
-
-    /// Discards the result of a pending check, because it may not reflect the call that is about to
-    /// be sent.
-    fn discard_check(&mut self) {
-        if self.is_checking() {
-            self.cleanup = Cleanup::Idle;
-        }
-    }
-
-    /// Whether the session can forget this lease.
-    pub(super) fn is_unused(&self) -> bool {
-        let idle = self.pending_calls == 0 && self.belief.is_none() && !self.is_checking();
-        idle && !self.needs_check() && self.late_release_until.is_none()
-    }
-
-    /// Whether a check is needed, and no grant or pending call would make its result useless.
-    pub(super) fn can_check(&self) -> bool {
-        let idle = self.claim_op.is_none() && self.cleanup == Cleanup::Idle;
-        self.needs_check() && self.belief.is_none() && idle
-    }
-
-    fn needs_check(&self) -> bool {
-        self.check_at.is_some() || self.release_unresolved
-    }
-
-    fn is_checking(&self) -> bool {
-        matches!(self.cleanup, Cleanup::Checking(_))
-    }
-}
-
 fn has_extend(call: &Call) -> bool {
     match call {
         Call::Extend(_) => true,
-        Call::Bulk(steps) => steps.iter().any(|step| matches!(step, api::Step::Extend(_))),
+        Call::Bulk(steps) => steps.iter().any(|step| matches!(step, wire::Step::Extend(_))),
         _ => false,
     }
 }
@@ -185,7 +64,12 @@ impl Machine {
     ) -> Result<Names, Problem> {
         spelling::compose(call);
         self.number_claims(call);
-        let names: Names = parts(call).map(|part| part.own_lease(self.config.instance)).collect();
+        if let Call::Hello(wire::Hello { needs: Some(_), agent, .. }) = call
+            && agent.is_empty()
+        {
+            *agent = self.config.agent.clone().unwrap_or_default();
+        }
+        let names: Names = parts(call).map(|part| part.own_lease(self.instances)).collect();
         // The confirmation of an acquire belongs to that acquire. It is not a second claim.
         let confirms = matches!(purpose, Purpose::Confirm { .. });
         if !confirms {
@@ -197,16 +81,14 @@ impl Machine {
             if !matches!(part, Part::Extend(_)) {
                 lease.discard_check();
             }
+            if let Some(holder) = part.claimant().filter(|_| !confirms) {
+                lease.claim_op = Some(id);
+                lease.holder = Some(holder.clone());
+            }
             match part {
-                Part::Claim(_) if confirms => {}
-                Part::Claim(api::Claim { holder, .. }) | Part::Acquire(api::Acquire { holder, .. }) => {
-                    lease.claim_op = Some(id);
-                    lease.holder = Some(holder.clone());
-                }
                 Part::Transfer(_) if api::rules::planted!(BeliefAfterTransfer) => {}
-                Part::Release(api::Release { token, .. }) | Part::Transfer(api::Transfer { token, .. }) => {
-                    self.begin_release(now, name, *token);
-                }
+                Part::Transfer(transfer) => self.begin_release(now, name, transfer.token, None),
+                Part::Release(release) => self.begin_release(now, name, release.token, release.cooldown_ms),
                 _ => {}
             }
         }
@@ -219,8 +101,9 @@ impl Machine {
         let believed = |name: &Option<LeaseName>| Some(self.leases.get(name.as_ref()?)?.belief()?.ttl());
         let ttl = |(part, name): (Part<'_>, &Option<LeaseName>)| match part {
             Part::Claim(api::Claim { ttl_ms: Some(ms), .. })
-            | Part::Extend(api::Extend { ttl_ms: Some(ms), .. }) => Some(Duration::from_millis(*ms)),
-            Part::Claim(_) | Part::Extend(_) | Part::Release(_) | Part::Transfer(_) => {
+            | Part::OneOf(wire::ClaimAll { ttl_ms: Some(ms), .. }, _)
+            | Part::Extend(wire::Extend { ttl_ms: Some(ms), .. }) => Some(Duration::from_millis(*ms)),
+            Part::Claim(_) | Part::OneOf(..) | Part::Extend(_) | Part::Release(_) | Part::Transfer(_) => {
                 Some(believed(name).unwrap_or(default))
             }
             _ => None,
@@ -245,9 +128,9 @@ impl Machine {
         &self,
         part: Part<'_>,
         name: Option<&LeaseName>,
-        grant: &api::Grant,
+        grant: &wire::Grant,
     ) -> bool {
-        if !matches!(part, Part::Claim(_) | Part::Acquire(_)) {
+        if part.claimant().is_none() {
             return false;
         }
         let lease = name.and_then(|name| self.leases.get(name));
@@ -260,7 +143,7 @@ impl Machine {
         now: Instant,
         sent_at: Instant,
         name: Option<&LeaseName>,
-        grant: &api::Grant,
+        grant: &wire::Grant,
     ) -> bool {
         let Some(name) = name else { return false };
         let Some(lease) = self.leases.get_mut(name) else { return false };
@@ -304,16 +187,22 @@ impl Machine {
         name: Option<&LeaseName>,
         problem: &Problem,
     ) {
-        let (Part::Extend(api::Extend { token, .. })
-        | Part::Release(api::Release { token, .. })
+        let (Part::Extend(wire::Extend { token, .. })
+        | Part::Release(wire::Release { token, .. })
         | Part::Transfer(api::Transfer { token, .. })) = part
         else {
             return;
         };
+        let Some(name) = name else { return };
+        // The cooldown may be the reason for the refusal, so the cleanup must not repeat it.
+        if let (Part::Release(_), Some(lease)) = (part, self.leases.get_mut(name))
+            && lease.last_ended_token == *token
+        {
+            lease.release_cooldown_ms = None;
+        }
         if !matches!(problem.code, Code::Lost | Code::StaleToken | Code::NotYours) {
             return;
         }
-        let Some(name) = name else { return };
         self.end_belief(now, name, *token, End::Lost(problem.clone()));
         if let Some(lease) = self.leases.get_mut(name)
             && lease.last_ended_token == *token
@@ -337,26 +226,29 @@ impl Machine {
     /// Records that an attempt has no response and may take effect until `not_after`.
     pub(super) fn record_unanswered(&mut self, part: Part<'_>, name: &LeaseName, not_after: Instant) {
         let Some(lease) = self.leases.get_mut(name) else { return };
-        match part {
-            Part::Claim(api::Claim { holder, .. }) | Part::Acquire(api::Acquire { holder, .. }) => {
-                lease.check_at = lease.check_at.max(Some(not_after));
-                lease.unanswered_holders.insert(holder.clone());
-            }
-            Part::Release(_) | Part::Transfer(_) => {
-                lease.late_release_until = lease.late_release_until.map(|until| until.max(not_after));
-            }
-            _ => {}
+        if let Some(holder) = part.claimant() {
+            lease.check_at = lease.check_at.max(Some(not_after));
+            lease.unanswered_holders.insert(holder.clone());
+        } else if matches!(part, Part::Release(_) | Part::Transfer(_)) {
+            lease.late_release_until = lease.late_release_until.map(|until| until.max(not_after));
         }
     }
 
     /// Ends the belief in `token` and all lower ones, because a release or transfer is about to be
     /// sent.
-    pub(super) fn begin_release(&mut self, now: Instant, name: &LeaseName, token: u64) {
+    pub(super) fn begin_release(
+        &mut self,
+        now: Instant,
+        name: &LeaseName,
+        token: u64,
+        cooldown_ms: Option<u64>,
+    ) {
         self.end_belief(now, name, token, End::LetGo);
         if let Some(lease) = self.leases.get_mut(name)
             && lease.last_ended_token == token
         {
             lease.release_unresolved = true;
+            lease.release_cooldown_ms = cooldown_ms;
         }
     }
 
@@ -366,7 +258,7 @@ impl Machine {
         // A locally expired grant may still exist in the cluster, and a later claim may return it.
         let ends_for_good = why != End::Expired && token > lease.last_ended_token;
         if ends_for_good {
-            lease.last_ended_token = token;
+            (lease.last_ended_token, lease.release_cooldown_ms) = (token, None);
         }
         let Some(belief) = lease.belief.take_if(|belief| belief.token() <= token) else {
             // The belief has already expired locally. Report that the grant has now ended
@@ -376,6 +268,9 @@ impl Machine {
             }
             return;
         };
+        if let Some(request) = lease.hold_all.take() {
+            self.timers.set(Timer::HoldAll(request), Some(now));
+        }
         let extend_refusal = lease.extend_refusal.take();
         let why = if why == End::Expired { extend_refusal.unwrap_or(why) } else { why };
         lease.auto_extend = false;
@@ -387,17 +282,22 @@ impl Machine {
         self.arm_lease(name);
     }
 
-    /// Adds the session's instance and a sequence number to each claim and acquire that has none.
+    /// Adds an instance and a sequence number to each claim and acquire that has none.
     fn number_claims(&mut self, call: &mut Call) {
         match call {
             Call::Claim(claim) => self.number_claim(claim),
             Call::Acquire(acquire) if acquire.instance.is_none() => {
-                acquire.instance = Some(self.config.instance);
+                acquire.instance =
+                    Some(if acquire.slots.is_some() { self.instances.add() } else { self.config.instance });
                 acquire.seq = Some(self.next_seq());
+            }
+            Call::ClaimAll(claim) if claim.instance.is_none() => {
+                claim.instance = Some(self.config.instance);
+                claim.seq = Some(self.next_seq());
             }
             Call::Bulk(steps) => {
                 for step in steps {
-                    if let api::Step::Claim(claim) = step {
+                    if let wire::Step::Claim(claim) = step {
                         self.number_claim(claim);
                     }
                 }
@@ -418,6 +318,9 @@ impl Machine {
     ///
     /// Two guards for one lease would share its grant: releasing one would end both.
     fn validate(&self, now: Instant, call: &Call, names: &Names) -> Result<(), Problem> {
+        if let Call::ClaimAll(claim) = call {
+            validate_names(&claim.names)?;
+        }
         let limit = api::rules::FRAME_OPERATIONS_MAX;
         if names.len() > limit {
             let message = format!(
@@ -435,11 +338,25 @@ impl Machine {
                 );
                 return Err(Problem::new(Code::BadRequest, message).in_field(format!("bulk[{at}].name")));
             }
-            if let (Part::Claim(_) | Part::Acquire(_), Some(lease)) = (part, self.leases.get(name)) {
+            if let (Some(_), Some(lease)) = (part.claimant(), self.leases.get(name)) {
                 validate_claim(now, name, lease)?;
             }
         }
         Ok(())
+    }
+}
+
+/// Checks the normalized names of a claim of several leases.
+pub(super) fn validate_names(names: &[String]) -> Result<(), Problem> {
+    let refuse = |message| Err(Problem::new(Code::BadRequest, message).in_field("names"));
+    let (count, limit) = (names.len(), api::rules::CLAIM_NAMES_MAX);
+    if !(1..=limit).contains(&count) {
+        return refuse(format!("the call names {count} leases. Nothing was done; name 1 to {limit}"));
+    }
+    let mut seen = BTreeSet::new();
+    match names.iter().find(|name| !seen.insert(*name)) {
+        Some(name) => refuse(format!("lease {name:?} is named twice. Nothing was done; name it once")),
+        None => Ok(()),
     }
 }
 

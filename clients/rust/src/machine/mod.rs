@@ -25,10 +25,12 @@
 //! | `input` | inputs and effects |
 //! | `op`, `dispatch` | the state of a call; sending, retries and timeouts |
 //! | `acquire`, `watch` | what these two calls need in addition |
+//! | `hold_all` | waiting for several leases, in name order |
 //! | `responses`, `reply_classifier` | handling a reply; what it proves |
 //! | `connections`, `cluster_binding` | which endpoint and cluster to use |
-//! | `leases`, `keep_alive` | the state of each lease; automatic extends and cleanup |
+//! | `lease_state`, `leases`, `keep_alive` | the state of each lease; how calls change it; automatic extends and cleanup |
 //! | `part`, `lease_name`, `spelling` | the leases that a call names |
+//! | `instance` | the instances of the session and of its pool slots |
 //! | `deadlines`, `timers` | the deadlines of attempts; wake-ups |
 
 mod acquire;
@@ -36,9 +38,12 @@ mod cluster_binding;
 mod connections;
 mod deadlines;
 mod dispatch;
+mod hold_all;
 mod input;
+mod instance;
 mod keep_alive;
 mod lease_name;
+mod lease_state;
 mod leases;
 mod op;
 mod part;
@@ -50,13 +55,18 @@ mod watch;
 
 use std::collections::BTreeMap;
 
+pub(crate) use acquire::slot_number;
 use cluster_binding::Clusters;
 pub use cluster_binding::ForeignEndpoint;
 use connections::Connections;
+use hold_all::HoldAll;
 pub use input::*;
+pub use instance::Instance;
+use instance::Instances;
 use lease_name::LeaseName;
-use leases::LeaseState;
+use lease_state::LeaseState;
 use op::Op;
+pub use spelling::normalized;
 use timers::{Timer, Timers};
 
 use crate::Instant;
@@ -74,6 +84,9 @@ pub struct Machine {
     frames: BTreeMap<u64, (OpId, LinkId)>,
     /// The leases that a call or a grant of this session names; `keep_alive` removes unused ones.
     leases: BTreeMap<LeaseName, Box<LeaseState>>,
+    /// The pending [`Request::HoldAll`] requests. Between steps, each has one call in `ops`.
+    hold_alls: BTreeMap<OpId, Box<HoldAll>>,
+    instances: Instances,
     connections: Connections,
     clusters: Clusters,
     timers: Timers,
@@ -97,7 +110,9 @@ impl Machine {
         Machine {
             rng: Rng::new(config.seed),
             connections: Connections::new(config.endpoints.len()),
+            instances: Instances::new(config.instance),
             config,
+            hold_alls: BTreeMap::new(),
             ops: BTreeMap::new(),
             frames: BTreeMap::new(),
             leases: BTreeMap::new(),
@@ -117,10 +132,12 @@ impl Machine {
         match input {
             Input::Ask { op, ask, ends } => self.ask(now, op, ask, ends),
             Input::Abandon { op } => self.abandon(now, op),
-            Input::Disown { namespace, name, token } => {
-                self.release_unwanted(now, &LeaseName::new(namespace, name), token)
+            Input::Disown { namespace, name, token, instance } => {
+                self.release_unwanted(now, &LeaseName::new(namespace, name, instance), token)
             }
-            Input::Keep { namespace, name, token } => self.keep(now, &LeaseName::new(namespace, name), token),
+            Input::Keep { namespace, name, token, instance } => {
+                self.keep(now, &LeaseName::new(namespace, name, instance), token)
+            }
             Input::Opened { link } => self.opened(now, link),
             Input::Lost { link, cause } => self.lost(now, link, &cause),
             Input::Heard { link } => self.connections.heard(now, link),
@@ -143,9 +160,9 @@ impl Machine {
 
     /// Whether the session's caller may act as the holder of this lease at `now`.
     pub fn is_held(&self, namespace: &str, name: &str, now: Instant) -> bool {
-        let name = LeaseName::new(namespace.to_owned(), name.to_owned());
-        let belief = self.leases.get(&name).and_then(|lease| lease.belief());
-        belief.is_some_and(|belief| belief.is_held(now))
+        let name = LeaseName::new(namespace.to_owned(), name.to_owned(), None);
+        let leases = self.leases.range(&name..).take_while(|(key, _)| key.parts() == name.parts());
+        leases.filter_map(|(_, lease)| lease.belief()).any(|belief| belief.is_held(now))
     }
 
     /// The beliefs behind [`Machine::is_held`], as namespace, name, token and `safe_until`.
@@ -165,6 +182,7 @@ impl Machine {
                 Timer::Connection(link) => self.link_due(now, link),
                 Timer::Connect => self.connect_due(now),
                 Timer::Home => self.home_due(now),
+                Timer::HoldAll(id) => self.hold_all_due(now, id),
             }
         }
     }

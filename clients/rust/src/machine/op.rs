@@ -3,8 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::Call;
+use api::wire::{self, Call};
 
+use super::deadlines::tries_pool_once;
 use super::lease_name::{LeaseName, Names};
 use super::{LinkId, OpId, Request};
 use crate::{Instant, Unknown};
@@ -20,6 +21,8 @@ pub(super) struct Op {
     pub(super) ask: Arc<Request>,
     /// The lease that each part of the call names.
     pub(super) names: Names,
+    /// For an acquire from a pool: the slot that it is confirming.
+    pub(super) slot: Option<LeaseName>,
     /// Determines where the outcome goes.
     pub(super) purpose: Purpose,
     /// When the call was requested.
@@ -53,6 +56,8 @@ pub(super) struct Op {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Purpose {
     Caller,
+    /// Claims or acquires for the [`Request::HoldAll`] with this id.
+    HoldAll(OpId),
     /// Extends a grant automatically.
     AutoExtend(LeaseName),
     /// Checks a lease for an unwanted grant, which an unanswered claim may have won.
@@ -98,14 +103,14 @@ impl Op {
     pub(super) fn call(&self) -> Option<&Call> {
         match &*self.ask {
             Request::Call(call) => Some(call),
-            Request::Ready => None,
+            Request::Ready | Request::HoldAll { .. } => None,
         }
     }
 
     /// The lease that the call names, if it names exactly one.
     pub(super) fn name(&self) -> Option<&LeaseName> {
         match self.names.as_slice() {
-            [name] => name.as_ref(),
+            [name] => name.as_ref().or(self.slot.as_ref()),
             _ => None,
         }
     }
@@ -148,8 +153,8 @@ impl Op {
     /// because the member then enforces the timeout. A new attempt after this time could only win
     /// an unwanted grant.
     pub(super) fn wait_timeout_at(&self) -> Option<Instant> {
-        let (Call::Wait(api::Wait { timeout_ms, .. }) | Call::Acquire(api::Acquire { timeout_ms, .. })) =
-            self.call()?
+        let (Call::Wait(api::Wait { timeout_ms, .. }) | Call::Acquire(wire::Acquire { timeout_ms, .. })) =
+            self.call().filter(|call| !tries_pool_once(call))?
         else {
             return None;
         };

@@ -1,31 +1,36 @@
-//! A *part* is the piece of a call that concerns one lease: a step of a bulk call, or a whole call
-//! of any other kind.
+//! A *part* is the piece of a call that concerns one lease: a step of a bulk call, one name of a
+//! claim of several leases, or a whole call of any other kind.
 //!
 //! Parts are borrowed, because a frame can have 10,000 of them and each is inspected several times.
 
-use api::{Call, Step};
+use api::wire::{self, Call, Step};
 
+use super::instance::Instances;
 use super::lease_name::LeaseName;
 
 /// A part of a call.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Part<'a> {
     Claim(&'a api::Claim),
-    Extend(&'a api::Extend),
-    Release(&'a api::Release),
-    Acquire(&'a api::Acquire),
+    /// One name of a claim of several leases.
+    OneOf(&'a wire::ClaimAll, &'a String),
+    Extend(&'a wire::Extend),
+    Release(&'a wire::Release),
+    Acquire(&'a wire::Acquire),
     Transfer(&'a api::Transfer),
-    /// A bulk call as a whole, or a call that does not affect the session's grants.
+    /// A call with several parts as a whole, or a call that does not affect the session's grants.
     Other(&'a Call),
 }
 
-/// The steps of a bulk call, or else the call itself.
+/// The steps of a bulk call, the names of a claim of several leases, or else the call itself.
 pub(super) fn parts(call: &Call) -> impl Iterator<Item = Part<'_>> {
-    let (whole, steps) = match call {
-        Call::Bulk(steps) => (None, steps.as_slice()),
-        call => (Some(call), &[][..]),
+    let (whole, steps, claim) = match call {
+        Call::Bulk(steps) => (None, steps.as_slice(), None),
+        Call::ClaimAll(claim) => (None, &[][..], Some(claim)),
+        call => (Some(call), &[][..], None),
     };
-    whole.map(Part::from).into_iter().chain(steps.iter().map(Part::from))
+    let names = claim.into_iter().flat_map(|claim| claim.names.iter().map(|name| Part::OneOf(claim, name)));
+    whole.map(Part::from).into_iter().chain(steps.iter().map(Part::from)).chain(names)
 }
 
 impl<'a> From<&'a Call> for Part<'a> {
@@ -51,18 +56,32 @@ impl<'a> From<&'a Step> for Part<'a> {
     }
 }
 
-impl Part<'_> {
+impl<'a> Part<'a> {
+    /// The holder's name, if this part can win a new grant.
+    pub(super) fn claimant(self) -> Option<&'a String> {
+        match self {
+            Part::Claim(claim) => Some(&claim.holder),
+            Part::OneOf(claim, _) => Some(&claim.holder),
+            Part::Acquire(acquire) => Some(&acquire.holder),
+            _ => None,
+        }
+    }
+
     /// The lease that this part names. `None` if it names no lease, or acts for another instance.
-    pub(super) fn own_lease(self, instance: u64) -> Option<LeaseName> {
+    pub(super) fn own_lease(self, instances: Instances) -> Option<LeaseName> {
         let (namespace, name, by) = match self {
             Part::Claim(claim) => (&claim.namespace, &claim.name, claim.instance),
+            Part::OneOf(claim, name) => (&claim.namespace, name, claim.instance),
+            // A pool is not a lease. The response names the slot.
+            Part::Acquire(wire::Acquire { slots: Some(_), .. }) => return None,
             Part::Extend(extend) => (&extend.namespace, &extend.name, extend.instance),
             Part::Release(release) => (&release.namespace, &release.name, release.instance),
             Part::Acquire(acquire) => (&acquire.namespace, &acquire.name, acquire.instance),
             Part::Transfer(transfer) => (&transfer.namespace, &transfer.name, Some(transfer.instance)),
             Part::Other(_) => return None,
         };
-        (by == Some(instance)).then(|| LeaseName::new(namespace.clone(), name.clone()))
+        let by = by.filter(|by| instances.contains(*by))?;
+        Some(LeaseName::new(namespace.clone(), name.clone(), instances.of_slot(by)))
     }
 
     pub(super) fn has_effect(self) -> bool {

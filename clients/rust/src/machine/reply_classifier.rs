@@ -1,7 +1,7 @@
 //! Decides what a reply proves about a call when other attempts of the call may be unanswered.
 
 use api::rules::{Ttl, surely_within};
-use api::{Call, Code, Kind, Problem, Reply};
+use api::wire::{Call, Code, Kind, Problem, Reply};
 
 use super::part::Part;
 use crate::Instant;
@@ -33,6 +33,7 @@ pub(super) fn classify(
 ) -> ReplyClass {
     let problem = match reply {
         Reply::Error(problem) => problem,
+        Reply::Blocked(blocked) if matches!(call, Part::Other(Call::ClaimAll(_))) => blocked.problem,
         reply if fits(call, &reply) => return ReplyClass::Done(reply),
         _ => return ReplyClass::Mismatch,
     };
@@ -59,7 +60,12 @@ fn fits(part: Part<'_>, reply: &Reply) -> bool {
         }
         (Part::Extend(extend), Reply::Granted(grant)) => extend.token == grant.token,
         (Part::Acquire(acquire), Reply::Granted(grant)) => {
-            acquire.name == grant.name && acquire.namespace == grant.namespace
+            let is_requested = match (acquire.slots, grant.slot) {
+                (None, _) => acquire.name == grant.name,
+                (Some(slots), Some(slot)) => slot < slots && grant.name == format!("{}/{slot}", acquire.name),
+                (Some(_), None) => false,
+            };
+            is_requested && acquire.namespace == grant.namespace
         }
         (Part::Release(release), Reply::Released(released)) => release.token == released.token,
         (Part::Transfer(transfer), Reply::Released(released)) => transfer.token == released.token,
@@ -74,7 +80,12 @@ fn fits_whole(call: &Call, reply: &Reply) -> bool {
         (Call::Revoke(revoke), Reply::Ending(ending)) => !revoke.now && revoke.token == ending.token,
         (Call::Check(check), Reply::Checked(checked)) => check.token == checked.token,
         (Call::Bulk(steps), Reply::Bulk(replies)) => steps.len() == replies.len(),
+        (Call::ClaimAll(claim), Reply::Grants(grants)) => {
+            let requested = claim.names.iter().map(|name| (&claim.namespace, name));
+            requested.eq(grants.iter().map(|grant| (&grant.namespace, &grant.name)))
+        }
         (Call::Hello(_), Reply::Welcome(_))
+        | (Call::Upgrade(_), Reply::Upgraded(_))
         | (Call::Wait(_), Reply::Free(_))
         | (Call::Get(_), Reply::Lease(_))
         | (Call::List(_), Reply::Page(_))

@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use api::{Call, Code, Kind, Problem, Reply, ServerFrame};
+use api::wire::{self, Call, Code, Kind, Problem, Reply, ServerFrame};
 
-use super::lease_name::LeaseName;
+use super::lease_name::{LeaseName, Names};
+use super::leases::named_parts;
 use super::op::{Attempt, Stage};
 use super::part::{Part, parts};
 use super::reply_classifier::{ReplyClass, classify};
@@ -36,8 +37,9 @@ impl Machine {
         let Some(at) = op.attempts.iter().position(|attempt| attempt.frame == frame) else { return };
         if let Stage::Confirming { by, token } = op.stage {
             match &reply {
-                // The grant that is being confirmed has ended, and this attempt won a new one.
-                Reply::Granted(grant) if grant.token > token => {
+                // The grant that is being confirmed has ended, and this attempt won a new one. In a
+                // pool, a higher token proves nothing: it may belong to another slot.
+                Reply::Granted(grant) if grant.token > token && op.slot.is_none() => {
                     op.stage = Stage::Unsent;
                     self.finish(now, by, Err(Error::Unavailable(Unavailable::Closed)));
                 }
@@ -60,6 +62,7 @@ impl Machine {
             self.watching(id, link, frame, watching.clone());
             return;
         }
+        let blocked_by = if let Reply::Blocked(blocked) = &reply { Some(blocked.name.clone()) } else { None };
         match classify(Part::from(call), reply, others_since, now) {
             ReplyClass::Done(reply) => {
                 let attempt = op.attempts.remove(at);
@@ -67,7 +70,10 @@ impl Machine {
             }
             ReplyClass::Refused(problem) => {
                 let attempt = op.attempts.remove(at);
-                self.refused(now, id, &attempt, problem.clone(), Error::Refused(problem));
+                match blocked_by {
+                    Some(name) => self.finish(now, id, Ok(Response::blocked(name, problem))),
+                    None => self.refused(now, id, &attempt, problem.clone(), Error::Refused(problem)),
+                }
             }
             ReplyClass::RefusedRetry(problem) if op.may_ask_again(now, &problem) => {
                 op.attempts.remove(at);
@@ -112,8 +118,13 @@ impl Machine {
         let of_call = names.first().and_then(Option::as_ref);
         let end = match (call, reply) {
             (call, Reply::Granted(grant)) if self.is_ended_grant(Part::from(call), of_call, &grant) => {
-                NextStep::LetGo(grant.token)
+                NextStep::LetGo(of_call.map(|name| (name.clone(), grant.token)).into_iter().collect())
             }
+            (
+                Call::Acquire(wire::Acquire { slots: Some(_), instance: Some(by), .. }),
+                Reply::Granted(grant),
+            ) if self.instances.contains(*by) => NextStep::Unconfirmed(grant),
+            (_, Reply::Grants(grants)) => self.claimed_all(now, attempt, call, &names, grants),
             (Call::Acquire(_), Reply::Granted(grant))
                 if of_call.is_some() && Self::must_confirm(now, attempt, &grant) =>
             {
@@ -133,10 +144,39 @@ impl Machine {
         // Drop this reference, so that `Arc::make_mut` does not clone the call.
         drop(ask);
         match end {
-            NextStep::LetGo(token) => self.retry_after_release(now, id, token),
+            NextStep::LetGo(grants) => self.retry_after_release(now, id, &grants),
             NextStep::Unconfirmed(grant) => self.confirm(now, id, &grant),
             NextStep::Done(done) => self.finish(now, id, Ok(done)),
         }
+    }
+
+    // Handles the grants of a claim of several leases. The session believes in all of them, or in
+    // none if it has already given up one of them.
+    fn claimed_all(
+        &mut self,
+        now: Instant,
+        attempt: &Attempt,
+        call: &Call,
+        names: &Names,
+        grants: Vec<wire::Grant>,
+    ) -> NextStep {
+        let ended: Vec<_> = named_parts(call, names)
+            .zip(&grants)
+            .filter(|((part, name), grant)| self.is_ended_grant(*part, Some(name), grant))
+            .map(|((_, name), grant)| (name.clone(), grant.token))
+            .collect();
+        if ended.is_empty() {
+            let results = names
+                .iter()
+                .zip(grants)
+                .map(|(name, grant)| Ok(self.believe(now, attempt, name.as_ref(), Reply::Granted(grant))));
+            return NextStep::Done(Response::Bulk(results.collect()));
+        }
+        // If the retry fails, a check releases the other grants.
+        for (part, name) in named_parts(call, names) {
+            self.record_unanswered(part, name, now);
+        }
+        NextStep::LetGo(ended)
     }
 
     // Handles one step of a bulk call. Steps are not retried individually; the caller sees which
@@ -201,7 +241,7 @@ impl Machine {
         };
         let believed = self.record_grant(now, attempt.sent_at, name, &grant);
         let safe_until = if believed { belief::safe_until(attempt.sent_at, &grant) } else { None };
-        Response::Granted { grant, safe_until }
+        Response::Granted { grant, safe_until, instance: name.and_then(LeaseName::instance) }
     }
 
     fn refused(&mut self, now: Instant, id: OpId, attempt: &Attempt, problem: Problem, failure: Error) {
@@ -247,13 +287,14 @@ impl Machine {
     // number won a grant that has since ended. The cluster treats the new number as a new claim,
     // and older attempts in flight cannot override it.
     pub(super) fn renumber(&mut self, id: OpId) {
-        let (seq, instance) = (self.next_seq(), self.config.instance);
+        let seq = self.next_seq();
         let Some(op) = self.ops.get_mut(&id) else { return };
         if let Request::Call(
             Call::Claim(api::Claim { instance: by, seq: number, .. })
-            | Call::Acquire(api::Acquire { instance: by, seq: number, .. }),
+            | Call::ClaimAll(wire::ClaimAll { instance: by, seq: number, .. })
+            | Call::Acquire(wire::Acquire { instance: by, seq: number, .. }),
         ) = Arc::make_mut(&mut op.ask)
-            && *by == Some(instance)
+            && by.is_some_and(|by| self.instances.contains(by))
         {
             *number = Some(seq);
         }
@@ -292,21 +333,22 @@ impl Machine {
 /// How a call continues after a successful response.
 enum NextStep {
     Done(Response),
-    /// The response returned a grant that the session has already given up.
-    LetGo(u64),
+    /// The response returned these grants, which the session has already given up.
+    LetGo(Vec<(LeaseName, u64)>),
     /// The grant needs a confirmation.
-    Unconfirmed(api::Grant),
+    Unconfirmed(wire::Grant),
 }
 
 impl Machine {
-    fn retry_after_release(&mut self, now: Instant, id: OpId, token: u64) {
+    fn retry_after_release(&mut self, now: Instant, id: OpId, grants: &[(LeaseName, u64)]) {
         self.renumber(id);
         let Some(op) = self.ops.get_mut(&id) else { return };
-        let Some(name) = op.name().cloned() else { return };
-        op.releasing_token = Some(token);
+        op.releasing_token = grants.first().map(|(_, token)| *token);
         op.tries = op.tries.saturating_add(1);
         let pause = backoff::pause(op.tries, op.ttl, &mut self.rng);
         self.back_off(now, id, pause);
-        self.release_unwanted(now, &name, token);
+        for (name, token) in grants {
+            self.release_unwanted(now, name, *token);
+        }
     }
 }

@@ -3,17 +3,23 @@
 //! Otherwise a session could hold two guards for two spellings of one lease, and releasing one
 //! would end the other.
 
-use api::{Call, Step};
+use api::wire::{self, Call, Step};
 use unicode_normalization::{UnicodeNormalization, is_nfc};
+
+/// Returns a name in Unicode NFC, the form in which the cluster stores and compares names.
+pub fn normalized(name: &str) -> String {
+    name.nfc().collect()
+}
 
 /// Normalizes the names in calls that affect the session's grants. Members normalize all other
 /// calls.
 pub(super) fn compose(call: &mut Call) {
     match call {
         Call::Claim(claim) => compose_claim(claim),
+        Call::ClaimAll(claim) => compose_claim_all(claim),
         Call::Extend(extend) => compose_each([&mut extend.namespace, &mut extend.name]),
         Call::Release(release) => compose_each([&mut release.namespace, &mut release.name]),
-        Call::Acquire(api::Acquire { namespace, name, holder, .. }) => {
+        Call::Acquire(wire::Acquire { namespace, name, holder, .. }) => {
             compose_each([namespace, name, holder])
         }
         Call::Transfer(api::Transfer { namespace, name, to, .. }) => compose_each([namespace, name, to]),
@@ -30,10 +36,14 @@ fn compose_claim(api::Claim { namespace, name, holder, .. }: &mut api::Claim) {
     compose_each([namespace, name, holder]);
 }
 
-fn compose_each<const N: usize>(names: [&mut String; N]) {
+pub(super) fn compose_claim_all(wire::ClaimAll { namespace, names, holder, .. }: &mut wire::ClaimAll) {
+    compose_each(names.iter_mut().chain([namespace, holder]));
+}
+
+fn compose_each<'a>(names: impl IntoIterator<Item = &'a mut String>) {
     for name in names {
         if !name.is_ascii() && !is_nfc(name) {
-            *name = name.nfc().collect();
+            *name = normalized(name);
         }
     }
 }

@@ -14,6 +14,7 @@ pub(super) enum Timer {
     Connection(LinkId),
     Connect,
     Home,
+    HoldAll(OpId),
 }
 
 #[derive(Debug, Default)]

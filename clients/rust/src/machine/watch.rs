@@ -11,7 +11,7 @@
 
 use std::sync::Arc;
 
-use api::{Call, Reply};
+use api::wire::{Call, Reply};
 
 use super::op::Stage;
 use super::{Effect, LinkId, Machine, OpId, Request, Response};

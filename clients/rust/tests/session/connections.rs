@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use api::{Call, Code, ErrorBody, Going, Problem, Push};
+use api::wire::{Call, Code, ErrorBody, Going, Problem, Push};
 use tenure_client::{Error, Options, Session, Unavailable};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use api::{Call, Code, Released, Reply};
+use api::wire::{Call, Code, Released, Reply};
 use tenure_client::{Error, Grant, Session, Step};
 
 use crate::member::*;

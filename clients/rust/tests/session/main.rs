@@ -13,5 +13,6 @@ mod calls;
 mod connections;
 mod guards;
 mod lapse;
+mod locks;
 mod member;
 mod watches;

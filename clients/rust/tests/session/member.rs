@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use api::{Call, ClientFrame, Problem, Push, Reply, ServerFrame};
+use api::wire::{self, Call, ClientFrame, Problem, Push, Reply, ServerFrame};
 use futures_util::{SinkExt, StreamExt};
 use tenure_client::{Claim, Clock, Endpoint, Instant, Options, Session};
 use tokio::net::{TcpListener, TcpStream};
@@ -93,7 +93,7 @@ impl Peer {
 }
 
 pub(crate) fn granted(name: &str, token: u64, ttl_ms: u64) -> Reply {
-    Reply::Granted(api::Grant {
+    Reply::Granted(wire::Grant {
         namespace: "default".to_owned(),
         name: name.to_owned(),
         token,
@@ -101,6 +101,7 @@ pub(crate) fn granted(name: &str, token: u64, ttl_ms: u64) -> Reply {
         hold_ms: ttl_ms * 990 / 1_010,
         extend_after_ms: ttl_ms / 3,
         confirmed: true,
+        slot: None,
     })
 }
 
@@ -108,7 +109,7 @@ pub(crate) fn granted(name: &str, token: u64, ttl_ms: u64) -> Reply {
 pub(crate) fn unconfirmed(name: &str, token: u64, ttl_ms: u64) -> Reply {
     match granted(name, token, ttl_ms) {
         Reply::Granted(grant) => {
-            Reply::Granted(api::Grant { confirmed: false, hold_ms: 1_960, extend_after_ms: 0, ..grant })
+            Reply::Granted(wire::Grant { confirmed: false, hold_ms: 1_960, extend_after_ms: 0, ..grant })
         }
         other => other,
     }
@@ -127,7 +128,7 @@ pub(crate) fn lost(token: u64, why: &str, reason: Option<&str>) -> Reply {
 }
 
 pub(crate) fn lease(name: &str) -> Reply {
-    Reply::Lease(Box::new(api::Lease {
+    Reply::Lease(Box::new(wire::Lease {
         namespace: "default".to_owned(),
         name: name.to_owned(),
         held: None,

@@ -1,6 +1,6 @@
 //! Watches, administrative calls and reads.
 
-use api::{Call, Code, Push, Reply};
+use api::wire::{Call, Code, Push, Reply};
 use tenure_client::{Error, Revocation, Session, Unavailable, Watcher};
 
 use crate::member::*;

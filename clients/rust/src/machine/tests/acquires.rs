@@ -1,6 +1,6 @@
 //! Acquires: waiting across reconnects, confirmation and cancellation.
 
-use api::{Call, Code};
+use api::wire::{self, Call, Code};
 
 use super::rig::*;
 use crate::machine::{End, Input, OpId};
@@ -137,7 +137,7 @@ fn grant_on_the_draining_connection_counts() {
     let op = rig.ask(acquire(None), 3_600_000);
     let (old, old_frame, _) = rig.sent_one();
     let going = api::Going { why: "draining".to_owned(), reconnect_after_ms: 100 };
-    let frame = api::ServerFrame::push(api::Push::Going(going));
+    let frame = wire::ServerFrame::push(api::Push::Going(going));
     rig.input(Input::Answer { link: crate::machine::LinkId(old), frame });
     rig.at(100).reopen();
     let (new, new_frame, call) = rig.sent_one();
@@ -171,7 +171,7 @@ fn refusal_ends_acquire_and_unavailable_retries() {
 #[test]
 fn timed_out_acquire_is_not_resent() {
     let Call::Acquire(acquire) = acquire(None) else { panic!("expected an acquire") };
-    let short = || Call::Acquire(api::Acquire { timeout_ms: Some(10), ..acquire.clone() });
+    let short = || Call::Acquire(wire::Acquire { timeout_ms: Some(10), ..acquire.clone() });
     let mut rig = Rig::connected(1);
     let op = rig.ask(short(), 2_010);
     let (link, frame, _) = rig.sent_one();

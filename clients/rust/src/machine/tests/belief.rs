@@ -1,6 +1,6 @@
 //! How long belief lasts, and what ends it.
 
-use api::{Call, Code};
+use api::wire::{self, Call, Code};
 
 use super::rig::*;
 use crate::Instant;
@@ -110,7 +110,12 @@ fn ending_grant_is_held_until_safe_until() {
 fn auto_extend_runs_every_third_of_the_ttl() {
     let mut rig = Rig::connected(1);
     rig.won(5);
-    rig.input(Input::Keep { namespace: "default".to_owned(), name: "a".to_owned(), token: 5 });
+    rig.input(Input::Keep {
+        namespace: "default".to_owned(),
+        name: "a".to_owned(),
+        token: 5,
+        instance: None,
+    });
     for round in 1..=20 {
         assert!(rig.at(round * 4_000 - 1).sent().is_empty(), "too early");
         let (link, frame, call) = rig.at(round * 4_000).sent_one();
@@ -132,7 +137,12 @@ fn slow_claim_is_extended_immediately() {
     }
     rig.at(2_100).answer(link, frame, granted(5, 3_000));
     rig.sent();
-    rig.input(Input::Keep { namespace: "default".to_owned(), name: "a".to_owned(), token: 5 });
+    rig.input(Input::Keep {
+        namespace: "default".to_owned(),
+        name: "a".to_owned(),
+        token: 5,
+        instance: None,
+    });
     assert!(matches!(rig.sent_one().2, Call::Extend(_)));
 }
 
@@ -140,7 +150,12 @@ fn slow_claim_is_extended_immediately() {
 fn auto_extend_stops_at_safe_until() {
     let mut rig = Rig::connected(1);
     rig.won(5);
-    rig.input(Input::Keep { namespace: "default".to_owned(), name: "a".to_owned(), token: 5 });
+    rig.input(Input::Keep {
+        namespace: "default".to_owned(),
+        name: "a".to_owned(),
+        token: 5,
+        instance: None,
+    });
     rig.at(4_000).sent_one();
     assert!(rig.at(11_761).is_held());
     rig.at(11_762);
@@ -156,11 +171,16 @@ fn auto_extend_confirms_immediately() {
     let mut rig = Rig::connected(1);
     rig.ask(claim(12_000), 5_000);
     let (link, frame, _) = rig.sent_one();
-    let api::Reply::Granted(mut grant) = granted(5, 12_000) else { panic!() };
+    let wire::Reply::Granted(mut grant) = granted(5, 12_000) else { panic!() };
     grant.confirmed = false;
-    rig.at(10).answer(link, frame, api::Reply::Granted(grant));
+    rig.at(10).answer(link, frame, wire::Reply::Granted(grant));
     assert!(!rig.is_held());
-    rig.input(Input::Keep { namespace: "default".to_owned(), name: "a".to_owned(), token: 5 });
+    rig.input(Input::Keep {
+        namespace: "default".to_owned(),
+        name: "a".to_owned(),
+        token: 5,
+        instance: None,
+    });
     let (link, frame, _) = rig.sent_one();
     rig.at(20).answer(link, frame, granted(5, 12_000));
     assert!(rig.is_held());
@@ -210,7 +230,12 @@ fn later_grant_ends_the_previous_belief() {
 fn unauthenticated_extend_does_not_end_the_grant() {
     let mut rig = Rig::connected(1);
     rig.won(5);
-    rig.input(Input::Keep { namespace: "default".to_owned(), name: "a".to_owned(), token: 5 });
+    rig.input(Input::Keep {
+        namespace: "default".to_owned(),
+        name: "a".to_owned(),
+        token: 5,
+        instance: None,
+    });
     let (link, frame, _) = rig.at(4_000).sent_one();
     rig.answer(link, frame, no(Code::Unauthenticated));
     assert!(rig.at(5_499).is_held() && rig.sent().is_empty(), "the retry follows an eighth of the ttl later");
@@ -225,7 +250,12 @@ fn unauthenticated_extend_does_not_end_the_grant() {
 fn ending() -> (Rig, (u64, u64)) {
     let mut rig = Rig::connected(1);
     rig.won(5);
-    rig.input(Input::Keep { namespace: "default".to_owned(), name: "a".to_owned(), token: 5 });
+    rig.input(Input::Keep {
+        namespace: "default".to_owned(),
+        name: "a".to_owned(),
+        token: 5,
+        instance: None,
+    });
     let (link, frame, _) = rig.at(4_000).sent_one();
     rig.answer(link, frame, no(Code::Ending));
     let (link, frame, call) = rig.sent_one();
@@ -237,11 +267,11 @@ fn ending() -> (Rig, (u64, u64)) {
 #[test]
 fn revoked_grant_ends_at_safe_until_with_the_reason() {
     let (mut rig, (link, frame)) = ending();
-    let api::Reply::Lease(mut seen) = lease(Some((5, "h"))) else { panic!() };
+    let wire::Reply::Lease(mut seen) = lease(Some((5, "h"))) else { panic!() };
     if let Some(held) = &mut seen.held {
         held.ending = Some("drill".to_owned());
     }
-    rig.answer(link, frame, api::Reply::Lease(seen));
+    rig.answer(link, frame, wire::Reply::Lease(seen));
     let why = End::Revoked(Some("drill".to_owned()));
     assert!(rig.saw(&Effect::Doomed { token: 5, why: why.clone() }));
     assert!(rig.at(11_761).is_held() && rig.sent().is_empty(), "it is not extended any more");
@@ -261,7 +291,12 @@ fn revocation_is_reported_without_a_reason() {
 fn refused_extend_becomes_the_reason_at_expiry() {
     let mut rig = Rig::connected(1);
     rig.won(5);
-    rig.input(Input::Keep { namespace: "default".to_owned(), name: "a".to_owned(), token: 5 });
+    rig.input(Input::Keep {
+        namespace: "default".to_owned(),
+        name: "a".to_owned(),
+        token: 5,
+        instance: None,
+    });
     let (link, frame, _) = rig.at(4_000).sent_one();
     rig.answer(link, frame, no(Code::BadTtl));
     assert!(rig.at(11_761).is_held() && rig.sent().is_empty());
@@ -273,7 +308,12 @@ fn refused_extend_becomes_the_reason_at_expiry() {
 fn lost_grant_reports_its_history() {
     let mut rig = Rig::connected(1);
     rig.won(5);
-    rig.input(Input::Keep { namespace: "default".to_owned(), name: "a".to_owned(), token: 5 });
+    rig.input(Input::Keep {
+        namespace: "default".to_owned(),
+        name: "a".to_owned(),
+        token: 5,
+        instance: None,
+    });
     let (link, frame, _) = rig.at(4_000).sent_one();
     rig.answer(link, frame, lost_since(5, "revoked", 100));
     let Some(End::Lost(problem)) = rig.over(5) else { panic!("{:?}", rig.over(5)) };

@@ -1,6 +1,6 @@
 //! Claims: sequence numbers, retries and unknown outcomes.
 
-use api::{Call, Code};
+use api::wire::{self, Call, Code};
 
 use super::rig::*;
 use crate::machine::{Input, OpId, Response};
@@ -38,7 +38,7 @@ fn refusal_of_the_only_attempt_is_definite() {
 
 // The claim that was sent on two connections: the first attempt unanswered, the second answered
 // with `reply`.
-fn repeated(reply: api::Reply) -> (Rig, OpId, u64, u64) {
+fn repeated(reply: wire::Reply) -> (Rig, OpId, u64, u64) {
     let mut rig = Rig::connected(2);
     let op = rig.ask(claim(12_000), 8_000);
     let (first_link, first_frame, _) = rig.sent_one();

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use api::{Call, Code, Problem, Reply};
+use api::wire::{self, Call, Code, Problem, Reply};
 
 use crate::Instant;
 
@@ -51,7 +51,7 @@ impl Lease {
     }
 }
 
-fn claim_of(acquire: &api::Acquire) -> api::Claim {
+fn claim_of(acquire: &wire::Acquire) -> api::Claim {
     api::Claim {
         namespace: acquire.namespace.clone(),
         name: acquire.name.clone(),
@@ -104,9 +104,9 @@ impl Cluster {
                 let mut replies = Vec::new();
                 for (at, step) in steps.iter().enumerate() {
                     let call = match step.clone() {
-                        api::Step::Claim(claim) => Call::Claim(claim),
-                        api::Step::Extend(extend) => Call::Extend(extend),
-                        api::Step::Release(release) => Call::Release(release),
+                        wire::Step::Claim(claim) => Call::Claim(claim),
+                        wire::Step::Extend(extend) => Call::Extend(extend),
+                        wire::Step::Release(release) => Call::Release(release),
                     };
                     let (reply, done) = self.decide(now, not_after, &call, forgetful);
                     applied.extend(done.iter().map(|_| at));
@@ -148,7 +148,7 @@ impl Cluster {
 
     /// Gives the waiter an unconfirmed grant if the lease is free. Also returns a grant that the
     /// waiter already holds.
-    pub(super) fn succeed(&mut self, now: Instant, acquire: &api::Acquire) -> Option<Reply> {
+    pub(super) fn succeed(&mut self, now: Instant, acquire: &wire::Acquire) -> Option<Reply> {
         let lease = self.leases.entry(acquire.name.clone()).or_default();
         lease.touch(now);
         let instance = acquire.instance.unwrap_or(0);
@@ -172,7 +172,7 @@ impl Cluster {
         let ttl_ms = acquire.ttl_ms.unwrap_or(15_000);
         let Reply::Granted(grant) = granted(&acquire.name, ttl_ms, lease) else { return None };
         let hold_ms = CONFIRM_MS * 990 / 1_010;
-        Some(Reply::Granted(api::Grant { confirmed: false, hold_ms, extend_after_ms: 0, ..grant }))
+        Some(Reply::Granted(wire::Grant { confirmed: false, hold_ms, extend_after_ms: 0, ..grant }))
     }
 
     fn claim(&mut self, now: Instant, claim: &api::Claim) -> Reply {
@@ -201,7 +201,7 @@ impl Cluster {
         granted(&claim.name, ttl_ms, lease)
     }
 
-    fn extend(&mut self, now: Instant, extend: &api::Extend, forgetful: bool) -> Reply {
+    fn extend(&mut self, now: Instant, extend: &wire::Extend, forgetful: bool) -> Reply {
         let lease = self.leases.entry(extend.name.clone()).or_default();
         lease.touch(now);
         let Some(grant) = lease.grant.as_mut().filter(|grant| grant.token == extend.token) else {
@@ -213,7 +213,7 @@ impl Cluster {
         granted(&extend.name, ttl_ms, lease)
     }
 
-    fn release(&mut self, now: Instant, release: &api::Release, forgetful: bool) -> Reply {
+    fn release(&mut self, now: Instant, release: &wire::Release, forgetful: bool) -> Reply {
         let lease = self.leases.entry(release.name.clone()).or_default();
         lease.touch(now);
         match &lease.grant {
@@ -231,7 +231,8 @@ impl Cluster {
     fn get(&mut self, now: Instant, name: &str) -> Reply {
         let lease = self.leases.entry(name.to_owned()).or_default();
         lease.touch(now);
-        let held = lease.grant.as_ref().map(|grant| api::Held {
+        let held = lease.grant.as_ref().map(|grant| wire::Held {
+            held_for_ms: None,
             holder: if grant.instance == RIVAL { "rival" } else { "h" }.to_owned(),
             token: grant.token,
             ttl_ms: grant.ttl_ms,
@@ -241,7 +242,7 @@ impl Cluster {
             ending_heir: None,
             value: None,
         });
-        Reply::Lease(Box::new(api::Lease {
+        Reply::Lease(Box::new(wire::Lease {
             namespace: "default".to_owned(),
             name: name.to_owned(),
             held,
@@ -256,7 +257,7 @@ impl Cluster {
 
 fn granted(name: &str, ttl_ms: u64, lease: &Lease) -> Reply {
     let token = lease.grant.as_ref().map_or(0, |grant| grant.token);
-    Reply::Granted(api::Grant {
+    Reply::Granted(wire::Grant {
         namespace: "default".to_owned(),
         name: name.to_owned(),
         token,
@@ -264,6 +265,7 @@ fn granted(name: &str, ttl_ms: u64, lease: &Lease) -> Reply {
         hold_ms: ttl_ms * 990 / 1_010,
         extend_after_ms: ttl_ms / 3,
         confirmed: true,
+        slot: None,
     })
 }
 

@@ -1,6 +1,6 @@
 //! A session stays with one cluster, or with a recovered cluster that continues it.
 
-use api::Call;
+use api::wire::Call;
 
 use super::rig::*;
 use crate::Unavailable;

@@ -12,7 +12,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use api::{Call, Code, Problem, Reply, ServerFrame};
+use api::wire::{self, Call, Code, Problem, Reply, ServerFrame};
 use proptest::prelude::*;
 
 use super::cluster::{Cluster, RIVAL};
@@ -46,12 +46,12 @@ enum Event {
     /// A frame reaches the member.
     Arrives {
         link: LinkId,
-        frame: api::ClientFrame,
+        frame: wire::ClientFrame,
     },
     /// The cluster decides it.
     Decided {
         link: LinkId,
-        frame: api::ClientFrame,
+        frame: wire::ClientFrame,
         not_after: Instant,
     },
     Answered {
@@ -266,7 +266,7 @@ impl World {
 
     fn note_tokens(&mut self, result: &Result<Response, Error>) {
         match result {
-            Ok(Response::Granted { grant, safe_until }) => {
+            Ok(Response::Granted { grant, safe_until, .. }) => {
                 let deadline = self.cluster.deadline(&grant.name, grant.token);
                 let safe_until = safe_until.filter(|until| *until > self.now);
                 assert!(safe_until <= deadline, "token {}: told {safe_until:?} of {deadline:?}", grant.token);
@@ -279,7 +279,7 @@ impl World {
         }
     }
 
-    fn arrives(&mut self, link: LinkId, frame: api::ClientFrame) {
+    fn arrives(&mut self, link: LinkId, frame: wire::ClientFrame) {
         if let Call::Cancel(cancel) = &frame.call {
             self.soon(20, Event::Gone { link, frame: Some(cancel.id) });
             return;
@@ -302,7 +302,7 @@ impl World {
         self.soon(slow, Event::Decided { link, frame, not_after });
     }
 
-    fn decided(&mut self, link: LinkId, frame: api::ClientFrame, not_after: Instant) {
+    fn decided(&mut self, link: LinkId, frame: wire::ClientFrame, not_after: Instant) {
         let forgetful = self.one_in(3);
         let (reply, applied) = self.cluster.decide(self.now, not_after, &frame.call, forgetful);
         if let (Call::Acquire(acquire), true) = (&frame.call, is_held(&reply)) {
@@ -377,7 +377,7 @@ fn won(call: &Call, reply: &Reply, at: usize) -> Option<u64> {
     match (call, reply) {
         (Call::Claim(_) | Call::Acquire(_), Reply::Granted(grant)) => Some(grant.token),
         (Call::Bulk(steps), Reply::Bulk(replies)) => match (&steps[at], &replies[at]) {
-            (api::Step::Claim(_), Reply::Granted(grant)) => Some(grant.token),
+            (wire::Step::Claim(_), Reply::Granted(grant)) => Some(grant.token),
             _ => None,
         },
         _ => None,

@@ -1,6 +1,6 @@
 //! Attempt timeouts, backoff, and retries of reads.
 
-use api::{Call, Code};
+use api::wire::{self, Call, Code};
 
 use super::rig::*;
 use crate::Unavailable;
@@ -131,7 +131,7 @@ fn wait_survives_a_reconnect() {
     rig.input(Input::Opened { link });
     let (on, frame, call) = rig.sent_one();
     assert!(matches!(call, Call::Wait(wait) if wait.after == Some(3)));
-    rig.answer(on, frame, api::Reply::Free(api::Free { revision: 4 }));
+    rig.answer(on, frame, wire::Reply::Free(api::Free { revision: 4 }));
     assert!(rig.result(op).is_some_and(|result| result.is_ok()));
 }
 

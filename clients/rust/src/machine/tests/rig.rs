@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use api::{Call, Code, End as ApiEnd, Problem, Reply, ServerFrame};
+use api::wire::{self, Call, Code, End as ApiEnd, Problem, Reply, ServerFrame};
 
 use crate::machine::{Config, Effect, End, Input, LinkId, Machine, OpId, Request, Response};
 use crate::{Error, Instant, Unavailable};
@@ -47,12 +47,14 @@ impl Rig {
         let sent = self.sent();
         let hello = sent.iter().rev().find(|(_, _, call)| matches!(call, Call::Hello(_)));
         let (link, frame) = hello.map(|(link, frame, _)| (*link, *frame)).expect("no hello was sent");
-        let welcome = api::Welcome {
+        let welcome = wire::Welcome {
             version: api::VERSION,
             server: "test".to_owned(),
             cluster: cluster.to_owned(),
             predecessors: predecessors.iter().map(|id| (*id).to_owned()).collect(),
             member: 1,
+            cluster_version: None,
+            cluster_version_max: None,
         };
         self.answer(link, frame, Reply::Welcome(welcome));
     }
@@ -85,19 +87,19 @@ impl Rig {
     }
 
     pub(super) fn ask(&mut self, call: Call, within_ms: u64) -> OpId {
+        self.request(Request::Call(call), within_ms)
+    }
+
+    pub(super) fn request(&mut self, ask: Request, within_ms: u64) -> OpId {
         self.op_last += 1;
         let op = OpId(self.op_last);
         let ends = Some(self.now.after(Duration::from_millis(within_ms)));
-        self.input(Input::Ask { op, ask: Request::Call(call), ends });
+        self.input(Input::Ask { op, ask, ends });
         op
     }
 
     pub(super) fn ask_ready(&mut self) -> OpId {
-        self.op_last += 1;
-        let op = OpId(self.op_last);
-        let ends = Some(self.now.after(Duration::from_secs(60)));
-        self.input(Input::Ask { op, ask: Request::Ready, ends });
-        op
+        self.request(Request::Ready, 60_000)
     }
 
     pub(super) fn answer(&mut self, link: u64, frame: u64, reply: Reply) {
@@ -155,6 +157,19 @@ impl Rig {
         let mut sent = self.sent();
         assert_eq!(sent.len(), 1, "{sent:?}");
         sent.remove(0)
+    }
+
+    /// Answers the only frame that was sent, and returns its call.
+    pub(super) fn respond(&mut self, reply: Reply) -> Call {
+        let (link, frame, call) = self.sent_one();
+        self.answer(link, frame, reply);
+        call
+    }
+
+    /// The names of the leases that are held now.
+    pub(super) fn held(&self) -> Vec<&str> {
+        let names = self.machine.beliefs().map(|(_, name, ..)| name);
+        names.filter(|name| self.machine.is_held("default", name, self.now)).collect()
     }
 
     /// Takes the connection attempts made so far.
@@ -251,31 +266,39 @@ pub(super) fn claim(ttl_ms: u64) -> Call {
 }
 
 pub(super) fn extend(token: u64) -> Call {
-    Call::Extend(api::Extend {
+    Call::Extend(wire::Extend {
         namespace: "default".to_owned(),
         name: "a".to_owned(),
         token,
         instance: Some(INSTANCE),
         ttl_ms: Some(12_000),
         deadline_ms: None,
+        value: None,
     })
 }
 
 pub(super) fn release(token: u64) -> Call {
     let (namespace, name) = ("default".to_owned(), "a".to_owned());
-    Call::Release(api::Release { namespace, name, token, instance: Some(INSTANCE), deadline_ms: None })
+    Call::Release(wire::Release {
+        namespace,
+        name,
+        token,
+        instance: Some(INSTANCE),
+        deadline_ms: None,
+        cooldown_ms: None,
+    })
 }
 
 /// An acquire with a ttl of 12 s and a timeout of one minute.
 pub(super) fn acquire(value: Option<&str>) -> Call {
-    Call::Acquire(api::Acquire {
+    Call::Acquire(wire::Acquire {
         namespace: "default".to_owned(),
         name: "a".to_owned(),
         holder: "h".to_owned(),
         ttl_ms: Some(12_000),
         value: value.map(str::to_owned),
         timeout_ms: Some(60_000),
-        ..api::Acquire::default()
+        ..wire::Acquire::default()
     })
 }
 
@@ -311,7 +334,7 @@ pub(super) fn wait() -> Call {
 
 /// A confirmed grant. For a ttl of 12 s, `hold_ms` is 11,762.
 pub(super) fn granted(token: u64, ttl_ms: u64) -> Reply {
-    Reply::Granted(api::Grant {
+    Reply::Granted(wire::Grant {
         namespace: "default".to_owned(),
         name: "a".to_owned(),
         token,
@@ -319,13 +342,20 @@ pub(super) fn granted(token: u64, ttl_ms: u64) -> Reply {
         hold_ms: ttl_ms * 990 / 1_010,
         extend_after_ms: ttl_ms / 3,
         confirmed: true,
+        slot: None,
     })
+}
+
+/// A confirmed grant of `name` for 12 s.
+pub(super) fn grant_of(name: &str, token: u64) -> wire::Grant {
+    let Reply::Granted(grant) = granted(token, 12_000) else { panic!() };
+    wire::Grant { name: name.to_owned(), ..grant }
 }
 
 /// A grant from the queue, which must be confirmed within 2 s.
 pub(super) fn unconfirmed(token: u64) -> Reply {
     let Reply::Granted(grant) = granted(token, 12_000) else { panic!() };
-    Reply::Granted(api::Grant { confirmed: false, hold_ms: 1_960, extend_after_ms: 0, ..grant })
+    Reply::Granted(wire::Grant { confirmed: false, hold_ms: 1_960, extend_after_ms: 0, ..grant })
 }
 
 pub(super) fn released(token: u64) -> Reply {
@@ -348,7 +378,7 @@ pub(super) fn lost_since(token: u64, why: &str, ago_ms: u64) -> Reply {
 }
 
 pub(super) fn lease(held: Option<(u64, &str)>) -> Reply {
-    let held = held.map(|(token, holder)| api::Held {
+    let held = held.map(|(token, holder)| wire::Held {
         holder: holder.to_owned(),
         token,
         ttl_ms: 12_000,
@@ -357,8 +387,9 @@ pub(super) fn lease(held: Option<(u64, &str)>) -> Reply {
         ending: None,
         ending_heir: None,
         value: None,
+        held_for_ms: None,
     });
-    Reply::Lease(Box::new(api::Lease {
+    Reply::Lease(Box::new(wire::Lease {
         namespace: "default".to_owned(),
         name: "a".to_owned(),
         held,

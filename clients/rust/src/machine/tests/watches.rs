@@ -1,6 +1,6 @@
 //! Watches deliver each event once and in order, across reconnects.
 
-use api::{Call, Code, Reply};
+use api::wire::{Call, Code, Reply};
 
 use super::rig::*;
 use crate::machine::{Input, OpId, Response};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use api::Call;
+use api::wire::{self, Call};
 
 use super::{CALM, Event, NAMES, World};
 use crate::machine::tests::rig::INSTANCE;
@@ -29,7 +29,12 @@ impl World {
             5..7 => {
                 self.ask(release_of(name, token));
             }
-            7 => self.input(Input::Keep { namespace: "default".to_owned(), name: name.to_owned(), token }),
+            7 => self.input(Input::Keep {
+                namespace: "default".to_owned(),
+                name: name.to_owned(),
+                token,
+                instance: None,
+            }),
             8 => self.ask_bulk(),
             9..11 => self.ask_acquire(name),
             _ => {
@@ -58,8 +63,8 @@ impl World {
 
     fn ask_bulk(&mut self) {
         let step = |call| match call {
-            Call::Claim(claim) => api::Step::Claim(claim),
-            Call::Release(release) => api::Step::Release(release),
+            Call::Claim(claim) => wire::Step::Claim(claim),
+            Call::Release(release) => wire::Step::Release(release),
             _ => unreachable!("only these are asked for in bulk"),
         };
         let token = self.tokens.get("b").copied().unwrap_or(0);
@@ -70,14 +75,14 @@ impl World {
     fn ask_acquire(&mut self, name: &str) {
         let Call::Claim(claim) = self.claim_of(name) else { unreachable!("it is a claim") };
         let timeout_ms = 500 + self.below(10_000);
-        let acquire = api::Acquire {
+        let acquire = wire::Acquire {
             namespace: claim.namespace,
             name: claim.name,
             holder: claim.holder,
             ttl_ms: claim.ttl_ms,
             value: self.op_last.is_multiple_of(3).then(|| "here".to_owned()),
             timeout_ms: Some(timeout_ms),
-            ..api::Acquire::default()
+            ..wire::Acquire::default()
         };
         self.acquires.insert(OpId(self.op_last + 1), (name.to_owned(), self.cluster.token_last));
         self.ask_within(Call::Acquire(acquire), timeout_ms + 2_000);
@@ -98,17 +103,25 @@ impl World {
 }
 
 fn extend_of(name: &str, token: u64) -> Call {
-    Call::Extend(api::Extend {
+    Call::Extend(wire::Extend {
         namespace: "default".to_owned(),
         name: name.to_owned(),
         token,
         instance: Some(INSTANCE),
         ttl_ms: Some(8_000),
         deadline_ms: None,
+        value: None,
     })
 }
 
 fn release_of(name: &str, token: u64) -> Call {
     let (namespace, name) = ("default".to_owned(), name.to_owned());
-    Call::Release(api::Release { namespace, name, token, instance: Some(INSTANCE), deadline_ms: None })
+    Call::Release(wire::Release {
+        namespace,
+        name,
+        token,
+        instance: Some(INSTANCE),
+        deadline_ms: None,
+        cooldown_ms: None,
+    })
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use api::{Code, Problem, Reply, ServerFrame};
+use api::wire::{self, Code, Problem, Reply, ServerFrame};
 
 use super::{Error, Event, INSTANCE, World};
 use crate::machine::{LinkId, OpId, Response};
@@ -12,11 +12,11 @@ use crate::machine::{LinkId, OpId, Response};
 pub(super) struct Waiter {
     link: LinkId,
     frame: u64,
-    acquire: api::Acquire,
+    acquire: wire::Acquire,
 }
 
 impl World {
-    pub(super) fn enqueue(&mut self, link: LinkId, frame: u64, acquire: api::Acquire) {
+    pub(super) fn enqueue(&mut self, link: LinkId, frame: u64, acquire: wire::Acquire) {
         // A member does not queue a call that was cancelled or has lost its connection.
         if !self.open.contains(&link) || self.given_up.contains(&frame) {
             return;

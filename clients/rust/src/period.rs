@@ -1,0 +1,84 @@
+//! The arithmetic of a job that runs once a period.
+//!
+//! A scheduler's next tick often comes slightly early. If a run counted for the whole period, that
+//! tick would be refused, and a whole period would pass without a run. So a run counts for 90 % of
+//! the period from its start, and a client waits if at most 10 % of the period remains.
+
+use std::time::Duration;
+
+use api::{Code, Problem, Span};
+
+use crate::clock::millis;
+
+const PERIOD_MIN: Duration = Duration::from_secs(1);
+const PERIOD_MAX: Duration = Duration::from_millis(api::rules::RELEASE_COOLDOWN_MAX.as_millis());
+
+/// The interval of a job's schedule, such as 24 hours for a nightly job.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Period(Duration);
+
+/// A period is too short or too long.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "the period {} is out of range; use {} to {} days",
+    Span(millis(*_0)), Span(millis(PERIOD_MIN)), PERIOD_MAX.as_secs() / 86_400
+)]
+pub struct InvalidPeriod(Duration);
+
+impl Period {
+    /// Creates a period.
+    ///
+    /// # Errors
+    /// `length` is less than a second, or more than 366 days.
+    pub fn new(length: Duration) -> Result<Period, InvalidPeriod> {
+        if (PERIOD_MIN..=PERIOD_MAX).contains(&length) {
+            Ok(Period(length))
+        } else {
+            Err(InvalidPeriod(length))
+        }
+    }
+
+    /// How long after the start of a successful run no other run starts: 90 % of the period.
+    pub fn counted(self) -> Duration {
+        self.0 - self.tolerance()
+    }
+
+    /// The cooldown after a run that took `ran_for`. Zero if the next run is already due.
+    pub fn cooldown(self, ran_for: Duration) -> Duration {
+        self.counted().saturating_sub(ran_for)
+    }
+
+    /// How long to wait before trying again, if `refusal` reports a cooldown that is nearly over.
+    pub fn retry_after(self, refusal: &Problem) -> Option<Duration> {
+        let remaining = Duration::from_millis(refusal.remaining_ms?);
+        (is_done(refusal) && remaining <= self.tolerance()).then_some(remaining)
+    }
+
+    fn tolerance(self) -> Duration {
+        self.0 / 10
+    }
+}
+
+/// Whether a refusal reports a finished job. A cooldown can also follow an expiry or a restore.
+pub(crate) fn is_done(refusal: &Problem) -> bool {
+    refusal.code == Code::Cooldown && refusal.end.as_ref().is_some_and(|end| end.why == "released")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn run_counts_for_nine_tenths_from_its_start() {
+        let day = Period::new(Duration::from_hours(24)).unwrap();
+        assert_eq!(day.cooldown(Duration::from_secs(1)), Duration::from_millis(77_759_000));
+        assert_eq!(day.cooldown(Duration::from_hours(22)), Duration::ZERO);
+    }
+
+    #[test]
+    fn period_is_one_second_to_366_days() {
+        let year = 366 * 86_400_000;
+        let is_valid = |ms| Period::new(Duration::from_millis(ms)).is_ok();
+        assert_eq!([999, 1_000, year, year + 1].map(is_valid), [false, true, true, false]);
+    }
+}

@@ -1,0 +1,170 @@
+//! Jobs that run once a period, pools, lease sets and values.
+
+use std::time::Duration;
+
+use api::wire::{self, Call, Code, Problem, Reply};
+use serde_json::{Value, json};
+use tenure_client::{Acquire, Error, LeaseSet, Once, Period, Session};
+
+use crate::member::*;
+
+fn acquire() -> Acquire {
+    Acquire { ttl: Duration::from_secs(600), ..Acquire::new("a", "h") }
+}
+
+fn reply(json: Value) -> Reply {
+    serde_json::from_value(json).unwrap()
+}
+
+fn grant(name: &str, token: u64) -> wire::Grant {
+    let Reply::Granted(grant) = granted(name, token, 600_000) else { panic!() };
+    grant
+}
+
+fn released(token: u64) -> Reply {
+    Reply::Released(wire::Released { token })
+}
+
+fn welcome() -> Reply {
+    reply(json!({"welcome": {"version": 1, "server": "test", "cluster": "c", "member": "1"}}))
+}
+
+fn cooldown(why: &str, remaining_ms: u64) -> Reply {
+    let Reply::Error(problem) = lost(4, why, None) else { panic!() };
+    Reply::Error(Problem { code: Code::Cooldown, remaining_ms: Some(remaining_ms), ..problem })
+}
+
+fn code<T: std::fmt::Debug>(result: Result<T, Error>) -> Code {
+    let Err(Error::Refused(problem)) = result else { panic!("{result:?}") };
+    problem.code
+}
+
+/// Runs `work` while the member sends `replies`. Returns its output and the calls.
+async fn exchange<T>(peer: &mut Peer, work: impl Future<Output = T>, replies: &[Reply]) -> (T, Vec<Call>) {
+    tokio::join!(work, async {
+        let mut calls = Vec::new();
+        while let Some(reply) = replies.get(calls.len()) {
+            let frame = peer.frame().await.unwrap();
+            if !matches!(frame.call, Call::Hello(wire::Hello { needs: None, .. })) {
+                peer.reply(frame.id, reply.clone()).await;
+                calls.push(frame.call);
+            }
+        }
+        calls
+    })
+}
+
+async fn once(session: &Session, period_s: u64, timeout: Option<Duration>) -> Result<Once, Error> {
+    session.once(Acquire { timeout, ..acquire() }, Period::new(Duration::from_secs(period_s)).unwrap()).await
+}
+
+#[tokio::test]
+async fn finished_job_starts_a_cooldown_and_dropped_job_does_not() {
+    let (clock, _member, mut peer, session) = connected_with_manual_clock().await;
+    for (token, cooldown_ms) in [(5, Some(87_000)), (6, None)] {
+        let run = async {
+            let Ok(Once::Due(job)) = once(&session, 100, None).await else { panic!() };
+            clock.pass(Duration::from_secs(3));
+            if cooldown_ms.is_some() {
+                job.finish().await.unwrap();
+            }
+        };
+        let ((), calls) =
+            exchange(&mut peer, run, &[welcome(), Reply::Granted(grant("a", token)), released(token)]).await;
+        let [Call::Hello(hello), Call::Acquire(acquire), Call::Release(release)] = &calls[..] else {
+            panic!("{calls:?}")
+        };
+        assert_eq!(
+            (hello.needs, acquire.timeout_ms, release.cooldown_ms),
+            (Some(3), Some(90_000), cooldown_ms)
+        );
+    }
+}
+
+#[tokio::test]
+async fn old_cluster_is_refused_before_the_job() {
+    let (_clock, _member, mut peer, session) = connected_with_manual_clock().await;
+    for refusal in [Code::Version, Code::BadRequest] {
+        assert_eq!(
+            code(exchange(&mut peer, once(&session, 100, None), &[no(refusal)]).await.0),
+            Code::Version
+        );
+    }
+}
+
+#[tokio::test]
+async fn once_waits_only_for_the_last_tenth() {
+    let (_clock, _member, mut peer, session) = connected_with_manual_clock().await;
+    let replies = [welcome(), cooldown("released", 100), cooldown("released", 101)];
+    let (result, _) = exchange(&mut peer, once(&session, 1, None), &replies).await;
+    assert!(matches!(result, Ok(Once::Done(refusal)) if refusal.remaining_ms == Some(101)));
+}
+
+#[tokio::test]
+async fn job_is_not_done_after_an_expiry_or_just_before_it_is_due() {
+    let (_clock, _member, mut peer, session) = connected_with_manual_clock().await;
+    for refusal in [cooldown("expired", 50_000), cooldown("released", 100)] {
+        let (result, calls) =
+            exchange(&mut peer, once(&session, 100, Some(Duration::ZERO)), &[welcome(), refusal]).await;
+        assert!(code(result) == Code::Cooldown && matches!(calls[1], Call::Claim(_)));
+    }
+}
+
+#[tokio::test]
+async fn long_period_waits_one_day_at_a_time() {
+    let (_clock, _member, mut peer, session) = connected_with_manual_clock().await;
+    let replies = [welcome(), no(Code::StillHeld), Reply::Granted(grant("a", 5))];
+    let (result, calls) = exchange(&mut peer, once(&session, 7 * 86_400, None), &replies).await;
+    assert!(matches!(result, Ok(Once::Due(_))));
+    assert!(matches!(&calls[1], Call::Acquire(it) if it.timeout_ms == Some(86_400_000)));
+}
+
+#[tokio::test]
+async fn slot_warns_about_a_larger_pool() {
+    let (_clock, _member, mut peer, session) = connected_with_manual_clock().await;
+    let held = json!({"holder": "w", "token": "2", "ttl_ms": 1, "remaining_ms": 1, "confirmed": true});
+    let held =
+        reply(json!({"lease": {"namespace": "default", "name": "a/3", "held": held, "revision": "1"}}));
+    for (token, beyond, holder) in
+        [(5, held, Some("w")), (6, lease("a/3"), None), (7, no(Code::Forbidden), None)]
+    {
+        let slot = wire::Grant { slot: Some(1), confirmed: false, ..grant("a/1", token) };
+        let replies = [Reply::Granted(slot), Reply::Granted(grant("a/1", token)), beyond];
+        let (guard, calls) = exchange(&mut peer, session.hold_slot(acquire(), 3), &replies).await;
+        let (Ok(guard), [Call::Acquire(acquire), _, Call::Get(get)]) = (guard, &calls[..]) else {
+            panic!("{calls:?}")
+        };
+        assert_eq!((guard.slot(), get.name.as_str()), (Some(1), "a/3"));
+        assert_eq!(guard.pool_warning().map(|warning| warning.holder.as_str()), holder);
+        let (_, calls) = exchange(&mut peer, guard.release(), &[released(token)]).await;
+        assert!(matches!(&calls[0], Call::Release(it) if it.instance == acquire.instance));
+    }
+}
+
+#[tokio::test]
+async fn value_is_set_only_while_the_lease_is_held() {
+    let (clock, _member, mut peer, session) = connected_with_manual_clock().await;
+    let replies = [Reply::Granted(grant("a", 5))];
+    clock.pass(Duration::from_secs(1));
+    let guard = exchange(&mut peer, session.hold(acquire()), &replies).await.0.unwrap();
+    clock.pass(Duration::from_secs(2));
+    let (result, calls) = exchange(&mut peer, guard.set_value("phase 2"), &replies).await;
+    assert!(matches!(&calls[0], Call::Extend(it) if it.value.as_deref() == Some("phase 2")));
+    assert_eq!((result, guard.held_for()), (Ok(()), Duration::from_secs(2)));
+    clock.pass(Duration::from_secs(600));
+    assert_eq!(code(guard.set_value("phase 3").await), Code::Lost);
+}
+
+#[tokio::test]
+async fn lease_set_names_its_obstacle_and_is_lost_with_any_lease() {
+    let (_clock, _member, mut peer, session) = connected_with_manual_clock().await;
+    let claim = || session.try_hold_all(LeaseSet::new(["b", "a"], "h"));
+    let blocked = reply(json!({"error": {"code": "held", "name": "a", "message": ""}}));
+    assert_eq!(exchange(&mut peer, claim(), &[blocked]).await.0.unwrap_err().name.as_deref(), Some("a"));
+
+    let guards =
+        exchange(&mut peer, claim(), &[Reply::Grants(vec![grant("b", 5), grant("a", 6)])]).await.0.unwrap();
+    assert!(guards.is_held());
+    let (result, _) = exchange(&mut peer, guards.named("a").unwrap().set_value(""), &[no(Code::Lost)]).await;
+    assert_eq!((code(result), guards.lost().await.token, guards.is_held()), (Code::Lost, 6, false));
+}
