@@ -1,0 +1,114 @@
+"""What the fake members share: the table, the record of all calls, and the tests' handlers."""
+
+import asyncio
+import secrets
+import time
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass, field
+
+from .table import Json, Table, error
+
+POLL_SECONDS = 0.05
+
+
+class Disconnect(Exception):
+    """A handler raises this to close the connection without an answer."""
+
+
+@dataclass
+class Call:
+    """One attempt of a call, over either protocol."""
+
+    verb: str
+    body: Json
+    #: The index of the member that received it.
+    member: int
+    #: On `time.monotonic()`. The client's `sent_at` cannot be later.
+    arrived_at: float = field(default_factory=time.monotonic)
+
+    def follows(self, earlier: "Call") -> bool:
+        """Whether a cluster treats this claim or acquire as new, and not as a retry."""
+        if self.body["instance"] != earlier.body["instance"]:
+            return True
+        return int(self.body["seq"]) > int(earlier.body["seq"])
+
+    def repeats(self, earlier: "Call") -> bool:
+        return all(self.body[key] == earlier.body[key] for key in ("instance", "seq"))
+
+
+Handler = Callable[[Call], Awaitable[Json]]
+
+
+class Cluster:
+    def __init__(self, log: Callable[[str], None]) -> None:
+        self.id = secrets.token_hex(16)
+        self.predecessors: list[str] = []
+        self.version = 3
+        self.table = Table()
+        #: Fields that replace those of every grant in a reply.
+        self.grant_fields: Json = {}
+        self._calls: list[Call] = []
+        self._handlers: dict[str, list[Handler]] = {}
+        self._log = log
+
+    def on(self, verb: str, *handlers: Handler) -> None:
+        """Passes the next calls of `verb` to the handlers in turn. The last gets all the rest."""
+        self._handlers[verb] = list(handlers)
+
+    def calls(self, verb: str) -> list[Call]:
+        return [call for call in self._calls if call.verb == verb]
+
+    async def receive(self, call: Call) -> Json:
+        self._calls.append(call)
+        self._log(f"member {call.member} receives {call.verb} {call.body}")
+        handlers = self._handlers.get(call.verb, [self.answer])
+        handler = handlers.pop(0) if len(handlers) > 1 else handlers[0]
+        reply = await handler(call)
+        self._log(f"member {call.member} answers {reply}")
+        return reply
+
+    async def answer(self, call: Call) -> Json:
+        """The default handler: executes the call, and answers correctly."""
+        if call.verb == "hello":
+            return self._welcome(call)
+        reply = self.table.apply(call.verb, call.body)
+        timeout_at = call.arrived_at + call.body.get("timeout_ms", float("inf")) / 1000
+        while call.verb == "acquire" and "error" in reply:
+            if time.monotonic() >= timeout_at:
+                return {"error": reply["error"] | {"code": "still_held"}}
+            await asyncio.sleep(POLL_SECONDS)
+            reply = self.table.apply(call.verb, call.body)
+        if "granted" in reply:
+            reply["granted"] |= self.grant_fields
+        return reply
+
+    async def lose_answer(self, call: Call) -> Json:
+        """A handler that executes the call, and then closes the connection."""
+        await self.answer(call)
+        raise Disconnect
+
+    def _welcome(self, call: Call) -> Json:
+        if int(call.body.get("needs", 1)) > self.version:
+            return error("version")
+        ids = {"cluster": self.id, "member": str(call.member + 1)}
+        history = {"predecessors": self.predecessors} if self.predecessors else {}
+        return {"welcome": {"version": 1, "server": "tenure fake", **ids, **history}}
+
+
+async def stall(_: Call) -> Json:
+    """A handler that never answers."""
+    return await asyncio.Future[Json]()
+
+
+async def disconnect(_: Call) -> Json:
+    """A handler that closes the connection without executing the call."""
+    raise Disconnect
+
+
+def fail(code: str, **details: object) -> Handler:
+    """A handler that answers with an error."""
+
+    async def handler(_: Call) -> Json:
+        return error(code, **details)
+
+    return handler

@@ -1,0 +1,98 @@
+"""A fake member: serves sessions and HTTP on one port, and passes each call to its cluster."""
+
+import asyncio
+import contextlib
+
+from aiohttp import WSMsgType, web
+
+from .cluster import Call, Cluster, Disconnect
+from .table import Json, error
+
+CLUSTER_HEADER = "Tenure-Cluster"
+#: The HTTP status of each code that the tests use. Refusals have 409.
+STATUSES = {
+    "unauthenticated": 401,
+    "not_found": 404,
+    "late": 503,
+    "no_leader": 503,
+    "overloaded": 503,
+    "unknown": 504,
+}
+
+
+class Member:
+    def __init__(self, index: int, cluster: Cluster) -> None:
+        self.index, self.cluster = index, cluster
+        self.address = ""
+        self._sessions: list[web.Request] = []
+        app = web.Application()
+        app.router.add_get("/v1/session", self._session)
+        app.router.add_get("/v1/leases/{namespace}/{name:.+}", self._http)
+        app.router.add_route("*", "/v1/{verb}", self._http)
+        self._runner = web.AppRunner(app, handler_cancellation=True, shutdown_timeout=0.01)
+
+    async def start(self) -> None:
+        await self._runner.setup()
+        await web.TCPSite(self._runner, "127.0.0.1", 0).start()
+        self.address = f"127.0.0.1:{self._runner.addresses[0][1]}"
+
+    async def stop(self) -> None:
+        await self._runner.cleanup()
+
+    def join(self, cluster: Cluster) -> None:
+        """Serves another cluster from now on. Sessions end. HTTP connections stay open, as they
+        do behind a load balancer."""
+        self.cluster = cluster
+        for request in self._sessions:
+            abort(request)
+
+    async def _http(self, request: web.Request) -> web.Response:
+        body: Json = await request.json() if request.method == "POST" else dict(request.query)
+        body |= request.match_info
+        if request.headers.get(CLUSTER_HEADER, self.cluster.id) != self.cluster.id:
+            return web.json_response(error("bad_request", field=CLUSTER_HEADER), status=421)
+        try:
+            reply = await self.cluster.receive(Call(body.pop("verb", "get"), body, self.index))
+        except Disconnect:
+            abort(request)
+            return web.Response()
+        [(kind, content)] = reply.items()
+        if kind == "error":
+            return web.json_response(reply, status=STATUSES.get(content["code"], 409))
+        return web.json_response(reply if kind == "grants" else content)
+
+    async def _session(self, request: web.Request) -> web.WebSocketResponse:
+        cluster, socket = self.cluster, web.WebSocketResponse(compress=False)
+        self._sessions.append(request)
+        await socket.prepare(request)
+        tasks: dict[int, asyncio.Task[None]] = {}
+
+        async def serve(frame_id: int, call: Call) -> None:
+            reply: Json | str
+            try:
+                if call.verb == "cancel":
+                    task = tasks.get(call.body["id"])
+                    reply = "cancelled" if task and task.cancel() else error("not_found")
+                else:
+                    reply = await cluster.receive(call)
+            except Disconnect:
+                return abort(request)
+            with contextlib.suppress(ConnectionError):
+                await socket.send_json({"id": frame_id, "reply": reply})
+
+        try:
+            async for message in socket:
+                if message.type is WSMsgType.TEXT:
+                    frame = message.json()
+                    [(verb, body)] = frame["call"].items()
+                    call = Call(verb, body, self.index)
+                    tasks[frame["id"]] = asyncio.create_task(serve(frame["id"], call))
+        finally:
+            for task in tasks.values():
+                task.cancel()
+        return socket
+
+
+def abort(request: web.Request) -> None:
+    if request.transport is not None:
+        request.transport.abort()

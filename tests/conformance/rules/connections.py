@@ -1,0 +1,87 @@
+"""Rules 14, 15, 16 and 18: lost connections, other clusters, waiting, and large answers."""
+
+from fake.cluster import Call, Cluster, disconnect, fail
+from fake.table import Json
+from rig import Rig, rule, sleep_after, until
+
+from client import success
+
+
+@rule(14, members=2)
+async def lease_survives_the_loss_of_a_member(rig: Rig) -> None:
+    rig.cluster.grant_fields = {"extend_after_ms": 200}
+    guard = await rig.client.take()
+    dead = (await rig.call("extend")).member
+    # The member keeps its port, so that no other test can get it.
+    outage = Cluster(rig.log)
+    outage.id = rig.cluster.id
+    for verb in ("hello", "extend"):
+        outage.on(verb, disconnect)
+    rig.members[dead].join(outage)
+    await until(lambda: rig.cluster.calls("extend")[-1].member != dead)
+    assert await rig.client.is_held(guard)
+
+
+@rule(14)
+async def reconnects_back_off(rig: Rig) -> None:
+    rig.cluster.grant_fields = {"extend_after_ms": 200}
+    await rig.client.take()
+    for verb in ("hello", "extend"):
+        rig.cluster.on(verb, disconnect)
+    first = await rig.call("extend", len(rig.cluster.calls("extend")) + 1)
+    await sleep_after(first, 3_000)
+    calls = rig.cluster.calls("hello") + rig.cluster.calls("extend")
+    attempts = sum(0 < call.arrived_at - first.arrived_at < 3 for call in calls)
+    # The shortest pauses that the rule allows leave room for five rounds.
+    assert attempts <= 12, f"{attempts} attempts in 3 s"
+
+
+@rule(14)
+async def retry_after_is_respected(rig: Rig) -> None:
+    rig.cluster.on("acquire", fail("overloaded", retry_after_ms=1_500), rig.cluster.answer)
+    await rig.client.take("acquire")
+    first, retry, *_ = rig.cluster.calls("acquire")
+    assert retry.arrived_at - first.arrived_at > 1.35, "the retry came too early"
+
+
+@rule(15)
+async def another_cluster_gets_no_call(rig: Rig) -> None:
+    rig.cluster.grant_fields = {"extend_after_ms": 200}
+    await rig.client.take()
+    other = Cluster(rig.log)
+    rig.members[0].join(other)
+    assert "error" in await rig.client.ask(name="second"), "another cluster granted a lease"
+    await until(lambda: other.calls("hello"))
+    assert not other.calls("claim") + other.calls("extend"), "another cluster got a call"
+
+
+@rule(15)
+async def recovered_cluster_is_followed(rig: Rig) -> None:
+    rig.cluster.grant_fields = {"extend_after_ms": 200}
+    guard = await rig.client.take()
+    successor = Cluster(rig.log)
+    successor.predecessors, successor.table = [rig.cluster.id], rig.cluster.table
+    rig.members[0].join(successor)
+    await until(lambda: successor.calls("extend"))
+    assert await rig.client.is_held(guard)
+
+
+@rule(16)
+async def waiter_keeps_its_identity_on_a_new_link(rig: Rig) -> None:
+    rig.cluster.table.occupy("job")
+    rig.cluster.on("acquire", disconnect, rig.cluster.answer)
+    response = rig.client.ask("acquire")
+    first, retry = await rig.call("acquire"), await rig.call("acquire", 2)
+    assert retry.repeats(first), "the waiter returned with another instance or seq"
+    rig.cluster.table.end("job", "released")
+    success(await response)
+
+
+@rule(18)
+async def large_answer_with_unknown_fields_is_accepted(rig: Rig) -> None:
+    async def from_a_later_version(call: Call) -> Json:
+        grant = (await rig.cluster.answer(call))["granted"]
+        return {"granted": grant | {"new": {"list": [1, None]}, "text": "x" * (2**24 - 1_000)}}
+
+    rig.cluster.on("acquire", from_a_later_version, fail("full"))
+    await rig.client.take("acquire")

@@ -1,0 +1,77 @@
+"""Rules 1, 2, 17 and 19: who holds a grant, under which name, and by which clock."""
+
+import time
+
+from fake.cluster import stall
+from rig import Rig, rule
+
+from client import LONG_TTL_MS, success
+
+from .lapse import expect_lapse, take_lapsing_grant
+
+
+@rule(1)
+async def each_process_has_its_own_instance(rig: Rig) -> None:
+    await rig.client.take()
+    twin = await rig.new_client()
+    assert "error" in await twin.ask(), "two processes with one holder name share a grant"
+    assert all(0 < int(call.body["instance"]) < 2**64 for call in rig.cluster.calls("claim"))
+
+
+@rule(1)
+async def extend_and_release_name_the_instance(rig: Rig) -> None:
+    rig.cluster.grant_fields = {"extend_after_ms": 200}
+    guard = await rig.client.take()
+    instance = (await rig.call("claim")).body["instance"]
+    assert (await rig.call("extend")).body.get("instance") == instance
+    await rig.client.release(guard)
+    assert (await rig.call("release")).body.get("instance") == instance
+
+
+@rule(1)
+async def two_callers_never_share_a_grant(rig: Rig) -> None:
+    await rig.client.take()
+    assert "error" in await rig.client.ask(), "two callers in one process share a grant"
+
+
+@rule(2)
+async def suspend_counts_as_elapsed_time(rig: Rig) -> None:
+    rig.cluster.on("extend", stall)
+    guard = await rig.client.take()
+    assert await rig.client.is_held(guard)
+    if "error" in await rig.client.send("suspend", ms=LONG_TTL_MS):
+        rig.client.set_clocks(suspended=LONG_TTL_MS / 1000)
+    assert not await rig.client.is_held(guard), "the client believes after a suspend of one ttl"
+    await rig.client.lost(guard)
+
+
+@rule(2, needs="libc-wall-clock")
+async def setting_the_date_back_does_not_prolong_belief(rig: Rig) -> None:
+    guard = await take_lapsing_grant(rig)
+    rig.client.set_clocks(wall_step=-3600)
+    await expect_lapse(rig, guard)
+
+
+@rule(2, needs="libc-boot-clock")
+async def slewed_clock_does_not_prolong_belief(rig: Rig) -> None:
+    # The earlier suspend hides the slew from a client that compares only totals.
+    rig.client.set_clocks(suspended=5)
+    guard = await take_lapsing_grant(rig)
+    rig.client.set_clocks(suspended=5, slow_since=time.clock_gettime(time.CLOCK_BOOTTIME))
+    await expect_lapse(rig, guard)
+
+
+@rule(17, needs="fork")
+async def only_the_parent_believes_after_a_fork(rig: Rig) -> None:
+    guard = await rig.client.take()
+    child = success(await rig.client.send("fork", guard=guard.id))
+    assert not child["held"], "the child believes"
+    assert await rig.client.is_held(guard)
+    assert not rig.cluster.calls("release"), "the child released its parent's lease"
+    await rig.client.release(guard)
+
+
+@rule(19)
+async def two_spellings_never_share_a_grant(rig: Rig) -> None:
+    await rig.client.take(name="bu\u0308ro")
+    assert "error" in await rig.client.ask(name="b\u00fcro"), "both spellings got the same grant"

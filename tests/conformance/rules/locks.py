@@ -1,0 +1,97 @@
+"""Rules 20 to 22: jobs that run once a period, pools, and several leases."""
+
+import asyncio
+import time
+
+from fake.cluster import Handler, disconnect, fail
+from rig import Rig, rule, sleep_after, until
+
+from client import success
+
+PERIOD_MS = 1_000_000
+
+
+def job_is_done(remaining_ms: int) -> Handler:
+    end = {"token": "7", "holder": "b", "why": "released", "ago_ms": 1, "remained_ms": 1}
+    return fail("cooldown", remaining_ms=remaining_ms, end=end, revision="1")
+
+
+@rule(20, needs="once")
+async def cooldown_counts_from_the_start_of_the_job(rig: Rig) -> None:
+    asked_at = time.monotonic()
+    guard = await rig.client.take("once", period_ms=PERIOD_MS)
+    await asyncio.sleep(2)
+    await rig.client.release(guard)
+    release = await rig.call("release")
+    subtracted = (0.9 * PERIOD_MS - release.body["cooldown_ms"]) / 1000
+    assert 1.5 < subtracted < 1.1 * (release.arrived_at - asked_at)
+
+
+@rule(20, needs="once")
+async def repeated_release_keeps_the_cooldown(rig: Rig) -> None:
+    guard = await rig.client.take("once", period_ms=PERIOD_MS)
+    rig.cluster.on("release", disconnect)
+    rig.client.send("release", guard=guard.id)
+    # The outage outlasts the usual deadline of a call.
+    await sleep_after(await rig.call("release"), 5_500)
+    rig.cluster.on("release", rig.cluster.answer)
+    await until(lambda: not rig.cluster.table.grants)
+    assert rig.cluster.calls("release")[-1].body.get("cooldown_ms"), "the job will run again"
+
+
+@rule(20, needs="once")
+async def old_cluster_is_detected_before_the_job(rig: Rig) -> None:
+    rig.cluster.version = 2
+    assert "error" in await rig.client.ask("once", period_ms=PERIOD_MS), "the job started"
+    await rig.client.take(name="plain")
+
+
+@rule(20, needs="once")
+async def only_a_short_cooldown_is_awaited(rig: Rig) -> None:
+    rig.cluster.on("acquire", job_is_done(PERIOD_MS // 10 + 1_000))
+    assert (await rig.client.ask("once", period_ms=PERIOD_MS)).get("code") == "cooldown"
+    rig.cluster.on("acquire", job_is_done(500), rig.cluster.answer)
+    await rig.client.take("once", period_ms=PERIOD_MS)
+
+
+@rule(21, needs="slot")
+async def each_caller_gets_its_own_slot(rig: Rig) -> None:
+    responses = [success(await rig.client.ask("slot", slots=3)) for _ in range(2)]
+    assert [response["slot"] for response in responses] == [0, 1]
+    confirmed = {call.body["name"] for call in rig.cluster.calls("extend")}
+    assert confirmed == {"job/0", "job/1"}
+    success(await rig.client.send("release", guard=responses[0]["id"]))
+    assert list(rig.cluster.table.grants) == ["job/1"]
+
+
+@rule(22, needs="all")
+async def leases_are_acquired_in_byte_order(rig: Rig) -> None:
+    # Without composition, the first two names swap places. In UTF-16, the last two do.
+    names = ["z", "u\u0308", "\uff21", "\U0001f512"]
+    rig.cluster.table.occupy(names[-1])
+    response = rig.client.ask("all", names=names[::-1])
+    await until(lambda: names[-1] in [call.body["name"] for call in rig.cluster.calls("acquire")])
+    rig.cluster.table.end(names[-1], "released")
+    success(await response)
+    assert list(rig.cluster.table.grants) == ["z", "\u00fc", *names[2:]]
+
+
+@rule(22, needs="all")
+async def lease_that_is_lost_while_waiting_is_acquired_again(rig: Rig) -> None:
+    table = rig.cluster.table
+    rig.cluster.grant_fields = {"extend_after_ms": 200}
+    table.occupy("b")
+    response = rig.client.ask("all", names=["a", "b"])
+    await rig.call("acquire", 2)
+    table.end("a", "expired")
+    await sleep_after(await rig.call("extend", len(rig.cluster.calls("extend")) + 1), 3_000)
+    table.end("b", "released")
+    tokens = success(await response)["tokens"]
+    assert tokens == {name: grant.token for name, grant in table.grants.items()}
+
+
+@rule(22, needs="all")
+async def timeout_releases_every_lease(rig: Rig) -> None:
+    rig.cluster.table.occupy("b")
+    assert "error" in await rig.client.ask("all", names=["a", "b"], timeout_ms=2_000)
+    await until(lambda: "a" not in rig.cluster.table.grants)
