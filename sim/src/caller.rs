@@ -1,6 +1,6 @@
 //! Generates random client calls for both simulations.
 
-use api::Call;
+use api::wire::Call;
 
 use crate::rng::{MILLI, Rng};
 
@@ -36,13 +36,13 @@ impl Caller<'_> {
                 Call::Wait(api::Wait { namespace, name, after: None, timeout_ms })
             }
             0..4 => Call::Claim(api::Claim { namespace, name, holder, ttl_ms, ..api::Claim::default() }),
-            4..8 => Call::Acquire(api::Acquire {
+            4..8 => Call::Acquire(api::wire::Acquire {
                 namespace,
                 name,
                 holder,
                 ttl_ms,
                 timeout_ms,
-                ..api::Acquire::default()
+                ..api::wire::Acquire::default()
             }),
             _ => Call::Wait(api::Wait { namespace, name, after: None, timeout_ms }),
         };
@@ -61,7 +61,7 @@ impl Caller<'_> {
         let call = match rng.below(10) {
             0..3 => {
                 let instance = Some(self.instance);
-                Call::Release(api::Release { namespace, name, token, instance, deadline_ms: None })
+                Call::Release(api::wire::Release { namespace, name, token, instance, ..Default::default() })
             }
             3..5 => Call::Transfer(api::Transfer {
                 namespace,

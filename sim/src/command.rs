@@ -10,7 +10,8 @@
 //! the bugs with small budgets, and `--bug NAME` selects one by its name in `lease::mutants::Bug`.
 //!
 //! `--store raft|postgres` selects the store of the cluster simulation. Without it, seeds run with
-//! Raft, and `--planted` covers both stores.
+//! Raft, and `--planted` covers all stores. The suffix `+locks` adds the requests of cluster
+//! version 3: `raft+locks`, `postgres+locks`, and `ideal+locks` in the leader simulation.
 
 use std::collections::BTreeMap;
 use std::fmt;

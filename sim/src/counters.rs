@@ -88,6 +88,12 @@ define_counters! {
     WaitEnded = "waits cancelled or rejected",
     AcquireEnded = "acquires that ended without a grant",
     Unknown = "unknown answers",
+    Initialized = "locks: clusters started at version 3",
+    Upgraded = "locks: clusters upgraded",
+    SlotGranted = "locks: slots granted from a queue",
+    GrantedAll = "locks: claims of several names",
+    ValueSet = "locks: extends with a value",
+    CooldownStarted = "locks: releases with a cooldown",
 }
 
 /// The counts of one run.

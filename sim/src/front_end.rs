@@ -1,20 +1,25 @@
 //! A minimal front end in place of the server's service. It converts API calls to replica requests,
 //! and replica responses to API replies.
 
-use api::{Call, Code, Problem, Reply};
-use lease::{
-    Command, DEADLINE_DEFAULT, EndReason, Holder, Instance, Key, Name, Namespace, Outcome, Refusal, Seq,
-    Successor, TTL_DEFAULT, Token, Ttl,
-};
-use replica::{Answer, GrantIdentity, Reading, TransferPolicy, Unavailable, WaitOutcome};
+mod replies;
 
-/// The names of all simulated leases.
-pub(crate) const NAMES: [&str; 3] = ["a", "b", "c"];
+use api::wire::{Call, Code, Reply};
+use lease::{
+    ClaimAll, Command, DEADLINE_DEFAULT, Holder, Instance, Key, Name, Namespace, Seq, Successor, TTL_DEFAULT,
+    Token, Ttl, Value,
+};
+use replica::{
+    Answer, GrantIdentity, Handle, PoolRequest, Reading, ReplyFn, TransferPolicy, Unavailable, WaitId,
+    WaitOutcome,
+};
+
+use crate::workload::{NAMES, index};
+pub(crate) use replies::{Subject, confirmed_grants, error_reply, reply};
 
 /// A request to a replica.
 pub(crate) enum ReplicaRequest {
     Command(Command, Option<GrantIdentity>, TransferPolicy, Ttl),
-    Acquire(lease::Claim, Option<u64>),
+    Acquire(lease::Claim, Option<PoolRequest>, Option<u64>),
     Wait(Key, Option<lease::Revision>, Option<u64>),
     Get(Key),
     Cancel(u64),
@@ -43,17 +48,13 @@ impl Leases {
         Leases { keys: NAMES.iter().map(key).collect(), namespace }
     }
 
-    pub(crate) fn index(&self, name: &str) -> usize {
-        NAMES.iter().position(|known| *known == name).unwrap_or(0)
-    }
-
     /// The key of a lease that no simulated client uses.
     pub(crate) fn other_key(&self, name: &str) -> Key {
         Key { namespace: self.namespace.clone(), name: parsed(Name::parse(name)) }
     }
 
     fn key(&self, name: &str) -> Key {
-        self.keys[self.index(name)].clone()
+        self.keys[index(name)].clone()
     }
 
     /// Converts a call to a replica request.
@@ -67,11 +68,31 @@ impl Leases {
             Call::Acquire(acquire) => {
                 let claim =
                     self.claim(&acquire.name, &acquire.holder, acquire.instance, acquire.seq, acquire.ttl_ms);
-                ReplicaRequest::Acquire(claim, acquire.timeout_ms)
+                let pool =
+                    acquire.slots.map(|slots| PoolRequest { slots, waits: acquire.timeout_ms != Some(0) });
+                let tries_once = pool.is_some_and(|pool| !pool.waits);
+                ReplicaRequest::Acquire(
+                    claim,
+                    pool,
+                    if tries_once { Some(DEADLINE_DEFAULT.as_millis()) } else { acquire.timeout_ms },
+                )
+            }
+            Call::ClaimAll(all) => {
+                let claims = all
+                    .names
+                    .iter()
+                    .map(|name| self.claim(name, &all.holder, all.instance, all.seq, all.ttl_ms));
+                let command = Command::ClaimAll(parsed(ClaimAll::new(claims.collect()).ok_or("names")));
+                ReplicaRequest::Command(command, None, TransferPolicy::Wait, deadline(all.deadline_ms))
             }
             Call::Extend(extend) => {
-                let command =
-                    Command::Extend { token: Token::from_u64(extend.token), ttl: ttl(extend.ttl_ms) };
+                let (token, ttl) = (Token::from_u64(extend.token), ttl(extend.ttl_ms));
+                let command = match &extend.value {
+                    Some(value) => {
+                        Command::ExtendWithValue { token, ttl, value: parsed(Value::parse(value)) }
+                    }
+                    None => Command::Extend { token, ttl },
+                };
                 let named = self.named(&extend.name, extend.instance);
                 ReplicaRequest::Command(
                     command,
@@ -81,7 +102,11 @@ impl Leases {
                 )
             }
             Call::Release(release) => {
-                let command = Command::Release { token: Token::from_u64(release.token) };
+                let token = Token::from_u64(release.token);
+                let command = match release.cooldown_ms.map(Ttl::from_millis) {
+                    Some(cooldown) => Command::ReleaseWithCooldown { token, cooldown },
+                    None => Command::Release { token },
+                };
                 let named = self.named(&release.name, release.instance);
                 ReplicaRequest::Command(
                     command,
@@ -134,6 +159,18 @@ impl Leases {
     }
 }
 
+pub(crate) fn acquire(
+    handle: &Handle,
+    claim: lease::Claim,
+    pool: Option<PoolRequest>,
+    reply: ReplyFn<Answer>,
+) -> WaitId {
+    match pool {
+        Some(pool) => handle.acquire_slot(claim, pool, reply),
+        None => handle.acquire(claim, reply),
+    }
+}
+
 pub(crate) fn holder(text: &str) -> Holder {
     parsed(Holder::parse(text))
 }
@@ -148,154 +185,4 @@ fn ttl(ttl_ms: Option<u64>) -> Ttl {
 
 fn deadline(deadline_ms: Option<u64>) -> Ttl {
     deadline_ms.map_or(DEADLINE_DEFAULT, Ttl::from_millis)
-}
-
-/// Builds the reply to a call about lease `key`. For a transfer, `transferred` is the old token.
-pub(crate) fn reply(key: usize, transferred: Option<u64>, response: ReplicaResponse) -> Reply {
-    match response {
-        ReplicaResponse::Answer(answer) => answered(key, transferred, answer),
-        ReplicaResponse::Waited(WaitOutcome::Free(at)) => Reply::Free(api::Free { revision: at.revision.0 }),
-        ReplicaResponse::Waited(WaitOutcome::Ahead { .. }) => error_reply(Code::IndexAhead, None),
-        ReplicaResponse::Waited(WaitOutcome::Unavailable(why)) | ReplicaResponse::Unavailable(why) => {
-            unavailable(why)
-        }
-        ReplicaResponse::Lease(view, at) => Reply::Lease(Box::new(lease_info(key, view, at))),
-    }
-}
-
-fn answered(key: usize, transferred: Option<u64>, answer: Answer) -> Reply {
-    match answer {
-        Answer::Decided { outcome: Outcome::Granted(_), .. } if transferred.is_some() => {
-            Reply::Released(api::Released { token: transferred.unwrap_or(0) })
-        }
-        Answer::Decided { outcome: Outcome::Granted(granted) | Outcome::Extended(granted), .. } => {
-            let hold_ms = if granted.confirmed { lease::surely_within(granted.ttl).as_millis() } else { 0 };
-            Reply::Granted(api::Grant {
-                namespace: api::NAMESPACE_DEFAULT.to_owned(),
-                name: NAMES[key].to_owned(),
-                token: granted.token.as_u64(),
-                ttl_ms: granted.ttl.as_millis(),
-                hold_ms,
-                extend_after_ms: if granted.confirmed { granted.ttl.as_millis() / 3 } else { 0 },
-                confirmed: granted.confirmed,
-            })
-        }
-        Answer::Decided { outcome: Outcome::Released { token }, .. } => {
-            Reply::Released(api::Released { token: token.as_u64() })
-        }
-        Answer::Decided { outcome: Outcome::Refused(refusal), at } => refused(refusal, at),
-        Answer::Decided { .. } => Reply::Done,
-        Answer::NotYours { .. } => error_reply(Code::NotYours, None),
-        Answer::Queued { .. } => error_reply(Code::Queued, Some(100)),
-        Answer::NotWaiting { .. } => error_reply(Code::NotWaiting, None),
-        Answer::NotItsTurn { .. } => error_reply(Code::StillHeld, None),
-        Answer::Replaced { .. } => error_reply(Code::Late, None),
-        Answer::Unavailable(why) | Answer::NotBegun(why) => unavailable(why),
-        Answer::Unknown => error_reply(Code::Unknown, None),
-    }
-}
-
-fn refused(refusal: Refusal, at: Reading) -> Reply {
-    let code = match &refusal {
-        Refusal::Held { .. } => Code::Held,
-        Refusal::Cooldown { .. } => Code::Cooldown,
-        Refusal::StaleToken { .. } => Code::StaleToken,
-        Refusal::Lost { .. } => Code::Lost,
-        Refusal::Ending { .. } => Code::Ending,
-        Refusal::Late => Code::Late,
-        Refusal::Retry => Code::Overloaded,
-        Refusal::Ttl { .. } => Code::BadTtl,
-        Refusal::Full { .. } => Code::Full,
-        Refusal::Version { .. } => Code::Version,
-        Refusal::Settings(_) => Code::BadRequest,
-        Refusal::NeverGiven { .. } => Code::Lost,
-    };
-    let mut problem = Problem::new(code, "");
-    problem.revision = Some(at.revision.0);
-    match refusal {
-        Refusal::Held { holder, token, by_you, .. } => {
-            problem.holder = Some(holder.as_str().to_owned());
-            problem.token = Some(token.as_u64());
-            problem.by_you = Some(by_you);
-        }
-        Refusal::StaleToken { current } => problem.token = Some(current.as_u64()),
-        Refusal::Lost { end } => problem.end = end.map(|end| Box::new(ended(end, at))),
-        Refusal::Retry => problem.retry_after_ms = Some(50),
-        _ => {}
-    }
-    Reply::Error(problem)
-}
-
-fn ended(end: lease::End, at: Reading) -> api::End {
-    let why = match end.why {
-        EndReason::Expired => "expired",
-        EndReason::Unconfirmed => "unconfirmed",
-        EndReason::Released => "released",
-        EndReason::Transferred => "transferred",
-        EndReason::Revoked(_) => "revoked",
-        EndReason::Restored => "restored",
-    };
-    api::End {
-        token: end.token.as_u64(),
-        holder: end.holder.as_str().to_owned(),
-        why: why.to_owned(),
-        reason: None,
-        ago_ms: end.at.until(at.now).as_millis(),
-        remained_ms: end.remained.as_millis(),
-    }
-}
-
-fn lease_info(key: usize, view: Option<Box<lease::LeaseView>>, at: Reading) -> api::Lease {
-    let grant = view.as_ref().and_then(|view| view.grant.clone());
-    api::Lease {
-        namespace: api::NAMESPACE_DEFAULT.to_owned(),
-        name: NAMES[key].to_owned(),
-        held: grant.map(|grant| api::Held {
-            holder: grant.holder.as_str().to_owned(),
-            token: grant.token.as_u64(),
-            ttl_ms: grant.ttl.as_millis(),
-            remaining_ms: at.now.until(grant.deadline).as_millis(),
-            confirmed: grant.confirmed,
-            ending: grant.ending.map(|why| why.as_str().to_owned()),
-            ending_heir: None,
-            value: None,
-        }),
-        cooldown: None,
-        pins: Vec::new(),
-        last_end: view.and_then(|view| view.last_end).map(|end| ended(end, at)),
-        revision: at.revision.0,
-        stale: None,
-    }
-}
-
-fn unavailable(why: Unavailable) -> Reply {
-    match why {
-        Unavailable::Overloaded { retry_after } => {
-            error_reply(Code::Overloaded, Some(retry_after.as_millis()))
-        }
-        Unavailable::NoLeader => error_reply(Code::NoLeader, Some(200)),
-        Unavailable::Behind | Unavailable::Unanswered => error_reply(Code::Behind, Some(200)),
-        Unavailable::Stopping => error_reply(Code::Stopping, Some(200)),
-        Unavailable::DiskFull | Unavailable::DiskStalled => error_reply(Code::DiskFull, Some(200)),
-    }
-}
-
-pub(crate) fn error_reply(code: Code, retry_after_ms: Option<u64>) -> Reply {
-    let mut problem = Problem::new(code, "");
-    problem.retry_after_ms = retry_after_ms;
-    Reply::Error(problem)
-}
-
-/// The lease name in a call. Empty for calls that simulated clients never make.
-pub(crate) fn name_of(call: &Call) -> &str {
-    match call {
-        Call::Claim(call) => &call.name,
-        Call::Extend(call) => &call.name,
-        Call::Release(call) => &call.name,
-        Call::Acquire(call) => &call.name,
-        Call::Transfer(call) => &call.name,
-        Call::Wait(call) => &call.name,
-        Call::Get(call) => &call.name,
-        _ => "",
-    }
 }

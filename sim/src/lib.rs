@@ -11,6 +11,9 @@
 //!
 //! Both simulations share the `invariants`, the random requests of `caller` and
 //! `operator_commands`, and the `front_end`.
+//!
+//! Each simulation has two workloads. The basic one stays at cluster version 0. The *locks*
+//! workload adds the requests of cluster version 3 (`lock_user`).
 
 #![allow(clippy::result_large_err, reason = "a violation ends the run, so it is moved only once")]
 
@@ -23,8 +26,10 @@ mod disruption;
 mod front_end;
 mod invariants;
 pub mod leader_sim;
+mod lock_user;
 mod operator_commands;
 mod rng;
+mod workload;
 
 use std::fmt;
 use std::time::Duration;

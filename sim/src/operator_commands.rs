@@ -1,7 +1,10 @@
 //! Builds an operator's pins, unpins and revokes. A revoke's token may be stale by the time it
 //! arrives.
 
-use lease::{Command, Entity, Instance, Key, Reason, RevokeWhen, Successor, Token, Ttl};
+use lease::{
+    Change, Command, Entity, Instance, Key, LOCKS_SINCE, Reason, RevokeWhen, Successor, Table, Token, Ttl,
+    Value,
+};
 use replica::GrantIdentity;
 
 use crate::front_end;
@@ -25,6 +28,32 @@ pub(crate) fn revoke<H: AsRef<str>>(rng: &mut Rng, token: Token, holders: &[H]) 
         Successor { holder, instance: Instance(0), ttl, confirm: Ttl::ZERO }
     });
     Command::Revoke { token, why: front_end::parsed(Reason::parse("r")), when, heir }
+}
+
+/// Sometimes picks a command of the locks workload: the upgrade, a revoke of one of the last two
+/// grants that ended, or a new value.
+pub(crate) fn for_locks<H: AsRef<str>>(
+    rng: &mut Rng,
+    table: &Table,
+    key: &Key,
+    holders: &[H],
+) -> Option<Command> {
+    let settings = table.settings();
+    if settings.cluster_version < LOCKS_SINCE {
+        let changes = vec![Change::ClusterVersion(LOCKS_SINCE)];
+        return rng.one_in(2).then_some(Command::Set { version: settings.version, changes });
+    }
+    let lease = table.get(key)?;
+    if lease.cooldown.is_some() {
+        let (_, end) = table.history(&key.namespace, Some(&key.name), 1 + rng.index(2)).pop()?;
+        return Some(revoke(rng, end.token, holders));
+    }
+    let grant = lease.grant.filter(|grant| grant.confirmed && rng.one_in(4))?;
+    Some(Command::ExtendWithValue {
+        token: grant.token,
+        ttl: Ttl::ZERO,
+        value: front_end::parsed(Value::parse("op")),
+    })
 }
 
 /// The lease name that accompanies a revoke.

@@ -45,6 +45,10 @@ impl Rng {
         self.below(n as u64) as usize
     }
 
+    pub(crate) fn within(&mut self, range: &std::ops::Range<usize>) -> usize {
+        range.start + self.index(range.len())
+    }
+
     pub(crate) fn pick<T: Copy>(&mut self, of: &[T]) -> T {
         of[self.index(of.len())]
     }

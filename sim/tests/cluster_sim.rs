@@ -1,6 +1,6 @@
 //! Runs sample and regression seeds of the cluster simulation, and checks that it is deterministic.
 
-use sim::cluster_sim::{run, run_outage, run_postgres};
+use sim::cluster_sim::{run, run_locks, run_outage, run_postgres, run_postgres_locks};
 use sim::counters::Counter;
 use sim::{RunSummary, Trace, Violation};
 
@@ -37,6 +37,15 @@ fn postgres_survives_every_kind_of_fault() {
         40,
         &[&of_servers[..], &of_statements, &of_database, &of_failovers].concat(),
     );
+}
+
+#[test]
+fn both_stores_run_every_request_of_cluster_version_3() {
+    use Counter::*;
+    for run in [run_locks, run_postgres_locks] {
+        check_coverage(run, 40, &[Initialized, Upgraded, SlotGranted, GrantedAll, ValueSet, CooldownStarted]);
+        check_determinism(run);
+    }
 }
 
 #[test]

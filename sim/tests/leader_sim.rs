@@ -1,11 +1,14 @@
 //! Runs sample and regression seeds of the leader simulation, and checks that it is deterministic.
 
-use sim::{Trace, leader_sim::run};
+use sim::{
+    Trace,
+    leader_sim::{run, run_locks},
+};
 
 #[test]
 fn a_few_hundred_seeds_are_clean() {
     for seed in 1_000_000..1_000_300 {
-        if let (_, Err(violation)) = run(seed, Trace::Off) {
+        if let Err(violation) = run(seed, Trace::Off).1.and(run_locks(seed, Trace::Off).1) {
             panic!("{violation}");
         }
     }
@@ -27,6 +30,7 @@ fn seeds_that_once_failed_are_clean() {
 fn the_same_seed_gives_the_same_trace() {
     let mut other = String::new();
     for seed in 0..20 {
+        let run = if seed % 2 == 0 { run } else { run_locks };
         let (first, _) = run(seed, Trace::On);
         let (again, _) = run(seed, Trace::On);
         assert!(!first.trace.is_empty() && first == again, "seed {seed} differs");

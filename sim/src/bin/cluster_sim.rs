@@ -5,6 +5,11 @@ use std::process::ExitCode;
 use lease::mutants::Bug;
 use sim::command::{Program, Store};
 
+/// The leader simulation catches all of [`Bug::LOCKS`]. These also test the checks that the cluster
+/// simulation feeds in its own way.
+const QUEUE_BUGS: &[Bug] =
+    &[Bug::WaitersOutlastDone, Bug::FreedSlotForgotten, Bug::PoolSizeIgnored, Bug::NamesNotSorted];
+
 fn main() -> ExitCode {
     sim::command::main(Program {
         name: "cluster_sim",
@@ -12,6 +17,8 @@ fn main() -> ExitCode {
         stores: &[
             Store { name: "raft", run: sim::cluster_sim::run, bugs: Bug::CLUSTER_SIM },
             Store { name: "postgres", run: sim::cluster_sim::run_postgres, bugs: Bug::POSTGRES_SIM },
+            Store { name: "raft+locks", run: sim::cluster_sim::run_locks, bugs: QUEUE_BUGS },
+            Store { name: "postgres+locks", run: sim::cluster_sim::run_postgres_locks, bugs: QUEUE_BUGS },
         ],
     })
 }

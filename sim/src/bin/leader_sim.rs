@@ -9,6 +9,9 @@ fn main() -> ExitCode {
     sim::command::main(Program {
         name: "leader_sim",
         chunk: 64,
-        stores: &[Store { name: "ideal", run: sim::leader_sim::run, bugs: Bug::LEADER_SIM }],
+        stores: &[
+            Store { name: "ideal", run: sim::leader_sim::run, bugs: Bug::LEADER_SIM },
+            Store { name: "ideal+locks", run: sim::leader_sim::run_locks, bugs: Bug::LOCKS },
+        ],
     })
 }

@@ -6,13 +6,14 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
-use api::Call;
+use api::wire::Call;
 use lease::{Batch, BatchResult, Command, EndReason, EventKind, Key, Outcome, Table, Token};
 use replica::log::LogId;
+use tenure_client::machine::{Effect, Input};
 
 use super::executor::{self, Incarnation, now};
 use super::waiters::Waiters;
-use crate::clock::Seconds;
+use crate::clock::{Rate, Seconds};
 use crate::counters::Counter;
 use crate::disruption::Disruption;
 use crate::front_end::Leases;
@@ -202,7 +203,19 @@ fn count_entry(summary: &mut RunSummary, batch: &Batch, applied: &BatchResult) {
     for (request, outcome) in batch.requests.iter().zip(&applied.outcomes) {
         match (&request.command, outcome) {
             (Command::Extend { .. }, Outcome::Extended(_)) => summary.counters.count(Counter::Extended),
-            (Command::GrantNext(_), Outcome::Granted(_)) => summary.counters.count(Counter::GrantedNext),
+            (Command::GrantNext(grant), Outcome::Granted(_)) => {
+                summary.counters.count(Counter::GrantedNext);
+                summary.counters.add(Counter::SlotGranted, u64::from(grant.key.pool().is_some()));
+            }
+            (_, Outcome::GrantedAll(_)) => summary.counters.count(Counter::GrantedAll),
+            (_, Outcome::Set { .. }) => summary.counters.count(Counter::Upgraded),
+            (Command::Initialize { .. }, Outcome::Done) => summary.counters.count(Counter::Initialized),
+            (Command::ExtendWithValue { .. }, Outcome::Extended(_)) => {
+                summary.counters.count(Counter::ValueSet)
+            }
+            (Command::ReleaseWithCooldown { .. }, Outcome::Released { .. }) => {
+                summary.counters.count(Counter::CooldownStarted)
+            }
             _ => {}
         }
     }
@@ -302,6 +315,28 @@ pub(crate) fn record_abandon(client: usize, op: u64) {
 pub(crate) fn record_completion(client: usize, op: u64) {
     let checked = CHECKER.with_borrow_mut(|it| it.invariants.call_completion.ended(client, op));
     record_check("every call ends exactly once", checked);
+}
+
+/// Observes an input of a lock user.
+pub(crate) fn lock_input(client: usize, instance: u64, rate: Rate, input: &Input) {
+    trace_event(|| format!("c{client}: {input:?}"));
+    CHECKER.with_borrow_mut(|it| it.invariants.lock_input(client, instance, rate, input, now()));
+}
+
+/// Observes an effect of a lock user's session.
+pub(crate) fn lock_effect(client: usize, effect: &Effect) {
+    let checked = CHECKER.with_borrow_mut(|it| {
+        it.invariants.lock_effect(client, it.stray_clients.contains(&client), effect, now())
+    });
+    record_check("no deadlock", checked);
+}
+
+/// Checks that requests for several leases complete if they begin after `calm_since`.
+pub(crate) fn check_hold_alls(table: &Table, calm_since: u64) {
+    let checked = CHECKER.with_borrow_mut(|it| {
+        it.invariants.no_deadlock.check_overdue(table, &it.keys, now(), calm_since.max(it.disruption.until()))
+    });
+    record_check("no deadlock", checked);
 }
 
 /// Checks a running client for overdue calls.

@@ -3,12 +3,13 @@
 //! [`super::requests`].
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::time::Duration;
 
-use api::ClientFrame;
-use client::Instant;
-use client::machine::{Ask, Config, Done, Effect, Input, LinkId, Machine, OpId};
+use api::wire::ClientFrame;
 use openraft_rt::{AsyncRuntime as _, Select2};
+use tenure_client::Instant;
+use tenure_client::machine::{Config, Effect, Input, LinkId, Machine, OpId, Request, Response};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
 use super::checker;
@@ -18,11 +19,13 @@ use super::requests::{self, ReplyAddress};
 use super::runtime::SimRuntime;
 use crate::caller::{Caller, QueueUse, TimedCall};
 use crate::clock::Rate;
-use crate::front_end::{Leases, NAMES};
+use crate::front_end::Leases;
 use crate::invariants::Belief;
+use crate::lock_user::LockUser;
 use crate::rng::{MICRO, MILLI};
+use crate::workload::{self, NAMES, PLAIN};
 
-/// Maximum clients in a run.
+/// Maximum clients in a basic run.
 pub(crate) const CLIENTS_MAX: usize = 4;
 
 /// The holder names. Several clients may share a name, as different instances.
@@ -46,12 +49,14 @@ struct Client {
     held: BTreeMap<usize, u64>,
     interval_ms: u64,
     queue_use: QueueUse,
+    /// If set, it makes all calls of this client.
+    lock_user: Option<LockUser>,
 }
 
-/// Runs one client.
-pub(crate) async fn run(number: usize, rate: Rate, cluster: Cluster) {
+/// Runs one client. With `lock_keys`, it uses the features of cluster version 3 on these leases.
+pub(crate) async fn run(number: usize, rate: Rate, cluster: Cluster, lock_keys: Option<Range<usize>>) {
     let (instance, seed) = with_rng(|it| (it.next() | 1, it.next()));
-    let holder = HOLDERS[if with_rng(|it| it.one_in(4)) { 0 } else { number }];
+    let holder = HOLDERS[if with_rng(|it| it.one_in(4)) { 0 } else { number % CLIENTS_MAX }];
     let endpoints = cluster.ids().iter().map(|id| format!("m{id}")).collect();
     let home_after = Duration::from_millis(with_rng(|it| it.pick(&[500, 5_000, 60_000])));
     let (inbox, inputs) = unbounded_channel();
@@ -71,6 +76,8 @@ pub(crate) async fn run(number: usize, rate: Rate, cluster: Cluster) {
         busy: BTreeMap::new(),
         held: BTreeMap::new(),
         interval_ms: with_rng(|it| it.pick(&[60, 300, 800, 2_000])),
+        lock_user: lock_keys
+            .map(|keys| LockUser::new(holder, instance, keys, with_rng(|it| it.between(1_000, 3_000)))),
     };
     client.run(inputs).await;
 }
@@ -106,19 +113,22 @@ impl Client {
                 inputs.extend(self.effect(effect));
             }
         }
-        let (leases, rate) = (&self.leases, self.rate);
+        let rate = self.rate;
         let believed = self.machine.beliefs().map(|(_, name, token, until)| Belief {
-            key: leases.index(name),
+            key: workload::index(name),
             token,
             until: rate.when(until.as_nanos()),
         });
         checker::believes(self.number, &believed.collect::<Vec<_>>());
     }
 
-    fn effect(&mut self, effect: Effect) -> Option<Input> {
+    fn effect(&mut self, effect: Effect) -> Vec<Input> {
         let c = self.number;
         if !matches!(effect, Effect::Wake(_)) {
             checker::trace_event(|| format!("c{c}: {effect}"));
+        }
+        if self.lock_user.is_some() {
+            checker::lock_effect(c, &effect);
         }
         match effect {
             Effect::Open { link, endpoint } => self.open(link, endpoint),
@@ -133,23 +143,27 @@ impl Client {
             Effect::Close { link } => drop(self.links.remove(&link)),
             Effect::Done { op, result } => {
                 checker::record_completion(c, op.0);
-                let key = self.calls.remove(&op)?;
+                let now = self.local();
+                if let Some(user) = &mut self.lock_user {
+                    return user.done(now, op, result);
+                }
+                let Some(key) = self.calls.remove(&op) else { return Vec::new() };
                 let was_busy = self.busy.get(&key) == Some(&op);
                 if was_busy {
                     self.busy.remove(&key);
                 }
-                if let Ok(Done::Granted { grant, .. }) = result
+                if let Ok(Response::Granted { grant, .. }) = result
                     && was_busy
                 {
                     self.held.insert(key, grant.token);
                     let (namespace, name) = (api::NAMESPACE_DEFAULT.to_owned(), NAMES[key].to_owned());
-                    return Some(Input::Keep { namespace, name, token: grant.token });
+                    return vec![Input::Keep { namespace, name, token: grant.token, instance: None }];
                 }
             }
             Effect::Over { token, .. } => self.held.retain(|_, held| *held > token),
             _ => {}
         }
-        None
+        Vec::new()
     }
 
     fn later(&self, input: Input) {
@@ -204,7 +218,15 @@ impl Client {
         // First complete the calls that timed out while the client was paused.
         self.input(Input::Wake);
         checker::check_client(self.number);
-        let key = with_rng(|it| it.index(NAMES.len()));
+        let now = self.local();
+        if let Some(user) = &mut self.lock_user {
+            for input in user.act(now) {
+                checker::lock_input(self.number, self.instance, self.rate, &input);
+                self.input(input);
+            }
+            return;
+        }
+        let key = with_rng(|it| it.within(&PLAIN));
         let lease = Caller { name: NAMES[key], holder: self.holder, instance: self.instance };
         if let Some(op) = self.busy.get(&key).copied() {
             if with_rng(|it| it.one_in(12)) {
@@ -238,6 +260,6 @@ impl Client {
         let ends = self.local().after(Duration::from_nanos(within));
         checker::record_call(self.number, op.0, self.rate.when(ends.as_nanos()));
         self.calls.insert(op, key);
-        self.input(Input::Ask { op, ask: Ask::Call(call), ends: Some(ends) });
+        self.input(Input::Ask { op, ask: Request::Call(call), ends: Some(ends) });
     }
 }

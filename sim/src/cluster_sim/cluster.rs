@@ -22,6 +22,7 @@ use crate::caller::QueueUse;
 use crate::clock::Rate;
 use crate::disruption::RECOVERY_TIME;
 use crate::rng::MILLI;
+use crate::workload::{PLAIN, POOL, Workload};
 
 /// Time allowed for the cluster to recover after faults stop.
 pub(crate) const RECOVERY_TIMEOUT: u64 = 15_000 * MILLI;
@@ -55,6 +56,14 @@ pub(crate) struct Parameters {
     pub(crate) segment_bytes: u64,
     pub(crate) snapshot_log_bytes: u64,
     pub(crate) queue_use: QueueUse,
+    pub(crate) workload: Workload,
+}
+
+impl Parameters {
+    /// The leases that clients may use.
+    pub(crate) fn keys(self) -> std::ops::Range<usize> {
+        if self.workload == Workload::Locks { 0..POOL } else { PLAIN }
+    }
 }
 
 /// The simulated cluster. Clones share its state.
@@ -66,6 +75,8 @@ pub(crate) struct Cluster {
     /// Pending acquires, and pending waits.
     pub(crate) acquires: Waiters,
     pub(crate) waits: Waiters,
+    /// Pending acquires of the pool, under each slot that they accept.
+    pub(crate) pool_acquires: Waiters,
     pub(crate) parameters: Parameters,
     hosts: Arc<Mutex<BTreeMap<u64, Host>>>,
     ids_last: Arc<Mutex<u64>>,
@@ -84,6 +95,7 @@ impl Cluster {
             database,
             acquires: Waiters::default(),
             waits: Waiters::default(),
+            pool_acquires: Waiters::default(),
             parameters,
             hosts: Arc::default(),
             ids_last: Arc::default(),

@@ -43,6 +43,7 @@ mod servers;
 mod waiters;
 
 use std::cell::Cell;
+use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
@@ -56,6 +57,7 @@ use crate::caller::QueueUse;
 use crate::clock::Rate;
 use crate::counters::Counter;
 use crate::rng::SECOND;
+use crate::workload::{self, Workload};
 use crate::{RunSummary, Trace, Violation};
 
 /// The environment of a simulated member.
@@ -90,6 +92,10 @@ impl World for SimWorld {
         checker::postgres::term_begun(member, id, table);
     }
 
+    fn first_cluster_version() -> u32 {
+        FIRST_VERSION.get()
+    }
+
     fn entries_kept() -> u64 {
         ENTRIES_KEPT.get()
     }
@@ -97,6 +103,7 @@ impl World for SimWorld {
 
 thread_local! {
     static ENTRIES_KEPT: Cell<u64> = const { Cell::new(0) };
+    static FIRST_VERSION: Cell<u32> = const { Cell::new(0) };
 }
 
 /// How long faults are injected.
@@ -112,12 +119,22 @@ enum Store {
 
 /// Runs one seed with Raft, on a new thread.
 pub fn run(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) {
-    on_a_thread(seed, || run_here(seed, trace, END, random_scenario(Store::Raft)))
+    on_a_thread(seed, || run_here(seed, trace, END, random_scenario(Store::Raft, Workload::Basic)))
 }
 
 /// Runs one seed with the PostgreSQL store, on a new thread.
 pub fn run_postgres(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) {
-    on_a_thread(seed, || run_here(seed, trace, END, random_scenario(Store::Postgres)))
+    on_a_thread(seed, || run_here(seed, trace, END, random_scenario(Store::Postgres, Workload::Basic)))
+}
+
+/// Like [`run`], with the requests of cluster version 3.
+pub fn run_locks(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) {
+    on_a_thread(seed, || run_here(seed, trace, END, random_scenario(Store::Raft, Workload::Locks)))
+}
+
+/// Like [`run_postgres`], with the requests of cluster version 3.
+pub fn run_postgres_locks(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) {
+    on_a_thread(seed, || run_here(seed, trace, END, random_scenario(Store::Postgres, Workload::Locks)))
 }
 
 /// Runs one seed in which the only fault is a complete partition of three members for 75 s.
@@ -157,13 +174,14 @@ fn run_here(
     (summary, checked)
 }
 
-async fn random_scenario(store: Store) {
+async fn random_scenario(store: Store, workload: Workload) {
     ENTRIES_KEPT.set(executor::with_rng(|it| it.pick(&[0, 10, 100, 1_000])));
     let parameters = executor::with_rng(|it| Parameters {
         voters: it.pick(if store == Store::Raft { &[1, 3, 3, 3, 5] } else { &[1, 2, 2, 3, 4] }),
         segment_bytes: it.pick(&[16, 64]) * 1_024,
         snapshot_log_bytes: it.pick(&[1_000, 4_000, 20_000]),
         queue_use: it.pick(&[QueueUse::Often, QueueUse::Often, QueueUse::Never]),
+        workload,
     });
     checker::voters(parameters.voters);
     let database = (store == Store::Postgres).then(|| {
@@ -172,17 +190,23 @@ async fn random_scenario(store: Store) {
         checker::trace_event(|| format!("{parameters:?}, synchronous standby: {is_synchronous}"));
         SimDatabase::new(is_synchronous)
     });
+    let lock_keys = (workload == Workload::Locks).then(|| {
+        FIRST_VERSION.set(executor::with_rng(workload::pick_version));
+        executor::with_rng(workload::pick_leases)
+    });
     let cluster = Cluster::new(parameters, database);
     let _over = ClusterGuard(cluster.clone());
     checker::set_waits(cluster.waits.clone());
     cluster.ids().into_iter().for_each(|id| cluster.start(id));
-    let clients: Vec<_> = (0..executor::with_rng(|it| it.between(2, clients::CLIENTS_MAX as u64)) as usize)
-        .map(|number| begin_client(number, &cluster))
+    let count = executor::with_rng(|it| it.between(2, clients::CLIENTS_MAX as u64)) as usize;
+    // In the locks workload, two basic clients run beside the lock users.
+    let clients: Vec<_> = (0..count + if lock_keys.is_some() { 3 } else { 0 })
+        .map(|number| begin_client(number, &cluster, lock_keys.clone().filter(|_| number >= 2)))
         .collect();
     executor::spawn_in(0, requests::read(cluster.clone()));
     executor::spawn_in(0, requests::keep_waits_pending(cluster.clone()));
     executor::spawn_in(0, monitor::run(cluster.clone()));
-    executor::spawn_in(0, operator::run(cluster.clone(), FAULTS));
+    executor::spawn_in(0, operator::run(cluster.clone(), FAULTS, lock_keys));
     if let Some(database) = &cluster.database {
         executor::spawn_in(0, attempts::run(cluster.clone()));
         faults::inject(&cluster, FAULTS, || database_faults::inject_one(&cluster, database, &clients)).await;
@@ -206,7 +230,7 @@ impl Drop for ClusterGuard {
     }
 }
 
-fn begin_client(number: usize, cluster: &Cluster) -> Incarnation {
+fn begin_client(number: usize, cluster: &Cluster, lock_keys: Option<Range<usize>>) -> Incarnation {
     let incarnation = cluster.new_incarnation();
     let rate = if executor::with_rng(|it| it.one_in(40)) {
         checker::client_strays(number);
@@ -214,7 +238,7 @@ fn begin_client(number: usize, cluster: &Cluster) -> Incarnation {
     } else {
         executor::with_rng(Rate::any)
     };
-    executor::spawn_in(incarnation, clients::run(number, rate, cluster.clone()));
+    executor::spawn_in(incarnation, clients::run(number, rate, cluster.clone(), lock_keys));
     incarnation
 }
 

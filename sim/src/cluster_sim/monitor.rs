@@ -1,12 +1,12 @@
 //! Polls the members 50 times per simulated second. It reports leaders, disruptions and waiters for
 //! free leases to the checker.
 
-use lease::Key;
+use lease::Table;
 
 use super::checker;
-use super::cluster::Cluster;
+use super::cluster::{Cluster, RECOVERY_TIMEOUT};
 use super::executor::{Incarnation, now, sleep};
-use crate::front_end::{Leases, NAMES};
+use crate::front_end::Leases;
 use crate::invariants::WaiterKind;
 
 /// The leader's id, incarnation and term.
@@ -33,7 +33,7 @@ pub(crate) async fn run(cluster: Cluster) {
             if status.leads && leads.is_none_or(|(_, _, term)| term < status.term) {
                 leads = Some((member, incarnation, status.term));
             }
-            for (key, of) in leases.keys.iter().enumerate() {
+            for (key, of) in leases.keys[cluster.parameters.keys()].iter().enumerate() {
                 let arrival = cluster.waits.oldest(&[incarnation], key);
                 let arrival = arrival.filter(|_| handle.peek(|table, _| table.is_free(of)));
                 let is_served = stays && status.serving && cluster.is_settled(member);
@@ -49,17 +49,21 @@ pub(crate) async fn run(cluster: Cluster) {
             checker::record_disruption(now());
         }
         led = leads;
-        for key in 0..NAMES.len() {
-            let arrival = cluster.acquires.oldest(&incarnations, key);
-            let arrival = arrival.filter(|_| is_free(&cluster, leads, &leases.keys[key]));
-            checker::check_waiters(0, key, WaiterKind::Acquire, arrival, slow);
+        let leader = leads.and_then(|(member, _, _)| cluster.handle_of(member)).map(|(_, handle)| handle);
+        let at_leader =
+            |test: &dyn Fn(&Table) -> bool| leader.as_ref().is_some_and(|it| it.peek(|table, _| test(table)));
+        for (key, of) in leases.keys[cluster.parameters.keys()].iter().enumerate() {
+            let own = cluster.acquires.oldest(&incarnations, key);
+            let any = own.into_iter().chain(cluster.pool_acquires.oldest(&incarnations, key)).min();
+            let of_free = any.filter(|_| at_leader(&|table| table.is_free(of)));
+            checker::check_waiters(0, key, WaiterKind::Acquire, of_free, slow);
+            let of_done = own.filter(|_| at_leader(&|table| table.done(of).is_some()));
+            checker::check_waiters(0, key, WaiterKind::AcquireOfDone, of_done, slow);
+        }
+        if let Some(leader) = leader {
+            // Clients may be connected to a lagging member until the cluster has recovered.
+            leader.peek(|table, _| checker::check_hold_alls(table, super::FAULTS + RECOVERY_TIMEOUT));
         }
         checker::check_overdue();
     }
-}
-
-/// Whether the lease is free in the leader's table.
-fn is_free(cluster: &Cluster, leads: Option<LeaderId>, key: &Key) -> bool {
-    let leader = leads.and_then(|(member, _, _)| cluster.handle_of(member));
-    leader.is_some_and(|(_, handle)| handle.peek(|table, _| table.is_free(key)))
 }

@@ -7,6 +7,7 @@ use super::executor::{self, Incarnation, now, sleep};
 use super::{begin_client, check_recovery, checker, monitor};
 use crate::caller::QueueUse;
 use crate::rng::SECOND;
+use crate::workload::Workload;
 
 /// Duration of the partition.
 const OUTAGE: u64 = 75 * SECOND;
@@ -21,6 +22,7 @@ pub(super) async fn run() {
         segment_bytes: 64 * 1_024,
         snapshot_log_bytes: 4_000,
         queue_use: QueueUse::Often,
+        workload: Workload::Basic,
     };
     checker::voters(parameters.voters);
     let cluster = Cluster::new(parameters, None);
@@ -28,7 +30,7 @@ pub(super) async fn run() {
     checker::set_waits(cluster.waits.clone());
     cluster.ids().into_iter().for_each(|id| cluster.start(id));
     (0..2).for_each(|number| {
-        begin_client(number, &cluster);
+        begin_client(number, &cluster, None);
     });
     executor::spawn_in(0, monitor::run(cluster.clone()));
     sleep(RECOVERY_TIMEOUT).await;

@@ -6,18 +6,19 @@
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use api::{Call, ClientFrame, Code, Reply, ServerFrame};
-use client::machine::{Input, LinkId};
+use api::wire::{Call, ClientFrame, Code, Reply, ServerFrame};
 use lease::{Command, Ttl};
 use replica::{Answer, Handle, Proposal, Read, TransferPolicy, WaitOutcome};
+use tenure_client::machine::{Input, LinkId};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
 use super::checker;
 use super::cluster::Cluster;
 use super::executor::{Incarnation, now, sleep, spawn_in, with_rng};
 use crate::counters::Counter;
-use crate::front_end::{self, Leases, NAMES, ReplicaRequest, ReplicaResponse};
+use crate::front_end::{self, Leases, ReplicaRequest, ReplicaResponse, Subject};
 use crate::rng::MILLI;
+use crate::workload::{self, NAMES, SLOTS};
 
 /// The destination of a response.
 #[derive(Clone)]
@@ -32,9 +33,7 @@ pub(crate) struct ReplyAddress {
 
 impl ReplyAddress {
     fn reply(&self, reply: Reply) {
-        if let Reply::Granted(grant) = &reply
-            && grant.confirmed
-        {
+        for grant in front_end::confirmed_grants(&reply) {
             checker::granted(grant.token, self.sent, grant.ttl_ms * MILLI);
         }
         if let Reply::Error(problem) = &reply
@@ -54,8 +53,7 @@ impl ReplyAddress {
 /// Sends the one response to a request. Reports to the checker if it is dropped unused.
 struct Responder {
     request_id: u64,
-    key: usize,
-    transferred: Option<u64>,
+    subject: Subject,
     to: ReplyAddress,
     responded: bool,
 }
@@ -65,7 +63,7 @@ impl Responder {
         if let ReplicaResponse::Answer(answer) = &response {
             checker::postgres::answered(answer);
         }
-        let reply = front_end::reply(self.key, self.transferred, response);
+        let reply = front_end::reply(&self.subject, response);
         self.send_reply(reply);
     }
 
@@ -92,18 +90,14 @@ pub(crate) fn submit(
     incarnation: Incarnation,
     to: ReplyAddress,
 ) {
-    let transferred = match &frame.call {
-        Call::Transfer(transfer) => Some(transfer.token),
-        _ => None,
-    };
-    let key = leases.index(front_end::name_of(&frame.call));
+    let subject = Subject::of(&frame.call);
+    let key = subject.keys[0];
     let what = frame.call.clone();
     let responder = |by: Option<Ttl>| {
         let by = by.map(|by| now() + by.as_nanos());
         Responder {
             request_id: checker::record_request(incarnation, what.clone(), by),
-            key,
-            transferred,
+            subject: subject.clone(),
             to: to.clone(),
             responded: false,
         }
@@ -121,17 +115,21 @@ pub(crate) fn submit(
             });
             handle.propose(Proposal { command, named, heir, deadline, reply });
         }
-        ReplicaRequest::Acquire(claim, timeout_ms) => {
+        ReplicaRequest::Acquire(claim, pool, timeout_ms) => {
             let responder = responder(None);
-            let guard = to.cluster.acquires.insert(incarnation, key);
+            let (waiters, keys) = match pool {
+                Some(pool) => (&to.cluster.pool_acquires, SLOTS.start..SLOTS.start + pool.slots as usize),
+                None => (&to.cluster.acquires, key..key + 1),
+            };
+            let guards: Vec<_> = keys.map(|key| waiters.insert(incarnation, key)).collect();
             let reply = Box::new(move |response| {
-                drop(guard);
-                if !matches!(response, Answer::Decided { .. }) {
+                drop(guards);
+                if !matches!(response, Answer::Decided { .. } | Answer::Slot { .. }) {
                     checker::count(Counter::AcquireEnded);
                 }
                 responder.respond(ReplicaResponse::Answer(response));
             });
-            let wait = handle.acquire(claim, reply);
+            let wait = front_end::acquire(handle, claim, pool, reply);
             let handle = handle.clone();
             spawn_in(incarnation, async move {
                 sleep(timeout_ms.unwrap_or(1_000) * MILLI).await;
@@ -204,8 +202,8 @@ pub(crate) async fn keep_waits_pending(cluster: Cluster) {
         sleep(with_rng(|it| it.millis(50, interval_ms))).await;
         for member in cluster.ids() {
             let Some((incarnation, handle)) = cluster.handle_of(member) else { continue };
-            for name in NAMES {
-                if cluster.waits.count(incarnation, leases.index(name)) == 0 {
+            for name in &NAMES[cluster.parameters.keys()] {
+                if cluster.waits.count(incarnation, workload::index(name)) == 0 {
                     wait_long(&cluster, &leases, name, &handle, incarnation);
                 }
             }
@@ -220,7 +218,7 @@ fn wait_long(cluster: &Cluster, leases: &Leases, name: &str, handle: &Handle, in
     let (inbox, _) = unbounded_channel();
     let to = ReplyAddress { inbox, link: LinkId(0), frame: 0, sent: now(), cluster: cluster.clone() };
     let timeout_ms = Some(with_rng(|it| it.pick(&[2_000, 10_000, 30_000])));
-    let key = leases.index(name);
+    let key = workload::index(name);
     let (namespace, name) = (api::NAMESPACE_DEFAULT.to_owned(), name.to_owned());
     let call = Call::Wait(api::Wait { namespace, name, after: None, timeout_ms });
     submit(leases, ClientFrame { id: 0, call }, handle, incarnation, to);

@@ -24,7 +24,7 @@ fn is_caused(ledger: &mut Ledger, entry: &CommittedEntry<'_>, end: &End) -> bool
     match end.why {
         EndReason::Expired | EndReason::Unconfirmed => is_over(),
         EndReason::Released => {
-            commands(entry).any(|it| matches!(it, Command::Release { token } if *token == end.token))
+            commands(entry).any(|it| matches!(it, Command::Release { token } | Command::ReleaseWithCooldown { token, .. } if *token == end.token))
         }
         EndReason::Transferred => {
             commands(entry).any(|it| matches!(it, Command::Transfer { token, .. } if *token == end.token))

@@ -1,5 +1,6 @@
 //! Liveness: a free lease is granted to a live waiter, and waits for it are answered. This applies
-//! while the leader is past its grace period and the log makes progress.
+//! while the leader is past its grace period and the log makes progress. The waiters of a lease that
+//! was released with a cooldown are answered within the same time.
 
 use std::collections::BTreeMap;
 
@@ -19,6 +20,8 @@ pub(crate) struct Liveness {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum WaiterKind {
     Acquire,
+    /// An acquire of a lease that was released with a cooldown.
+    AcquireOfDone,
     Wait,
     /// A wait that its member has certainly registered.
     RegisteredWait,
@@ -47,8 +50,8 @@ impl Liveness {
         let since = (*self.waiting.entry(place).or_insert(now)).max(arrival).max(calm_since);
         if since + bound < now {
             Err(format!(
-                "lease {} is free, but a waiter ({kind:?}) has had no response for {} ms",
-                crate::front_end::NAMES[key],
+                "lease {} is not held, but a waiter ({kind:?}) has had no response for {} ms",
+                crate::workload::NAMES[key],
                 (now - since) / MILLI
             ))
         } else {

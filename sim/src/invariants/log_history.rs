@@ -57,7 +57,7 @@ impl LogHistory {
         self.table = replay(&self.log);
         let mut ttls = BTreeMap::new();
         for outcome in lost.iter().flat_map(|record| &record.result.outcomes) {
-            if let lease::Outcome::Granted(grant) | lease::Outcome::Extended(grant) = outcome {
+            for grant in super::grants(outcome) {
                 let ttl = ttls.entry(grant.token).or_insert(grant.ttl);
                 *ttl = grant.ttl.max(*ttl);
             }

@@ -1,8 +1,10 @@
 //! The invariants that must hold under any faults, one per file. Each observes the relevant events
 //! and describes a violation in one sentence.
 
+mod all_or_none;
 mod at_most_once;
 mod call_completion;
+mod cooldowns;
 mod dead_waiter;
 mod durability;
 mod end_cause;
@@ -14,18 +16,25 @@ mod model;
 mod monotonic_clock;
 mod never_early;
 mod no_absent_holder;
+mod no_deadlock;
 mod not_after;
 mod on_time;
 mod one_believer;
 mod one_leader;
+mod pool_slots;
 mod replicas_agree;
 mod responses;
+mod stable_grants;
 mod ticket_order;
 mod timely_extend;
 mod tokens_rise;
 
-use lease::{Batch, BatchResult, Command, Outcome, Request, Table, Token};
+use api::wire::{Call, ClientFrame};
+use lease::{Batch, BatchResult, Command, GrantInfo, Instance, Outcome, Request, Table, Token};
+use tenure_client::machine::{self, Effect, Input, Response};
 
+use crate::clock::Rate;
+use crate::workload::{JOB, NAMES, index};
 pub(crate) use at_most_once::AtMostOnce;
 pub(crate) use call_completion::CallCompletion;
 pub(crate) use durability::same_bytes;
@@ -70,13 +79,19 @@ impl CommittedEntry<'_> {
 
     /// The tokens of the grants that its claims and extends created or extended.
     pub(crate) fn moved(&self) -> impl Iterator<Item = Token> {
-        self.outcomes().filter_map(|(request, outcome)| match (&request.command, outcome) {
-            (
-                Command::Extend { .. } | Command::Claim(_),
-                Outcome::Extended(granted) | Outcome::Granted(granted),
-            ) => Some(granted.token),
-            _ => None,
-        })
+        let direct = self.outcomes().filter(|(request, _)| {
+            !matches!(request.command, Command::GrantNext(_) | Command::Transfer { .. })
+        });
+        direct.flat_map(|(_, outcome)| grants(outcome)).map(|grant| grant.token)
+    }
+}
+
+/// The grants that an outcome reports.
+fn grants(outcome: &Outcome) -> &[GrantInfo] {
+    match outcome {
+        Outcome::Granted(grant) | Outcome::Extended(grant) => std::slice::from_ref(grant),
+        Outcome::GrantedAll(grants) => grants,
+        _ => &[],
     }
 }
 
@@ -92,6 +107,10 @@ pub(crate) struct Invariants {
     pub(crate) liveness: Liveness,
     pub(crate) timely_extend: TimelyExtend,
     pub(crate) no_absent_holder: no_absent_holder::NoAbsentHolder,
+    cooldowns: cooldowns::Cooldowns,
+    stable_grants: stable_grants::StableGrants,
+    pool_slots: pool_slots::PoolSlots,
+    pub(crate) no_deadlock: no_deadlock::NoDeadlock,
     /// A clock drifts by more than rho, so beliefs and expiry times are not checked.
     pub(crate) strays: bool,
 }
@@ -109,7 +128,57 @@ impl Invariants {
         self.timely_extend.committed(entry).map_err(named("a timely extend keeps its grant"))?;
         self.no_absent_holder.committed(entry).map_err(named("no absent caller holds a lease"))?;
         self.ledger.committed(entry);
+        self.cooldowns.committed(entry).map_err(named("a cooldown keeps everyone out"))?;
+        self.stable_grants.committed(entry).map_err(named("a grant keeps its token and start time"))?;
+        all_or_none::committed(entry).map_err(named("a claim grants all its names or none"))?;
+        self.pool_slots.committed(&self.ledger, entry).map_err(named("one slot for each waiter"))?;
         dead_waiter::committed(&self.ledger, entry).map_err(named("unconfirmed grants end"))
+    }
+
+    /// Observes an input that a `LockUser` gives to its session.
+    pub(crate) fn lock_input(&mut self, client: usize, instance: u64, rate: Rate, input: &Input, now: u64) {
+        match input {
+            Input::Ask { op, ask, ends: Some(ends) } => {
+                self.call_completion.record_request(client, op.0, rate.when(ends.as_nanos()));
+                if let machine::Request::HoldAll { claim, .. } = ask {
+                    self.no_deadlock.begins(client, instance, op.0, &claim.names, now);
+                }
+            }
+            Input::Abandon { op } => {
+                self.call_completion.abandoned(client, op.0);
+                self.no_deadlock.ends(client, op.0);
+            }
+            _ => {}
+        }
+    }
+
+    /// Observes an effect of a `LockUser`'s session, and checks for a deadlock. `strays` says whether
+    /// the client's clock drifts by more than rho.
+    pub(crate) fn lock_effect(
+        &mut self,
+        client: usize,
+        strays: bool,
+        effect: &Effect,
+        now: u64,
+    ) -> CheckResult {
+        match effect {
+            Effect::Send { frame: ClientFrame { call: Call::Acquire(acquire), .. }, .. } => {
+                self.pool_slots.sizes.extend(acquire.instance.map(Instance).zip(acquire.slots));
+                let holds = |client, key| self.one_believer.holds(client, key, now);
+                self.no_deadlock.acquires(client, index(&acquire.name), holds)?;
+            }
+            Effect::Done { op, result } => {
+                self.no_deadlock.ends(client, op.0);
+                if let Ok(Response::Granted { grant, .. }) = result
+                    && grant.name == NAMES[JOB]
+                    && !(strays || self.strays)
+                {
+                    self.cooldowns.run_starts(grant.token, now);
+                }
+            }
+            _ => {}
+        }
+        Ok(())
     }
 
     /// Records that `tokens` are all grants after lost history, and that each has its ttl again.
@@ -117,7 +186,12 @@ impl Invariants {
         self.ledger.deadlines.clear();
         self.ledger.unconfirmed.clear();
         self.on_time = LateExpiryCheck::default();
+        (self.cooldowns, self.stable_grants) = Default::default();
+        self.pool_slots.granted.clear();
         for token in tokens {
+            if table.grant(*token).is_some_and(|(_, grant)| grant.heir.is_some()) {
+                self.cooldowns.with_successor.insert(*token);
+            }
             self.ledger.refresh(table, *token);
             self.on_time.track(table, *token, at, disruption);
         }

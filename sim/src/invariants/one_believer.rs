@@ -30,18 +30,27 @@ impl OneBeliever {
         self.clients[client].extend_from_slice(beliefs);
     }
 
+    /// Whether `client` believes that it holds the lease `key`.
+    pub(crate) fn holds(&self, client: usize, key: usize, now: u64) -> bool {
+        self.clients
+            .get(client)
+            .is_some_and(|beliefs| beliefs.iter().any(|it| it.key == key && now < it.until))
+    }
+
     /// Checks one client against all others. Calling this after each input is enough, because only
     /// an input can start a belief.
     pub(crate) fn check(&self, client: usize, now: u64, ledger: &Ledger) -> CheckResult {
         let is_alive =
             |belief: &&Belief| now < belief.until && !ledger.cut.contains(&Token::from_u64(belief.token));
         for mine in self.clients[client].iter().filter(is_alive) {
-            for (other, beliefs) in self.clients.iter().enumerate().filter(|(other, _)| *other != client) {
-                if let Some(theirs) = beliefs.iter().filter(is_alive).find(|theirs| theirs.key == mine.key) {
+            for (other, beliefs) in self.clients.iter().enumerate() {
+                // A session can have several instances, one for each slot of a pool.
+                let is_rival = |theirs: &&Belief| theirs.key == mine.key && !std::ptr::eq(*theirs, mine);
+                if let Some(theirs) = beliefs.iter().filter(is_alive).find(is_rival) {
                     return Err(format!(
                         "clients {client} and {other} both believe that they hold lease {}: under token {} until {}, and under \
                          token {} until {}",
-                        crate::front_end::NAMES[mine.key],
+                        crate::workload::NAMES[mine.key],
                         mine.token,
                         Seconds(mine.until),
                         theirs.token,

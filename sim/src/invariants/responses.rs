@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use api::Call;
+use api::wire::Call;
 
 use super::CheckResult;
 use crate::clock::Seconds;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use lease::{Command, EventKind, Holder, Instance, Key, Outcome, Seq};
+use lease::{Claim, EventKind, Holder, Instance, Key, Seq};
 use replica::simulation::WaiterView;
 
 use super::CheckResult;
@@ -18,15 +18,23 @@ struct Arrival {
 pub(crate) struct TicketOrder {
     /// Keyed by member and claim. Only the first arrival counts, because it may already be in
     /// flight when a retry arrives.
-    claims: BTreeMap<(usize, Instance, Seq), Arrival>,
+    claims: BTreeMap<(usize, Instance, Seq, Key), Arrival>,
     /// When a waiter last left any queue of each member.
     left: BTreeMap<usize, u64>,
 }
 
 impl TicketOrder {
-    /// Checks that a proposed grant goes to the first live waiter.
-    pub(crate) fn proposed(&self, key: &Key, to: (&Holder, Instance), queue: &[WaiterView]) -> CheckResult {
-        match queue.iter().find(|waiter| waiter.live) {
+    /// Checks that a proposed grant goes to the first live waiter. A pool's waiter is skipped if its
+    /// instance already has a grant `in_flight`.
+    pub(crate) fn proposed(
+        &self,
+        key: &Key,
+        to: (&Holder, Instance),
+        queue: &[WaiterView],
+        in_flight: &[Instance],
+    ) -> CheckResult {
+        let is_skipped = |waiter: &WaiterView| waiter.slots.is_some() && in_flight.contains(&waiter.instance);
+        match queue.iter().find(|waiter| waiter.live && !is_skipped(waiter)) {
             Some(first) if (&first.holder, first.instance) != to => Err(format!(
                 "{key} goes to {} of instance {}, but {} of instance {} is ahead in the queue",
                 to.0, to.1.0, first.holder, first.instance.0
@@ -41,13 +49,18 @@ impl TicketOrder {
         member: usize,
         at: u64,
         term: u64,
-        claim: (&Holder, Instance, Seq),
+        claim: &Claim,
         queue: &[WaiterView],
     ) {
-        let is_own = |waiter: &&WaiterView| (&waiter.holder, waiter.instance) == (claim.0, claim.1);
+        let is_own =
+            |waiter: &&WaiterView| (&waiter.holder, waiter.instance) == (&claim.holder, claim.instance);
         let own = queue.iter().any(|waiter| is_own(&waiter));
         let first = queue.iter().find(|waiter| waiter.live).filter(|_| !own).cloned();
-        self.claims.entry((member, claim.1, claim.2)).or_insert(Arrival { at, term, first });
+        self.claims.entry((member, claim.instance, claim.seq, claim.key.clone())).or_insert(Arrival {
+            at,
+            term,
+            first,
+        });
     }
 
     pub(crate) fn left(&mut self, member: usize, at: u64) {
@@ -58,21 +71,17 @@ impl TicketOrder {
     pub(crate) fn claims<'a>(
         batch: &'a lease::Batch,
         applied: &'a lease::BatchResult,
-    ) -> impl Iterator<Item = (&'a lease::Claim, lease::Token)> {
+    ) -> impl Iterator<Item = (&'a Claim, lease::Token)> {
         // A grant to a successor starts unconfirmed, so it is excluded even if a claim then takes
         // it over.
         let new = |token| {
             let is_new = |what: &EventKind| matches!(what, EventKind::Granted { token: it, confirmed: true, .. } if *it == token);
             applied.events.iter().any(|event| is_new(&event.what))
         };
-        batch.requests.iter().zip(&applied.outcomes).filter_map(move |(request, outcome)| {
-            match (&request.command, outcome) {
-                (Command::Claim(claim), Outcome::Granted(granted)) if new(granted.token) => {
-                    Some((claim, granted.token))
-                }
-                _ => None,
-            }
-        })
+        let outcomes = batch.requests.iter().zip(&applied.outcomes);
+        let claims = outcomes
+            .flat_map(|(request, outcome)| request.command.claims().iter().zip(super::grants(outcome)));
+        claims.map(|(claim, grant)| (claim, grant.token)).filter(move |(_, token)| new(*token))
     }
 
     /// Checks that a granted claim did not overtake a waiter that is still queued at the proposing
@@ -82,11 +91,13 @@ impl TicketOrder {
         &self,
         member: usize,
         term: u64,
-        claim: &lease::Claim,
+        claim: &Claim,
         queue: &[WaiterView],
     ) -> CheckResult {
-        let arrival =
-            self.claims.get(&(member, claim.instance, claim.seq)).filter(|arrival| arrival.term == term);
+        let arrival = self
+            .claims
+            .get(&(member, claim.instance, claim.seq, claim.key.clone()))
+            .filter(|arrival| arrival.term == term);
         let Some(Arrival { at, first: Some(first), .. }) = arrival else { return Ok(()) };
         // The claimant may have regained an older ticket from an earlier term.
         let is_first = |waiter: &WaiterView| {

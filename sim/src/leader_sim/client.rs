@@ -4,16 +4,17 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use api::{Call, ClientFrame, Reply};
-use client::machine::{Ask, Config, Done, Effect, Input, LinkId, Machine, OpId};
-use client::{Failure, Instant};
+use api::wire::{Call, ClientFrame, Reply};
+use tenure_client::machine::{Config, Effect, Input, LinkId, Machine, OpId, Request, Response};
+use tenure_client::{Error, Instant};
 
 use super::{Event, World};
 use crate::caller;
 use crate::clock::Rate;
-use crate::front_end::NAMES;
 use crate::invariants::Belief;
+use crate::lock_user::LockUser;
 use crate::rng::MILLI;
+use crate::workload::{self, NAMES, Workload};
 
 pub(crate) struct Client {
     pub(crate) machine: Machine,
@@ -34,6 +35,8 @@ pub(crate) struct Client {
     todo: Vec<Input>,
     wake: (u64, u64),
     beliefs: Vec<Belief>,
+    /// Makes all calls of this client in the locks workload.
+    lock_user: Option<LockUser>,
 }
 
 #[derive(Clone, Copy)]
@@ -70,6 +73,8 @@ impl World {
             todo: Vec::new(),
             wake: (0, 0),
             beliefs: Vec::new(),
+            lock_user: (self.workload == Workload::Locks)
+                .then(|| LockUser::new(&format!("h{holder}"), instance, self.keys.clone(), self.ttl_ms())),
         }
     }
 
@@ -125,9 +130,8 @@ impl World {
     fn believe(&mut self, c: usize) {
         let client = &mut self.clients[c];
         let before = std::mem::take(&mut client.beliefs);
-        let leases = &self.leases;
         let believed = client.machine.beliefs().map(|(_, name, token, until)| Belief {
-            key: leases.index(name),
+            key: workload::index(name),
             token,
             until: client.rate.when(until.as_nanos()),
         });
@@ -135,7 +139,8 @@ impl World {
         if client.beliefs != before {
             let held = |it: &Belief| {
                 let now = Instant::from_nanos(client.rate.reads(self.now));
-                client.machine.is_held(api::NAMESPACE_DEFAULT, NAMES[it.key], now) == (self.now < it.until)
+                client.machine.is_held(api::NAMESPACE_DEFAULT, NAMES[it.key], now)
+                    == client.beliefs.iter().any(|same| same.key == it.key && self.now < same.until)
             };
             debug_assert!(client.beliefs.iter().all(held), "is_held agrees with the beliefs");
             self.invariants.one_believer.believes(c, &client.beliefs);
@@ -157,6 +162,10 @@ impl World {
                 }
                 effect => self.trace_event(format!("c{c}: {effect}")),
             }
+        }
+        if self.workload == Workload::Locks {
+            let checked = self.invariants.lock_effect(c, false, &effect, self.now);
+            self.record_check("no deadlock", checked);
         }
         match effect {
             Effect::Open { link, endpoint } => self.open(c, link, endpoint),
@@ -243,7 +252,7 @@ impl World {
         let by = client.rate.when(ends.as_nanos());
         client.calls.insert(op, key);
         self.invariants.call_completion.record_request(c, op.0, by);
-        self.clients[c].todo.push(Input::Ask { op, ask: Ask::Call(call), ends: Some(ends) });
+        self.clients[c].todo.push(Input::Ask { op, ask: Request::Call(call), ends: Some(ends) });
         op
     }
 
@@ -260,7 +269,13 @@ impl World {
         if self.now < self.clients[c].paused_until {
             return;
         }
-        let key = self.rng.index(self.keys);
+        let now = self.local(c);
+        if let Client { lock_user: Some(user), instance, rate, .. } = &mut self.clients[c] {
+            let inputs = user.act(now);
+            inputs.iter().for_each(|input| self.invariants.lock_input(c, *instance, *rate, input, self.now));
+            return inputs.into_iter().for_each(|input| self.input(c, input));
+        }
+        let key = self.rng.within(&self.keys);
         if let Some(op) = self.clients[c].busy[key] {
             if self.rng.one_in(12) {
                 self.clients[c].busy[key] = None;
@@ -301,22 +316,28 @@ impl World {
         if self.rng.one_in(3) { self.rng.between(1_500, 3_000) } else { self.rng.between(250, 1_200) }
     }
 
-    fn done(&mut self, c: usize, op: OpId, result: Result<Done, Failure>) {
+    fn done(&mut self, c: usize, op: OpId, result: Result<Response, Error>) {
+        let now = self.local(c);
+        if let Client { lock_user: Some(user), todo, .. } = &mut self.clients[c] {
+            return todo.extend(user.done(now, op, result));
+        }
         let Some(key) = self.clients[c].calls.remove(&op) else { return };
         let was_busy = self.clients[c].busy[key].take_if(|busy| *busy == op).is_some();
         match result {
-            Ok(Done::Granted { grant, .. }) if was_busy => {
+            Ok(Response::Granted { grant, .. }) if was_busy => {
                 let keep_alive = !self.rng.one_in(4);
                 let (token, ttl_ms) = (grant.token, grant.ttl_ms);
                 self.clients[c].held[key] = Some(HeldGrant { token, ttl_ms, keep_alive });
                 if keep_alive {
                     let (namespace, name) = (api::NAMESPACE_DEFAULT.to_owned(), NAMES[key].to_owned());
-                    self.clients[c].todo.push(Input::Keep { namespace, name, token });
+                    self.clients[c].todo.push(Input::Keep { namespace, name, token, instance: None });
                 } else {
                     self.after(ttl_ms * MILLI / 3, Event::ManualExtend { c, key, token });
                 }
             }
-            Ok(Done::Reply(Reply::Free(_))) if was_busy && self.rng.one_in(2) => self.request_lease(c, key),
+            Ok(Response::Reply(Reply::Free(_))) if was_busy && self.rng.one_in(2) => {
+                self.request_lease(c, key)
+            }
             _ => {}
         }
     }
@@ -331,7 +352,7 @@ impl World {
         if self.now >= self.clients[c].paused_until {
             let (namespace, name) = (api::NAMESPACE_DEFAULT.to_owned(), NAMES[key].to_owned());
             let (instance, ttl_ms) = (Some(self.clients[c].instance), Some(held.ttl_ms));
-            let extend = api::Extend { namespace, name, token, instance, ttl_ms, deadline_ms: None };
+            let extend = api::wire::Extend { namespace, name, token, instance, ttl_ms, ..Default::default() };
             let within = self.rng.millis(500, 5_000);
             self.call(c, key, Call::Extend(extend), within);
             if let Some(input) = self.clients[c].todo.pop() {

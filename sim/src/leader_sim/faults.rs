@@ -1,7 +1,7 @@
 //! Injects faults: stalled or deposed leaders, a stalled log, restarts, broken connections, a slow
 //! network and paused clients.
 
-use client::machine::Input;
+use tenure_client::machine::Input;
 
 use super::{Event, World};
 use crate::rng::MILLI;

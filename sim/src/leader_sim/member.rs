@@ -3,17 +3,17 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use api::{Call, ClientFrame, Code, Reply, ServerFrame};
-use client::machine::LinkId;
+use api::wire::{Call, ClientFrame, Code, Reply, ServerFrame};
 use lease::{Claim, Command, Instance, Token};
 use replica::simulation::Leader;
 use replica::{Mono, Proposal, Read, WaitId};
+use tenure_client::machine::LinkId;
 
 use super::log::IdealEngine;
 use super::peers::PendingPeerRequest;
 use super::{Event, World};
 use crate::clock::{MemberClock, Rate};
-use crate::front_end::{self, ReplicaRequest, ReplicaResponse};
+use crate::front_end::{self, ReplicaRequest, ReplicaResponse, Subject};
 use crate::rng::{MICRO, MILLI};
 
 pub(crate) struct Member {
@@ -40,8 +40,7 @@ pub(crate) struct PendingRequest {
     /// The client, connection and frame id. `None` for the operator.
     from: Option<(usize, LinkId, u64)>,
     sent: u64,
-    key: usize,
-    transferred: Option<u64>,
+    subject: Subject,
     wait: Option<(WaitId, Kind)>,
     /// The deadline, on the member's clock.
     due: Option<Mono>,
@@ -138,6 +137,20 @@ impl World {
         }
     }
 
+    /// The recipients of the grants that precede entry `index`, and that `m` has not applied.
+    fn grants_in_flight(&self, m: usize, index: usize) -> Vec<Instance> {
+        let log = self.log.get();
+        let batches = log.entries[..index]
+            .iter()
+            .skip(self.members[m].applied)
+            .filter_map(|entry| entry.batch.as_ref());
+        let recipient = |request: &lease::Request| match &request.command {
+            Command::GrantNext(grant) => Some(grant.to.instance),
+            _ => None,
+        };
+        batches.flat_map(|batch| &batch.requests).filter_map(recipient).collect()
+    }
+
     fn check_turns(&mut self, m: usize, index: usize) {
         let Some(batch) = self.log.get().entries[index].batch.clone() else { return };
         if self.tracing() {
@@ -146,12 +159,12 @@ impl World {
                 batch.term, batch.stamp, batch.requests
             ));
         }
+        let mut in_flight = self.grants_in_flight(m, index);
         for request in &batch.requests {
-            if let Command::Claim(claim) = &request.command {
+            for claim in request.command.claims() {
                 // The claim may have been forwarded, and a direct retry must not count as its first
                 // arrival.
-                let of = (&claim.holder, claim.instance, claim.seq);
-                self.invariants.ticket_order.record_arrival(m, self.now, batch.term, of, &[]);
+                self.invariants.ticket_order.record_arrival(m, self.now, batch.term, claim, &[]);
             }
             let Command::GrantNext(succeed) = &request.command else { continue };
             let Some(leader) = &self.members[m].leader else { continue };
@@ -160,7 +173,9 @@ impl World {
                 &succeed.key,
                 (&succeed.to.holder, succeed.to.instance),
                 &line,
+                &in_flight,
             );
+            in_flight.push(succeed.to.instance);
             self.record_check("queue grants follow ticket order", checked);
         }
     }
@@ -184,13 +199,9 @@ impl World {
         if !leads && !matches!(frame.call, Call::Cancel(_)) && self.rng.one_in(16) {
             return self.answer(m, from, front_end::error_reply(Code::NoLeader, Some(50)));
         }
-        let transferred = match &frame.call {
-            Call::Transfer(transfer) => Some(transfer.token),
-            _ => None,
-        };
-        let key = self.leases.index(front_end::name_of(&frame.call));
+        let subject = Subject::of(&frame.call);
         let request = self.leases.request(frame.call);
-        self.submit(m, from, sent, key, transferred, request);
+        self.submit(m, from, sent, subject, request);
     }
 
     pub(crate) fn submit(
@@ -198,8 +209,7 @@ impl World {
         m: usize,
         from: Option<(usize, LinkId, u64)>,
         sent: u64,
-        key: usize,
-        transferred: Option<u64>,
+        subject: Subject,
         request: ReplicaRequest,
     ) {
         let Some(leader) = &self.members[m].leader else { return };
@@ -207,8 +217,7 @@ impl World {
         let outbox = Arc::clone(&self.members[m].outbox);
         self.last_request_id += 1;
         let id = self.last_request_id;
-        let mut pending =
-            PendingRequest { from, sent, key, transferred, wait: None, due: None, since: self.now };
+        let mut pending = PendingRequest { from, sent, subject, wait: None, due: None, since: self.now };
         let tell = move |response| outbox.lock().unwrap_or_else(PoisonError::into_inner).push((id, response));
         let clock_now = self.members[m].rate.reads(self.now);
         match request {
@@ -220,11 +229,15 @@ impl World {
                 let reply = Box::new(move |answer| tell(ReplicaResponse::Answer(answer)));
                 handle.propose(Proposal { command, named, heir, deadline, reply });
             }
-            ReplicaRequest::Acquire(claim, timeout_ms) => {
+            ReplicaRequest::Acquire(claim, pool, timeout_ms) => {
                 self.note_claim(m, &claim);
                 self.invariants.no_absent_holder.acquires(&claim);
-                let wait =
-                    handle.acquire(claim, Box::new(move |answer| tell(ReplicaResponse::Answer(answer))));
+                let wait = front_end::acquire(
+                    &handle,
+                    claim,
+                    pool,
+                    Box::new(move |answer| tell(ReplicaResponse::Answer(answer))),
+                );
                 pending.wait = Some((wait, Kind::Acquire));
                 self.timeout_later(m, id, timeout_ms);
             }
@@ -258,20 +271,19 @@ impl World {
 
     fn record_arrival(&mut self, m: usize, command: &Command) {
         match command {
-            Command::Claim(claim) => self.note_claim(m, claim),
             Command::Extend { token, .. } => {
                 let leads = self.leads(m).map(|term| (m, term));
                 let left = self.table.grant(*token);
                 let left = left.map_or(0, |(_, grant)| self.table.now().until(grant.deadline).as_nanos());
                 self.invariants.timely_extend.tried(*token, leads, left);
             }
-            _ => {}
+            _ => command.claims().iter().for_each(|claim| self.note_claim(m, claim)),
         }
     }
 
     /// Records the arrival of a claim from a client or another member.
     pub(crate) fn note_claim(&mut self, m: usize, claim: &Claim) {
-        let Claim { key, holder, instance, seq, .. } = claim;
+        let Claim { key, holder, instance, .. } = claim;
         let leads = self.leads(m).is_some();
         let Some(leader) = &self.members[m].leader else { return };
         let held = self.table.get(key).and_then(|view| view.grant);
@@ -283,7 +295,7 @@ impl World {
         let line = if held.is_some_and(own) || !leads { Vec::new() } else { leader.line(key) };
         // The queues belong to the term that this member knows, which may be stale.
         let term = leader.handle().status().term;
-        self.invariants.ticket_order.record_arrival(m, self.now, term, (holder, *instance, *seq), &line);
+        self.invariants.ticket_order.record_arrival(m, self.now, term, claim, &line);
     }
 
     /// Sends the replica's responses.
@@ -293,10 +305,8 @@ impl World {
         let response = std::mem::take(&mut *outbox.lock().unwrap_or_else(PoisonError::into_inner));
         for (id, response) in response {
             let Some(pending) = self.members[m].requests.remove(&id) else { continue };
-            let reply = front_end::reply(pending.key, pending.transferred, response);
-            if let Reply::Granted(grant) = &reply
-                && grant.confirmed
-            {
+            let reply = front_end::reply(&pending.subject, response);
+            for grant in front_end::confirmed_grants(&reply) {
                 let token = Token::from_u64(grant.token);
                 self.invariants.never_early.answered(token, pending.sent, grant.ttl_ms * MILLI);
             }
@@ -381,8 +391,9 @@ impl World {
 
     /// Whether member `m` has a pending wait for `key`.
     pub(crate) fn is_waited_for(&self, m: usize, key: usize) -> bool {
-        let waits =
-            |pending: &PendingRequest| matches!(pending.wait, Some((_, Kind::Wait))) && pending.key == key;
+        let waits = |pending: &PendingRequest| {
+            matches!(pending.wait, Some((_, Kind::Wait))) && pending.subject.keys[0] == key
+        };
         self.members[m].requests.values().any(waits)
     }
 
@@ -393,7 +404,7 @@ impl World {
         let late = member.requests.values().find(|pending| pending.due.is_some_and(|due| due.0 < now))?;
         Some(format!(
             "m{m} received a request for lease {} at {}, and missed its deadline",
-            front_end::NAMES[late.key],
+            crate::workload::NAMES[late.subject.keys[0]],
             crate::clock::Seconds(late.since)
         ))
     }

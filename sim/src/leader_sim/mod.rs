@@ -26,12 +26,13 @@ mod peers;
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 use std::fmt::Write as _;
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use ::client::machine::{Effect, Input, LinkId};
 use lease::{Batch, Change, Command, NamespaceSettings, Request, Table, Time};
 use replica::SendError;
+use tenure_client::machine::{Effect, Input, LinkId};
 
 use self::client::Client;
 use self::log::Promise;
@@ -39,14 +40,24 @@ use self::member::Member;
 use crate::clock::{Rate, Seconds};
 use crate::disruption::Disruption;
 use crate::front_end::Leases;
-use crate::invariants::{CheckResult, Invariants, same_bytes};
+use crate::invariants::{CheckResult, Invariants, SERVED_WITHIN, WaiterKind, same_bytes};
 use crate::rng::{MILLI, Rng, SECOND};
+use crate::workload::{self, Workload};
 use crate::{RunSummary, Trace, Violation};
 
 /// Runs one seed.
 pub fn run(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) {
+    run_workload(Workload::Basic, seed, trace)
+}
+
+/// Runs one seed with the requests of cluster version 3.
+pub fn run_locks(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) {
+    run_workload(Workload::Locks, seed, trace)
+}
+
+fn run_workload(workload: Workload, seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) {
     let began = crate::thread_cpu_time();
-    let (mut summary, checked) = World::new(seed, trace).run();
+    let (mut summary, checked) = World::new(workload, seed, trace).run();
     summary.took = crate::thread_cpu_time() - began;
     (summary, checked)
 }
@@ -57,8 +68,8 @@ pub(crate) enum Event {
     Apply { m: usize },
     Barrier { m: usize, term: u64, index: usize, promise: Promise<bool> },
     Timeout { m: usize, id: u64 },
-    ClientRequest { c: usize, link: LinkId, m: usize, frame: Box<api::ClientFrame>, sent: u64 },
-    ClientResponse { c: usize, link: LinkId, frame: Box<api::ServerFrame> },
+    ClientRequest { c: usize, link: LinkId, m: usize, frame: Box<api::wire::ClientFrame>, sent: u64 },
+    ClientResponse { c: usize, link: LinkId, frame: Box<api::wire::ServerFrame> },
     Link { c: usize, input: Box<Input> },
     Disconnect { c: usize, link: LinkId, m: usize },
     Input { c: usize, input: Box<Input> },
@@ -127,7 +138,9 @@ pub(crate) struct World {
     /// Maximum milliseconds between two calls of a client, and between two faults.
     pub(crate) interval_ms: u64,
     pub(crate) fault_interval_ms: u64,
-    pub(crate) keys: usize,
+    pub(crate) workload: Workload,
+    first_version: u32,
+    pub(crate) keys: Range<usize>,
     pub(crate) leases: Leases,
     pub(crate) network: Network,
     pub(crate) log: log::SharedLog,
@@ -149,7 +162,7 @@ pub(crate) struct World {
 }
 
 impl World {
-    pub(crate) fn new(seed: u64, trace: Trace) -> World {
+    pub(crate) fn new(workload: Workload, seed: u64, trace: Trace) -> World {
         let mut rng = Rng::new(seed);
         let members = rng.pick(&[1, 1, 2, 3]);
         let faults_end = rng.millis(800, 3_000);
@@ -164,7 +177,9 @@ impl World {
             end: faults_end + rng.millis(1_000, 1_800),
             interval_ms: rng.pick(&[200, 500, 900]),
             fault_interval_ms: rng.pick(&[400, 1_200, 2_500]),
-            keys: rng.pick(&[1, 1, 2, 3]),
+            workload,
+            first_version: 0,
+            keys: 0..rng.pick(&[1, 1, 2, 3]),
             leases: Leases::new(),
             network: Network {
                 lost: if faulty { rng.below(30) } else { 0 },
@@ -190,6 +205,14 @@ impl World {
             trace,
             rng,
         };
+        if workload == Workload::Locks {
+            world.keys = workload::pick_leases(&mut world.rng);
+            world.first_version = workload::pick_version(&mut world.rng);
+            world.interval_ms /= 2;
+            // The liveness checks start only after the recovery from the last fault.
+            world.faults_end += 2 * SECOND;
+            world.end += 7 * SECOND;
+        }
         world.table = world.first_table();
         world.begin(members);
         world
@@ -214,7 +237,8 @@ impl World {
             let table = self.first_table();
             self.begin_member(m, table);
         }
-        for c in 0..self.rng.between(2, 4) as usize {
+        let most = if self.workload == Workload::Locks { 7 } else { 4 };
+        for c in 0..self.rng.between(2, most) as usize {
             let client = self.new_client(c);
             self.clients.push(client);
             let after = self.rng.millis(0, 300);
@@ -233,7 +257,8 @@ impl World {
         let mut table = Table::new(0);
         let settings = NamespaceSettings { ttl_min: lease::TTL_MIN, ..NamespaceSettings::default() };
         let change = Change::Namespace(self.leases.namespace.clone(), Some(settings));
-        let command = Command::Set { version: 0, changes: vec![change] };
+        let command =
+            Command::Set { version: 0, changes: vec![change, Change::ClusterVersion(self.first_version)] };
         let requests = vec![Request { not_after: None, command }];
         table.apply(0, &Batch { term: 0, stamp: Time::ZERO, sweep: 0, requests });
         table
@@ -334,7 +359,8 @@ impl World {
         self.after(50 * MILLI, Event::Check);
         let leader = self.log.get().leader;
         let healthy = self.now > self.disruption.until();
-        for key in 0..self.keys {
+        for key in self.keys.clone() {
+            self.check_done_waiters(leader, key);
             let free = healthy && self.table.is_free(&self.leases.keys[key]);
             let line = match &self.members[leader].leader {
                 Some(leader) if free => leader.line(&self.leases.keys[key]),
@@ -348,6 +374,13 @@ impl World {
                 self.record_check(invariant, checked);
             }
         }
+        let pauses = self.clients.iter().map(|client| client.paused_until);
+        let calm_since = pauses
+            .fold(self.faults_end.max(self.network.slow_until + SECOND), u64::max)
+            .max(self.disruption.until());
+        let checked =
+            self.invariants.no_deadlock.check_overdue(&self.table, &self.leases.keys, self.now, calm_since);
+        self.record_check("no deadlock", checked);
         let checked = self.invariants.on_time.check_overdue(self.now, self.disruption_time());
         self.record_check("expiry is on time", checked);
         for m in 0..self.members.len() {
@@ -363,6 +396,22 @@ impl World {
                 self.record_check("every call ends exactly once", checked);
             }
         }
+    }
+
+    fn check_done_waiters(&mut self, leader: usize, key: usize) {
+        let lease = &self.leases.keys[key];
+        let leader = self.members[leader].leader.as_ref().filter(|_| self.table.done(lease).is_some());
+        let waits =
+            leader.is_some_and(|leader| leader.line(lease).iter().any(|it| it.live && it.slots.is_none()));
+        let checked = self.invariants.liveness.check_overdue(
+            key,
+            WaiterKind::AcquireOfDone,
+            waits.then_some(0),
+            self.now,
+            self.disruption.until(),
+            SERVED_WITHIN,
+        );
+        self.record_check("no waiter outlasts a finished job", checked);
     }
 
     /// Checks that the final table is consistent, and that replaying the log reproduces it.

@@ -5,26 +5,27 @@ use lease::{Command, Ttl};
 use replica::TransferPolicy;
 
 use super::{Event, World};
-use crate::front_end::{NAMES, ReplicaRequest};
+use crate::front_end::{ReplicaRequest, Subject};
 use crate::operator_commands;
 use crate::rng::MILLI;
+use crate::workload::{NAMES, Workload};
 
 impl World {
     pub(crate) fn operator(&mut self) {
         if self.now >= self.faults_end {
             return self.unpin_all();
         }
-        let key = self.rng.index(self.keys);
+        let key = self.rng.within(&self.keys);
         let command = match self.rng.below(10) {
             0..3 => Some(self.pin_of(key)),
             3..5 => Some(self.unpin_of(key)),
             _ => self.revoke_of(key),
         };
-        if let Some(command) = command {
+        if let Some(command) = self.lock_command(key).or(command) {
             let after = if self.rng.one_in(2) { self.rng.millis(0, 5) } else { self.rng.millis(0, 1_500) };
             self.after(after, Event::OperatorCommand { key, command: Box::new(command) });
         }
-        let next = self.rng.millis(100, 1_200);
+        let next = self.rng.millis(100, if self.workload == Workload::Locks { 500 } else { 1_200 });
         self.after(next, Event::Operator);
     }
 
@@ -32,7 +33,7 @@ impl World {
     fn unpin_all(&mut self) {
         let pinned =
             |key: &usize| self.table.get(&self.leases.keys[*key]).is_some_and(|view| !view.pins.is_empty());
-        for key in (0..self.keys).filter(pinned).collect::<Vec<_>>() {
+        for key in self.keys.clone().filter(pinned).collect::<Vec<_>>() {
             let command = self.unpin_of(key);
             self.submit_operator_command(key, command);
         }
@@ -52,10 +53,16 @@ impl World {
             m,
             None,
             self.now,
-            key,
-            None,
+            Subject { keys: vec![key], transferred: None },
             ReplicaRequest::Command(command, named, TransferPolicy::Claim, deadline),
         );
+    }
+
+    fn lock_command(&mut self, key: usize) -> Option<Command> {
+        if self.workload == Workload::Basic {
+            return None;
+        }
+        operator_commands::for_locks(&mut self.rng, &self.table, &self.leases.keys[key], &["h0", "h1"])
     }
 
     fn pin_of(&self, key: usize) -> Command {

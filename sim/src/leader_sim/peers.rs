@@ -41,8 +41,14 @@ impl World {
             return self.schedule_peer_response(from, refused, answer);
         };
         let served = leader.serve(frame);
-        let ServedFrame { answering, takes_out, claims } =
+        let ServedFrame { answering, takes_out, claims, since } =
             served.unwrap_or_else(|error| panic!("cannot decode our own frame: {error}"));
+        if since > self.table.settings().cluster_version {
+            self.record_check(
+                "older members can decode every frame",
+                Err(format!("m{from} sent a frame of cluster version {since}")),
+            );
+        }
         self.members[m].takes_out |= takes_out;
         claims.iter().for_each(|claim| self.note_claim(m, claim));
         self.members[m].serving.push(PendingPeerRequest { from, answering, answer });

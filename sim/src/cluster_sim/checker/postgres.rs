@@ -100,7 +100,11 @@ pub(crate) fn durable(index: u64) {
 
 /// Checks that a change is durable when it is acknowledged, whether or not a failover follows.
 pub(crate) fn answered(answer: &Answer) {
-    let Answer::Decided { outcome, at } = answer else { return };
+    let (outcome, at) = match answer {
+        Answer::Decided { outcome, at } => (outcome, at),
+        Answer::Slot { grant, at, .. } => (&Outcome::Granted(*grant), at),
+        _ => return,
+    };
     check(|_, log| {
         if matches!(outcome, Outcome::Refused(_)) || (at.revision, at.now) <= log.durable {
             return Ok(());
