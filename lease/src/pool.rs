@@ -2,7 +2,13 @@
 //!
 //! The table stores no pools, and no rule depends on them. The leader's queue assigns their slots.
 
+use std::ops::Bound::Included;
+
+use crate::record::Lease;
 use crate::{Claim, GrantView, Key, Name, POOL_SLOTS_MAX, Table};
+
+/// A scan of a pool gives up after this many records for each slot.
+const SCANNED_PER_SLOT: usize = 4;
 
 impl Key {
     /// The key of a slot of the pool with this key. `None` if its name would be too long.
@@ -13,31 +19,52 @@ impl Key {
     /// The pool and the slot number, if this key can be a slot. The inverse of [`Key::pool_slot`].
     pub fn pool(&self) -> Option<(Key, u32)> {
         let (pool, digits) = self.name.as_str().rsplit_once('/')?;
-        let slot = digits.parse().ok().filter(|slot| *slot < POOL_SLOTS_MAX)?;
-        // `gpu/01` and `gpu/+1` are other leases than `gpu/1`.
-        let is_canonical = digits == "0" || !digits.starts_with(['0', '+']);
-        is_canonical.then(|| (Key { namespace: self.namespace.clone(), name: Name::unchecked(pool) }, slot))
+        let slot = slot_number(digits)?;
+        Some((Key { namespace: self.namespace.clone(), name: Name::unchecked(pool) }, slot))
     }
+}
+
+fn slot_number(digits: &str) -> Option<u32> {
+    // `gpu/01` and `gpu/+1` are other leases than `gpu/1`.
+    let is_canonical = digits == "0" || !digits.starts_with(['0', '+']);
+    digits.parse().ok().filter(|slot| is_canonical && *slot < POOL_SLOTS_MAX)
 }
 
 impl Table {
     /// The slot that the claim's holder and instance have among the first `slots` slots of the pool
     /// `claim.key`. If they have several, a confirmed one takes precedence.
     pub fn held_pool_slot(&self, claim: &Claim, slots: u32) -> Option<(u32, GrantView)> {
-        let held = (0..slots).filter_map(|slot| {
-            let lease = self.lease(self.slot(&claim.key.pool_slot(slot)?)?);
-            let is_own =
-                lease.grant.as_ref()?.instance == claim.instance && lease.holder() == claim.holder.as_str();
-            if is_own { Some((slot, lease.grant_view()?)) } else { None }
-        });
-        held.min_by_key(|(_, grant)| !grant.confirmed)
+        let prefix = format!("{}/", claim.key.name);
+        let own_slot = |lease: &Lease| {
+            if lease.grant.as_ref()?.instance != claim.instance || lease.holder() != claim.holder.as_str() {
+                return None;
+            }
+            slot_number(&lease.name()[prefix.len()..]).filter(|slot| *slot < slots).zip(lease.grant_view())
+        };
+        // A new leader calls this for every waiter, and a scan is much faster than a lookup of each
+        // slot. But any number of other leases can share the prefix, so the scan has a limit.
+        let records = self.spaces.find(&claim.key.namespace)?.names.from(Included(&prefix), &self.slab);
+        let mut leases = records
+            .map(|record| self.lease(record))
+            .take_while(|lease| lease.name().starts_with(&prefix))
+            .fuse();
+        let mut held: Vec<_> =
+            leases.by_ref().take(SCANNED_PER_SLOT * slots as usize).filter_map(own_slot).collect();
+        if leases.next().is_some() {
+            held = (0..slots)
+                .filter_map(|slot| own_slot(self.lease(self.slot(&claim.key.pool_slot(slot)?)?)))
+                .collect();
+        }
+        held.into_iter().min_by_key(|(slot, grant)| (!grant.confirmed, *slot))
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{NAME_BYTES_MAX, Namespace};
+    use crate::{
+        Batch, Command, Holder, Instance, NAME_BYTES_MAX, Namespace, Request, Seq, TTL_DEFAULT, Time,
+    };
 
     fn key(name: &str) -> Key {
         Key { namespace: Namespace::parse("n").unwrap(), name: Name::parse(name).unwrap() }
@@ -50,6 +77,31 @@ mod tests {
         }
         for name in ["1", "a/", "a/00", "a/01", "a/+1", "a/-1", "a/1024", "a/1/writer", "a/99999999999"] {
             assert_eq!(key(name).pool(), None, "{name}");
+        }
+    }
+
+    #[test]
+    fn held_slot_is_found_among_any_number_of_other_leases() {
+        let claim = |name: &str, instance| Claim {
+            key: key(name),
+            holder: Holder::parse("h").unwrap(),
+            instance: Instance(instance),
+            seq: Seq(1),
+            ttl: TTL_DEFAULT,
+            value: None,
+        };
+        for others in 0..20 {
+            let claims = (0..others).map(|n| claim(&format!("a/0/{n}"), 1)).chain([
+                claim("a/1", 2),
+                claim("a/2", 1),
+                claim("b/0", 1),
+            ]);
+            let requests =
+                claims.map(|claim| Request { not_after: None, command: Command::Claim(claim) }).collect();
+            let mut table = Table::new(0);
+            table.apply(1, &Batch { term: 1, stamp: Time::ZERO, sweep: 0, requests });
+            let found = [2, 3].map(|slots| table.held_pool_slot(&claim("a", 1), slots).map(|(slot, _)| slot));
+            assert_eq!(found, [None, Some(2)], "{others} other leases");
         }
     }
 
