@@ -164,6 +164,9 @@ const PROCESS: &[Metric] = &[
     Gauge.of("tenure_build_info", "Always 1. The label is the program's version.", |_| {
         vec![Series::new(true).label("version", VERSION)]
     }),
+    Gauge.of("tenure_cluster_version", "The cluster version, as far as this member knows.", |it| {
+        one(u64::from(it.cluster_version))
+    }),
     Counter.of("process_cpu_seconds_total", "CPU time that the process has used.", |it| {
         optional(it.process.cpu)
     }),
