@@ -1,11 +1,11 @@
-// The dialogs that confirm a revoke, a transfer, a pin and an unpin.
+// The dialogs that confirm a revoke, the end of a cooldown, a transfer, a pin and an unpin.
 //
 // A dialog acts on the grant that the user saw when it opened. If the lease has changed hands
 // since, the member refuses that grant's token, and the new holder is not affected.
 
 /** @import { Api, Fields } from "./api.js" */
 /** @import { Child } from "./dom.js" */
-/** @import { Held, LeaseKey } from "./types.js" */
+/** @import { End, Held, LeaseKey } from "./types.js" */
 import { hasCode } from "./api.js";
 import { html, render } from "./dom.js";
 import { errorMessage } from "./format.js";
@@ -47,6 +47,21 @@ export function revoke(held) {
     path: "v1/revoke",
     fields: () => ({ token: held.token, why: why.value || undefined, now: now.checked }),
     outcome: "The grant was revoked.",
+  };
+}
+
+/**
+ * @param {End} end The grant that the cooldown followed.
+ * @returns {Action}
+ */
+export function endCooldown({ token, holder, why }) {
+  const risk = why === "released" ? " has finished, and its job may run again." : " may still act.";
+  return {
+    verb: "Free",
+    content: [html("p", {}, "Any client can then claim the lease. ", userText(holder), risk)],
+    path: "v1/revoke",
+    fields: () => ({ token, now: true }),
+    outcome: "The cooldown has ended.",
   };
 }
 

@@ -41,6 +41,14 @@ export function timeOfDay(time) {
   return new Date(time).toLocaleTimeString("en-GB");
 }
 
+/**
+ * The local date and time, to the minute.
+ * @param {number} time Milliseconds since 1970.
+ */
+export function dateAndTime(time) {
+  return new Date(time).toLocaleString("en-GB", { dateStyle: "medium", timeStyle: "short" });
+}
+
 /** @param {unknown} error */
 export function errorMessage(error) {
   return error instanceof Error ? error.message : String(error);

@@ -2,30 +2,29 @@
 
 /** @import { Action } from "./actions.js" */
 /** @import { Context, Ends, Held, Lease, LeaseKey, Queue, View } from "./types.js" */
-import { confirmAction, pin, revoke, transfer, unpin } from "./actions.js";
+import { confirmAction, endCooldown, pin, revoke, transfer, unpin } from "./actions.js";
 import { html, render } from "./dom.js";
-import { count, duration, timeOfDay } from "./format.js";
+import { count, dateAndTime, duration } from "./format.js";
 import { historyTable } from "./history.js";
 import { staleWarning, stateBadges, timeLeft } from "./state.js";
 import { badge, button, card, definitions, heading, note, table, userText } from "./widgets.js";
 
 const HISTORY_ENDS = 100;
-const DAY_MS = 86_400_000;
 /** The roles that are offered actions. The member checks each call itself. */
 const ADMIN_ROLES = ["operator", "app-admin"];
 const NO_ANSWER = "Not available: the leader did not provide it.";
 
 /**
- * Grants store no start time. For an old grant, the leader knows only a lower bound.
+ * A grant from below cluster version 3 has no start time. The leader may know a lower bound.
  * @param {Held} held
- * @param {Queue["grant"]} age
+ * @param {Queue["grant"]} estimate
  */
-function heldFor(held, age) {
-  if (age?.token !== held.token) return "unknown";
+function ageFacts({ token, held_for_ms }, estimate) {
+  const age = held_for_ms === undefined ? estimate : { token, held_for_ms, exact: true };
+  if (age?.token !== token) return { "Held for": "unknown" };
   const time = duration(age.held_for_ms);
-  if (!age.exact) return `at least ${time}`;
-  if (age.held_for_ms >= DAY_MS) return time;
-  return `${time}, since about ${timeOfDay(Date.now() - age.held_for_ms)}`;
+  if (!age.exact) return { "Held for": `at least ${time}` };
+  return { "Held for": time, "Held since": `about ${dateAndTime(Date.now() - age.held_for_ms)}` };
 }
 
 /**
@@ -39,7 +38,7 @@ function grantCard(lease, queue) {
     definitions("facts", {
       State: html("span", { role: "status" }, stateBadges(lease)),
       Holder: held && userText(held.holder),
-      "Held for": held && heldFor(held, queue?.grant),
+      ...(held && ageFacts(held, queue?.grant)),
       "Time left": held && timeLeft(held),
       Namespace: userText(lease.namespace),
       Token: held?.token,
@@ -137,7 +136,7 @@ export function leaseView({ api, identity, restart }, key) {
         ]);
     if (signal.aborted) return;
 
-    const { held } = lease;
+    const { held, cooldown, last_end } = lease;
     const waiters = queue?.waiters.map(({ holder }) => holder) ?? [];
     if (mayAct) {
       render(
@@ -145,6 +144,7 @@ export function leaseView({ api, identity, restart }, key) {
         button("Pin", () => offer(pin(pinOwner))),
         button("Transfer", held !== undefined && (() => offer(transfer(held, waiters)))),
         button("Revoke", held !== undefined && (() => offer(revoke(held)))),
+        cooldown && last_end && button("End cooldown", () => offer(endCooldown(last_end))),
       );
     }
     render(

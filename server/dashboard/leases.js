@@ -208,6 +208,10 @@ export class LeaseList {
         cell: ({ held }) => held && userText(held.holder),
       }),
       { title: "State", cell: stateBadges },
+      this.#sortable("age", {
+        title: "Held for",
+        cell: ({ held }) => held?.held_for_ms !== undefined && duration(held.held_for_ms),
+      }),
       this.#sortable("left", { title: "Time left", cell: ({ held }) => held && timeLeft(held) }),
       this.#sortable("ttl", {
         title: "TTL",

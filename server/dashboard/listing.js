@@ -14,6 +14,7 @@ export const BATCH_LEASES = 1000;
 /** @type {Record<string, (lease: Lease) => string | number | bigint>} */
 const SORT_KEYS = {
   holder: ({ held }) => held?.holder ?? "",
+  age: ({ held }) => held?.held_for_ms ?? (held ? Infinity : -1),
   left: ({ held }) => held?.remaining_ms ?? Infinity,
   ttl: ({ held }) => held?.ttl_ms ?? Infinity,
   token: ({ held }) => BigInt(held?.token ?? 0),

@@ -47,6 +47,7 @@ export interface Held {
   holder: string;
   token: string;
   ttl_ms: number;
+  held_for_ms?: number;
   remaining_ms: number;
   confirmed: boolean;
   ending?: string;
@@ -62,6 +63,7 @@ export interface Stale {
 export interface Lease extends LeaseKey {
   held?: Held;
   cooldown?: { admitted?: string; remaining_ms: number };
+  last_end?: End;
   pins?: { entity: string; why: string }[];
   stale?: Stale;
 }

@@ -47,6 +47,15 @@ describe("actions", () => {
     assert.equal((await member.lease("revoked")).held.ending, "maintenance");
   });
 
+  it("ends a cooldown", async () => {
+    const grant = await member.claim("nightly", "alice");
+    await member.call("/v1/release", { ...grant, cooldown_ms: 3_600_000 });
+    const page = await open(member, "lease?name=nightly");
+    await click(page, "End cooldown");
+    await click(page.getByRole("dialog"), "Free");
+    await shows(fact(page, "State"), ["free"]);
+  });
+
   it("spares a holder that took over while the dialog was open", async () => {
     const { grant, page, dialog } = await begin("raced", "Revoke");
     await member.call("/v1/release", grant);

@@ -180,7 +180,8 @@ describe("leases", () => {
     await shows(names(page), ["outage/1", "outage/2"]);
     await shows(page.getByRole("alert"), [""]);
     await stream;
+    await shows(column(card(page, "Current leases"), "Held for"), /\d m?s/);
     await page.getByRole("link", { name: "outage/1" }).click();
-    await shows(fact(page, "Held for"), /\d/);
+    await shows(fact(page, "Held since"), /^about .*\d\d:\d\d/);
   });
 });
