@@ -6,7 +6,10 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use server::{FOLDER_DEFAULT, Host, Init as InitParams, InitError, MemberFolder, MemberKind, Renew};
+use server::{
+    FOLDER_DEFAULT, Host, Init as InitParams, InitError, MemberFolder, MemberKind, Renew, SYSTEM_FOLDER,
+    SystemInstaller,
+};
 
 use crate::connect::host;
 use crate::exit::{Exit, Failure};
@@ -17,6 +20,8 @@ use crate::shell::{quoted_path, source_path};
 
 /// The default of `--operator`.
 const OPERATOR_DEFAULT: &str = "admin";
+
+const START_SERVICE: &str = "systemctl enable --now tenure";
 
 /// The default of `--listen` when no `--host` is given.
 const LOOPBACK: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), api::PORT_DEFAULT);
@@ -69,6 +74,14 @@ pub(crate) struct Init {
     /// With --renew: the member's current node/server.crt [default: the one in --from].
     #[arg(long, requires = "renew", value_name = "CERT")]
     old: Option<PathBuf>,
+    /// Set up this machine's systemd service: the configuration and certificates in /etc/tenure, and
+    /// the data in /var/lib/tenure. Needs root.
+    #[arg(long, conflicts_with_all = ["folder", "from"])]
+    system: bool,
+    /// With --system: install this member's folder from `tenure init`, instead of creating a cluster.
+    #[arg(long, value_name = "DIR", requires = "system",
+          conflicts_with_all = ["folder", "from", "hosts", "listen", "voters", "store", "operator"])]
+    install: Option<PathBuf>,
 }
 
 pub(crate) fn init(args: &Init) -> Result<Exit, Failure> {
@@ -86,20 +99,39 @@ pub(crate) fn init(args: &Init) -> Result<Exit, Failure> {
         (Some(_), None, None) => Err(Failure::usage(
             "--from also needs --node N or --operator NAME, to say which certificate to create",
         )),
-        (None, _, name) => {
-            let operator = name.as_deref().unwrap_or(OPERATOR_DEFAULT);
-            if let Some(store) = &args.store {
-                let made = args.params(None).cluster_in_database(operator, &store_url(store)?)?;
-                return cluster(&made, "the settings for all servers");
-            }
-            let voters = args.voters.clone().map_or_else(BTreeMap::new, |voters| voters.0);
-            let made = args.params(None).cluster(operator, voters)?;
-            cluster(&made, &format!("member {}", made.member))
+        (None, ..) if args.system => system(args),
+        (None, ..) => {
+            let made = args.create_cluster(args.folder(None))?;
+            let serve = format!("tenure serve --config {}", quoted_path(&made.folder.join("tenure.toml")));
+            cluster(args, &made, &serve)
         }
     }
 }
 
+fn system(args: &Init) -> Result<Exit, Failure> {
+    let installer = SystemInstaller::new()?;
+    if let Some(folder) = &args.install {
+        installer.install(folder)?;
+        say(format!("installed {} in {SYSTEM_FOLDER}. Start the member with:", folder.display()));
+        write_out(format!("  {START_SERVICE}\n").as_bytes())?;
+        return Ok(Exit::Done);
+    }
+    let staging = tempfile::tempdir().map_err(|error| InitError::Io { path: std::env::temp_dir(), error })?;
+    let made = args.create_cluster(staging.path().join(FOLDER_DEFAULT))?;
+    installer.install(&made.folder)?;
+    cluster(args, &MemberFolder { folder: SYSTEM_FOLDER.into(), ..made }, START_SERVICE)
+}
+
 impl Init {
+    fn create_cluster(&self, folder: PathBuf) -> Result<MemberFolder, Failure> {
+        let params = InitParams { folder, ..self.params(None) };
+        let operator = self.operator.as_deref().unwrap_or(OPERATOR_DEFAULT);
+        if let Some(store) = &self.store {
+            return Ok(params.cluster_in_database(operator, &store_url(store)?)?);
+        }
+        Ok(params.cluster(operator, self.voters.clone().map_or_else(BTreeMap::new, |voters| voters.0))?)
+    }
+
     fn folder(&self, of: Option<String>) -> PathBuf {
         let default = || match of {
             None => FOLDER_DEFAULT.into(),
@@ -128,7 +160,13 @@ fn hosts_default() -> Vec<Host> {
     hosts
 }
 
-fn cluster(made: &MemberFolder, contents: &str) -> Result<Exit, Failure> {
+/// Prints the next steps for a new cluster. `start` is the command that starts its first member.
+fn cluster(args: &Init, made: &MemberFolder, start: &str) -> Result<Exit, Failure> {
+    let contents = if args.store.is_some() {
+        "the settings for all servers".to_owned()
+    } else {
+        format!("member {}", made.member)
+    };
     let folder = made.folder.display();
     say(format!(
         "created {folder}: cluster {:032x}, {contents}, and an operator's token and certificate. The \
@@ -142,11 +180,14 @@ fn cluster(made: &MemberFolder, contents: &str) -> Result<Exit, Failure> {
             say(format!("  tenure init --node {id} --from {} --host HOST", quoted_path(&made.folder)));
         }
     }
-    say("Now run these commands, the last two in another terminal:");
+    say(if args.system {
+        "Now run these commands as root:"
+    } else {
+        "Now run these commands, the last two in another terminal:"
+    });
     write_out(
         format!(
-            "  tenure serve --config {}\n  . {}\n  tenure claim db/primary --holder me\n",
-            quoted_path(&made.folder.join("tenure.toml")),
+            "  {start}\n  . {}\n  tenure claim db/primary --holder me\n",
             source_path(&made.folder.join("operator.env"))
         )
         .as_bytes(),

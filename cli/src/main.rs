@@ -19,6 +19,7 @@
 //!   claim_args, destination    flags of claim and acquire; flags of restore and recover
 //!   output, shell              tables, plain text and JSON; paths in suggested commands
 //!   exit, signals              exit codes and errors; SIGINT and SIGTERM
+//!   process_one                signals and orphans in a container
 //!   wait_notice, still_held    messages during a wait, and after its timeout
 //!   unknown_outcome            how to retry a claim that may have succeeded
 //! ```
@@ -38,6 +39,7 @@ mod credentials;
 mod destination;
 mod dev_cluster;
 mod docs;
+mod doctor;
 mod exit;
 mod init;
 mod invite;
@@ -49,6 +51,7 @@ mod members;
 mod namespace;
 mod output;
 mod parse;
+mod process_one;
 mod read_commands;
 mod recover;
 mod report;
@@ -108,6 +111,7 @@ enum Command {
     List(read_commands::List),
     Count(read_commands::Count),
     Status(status::Status),
+    Doctor(doctor::Doctor),
     Members(members::Members),
     Token(token::Token),
     Namespace(namespace::Namespace),
@@ -131,6 +135,9 @@ fn main() -> ExitCode {
     let args: Vec<OsString> = std::env::args_os().collect();
     if let Some(code) = run::run_internal(&args) {
         return code;
+    }
+    if std::process::id() == 1 {
+        return end(process_one::supervise(&args), false);
     }
     signals::unblock();
     let wants_json = usage::wants_json(&args);
@@ -181,6 +188,7 @@ impl Command {
             Command::List(args) => read_commands::list(args),
             Command::Count(args) => read_commands::count(args),
             Command::Status(args) => status::status(args),
+            Command::Doctor(args) => doctor::doctor(args),
             Command::Members(args) => members::members(args),
             Command::Token(args) => token::token(args),
             Command::Namespace(args) => namespace::namespace(args),

@@ -7,7 +7,7 @@ use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use tokio::sync::Notify;
 
 /// File descriptors reserved for the log, snapshots, peers and the process itself.
-const RESERVED_FILES: usize = 256;
+pub(crate) const RESERVED_FILES: usize = 256;
 
 /// Counts permits up to a limit.
 pub(crate) struct ConcurrencyLimit {

@@ -9,6 +9,7 @@
 //! | module | purpose |
 //! |---|---|
 //! | `process`, `run` | signals and reloads; startup and shutdown |
+//! | `systemd`, `diagnostics` | notifications for systemd; measurements for `tenure doctor` |
 //! | `store` | starts the replica on Raft or on PostgreSQL |
 //! | `leaseholders` | starts the projection of the leases into a SQL table |
 //! | `config`, `data` | validate the settings and the data folder |
@@ -44,6 +45,7 @@ mod clock;
 mod config;
 mod credentials;
 mod data;
+mod diagnostics;
 mod error;
 mod failpoints;
 mod files;
@@ -70,6 +72,7 @@ mod run;
 mod service;
 mod spelling;
 mod store;
+mod systemd;
 mod tls;
 mod welcome;
 
@@ -78,14 +81,16 @@ pub use config::{
     Origin, Setting, Throttle, check_file, misspelt_env, parse_voters, print_config, print_set,
 };
 pub use data::DataError;
+pub use diagnostics::{CertificateState, Diagnostics, PeerState, Reachability};
 pub use error::{DatabaseError, ExitKind, ServeError};
 pub use identity::{InvalidBearer, Secret};
 pub use init::{
-    FOLDER_DEFAULT, Host, Init, InitError, InvalidHost, MemberFolder, MemberKind, Renew, add_authorities,
-    init_operator, retire_authorities, shell_quoted, switch_authorities,
+    FOLDER_DEFAULT, Host, Init, InitError, InvalidHost, MemberFolder, MemberKind, Renew, SYSTEM_FOLDER,
+    SystemInstaller, add_authorities, init_operator, retire_authorities, shell_quoted, switch_authorities,
 };
 pub use join::{InvalidToken, Join, JoinError, JoinOutcome, JoinToken, join, wall_seconds};
 pub use process::serve;
+pub use protocols::listen::LISTEN_BACKLOG;
 pub use protocols::openapi_json;
 pub use replica::{Backup, BackupError, RestoreSummary};
 pub use restore::{

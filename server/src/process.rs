@@ -9,6 +9,7 @@ use crate::error::ServeError;
 use crate::log::{self, SetLevel};
 use crate::replica_thread::EXIT_BROKEN;
 use crate::run::Server;
+use crate::systemd::Notifier;
 use crate::welcome::{self, Curl};
 
 /// Serves until SIGTERM or SIGINT, then notifies all clients, closes the log and returns. The
@@ -21,17 +22,22 @@ use crate::welcome::{self, Curl};
 pub fn serve(config: Config) -> Result<(), ServeError> {
     let set_level = log::start(config.log_level, config.log_format);
     exit_on_replica_panic();
+    let (notifier, watchdog) = (Notifier::from_env(), Notifier::from_env());
     let server = Server::start(&config)?;
     let runtime = server.runtime();
     let signals = || Ok((StopSignals::new()?, signal(SignalKind::hangup())?));
     let no_signals = |error| ServeError::System { what: "listening for signals", error };
     let (mut stop, hangup) = runtime.block_on(async { signals() }).map_err(no_signals)?;
     welcome::announce(&config, server.address());
+    notifier.send("READY=1");
+    let service = server.service();
+    runtime.spawn(async move { watchdog.reset_watchdog(|| service.ping_driver()).await });
     if config.dev {
         let curl = Curl::of(&config, server.address());
         runtime.spawn(welcome::introduce(curl, server.service()));
     }
     runtime.block_on(until_stop(&mut stop, hangup, config, set_level, &server));
+    notifier.send("STOPPING=1");
     runtime.spawn(async move {
         let name = stop.next().await;
         eprintln!("tenure: {name} again: exiting immediately");

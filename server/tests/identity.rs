@@ -48,6 +48,7 @@ fn cases() -> Vec<Case> {
         cluster("members", ("GET /depengine", None), None),
         cluster("members", ("GET /metrics", None), None),
         cluster("members", ("GET /v1/status", None), None),
+        cluster("members", ("GET /v1/diagnostics", None), None),
         cluster("count", ("GET /v1/usage", None), None),
         cluster("list-all", ("GET /leases", None), None),
         cluster("change", (REVOKE, None), None),

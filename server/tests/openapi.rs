@@ -47,6 +47,7 @@ fn every_route_is_described_and_every_reference_resolves() {
         "get /v1/check",
         "post /v1/claim",
         "get /v1/count",
+        "get /v1/diagnostics",
         "post /v1/extend",
         "get /v1/hello",
         "get /v1/history",

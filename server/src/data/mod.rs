@@ -153,7 +153,7 @@ fn make_private(folder: &Path) -> Result<(), DataError> {
 }
 
 /// The sorted entries of a folder, without `lost+found`.
-fn names_in(root: &Path) -> Result<Vec<String>, DataError> {
+pub(crate) fn names_in(root: &Path) -> Result<Vec<String>, DataError> {
     let unreadable = |error| DataError::io("reading", root, error);
     if !root.is_dir() {
         return Err(DataError::NoFolder { path: root.to_owned() });

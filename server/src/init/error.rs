@@ -42,6 +42,32 @@ pub enum InitError {
         /// The folder of the existing cluster.
         folder: PathBuf,
     },
+    /// `--system` was given by another user than root.
+    #[error("--system writes to /etc/tenure and /var/lib/tenure: run the command as root")]
+    NotRoot,
+    /// The service's account does not exist.
+    #[error(
+        "the user tenure does not exist: install the Debian package, or run `useradd --system \
+         --user-group tenure`"
+    )]
+    NoServiceUser,
+    /// The system's locations contain another installation, or a part of one.
+    #[error(
+        "{path} is from an earlier setup, so nothing was installed: start that member with `systemctl \
+         start tenure`, or move the contents of /etc/tenure and /var/lib/tenure away"
+    )]
+    SystemInUse {
+        /// The file or folder.
+        path: PathBuf,
+    },
+    /// A part of the folder given to `--install` cannot be used.
+    #[error("{path} cannot be installed: {cause}")]
+    NotInstallable {
+        /// The file or folder.
+        path: PathBuf,
+        /// The reason, with the remedy.
+        cause: String,
+    },
     /// No host was given for the member.
     #[error("the member needs a host name or address for its clients: give --host")]
     NoHost,
@@ -182,6 +208,7 @@ impl InitError {
     pub fn exit_kind(&self) -> ExitKind {
         match self {
             InitError::NotEmpty { .. }
+            | InitError::SystemInUse { .. }
             | InitError::RotationInProgress { .. }
             | InitError::NoRotation { .. }
             | InitError::NotSwitched { .. }

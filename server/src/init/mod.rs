@@ -30,6 +30,7 @@ mod folder;
 mod host;
 mod renew;
 mod rotation;
+mod system;
 mod templates;
 #[cfg(test)]
 mod tests;
@@ -46,6 +47,7 @@ pub(crate) use folder::StagedFolder;
 pub use host::{Host, InvalidHost};
 pub use renew::Renew;
 pub use rotation::{add_authorities, retire_authorities, switch_authorities};
+pub use system::{SYSTEM_FOLDER, SystemInstaller};
 pub use templates::shell_quoted;
 
 use crate::config::{PEER_LISTEN_DEFAULT, parse_voters};

@@ -13,6 +13,7 @@
 //! Each file is replaced atomically. Repeating an interrupted command resumes it.
 
 use std::fs;
+use std::os::unix::fs::{MetadataExt, chown};
 use std::path::{Path, PathBuf};
 
 use input::pem;
@@ -145,7 +146,15 @@ fn wrong(path: &Path, cause: impl ToString) -> InitError {
 
 /// Replaces a file atomically, with mode 0600.
 fn replace(path: &Path, text: &str) -> Result<(), InitError> {
-    files::replace(path, text).map_err(|error| InitError::Io { path: path.to_owned(), error })
+    let replace = || {
+        // A system service reads the certificates through their group, so that access must remain.
+        let shared = fs::metadata(path).ok().filter(|old| old.mode() & 0o077 == 0o040);
+        files::replace(path, text)?;
+        let Some(old) = shared else { return Ok(()) };
+        chown(path, None, Some(old.gid()))?;
+        fs::set_permissions(path, old.permissions())
+    };
+    replace().map_err(|error| InitError::Io { path: path.to_owned(), error })
 }
 
 #[cfg(test)]

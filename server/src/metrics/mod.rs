@@ -21,6 +21,7 @@ mod resources;
 mod sample;
 #[cfg(test)]
 mod tests;
+mod versions;
 
 pub(crate) use encode::encode;
 pub(crate) use leadership::LeadershipTracker;
@@ -28,5 +29,5 @@ pub(crate) use overview::{QueryError, overview};
 pub(crate) use process::{Process, open_files};
 pub(crate) use report::SelfReport;
 pub(crate) use requests::RequestMetrics;
-pub(crate) use resources::{DiskProbe, Resources};
+pub(crate) use resources::{DiskProbe, Resources, file_system_usage};
 pub(crate) use sample::{Sample, Store, token_expiries};

@@ -7,6 +7,7 @@ use replica::metrics::BUCKET_BOUNDS;
 
 use super::report::{DAY_SECONDS, SelfReport, first_token_expiry, reason, time_left};
 use super::sample::Sample;
+use super::versions::{Program, unfinished_upgrade};
 
 /// A member is reported if it lags by more entries. A busy leader writes as many in about 4 s.
 const LAG_MAX: u64 = 1_000;
@@ -37,10 +38,12 @@ pub(crate) fn overview(own: &Sample, mut entries: Vec<Entry>) -> ClusterStatus {
         Some((id, report)) => (Some(id), Some(report.clone())),
         None => (own.status.leader, None),
     };
+    let programs: Vec<_> = entries.iter().map(|(view, result)| (view.id, program(result))).collect();
+    let upgrade = unfinished_upgrade(&programs, own.status.serving.then_some(own.cluster_version));
     let members: Vec<_> =
         entries.into_iter().map(|entry| member(entry, leader, leader_report.as_ref())).collect();
     let reasons: Vec<_> =
-        [no_leader(own, leader), unhealthy(&members), token(own)].into_iter().flatten().collect();
+        [no_leader(own, leader), unhealthy(&members), token(own), upgrade].into_iter().flatten().collect();
     ClusterStatus {
         cluster: format!("{:032x}", own.cluster),
         store: own.store.as_str().to_owned(),
@@ -64,7 +67,7 @@ fn member((view, result): Entry, leader: Option<u64>, leader_report: Option<&Mem
         (result, _) => result,
     };
     let (report, mut reasons) = match result {
-        Ok(SelfReport { report, reasons }) => (Some(report), reasons),
+        Ok(SelfReport { report, reasons, .. }) => (Some(report), reasons),
         Err(error @ QueryError::Unsupported) => {
             (None, vec![reason(Severity::Unknown, "old_version", error.to_string())])
         }
@@ -98,6 +101,14 @@ fn member((view, result): Entry, leader: Option<u64>, leader_report: Option<&Mem
         health: worst(&reasons),
         reasons,
         report,
+    }
+}
+
+fn program(result: &Result<SelfReport, QueryError>) -> Option<Program> {
+    match result {
+        Ok(own) => Some(Program { supports: own.supports, version: Some(own.report.version.clone()) }),
+        Err(QueryError::Unsupported) => Some(Program::default()),
+        Err(QueryError::Unreachable(_)) => None,
     }
 }
 

@@ -22,6 +22,8 @@ const CONNECTIONS_PERCENT_MAX: u64 = 90;
 pub(crate) struct SelfReport {
     pub(super) report: MemberReport,
     pub(super) reasons: Vec<HealthReason>,
+    /// The highest cluster version that the member supports. Absent below version 3.
+    pub(super) supports: Option<u32>,
 }
 
 impl SelfReport {
@@ -33,7 +35,11 @@ impl SelfReport {
             reason(severity, problem.code.as_str(), problem.message)
         });
         let reasons = [readiness, disk(sample), connections(sample), certificate(sample), audit(sample)];
-        SelfReport { report: figures(sample), reasons: reasons.into_iter().flatten().collect() }
+        SelfReport {
+            report: figures(sample),
+            reasons: reasons.into_iter().flatten().collect(),
+            supports: Some(lease::CLUSTER_VERSION_KNOWN),
+        }
     }
 }
 

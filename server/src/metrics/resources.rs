@@ -17,12 +17,19 @@ pub(crate) struct Resources {
     /// `None` if the log is in PostgreSQL.
     pub(crate) disk: Option<DiskProbe>,
     pub(crate) connections: Arc<ConcurrencyLimit>,
+    /// `limits.connections`. The limit in effect is lower if too few files can be opened.
+    pub(crate) connections_configured: usize,
     pub(crate) certificates: Vec<Arc<dyn Reload>>,
 }
 
 impl Default for Resources {
     fn default() -> Resources {
-        Resources { disk: None, connections: ConcurrencyLimit::new(0), certificates: Vec::new() }
+        Resources {
+            disk: None,
+            connections: ConcurrencyLimit::new(0),
+            connections_configured: 0,
+            certificates: Vec::new(),
+        }
     }
 }
 
@@ -58,12 +65,20 @@ impl DiskProbe {
 }
 
 fn measure(log: &Path, snapshots: &Path) -> Option<DiskUsage> {
-    let system = nix::sys::statvfs::statvfs(log).ok()?;
+    Some(DiskUsage {
+        log_bytes: folder_bytes(log)?,
+        snapshot_bytes: folder_bytes(snapshots)?,
+        ..file_system_usage(log)?
+    })
+}
+
+/// The size and the free space of the file system that contains `path`.
+pub(crate) fn file_system_usage(path: &Path) -> Option<DiskUsage> {
+    let system = nix::sys::statvfs::statvfs(path).ok()?;
     Some(DiskUsage {
         free_bytes: system.blocks_available().saturating_mul(system.fragment_size()),
         size_bytes: system.blocks().saturating_mul(system.fragment_size()),
-        log_bytes: folder_bytes(log)?,
-        snapshot_bytes: folder_bytes(snapshots)?,
+        ..DiskUsage::default()
     })
 }
 

@@ -19,6 +19,8 @@ pub(super) const VERSION: &str = env!("CARGO_PKG_VERSION");
 pub(crate) struct Sample {
     pub(crate) cluster: u128,
     pub(crate) store: Store,
+    /// The cluster version in the applied state.
+    pub(crate) cluster_version: u32,
     /// The time of the reading, in Unix seconds.
     pub(crate) now: i64,
     pub(crate) uptime: Duration,

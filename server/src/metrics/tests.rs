@@ -25,6 +25,7 @@ fn sample() -> Sample {
     Sample {
         cluster: 7,
         store: Store::Raft,
+        cluster_version: lease::CLUSTER_VERSION_KNOWN,
         now: 0,
         uptime: Duration::ZERO,
         status: Status {

@@ -26,7 +26,7 @@ use crate::log::LogLimiter;
 use crate::tls::Leaf;
 
 /// The listen backlog. A backlog of 128 overflows when 15,000 clients connect at once.
-const BACKLOG: u32 = 4_096;
+pub const LISTEN_BACKLOG: u32 = 4_096;
 /// Timeout for a request head, which also limits the idle time between requests.
 const HEAD_WITHIN: Duration = Duration::from_secs(10);
 /// The largest request head.
@@ -50,7 +50,7 @@ pub(crate) fn bind(address: SocketAddr) -> std::io::Result<TcpListener> {
     // A restart must not wait for old connections to leave `TIME_WAIT`.
     socket.set_reuseaddr(true)?;
     socket.bind(address)?;
-    socket.listen(BACKLOG)
+    socket.listen(LISTEN_BACKLOG)
 }
 
 /// Accepts connections until `stop` becomes true. Each connection runs in its own task.

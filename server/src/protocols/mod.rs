@@ -82,6 +82,7 @@ pub(crate) fn router(protocols: RouterState, names: origin::AllowedHosts) -> Rou
         .route("/v1/queue", get(inspect::queue))
         .route("/v1/whoami", get(inspect::whoami))
         .route("/v1/status", get(status::status))
+        .route("/v1/diagnostics", get(status::diagnostics))
         .route("/v1/wait", get(http::wait))
         .route("/v1/members", get(members::list).post(members::change))
         .route("/v1/upgrade", post(members::upgrade))

@@ -34,7 +34,7 @@ use super::{backup, health, hello, http, inspect, introspection, members, sessio
         tokens::list, tokens::change, tokens::namespaces, tokens::change_namespace,
         session::session, health::healthz, health::readyz, introspection::depengine, introspection::leases,
         introspection::revoke, introspection::metrics, status::status, inspect::queue, inspect::usage,
-        inspect::whoami, openapi,
+        inspect::whoami, status::diagnostics, openapi,
     ),
     components(schemas(ClientFrame, ServerFrame)),
     tags(

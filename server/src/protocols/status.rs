@@ -1,4 +1,6 @@
-//! The HTTP handler for the cluster's overview, and this member's answers to the other members.
+//! The HTTP handlers for the overview and the diagnostics, and this member's answers to the other members.
+
+use std::sync::Arc;
 
 use api::ClusterStatus;
 use axum::extract::State;
@@ -9,10 +11,12 @@ use super::RouterState;
 use super::authentication::RequestContext;
 use super::health::why_not;
 use super::reply::{json_or_problem, problem};
+use crate::diagnostics::Diagnostics;
 use crate::identity::{Operation, Scope};
 use crate::metrics::{Sample, SelfReport};
 use crate::peers::Query;
 use crate::service::PeerQuery;
+use crate::tls::wall_seconds;
 
 /// Get the health and the figures of all members.
 ///
@@ -32,10 +36,38 @@ pub(super) async fn status(State(protocols): State<RouterState>, context: Reques
     json_or_problem(context.service.overview(&sample, &report).await)
 }
 
+/// Get the measurements of this member's machine.
+///
+/// `tenure doctor` evaluates them. The member tests its connections to and from all other members,
+/// which takes up to two seconds. This needs no leader.
+#[utoipa::path(
+    get, path = "/v1/diagnostics", tag = "member",
+    responses(
+        (status = 200, description = "The measurements", body = Diagnostics),
+    )
+)]
+pub(super) async fn diagnostics(context: RequestContext) -> Response {
+    match context.service.permit(&context.caller, Operation::Members, Scope::Cluster) {
+        Ok(_) => json_or_problem(context.service.diagnostics().await),
+        Err(error) => problem(error),
+    }
+}
+
 /// Answers the queries of the other members, until the peer port closes.
 pub(crate) async fn answer_queries(protocols: RouterState, mut queries: Receiver<Query>) {
     while let Some(query) = queries.recv().await {
         let response = match serde_json::from_slice(&query.body) {
+            Ok(PeerQuery::Clock) => serde_json::to_vec(&wall_seconds()),
+            Ok(PeerQuery::CallBack(member)) => {
+                // This waits for the network, and must not delay the other queries.
+                let service = Arc::clone(&protocols.service);
+                tokio::spawn(async move {
+                    query
+                        .response
+                        .send(serde_json::to_vec(&service.call_back(member).await).unwrap_or_default())
+                });
+                continue;
+            }
             Ok(PeerQuery::Report) => serde_json::to_vec(&own_report(&protocols).await.1),
             Ok(PeerQuery::Queue(request)) => serde_json::to_vec(&protocols.service.local_queue(&request)),
             Err(unknown) => Err(unknown),

@@ -25,6 +25,7 @@ mod claim_all;
 mod convert;
 mod deferred;
 mod describe;
+mod diagnose;
 #[cfg(test)]
 pub(crate) mod fake;
 mod hello;

@@ -24,6 +24,10 @@ pub(super) const QUERIES_MAX: usize = 16;
 pub(crate) enum PeerQuery {
     /// The response is a [`crate::metrics::SelfReport`].
     Report,
+    /// The response is the member's wall clock, in Unix seconds.
+    Clock,
+    /// The response is the result of [`Service::call_back`] for the member with this id.
+    CallBack(u64),
     /// The response is the result of [`Service::local_queue`].
     Queue(GetQueue),
 }

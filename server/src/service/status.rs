@@ -24,17 +24,21 @@ impl Service {
 
     /// Reads this member's figures. The protocols know the number of `sessions`.
     pub(crate) async fn sample(&self, sessions: usize) -> Sample {
-        let Resources { disk, connections, certificates } = &self.resources;
+        let Resources { disk, connections, certificates, .. } = &self.resources;
         let (store, disk) = match disk {
             Some(probe) => (Store::Raft, probe.read().await),
             None => (Store::Postgresql, None),
         };
         let (status, now) = (self.status(), wall_seconds());
-        let mut credentials = Arc::default();
-        self.backend.look(&mut |table, _| credentials = Arc::clone(&table.settings().credentials));
+        let (mut credentials, mut cluster_version) = (Arc::default(), 0);
+        self.backend.look(&mut |table, _| {
+            credentials = Arc::clone(&table.settings().credentials);
+            cluster_version = table.settings().cluster_version;
+        });
         Sample {
             cluster: self.cluster,
             store,
+            cluster_version,
             now,
             uptime: self.started.elapsed(),
             history: self.workers.observe(status.leads),
