@@ -1,50 +1,143 @@
-//! A cluster with members of two versions. `./test` builds the previous version and passes its path
-//! in `TENURE_PREVIOUS`. Without that variable, the test reports that it is skipped.
+//! Upgrades a loaded cluster from each earlier format version. `tests/released/upgrade` builds those
+//! programs, and passes them as `TENURE_PREVIOUS=1=PATH:2=PATH`. Without that variable, the test
+//! upgrades from the current program, which amounts to rolling restarts.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
+use api::rules::CLUSTER_VERSION_KNOWN;
 use client::{Acquire, Guard, Session};
 
-use super::dev::{DevCluster, TENURE};
-use super::{TTL, connect, is_extended};
+use super::dev::{DevCluster, TENURE, tenure};
+use super::{PATIENCE, connect};
+use crate::support::until;
 
 /// The number of leases held throughout the test.
-const LEASES: usize = 10;
+const LEASES: usize = 200;
+const TTL: Duration = Duration::from_secs(10);
+/// The first cluster version with `run --once-per`.
+const ONCE_PER_SINCE: u32 = 3;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rolling_upgrade_and_rollback_lose_no_lease() {
-    let Some(previous) = std::env::var_os("TENURE_PREVIOUS").map(PathBuf::from) else {
-        return println!("skipped: set TENURE_PREVIOUS to the binary of the previous version");
-    };
+    let current = format!("{CLUSTER_VERSION_KNOWN}={TENURE}");
+    for entry in std::env::var("TENURE_PREVIOUS").unwrap_or(current).split(':') {
+        let (version, program) = entry.split_once('=').expect("VERSION=PATH");
+        println!("upgrading from format version {version}");
+        upgrade_from(version.parse().unwrap(), Path::new(program)).await;
+    }
+}
+
+async fn upgrade_from(version: u32, old: &Path) {
+    let (new, is_older) = (Path::new(TENURE), version < CLUSTER_VERSION_KNOWN);
     let folder = tempfile::tempdir().unwrap();
-    let mut cluster = DevCluster::start_as(&previous, folder.path(), &[]);
+    let mut cluster = DevCluster::start_as(old, folder.path(), &[]);
+    // These tokens raise an old cluster to its highest cluster version.
+    cluster.done(&["token", "create", "t", "--role", if version == 1 { "auditor" } else { "backup" }]);
     let session = connect(&cluster).await;
     let mut guards = Vec::new();
     for n in 0..LEASES {
-        let acquire = Acquire { ttl: TTL, ..Acquire::new(format!("db/{n}"), format!("h{n}")) };
-        guards.push(session.hold(acquire).await.into_result().unwrap());
+        guards.push(session.hold(acquire(&format!("db/{n}"))).await.into_result().unwrap());
     }
-    let current = Path::new(TENURE);
-    let turns = [(1, current), (2, current), (3, current), (2, previous.as_path())];
-    for (turn, (id, program)) in turns.into_iter().enumerate() {
-        cluster.stop(id);
-        all_are_extended(&session, &guards).await;
-        cluster.start_by_hand_as(program, id);
-        all_are_extended(&session, &guards).await;
-        // New claims must work with either version as leader.
-        let name = format!("new/{turn}");
-        let claimed = cluster.done(&["claim", &name, "--holder", "h", "--ttl", "10m"]);
-        let token = claimed.split('\t').next().unwrap();
-        assert!(cluster.done(&["get", &name]).contains(&format!("\t{token}\th\t")));
+    let stop = Arc::new(AtomicBool::new(false));
+    let load = tokio::spawn(claim_and_release(connect(&cluster).await, Arc::clone(&stop)));
+
+    restart(&mut cluster, &[1], new);
+    if is_older {
+        until("the status shows mixed versions", || has_reason(&cluster, "mixed_versions"));
+        assert_eq!(run(&cluster, &["members", "upgrade"], &[]).0, Some(1));
     }
+    restart(&mut cluster, &[2, 3], new);
+    until("the status shows the next step", || has_reason(&cluster, "upgrade_pending") == is_older);
+    if version < ONCE_PER_SINCE {
+        let (code, stdout, stderr) = run_once(&cluster);
+        assert!(code == Some(1) && stdout.is_empty() && stderr.contains("error[version]"), "{stderr}");
+    }
+    all_are_extended(&guards).await;
+
+    // The old program must read everything that the new one wrote, as leader and as follower.
+    restart(&mut cluster, &[3, 2, 1], old);
+    all_are_extended(&guards).await;
+
+    restart(&mut cluster, &[1, 2, 3], new);
+    assert_eq!(cluster.done(&["members", "upgrade"]).trim(), CLUSTER_VERSION_KNOWN.to_string());
+    assert_eq!(run_once(&cluster).1, "ran\n");
+    assert!(!has_reason(&cluster, "upgrade_pending") && !has_reason(&cluster, "mixed_versions"));
+    all_are_extended(&guards).await;
+
+    stop.store(true, Ordering::Relaxed);
+    assert!(load.await.unwrap() > guards[LEASES - 1].token(), "the load got no grant");
     let seen = cluster.done(&["list", "--prefix", "db/"]);
     for guard in &guards {
         assert!(seen.contains(&format!("\t{}\t", guard.token())), "the same grants as before: {seen}");
     }
 }
 
-async fn all_are_extended(session: &Session, guards: &[Guard]) {
-    for guard in guards {
-        is_extended(session, guard).await;
+fn acquire(name: &str) -> Acquire {
+    Acquire { ttl: TTL, ..Acquire::new(name, "h") }
+}
+
+/// Follows docs/operating.md for each member. Each then leads, so that both versions lead a mixed
+/// cluster.
+fn restart(cluster: &mut DevCluster, members: &[u64], program: &Path) {
+    for &member in members {
+        let id = member.to_string();
+        let succeeds = |cluster: &DevCluster, words: &[&str]| {
+            until(&words.join(" "), || run(cluster, words, &[]).0 == Some(0));
+        };
+        succeeds(cluster, &["members", "drain", &id]);
+        cluster.stop(member);
+        cluster.start_by_hand_as(program, member);
+        succeeds(cluster, &["members", "drain", &id, "--end"]);
+        until("the member is ready", || cluster.is_ready(member));
+        succeeds(cluster, &["members", "transfer-leadership", &id]);
+        cluster.done(&["claim", &format!("new/{}", cluster.member(member).pid), "--patience", "20s"]);
     }
+}
+
+/// Claims and releases leases until `stop` is set. Every claim must succeed. Returns the last token.
+async fn claim_and_release(session: Session, stop: Arc<AtomicBool>) -> u64 {
+    let mut last = 0;
+    while !stop.load(Ordering::Relaxed) {
+        let guard = session.hold(acquire(&format!("load/{last}"))).await.into_result().unwrap();
+        assert!(guard.token() > last, "tokens must rise");
+        last = guard.token();
+        guard.release().await.into_result().unwrap();
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
+    last
+}
+
+/// Waits for the next successful extend of every lease.
+async fn all_are_extended(guards: &[Guard]) {
+    let before: Vec<_> = guards.iter().map(Guard::safe_until).collect();
+    let extended = async {
+        for (guard, before) in guards.iter().zip(before) {
+            while guard.is_held() && guard.safe_until() == before {
+                tokio::time::sleep(Duration::from_millis(20)).await;
+            }
+            assert!(guard.is_held(), "lost: {:?}", guard.ending());
+        }
+    };
+    tokio::time::timeout(PATIENCE, extended).await.unwrap();
+}
+
+fn has_reason(cluster: &DevCluster, code: &str) -> bool {
+    let status: api::ClusterStatus =
+        serde_json::from_str(&run(cluster, &["status", "--json"], &[]).1).unwrap();
+    status.reasons.iter().any(|reason| reason.code == code)
+}
+
+fn run_once(cluster: &DevCluster) -> (Option<i32>, String, String) {
+    run(cluster, &["run", "--once-per", "1h", "job"], &["--", "echo", "ran"])
+}
+
+/// Runs a command at member 1. Returns its exit code, stdout and stderr.
+fn run(cluster: &DevCluster, words: &[&str], more: &[&str]) -> (Option<i32>, String, String) {
+    let endpoint = cluster.member(1).clients.to_string();
+    let output = tenure(words, more).env("TENURE_ENDPOINTS", endpoint).output().unwrap();
+    let text = |bytes| String::from_utf8(bytes).unwrap();
+    (output.status.code(), text(output.stdout), text(output.stderr))
 }
