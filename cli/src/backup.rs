@@ -27,7 +27,7 @@ const TITLES: &[&str] = &["FILE", "CLUSTER", "REVISION", "HELD", "BYTES"];
 ///
 /// The backup is a consistent snapshot from a running member, and includes every change
 /// acknowledged so far. FILE appears only after the backup has been verified, and an existing file
-/// is never overwritten. Keep the backup secret: it allows its reader to extend any lease.
+/// is never overwritten. Keep the backup secret: its contents are enough to extend any lease.
 ///
 /// Columns: FILE; CLUSTER (id); REVISION (of the state); HELD (number of held leases); BYTES (file
 /// size). Piped output is tab-separated, without a header. If FILE is -, the backup goes to stdout

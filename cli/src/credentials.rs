@@ -21,9 +21,9 @@ pub(crate) struct CredentialArgs {
     /// The private key (PEM) of --cert. Other users must not have access to the file.
     #[arg(long, env = "TENURE_KEY", hide_env_values = true, value_name = "FILE")]
     key: Option<PathBuf>,
-    /// A private file with the bearer token. The order of precedence is this flag,
-    /// TENURE_CREDENTIAL (the token itself), TENURE_TOKEN_FILE, TENURE_TOKEN (the token itself). A
-    /// token overrides the identity in a client certificate.
+    /// A private file with the bearer token. Without this flag, the first of these variables is
+    /// used: TENURE_CREDENTIAL (a token), TENURE_TOKEN_FILE (a file), TENURE_TOKEN (a token). A
+    /// bearer token overrides the identity in a client certificate.
     #[arg(long, env = "TENURE_TOKEN_FILE", hide_env_values = true, value_name = "FILE")]
     token_file: Option<PathBuf>,
 }

@@ -94,8 +94,8 @@ pub(crate) fn recover(args: &Recover) -> Result<Exit, Failure> {
     ];
     print(args.json.format(), TITLES, &[row], &output)?;
     say(format!(
-        "recovered member {} of voters {} of cluster {} as a new cluster, at entry {}/{}. Start it \
-         with `{}`. Never start a member of the old cluster again",
+        "recovered member {} as a new cluster (old voters: {}; old cluster: {}; last entry: {}/{}). \
+         Start it with `{}`. Never start a member of the old cluster again",
         output.member,
         voters.join(", "),
         output.old_cluster,

@@ -36,7 +36,7 @@ const TITLES: &[&str] = &["DATA", "CLUSTER", "MEMBER", "ENDED", "UNCLAIMABLE", "
 pub(crate) struct Restore {
     /// The backup file.
     file: PathBuf,
-    /// Take over the tenure.toml and certificates in this folder of an old member.
+    /// An old member's folder. The new member gets a copy of its tenure.toml and certificates.
     #[arg(long, value_name = "DIR", conflicts_with_all = ["data", "config"])]
     from: Option<PathBuf>,
     /// The new cluster's store: postgres://USER@HOST/DATABASE with a schema that no server has used,
@@ -48,7 +48,8 @@ pub(crate) struct Restore {
     /// The id of the new cluster's first member [default: 1, or the id in --config].
     #[arg(long, value_name = "N", conflicts_with_all = ["config", "from"], value_parser = parse::member())]
     member: Option<u64>,
-    /// Make all leases claimable at once. Use this only if all earlier holders have stopped.
+    /// Make all leases claimable at once. Use this only if all earlier holders have stopped. To
+    /// free a single lease after the restore, use `tenure revoke NAME --now`.
     #[arg(long)]
     discard_grants: bool,
     /// Keep the bearer tokens. Any that were revoked after the backup become valid, and must be

@@ -44,7 +44,7 @@ fn recovery_keeps_known_grants_and_raises_tokens() {
     assert!(code == Some(2) && said.contains("--sole-survivor"), "{said}");
     let (code, printed, said) = recover(&survivor, &data, &["--sole-survivor", "--json"]);
     assert_eq!(code, Some(0), "{said}");
-    assert!(said.contains(&format!("member {left} of voters 1, 2, 3 of cluster ")), "{said}");
+    assert!(said.contains(&format!("member {left} as a new cluster (old voters: 1, 2, 3; ")), "{said}");
     let made: Value = serde_json::from_str(&printed).unwrap();
     assert_eq!((&made["held"], &made["member"]), (&2.into(), &left.to_string().into()));
     assert_ne!(made["cluster"], made["old_cluster"]);
