@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use api::{Call, Reply};
+use api::wire::{Call, Reply};
 use clap::Args;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -32,7 +32,7 @@ pub(crate) struct Transfer {
     /// The new holder. The first waiter with this name gets the lease.
     #[arg(long, value_name = "HOLDER", value_parser = parse::identity_name("give the new holder with --to"))]
     to: String,
-    /// Transfer even if the new holder is not waiting. Its first claim takes over the grant.
+    /// Transfer even if the new holder is not waiting. It must then claim the lease within 2s.
     #[arg(long)]
     force: bool,
     /// The ttl of the new grant [default: the waiter's ttl, or else the current one].
@@ -45,19 +45,21 @@ pub(crate) struct Transfer {
 }
 
 /// Revoke a grant: it can no longer be extended, and ends at its deadline.
+///
+/// With --now, this also ends a cooldown: of a finished job, after a restore, or after an expiry.
 #[derive(Debug, Args)]
 pub(crate) struct Revoke {
     /// The lease's name.
     #[arg(value_parser = parse::name())]
     name: String,
-    /// The grant's token [default: the current grant's].
+    /// The grant's token [default: the current grant's, or in a cooldown the last grant's].
     #[arg(long, allow_hyphen_values = true, value_parser = parse::token())]
     token: Option<u64>,
     /// The reason, which is shown to the holder and in the history.
     #[arg(long, value_name = "REASON", default_value = "", value_parser = parse::reason())]
     why: String,
-    /// End the grant at once. The holder may keep acting for up to its ttl, so only the fencing
-    /// token protects the resource.
+    /// End the grant or cooldown at once. The holder may keep acting for up to its ttl, so only the
+    /// fencing token protects the resource.
     #[arg(long)]
     now: bool,
     /// The successor: the holder that gets the lease when the grant ends.
@@ -170,20 +172,36 @@ struct RevokeOutput<'a, T> {
     reply: &'a T,
 }
 
-/// Reads the current grant's token. Revoking by token ensures that a later grant is not hit by
-/// accident.
+/// Reads the token of the current grant, or of the grant before a cooldown. Revoking by token
+/// ensures that a later grant is not hit by accident.
 fn current_token(args: &Revoke) -> Result<u64, Failure> {
     let get = api::Get { namespace: args.cluster.namespace.clone(), name: args.name.clone(), stale: false };
     let Reply::Lease(lease) = args.cluster.call(Call::Get(get))? else { return Err(unexpected_reply()) };
-    match lease.held {
-        Some(held) => {
+    let name = quoted(&args.name);
+    let refuse = |message: String| Err(Failure::new(Exit::Refused, "lost", message));
+    match (lease.held, lease.cooldown, lease.last_end) {
+        (Some(held), ..) => {
             say(format!("revoking the grant of {}, token {}", quoted(&held.holder), held.token));
             Ok(held.token)
         }
-        None => Err(Failure::new(
-            Exit::Refused,
-            "lost",
-            format!("{} is not held, so there is nothing to revoke", quoted(&args.name)),
+        (None, None, _) => refuse(format!("{name} is not held, so there is nothing to revoke")),
+        (None, Some(_), _) if !args.now => {
+            refuse(format!("{name} is not held, but in cooldown; add --now to end the cooldown"))
+        }
+        (None, Some(_), _) if args.heir.is_some() => {
+            refuse(format!("{name} is in cooldown, so there is no grant to pass on; omit --heir"))
+        }
+        (None, Some(_), Some(end)) => {
+            say(format!(
+                "ending the cooldown after the grant of {}, token {}",
+                quoted(&end.holder),
+                end.token
+            ));
+            Ok(end.token)
+        }
+        (None, Some(_), None) => refuse(format!(
+            "{name} is in cooldown, but its last grant is no longer in the history; give that grant's \
+             token with --token"
         )),
     }
 }

@@ -1,20 +1,20 @@
-//! The flags that `claim` and `acquire` share.
+//! The flags that `claim` and `acquire` share, and the check of a list of lease names.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
+use api::rules::CLAIM_NAMES_MAX;
 use clap::Args;
-use tenure_client::Session;
+use tenure_client::{Session, normalized};
 
 use crate::connect::holder_default;
+use crate::exit::{Failure, quoted};
 use crate::output::say;
 use crate::parse;
 use crate::unknown_outcome::ClaimIdentity;
 
 #[derive(Debug, Args)]
 pub(crate) struct ClaimArgs {
-    /// The lease's name.
-    #[arg(value_parser = parse::name())]
-    pub(crate) name: String,
     /// How long the grant lasts, initially and after each extend, such as 15s, 1m30s or 1500ms. The
     /// default minimum is 1s; a namespace can lower it to 200ms.
     #[arg(long, default_value = "15s", allow_hyphen_values = true, value_parser = parse::ttl())]
@@ -25,8 +25,8 @@ pub(crate) struct ClaimArgs {
     /// The holder's name [default: a unique host:pid:random].
     #[arg(long, env = "TENURE_HOLDER", value_parser = parse::holder())]
     holder: Option<String>,
-    /// A number (1 or higher) that identifies this incarnation of the holder. Reuse it for retries
-    /// and for `transfer` [default: random].
+    /// A secret number (1 or higher) that distinguishes this process from others with the same
+    /// holder name. Give it again to retry, extend, release or transfer [default: random].
     #[arg(long, requires = "seq", allow_negative_numbers = true, value_parser = parse::instance())]
     pub(crate) instance: Option<u64>,
     /// The request's sequence number within --instance. Reuse it for a retry, and increase it for a
@@ -49,5 +49,34 @@ impl ClaimArgs {
     pub(crate) fn identity(&self, session: &Session, holder: String) -> ClaimIdentity {
         let instance = self.instance.unwrap_or(session.instance());
         ClaimIdentity { holder, instance, seq: self.seq.unwrap_or(1) }
+    }
+
+    /// A claim of one lease. Without `--instance`, the session fills in its own instance and seq.
+    pub(crate) fn claim(&self, namespace: &str, name: &str, holder: &str) -> api::Claim {
+        api::Claim {
+            namespace: namespace.to_owned(),
+            name: name.to_owned(),
+            holder: holder.to_owned(),
+            instance: self.instance,
+            seq: self.seq,
+            ttl_ms: Some(self.ttl.as_millis() as u64),
+            value: self.value.clone(),
+            deadline_ms: None,
+        }
+    }
+}
+
+/// Rejects too many names, and a name that occurs twice in any Unicode spelling.
+pub(crate) fn check_names(names: &[String]) -> Result<(), Failure> {
+    if names.len() > CLAIM_NAMES_MAX {
+        return Err(Failure::usage(format!(
+            "{} lease names are given, and the limit is {CLAIM_NAMES_MAX}; let one lease cover several resources",
+            names.len()
+        )));
+    }
+    let mut seen = BTreeSet::new();
+    match names.iter().find(|name| !seen.insert(normalized(name))) {
+        Some(name) => Err(Failure::usage(format!("lease {} is given twice; give it once", quoted(name)))),
+        None => Ok(()),
     }
 }

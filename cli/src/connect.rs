@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::Duration;
 
-use api::{Call, Reply};
+use api::wire::{Call, Reply};
 use clap::Args;
 use tenure_client::{
     ClusterBinding, ConnectionEvent, OnForeign, OnLink, Options, Session, Unavailable, Unknown,
@@ -45,8 +45,8 @@ pub(crate) struct ClusterArgs {
     /// Comma-separated member addresses, tried in order: HOST:PORT, or https://HOST:PORT for TLS.
     #[arg(long, env = "TENURE_ENDPOINTS", default_value = ENDPOINTS_DEFAULT, value_parser = parse::endpoints())]
     endpoints: Endpoints,
-    /// How long to keep trying before giving up. For `wait`, this limits only the first connection,
-    /// and --timeout limits the rest.
+    /// How long to retry if the cluster does not respond. This does not limit the wait for a held
+    /// lease: `run`, `acquire` and `wait` have --timeout for that.
     #[arg(long, value_name = "TIME", default_value = PATIENCE_DEFAULT, value_parser = parse::patience())]
     pub(crate) patience: Duration,
     #[command(flatten)]

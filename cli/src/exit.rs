@@ -9,7 +9,7 @@
 //! | 4 | unknown | the request may have taken effect |
 //!
 //! `tenure run` passes on its command's exit code, which can be any number. Its own failures are
-//! recognisable by their message on stderr.
+//! recognisable by their message on stderr, and by its report.
 //!
 //! An interrupted command dies of the signal: a shell reports 130 for SIGINT and 143 for SIGTERM.
 
@@ -19,6 +19,7 @@ use std::process::ExitCode;
 use api::Kind;
 use api::rules::{EscapedText, Quoted};
 use nix::sys::signal::{SigSet, Signal, raise};
+use serde::{Serialize, Serializer};
 use serde_json::json;
 use server::ExitKind;
 
@@ -35,7 +36,7 @@ pub(crate) enum Exit {
     Unavailable,
     /// The request may have taken effect. Never report this as "not done".
     Unknown,
-    /// The exit code of the command under `tenure run`.
+    /// The exit code of the command under `tenure run`, or the one from `--conflict-exit-code`.
     Command(u8),
     /// The command was interrupted by this signal.
     Signal(Signal),
@@ -44,6 +45,11 @@ pub(crate) enum Exit {
 impl Exit {
     /// Returns the exit code. For [`Exit::Signal`], raises the signal and does not return.
     pub(crate) fn code(self) -> u8 {
+        if let Exit::Signal(signal) = self { exit_by_signal(signal) } else { self.shell_code() }
+    }
+
+    /// The exit code as a shell reports it.
+    pub(crate) fn shell_code(self) -> u8 {
         match self {
             Exit::Done => 0,
             Exit::Refused => 1,
@@ -51,7 +57,7 @@ impl Exit {
             Exit::Unavailable => 3,
             Exit::Unknown => 4,
             Exit::Command(code) => code,
-            Exit::Signal(signal) => exit_by_signal(signal),
+            Exit::Signal(signal) => 128 + signal as u8,
         }
     }
 }
@@ -84,12 +90,14 @@ pub(crate) struct Failure {
     pub(crate) message: String,
     /// The server's problem with its details, for `--json`.
     pub(crate) problem: Option<Box<api::Problem>>,
+    /// In a request for several leases: the lease that caused the failure.
+    pub(crate) lease: Option<String>,
 }
 
 impl Failure {
     /// A failure that did not come from a server's problem.
     pub(crate) fn new(exit: Exit, code: &str, message: impl Into<String>) -> Failure {
-        Failure { exit, code: code.to_owned(), message: message.into(), problem: None }
+        Failure { exit, code: code.to_owned(), message: message.into(), problem: None, lease: None }
     }
 
     /// An error of the `server` crate.
@@ -130,15 +138,22 @@ impl Failure {
         self
     }
 
-    /// The output for `--json`: the HTTP error body if a server sent the problem, otherwise the
-    /// code and message.
+    /// The output for `--json`, in the format of an HTTP error body.
     pub(crate) fn body(&self) -> serde_json::Result<String> {
-        match &self.problem {
-            Some(problem) => serde_json::to_string(&api::ErrorBody { error: api::Problem::clone(problem) }),
-            None => {
-                let message = input::secret::hidden(&self.message);
-                serde_json::to_string(&json!({ "error": { "code": self.code, "message": message } }))
+        Ok(format!("{{\"error\":{}}}", serde_json::to_string(self)?))
+    }
+}
+
+/// Writes the server's problem if there is one, and otherwise the code and message.
+impl Serialize for Failure {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match (self.problem.as_deref(), self.lease.clone()) {
+            (Some(problem), Some(name)) => {
+                api::wire::Blocked { name, problem: problem.clone() }.serialize(serializer)
             }
+            (Some(problem), None) => problem.serialize(serializer),
+            (None, _) => json!({ "code": self.code, "message": input::secret::hidden(&self.message) })
+                .serialize(serializer),
         }
     }
 }
@@ -156,6 +171,7 @@ impl From<api::Problem> for Failure {
             code: problem.code.as_str().to_owned(),
             message: problem.message.clone(),
             problem: Some(Box::new(problem)),
+            lease: None,
         }
     }
 }
@@ -169,6 +185,17 @@ impl From<std::io::Error> for Failure {
 /// Quotes, escapes and truncates a value for a message.
 pub(crate) fn quoted(value: &str) -> String {
     Quoted(value).to_string()
+}
+
+/// Names leases in a message: `lease "a"`, or `leases "a", "b"`.
+pub(crate) fn lease_names(names: &[impl AsRef<str>]) -> String {
+    let noun = if names.len() == 1 { "lease" } else { "leases" };
+    format!("{noun} {}", quoted_list(names))
+}
+
+/// Quotes values, and separates them with commas.
+pub(crate) fn quoted_list(values: &[impl AsRef<str>]) -> String {
+    values.iter().map(|value| quoted(value.as_ref())).collect::<Vec<_>>().join(", ")
 }
 
 /// Escapes control characters except newlines, so that the text cannot control the terminal.

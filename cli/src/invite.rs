@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use api::{Call, ChangeMembers, ClusterStatus, Members, Reply};
+use api::wire::{Call, ChangeMembers, ClusterStatus, Members, Reply};
 use input::duration::GoDuration;
 use serde::Serialize;
 use server::JoinToken;
@@ -50,7 +50,7 @@ pub(crate) fn invite(
     };
     print(json.format(), &["TOKEN"], &[vec![output.token.clone()]], &output)?;
     say(format!(
-        "The token lets member {id} join once, within {}. Run on its machine:",
+        "The token lets member {id} join once, within {}. Run this on the new machine:",
         GoDuration::from(lifetime)
     ));
     let at = if members.peer_ca.is_empty() { "--data DIR" } else { "--config tenure.toml" };

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use api::{Call, Claim as ClaimCall, Extend as ExtendCall, Grant, Release as ReleaseCall, Reply};
+use api::wire::{Call, ClaimAll, Extend as ExtendCall, Grant, Release as ReleaseCall, Reply};
 use clap::Args;
 
-use crate::claim_args::ClaimArgs;
+use crate::claim_args::{ClaimArgs, check_names};
 use crate::connect::{NamespaceArgs, runtime, unexpected_reply};
 use crate::exit::{Exit, Failure};
 use crate::output::{JsonFlag, LeaseReply, format_millis, print_done, say};
@@ -13,12 +13,21 @@ use crate::parse;
 use crate::still_held::with_pins;
 use crate::unknown_outcome;
 
-/// Claim a free lease.
+const TITLES: &[&str] = &["TOKEN", "NAME", "TTL", "HOLD"];
+
+/// Claim a free lease, or several at once. To wait for a held lease, use `tenure acquire`.
 ///
 /// The first column of the output is the fencing token. `extend` and `release` need it. Present it
 /// to every resource that the lease protects, before the first read.
+///
+/// The other columns are NAME, TTL and HOLD. HOLD is how long you may act as the holder without an
+/// extend, counted from the start of this command.
 #[derive(Debug, Args)]
 pub(crate) struct Claim {
+    /// The lease's name. With 2 to 16 names, all leases are claimed or none, and each gets a line
+    /// of output with its own token.
+    #[arg(value_name = "NAME", required = true, value_parser = parse::name())]
+    names: Vec<String>,
     #[command(flatten)]
     request: ClaimArgs,
     #[command(flatten)]
@@ -39,8 +48,10 @@ pub(crate) struct Extend {
     /// The new ttl [default: the grant's current ttl].
     #[arg(long, allow_hyphen_values = true, value_parser = parse::ttl())]
     ttl: Option<Duration>,
-    /// The instance that claimed the lease (1 or higher). Only operators and app-admins may omit
-    /// it.
+    /// A new value for readers of the lease, such as the job's progress [default: unchanged].
+    #[arg(long, value_parser = parse::value())]
+    value: Option<String>,
+    /// Fail unless the lease was claimed with this --instance (1 or higher).
     #[arg(long, allow_negative_numbers = true, value_parser = parse::instance())]
     instance: Option<u64>,
     #[command(flatten)]
@@ -58,8 +69,11 @@ pub(crate) struct Release {
     /// The grant's token, as printed by `claim`.
     #[arg(long, allow_hyphen_values = true, value_parser = parse::token())]
     token: u64,
-    /// The instance that claimed the lease (1 or higher). Only operators and app-admins may omit
-    /// it.
+    /// Refuse all claims of the lease for this long, because its job is done. `tenure revoke --now`
+    /// ends the cooldown early.
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = parse::release_cooldown())]
+    cooldown: Option<Duration>,
+    /// Fail unless the lease was claimed with this --instance (1 or higher).
     #[arg(long, allow_negative_numbers = true, value_parser = parse::instance())]
     instance: Option<u64>,
     #[command(flatten)]
@@ -69,31 +83,40 @@ pub(crate) struct Release {
 }
 
 pub(crate) fn claim(args: &Claim) -> Result<Exit, Failure> {
-    let request = &args.request;
+    check_names(&args.names)?;
+    let reply = runtime()?.block_on(send_claim(&args.request, &args.names, &args.cluster))?;
+    let Reply::Grants(grants) = &reply else { return print_grant(reply, args.json, "claimed") };
+    let rows: Vec<_> = grants.iter().map(row).collect();
+    let summaries: Vec<_> = grants.iter().map(|grant| summary(grant, "claimed")).collect();
+    print_done(args.json.format(), TITLES, &rows, &reply, &summaries.join("; "))?;
+    Ok(Exit::Done)
+}
+
+/// Claims all of `names` or none. There must be at least one name.
+pub(crate) async fn send_claim(
+    request: &ClaimArgs,
+    names: &[String],
+    cluster: &NamespaceArgs,
+) -> Result<Reply, Failure> {
     let holder = request.holder();
-    let reply = runtime()?.block_on(async {
-        let session = args.cluster.connect().await?;
-        let identity = request.identity(&session, holder);
-        // Without `--instance`, the session fills in its own instance and sequence number.
-        let claim = ClaimCall {
-            namespace: args.cluster.namespace.clone(),
-            name: request.name.clone(),
-            holder: identity.holder.clone(),
-            instance: request.instance,
-            seq: request.seq,
-            ttl_ms: Some(millis(request.ttl)),
-            value: request.value.clone(),
-            deadline_ms: None,
-        };
-        match session.call(Call::Claim(claim), args.cluster.patience).await {
-            Ok(reply) => Ok(reply),
-            Err(failure) => {
-                let failure = unknown_outcome::with_remedy(failure, &args.cluster, &request.name, &identity);
-                Err(with_pins(failure, &session, &args.cluster.namespace, &request.name).await)
-            }
+    let session = cluster.connect().await?;
+    let claim = request.claim(&cluster.namespace, &names[0], &holder);
+    let call = if names.len() == 1 {
+        Call::Claim(claim)
+    } else {
+        let api::Claim { namespace, name: _, holder, instance, seq, ttl_ms, value, deadline_ms } = claim;
+        let names = names.to_vec();
+        Call::ClaimAll(ClaimAll { namespace, names, holder, instance, seq, ttl_ms, value, deadline_ms })
+    };
+    let failure = match session.call(call, cluster.patience).await {
+        Ok(Reply::Blocked(blocked)) => Failure { lease: Some(blocked.name), ..blocked.problem.into() },
+        Ok(reply) => return Ok(reply),
+        Err(error) => {
+            unknown_outcome::with_remedy(error, cluster, names, &request.identity(&session, holder))
         }
-    })?;
-    print_grant(reply, args.json, "claimed")
+    };
+    let name = failure.lease.as_ref().unwrap_or(&names[0]).clone();
+    Err(with_pins(failure, &session, &cluster.namespace, &name).await)
 }
 
 pub(crate) fn extend(args: &Extend) -> Result<Exit, Failure> {
@@ -103,6 +126,7 @@ pub(crate) fn extend(args: &Extend) -> Result<Exit, Failure> {
         token: args.token,
         instance: args.instance,
         ttl_ms: args.ttl.map(millis),
+        value: args.value.clone(),
         deadline_ms: None,
     }))?;
     print_grant(reply, args.json, "extended")
@@ -114,6 +138,7 @@ pub(crate) fn release(args: &Release) -> Result<Exit, Failure> {
         name: args.name.clone(),
         token: args.token,
         instance: args.instance,
+        cooldown_ms: args.cooldown.map(millis).filter(|millis| *millis > 0),
         deadline_ms: None,
     }));
     match reply.map_err(|failure| with_current_holder(failure, args))? {
@@ -158,9 +183,12 @@ pub(crate) fn print_grant(reply: Reply, json: JsonFlag, done: &str) -> Result<Ex
     if !grant.confirmed {
         say("the grant is not confirmed yet: extend it before you act on it");
     }
-    let summary = format!("lease {} was {done}, token {}", grant.name, grant.token);
-    print_done(json.format(), &["TOKEN", "NAME", "TTL", "HOLD"], &[row(&grant)], &grant, &summary)?;
+    print_done(json.format(), TITLES, &[row(&grant)], &grant, &summary(&grant, done))?;
     Ok(Exit::Done)
+}
+
+fn summary(grant: &Grant, done: &str) -> String {
+    format!("lease {} was {done}, token {}", grant.name, grant.token)
 }
 
 fn row(grant: &Grant) -> Vec<String> {

@@ -65,6 +65,7 @@ mod status;
 mod still_held;
 mod token;
 mod unknown_outcome;
+mod upgrade;
 mod usage;
 mod wait;
 mod wait_notice;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use api::rules::JOIN_TOKEN_LIFE_DEFAULT;
-use api::{Call, ChangeMembers, MemberChange, Reply};
+use api::wire::{Call, ChangeMembers, MemberChange, Reply};
 use clap::{Args, Subcommand};
 
 use crate::connect::{AdminArgs, unexpected_reply};
@@ -12,6 +12,7 @@ use crate::invite;
 use crate::output::{format_millis, print};
 use crate::parse;
 use crate::read_commands::report_stale;
+use crate::upgrade::upgrade;
 
 /// List and change the cluster's members.
 ///
@@ -19,7 +20,7 @@ use crate::read_commands::report_stale;
 /// and run `tenure join` on its machine. It starts as an observer, which serves clients but has no
 /// vote. Once observers have caught up, promote two at a time, or let one replace a voter.
 ///
-/// With the PostgreSQL store, a server is a member while it runs. Only list, drain and
+/// With the PostgreSQL store, a server is a member while it runs. Only list, drain, upgrade and
 /// transfer-leadership apply.
 #[derive(Debug, Args)]
 pub(crate) struct Members {
@@ -131,12 +132,26 @@ enum Command {
         #[command(flatten)]
         admin: AdminArgs,
     },
+    /// Raise the cluster version, to enable the features of this release. This cannot be undone.
+    ///
+    /// First install this release on every member; all members must be running. Afterwards, earlier
+    /// releases can no longer run the cluster. Version 3 adds `run --once-per`, pools, claims of
+    /// several leases, and `extend --value`. A new cluster needs no upgrade.
+    Upgrade {
+        /// Do not ask for confirmation. The command asks only on a terminal.
+        #[arg(long)]
+        yes: bool,
+        #[command(flatten)]
+        admin: AdminArgs,
+    },
 }
 
 impl Members {
     fn request(&self) -> (&AdminArgs, Option<MemberChange>) {
         match &self.command {
-            Command::List { admin, .. } | Command::Invite { admin, .. } => (admin, None),
+            Command::List { admin, .. } | Command::Invite { admin, .. } | Command::Upgrade { admin, .. } => {
+                (admin, None)
+            }
             Command::Add { id, address, admin } => {
                 (admin, Some(MemberChange::Add { id: *id, address: address.clone() }))
             }
@@ -160,6 +175,9 @@ pub(crate) fn members(args: &Members) -> Result<Exit, Failure> {
     let (admin, change) = args.request();
     if let Command::Invite { id, expires, .. } = &args.command {
         return invite::invite(*id, *expires, &admin.cluster, admin.json);
+    }
+    if let Command::Upgrade { yes, .. } = args.command {
+        return upgrade(admin, yes);
     }
     let stale = matches!(args.command, Command::List { stale: true, .. });
     let call = Call::Members(ChangeMembers { change, deadline_ms: None, stale });

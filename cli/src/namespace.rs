@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use api::{Call, ChangeNamespaces, NamespaceChange, Namespaces, Reply};
+use api::wire::{Call, ChangeNamespaces, NamespaceChange, Namespaces, Reply};
 use clap::{Args, Subcommand};
 
 use crate::connect::{AdminArgs, unexpected_reply};

@@ -186,6 +186,11 @@ pub(crate) fn format_millis(millis: u64) -> String {
     GoDuration::from(Duration::from_millis(millis)).to_string()
 }
 
+/// Like [`format_millis`], rounded up to whole seconds.
+pub(crate) fn format_seconds(millis: u64) -> String {
+    GoDuration::from(Duration::from_secs(millis.div_ceil(1_000))).to_string()
+}
+
 #[cfg(test)]
 mod tests {
     use super::{plain, table};

@@ -7,13 +7,13 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use api::rules::{
-    DEADLINE_MAX, Holder, InvalidName, JOIN_TOKEN_LIFE_MAX, Name, Namespace, Reason, TTL_MAX, TTL_MIN,
-    TTL_MIN_DEFAULT, Value, WAIT_MAX,
+    DEADLINE_MAX, Holder, InvalidName, JOIN_TOKEN_LIFE_MAX, Name, Namespace, RELEASE_COOLDOWN_MAX, Reason,
+    TTL_MAX, TTL_MIN, TTL_MIN_DEFAULT, Value, WAIT_MAX,
 };
 use clap::builder::{OsStringValueParser, RangedU64ValueParser, TypedValueParser};
 use input::duration::GoDuration;
 use server::{Host, InvalidHost, InvalidToken, JoinToken, parse_voters};
-use tenure_client::Endpoint;
+use tenure_client::{Endpoint, Period};
 
 /// The maximum number of voters. Every change waits for a majority of them.
 const MEMBERS_MAX: u64 = 7;
@@ -155,7 +155,27 @@ pub(crate) fn script() -> impl TypedValueParser<Value = String> {
     })
 }
 
-/// How long to wait: 1 ms to 24 h.
+/// The cooldown after a release: 0 to 366 days.
+pub(crate) fn release_cooldown() -> impl TypedValueParser<Value = Duration> {
+    between("bad_duration", Duration::ZERO, Duration::from_nanos(RELEASE_COOLDOWN_MAX.as_nanos()))
+}
+
+/// The period of a job: 1 s to 366 days.
+pub(crate) fn period() -> impl TypedValueParser<Value = Period> {
+    let (min, max) = (Duration::from_secs(1), Duration::from_nanos(RELEASE_COOLDOWN_MAX.as_nanos()));
+    text(move |value| {
+        let length = duration(value, "bad_duration", min, max, " (a day is 24h, and a week is 168h)")?;
+        Period::new(length).map_err(|error| bad("bad_duration", error.to_string()))
+    })
+}
+
+/// How long to wait for a lease: 0 to 24 h, rounded down to milliseconds.
+pub(crate) fn wait_timeout() -> impl TypedValueParser<Value = Duration> {
+    between("bad_duration", Duration::ZERO, Duration::from_nanos(WAIT_MAX.as_nanos()))
+        .map(|length| Duration::from_millis(length.as_millis() as u64))
+}
+
+/// A timeout or interval: 1 ms to 24 h.
 pub(crate) fn timeout() -> impl TypedValueParser<Value = Duration> {
     between("bad_duration", Duration::from_millis(1), Duration::from_nanos(WAIT_MAX.as_nanos()))
 }
@@ -210,6 +230,16 @@ pub(crate) fn token() -> impl TypedValueParser<Value = u64> {
 /// A holder's instance. Zero is reserved.
 pub(crate) fn instance() -> impl TypedValueParser<Value = u64> {
     within("an instance", 1, u64::MAX, "")
+}
+
+/// The size of a pool.
+pub(crate) fn slots() -> impl TypedValueParser<Value = u32> {
+    within("the number of slots", 1, api::rules::POOL_SLOTS_MAX.into(), "").try_map(u32::try_from)
+}
+
+/// A process's exit code.
+pub(crate) fn exit_code() -> impl TypedValueParser<Value = u8> {
+    within("an exit code", 0, u8::MAX.into(), "").try_map(u8::try_from)
 }
 
 /// A limit on the number of results.

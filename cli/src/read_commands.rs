@@ -1,6 +1,8 @@
 //! `tenure get`, `list` and `count`.
 
-use api::{Call, Count as CountCall, Counted, Get as GetCall, Lease, List as ListCall, Page, Reply, Stale};
+use api::wire::{
+    Call, Count as CountCall, Counted, Get as GetCall, Lease, List as ListCall, Page, Reply, Stale,
+};
 use clap::Args;
 use tenure_client::Session;
 
@@ -13,13 +15,13 @@ use crate::usage::is_given;
 /// The largest page that the server allows, to minimise the number of calls.
 const PAGE: u64 = api::rules::PAGE_LEASES_MAX as u64;
 
-const TITLES: &[&str] = &["NAME", "TOKEN", "HOLDER", "REMAINING", "STATE", "VALUE"];
+const TITLES: &[&str] = &["NAME", "TOKEN", "HOLDER", "REMAINING", "STATE", "VALUE", "HELD FOR"];
 
 /// Show one lease.
 ///
 /// Columns: NAME; TOKEN; HOLDER (in a cooldown, the only holder that may claim); REMAINING (time
-/// until the grant or cooldown ends); STATE; VALUE (set by the holder). A dash means no value.
-/// Piped output is tab-separated, without a header.
+/// until the grant or cooldown ends); STATE; VALUE (set by the holder); HELD FOR (time since the
+/// grant began). A dash means no value. Piped output is tab-separated, without a header.
 ///
 /// STATE is free, held, unconfirmed (the holder must extend it first), ending (revoked) or
 /// cooldown. For a pinned lease it names the owners of the pins.
@@ -29,11 +31,32 @@ pub(crate) struct Get {
     #[arg(value_parser = parse::name())]
     name: String,
     #[command(flatten)]
+    columns: Columns,
+    #[command(flatten)]
     consistency: StaleFlag,
     #[command(flatten)]
     cluster: NamespaceArgs,
     #[command(flatten)]
     json: JsonFlag,
+}
+
+/// The optional column. Scripts rely on VALUE being the last column in a pipe.
+#[derive(Debug, Args)]
+struct Columns {
+    /// Include the column HELD FOR in piped output. A terminal always shows it.
+    #[arg(long)]
+    held_for: bool,
+}
+
+impl Columns {
+    /// Appends HELD FOR to the row of `lease`, if that column is shown.
+    fn complete(&self, mut row: Vec<String>, lease: &Lease, format: Format) -> Vec<String> {
+        if self.held_for || format == Format::Table {
+            let held_for = lease.held.as_ref().and_then(|held| held.held_for_ms);
+            row.push(held_for.map_or_else(|| "-".to_owned(), format_millis));
+        }
+        row
+    }
 }
 
 /// The `--stale` flag.
@@ -63,7 +86,8 @@ struct Filter {
 ///
 /// Columns: NAMESPACE (only with --all-namespaces); NAME; TOKEN; HOLDER (in a cooldown, the only
 /// holder that may claim); REMAINING (time until the grant or cooldown ends); STATE; VALUE (set by
-/// the holder). A dash means no value. Piped output is tab-separated, without a header.
+/// the holder); HELD FOR (time since the grant began). A dash means no value. Piped output is
+/// tab-separated, without a header.
 ///
 /// STATE is free, held, unconfirmed (the holder must extend it first), ending (revoked) or
 /// cooldown. For a pinned lease it names the owners of the pins.
@@ -71,6 +95,8 @@ struct Filter {
 pub(crate) struct List {
     #[command(flatten)]
     filter: Filter,
+    #[command(flatten)]
+    columns: Columns,
     #[command(flatten)]
     consistency: StaleFlag,
     #[command(flatten)]
@@ -100,7 +126,8 @@ pub(crate) fn get(args: &Get) -> Result<Exit, Failure> {
     };
     let Reply::Lease(lease) = args.cluster.call(Call::Get(call))? else { return Err(unexpected_reply()) };
     report_stale(lease.stale);
-    print(args.json.format(), TITLES, &[row(&lease)], &lease)?;
+    let format = args.json.format();
+    print(format, TITLES, &[args.columns.complete(row(&lease), &lease, format)], &lease)?;
     Ok(Exit::Done)
 }
 
@@ -122,13 +149,16 @@ pub(crate) fn list(args: &List) -> Result<Exit, Failure> {
             }
         }
     })?;
-    let rows: Vec<Vec<String>> =
-        leases.iter().map(|lease| list_row(lease, args.filter.all_namespaces)).collect();
+    let format = args.json.format();
+    let rows: Vec<Vec<String>> = leases
+        .iter()
+        .map(|lease| args.columns.complete(list_row(lease, args.filter.all_namespaces), lease, format))
+        .collect();
     let mut titles = TITLES.to_vec();
     if args.filter.all_namespaces {
         titles.insert(0, "NAMESPACE");
     }
-    print(args.json.format(), &titles, &rows, &leases)?;
+    print(format, &titles, &rows, &leases)?;
     Ok(Exit::Done)
 }
 
@@ -248,7 +278,7 @@ fn with_pins(state: &str, lease: &Lease) -> String {
 
 #[cfg(test)]
 mod tests {
-    use api::{Cooldown, Held, Lease, Pinned};
+    use api::wire::{Cooldown, Held, Lease, Pinned};
 
     use super::{list_row, row};
 
@@ -270,6 +300,7 @@ mod tests {
             holder: "h1".into(),
             token: 41,
             ttl_ms: 15_000,
+            held_for_ms: None,
             remaining_ms: 9_500,
             confirmed: true,
             ending: None,

@@ -28,7 +28,7 @@ pub(crate) async fn with_pins(failure: Failure, session: &Session, namespace: &s
 }
 
 /// Rebuilds the message of a `still_held` failure from its fields, so that it names `--timeout`
-/// instead of the API's `timeout_ms`. `goal` is the state that was not reached, such as "free".
+/// instead of the API's `timeout_ms`. `goal` is what was not achieved: "free within --timeout".
 pub(crate) async fn explain_timeout(
     failure: Failure,
     (session, namespace, name): (&Session, &str, &str),
@@ -40,10 +40,22 @@ pub(crate) async fn explain_timeout(
     };
     let held_by = problem.holder.as_ref().map(|holder| format!("; it is held by {}", quoted(holder)));
     let message = format!(
-        "lease {} in namespace {} was not {goal} within --timeout{}. Retry, or allow more time",
+        "lease {} in namespace {} was not {goal}{}. Retry, or allow more time",
         quoted(name),
         quoted(namespace),
         held_by.unwrap_or_default()
     );
     with_pins(failure.with_message(message), session, namespace, name).await
+}
+
+/// Like [`explain_timeout`], for a pool.
+pub(crate) fn explain_pool_timeout(failure: Failure, namespace: &str, pool: &str, slots: u32) -> Failure {
+    if failure.code != api::Code::StillHeld.as_str() {
+        return failure;
+    }
+    failure.with_message(format!(
+        "pool {} in namespace {} had no free slot among {slots} within --timeout. Retry, or allow more time",
+        quoted(pool),
+        quoted(namespace)
+    ))
 }

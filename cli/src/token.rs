@@ -8,7 +8,7 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use api::{Call, ChangeTokens, CreateToken, Reply, TokenChange, TokenView, Tokens};
+use api::wire::{Call, ChangeTokens, CreateToken, Reply, TokenChange, TokenView, Tokens};
 use clap::{Args, Subcommand};
 use server::Secret;
 
@@ -55,8 +55,8 @@ enum Command {
         /// How long the token is valid [default: until it is revoked].
         #[arg(long, value_name = "TIME", value_parser = parse::bearer_token_lifetime())]
         expires: Option<Duration>,
-        /// Rate limit for claims at each member, with a burst of five seconds' worth [default: no
-        /// limit].
+        /// Allow this token N claims per second at each member, in bursts of up to 5 times N
+        /// [default: no limit].
         #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
         claims_per_second: Option<u32>,
         /// Write the token to this new file, with mode 0600, and print only its id.

@@ -4,7 +4,7 @@
 use server::shell_quoted as word;
 
 use crate::connect::NamespaceArgs;
-use crate::exit::{Exit, Failure, quoted};
+use crate::exit::{Exit, Failure, lease_names};
 
 /// The fields by which the cluster recognises a retry of a claim.
 pub(crate) struct ClaimIdentity {
@@ -17,7 +17,7 @@ pub(crate) struct ClaimIdentity {
 pub(crate) fn with_remedy(
     error: tenure_client::Error,
     cluster: &NamespaceArgs,
-    name: &str,
+    names: &[String],
     identity: &ClaimIdentity,
 ) -> Failure {
     let failure = Failure::of_call(error, "");
@@ -30,12 +30,12 @@ pub(crate) fn with_remedy(
         namespace => format!(" --namespace {}", word(namespace)),
     };
     let message = format!(
-        "lease {} at {}: {}. Check with `tenure get {}{namespace}`; to retry safely, add \
+        "{} at {}: {}. Check with `tenure get {}{namespace}`; to retry safely, add \
          --holder {} --instance {instance} --seq {seq}",
-        quoted(name),
+        lease_names(names),
         cluster.endpoints(),
         failure.message,
-        word(name),
+        word(&names[0]),
         word(holder),
     );
     failure.with_message(message)

@@ -43,6 +43,9 @@ pub(crate) fn read<T: Parser>(mut args: Vec<OsString>) -> ParseOutcome<T> {
             }
             _ => {}
         }
+        if let Some(failure) = missing_separator::<T>(&args) {
+            return ParseOutcome::Invalid(failure);
+        }
         match repeated(&error, &args) {
             Some(Repetition::Same(fewer)) => args = fewer,
             Some(Repetition::Different(failure)) => return ParseOutcome::Invalid(failure),
@@ -78,7 +81,7 @@ fn to_failure(error: &Error, args: &[OsString]) -> Failure {
     match error.source().and_then(|source| source.downcast_ref::<BadValue>()) {
         Some(bad) => {
             // clap writes optional positional arguments in square brackets.
-            let arg = invalid_arg.unwrap_or_default().replace('[', "<").replace(']', ">");
+            let arg = invalid_arg.unwrap_or_default().replace('[', "<").replace(']', ">").replace("...", "");
             let value = shown(flag_name(&arg), &invalid_value.unwrap_or_default());
             let message = format!("{} is {value}: {}", origin(flag_name(&arg), args), bad.message);
             Failure { code: bad.code.to_owned(), ..Failure::usage(message) }
@@ -99,12 +102,32 @@ fn hint(arg: &str, args: &[OsString]) -> Option<String> {
         ("revoke" | "pin", "--reason") => {
             Some("unknown flag --reason; give the reason with --why".to_owned())
         }
-        ("run", word) if !word.starts_with('-') => Some(format!(
-            "unexpected argument {}; put the command after --, as in `tenure run NAME -- COMMAND`",
+        ("claim", flag @ ("--slots" | "--timeout")) => {
+            Some(format!("unknown flag {flag}; use `tenure acquire`, which tries only once with --timeout 0"))
+        }
+        ("acquire", word) if !word.starts_with('-') => Some(format!(
+            "unexpected argument {}; `tenure acquire` takes one name. For several leases, use \
+             `tenure claim` or `tenure run`",
             quoted(arg)
         )),
         _ => None,
     }
+}
+
+/// Explains a `tenure run` without `--`, where clap takes the command for further lease names.
+fn missing_separator<T: Parser>(args: &[OsString]) -> Option<Failure> {
+    if args.get(1)? != "run" || args.iter().any(|arg| arg == "--") {
+        return None;
+    }
+    let is_valid =
+        |prefix: &[OsString]| T::try_parse_from([prefix, &["--".into(), "true".into()]].concat()).is_ok();
+    // The command is the first word, other than a flag, that follows a valid command line.
+    let is_flag = |arg: &OsString| arg.as_encoded_bytes().starts_with(b"-");
+    let command = (3..args.len()).find(|index| !is_flag(&args[*index]) && is_valid(&args[..*index]))?;
+    Some(Failure::usage(format!(
+        "-- is missing, probably before {}; put the command after --, as in `tenure run NAME -- COMMAND`",
+        quoted(&args[command].to_string_lossy())
+    )))
 }
 
 /// Maps the command names of other services to ours. clap suggests by spelling, and would offer

@@ -22,9 +22,9 @@ pub(crate) struct Wait {
     /// The lease's name.
     #[arg(value_parser = parse::name())]
     name: String,
-    /// How long to wait, outages included [default: no limit]. On timeout the exit code is 1 if the
-    /// lease is still held, or 3 if the cluster could not determine its state.
-    #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = parse::timeout())]
+    /// How long to wait, outages included; 0 checks once [default: no limit]. On timeout the exit
+    /// code is 1 if the lease is still held, or 3 if the cluster is unavailable.
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = parse::wait_timeout())]
     timeout: Option<Duration>,
     /// Ignore state older than this revision. Pass the revision from a refused claim.
     #[arg(long, value_name = "REVISION", allow_negative_numbers = true, value_parser = parse::number("a revision"))]
@@ -45,14 +45,28 @@ pub(crate) fn wait(args: &Wait) -> Result<Exit, Failure> {
 
 async fn until_free(args: &Wait) -> Result<Free, Failure> {
     let session = args.cluster.connect_reporting_outages().await?;
+    if args.timeout == Some(Duration::ZERO) {
+        return check_free(&session.get(&args.cluster.namespace, &args.name).await?);
+    }
     let waiting = format!("waiting until {} is free", quoted(&args.name));
     let free = session.wait(&args.cluster.namespace, &args.name, args.after, args.timeout);
     let lease = (&session, args.cluster.namespace.as_str(), args.name.as_str());
-    let (free, _) = wait_notice::with_notice(free, lease, None, |_| waiting).await;
+    let watched = (&session, args.cluster.namespace.as_str(), std::slice::from_ref(&args.name));
+    let (free, _) = wait_notice::with_notice(free, watched, None, |_| waiting).await;
     match free {
         Ok(free) => Ok(free),
-        Err(error) => Err(explain_timeout(error.into(), lease, "free").await),
+        Err(error) => Err(explain_timeout(error.into(), lease, "free within --timeout").await),
     }
+}
+
+/// Fails with `still_held` if the lease is held or in cooldown.
+fn check_free(lease: &api::wire::Lease) -> Result<Free, Failure> {
+    if lease.held.is_none() && lease.cooldown.is_none() {
+        return Ok(Free { revision: lease.revision });
+    }
+    let message = format!("lease {} is {}", quoted(&lease.name), wait_notice::describe_holder(lease));
+    let holder = lease.held.as_ref().map(|held| held.holder.clone());
+    Err(api::Problem { holder, ..api::Problem::new(api::Code::StillHeld, message) }.into())
 }
 
 fn interrupted(name: &str, signal: Signal) -> Failure {

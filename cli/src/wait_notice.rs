@@ -3,13 +3,12 @@
 
 use std::time::Duration;
 
-use api::Lease;
-use input::duration::GoDuration;
+use api::wire::Lease;
 use tenure_client::Session;
 use tokio::time::sleep;
 
 use crate::exit::quoted;
-use crate::output::say;
+use crate::output::{format_seconds, say};
 
 /// The delay before the lease is first read, and between reads.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -25,11 +24,11 @@ pub(crate) enum Notice {
     Omitted,
 }
 
-/// Awaits `wait`, and prints `text` once a read shows that another holder has the lease. Delay
-/// alone is not enough, because a slow disk causes delay too.
+/// Awaits `wait`, and prints `text` once a read shows that another holder has one of the leases.
+/// Delay alone is not enough, because a slow disk causes delay too.
 pub(crate) async fn with_notice<T>(
     wait: impl Future<Output = T>,
-    (session, namespace, name): (&Session, &str, &str),
+    (session, namespace, names): (&Session, &str, &[String]),
     own: Option<&str>,
     text: impl FnOnce(&Lease) -> String,
 ) -> (T, Notice) {
@@ -38,21 +37,46 @@ pub(crate) async fn with_notice<T>(
     loop {
         let read = async {
             sleep(POLL_INTERVAL).await;
-            session.get(namespace, name).await
+            taken_leases(session, namespace, names).await
         };
-        let lease = tokio::select! {
+        let taken = tokio::select! {
             biased;
             done = &mut wait => return (done, Notice::Omitted),
-            lease = read => lease,
+            taken = read => taken,
         };
-        let Ok(lease) = lease else { continue };
-        let is_own = own.is_some() && own == lease.held.as_ref().map(|held| held.holder.as_str());
-        own_reads += u32::from(is_own);
-        let is_taken = lease.held.is_some() || lease.cooldown.is_some();
-        if is_taken && (!is_own || own_reads >= OWN_READS) {
-            say(text(&lease));
+        let is_foreign =
+            |lease: &&Lease| lease.held.as_ref().is_none_or(|held| Some(held.holder.as_str()) != own);
+        own_reads += u32::from(!taken.is_empty());
+        if let Some(lease) = taken.iter().find(is_foreign).or(taken.last().filter(|_| own_reads >= OWN_READS))
+        {
+            say(text(lease));
             return (wait.await, Notice::Printed);
         }
+    }
+}
+
+/// Reads the leases, and returns those that are held or in cooldown, in name order.
+async fn taken_leases(session: &Session, namespace: &str, names: &[String]) -> Vec<Lease> {
+    let mut leases = Vec::new();
+    for name in names {
+        leases.extend(session.get(namespace, name).await);
+    }
+    leases.retain(|lease| lease.held.is_some() || lease.cooldown.is_some());
+    leases.sort_by(|a, b| a.name.cmp(&b.name));
+    leases
+}
+
+/// The lease to read during a wait: `name` itself, or a pool's last slot, which is granted last.
+pub(crate) fn lease_to_read(name: &str, slots: Option<u32>) -> String {
+    slots.map_or_else(|| name.to_owned(), |slots| format!("{name}/{}", slots - 1))
+}
+
+/// The notice of a waiter. In a pool, `lease` is the [last slot](lease_to_read).
+pub(crate) fn describe_queue(lease: &Lease, slots: Option<u32>) -> String {
+    let (name, holder) = (quoted(&lease.name), describe_holder(lease));
+    match slots {
+        Some(slots) => format!("waiting in the queue for a free slot among {slots}: {name} is {holder}"),
+        None => format!("waiting in the queue for {name}: {holder}"),
     }
 }
 
@@ -60,18 +84,19 @@ pub(crate) async fn with_notice<T>(
 pub(crate) fn describe_holder(lease: &Lease) -> String {
     match (&lease.held, &lease.cooldown) {
         (Some(held), _) => {
-            // The cluster does not record when a grant began. The end of the previous grant is the
-            // earliest possible start.
-            let since =
-                lease.last_end.as_ref().map(|end| format!(" for at most {} so far", seconds(end.ago_ms)));
+            let since = match (held.held_for_ms, &lease.last_end) {
+                (Some(held_for), _) => format!(" for {} so far", format_seconds(held_for)),
+                // Before cluster version 3, a grant has no start. It began after the previous one.
+                (None, Some(end)) => format!(" for at most {} so far", format_seconds(end.ago_ms)),
+                (None, None) => String::new(),
+            };
             let unless =
                 if held.ending.is_some() { ", because it was revoked" } else { " unless it is extended" };
             format!(
-                "held by {} under token {}{}; ends in {}{unless}",
+                "held by {} under token {}{since}; ends in {}{unless}",
                 quoted(&held.holder),
                 held.token,
-                since.unwrap_or_default(),
-                seconds(held.remaining_ms),
+                format_seconds(held.remaining_ms),
             )
         }
         (None, Some(cooldown)) => {
@@ -79,13 +104,8 @@ pub(crate) fn describe_holder(lease: &Lease) -> String {
                 Some(holder) => format!("only {}", quoted(holder)),
                 None => "no holder".to_owned(),
             };
-            format!("in cooldown: {admitted} may claim it for {}", seconds(cooldown.remaining_ms))
+            format!("in cooldown: {admitted} may claim it for {}", format_seconds(cooldown.remaining_ms))
         }
         (None, None) => "free".to_owned(),
     }
-}
-
-/// Rounds up to whole seconds.
-fn seconds(millis: u64) -> GoDuration {
-    GoDuration::from(Duration::from_secs(millis.div_ceil(1_000)))
 }

@@ -1,6 +1,6 @@
 //! `tenure watch`, `history` and `check`: lease events, past grants, and token validation.
 
-use api::{Call, Event, Reply, What};
+use api::wire::{Call, Event, Reply, What};
 use clap::Args;
 
 use crate::connect::{NamespaceArgs, unexpected_reply};

@@ -149,7 +149,7 @@ fn duration_errors_state_forms_and_limits() {
     }
     assert_says(
         &fails(&["wait", "a", "--timeout", "5"], 2),
-        &["--timeout is \"5\"", "no unit", "1ms to 24h0m0s"],
+        &["--timeout is \"5\"", "no unit", "0s to 24h0m0s"],
     );
 }
 
@@ -180,7 +180,7 @@ fn forbidden_characters_are_reported_with_their_offset() {
         assert_eq!(stderr.lines().count(), 1, "the name must not add a line: {stderr:?}");
         assert!(!stderr.contains('\u{202e}') && !stderr.contains('\u{7f}'), "escaped: {stderr:?}");
     }
-    let stderr = fails(&["claim", "a", "b\nc"], 2);
+    let stderr = fails(&["get", "a", "b\nc"], 2);
     assert_says(&stderr, &["'b\\nc'"]);
     let stderr = fails(&["claim", "a", "--value", &"v".repeat(5_000)], 2);
     assert_says(&stderr, &["error[too_large]: --value is ", "5000 bytes", "limit is 1024"]);

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use api::{Call, ChangeMembers, MemberChange, Reply};
+use api::wire::{Call, ChangeMembers, MemberChange, Reply};
 use tenure_client::{Endpoint, Options, Session};
 
 use super::member::Member;

@@ -8,7 +8,7 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use api::{Lease, List};
+use api::wire::{Lease, List};
 use juju::snapshot::{Meta, Snapshot};
 use serde::Serialize;
 use tenure_client::Session;
@@ -103,7 +103,7 @@ fn write(folder: &Path, newest: &Meta, state: &[u8]) -> io::Result<PathBuf> {
     written.map(|()| whole)
 }
 
-async fn page(session: &Session, after: Option<String>) -> Result<api::Page, Failure> {
+async fn page(session: &Session, after: Option<String>) -> Result<api::wire::Page, Failure> {
     let call = List { limit: Some(PAGE), after, ..List::default() };
     Ok(session.list(call).await?)
 }

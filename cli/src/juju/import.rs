@@ -9,7 +9,8 @@ use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
 
-use api::{Call, Claim, Count, JUJU_INSTANCE, Pin, Reply, Step};
+use api::JUJU_INSTANCE;
+use api::wire::{Call, Claim, Count, Pin, Reply, Step};
 use juju::snapshot::{Import, LeaseImport, SNAPSHOT_BYTES_MAX, Snapshot};
 use serde::Serialize;
 use tenure_client::Session;

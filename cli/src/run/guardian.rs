@@ -40,7 +40,7 @@ use super::forward::Forwarder;
 use super::reaper::ReaperHandle;
 use super::schedule::Belief;
 use super::signals::FORWARDED;
-use super::tree::Tree;
+use super::tree::{ProcessId, Tree};
 use super::wire::{Event, LineBuffer, Order, Program, Recipients, line, receive_file};
 use super::{SIGNALLED, child};
 use crate::output::say;
@@ -109,6 +109,7 @@ impl Guardian {
             prctl::set_pdeathsig(Signal::SIGCONT)?;
         }
         prctl::set_child_subreaper(true)?;
+        super::set_guard_name()?;
         let socket = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
         let stdin = receive_file(&socket)?;
         socket.set_nonblocking(true)?;
@@ -130,7 +131,7 @@ impl Guardian {
             probe: None,
             phase: Phase::Waiting,
         };
-        guardian.send(&Event::Ready);
+        guardian.send(&Event::Ready(ProcessId::current()?));
         Ok(guardian)
     }
 
@@ -154,8 +155,10 @@ impl Guardian {
         self.report_exits()?;
         self.enforce_deadlines()?;
         let over = matches!(self.phase, Phase::Ending { .. } | Phase::Killing) && alone;
-        if over {
-            self.send(&Event::Gone);
+        if over && self.is_connected {
+            self.send(&Event::Gone(self.tree.killed.clone()));
+        } else if over {
+            self.tree.killed.print();
         }
         Ok(!over)
     }
@@ -220,6 +223,7 @@ impl Guardian {
             return;
         }
         self.environment = environment;
+        self.send(&Event::Starting);
         // Keep no copy of stdin: a writer must notice when the command closes it.
         let started = match self.stdin.take() {
             Some(stdin) => ReaperHandle::start(&argv, &self.environment, stdin),
@@ -281,7 +285,7 @@ impl Guardian {
 
     /// Whether the command is still in the process group of `tenure` and the guardian.
     fn is_command_in_group(&self) -> bool {
-        let command = self.command.as_ref().and_then(|ward| self.tree.first_child(ward.reaper));
+        let command = self.command.as_ref().and_then(|command| self.tree.first_child(command.reaper));
         command.is_some_and(|command| getpgid(Some(Pid::from_raw(command))) == getpgid(None))
     }
 

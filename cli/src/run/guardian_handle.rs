@@ -13,7 +13,8 @@ use rustix::process::getuid;
 use tenure_client::Instant;
 use tokio::io::AsyncReadExt;
 
-use super::tree::Tree;
+use super::killed::KillList;
+use super::tree::{ProcessId, Tree};
 use super::wire::{Event, LineBuffer, Order, line, send_file};
 
 /// The delay between rounds of SIGKILL.
@@ -53,9 +54,9 @@ impl GuardianHandle {
         Ok(GuardianHandle { tree, orders: socket, events, lines: LineBuffer::default() })
     }
 
-    /// Waits for the guardian to start. Returns false if it failed; the cause is then on stderr.
-    pub(crate) async fn is_ready(&mut self) -> bool {
-        self.next().await == Some(Event::Ready)
+    /// Waits for the guardian to start. Returns `None` if it failed; the cause is then on stderr.
+    pub(crate) async fn ready(&mut self) -> Option<ProcessId> {
+        if let Event::Ready(guardian) = self.next().await? { Some(guardian) } else { None }
     }
 
     /// Sends an order and ignores errors. [`GuardianHandle::next`] detects a dead guardian, and a
@@ -85,7 +86,7 @@ impl GuardianHandle {
     ///
     /// # Errors
     /// If `/proc` cannot be read. Any process may then still be running.
-    pub(crate) fn kill_all(&self, now: impl Fn() -> Instant, until: Instant) -> io::Result<Vec<i32>> {
+    pub(crate) fn kill_all(&mut self, now: impl Fn() -> Instant, until: Instant) -> io::Result<Vec<i32>> {
         loop {
             let left = self.tree.kill()?;
             if left.is_empty() || now() >= until {
@@ -93,6 +94,11 @@ impl GuardianHandle {
             }
             std::thread::sleep(KILL_INTERVAL);
         }
+    }
+
+    /// The processes that [`GuardianHandle::kill_all`] has killed.
+    pub(crate) fn killed(&self) -> KillList {
+        self.tree.killed.clone()
     }
 }
 

@@ -7,14 +7,20 @@
 //!
 //! ```text
 //!   tenure run ── acquires and extends the lease          supervisor, guardian_handle,
-//!      │                                                  revocation, signals, program
+//!      │                                                  revocation, signals, health, stop
 //!      │ socket: deadlines, start, signals, stop          wire
 //!      ▼
 //!   guardian ──── stops the tree before the deadline      guardian, schedule, forward
 //!      ▼
 //!   reaper ────── kills the tree if the guardian dies     reaper
 //!      ▼
-//!   command ────▶ descendants                             child, tree
+//!   command ────▶ descendants                             child, tree, killed
+//! ```
+//!
+//! `tenure run` itself goes through these stages:
+//!
+//! ```text
+//!   args, program ─▶ nesting, reuse ─▶ acquisition ─▶ environment ─▶ supervisor ─▶ release ─▶ report
 //! ```
 //!
 //! Guarantees:
@@ -32,39 +38,49 @@
 //! * All three subreapers are killed together, without `--pid-namespace`. The command dies, but its
 //!   descendants survive.
 
+mod acquisition;
+mod args;
 mod child;
+mod environment;
 mod forward;
 mod guardian;
 mod guardian_handle;
+mod health;
+mod killed;
+mod nesting;
 mod program;
 mod reaper;
+mod release;
+mod report;
+mod reuse;
 mod revocation;
 mod schedule;
 mod signals;
+mod stop;
 mod supervisor;
 mod tree;
 mod wire;
 
-use std::ffi::OsString;
+use std::ffi::{CString, OsString};
 use std::process::ExitCode;
-use std::time::Duration;
 
-use clap::Args;
-use input::duration::GoDuration;
+use api::Code;
 use nix::unistd::Pid;
 use rustix::process::WaitStatus;
-use tenure_client::{Acquire, Guard, Session};
+use tenure_client::{Guard, Session};
 
-use crate::connect::{NamespaceArgs, holder_default, runtime};
-use crate::exit::{Exit, Failure, quoted};
-use crate::output::say;
-use crate::parse;
-use crate::still_held::explain_timeout;
-use crate::wait_notice::{self, Notice};
+use crate::connect::runtime;
+use crate::exit::{Exit, Failure, quoted, quoted_list};
+use crate::lease_commands::millis;
+use crate::output::{format_seconds, say};
 
+use acquisition::Acquisition;
+pub(crate) use args::Run;
 use guardian_handle::GuardianHandle;
+use report::{Outcome, Report};
 use signals::{ReceivedSignal, Signals};
 use supervisor::Supervisor;
+use wire::Program;
 
 /// The first argument with which this binary starts its helper processes.
 const REAPER: &str = "__reaper";
@@ -74,61 +90,9 @@ const CHILD: &str = "__child";
 /// The name of the reaper and the guardian in `ps`. It must not match `pkill -f tenure`.
 const GUARD_NAME: &str = "lease-guard";
 
-/// Acquire a lease and run a command while holding it.
-///
-/// Waits in the queue if the lease is held. When the command exits, its remaining child processes
-/// are terminated and the lease is released.
-///
-/// If the lease cannot be extended in time, the command and all its descendants get SIGTERM and
-/// then SIGKILL, before another holder can get the lease. This also works if tenure is killed or
-/// suspended. The signals INT, TERM, HUP, QUIT, USR1 and USR2 are forwarded to the command without
-/// duplicates.
-///
-/// The command's environment has TENURE_TOKEN (the fencing token), TENURE_LEASE, TENURE_NAMESPACE,
-/// TENURE_HOLDER and TENURE_ENDPOINTS. Present the token to the protected resource before the first
-/// read. If in use, TENURE_CA, TENURE_CERT, TENURE_KEY, TENURE_TOKEN_FILE and the secret
-/// TENURE_CREDENTIAL are set too, so `tenure check $TENURE_LEASE $TENURE_TOKEN` uses the same
-/// cluster and identity.
-///
-/// The exit code is the command's, or 128 + N if signal N killed it. Otherwise it is 1 if the lease
-/// was taken away, for example by an operator; 2 if the command or its interpreter was not found; 3
-/// if the lease could not be extended in time or the health check failed; 126 if the command could
-/// not be executed.
-#[derive(Debug, Args)]
-pub(crate) struct Run {
-    /// The lease's name.
-    #[arg(value_parser = parse::name())]
-    name: String,
-    /// The holder's name [default: a unique host:pid:random].
-    #[arg(long, env = "TENURE_HOLDER", value_parser = parse::holder())]
-    holder: Option<String>,
-    /// How long the grant lasts after each extend, at least 1s. If tenure dies, the command is
-    /// terminated within this time.
-    #[arg(long, default_value = "15s", allow_hyphen_values = true, value_parser = parse::run_ttl(schedule::TTL_MIN))]
-    ttl: Duration,
-    /// A value that readers of the lease can see, such as the holder's address.
-    #[arg(long, value_parser = parse::value())]
-    value: Option<String>,
-    /// How long to wait in the queue before failing with still_held [default: no limit].
-    #[arg(long, visible_alias = "wait", value_name = "TIME", allow_hyphen_values = true, value_parser = parse::timeout())]
-    timeout: Option<Duration>,
-    /// A shell command to run as a health check. If it fails or takes longer than --health-every,
-    /// extends stop and the command is terminated.
-    #[arg(long, value_name = "SCRIPT", value_parser = parse::script())]
-    health: Option<String>,
-    /// The interval before each health check, at most --ttl [default: a third of --ttl].
-    #[arg(long, value_name = "TIME", requires = "health", allow_hyphen_values = true, value_parser = parse::timeout())]
-    health_every: Option<Duration>,
-    /// Run the command in its own PID namespace, so that the kernel kills its descendants even if
-    /// all of tenure's processes are killed. The command can see and signal only processes that it
-    /// started. Requires root or user namespaces; sudo does not work in a user namespace.
-    #[arg(long)]
-    pid_namespace: bool,
-    #[command(flatten)]
-    cluster: NamespaceArgs,
-    /// The command and its arguments, after `--`.
-    #[arg(last = true, required = true, value_name = "COMMAND")]
-    command: Vec<OsString>,
+/// Sets the kernel's name for this process, by which the list of killed processes omits it.
+fn set_guard_name() -> std::io::Result<()> {
+    Ok(nix::sys::prctl::set_name(&CString::new(GUARD_NAME)?)?)
 }
 
 /// Runs the guardian, reaper or child if this process was started as one of them.
@@ -162,8 +126,25 @@ fn misused() -> u8 {
     Exit::Usage.code()
 }
 
+/// Runs the command, and reports the result. Prints its own error, which is part of the report.
 pub(crate) fn run(args: &Run) -> Result<Exit, Failure> {
-    check(args)?;
+    let file = args.report.as_deref().map(report::create_file).transpose()?;
+    let mut report = Report::default();
+    let result = execute(args, &mut report);
+    report.killed.print();
+    let exit = result.unwrap_or_else(|failure| {
+        say(&failure);
+        report.error.insert(failure).exit
+    });
+    report.exit_code = exit.shell_code();
+    if let Err(error) = report.write(args.json, file) {
+        say(format!("warning: cannot write the report: {error}"));
+    }
+    Ok(exit)
+}
+
+fn execute(args: &Run, report: &mut Report) -> Result<Exit, Failure> {
+    args::check(args)?;
     let cannot = |error: std::io::Error| {
         Failure::unavailable(format!("cannot set up the command's supervision: {error}"))
     };
@@ -171,23 +152,77 @@ pub(crate) fn run(args: &Run) -> Result<Exit, Failure> {
     let guardian = GuardianHandle::start(args.pid_namespace).map_err(cannot)?;
     runtime()?.block_on(async {
         let mut guardian = GuardianHandle::register(guardian).map_err(cannot)?;
-        if !guardian.is_ready().await {
-            return Err(guardian_failed(args));
-        }
+        let guardian_id = guardian.ready().await.ok_or_else(|| guardian_failed(args))?;
         let session = tokio::select! {
             session = args.cluster.connect_reporting_outages() => session?,
-            received = stop(&mut signals) => return Err(interrupted(args, received)),
+            received = interruption(&mut signals) => return Err(interrupted(args, received)),
         };
-        let held = tokio::select! {
-            held = hold(args, &session) => held?,
-            received = stop(&mut signals) => {
-                // Leave the queue now, instead of when the cluster notices the disconnect.
-                session.close().await;
-                return Err(interrupted(args, received));
-            }
+        let Some(guards) = wait_for_leases(args, &session, &mut signals, report).await? else {
+            return Ok(Exit::Done);
         };
-        Supervisor::new(args, held, guardian, signals).run().await
+        let cluster = session.cluster().unwrap_or_default();
+        let environment = environment::variables(args, &cluster, &report.leases, guardian_id);
+        let program = Program { argv: args.command.clone(), environment };
+        Supervisor::new(args, session, guards, guardian, signals, report).run(program).await
     })
+}
+
+/// Waits for the leases, or for a signal. Returns `None` if the job is done for this period.
+async fn wait_for_leases(
+    args: &Run,
+    session: &Session,
+    signals: &mut Signals,
+    report: &mut Report,
+) -> Result<Option<Vec<Guard>>, Failure> {
+    let start = session.now();
+    let result = tokio::select! {
+        result = acquisition::obtain(args, session) => result,
+        received = interruption(signals) => Err(interrupted(args, received)),
+    };
+    report.waited_ms = millis(start.until(session.now()));
+    match result {
+        Ok((Acquisition::Held(guards), leases)) => {
+            report.leases = leases;
+            Ok(Some(guards))
+        }
+        Ok((Acquisition::Done(refusal), _)) => {
+            skip(&args.names[0], *refusal, report);
+            Ok(None)
+        }
+        Err(mut failure) => {
+            // Leave the queue and free any acquired lease now, not when the cluster notices the
+            // disconnect.
+            session.clone().close().await;
+            if is_conflict(&failure) {
+                report.outcome = Outcome::Conflict;
+                failure.exit = args.conflict_exit_code.map_or(failure.exit, Exit::Command);
+            }
+            Err(failure)
+        }
+    }
+}
+
+/// Whether the cluster refused a lease because of another holder, a waiter or a cooldown.
+fn is_conflict(failure: &Failure) -> bool {
+    let code = failure.problem.as_ref().map(|problem| problem.code);
+    matches!(code, Some(Code::Held | Code::StillHeld | Code::Queued | Code::Cooldown))
+}
+
+/// Reports that the job is done for this period.
+fn skip(name: &str, refusal: api::Problem, report: &mut Report) {
+    let by = refusal
+        .end
+        .as_ref()
+        .map(|end| format!(" ({} ran it {} ago)", quoted(&end.holder), format_seconds(end.ago_ms)));
+    say(format!(
+        "skipped: {} is done for this period{}, and can run again in {}",
+        quoted(name),
+        by.unwrap_or_default(),
+        format_seconds(refusal.remaining_ms.unwrap_or_default())
+    ));
+    report.outcome = Outcome::Skipped;
+    report.cooldown_ms = refusal.remaining_ms;
+    report.done_by = refusal.end.map(|end| end.holder);
 }
 
 /// The failure for a guardian that did not start. The guardian or `unshare` has already printed the
@@ -201,52 +236,7 @@ fn guardian_failed(args: &Run) -> Failure {
     Failure::unavailable(format!("the command's guardian process did not start; nothing was claimed{remedy}"))
 }
 
-fn check(args: &Run) -> Result<(), Failure> {
-    if let Some(every) = args.health_every.filter(|every| *every > args.ttl) {
-        let (every, ttl) = (GoDuration::from(every), GoDuration::from(args.ttl));
-        let message = format!(
-            "--health-every is {every}, but --ttl is {ttl}, so the lease would be extended without a \
-             health check; use {ttl} or less"
-        );
-        return Err(Failure::new(Exit::Usage, "bad_duration", message));
-    }
-    program::check(&args.command[0])
-}
-
-/// An acquired lease, and the session that extends it.
-struct HeldLease {
-    holder: String,
-    session: Session,
-    guard: Guard,
-}
-
-/// Acquires the lease, waiting in its queue if necessary.
-async fn hold(args: &Run, session: &Session) -> Result<HeldLease, Failure> {
-    let holder = args.holder.clone().unwrap_or_else(holder_default);
-    let acquire = Acquire {
-        namespace: args.cluster.namespace.clone(),
-        name: args.name.clone(),
-        holder: holder.clone(),
-        ttl: args.ttl,
-        value: args.value.clone(),
-        timeout: args.timeout,
-    };
-    let queued = |lease: &api::Lease| {
-        format!("waiting in the queue for {}: {}", quoted(&args.name), wait_notice::describe_holder(lease))
-    };
-    let lease = (session, args.cluster.namespace.as_str(), args.name.as_str());
-    let (guard, notice) = wait_notice::with_notice(session.hold(acquire), lease, Some(&holder), queued).await;
-    let guard = match guard {
-        Ok(guard) => guard,
-        Err(failure) => return Err(explain_timeout(failure.into(), lease, "acquired").await),
-    };
-    if notice == Notice::Printed {
-        say(format!("holding {} under token {}", quoted(&args.name), guard.token()));
-    }
-    Ok(HeldLease { holder, session: session.clone(), guard })
-}
-
-async fn stop(signals: &mut Signals) -> ReceivedSignal {
+async fn interruption(signals: &mut Signals) -> ReceivedSignal {
     loop {
         let received = signals.next().await;
         if received.ends() {
@@ -260,7 +250,7 @@ fn interrupted(args: &Run, received: ReceivedSignal) -> Failure {
         "{} interrupted the wait for {}. tenure has left the queue; the command was not run, and no \
          cleanup is needed",
         received.signal,
-        quoted(&args.name)
+        quoted_list(&args.names)
     );
     Failure::interrupted(received.signal, message)
 }

@@ -101,7 +101,8 @@ fn reap(guardian: Pid, program: &[OsString], socket: &UnixStream) -> io::Result<
     // The guardian's death wakes this process, even if it is stopped.
     prctl::set_pdeathsig(Signal::SIGCONT)?;
     prctl::set_child_subreaper(true)?;
-    let tree = Tree::of_this_process()?;
+    super::set_guard_name()?;
+    let mut tree = Tree::of_this_process()?;
     let command = start(program, socket)?;
     let wakers: SigSet = [Signal::SIGCHLD, Signal::SIGCONT].into_iter().collect();
     loop {
@@ -112,7 +113,7 @@ fn reap(guardian: Pid, program: &[OsString], socket: &UnixStream) -> io::Result<
                 }
             }
             Ok(Some(_)) | Err(Errno::INTR) => {}
-            Ok(None) if getppid() != guardian => return end_all(&tree),
+            Ok(None) if getppid() != guardian => return end_all(&mut tree),
             Ok(None) => {
                 wakers.wait()?;
             }
@@ -152,7 +153,7 @@ fn leave_group() -> io::Result<Option<i32>> {
     Ok(Some(group))
 }
 
-fn end_all(tree: &Tree) -> io::Result<()> {
+fn end_all(tree: &mut Tree) -> io::Result<()> {
     let mut pause = KILL_INTERVAL_MIN;
     while !tree.kill()?.is_empty() {
         std::thread::sleep(pause);

@@ -4,15 +4,28 @@
 //! later. A normal revoke would be reported only when the command is stopped.
 
 use api::What;
-use tenure_client::{Grant, LossReason, Session};
+use tenure_client::{Grant, Guard, LossReason, Session};
 
 use crate::exit::{escaped, quoted};
 use crate::lease_commands::millis;
 use crate::output::{format_millis, say};
 
+/// Resolves with the lease's name and the reason, when the guard or the watch reports a loss.
+pub(crate) fn loss(session: &Session, guard: &Guard) -> impl Future<Output = (String, LossReason)> + use<> {
+    let name = guard.grant().name().to_owned();
+    let (lost, ended) = (guard.lost(), ended(session.clone(), guard.grant().clone()));
+    async move {
+        tokio::select! {
+            biased;
+            loss = lost => (name, loss.why),
+            why = ended => (name, why),
+        }
+    }
+}
+
 /// Resolves when the watch reports the end of the grant. If the watch fails, this future never
 /// resolves, and the next extend detects the end.
-pub(crate) async fn ended(session: Session, grant: Grant) -> LossReason {
+async fn ended(session: Session, grant: Grant) -> LossReason {
     if let Some(end) = watch_until_end(&session, &grant).await {
         let message = format!("token {} has ended", end.token);
         let problem = api::Problem::new(api::Code::Lost, message);

@@ -1,19 +1,24 @@
-//! The main loop of `tenure run` while it holds the lease. It sends deadlines and signals to the
+//! The main loop of `tenure run` while it holds its leases. It sends deadlines and signals to the
 //! guardian, schedules health checks, and determines the exit code.
 
 use std::time::Duration;
 
-use tenure_client::{Guard, Instant, Loss, LossReason, Session};
+use tenure_client::{Guard, Instant, LossReason, Session};
+use tokio::task::JoinSet;
 use tokio::time::MissedTickBehavior;
 
+use super::args::Run;
 use super::guardian_handle::GuardianHandle;
+use super::health::{HealthAction, HealthSchedule};
+use super::release::release_all;
+use super::report::{Outcome, Report};
+use super::revocation;
 use super::schedule::Belief;
 use super::signals::Signals;
+use super::stop::{StopReason, stuck};
 use super::wire::{Event, Order, Program, RemainingTime};
-use super::{HeldLease, Run, revocation};
-use crate::credentials;
 use crate::exit::{Exit, Failure, quoted};
-use crate::output::say;
+use crate::lease_commands::millis;
 
 /// The bounds of the interval at which `safe_until` is polled. The interval is a fraction of the
 /// hold time.
@@ -23,129 +28,120 @@ const POLL_MAX: Duration = Duration::from_millis(250);
 /// How long killed processes may take to exit before they are reported as stuck.
 const KILL_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The timeout of a release.
-const RELEASE_MAX: Duration = Duration::from_secs(5);
-
-/// Why `tenure` stops the command.
-#[derive(Clone, Debug)]
-enum StopReason {
-    /// No extend succeeded in time.
-    NotExtended,
-    /// The lease is lost.
-    Lost(LossReason),
-    /// The health check failed.
-    Unhealthy(String),
-    /// The guardian has died or does not respond.
-    GuardianFailed,
-}
+/// The deadline of a run that only reuses leases. The enclosing guardian enforces the real one.
+const NO_DEADLINE: Duration = Duration::from_secs(100 * 365 * 24 * 60 * 60);
 
 pub(crate) struct Supervisor<'a> {
     args: &'a Run,
-    holder: String,
     session: Session,
-    guard: Guard,
+    /// The leases that this run extends. Empty if it reuses all its leases.
+    guards: Vec<Guard>,
     guardian: GuardianHandle,
     signals: Signals,
+    report: &'a mut Report,
+    /// The shortest hold time of the leases.
     hold: Duration,
+    /// When the guardian was told to start the command.
+    started_at: Instant,
     /// The last belief sent to the guardian, and the last one that it acknowledged.
     sent: Option<Belief>,
     acknowledged: Option<Belief>,
     health: HealthSchedule,
+    /// Why `tenure` stops the command. `None` if the command has exited by itself.
     why: Option<StopReason>,
-    /// The command's exit code, if it exited by itself.
-    exit_code: Option<u8>,
 }
 
 impl<'a> Supervisor<'a> {
     pub(crate) fn new(
         args: &'a Run,
-        HeldLease { holder, session, guard }: HeldLease,
+        session: Session,
+        guards: Vec<Guard>,
         guardian: GuardianHandle,
         signals: Signals,
+        report: &'a mut Report,
     ) -> Supervisor<'a> {
-        let hold = Duration::from_millis(api::rules::surely_within(ttl(guard.grant().ttl())).as_millis());
-        let health = HealthSchedule::new(args, session.now());
-        let (sent, acknowledged, why, exit_code) = (None, None, None, None);
+        let ttl = guards.iter().map(|guard| guard.grant().ttl()).min().unwrap_or(args.ttl);
+        let hold = api::rules::surely_within(api::rules::Ttl::from_millis(millis(ttl)));
+        let started_at = session.now();
+        let health_every = args.health_every.unwrap_or(args.ttl / 3);
         Supervisor {
             args,
-            holder,
             session,
-            guard,
+            guards,
             guardian,
             signals,
-            hold,
-            sent,
-            acknowledged,
-            health,
-            why,
-            exit_code,
+            report,
+            hold: Duration::from_millis(hold.as_millis()),
+            started_at,
+            sent: None,
+            acknowledged: None,
+            health: HealthSchedule::new(args.health.clone(), health_every, started_at),
+            why: None,
         }
     }
 
-    /// Runs the command until it exits or the lease ends.
-    pub(crate) async fn run(mut self) -> Result<Exit, Failure> {
+    /// Runs the command until it exits or a lease ends, and then releases the leases.
+    pub(crate) async fn run(mut self, program: Program) -> Result<Exit, Failure> {
         self.send_belief();
-        let program = Program { argv: self.args.command.clone(), environment: self.environment() };
         self.guardian.send(&Order::Start(program));
+        let emptied = if self.supervise().await { Ok(()) } else { self.take_over().await };
+        if self.report.outcome != Outcome::NotStarted {
+            self.report.ran_ms = Some(millis(self.started_at.until(self.session.now())));
+        }
+        if let Err(failure) = emptied {
+            // Processes may still be running, so the leases must expire instead of being released.
+            self.session.clone().close().await;
+            return Err(failure);
+        }
+        self.end().await
+    }
+
+    /// Returns true when the process tree is empty, or false if the guardian has failed.
+    async fn supervise(&mut self) -> bool {
         let mut poll = tokio::time::interval((self.hold / 40).clamp(POLL_MIN, POLL_MAX));
         poll.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let lost = self.guard.lost();
-        let ended = revocation::ended(self.session.clone(), self.guard.grant().clone());
-        tokio::pin!(lost, ended);
-        let mut is_lost = false;
+        let mut losses: JoinSet<_> =
+            self.guards.iter().map(|guard| revocation::loss(&self.session, guard)).collect();
         loop {
             tokio::select! {
                 biased;
-                event = self.guardian.next() => match event {
-                    Some(Event::Gone) => return self.end().await,
-                    Some(event) => self.on_event(event).await,
-                    None => return self.take_over().await,
-                },
-                Loss { why, .. } = &mut lost, if !is_lost => {
-                    is_lost = true;
-                    self.lost(why);
+                event = self.guardian.next() => {
+                    let Some(event) = event else { return false };
+                    let is_gone = matches!(event, Event::Gone(_));
+                    self.on_event(event).await;
+                    if is_gone {
+                        return true;
+                    }
                 }
-                why = &mut ended, if !is_lost => {
-                    is_lost = true;
-                    self.lost(why);
+                Some(Ok((name, why))) = losses.join_next() => {
+                    // The first loss ends the run.
+                    losses = JoinSet::new();
+                    self.lost(name, why);
                 }
                 received = self.signals.next() => {
+                    self.report.interrupted |= received.ends() && !self.is_ending();
                     self.guardian.send(&Order::Signal(received.signal as i32, received.recipients));
                 }
                 _ = poll.tick() => {
                     self.send_belief();
                     self.poll_health().await;
-                    if self.acknowledged.is_some_and(|acknowledged| self.session.now() >= acknowledged.takeover_at()) {
-                        return self.take_over().await;
+                    if self.acknowledged.is_some_and(|belief| self.session.now() >= belief.takeover_at()) {
+                        return false;
                     }
                 }
             }
         }
     }
 
-    fn environment(&self) -> Vec<(String, Option<String>)> {
-        let grant = self.guard.grant();
-        let variables = [
-            ("TENURE_TOKEN", grant.token().to_string()),
-            ("TENURE_LEASE", grant.name().to_owned()),
-            ("TENURE_NAMESPACE", grant.namespace().to_owned()),
-            ("TENURE_HOLDER", self.holder.clone()),
-            // A `tenure` started by the command cannot see our flags.
-            ("TENURE_ENDPOINTS", self.args.cluster.endpoints()),
-        ];
-        // Paths that are not UTF-8 are skipped; the command inherits those variables unchanged.
-        let paths = self.args.cluster.credentials.environment();
-        let paths = paths.filter_map(|(name, path)| Some((name, path.to_str()?.to_owned())));
-        let set = variables.into_iter().chain(paths).map(|(name, value)| (name.to_owned(), Some(value)));
-        // TENURE_TOKEN now holds the fencing token, which scripts print. The secret therefore goes
-        // in a separate variable.
-        set.chain([(credentials::CREDENTIAL.to_owned(), self.args.cluster.credentials.credential())])
-            .collect()
-    }
-
-    /// Sends a changed `safe_until` to the guardian, unless the command is being stopped.
+    /// Sends the earliest `safe_until` to the guardian if it has changed, unless the command is
+    /// being stopped.
     fn send_belief(&mut self) {
-        let Some(safe_until) = self.guard.safe_until() else { return };
+        let safe_until = match self.guards.iter().map(Guard::safe_until).min() {
+            Some(Some(earliest)) => earliest,
+            // A lease is lost.
+            Some(None) => return,
+            None => self.started_at.after(NO_DEADLINE),
+        };
         let belief = Belief { safe_until, hold: self.hold };
         if self.is_ending() || self.sent == Some(belief) {
             return;
@@ -160,20 +156,23 @@ impl<'a> Supervisor<'a> {
     }
 
     fn is_ending(&self) -> bool {
-        self.why.is_some() || self.exit_code.is_some()
+        self.why.is_some() || self.report.command_exit_code.is_some()
     }
 
     async fn on_event(&mut self, event: Event) {
         match event {
-            Event::Ready | Event::Gone => {}
+            Event::Ready(_) => {}
+            Event::Starting => self.report.outcome = Outcome::Terminated,
+            Event::Gone(killed) => self.report.killed = killed,
             Event::Ack => self.acknowledged = self.sent,
             Event::Ending => self.set_reason(StopReason::NotExtended),
             Event::Exited(code) => {
                 if self.why.is_none() {
-                    self.exit_code = Some(code);
+                    self.report.command_exit_code = Some(code);
+                    self.report.outcome = if code == 0 { Outcome::Succeeded } else { Outcome::Failed };
                 }
             }
-            Event::Probed(true) => self.health.started_at = None,
+            Event::Probed(true) => self.health.on_success(),
             Event::Probed(false) => self.on_unhealthy("failed").await,
         }
     }
@@ -185,14 +184,14 @@ impl<'a> Supervisor<'a> {
     }
 
     /// Kills the command without SIGTERM, because another holder may already have the lease.
-    fn lost(&mut self, why: LossReason) {
+    fn lost(&mut self, name: String, why: LossReason) {
         // We closed the session ourselves after a failed health check.
         if matches!(self.why, Some(StopReason::Unhealthy(_))) {
             return;
         }
         self.guardian.send(&Order::Kill);
-        if self.exit_code.is_none() {
-            self.why = Some(StopReason::Lost(why));
+        if self.report.command_exit_code.is_none() {
+            self.why = Some(StopReason::Lost(name, why));
         }
     }
 
@@ -221,196 +220,46 @@ impl<'a> Supervisor<'a> {
     }
 
     /// Kills the process tree in place of a failed guardian.
-    async fn take_over(mut self) -> Result<Exit, Failure> {
+    async fn take_over(&mut self) -> Result<(), Failure> {
         let now = || self.session.now();
         let safe_until = self.acknowledged.map_or(Instant::ZERO, |acknowledged| acknowledged.safe_until);
         // If the deadline has already passed, this process was stopped too, so the guardian is not
         // at fault.
         let why = if now() >= safe_until { StopReason::NotExtended } else { StopReason::GuardianFailed };
-        let until = safe_until.max(now().after(KILL_TIMEOUT));
-        let left = self.guardian.kill_all(now, until);
-        match left {
-            Ok(left) if left.is_empty() => {
-                self.set_reason(why);
-                self.end().await
-            }
-            Ok(left) => self.abandon(&format!("cannot kill processes {left:?}")).await,
-            Err(error) => self.abandon(&format!("cannot read /proc: {error}")).await,
+        let soon = now().after(KILL_TIMEOUT);
+        let until = if self.guards.is_empty() { soon } else { safe_until.max(soon) };
+        let emptied = match self.guardian.kill_all(now, until) {
+            Ok(left) if left.is_empty() => Ok(()),
+            Ok(left) => Err(stuck(&format!("cannot kill processes {left:?}"))),
+            Err(error) => Err(stuck(&format!("cannot read /proc: {error}"))),
+        };
+        self.set_reason(why);
+        // The guardian is gone, but its unread events still belong in the report.
+        while emptied.is_ok()
+            && let Some(event) = self.guardian.next().await
+        {
+            self.on_event(event).await;
         }
+        self.report.killed.merge(self.guardian.killed());
+        emptied
     }
 
-    /// Exits without a release, because processes may still be running. The lease expires after its
-    /// ttl.
-    async fn abandon(self, what: &str) -> Result<Exit, Failure> {
-        self.session.clone().close().await;
-        Err(stuck(what))
-    }
-
-    /// Releases the lease if it is still ours, and returns the result. The process tree must be
-    /// empty.
+    /// Releases the leases, and returns the result. The process tree must be empty.
     async fn end(self) -> Result<Exit, Failure> {
-        let name = quoted(&self.args.name);
-        let why = match (self.why, self.guard.ending()) {
+        let refusal = self.guards.iter().find_map(|guard| Some((guard.grant().name(), guard.ending()?)));
+        let why = match (self.why, refusal) {
             // Prefer the cluster's reason if it has arrived by now.
-            (Some(StopReason::NotExtended), Some(ending)) => Some(StopReason::Lost(ending)),
+            (Some(StopReason::NotExtended), Some((name, why))) => {
+                Some(StopReason::Lost(name.to_owned(), why))
+            }
             (why, _) => why,
         };
-        let grant = self.guard.grant();
-        let released = match &why {
-            Some(StopReason::Unhealthy(_)) => {
-                release_in_new_session(self.args, &self.session, &self.guard).await
-            }
-            Some(StopReason::Lost(LossReason::Ended(_))) => Ok(()),
-            _ if grant.is_over() => Ok(()),
-            // A release is pointless once the grant has expired.
-            _ => {
-                let session = self.session.with_deadline(grant.remaining().min(RELEASE_MAX));
-                session.release(grant).await.map_err(Failure::from)
-            }
-        };
-        if let Err(failure) = released {
-            say(format!("could not release {name}, so it will expire after its ttl: {}", failure.message));
-        }
-        match (why, self.exit_code) {
-            (Some(why), _) => Err(stop_failure(&name, &why)),
+        release_all(self.args, &self.session, &self.guards, why.as_ref(), self.report).await;
+        let names: Vec<&str> = self.guards.iter().map(|guard| guard.grant().name()).collect();
+        match (why, self.report.command_exit_code) {
+            (Some(why), _) => Err(why.failure(&names)),
             (None, Some(code)) => Ok(Exit::Command(code)),
-            (None, None) => Err(stop_failure(&name, &StopReason::GuardianFailed)),
+            (None, None) => Err(StopReason::GuardianFailed.failure(&names)),
         }
-    }
-}
-
-/// Releases through a new session, because the original one was closed to stop its extends.
-async fn release_in_new_session(args: &Run, session: &Session, guard: &Guard) -> Result<(), Failure> {
-    let release = api::Release {
-        namespace: guard.grant().namespace().to_owned(),
-        name: guard.grant().name().to_owned(),
-        token: guard.token(),
-        instance: Some(session.instance()),
-        deadline_ms: None,
-    };
-    let another = args.cluster.connect().await?;
-    another.call(api::Call::Release(release), RELEASE_MAX).await?;
-    Ok(())
-}
-
-fn stop_failure(name: &str, why: &StopReason) -> Failure {
-    let (exit, code, why) = match why {
-        StopReason::Lost(why) => {
-            (exit_of(why), "lost", format!("lease {name} was lost: {}", describe_loss(why)))
-        }
-        StopReason::NotExtended => {
-            let why = "no extend succeeded in time, or this process was suspended";
-            (Exit::Unavailable, "lost", format!("lease {name} ran out: {why}"))
-        }
-        StopReason::Unhealthy(why) => (Exit::Unavailable, "unwell", format!("gave up lease {name}: {why}")),
-        StopReason::GuardianFailed => (
-            Exit::Unavailable,
-            "unguarded",
-            format!("gave up lease {name}: the guardian process died or was suspended"),
-        ),
-    };
-    Failure::new(exit, code, format!("{why}; the command was terminated"))
-}
-
-/// Describes a loss. We did not release the lease, so a release came from an operator or app-admin.
-fn describe_loss(why: &LossReason) -> String {
-    match why.end().map(|end| end.why.as_str()) {
-        Some("released") => "released by another client".to_owned(),
-        _ => why.to_string(),
-    }
-}
-
-fn stuck(what: &str) -> Failure {
-    let message = format!(
-        "{what}. The lease will expire after its ttl; after that, only the fencing token protects the \
-         resource from surviving processes"
-    );
-    Failure::new(Exit::Unavailable, "stuck", message)
-}
-
-/// Expiry counts as unavailable, and any other loss as refused.
-fn exit_of(why: &LossReason) -> Exit {
-    match why {
-        LossReason::Expired => Exit::Unavailable,
-        LossReason::Ended(_) if why.end().is_some_and(|end| end.why == "expired") => Exit::Unavailable,
-        _ => Exit::Refused,
-    }
-}
-
-fn ttl(length: Duration) -> api::rules::Ttl {
-    api::rules::Ttl::from_millis(u64::try_from(length.as_millis()).unwrap_or(u64::MAX))
-}
-
-/// The schedule of health checks.
-struct HealthSchedule {
-    script: Option<String>,
-    every: Duration,
-    next: Instant,
-    started_at: Option<Instant>,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-enum HealthAction {
-    Nothing,
-    Run(String),
-    TimedOut,
-}
-
-impl HealthSchedule {
-    fn new(args: &Run, now: Instant) -> HealthSchedule {
-        let every = args.health_every.unwrap_or(args.ttl / 3);
-        HealthSchedule { script: args.health.clone(), every, next: now.after(every), started_at: None }
-    }
-
-    fn due(&mut self, now: Instant) -> HealthAction {
-        match (&self.script, self.started_at) {
-            (Some(script), None) if now >= self.next => {
-                (self.started_at, self.next) = (Some(now), now.after(self.every));
-                HealthAction::Run(script.clone())
-            }
-            (_, Some(started_at)) if now >= started_at.after(self.every) => HealthAction::TimedOut,
-            _ => HealthAction::Nothing,
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn health_check_runs_and_times_out_once_per_period() {
-        let at = Instant::from_millis;
-        let every = Duration::from_millis(100);
-        let mut health =
-            HealthSchedule { script: Some("true".into()), every, next: at(100), started_at: None };
-        assert_eq!(health.due(at(99)), HealthAction::Nothing);
-        assert_eq!(health.due(at(100)), HealthAction::Run("true".into()));
-        assert_eq!(health.due(at(150)), HealthAction::Nothing);
-        health.started_at = None;
-        assert_eq!(health.due(at(199)), HealthAction::Nothing);
-        assert_eq!(health.due(at(201)), HealthAction::Run("true".into()));
-        assert_eq!(health.due(at(301)), HealthAction::TimedOut);
-    }
-
-    #[test]
-    fn revocation_is_refused_and_expiry_is_unavailable() {
-        let end = |why: &str| {
-            let end = api::End {
-                token: 1,
-                holder: "h".into(),
-                why: why.into(),
-                reason: None,
-                ago_ms: 1,
-                remained_ms: 1,
-            };
-            let problem = api::Problem::new(api::Code::Lost, "gone");
-            LossReason::Ended(api::Problem { end: Some(Box::new(end)), ..problem })
-        };
-        assert_eq!(exit_of(&LossReason::Expired), Exit::Unavailable);
-        assert_eq!(exit_of(&end("expired")), Exit::Unavailable);
-        assert_eq!(exit_of(&end("revoked")), Exit::Refused);
-        assert_eq!(exit_of(&LossReason::Revoked { reason: None }), Exit::Refused);
-        assert_eq!(exit_of(&LossReason::Replaced { by: 7 }), Exit::Refused);
     }
 }

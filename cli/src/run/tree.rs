@@ -8,16 +8,48 @@
 //! * A scan can miss a process that is being created or reparented; the next scan finds it. The
 //!   tree is known to be empty only when the root has no children.
 
+use std::borrow::Borrow;
 use std::collections::BTreeMap;
 use std::fs;
 use std::io;
 
 use nix::sys::signal::Signal;
 use rustix::process::{Pid, PidfdFlags, WaitOptions, pidfd_open, pidfd_send_signal, wait};
+use serde::{Deserialize, Serialize};
+
+use super::killed::KillList;
+
+/// Identifies a process, even after its pid has been reused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ProcessId {
+    pub(crate) pid: i32,
+    /// The start time in clock ticks since boot.
+    pub(crate) start_time: u64,
+}
+
+impl ProcessId {
+    /// The id of this process.
+    pub(crate) fn current() -> io::Result<ProcessId> {
+        let pid = own_pid();
+        let stat = stat(pid).ok_or_else(|| io::Error::other(format!("cannot read /proc/{pid}/stat")))?;
+        Ok(ProcessId { pid, start_time: stat.start_time })
+    }
+
+    /// Whether the calling process descends from this one.
+    pub(crate) fn is_ancestor(self) -> bool {
+        leads_to(own_pid(), self.pid, |pid| Some(stat(pid)?.parent))
+            && stat(self.pid).is_some_and(|stat| stat.start_time == self.start_time)
+    }
+}
+
+fn own_pid() -> i32 {
+    nix::unistd::getpid().as_raw()
+}
 
 /// The relevant fields of `/proc/PID/stat`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Stat {
+    pub(crate) name: String,
     pub(crate) parent: i32,
     /// The start time in clock ticks. Together with the pid, it identifies a process.
     pub(crate) start_time: u64,
@@ -31,6 +63,8 @@ pub(crate) struct Tree {
     root: i32,
     /// The start time of each excluded child, by pid.
     preexisting: BTreeMap<i32, u64>,
+    /// The processes that [`Tree::signal`] has terminated, except guardians and reapers.
+    pub(crate) killed: KillList,
 }
 
 impl Tree {
@@ -39,31 +73,31 @@ impl Tree {
     /// # Errors
     /// If `/proc` cannot be read.
     pub(crate) fn of_this_process() -> io::Result<Tree> {
-        let root = i32::try_from(std::process::id()).unwrap_or(i32::MAX);
+        let root = own_pid();
         let children = all()?.into_iter().filter(|(_, stat)| stat.parent == root);
-        Ok(Tree { root, preexisting: children.map(|(pid, stat)| (pid, stat.start_time)).collect() })
+        let preexisting = children.map(|(pid, stat)| (pid, stat.start_time)).collect();
+        Ok(Tree { root, preexisting, killed: KillList::default() })
     }
 
-    /// The pids of the live processes.
-    ///
-    /// # Errors
-    /// If `/proc` cannot be read.
-    pub(crate) fn living(&self) -> io::Result<Vec<i32>> {
+    /// The names of the live processes, by pid.
+    fn living(&self) -> io::Result<BTreeMap<i32, String>> {
         let all = all()?;
-        let below = |pid: &i32| self.has(*pid, |pid| all.get(&pid).copied());
-        Ok(all.iter().filter(|(_, stat)| stat.is_alive).map(|(pid, _)| *pid).filter(below).collect())
+        let living = all.iter().filter(|(pid, stat)| stat.is_alive && self.has(**pid, |pid| all.get(&pid)));
+        Ok(living.map(|(pid, stat)| (*pid, stat.name.clone())).collect())
     }
 
-    /// Signals all live processes, and returns their pids.
+    /// Signals all live processes.
     ///
     /// # Errors
     /// If `/proc` cannot be read.
-    pub(crate) fn signal(&self, signal: Signal) -> io::Result<Vec<i32>> {
-        let living = self.living()?;
-        for pid in &living {
-            self.signal_one(*pid, signal);
+    pub(crate) fn signal(&mut self, signal: Signal) -> io::Result<()> {
+        for (pid, name) in self.living()? {
+            self.signal_one(pid, signal);
+            if name != super::GUARD_NAME {
+                self.killed.record(pid, &name, signal);
+            }
         }
-        Ok(living)
+        Ok(())
     }
 
     /// Kills all live processes, reaps zombies, and returns the remaining
@@ -71,7 +105,7 @@ impl Tree {
     ///
     /// # Errors
     /// If `/proc` cannot be read.
-    pub(crate) fn kill(&self) -> io::Result<Vec<i32>> {
+    pub(crate) fn kill(&mut self) -> io::Result<Vec<i32>> {
         self.signal(Signal::SIGKILL)?;
         while let Ok(Some(_)) = wait(WaitOptions::NOHANG) {}
         self.children()
@@ -111,10 +145,11 @@ impl Tree {
         }
     }
 
-    fn has(&self, pid: i32, stat: impl Fn(i32) -> Option<Stat>) -> bool {
+    fn has<S: Borrow<Stat>>(&self, pid: i32, stat: impl Fn(i32) -> Option<S>) -> bool {
         leads_to(pid, self.root, |pid| {
-            let stat = stat(pid).filter(|stat| !self.is_preexisting(pid, stat));
-            stat.map(|stat| stat.parent)
+            let stat = stat(pid)?;
+            let stat: &Stat = stat.borrow();
+            (!self.is_preexisting(pid, stat)).then_some(stat.parent)
         })
     }
 
@@ -159,14 +194,14 @@ fn stat(pid: i32) -> Option<Stat> {
 /// Parses `PID (NAME) STATE PARENT …`. Field 20 is the thread count, and field 22 the start time.
 /// The name can contain any character, including `)`.
 fn parse(line: &str) -> Option<Stat> {
-    let (_, rest) = line.rsplit_once(')')?;
+    let (name, rest) = line.split_once('(')?.1.rsplit_once(')')?;
     let fields: Vec<&str> = rest.split_ascii_whitespace().collect();
     let ended = matches!(*fields.first()?, "Z" | "X");
     let parent = fields.get(1)?.parse().ok()?;
     // The main thread can be a zombie while other threads still run.
     let threads: u32 = fields.get(17)?.parse().ok()?;
     let start_time = fields.get(19)?.parse().ok()?;
-    Some(Stat { parent, start_time, is_alive: !ended || threads > 1 })
+    Some(Stat { name: name.to_owned(), parent, start_time, is_alive: !ended || threads > 1 })
 }
 
 #[cfg(test)]
@@ -184,7 +219,7 @@ mod tests {
         for name in ["sh", "a b", ") Z 1 (", "", "((("] {
             assert_eq!(
                 parse(&line(name, "S", 1)),
-                Some(Stat { parent: 7, start_time: 99, is_alive: true }),
+                Some(Stat { name: name.to_owned(), parent: 7, start_time: 99, is_alive: true }),
                 "{name}"
             );
         }
@@ -219,14 +254,15 @@ mod tests {
         let tree = Tree::of_this_process().unwrap();
         let (mut one, mut other) = (sleeper(), sleeper());
         let one_pid = one.id() as i32;
-        assert!(tree.living().unwrap().contains(&one_pid));
-        let below_other = Tree { root: other.id() as i32, preexisting: BTreeMap::new() };
+        assert!(tree.living().unwrap().contains_key(&one_pid));
+        let below_other =
+            Tree { root: other.id() as i32, preexisting: BTreeMap::new(), killed: KillList::default() };
         assert!(below_other.living().unwrap().is_empty());
         // A process outside the tree is not signalled.
         below_other.signal_one(one_pid, Signal::SIGKILL);
-        assert!(tree.living().unwrap().contains(&one_pid));
+        assert!(tree.living().unwrap().contains_key(&one_pid));
         tree.signal_one(one_pid, Signal::SIGKILL);
-        while tree.living().unwrap().contains(&one_pid) {}
+        while tree.living().unwrap().contains_key(&one_pid) {}
         assert!(tree.children().unwrap().contains(&one_pid), "it has not been reaped yet");
         one.wait().unwrap();
         other.kill().unwrap();
@@ -234,7 +270,7 @@ mod tests {
         assert!(tree.children().unwrap().is_empty());
         // Earlier children are spared.
         let mut elder = sleeper();
-        let tree = Tree::of_this_process().unwrap();
+        let mut tree = Tree::of_this_process().unwrap();
         assert!(tree.children().unwrap().is_empty() && tree.living().unwrap().is_empty());
         tree.signal(Signal::SIGKILL).unwrap();
         tree.signal_one(elder.id() as i32, Signal::SIGKILL);

@@ -19,7 +19,9 @@ use rustix::net::{
 use serde::{Deserialize, Serialize};
 use tenure_client::{Clock, Instant};
 
+use super::killed::KillList;
 use super::schedule::Belief;
+use super::tree::ProcessId;
 
 /// From `tenure` to its guardian.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -70,8 +72,10 @@ pub(crate) enum Recipients {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Event {
-    /// The guardian has started and is a subreaper.
-    Ready,
+    /// The guardian has started and is a subreaper. The id is its own, as the command will see it.
+    Ready(ProcessId),
+    /// The guardian is about to start the command.
+    Starting,
     /// Acknowledges the last deadline.
     Ack,
     /// The lease was not extended in time, and the tree is being stopped.
@@ -80,8 +84,8 @@ pub(crate) enum Event {
     Exited(u8),
     /// The health check has finished; false if it failed.
     Probed(bool),
-    /// The process tree is empty.
-    Gone,
+    /// The process tree is empty. The guardian had to terminate these processes.
+    Gone(KillList),
 }
 
 /// The remaining time of a lease, with a timestamp so that the receiver can subtract any delay.

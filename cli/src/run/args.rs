@@ -1,0 +1,137 @@
+//! The command line of `tenure run`, and the checks that need no cluster.
+
+use std::ffi::OsString;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::Args;
+use input::duration::GoDuration;
+use tenure_client::Period;
+
+use super::{program, schedule};
+use crate::claim_args::check_names;
+use crate::connect::NamespaceArgs;
+use crate::exit::{Exit, Failure, quoted_list};
+use crate::parse;
+
+/// Acquire a lease and run a command while holding it.
+///
+/// Waits in the queue if the lease is held. When the command exits, its remaining child processes
+/// are terminated and listed on stderr, and the lease is released.
+///
+/// If the lease cannot be extended in time, the command and all its descendants get SIGTERM and
+/// then SIGKILL, before another holder can get the lease. This also works if tenure is killed or
+/// suspended. The signals INT, TERM, HUP, QUIT, USR1 and USR2 are forwarded to the command without
+/// duplicates.
+///
+/// The command's environment has TENURE_TOKEN (the fencing token), TENURE_LEASE, TENURE_NAMESPACE,
+/// TENURE_HOLDER and TENURE_ENDPOINTS. Present the token to the protected resource before the first
+/// read. If in use, TENURE_CA, TENURE_CERT, TENURE_KEY, TENURE_TOKEN_FILE and the secret
+/// TENURE_CREDENTIAL are set too, so `tenure check $TENURE_LEASE $TENURE_TOKEN` uses the same
+/// cluster and identity. With several names, TENURE_LEASES and TENURE_TOKENS list them, one a line.
+///
+/// The exit code is the command's, or 128 + N if signal N killed it. Otherwise it is 1 if the lease
+/// is still held at --timeout, or was revoked; 2 if the command was not found, or an enclosing run
+/// holds the lease; 3 if the cluster is unreachable, the lease could not be extended in time, or
+/// the health check failed; 126 if the command could not be executed.
+#[derive(Debug, Args)]
+pub(crate) struct Run {
+    /// The lease's name. With 2 to 16 names, the command runs while all of them are held.
+    #[arg(value_name = "NAME", required = true, value_parser = parse::name())]
+    pub(super) names: Vec<String>,
+    /// The holder's name [default: a unique host:pid:random].
+    #[arg(long, env = "TENURE_HOLDER", value_parser = parse::holder())]
+    pub(super) holder: Option<String>,
+    /// How long the grant lasts after each extend, at least 1s. If tenure dies, the command is
+    /// terminated within this time.
+    #[arg(long, default_value = "15s", allow_hyphen_values = true, value_parser = parse::run_ttl(schedule::TTL_MIN))]
+    pub(super) ttl: Duration,
+    /// A value that readers of the lease can see, such as the holder's address.
+    #[arg(long, value_parser = parse::value())]
+    pub(super) value: Option<String>,
+    /// How long to wait in the queue before giving up; 0 tries once [default: no limit].
+    #[arg(long, visible_alias = "wait", value_name = "TIME", allow_hyphen_values = true, value_parser = parse::wait_timeout())]
+    pub(super) timeout: Option<Duration>,
+    /// The exit code (0 to 255) if the command is not run because the lease is taken [default: 1].
+    #[arg(short = 'E', long, value_name = "N", allow_negative_numbers = true, value_parser = parse::exit_code())]
+    pub(super) conflict_exit_code: Option<u8>,
+    /// Skip the command and exit with 0 if it has succeeded on any machine in this period. Give the
+    /// interval of your schedule, such as 24h. A run counts for 90% of the period from its start.
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = parse::period())]
+    pub(super) once_per: Option<Period>,
+    /// With --once-per: count a failed run too, instead of letting the next machine try.
+    #[arg(long, requires = "once_per")]
+    pub(super) count_failures: bool,
+    /// Hold any one of the leases NAME/0 to NAME/(N-1), so that at most N commands run at once.
+    /// TENURE_SLOT is the slot's number.
+    #[arg(long, value_name = "N", allow_negative_numbers = true, value_parser = parse::slots())]
+    pub(super) slots: Option<u32>,
+    /// If an enclosing `tenure run` holds the lease, continue under its grant instead of failing.
+    #[arg(long)]
+    pub(super) reuse: bool,
+    /// A shell command to run as a health check. If it fails or takes longer than --health-every,
+    /// extends stop and the command is terminated.
+    #[arg(long, value_name = "SCRIPT", value_parser = parse::script())]
+    pub(super) health: Option<String>,
+    /// The interval before each health check, at most --ttl [default: a third of --ttl].
+    #[arg(long, value_name = "TIME", requires = "health", allow_hyphen_values = true, value_parser = parse::timeout())]
+    pub(super) health_every: Option<Duration>,
+    /// Run the command in its own PID namespace, so that the kernel kills its descendants even if
+    /// all of tenure's processes are killed. The command can see and signal only processes that it
+    /// started. Requires root or user namespaces; sudo does not work in a user namespace.
+    #[arg(long)]
+    pub(super) pid_namespace: bool,
+    /// Print a JSON report as the last line of stdout, after the command's output.
+    #[arg(long)]
+    pub(super) json: bool,
+    /// Write the JSON report to this file.
+    #[arg(long, value_name = "FILE")]
+    pub(super) report: Option<PathBuf>,
+    #[command(flatten)]
+    pub(super) cluster: NamespaceArgs,
+    /// The command and its arguments, after `--`.
+    #[arg(last = true, required = true, value_name = "COMMAND")]
+    pub(super) command: Vec<OsString>,
+}
+
+/// Rejects invalid combinations, and a command that cannot be executed.
+pub(crate) fn check(args: &Run) -> Result<(), Failure> {
+    check_names(&args.names)?;
+    if let Some(message) = incompatibility(args) {
+        return Err(Failure::usage(message));
+    }
+    if let Some(every) = args.health_every.filter(|every| *every > args.ttl) {
+        let (every, ttl) = (GoDuration::from(every), GoDuration::from(args.ttl));
+        let message = format!(
+            "--health-every is {every}, but --ttl is {ttl}, so the lease would be extended without a \
+             health check; use {ttl} or less"
+        );
+        return Err(Failure::new(Exit::Usage, "bad_duration", message));
+    }
+    program::check(&args.command[0])
+}
+
+/// Explains why two of the given options exclude each other, if any do.
+fn incompatibility(args: &Run) -> Option<String> {
+    let one_name = |flag: &str| {
+        format!("{flag} takes one name, but {} are given: {}", args.names.len(), quoted_list(&args.names))
+    };
+    let is_periodic = args.once_per.is_some();
+    let problem = if is_periodic && args.reuse {
+        return Some(
+            "--once-per cannot be used with --reuse, because only the outer run releases a reused lease; \
+             give --once-per to the outer run"
+                .to_owned(),
+        );
+    } else if is_periodic && args.slots.is_some() {
+        "--once-per cannot be used with --slots".to_owned()
+    } else if is_periodic && args.names.len() > 1 {
+        one_name("--once-per")
+    } else if args.slots.is_some() && args.names.len() > 1 {
+        one_name("--slots")
+    } else {
+        return None;
+    };
+    let outer = if is_periodic { "--once-per TIME JOB" } else { "--slots N POOL" };
+    Some(format!("{problem}; nest two runs, as in `tenure run {outer} -- tenure run … -- COMMAND`"))
+}

@@ -1,0 +1,59 @@
+//! The variables that `tenure run` sets for its command.
+
+use super::args::Run;
+use super::nesting::{EnclosingGrant, HELD};
+use super::report::LeaseRecord;
+use super::tree::ProcessId;
+use crate::credentials::CREDENTIAL;
+
+/// The variables to set, or to remove if the value is `None`.
+pub(crate) fn variables(
+    args: &Run,
+    cluster: &str,
+    leases: &[LeaseRecord],
+    guardian: ProcessId,
+) -> Vec<(String, Option<String>)> {
+    let first = leases.first();
+    let variables = [
+        ("TENURE_TOKEN", first.map(|lease| lease.token.to_string())),
+        ("TENURE_LEASE", first.map(|lease| lease.name.clone())),
+        ("TENURE_NAMESPACE", first.map(|lease| lease.namespace.clone())),
+        ("TENURE_HOLDER", first.map(|lease| lease.holder.clone())),
+        ("TENURE_SLOT", first.and_then(|lease| lease.slot).map(|slot| slot.to_string())),
+        ("TENURE_TOKENS", Some(lines(leases.iter().map(|lease| lease.token)))),
+        ("TENURE_LEASES", Some(lines(leases.iter().map(|lease| &lease.name)))),
+        (HELD, Some(lines(grants(args, cluster, leases, guardian)))),
+        // A `tenure` started by the command cannot see our flags.
+        ("TENURE_ENDPOINTS", Some(args.cluster.endpoints())),
+        // TENURE_TOKEN now holds the fencing token, which scripts print. The secret therefore goes
+        // in a separate variable.
+        (CREDENTIAL, args.cluster.credentials.credential()),
+    ];
+    // Paths that are not UTF-8 are skipped; the command inherits those variables unchanged.
+    let paths = args.cluster.credentials.environment();
+    let paths = paths.filter_map(|(name, path)| Some((name, Some(path.to_str()?.to_owned()))));
+    variables.into_iter().chain(paths).map(|(name, value)| (name.to_owned(), value)).collect()
+}
+
+/// All grants under which the command runs.
+fn grants(args: &Run, cluster: &str, leases: &[LeaseRecord], guardian: ProcessId) -> Vec<EnclosingGrant> {
+    let mut grants = EnclosingGrant::all();
+    if args.pid_namespace {
+        // The command cannot see the outer guardians. Ours descends from them, so it can stand in.
+        for grant in &mut grants {
+            grant.guardian = guardian;
+        }
+    }
+    grants.extend(leases.iter().filter(|lease| !lease.reused).map(|lease| EnclosingGrant {
+        cluster: cluster.to_owned(),
+        namespace: lease.namespace.clone(),
+        name: lease.name.clone(),
+        token: lease.token,
+        guardian,
+    }));
+    grants
+}
+
+fn lines(values: impl IntoIterator<Item = impl ToString>) -> String {
+    values.into_iter().map(|value| value.to_string()).collect::<Vec<_>>().join("\n")
+}

@@ -1,0 +1,95 @@
+//! The reasons for which `tenure run` stops its command, and the error and exit code of each.
+
+use tenure_client::LossReason;
+
+use crate::exit::{Exit, Failure, lease_names, quoted};
+
+/// Why `tenure` stops the command.
+#[derive(Clone, Debug)]
+pub(crate) enum StopReason {
+    /// No extend succeeded in time.
+    NotExtended,
+    /// The lease with this name is lost.
+    Lost(String, LossReason),
+    /// The health check failed.
+    Unhealthy(String),
+    /// The guardian has died or does not respond.
+    GuardianFailed,
+}
+
+impl StopReason {
+    /// The error of a run that held the leases `names`.
+    pub(crate) fn failure(&self, names: &[&str]) -> Failure {
+        let leases = lease_names(names);
+        // A run that only reuses leases gives up none.
+        let gave_up = if names.is_empty() { String::new() } else { format!("gave up {leases}: ") };
+        let (exit, code, why) = match self {
+            StopReason::Lost(name, why) => {
+                (exit_of(why), "lost", format!("lease {} was lost: {}", quoted(name), describe_loss(why)))
+            }
+            StopReason::NotExtended => {
+                let why = "no extend succeeded in time, or this process was suspended";
+                (Exit::Unavailable, "lost", format!("{leases} ran out: {why}"))
+            }
+            StopReason::Unhealthy(why) => (Exit::Unavailable, "unwell", format!("{gave_up}{why}")),
+            StopReason::GuardianFailed => (
+                Exit::Unavailable,
+                "unguarded",
+                format!("{gave_up}the guardian process died or was suspended"),
+            ),
+        };
+        Failure::new(exit, code, format!("{why}; the command was terminated"))
+    }
+}
+
+/// Describes a loss. We did not release the lease, so a release came from an operator or app-admin.
+fn describe_loss(why: &LossReason) -> String {
+    match why.end().map(|end| end.why.as_str()) {
+        Some("released") => "released by another client".to_owned(),
+        _ => why.to_string(),
+    }
+}
+
+/// The error of a run that could not stop all its processes.
+pub(crate) fn stuck(what: &str) -> Failure {
+    let message = format!(
+        "{what}. The lease will expire after its ttl; after that, only the fencing token protects the \
+         resource from surviving processes"
+    );
+    Failure::new(Exit::Unavailable, "stuck", message)
+}
+
+/// Expiry counts as unavailable, and any other loss as refused.
+fn exit_of(why: &LossReason) -> Exit {
+    match why {
+        LossReason::Expired => Exit::Unavailable,
+        LossReason::Ended(_) if why.end().is_some_and(|end| end.why == "expired") => Exit::Unavailable,
+        _ => Exit::Refused,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn revocation_is_refused_and_expiry_is_unavailable() {
+        let end = |why: &str| {
+            let end = api::End {
+                token: 1,
+                holder: "h".into(),
+                why: why.into(),
+                reason: None,
+                ago_ms: 1,
+                remained_ms: 1,
+            };
+            let problem = api::Problem::new(api::Code::Lost, "gone");
+            LossReason::Ended(api::Problem { end: Some(Box::new(end)), ..problem })
+        };
+        assert_eq!(exit_of(&LossReason::Expired), Exit::Unavailable);
+        assert_eq!(exit_of(&end("expired")), Exit::Unavailable);
+        assert_eq!(exit_of(&end("revoked")), Exit::Refused);
+        assert_eq!(exit_of(&LossReason::Revoked { reason: None }), Exit::Refused);
+        assert_eq!(exit_of(&LossReason::Replaced { by: 7 }), Exit::Refused);
+    }
+}
