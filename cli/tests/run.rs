@@ -3,6 +3,7 @@
 
 #![allow(clippy::expect_used, reason = "tests panic on unexpected errors")]
 
+mod locks;
 mod node;
 mod runs;
 

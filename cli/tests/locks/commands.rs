@@ -1,0 +1,81 @@
+//! Values, ages, cooldowns and single attempts, in the commands other than `run`.
+
+use super::{is_free, json, start, words};
+use crate::node::{Node, until};
+
+#[test]
+fn command_can_change_its_value() {
+    let node = Node::start();
+    let script = "$T extend job --token $TENURE_TOKEN --value 'phase 2' >&2; $T get job | cut -f6-";
+    assert_eq!(start(&node, "job --value one", script).ends_as("succeeded", 0).output(), "phase 2");
+    assert_eq!(json(&node, "extend job --token 1 --value late", 1)["error"]["code"], "lost");
+    assert!(is_free(&node, "job"));
+}
+
+#[test]
+fn age_survives_an_extend_and_is_an_optional_column() {
+    let node = Node::start();
+    json(&node, "claim a --ttl 1h", 0);
+    until("it ages", || json(&node, "get a", 0)["held"]["held_for_ms"].as_u64() > Some(1_000));
+    json(&node, "extend a --token 1", 0);
+    assert!(json(&node, "list", 0)[0]["held"]["held_for_ms"].as_u64() > Some(900));
+    for line in ["get a", "list"] {
+        assert_eq!(node.done(&words(line)).split('\t').count(), 6);
+        let row = node.done(&words(&format!("{line} --held-for")));
+        assert!(row.split('\t').nth(6).is_some_and(|age| age.ends_with("s\n")), "{row}");
+    }
+}
+
+#[test]
+fn only_revoke_now_ends_a_cooldown() {
+    let node = Node::start();
+    json(&node, "claim a", 0);
+    json(&node, "release a --token 1 --cooldown 100h", 0);
+    assert!(node.fails(&words("revoke a"), 1).contains("--now"));
+    assert!(node.fails(&words("revoke a --now --heir h"), 1).contains("--heir"));
+    for line in ["claim a", "acquire a"] {
+        assert_eq!(json(&node, line, 1)["error"]["code"], "cooldown");
+    }
+    assert_eq!(json(&node, "revoke a --now", 0)["token"], "1");
+    json(&node, "claim a", 0);
+}
+
+#[test]
+fn cooldown_can_be_ended_without_a_history() {
+    let node = Node::start();
+    json(&node, "namespace set default --history-max 0", 0);
+    start(&node, "--once-per 1h a", "true").ends_as("succeeded", 0);
+    start(&node, "--once-per 1h a", "true").ends_as("skipped", 0);
+    json(&node, "revoke a --now", 0);
+    assert!(is_free(&node, "a"));
+}
+
+#[test]
+fn revoke_now_frees_one_restored_lease() {
+    let old = Node::start();
+    json(&old, "claim a b --ttl 1h", 0);
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let [backup, data] = ["backup", "data"].map(|name| folder.path().join(name).display().to_string());
+    old.done(&["backup", &backup]);
+    old.done(&["restore", &backup, "--data", &data, "--allow-volatile-data"]);
+    let node = Node::start_in(folder);
+    json(&node, "revoke a --now", 0);
+    json(&node, "claim a", 0);
+    assert_eq!(json(&node, "claim b", 1)["error"]["code"], "cooldown");
+    let ended = start(&node, "--once-per 1h --timeout 0 b", "true").ends_as("conflict", 1);
+    assert_eq!(ended.report()["error"]["code"], "cooldown", "an interrupted job is not done");
+}
+
+#[test]
+fn zero_timeout_tries_once() {
+    let node = Node::start();
+    for code in [0, 1] {
+        json(&node, "wait a --timeout 0", code);
+        json(&node, "acquire a --timeout 0 --ttl 1h", code);
+    }
+}
+
+#[test]
+fn new_cluster_needs_no_upgrade() {
+    assert_eq!(json(&Node::start(), "members upgrade", 0)["cluster_version"], 3);
+}

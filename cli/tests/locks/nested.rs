@@ -1,0 +1,89 @@
+//! A `tenure run` inside another.
+
+use super::{JOB, finish, holder, is_free, json, start, waiter, words};
+use crate::node::{Node, until};
+use crate::runs::{Journal, RunProcess};
+
+#[test]
+fn nested_run_is_refused_at_once() {
+    let node = Node::start();
+    for (outer, inner) in [
+        ("a", "-E 75 a"),
+        ("a", "b -- $T run a"),
+        ("a b", "b c"),
+        ("--slots 2 gpu", "--slots 2 gpu"),
+        ("caf\u{e9}", "cafe\u{301}"),
+    ] {
+        let ended = start(&node, outer, &format!("$T run {inner} -- echo ran")).ends_as("failed", 2);
+        assert!(
+            ended.stderr.contains("error[held]: ") && ended.stderr.contains("--reuse"),
+            "{}",
+            ended.stderr
+        );
+        assert_eq!(ended.output(), "");
+    }
+}
+
+#[test]
+fn same_name_in_another_namespace_or_cluster_is_not_nested() {
+    let (node, other) = (Node::start(), Node::start());
+    let script = format!("$T run --namespace n a -- true && $T run --endpoints {} a -- true", other.address);
+    start(&node, "a", &script).ends_as("succeeded", 0);
+}
+
+#[test]
+fn reuse_goes_on_under_the_same_token_and_releases_nothing() {
+    let node = Node::start();
+    let script = "$T run b -- $T run --reuse a -- sh -c 'echo $TENURE_LEASE $TENURE_TOKEN; exit 7'; \
+                  echo $?; $T check a 1 >/dev/null";
+    assert_eq!(start(&node, "--reuse a", script).ends_as("succeeded", 0).output(), "a 1\n7");
+    assert!(is_free(&node, "a"));
+}
+
+#[test]
+fn reuse_acquires_only_the_missing_leases() {
+    let node = Node::start();
+    let script = "$T run --reuse c a b -- sh -c 'echo $TENURE_TOKENS'; $T list | cut -f1";
+    assert_eq!(start(&node, "a", script).ends_as("succeeded", 0).output(), "2 1 3\na");
+    let script = "$T run --reuse --slots 2 gpu -- printenv TENURE_SLOT; $T run x -- printenv TENURE_SLOT";
+    assert_eq!(start(&node, "--slots 2 gpu", script).ends_as("failed", 1).output(), "0");
+}
+
+#[test]
+fn reuse_checks_the_token() {
+    let node = Node::start();
+    let script = "TENURE_HELD=$(echo \"$TENURE_HELD\" | sed 's/\ta\t/\tb\t/') $T run --reuse b -- echo ran";
+    assert_eq!(start(&node, "a", script).ends_as("failed", 1).output(), "");
+}
+
+#[test]
+fn reusing_command_ends_with_the_outer_lease() {
+    let (node, journal) = (Node::start(), Journal::new());
+    let run = start(&node, "a", &format!("$T run --reuse a -- sh -c '{}'", journal.script()));
+    until("it runs", || !journal.tokens().is_empty());
+    json(&node, "revoke a --now", 0);
+    run.ends_as("terminated", 1);
+    assert!(journal.writers().is_empty());
+}
+
+#[test]
+fn inherited_environment_outside_the_tree_waits_in_line() {
+    let node = Node::start();
+    let outer = start(&node, "--holder outer a", &JOB.replace("$TENURE_LEASE", "\"$TENURE_HELD\""));
+    until("it runs", || outer.stdout().contains("\ta\t1\t"));
+    let mut command = node.command(&words("run --json --reuse a -- printenv TENURE_TOKEN"));
+    let outsider = RunProcess::of(command.env("TENURE_HELD", outer.stdout()));
+    until("it waits", || outsider.stderr().contains("held by \"outer\" under token 1 for "));
+    finish(outer);
+    assert_eq!(outsider.ends_as("succeeded", 0).output(), "2");
+}
+
+#[test]
+fn only_a_wait_for_a_lower_name_warns() {
+    let node = Node::start();
+    let _middle = holder(&node, "m");
+    for (outer, warns) in [("a", false), ("z", true)] {
+        let stderr = waiter(&node, outer, "$T run m -- true").stderr();
+        assert_eq!(stderr.contains("deadlock"), warns, "{stderr}");
+    }
+}

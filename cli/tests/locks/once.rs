@@ -1,0 +1,83 @@
+//! `tenure run --once-per`.
+
+use nix::sys::signal::Signal;
+
+use super::{finish, holder, json, start, waiter};
+use crate::node::Node;
+
+const NIGHTLY: &str = "--once-per 24h nightly";
+
+#[test]
+fn success_skips_waiters_and_later_runs_until_revoked() {
+    let node = Node::start();
+    let first = holder(&node, "--once-per 24h --holder a nightly");
+    let waiting = waiter(&node, NIGHTLY, "echo ran");
+    start(&node, "--once-per 24h --timeout 0 -E 75 nightly", "true").ends_as("conflict", 75);
+    let report = finish(first).report();
+    let millis = |field: &str| report[field].as_u64().expect("a number");
+    let counted = millis("cooldown_ms") + millis("ran_ms");
+    assert!((77_700_000..=77_760_001).contains(&counted), "90% of a day from the start: {report}");
+
+    let impatient = start(&node, "--once-per 24h --timeout 0 -E 75 nightly", "echo ran");
+    for run in [waiting, impatient, start(&node, NIGHTLY, "echo ran")] {
+        let ended = run.ends_as("skipped", 0);
+        assert_eq!((ended.output(), ended.report()["done_by"].as_str()), ("", Some("a")));
+        assert!(ended.stderr.contains("skipped: \"nightly\""), "{}", ended.stderr);
+    }
+    let plain = start(&node, "nightly", "true").ends_as("conflict", 1);
+    assert_eq!(plain.report()["error"]["code"], "cooldown");
+    node.done(&["revoke", "nightly", "--now"]);
+    start(&node, NIGHTLY, "true").ends_as("succeeded", 0);
+}
+
+#[test]
+fn waiter_runs_the_job_after_a_failure_an_interruption_or_a_crash() {
+    for signal in [Signal::SIGUSR2, Signal::SIGTERM, Signal::SIGKILL] {
+        let node = Node::start();
+        let first = holder(&node, "--once-per 24h --ttl 4s nightly");
+        let waiting = waiter(&node, NIGHTLY, "true");
+        first.signal(signal);
+        waiting.ends_as("succeeded", 0);
+    }
+}
+
+#[test]
+fn counted_failure_starts_the_cooldown() {
+    let node = Node::start();
+    start(&node, "--once-per 8784h --count-failures a", "exit 7").ends_as("failed", 7);
+    start(&node, "--once-per 8784h a", "true").ends_as("skipped", 0);
+    let unhealthy = "--once-per 1h --health false --health-every 100ms b";
+    start(&node, unhealthy, "sleep 1000").ends_as("terminated", 3);
+    start(&node, &format!("{unhealthy} --count-failures"), "sleep 1000").ends_as("terminated", 3);
+    start(&node, unhealthy, "true").ends_as("skipped", 0);
+}
+
+#[test]
+fn slightly_early_run_waits_for_the_end_of_the_cooldown() {
+    let node = Node::start();
+    json(&node, "claim nightly", 0);
+    json(&node, "release nightly --token 1 --cooldown 2s", 0);
+    start(&node, NIGHTLY, "true").ends_as("succeeded", 0);
+}
+
+#[test]
+fn job_longer_than_its_period_times_out_waiters_and_leaves_no_cooldown() {
+    let node = Node::start();
+    let first = holder(&node, "--once-per 1s job");
+    let ended = start(&node, "--once-per 2s job", "true").ends_as("conflict", 1);
+    assert!(ended.stderr.contains("--once-per"), "{}", ended.stderr);
+    assert!(finish(first).report()["cooldown_ms"].is_null());
+    json(&node, "claim job", 0);
+}
+
+#[test]
+fn cooldown_is_set_after_an_outage_at_the_end_of_the_job() {
+    let mut node = Node::start();
+    let first = holder(&node, "--once-per 24h --ttl 1m nightly");
+    node.kill();
+    first.signal(Signal::SIGUSR1);
+    crate::node::until("the job has ended", || !crate::runs::is_alive(first.guardian()));
+    node.start_again();
+    first.ends_as("succeeded", 0);
+    start(&node, NIGHTLY, "true").ends_as("skipped", 0);
+}
