@@ -1,0 +1,13 @@
+#!/bin/sh
+# Once a night: start this from cron on every machine. One does the job, and the others exit with 0.
+# If the job fails or its machine dies, the next machine does it.
+# shellcheck disable=SC2016  # the inner shell expands the variables that `tenure run` sets
+export TENURE_HOLDER="${1:?usage: nightly.sh NAME}"
+
+exec tenure run --ttl 5s --once-per 24h nightly -- sh -c '
+  for _ in 1 2 3 4 5 6; do
+    echo "$TENURE_HOLDER works on $TENURE_LEASE with token $TENURE_TOKEN"
+    sleep 0.5
+  done
+  tenure check "$TENURE_LEASE" "$TENURE_TOKEN" >/dev/null &&
+    echo "$TENURE_HOLDER finished with token $TENURE_TOKEN"'
