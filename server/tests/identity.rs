@@ -40,6 +40,7 @@ fn cases() -> Vec<Case> {
     cases.extend([
         cluster("members", ("GET /v1/members", None), Some(json!({"members": {}}))),
         cluster("change", ("POST /v1/members", Some(nobody.clone())), Some(json!({"members": nobody}))),
+        cluster("change", ("POST /v1/upgrade", Some(json!({}))), Some(json!({"upgrade": {}}))),
         cluster("tokens", ("GET /v1/tokens", None), Some(json!({"tokens": {}}))),
         cluster("change", ("POST /v1/tokens", Some(revoke.clone())), Some(json!({"tokens": revoke}))),
         cluster("tokens", ("GET /v1/namespaces", None), Some(json!({"namespaces": {}}))),
