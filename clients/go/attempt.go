@@ -1,0 +1,82 @@
+package tenure
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http/httptrace"
+	"sync/atomic"
+	"time"
+
+	"tenure/internal/clock"
+)
+
+// request describes a call, which can take several attempts.
+type request struct {
+	path     string        // with its query; if empty, the call only verifies a member
+	body     *command      // nil for a read
+	deadline clock.Instant // when the call gives up
+	waitEnd  clock.Instant // when an acquire leaves the queue
+	patience time.Duration // when to try another member too; 0 means patienceMax
+	pauseMax time.Duration // the longest pause between attempts; 0 means no limit
+	nextSeq  func() uint64 // set for claims and acquires
+}
+
+// attempt is one HTTP request. Its goroutine owns the fields until run returns.
+type attempt struct {
+	member   *member
+	sent     atomic.Bool   // the request got a connection, so the member may have received it
+	sentAt   clock.Instant // read before sending; belief counts from here
+	notAfter clock.Instant // the attempt can have no effect after this
+	data     json.RawMessage
+	reply    reply // data, decoded, if the request is a command
+	err      error
+}
+
+func (a *attempt) run(ctx context.Context, cluster *cluster, r request) error {
+	id, err := cluster.verify(ctx, a.member)
+	if err != nil || r.path == "" {
+		return err
+	}
+	ctx, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
+	if a.sentAt = clock.Now(); a.sentAt >= r.deadline {
+		return errors.New("no connection before the deadline")
+	}
+	if r.path == pathAcquire {
+		timeout := r.waitLeft(a.sentAt).Milliseconds()
+		r.body.Timeout = &timeout
+		go a.member.monitor(ctx, abort)
+		defer func() { a.notAfter = clock.Now() + acquireMargin }()
+	} else if r.body != nil {
+		left := min(max(r.deadline-a.sentAt, time.Millisecond), deadlineMax)
+		r.body.Deadline = left.Milliseconds()
+		a.notAfter = a.sentAt + left + effectMargin
+	}
+	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { a.sent.Store(true) }}
+	err = a.member.exchange(httptrace.WithClientTrace(ctx, trace), id, r.path, r.body, &a.data)
+	switch {
+	case !cluster.hasID(id):
+		return errSuperseded
+	case err != nil || r.body == nil:
+		return err
+	case json.Unmarshal(a.data, &a.reply) != nil || !a.reply.fits(r.body):
+		return errors.New("the response does not match the request")
+	}
+	return nil
+}
+
+// mayHaveEffect is false if the request was not sent, or if the member says that it did nothing.
+func (a *attempt) mayHaveEffect() bool {
+	var failure *Error
+	return a.sent.Load() && (!errors.As(a.err, &failure) || failure.Kind == ErrUnknown)
+}
+
+// waitLeft rounds up, so that the member's timeout does not end before the caller's.
+func (r request) waitLeft(now clock.Instant) time.Duration {
+	left := max(min(r.waitEnd, r.deadline)-now, 0)
+	if left == 0 && r.body.Slots != 0 {
+		return 0 // This tries a pool once. Other acquires need at least 1 ms.
+	}
+	return min(left+time.Millisecond, waitMax)
+}

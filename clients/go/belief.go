@@ -1,0 +1,25 @@
+package tenure
+
+import "tenure/internal/clock"
+
+// belief is the time in which the client may act as the holder. The zero value has expired.
+type belief struct {
+	safeUntil clock.Instant
+	extendAt  clock.Instant
+}
+
+// newBelief counts from sentAt, because the grant may have started as soon as the request arrived.
+func newBelief(grant reply, sentAt clock.Instant) belief {
+	if !grant.Confirmed {
+		return belief{}
+	}
+	ttl := min(grant.TTL.Duration(), ttlMax)
+	hold := min(grant.Hold.Duration(), discountDrift(ttl))
+	extendAfter := grant.ExtendAfter.Duration()
+	if extendAfter <= 0 || extendAfter > hold*2/3 {
+		extendAfter = ttl / 3
+	}
+	return belief{safeUntil: sentAt + hold, extendAt: sentAt + extendAfter}
+}
+
+func (b belief) isValid() bool { return clock.Now() < b.safeUntil }

@@ -1,0 +1,161 @@
+package tenure
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"tenure/internal/clock"
+)
+
+// call repeats a request until it has an outcome. A slow attempt stays open while the next one
+// goes to another member, and the first success counts.
+type call struct {
+	request
+	cluster *cluster
+
+	finished   chan *attempt
+	inFlight   int
+	newest     *attempt      // the last attempt, while it is in flight
+	nextAt     clock.Instant // when to start another attempt
+	failures   int           // consecutive failures, for the backoff
+	unanswered []*attempt    // finished attempts of a command that may have had an effect
+	doubtUntil clock.Instant // the latest notAfter of all attempts that were ever unanswered
+	refusal    *Problem      // once set, no further attempt starts
+	last       Problem       // the last error response
+	faults     map[*member]error
+}
+
+// send makes a call, and returns its successful attempt. Other attempts can take effect until
+// doubtUntil, which is 0 if all were answered.
+func (c *cluster) send(ctx context.Context, r request) (_ *attempt, doubtUntil clock.Instant, _ error) {
+	call := call{request: r, cluster: c, finished: make(chan *attempt), faults: map[*member]error{}}
+	attempts, cancel := context.WithCancel(context.Background())
+	success := call.run(ctx, attempts)
+	cancel()
+	for ; call.inFlight > 0; call.inFlight-- {
+		call.noteDoubt(<-call.finished)
+	}
+	if success != nil {
+		return success, call.doubtUntil, nil
+	}
+	return nil, call.doubtUntil, call.outcome(ctx)
+}
+
+func (c *call) run(ctx, attempts context.Context) *attempt {
+	for ctx.Err() == nil && clock.Now() < c.deadline {
+		if clock.Now() >= c.nextAt {
+			c.start(attempts, deadlineOf(ctx))
+		}
+		select {
+		case <-ctx.Done():
+		case <-clock.Wake(min(c.nextAt, c.deadline)):
+		case a := <-c.finished:
+			c.inFlight--
+			if a.err == nil {
+				return a
+			}
+			c.onFailure(a)
+			// The end of a grant must reach its holder at once.
+			if c.refusal != nil && (c.inFlight == 0 || c.path == pathExtend || c.isConclusive()) {
+				return nil
+			}
+		}
+	}
+	return nil
+}
+
+func (c *call) start(ctx context.Context, callerDeadline clock.Instant) {
+	if c.newest != nil {
+		c.faults[c.newest.member] = errors.New("no response in time")
+		c.cluster.avoid(c.newest.member)
+	}
+	c.nextAt = clock.Now() + min(cmp.Or(c.patience, patienceMax), patienceMax)
+	if c.path == pathAcquire {
+		c.nextAt = clock.Never
+		// The new attempt returns any grant that an expired attempt has won.
+		c.unanswered = slices.DeleteFunc(c.unanswered, func(a *attempt) bool { return a.notAfter <= clock.Now() })
+	}
+	a, r := &attempt{member: c.cluster.pick()}, c.request
+	r.deadline = min(r.deadline, callerDeadline)
+	if r.body != nil {
+		body := *r.body
+		r.body = &body
+	}
+	c.newest = a
+	c.inFlight++
+	go func() {
+		a.err = a.run(ctx, c.cluster, r)
+		c.finished <- a
+	}()
+}
+
+func (c *call) noteDoubt(a *attempt) {
+	if c.body != nil && a.mayHaveEffect() {
+		c.unanswered = append(c.unanswered, a)
+		c.doubtUntil = max(c.doubtUntil, a.notAfter)
+	}
+}
+
+func (c *call) onFailure(a *attempt) {
+	c.noteDoubt(a)
+	problem := problemOf(a.err)
+	if problem.Code == "" {
+		c.faults[a.member] = a.err
+	} else {
+		c.last = problem
+		delete(c.faults, a.member)
+	}
+	switch {
+	case problem.isRefusal() && !c.keepsWaiting(problem):
+		if problem.is("unauthenticated") {
+			c.cluster.avoid(a.member) // Its clock may be wrong.
+		}
+		// The responses to the open attempts can still make the outcome certain.
+		c.refusal, c.nextAt, c.deadline = &problem, clock.Never, min(c.deadline, clock.Now()+patienceMax)
+	case c.refusal == nil && a == c.newest:
+		c.scheduleRetry(a, problem)
+	}
+}
+
+// keepsWaiting reports whether an acquire must be sent again despite this refusal.
+func (c *call) keepsWaiting(problem Problem) bool {
+	if c.path != pathAcquire {
+		return false
+	}
+	now := clock.Now()
+	canBeCertain := len(c.unanswered) > 0 && c.doubtUntil <= now
+	return problem.is("queued") || problem.is("still_held") && (now+waitSlack < c.waitEnd || canBeCertain)
+}
+
+func (c *call) scheduleRetry(a *attempt, problem Problem) {
+	if problem.is("late") && c.nextSeq != nil {
+		c.body.Seq = c.nextSeq()
+	}
+	if !problem.is("overloaded", "queued", "still_held") {
+		c.cluster.avoid(a.member)
+	}
+	if a.sent.Load() && clock.Now()-a.sentAt > patienceMax {
+		c.failures = 0 // The member has served a waiting call for a while.
+	}
+	c.failures++
+	pause := cmp.Or(problem.RetryAfter.Duration(), c.cluster.backoff(c.failures, a.sent.Load()))
+	c.newest, c.nextAt = nil, clock.Now()+min(pause, cmp.Or(c.pauseMax, pause))
+}
+
+// networkError lists the last fault of each endpoint.
+func (c *call) networkError() error {
+	var faults []error
+	for _, m := range c.cluster.members {
+		if err := c.faults[m]; err != nil {
+			// %v, because the kind of one attempt's error is not the kind of the call's.
+			faults = append(faults, fmt.Errorf("%s: %v", m.url, err))
+		}
+	}
+	if faults == nil && c.last.Code == "" {
+		return errors.New("no response in time")
+	}
+	return errors.Join(faults...)
+}

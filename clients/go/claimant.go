@@ -1,0 +1,160 @@
+package tenure
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/binary"
+	"errors"
+
+	"tenure/internal/clock"
+)
+
+var errLateGrant = &Error{Kind: ErrUnknown, cause: errors.New("the grant ended before it was confirmed: use a longer ttl")}
+
+// claimant wins one grant, and cleans up after it.
+//
+// Each claimant has its own instance, so the cluster treats it as a separate client. Two lock calls
+// therefore never share a grant, however they spell its name. A delayed release cannot end the
+// grant of a later call either.
+type claimant struct {
+	options
+	client     *Client
+	name       string // the lease or pool
+	instance   uint64
+	seq        uint64
+	grant      reply         // the latest grant; its token is 0 if there was none
+	doubtUntil clock.Instant // until when an unanswered claim can win a grant; 0 if there is none
+}
+
+func (c *Client) newClaimant(name string, o options) *claimant {
+	var random [8]byte
+	if _, err := rand.Read(random[:]); err != nil {
+		panic(err) // A predictable instance could give a lease two holders.
+	}
+	return &claimant{options: o, client: c, name: name, instance: max(binary.BigEndian.Uint64(random[:]), 1)}
+}
+
+// win claims or acquires the lease until it has a confirmed grant.
+func (c *claimant) win(ctx context.Context) (belief, error) {
+	deadline := c.waitEnd + waitSlack
+	if c.timeout == 0 {
+		deadline = c.client.deadline()
+	}
+	for {
+		r := c.claimRequest(deadline)
+		if c.timeout != 0 || c.slots != nil {
+			r.path, r.waitEnd = pathAcquire, c.waitEnd
+		}
+		if c.slots != nil {
+			r.body.Slots, r.body.Value = *c.slots, nil
+		}
+		a, err := c.send(ctx, r)
+		if err != nil {
+			return belief{}, err
+		}
+		c.grant = a.reply
+		b, err := c.confirm(ctx, a.sentAt, deadline)
+		problem := problemOf(err)
+		canRetry := isTransient(err) || problem.isGone() || problem.isLocked()
+		if !canRetry || ctx.Err() != nil || clock.Now() >= deadline {
+			return b, err
+		}
+	}
+}
+
+// confirm extends the grant if it came from the queue, or if its response took too long.
+func (c *claimant) confirm(ctx context.Context, sentAt, deadline clock.Instant) (belief, error) {
+	if b := newBelief(c.grant, sentAt); b.isValid() {
+		return b, nil
+	}
+	window := min(max(c.ttl, confirmationMin), confirmationMax)
+	deadline = min(deadline, clock.Now()+max(window, c.ttl))
+	r := c.extendRequest(deadline, c.value)
+	if c.value != nil && c.slots == nil {
+		r = c.claimRequest(deadline) // Unlike an extend, a claim sets the value in every cluster version.
+	}
+	r.patience, r.pauseMax = window/3, min(window, c.ttl)/8
+	a, err := c.send(ctx, r)
+	if err != nil {
+		return belief{}, err
+	}
+	c.grant.Token = a.reply.Token
+	if b := newBelief(a.reply, a.sentAt); b.isValid() {
+		return b, nil
+	}
+	return belief{}, errLateGrant
+}
+
+func (c *claimant) send(ctx context.Context, r request) (*attempt, error) {
+	a, doubtUntil, err := c.client.cluster.send(ctx, r)
+	// A slot needs no search: it is granted unconfirmed, and so ends within 2 s.
+	if r.nextSeq != nil && c.slots == nil {
+		c.doubtUntil = max(c.doubtUntil, doubtUntil)
+	}
+	return a, err
+}
+
+func (c *claimant) nextSeq() uint64 {
+	c.seq++
+	return c.seq
+}
+
+func (c *claimant) claimRequest(deadline clock.Instant) request {
+	return request{path: pathClaim, deadline: deadline, patience: c.ttl / 6, nextSeq: c.nextSeq, body: &command{
+		Namespace: c.client.namespace, Name: c.name, Holder: c.holder,
+		Instance: c.instance, Seq: c.nextSeq(), TTL: c.ttl.Milliseconds(), Value: c.value,
+	}}
+}
+
+func (c *claimant) grantRequest(path string) request {
+	return request{path: path, deadline: c.client.deadline(), patience: c.ttl / 6, body: &command{
+		Namespace: c.client.namespace, Name: c.grant.Name, Token: c.grant.Token, Instance: c.instance,
+	}}
+}
+
+func (c *claimant) extendRequest(deadline clock.Instant, value *string) request {
+	r := c.grantRequest(pathExtend)
+	r.deadline, r.pauseMax = deadline, c.ttl/8
+	r.body.TTL, r.body.Value = c.ttl.Milliseconds(), value
+	return r
+}
+
+// release releases the grant, with a cooldown if cooldownEnd is in the future.
+func (c *claimant) release(cooldownEnd clock.Instant) error {
+	r := c.grantRequest(pathRelease)
+	r.body.Cooldown = max(cooldownEnd-clock.Now(), 0).Milliseconds()
+	_, err := c.send(c.client.cleanup, r)
+	return err
+}
+
+// abandon releases whatever a failed lock call has won.
+func (c *claimant) abandon() {
+	if c.grant.Token != 0 {
+		c.insist(func() error { return c.release(0) })
+	}
+	c.releaseStrayGrant()
+}
+
+// releaseStrayGrant looks for a grant that an unanswered attempt has won, and releases it.
+func (c *claimant) releaseStrayGrant() {
+	if c.doubtUntil == 0 {
+		return
+	}
+	clock.SleepUntil(c.client.open, c.doubtUntil) // A closing client cannot wait, and looks at once.
+	var state State
+	c.insist(func() error { return c.client.fetch(c.client.cleanup, c.client.leasePath(c.name), &state) })
+	if state.Held != nil && mayEqual(c.holder, state.Held.Holder) {
+		// The cluster refuses this release if the grant belongs to another instance.
+		stray := *c
+		stray.grant = reply{Name: c.name, Token: state.Held.Token}
+		c.insist(func() error { return stray.release(0) })
+	}
+}
+
+// insist repeats a call until the cluster has decided it, or the client has closed.
+func (c *claimant) insist(call func() error) {
+	for isUndecided(call()) && clock.SleepUntil(c.client.cleanup, clock.Now()+backoffMin) {
+	}
+}
+
+func isUndecided(err error) bool { return err != nil && !problemOf(err).isRefusal() }

@@ -1,0 +1,113 @@
+package tenure
+
+import (
+	"cmp"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"net"
+	"net/url"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"tenure/internal/credentials"
+)
+
+// Config configures a client. The zero value uses the same environment as the tenure command.
+type Config struct {
+	// Endpoints are members of one cluster: HOST:PORT, or https://HOST:PORT for TLS. The default is
+	// TENURE_ENDPOINTS, or else 127.0.0.1:7400.
+	Endpoints []string
+	// Namespace contains all leases of this client. The default is "default".
+	Namespace string
+	// Holder is the name that readers of a lease see. The default is HOST:PID:RANDOM.
+	Holder string
+	// Credential is a bearer token. The default is the first of TENURE_CREDENTIAL, the file
+	// TENURE_TOKEN_FILE, and TENURE_TOKEN.
+	Credential string
+	// CAFile, CertFile and KeyFile are paths of PEM files, which are read for each new connection.
+	// The defaults are TENURE_CA, TENURE_CERT and TENURE_KEY.
+	CAFile, CertFile, KeyFile string
+	// TLS replaces the three files.
+	TLS *tls.Config
+	// RequestTimeout limits each call that does not wait for a lease. The default is 5 s.
+	RequestTimeout time.Duration
+	// Logger receives warnings. The default is slog.Default().
+	Logger *slog.Logger
+}
+
+func (c Config) endpoints() ([]*url.URL, error) {
+	list := cmp.Or(strings.Join(c.Endpoints, ","), os.Getenv("TENURE_ENDPOINTS"), "127.0.0.1:7400")
+	if credentials.IsSecret(list) || strings.Contains(list, "@") {
+		return nil, errors.New("an endpoint contains a credential: use Config.Credential or TENURE_CREDENTIAL")
+	}
+	var endpoints []*url.URL
+	for _, text := range strings.Split(list, ",") {
+		endpoint, ok := parseEndpoint(strings.TrimSpace(text))
+		if !ok {
+			return nil, fmt.Errorf("endpoint %q is malformed: write HOST:PORT, or https://HOST:PORT for TLS", text)
+		}
+		endpoints = append(endpoints, endpoint)
+	}
+	return endpoints, nil
+}
+
+func parseEndpoint(text string) (*url.URL, bool) {
+	if !strings.Contains(text, "://") {
+		text = "http://" + text
+	}
+	u, err := url.Parse(strings.TrimSuffix(text, "/"))
+	if err != nil || u.Hostname() == "" || u.Path+u.RawQuery+u.Fragment != "" {
+		return nil, false
+	}
+	scheme := map[string]string{"http": "http", "ws": "http", "https": "https", "wss": "https"}[u.Scheme]
+	port := cmp.Or(u.Port(), "7400")
+	number, err := strconv.ParseUint(port, 10, 16)
+	lacksBrackets := strings.Contains(u.Hostname(), ":") && u.Host[0] != '['
+	ok := scheme != "" && err == nil && number != 0 && !lacksBrackets
+	return &url.URL{Scheme: scheme, Host: net.JoinHostPort(u.Hostname(), port)}, ok
+}
+
+func (c Config) token(endpoints []*url.URL) (string, error) {
+	token, err := credentials.Token(c.Credential)
+	for _, u := range endpoints {
+		isLocal := u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback()
+		if token != "" && !usesTLS(u) && !isLocal {
+			return "", fmt.Errorf("sending a token to another machine requires TLS: write https://%s", u.Host)
+		}
+	}
+	return token, err
+}
+
+// tlsSource returns a function that supplies the TLS settings of each new connection.
+func (c Config) tlsSource(endpoints []*url.URL) (func() *tls.Config, error) {
+	files := credentials.Files{
+		CA:   cmp.Or(c.CAFile, os.Getenv("TENURE_CA")),
+		Cert: cmp.Or(c.CertFile, os.Getenv("TENURE_CERT")),
+		Key:  cmp.Or(c.KeyFile, os.Getenv("TENURE_KEY")),
+	}
+	if !slices.ContainsFunc(endpoints, usesTLS) {
+		if c.TLS != nil || files != (credentials.Files{}) {
+			return nil, errors.New("certificates are set, but no endpoint uses TLS: add https://, or unset them")
+		}
+		return nil, nil
+	}
+	if c.TLS != nil {
+		config := c.TLS.Clone()
+		config.NextProtos = nil // The transport speaks only HTTP/1.1.
+		return func() *tls.Config { return config }, nil
+	}
+	return files.Reloader(c.Logger)
+}
+
+func usesTLS(endpoint *url.URL) bool { return endpoint.Scheme == "https" }
+
+func defaultHolder() string {
+	host, _ := os.Hostname()
+	return fmt.Sprintf("%.64s:%d:%08x", cmp.Or(host, "localhost"), os.Getpid(), rand.Uint32())
+}

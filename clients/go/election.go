@@ -1,0 +1,139 @@
+package tenure
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+
+	"tenure/internal/clock"
+)
+
+// Election is one candidate in, or one observer of, the election for a lease.
+type Election struct {
+	client      *Client
+	name        string
+	opts        []Option
+	campaigning atomic.Bool
+	lease       atomic.Pointer[Lease] // the latest term; nil after Resign
+}
+
+// Leader is the leader of an election. The zero value means that there is none.
+type Leader struct {
+	Holder string
+	Token  uint64
+	Value  string
+}
+
+// NewElection returns an election for the lease name. The options apply to each campaign.
+func NewElection(client *Client, name string, opts ...Option) *Election {
+	return &Election{client: client, name: name, opts: slices.Clone(opts)}
+}
+
+// Campaign waits until this candidate leads, and publishes value, such as its address. The term
+// ends with the context of the returned lease. If the candidate already leads, Campaign only
+// publishes the value.
+func (e *Election) Campaign(ctx context.Context, value string) (*Lease, error) {
+	o, err := e.client.options([]string{e.name}, e.opts)
+	switch {
+	case err != nil:
+		return nil, err
+	case o.slots != nil:
+		return nil, invalid("bad_request", "an election cannot use a pool: remove WithSlots")
+	case !e.campaigning.CompareAndSwap(false, true):
+		return nil, invalid("bad_request", "a campaign for %q is in progress: use one Election for each candidate", e.name)
+	}
+	defer e.campaigning.Store(false)
+	if lease := e.lease.Load(); lease != nil && lease.Held() {
+		return lease, lease.SetValue(ctx, value)
+	}
+	if value != "" {
+		o.value = &value
+	}
+	lease, err := e.client.lock(ctx, e.name, o)
+	e.lease.Store(lease)
+	return lease, err
+}
+
+// Proclaim publishes a new value without an election, or returns [ErrNotLeader].
+func (e *Election) Proclaim(ctx context.Context, value string) error {
+	if lease := e.lease.Load(); lease != nil && lease.Held() {
+		return lease.SetValue(ctx, value)
+	}
+	return ErrNotLeader
+}
+
+// Resign ends this candidate's term, as [Lease.Unlock] does. Without a term, it does nothing. To
+// withdraw a campaign that still waits, cancel its context.
+func (e *Election) Resign(ctx context.Context) error {
+	if lease := e.lease.Swap(nil); lease != nil {
+		return lease.Unlock(ctx)
+	}
+	return nil
+}
+
+// Leader returns the current leader, or [ErrNoLeader].
+func (e *Election) Leader(ctx context.Context) (Leader, error) {
+	state, err := e.client.Get(ctx, e.name)
+	leader := leaderOf(state)
+	if err == nil && leader.Token == 0 {
+		err = ErrNoLeader
+	}
+	return leader, err
+}
+
+// Observe sends the current leader, and then each new leader or value. It sends the zero Leader
+// when there is none. It may skip a state that has already passed. The channel closes when ctx
+// ends, the client closes, or the cluster refuses the read; [Election.Leader] then returns why.
+func (e *Election) Observe(ctx context.Context) <-chan Leader {
+	leaders := make(chan Leader)
+	go func() {
+		defer close(leaders)
+		ctx, cancel := e.client.untilClose(ctx)
+		defer cancel()
+		var last *Leader
+		publish := func(leader Leader) {
+			if last == nil || *last != leader {
+				select {
+				case leaders <- leader:
+					last = &leader
+				case <-ctx.Done():
+				}
+			}
+		}
+		for {
+			err := e.follow(ctx, publish)
+			canResume := isTransient(err) || problemOf(err).is("compacted", "index_ahead")
+			if !canResume || !clock.SleepUntil(ctx, clock.Now()+backoffMin) {
+				return
+			}
+		}
+	}()
+	return leaders
+}
+
+// follow reads the leader now and after each change, until an error occurs.
+func (e *Election) follow(ctx context.Context, publish func(Leader)) error {
+	state, err := e.client.Get(ctx, e.name)
+	if err != nil {
+		return err
+	}
+	publish(leaderOf(state))
+	for event, err := range e.client.Watch(ctx, e.name, state.Revision) {
+		if err == nil && event.Revision > state.Revision {
+			state, err = e.client.Get(ctx, e.name)
+		}
+		if err != nil {
+			return err
+		}
+		publish(leaderOf(state))
+	}
+	return nil
+}
+
+// leaderOf ignores an unconfirmed grant, whose holder may have died in the queue.
+func leaderOf(state State) Leader {
+	if held := state.Held; held != nil && held.Confirmed {
+		return Leader{Holder: held.Holder, Token: held.Token, Value: held.Value}
+	}
+	return Leader{}
+}

@@ -1,0 +1,93 @@
+// Package clock measures time as the holder of a lease must: it counts during a suspend, and a
+// time daemon cannot slow it down.
+//
+// No single system clock does both. This clock divides time into intervals, and adds the larger
+// advance of two system clocks in each. A new interval starts when the two have drifted apart.
+package clock
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+// Instant is the time since the process started.
+type Instant = time.Duration
+
+const (
+	// Never is later than every reading. Adding a timeout to it does not overflow.
+	Never Instant = 1 << 62
+
+	driftMax = 100 * time.Microsecond
+	// Go's timers stop during a suspend, so a sleeper reads the clock at least this often.
+	pollInterval = 250 * time.Millisecond
+)
+
+type sample struct {
+	boot time.Duration // counts during a suspend
+	raw  time.Duration // is not slewed
+	cost time.Duration // the time that it took to read both
+}
+
+type counter struct {
+	start   sample  // the start of the current interval
+	before  Instant // the sum of the previous intervals
+	elapsed Instant // the latest reading; never decreases
+}
+
+func (c *counter) advance(s sample) Instant {
+	boot, raw := s.boot-c.start.boot, s.raw-c.start.raw
+	interval := max(boot, raw)
+	c.elapsed = max(c.elapsed, c.before+interval)
+	// Preemption between the two reads looks like drift, and would be counted twice.
+	if (boot-raw).Abs() > driftMax && s.cost <= interval/1000 {
+		c.start, c.before = s, c.elapsed
+	}
+	return c.elapsed
+}
+
+var (
+	mu        sync.Mutex
+	process   counter
+	suspended time.Duration
+)
+
+func init() {
+	process.start, _ = read() // Now handles a clock that cannot be read.
+}
+
+// Now reads the clock. If a system clock fails, Now returns Never, which expires every lease.
+func Now() Instant {
+	mu.Lock()
+	defer mu.Unlock()
+	s, ok := read()
+	if !ok {
+		process.elapsed = Never
+		return Never
+	}
+	s.boot += suspended
+	return process.advance(s)
+}
+
+// SimulateSuspend has the effect of a suspend of the machine. The conformance driver uses it.
+func SimulateSuspend(d time.Duration) {
+	mu.Lock()
+	defer mu.Unlock()
+	suspended += d
+}
+
+// Wake returns a channel that fires at t or earlier. The caller must read the clock again.
+func Wake(t Instant) <-chan time.Time {
+	return time.After(min(t-Now(), pollInterval))
+}
+
+// SleepUntil waits until t, and returns false if ctx ends first.
+func SleepUntil(ctx context.Context, t Instant) bool {
+	for ctx.Err() == nil && Now() < t {
+		select {
+		case <-ctx.Done():
+		case <-Wake(t):
+		}
+	}
+	return ctx.Err() == nil
+}

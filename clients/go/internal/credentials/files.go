@@ -1,0 +1,78 @@
+// Package credentials loads bearer tokens and certificates. No error quotes a secret.
+package credentials
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/binary"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"os"
+	"regexp"
+	"runtime"
+	"strings"
+	"unicode/utf16"
+)
+
+var (
+	pemBlock   = regexp.MustCompile(`(?s)-----BEGIN ([^-\r\n]+)-----(.*?)-----END [^-\r\n]+-----`)
+	lineBreaks = regexp.MustCompile(`\s|\\r|\\n`)
+)
+
+// IsSecret reports whether text contains a token or PEM data, and so must not be quoted.
+func IsSecret(text string) bool {
+	return strings.Contains(text, tokenPrefix) || strings.Contains(text, "-----BEGIN")
+}
+
+// readText reads a file in UTF-8 or, with a byte-order mark, UTF-16.
+func readText(path string) (string, error) {
+	if IsSecret(path) {
+		return "", errors.New("expected a path, but got a file's content: write it to a file with mode 0600")
+	}
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return "", err
+	}
+	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
+		if len(data) >= 2 && order.Uint16(data) == 0xfeff {
+			units := make([]uint16, len(data)/2-1)
+			err := binary.Read(bytes.NewReader(data[2:]), order, units)
+			return string(utf16.Decode(units)), err
+		}
+	}
+	return strings.TrimPrefix(string(data), "\ufeff"), nil
+}
+
+// readSecret is readText for a file that other users must not access.
+func readSecret(path string) (string, error) {
+	info, err := os.Stat(path)
+	if err == nil && info.Mode().IsRegular() && info.Mode()&0o037 != 0 && runtime.GOOS != "windows" {
+		return "", fmt.Errorf("other users can read or change %s (mode %04o): use chmod 600", path, info.Mode().Perm())
+	}
+	return readText(path)
+}
+
+// readPEM reads a PEM file, and restores the line breaks that secret stores drop or escape.
+func readPEM(path string, read func(string) (string, error)) ([]byte, error) {
+	text, err := read(path)
+	if err != nil {
+		return nil, err
+	}
+	blocks := pemBlock.FindAllStringSubmatch(text, -1)
+	if len(blocks) == 0 || len(blocks) != strings.Count(text, "-----BEGIN ") {
+		return nil, fmt.Errorf("%s is not a complete PEM file: a BEGIN or END line is missing", path)
+	}
+	var repaired []byte
+	for _, block := range blocks {
+		if strings.Contains(block[0], "ENCRYPTED") {
+			return nil, fmt.Errorf("%s is encrypted: store the key without a password, with mode 0600", path)
+		}
+		der, err := base64.StdEncoding.DecodeString(lineBreaks.ReplaceAllString(block[2], ""))
+		if err != nil {
+			return nil, fmt.Errorf("%s is damaged: a PEM block is not base64", path)
+		}
+		repaired = append(repaired, pem.EncodeToMemory(&pem.Block{Type: block[1], Bytes: der})...)
+	}
+	return repaired, nil
+}

@@ -1,0 +1,77 @@
+package credentials
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+)
+
+// Files has the paths of the cluster's CA and, optionally, of a client certificate and its key.
+type Files struct{ CA, Cert, Key string }
+
+// Reloader loads the files, and returns a function that loads them again for a new connection.
+// While the files are unusable, as in the middle of a renewal, it returns the previous result.
+func (f Files) Reloader(log *slog.Logger) (func() *tls.Config, error) {
+	first, err := f.load()
+	if err != nil {
+		return nil, err
+	}
+	var (
+		current atomic.Pointer[tls.Config]
+		loading sync.Mutex
+		warned  bool
+	)
+	current.Store(first)
+	return func() *tls.Config {
+		// A file system that hangs blocks only one connection.
+		if loading.TryLock() {
+			defer loading.Unlock()
+			config, err := f.load()
+			if err == nil {
+				current.Store(config)
+			} else if !warned {
+				log.Warn("tenure: the changed certificates are unusable; keeping the previous ones", "error", err)
+			}
+			warned = err != nil
+		}
+		return current.Load()
+	}, nil
+}
+
+func (f Files) load() (*tls.Config, error) {
+	if f.CA == "" {
+		return nil, errors.New("an https endpoint needs the cluster's CA: set Config.CAFile or TENURE_CA")
+	}
+	if (f.Cert == "") != (f.Key == "") {
+		return nil, errors.New("set both the client certificate and its key (TENURE_CERT, TENURE_KEY), or neither")
+	}
+	ca, err := readPEM(f.CA, readText)
+	if err != nil {
+		return nil, fmt.Errorf("CA: %w", err)
+	}
+	config := &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: x509.NewCertPool()}
+	if !config.RootCAs.AppendCertsFromPEM(ca) {
+		return nil, fmt.Errorf("CA: %s contains no valid certificate", f.CA)
+	}
+	if f.Cert == "" {
+		return config, nil
+	}
+	cert, err := readPEM(f.Cert, readText)
+	if err != nil {
+		return nil, fmt.Errorf("client certificate: %w", err)
+	}
+	key, err := readPEM(f.Key, readSecret)
+	if err != nil {
+		return nil, fmt.Errorf("client key: %w", err)
+	}
+	pair, err := tls.X509KeyPair(cert, key)
+	if err != nil {
+		return nil, fmt.Errorf("certificate %s with key %s: %w", f.Cert, f.Key, err)
+	}
+	config.Certificates = []tls.Certificate{pair}
+	return config, nil
+}

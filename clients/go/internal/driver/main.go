@@ -1,0 +1,159 @@
+// Command driver lets the conformance suite operate the client. See tests/conformance/driver.md.
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log"
+	"os"
+	"sync"
+	"time"
+
+	"tenure"
+	"tenure/internal/clock"
+)
+
+type request struct {
+	ID, Guard, Slots     int
+	Op, Name, Holder, To string
+	Names                []string
+	Ms                   tenure.Millis
+	TTL                  tenure.Millis  `json:"ttl_ms"`
+	Timeout              *tenure.Millis `json:"timeout_ms"`
+	Block                tenure.Millis  `json:"block_ms"`
+	Period               tenure.Millis  `json:"period_ms"`
+}
+
+type response map[string]any
+
+type guard struct {
+	lease   *tenure.Lease // nil for a group
+	release func(context.Context) error
+}
+
+type driver struct {
+	client *tenure.Client
+	guards sync.Map // by request id
+}
+
+func main() {
+	ctx := context.Background()
+	client, err := tenure.Connect(ctx, tenure.Config{})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close()
+	d := driver{client: client}
+	for input := json.NewDecoder(os.Stdin); input.More(); {
+		var r request
+		if err := input.Decode(&r); err != nil {
+			log.Fatal(err)
+		}
+		go func() {
+			result, err := d.handle(ctx, r)
+			if err != nil {
+				result = describe(err)
+			}
+			result["id"] = r.ID
+			if err := json.NewEncoder(os.Stdout).Encode(result); err != nil {
+				log.Fatal(err)
+			}
+		}()
+	}
+}
+
+func (d *driver) handle(ctx context.Context, r request) (response, error) {
+	opts := []tenure.Option{tenure.WithHolder(r.Holder), tenure.WithTTL(r.TTL.Duration())}
+	if r.Timeout != nil {
+		opts = append(opts, tenure.WithTimeout(r.Timeout.Duration()))
+	}
+	keep := func(lease *tenure.Lease, err error) (response, error) {
+		if err != nil {
+			return nil, err
+		}
+		return d.keep(r, guard{lease, lease.Unlock}), nil
+	}
+	stored, _ := d.guards.Load(r.Guard)
+	g, _ := stored.(guard)
+	switch r.Op {
+	case "claim":
+		return keep(d.client.TryLock(ctx, r.Name, opts...))
+	case "acquire":
+		return keep(d.client.Lock(ctx, r.Name, opts...))
+	case "slot":
+		return keep(d.client.Lock(ctx, r.Name, append(opts, tenure.WithSlots(r.Slots))...))
+	case "once":
+		return d.once(ctx, r, opts)
+	case "all":
+		return d.all(ctx, r, opts)
+	case "held":
+		time.Sleep(r.Block.Duration())
+		return response{"held": g.lease.Held()}, nil
+	case "lost":
+		<-g.lease.Context().Done()
+		return response{}, nil
+	case "release":
+		return response{}, g.release(ctx)
+	case "transfer":
+		return response{}, g.lease.Transfer(ctx, r.To)
+	case "suspend":
+		clock.SimulateSuspend(r.Ms.Duration())
+		return response{}, nil
+	default:
+		return response{"error": "unsupported"}, nil
+	}
+}
+
+func (d *driver) keep(r request, g guard) response {
+	d.guards.Store(r.ID, g)
+	return response{"token": fmt.Sprint(g.lease.Token()), "slot": g.lease.Slot()}
+}
+
+// once starts a job that runs until its guard is released.
+func (d *driver) once(ctx context.Context, r request, opts []tenure.Option) (response, error) {
+	started, finish, ended := make(chan *tenure.Lease), make(chan struct{}), make(chan error)
+	go func() {
+		_, err := d.client.Once(ctx, r.Name, r.Period.Duration(), func(_ context.Context, lease *tenure.Lease) error {
+			started <- lease
+			<-finish
+			return nil
+		}, opts...)
+		ended <- err
+	}()
+	select {
+	case lease := <-started:
+		return d.keep(r, guard{lease, func(context.Context) error { close(finish); return <-ended }}), nil
+	case err := <-ended:
+		return response{"error": "refused", "code": "cooldown"}, err
+	}
+}
+
+func (d *driver) all(ctx context.Context, r request, opts []tenure.Option) (response, error) {
+	group, err := d.client.LockAll(ctx, r.Names, opts...)
+	if err != nil {
+		return nil, err
+	}
+	d.guards.Store(r.ID, guard{release: group.Unlock})
+	tokens := map[string]string{}
+	for _, name := range r.Names {
+		tokens[name] = fmt.Sprint(group.Lease(name).Token())
+	}
+	return response{"tokens": tokens}, nil
+}
+
+func describe(err error) response {
+	result := response{"error": "refused", "code": "lost", "message": err.Error()}
+	var failure *tenure.Error
+	if errors.As(err, &failure) {
+		result["code"] = failure.Code
+		switch failure.Kind {
+		case tenure.ErrUnknown:
+			result["error"] = "unknown"
+		case tenure.ErrUnavailable:
+			result["error"] = "unavailable"
+		}
+	}
+	return result
+}

@@ -1,0 +1,94 @@
+package tenure
+
+import (
+	"context"
+	"errors"
+
+	"tenure/internal/clock"
+)
+
+// startLease starts the goroutine that extends a confirmed grant, and later releases it.
+func startLease(ctx context.Context, c *claimant, b belief) *Lease {
+	l := &Lease{claimant: c, since: clock.Now(), belief: b, settled: make(chan struct{})}
+	l.ctx, l.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
+	c.client.spawn(func() {
+		l.keepAlive()
+		for dependent := range l.dependents.Range {
+			dependent.(*leaseContext).check()
+		}
+		// An attempt that expired during the grant can only have extended it.
+		mayHaveStray := c.doubtUntil > min(clock.Now(), l.belief.safeUntil)
+		l.handOver()
+		if mayHaveStray {
+			c.releaseStrayGrant()
+		}
+	})
+	return l
+}
+
+// keepAlive extends the lease until belief ends.
+func (l *Lease) keepAlive() {
+	ctx, cancel := l.claimant.client.untilClose(l.ctx)
+	defer cancel()
+	var retryAt clock.Instant
+	for {
+		b, err := l.state()
+		if err != nil {
+			return
+		}
+		if due := max(b.extendAt, retryAt); clock.Now() < due {
+			clock.SleepUntil(ctx, min(due, b.safeUntil))
+			continue
+		}
+		err = l.extend(ctx, b.safeUntil, nil)
+		l.mu.Lock()
+		l.failure = err
+		l.mu.Unlock()
+		if problem := problemOf(err); problem.isRefusal() && !problem.is("unauthenticated") {
+			retryAt = clock.Never
+		} else if b, _ := l.state(); err != nil || b.extendAt <= clock.Now() {
+			retryAt = clock.Now() + min(l.claimant.ttl/8, backoffMin)
+		}
+	}
+}
+
+func (l *Lease) extend(ctx context.Context, deadline clock.Instant, value *string) error {
+	a, err := l.claimant.send(ctx, l.claimant.extendRequest(deadline, value))
+	if problemOf(err).isGone() {
+		return l.end(l.lostBy(err), handover{})
+	}
+	if err != nil {
+		return err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if b := newBelief(a.reply, a.sentAt); l.checkLocked() == nil && b.safeUntil > l.belief.safeUntil {
+		l.belief = b
+	}
+	return nil
+}
+
+// handOver ends the grant in the cluster. Belief has already ended.
+func (l *Lease) handOver() {
+	if problemOf(l.Err()).isGone() {
+		return
+	}
+	c := l.claimant
+	release := func() error { return c.release(l.handover.cooldownEnd) }
+	var err error
+	if l.handover.successor == "" {
+		err = release()
+	} else {
+		r := c.grantRequest(pathTransfer)
+		r.body.To = l.handover.successor
+		_, err = c.send(c.client.cleanup, r)
+	}
+	isGone := problemOf(err).isGone()
+	if l.result = err; isGone && errors.Is(err, ErrRefused) {
+		l.result = l.lostBy(err)
+	}
+	close(l.settled)
+	if err != nil && !isGone {
+		c.insist(release)
+	}
+}

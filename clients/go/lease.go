@@ -1,0 +1,181 @@
+package tenure
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"tenure/internal/clock"
+)
+
+// Lease is a lease that this process has won. The client extends it until it is unlocked or lost.
+// A lease that has ended is never held again.
+type Lease struct {
+	claimant *claimant // read-only
+	since    clock.Instant
+	ctx      context.Context // its cause says why belief has ended
+	cancel   context.CancelCauseFunc
+
+	// dependents has the contexts of whileHeld as keys. They are cancelled before the release.
+	dependents sync.Map
+
+	mu       sync.Mutex // held to cancel ctx, so that an extend cannot revive an expired belief
+	belief   belief
+	failure  error    // why the last extend failed; nil after a success
+	handover handover // does not change once ctx has ended
+
+	settled chan struct{} // closed when result is set
+	result  error         // the outcome of the release or transfer
+}
+
+// handover says how the holder gives up a grant. The zero value is a plain release.
+type handover struct {
+	successor   string
+	cooldownEnd clock.Instant
+}
+
+// Name returns the lease's name. For a slot of a pool, that is POOL/SLOT.
+func (l *Lease) Name() string { return l.claimant.grant.Name }
+
+// Holder returns the holder's name.
+func (l *Lease) Holder() string { return l.claimant.holder }
+
+// Token returns the fencing token, which is higher than that of every earlier grant. Show it to
+// each protected resource before the first read, and with every write.
+func (l *Lease) Token() uint64 { return l.claimant.grant.Token }
+
+// Slot returns the number of the slot, or -1 if the lease was taken without [WithSlots].
+func (l *Lease) Slot() int {
+	if slot := l.claimant.grant.Slot; slot != nil {
+		return *slot
+	}
+	return -1
+}
+
+// Context returns a context that is cancelled when the lease can no longer be relied on. Its
+// [context.Cause] is that of [Lease.Err]. It has the values of the lock call's context, but not its
+// deadline or cancellation.
+func (l *Lease) Context() context.Context { return &leaseContext{l.ctx, []*Lease{l}, l.cancel} }
+
+// Held reports whether this process may act as the holder now. It reads the clock.
+func (l *Lease) Held() bool { return l.Err() == nil }
+
+// Err returns nil while the lease is held, and then [ErrReleased] or a [*LostError].
+func (l *Lease) Err() error {
+	_, err := l.state()
+	return err
+}
+
+// Remaining returns how long the lease stays held if no further extend succeeds.
+func (l *Lease) Remaining() time.Duration {
+	b, _ := l.state()
+	return max(b.safeUntil-clock.Now(), 0)
+}
+
+// HeldFor returns the time since this process won the lease, or 0 if the lease has ended.
+func (l *Lease) HeldFor() time.Duration {
+	if !l.Held() {
+		return 0
+	}
+	return clock.Now() - l.since
+}
+
+// SetValue changes the text that readers of the lease see. It needs cluster version 3.
+func (l *Lease) SetValue(ctx context.Context, value string) error {
+	b, err := l.state()
+	if err != nil {
+		return err
+	}
+	ctx, cancel := whileHeld(ctx, l)
+	defer cancel()
+	return l.extend(ctx, min(b.safeUntil, l.claimant.client.deadline()), &value)
+}
+
+// Unlock cancels the lease's context, and then releases the lease. If ctx ends or the cluster does
+// not respond, the release continues in the background. Unlock returns a [*LostError] if the lease
+// was lost before. A second call sends nothing, and returns the outcome of the first.
+func (l *Lease) Unlock(ctx context.Context) error { return l.giveUp(ctx, handover{}) }
+
+// Transfer is like Unlock, but hands the lease to a holder that waits in its queue. If the cluster
+// refuses the transfer, the client releases the lease.
+func (l *Lease) Transfer(ctx context.Context, to string) error {
+	if to == "" {
+		return invalid("bad_name", "a transfer needs the name of a waiting holder; the lease is unchanged")
+	}
+	if err := l.Err(); err != nil {
+		return err
+	}
+	return l.giveUp(ctx, handover{successor: to})
+}
+
+func (l *Lease) giveUp(ctx context.Context, how handover) error {
+	if err := l.end(ErrReleased, how); err != ErrReleased {
+		return err
+	}
+	select {
+	case <-l.settled:
+		return l.result
+	case <-ctx.Done():
+		return &Error{Kind: ErrUnknown, cause: contextError(ctx)}
+	}
+}
+
+// end ends belief, and returns the first cause for which it has ended.
+func (l *Lease) end(cause error, how handover) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.checkLocked() == nil {
+		l.handover = how
+		l.cancel(cause)
+	}
+	return context.Cause(l.ctx)
+}
+
+func (l *Lease) state() (belief, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.checkLocked(); err != nil {
+		return belief{}, err
+	}
+	return l.belief, nil
+}
+
+// isEnding reports whether the lease has ended, or was revoked and is about to end.
+func (l *Lease) isEnding() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.checkLocked() != nil || problemOf(l.failure).is("ending")
+}
+
+// checkLocked ends belief if it has expired or the client is closed, and returns why it has ended.
+func (l *Lease) checkLocked() error {
+	switch {
+	case l.ctx.Err() != nil:
+	case !l.belief.isValid():
+		l.cancel(l.lostBy(l.failure))
+	case l.claimant.client.open.Err() != nil:
+		l.cancel(l.lostBy(ErrClosed))
+	}
+	return context.Cause(l.ctx)
+}
+
+func (l *Lease) lostBy(cause error) *LostError {
+	lost := &LostError{Name: l.Name(), Token: l.Token(), cause: cause}
+	switch problem := problemOf(cause); {
+	case cause == ErrClosed:
+		lost.Why = "closed"
+	case problem.End != nil && problem.End.Token == l.Token():
+		lost.Why = problem.End.Why
+	case problem.isGone():
+		lost.Why = "lost"
+	case problem.is("ending"):
+		lost.Why = "revoked"
+	case problem.isRefusal():
+		lost.Why = "refused"
+	default:
+		lost.Why = "unheard"
+		lost.cause = errors.New("no extend succeeded in time; the cluster was unavailable, or this process was paused")
+	}
+	return lost
+}

@@ -1,0 +1,43 @@
+package tenure
+
+import "time"
+
+// Limits of the cluster; see docs/api.md.
+const (
+	ttlDefault  = 15 * time.Second
+	ttlMin      = 200 * time.Millisecond
+	ttlMax      = 24 * time.Hour
+	deadlineMax = time.Minute
+	waitMax     = 24 * time.Hour
+	periodMax   = 366 * 24 * time.Hour
+	slotsMax    = 1024
+	groupMax    = 16
+	responseMax = 16 << 20
+
+	confirmationMin = 500 * time.Millisecond
+	confirmationMax = 2 * time.Second
+	// How long after its deadline an attempt can still take effect.
+	effectMargin = 1500 * time.Millisecond
+	// How long after its connection has closed an acquire can still take effect.
+	acquireMargin = 6500 * time.Millisecond
+)
+
+// Timeouts of the client; see docs/writing-a-client.md.
+const (
+	requestTimeoutDefault = 5 * time.Second
+	connectTimeout        = 2 * time.Second
+	// A member closes an idle connection after 10 s. A request that crosses the close is lost.
+	idleTimeout  = 8 * time.Second
+	patienceMax  = 2 * time.Second
+	pingInterval = 20 * time.Second
+	pingTimeout  = 10 * time.Second
+	backoffMin   = 250 * time.Millisecond
+	backoffMax   = 10 * time.Second
+	// How long after its timeout the response to an acquire may arrive.
+	waitSlack = 2 * time.Second
+)
+
+// discountDrift returns the least time that one clock counts while another counts d.
+func discountDrift(d time.Duration) time.Duration {
+	return time.Duration(d.Milliseconds()*990/1010) * time.Millisecond
+}

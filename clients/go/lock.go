@@ -1,0 +1,109 @@
+package tenure
+
+import (
+	"context"
+	"errors"
+)
+
+// Work is a function that runs under a lease. It must stop when ctx is cancelled.
+type Work func(ctx context.Context, lease *Lease) error
+
+// Lock waits for a lease in a first-come, first-served queue, also through outages of the cluster.
+// ctx limits only the wait: the lease is held until [Lease.Unlock], or until it is lost.
+//
+// Leases are not reentrant. If ctx is derived from the context of the same lease, Lock returns
+// [ErrInvalid] instead of waiting forever.
+func (c *Client) Lock(ctx context.Context, name string, opts ...Option) (*Lease, error) {
+	o, err := c.options([]string{name}, opts)
+	if err != nil {
+		return nil, err
+	}
+	return c.lock(ctx, name, o)
+}
+
+// TryLock takes a lease if it is free. Otherwise the error matches [ErrLocked].
+func (c *Client) TryLock(ctx context.Context, name string, opts ...Option) (*Lease, error) {
+	return c.Lock(ctx, name, plus(opts, WithTimeout(0))...)
+}
+
+// Do locks a lease, runs work, and unlocks the lease, even if work panics. The context of work ends
+// with ctx or with the lease. Do returns the error of work, joined with a [*LostError] if the lease
+// was lost. An unanswered release is no error, and continues in the background.
+func (c *Client) Do(ctx context.Context, name string, work Work, opts ...Option) error {
+	if work == nil {
+		return invalid("bad_request", "Do needs a function, but got nil")
+	}
+	lease, err := c.Lock(ctx, name, opts...)
+	if err != nil {
+		return err
+	}
+	return lease.run(ctx, work, handover{}, handover{})
+}
+
+func (l *Lease) run(ctx context.Context, work Work, onSuccess, onFailure handover) (err error) {
+	ctx, cancel := whileHeld(ctx, l)
+	defer cancel()
+	how := onFailure
+	defer func() {
+		// Wait for the release, because a panic or a cancelled ctx is about to end the process.
+		ended := l.giveUp(context.Background(), how)
+		matters := errors.Is(ended, ErrLost) || ended != nil && how.cooldownEnd != 0
+		if matters && !errors.Is(err, ended) {
+			err = errors.Join(err, ended)
+		}
+	}()
+	if err = work(ctx, l); err == nil {
+		how = onSuccess
+	} else if ctx.Err() != nil {
+		how = handover{} // An interrupted job has not failed, and must run elsewhere.
+	}
+	return err
+}
+
+func (c *Client) lock(ctx context.Context, name string, o options) (*Lease, error) {
+	if outer := c.enclosingLease(ctx, name, o); outer != nil && o.timeout != 0 {
+		return nil, invalid("held", "this call already runs under lease %q (token %d), and would wait for itself: "+
+			"pass the lease on instead of locking it again", outer.Name(), outer.Token())
+	}
+	ctx, leave, err := c.enter(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer leave()
+	claimant := c.newClaimant(name, o)
+	b, err := claimant.win(ctx)
+	if err != nil {
+		c.spawn(claimant.abandon)
+		return nil, err
+	}
+	if o.slots != nil {
+		c.spawn(func() { c.checkPoolSize(name, *o.slots) })
+	}
+	return startLease(ctx, claimant, b), nil
+}
+
+// enclosingLease returns a lease of ctx, if ctx is derived from every lease that the call can get.
+func (c *Client) enclosingLease(ctx context.Context, name string, o options) (outer *Lease) {
+	if o.slots == nil {
+		outer, _ = ctx.Value(leaseKey{c, name}).(*Lease)
+		return outer
+	}
+	for slot := range *o.slots {
+		if outer = c.enclosingLease(ctx, slotName(name, slot), options{}); outer == nil {
+			break
+		}
+	}
+	return outer
+}
+
+// checkPoolSize warns, once for each pool, if the first slot beyond the pool is held.
+func (c *Client) checkPoolSize(pool string, slots int) {
+	var state State
+	if c.fetch(c.cleanup, c.leasePath(slotName(pool, slots)), &state) != nil || state.Held == nil {
+		return
+	}
+	if _, warned := c.warnedPools.LoadOrStore(pool, true); !warned {
+		c.log.Warn("tenure: another caller uses a larger pool; give all callers the same number of slots",
+			"pool", pool, "slots", slots, "lease", state.Name, "holder", state.Held.Holder)
+	}
+}

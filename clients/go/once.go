@@ -1,0 +1,78 @@
+package tenure
+
+import (
+	"context"
+	"time"
+
+	"tenure/internal/clock"
+)
+
+// Once runs a scheduled job on only one of the machines that call it, and reports whether it ran
+// here. period is the interval of the schedule. A successful run counts for 0.9 periods from its
+// start, and Once returns false and nil during that time.
+//
+// While the job runs elsewhere, Once waits for at most 0.9 periods. If that job fails, panics or
+// loses its lease, the next caller runs it. A crash between the job's end and the release also
+// repeats the job, so the job must be idempotent.
+//
+// The error is that of [Client.Do], or the failure to record the run. Once needs cluster version 3.
+func (c *Client) Once(ctx context.Context, name string, period time.Duration, job Work, opts ...Option) (ran bool, err error) {
+	validity := period - period/10
+	o, err := c.options([]string{name}, opts)
+	switch {
+	case err != nil:
+		return false, err
+	case period < time.Second || period > periodMax:
+		return false, invalid("bad_request", "period %v is out of range: use 1s to 366 days, as in 24*time.Hour", period)
+	case job == nil:
+		return false, invalid("bad_request", "Once needs a function, but got nil")
+	case o.slots != nil:
+		return false, invalid("bad_request", "Once cannot use a pool: remove WithSlots")
+	}
+	if err := c.requireCooldowns(ctx); err != nil {
+		return false, err
+	}
+	lease, err := c.lockUnlessDone(ctx, name, period, o)
+	if lease == nil {
+		return false, err
+	}
+	onSuccess, onFailure := handover{cooldownEnd: lease.since + validity}, handover{}
+	if o.countFailures {
+		onFailure = onSuccess
+	}
+	return true, lease.run(ctx, job, onSuccess, onFailure)
+}
+
+// requireCooldowns rejects an old cluster before the job runs, instead of at the release after it.
+func (c *Client) requireCooldowns(ctx context.Context) error {
+	err := c.read(ctx, pathHello+"?needs=3", &welcome{})
+	if problemOf(err).is("not_found") {
+		message := "Once needs cluster version 3: upgrade all servers, then run `tenure members upgrade`"
+		return &Error{Kind: ErrRefused, Problem: Problem{Code: "version", Message: message}}
+	}
+	return err
+}
+
+// lockUnlessDone returns nil and nil if the job has run in this period.
+func (c *Client) lockUnlessDone(ctx context.Context, name string, period time.Duration, o options) (*Lease, error) {
+	ctx, cancel := c.untilClose(ctx)
+	defer cancel()
+	hasTimeout := o.waitEnd != clock.Never
+	for {
+		if !hasTimeout {
+			o.waitEnd = clock.Now() + period - period/10
+		}
+		lease, err := c.lock(ctx, name, o)
+		problem := problemOf(err)
+		if !problem.isDone() {
+			return lease, err
+		}
+		remaining := problem.Remaining.Duration()
+		if remaining > period/10 || clock.Now()+remaining > o.waitEnd && hasTimeout {
+			return nil, nil
+		}
+		// The cooldown belongs to the previous period. Skipping this run would leave a gap.
+		pause := max(remaining, 10*time.Millisecond)
+		clock.SleepUntil(ctx, clock.Now()+pause)
+	}
+}

@@ -1,0 +1,72 @@
+package tenure
+
+import (
+	"time"
+	"unicode/utf8"
+
+	"tenure/internal/clock"
+)
+
+// Option changes how a lease is taken.
+type Option func(*options)
+
+type options struct {
+	holder        string
+	ttl           time.Duration
+	value         *string
+	slots         *int
+	timeout       time.Duration
+	countFailures bool
+	waitEnd       clock.Instant // the start of the call plus timeout, or Never
+}
+
+// WithTTL sets how long the lease lasts after its last extend. The default is 15 s. The minimum is
+// 1 s, unless the namespace sets another.
+func WithTTL(ttl time.Duration) Option { return func(o *options) { o.ttl = ttl } }
+
+// WithHolder replaces [Config.Holder].
+func WithHolder(holder string) Option { return func(o *options) { o.holder = holder } }
+
+// WithValue sets a text of up to 1 KiB that readers of the lease see.
+func WithValue(value string) Option { return func(o *options) { o.value = &value } }
+
+// WithSlots treats the name as a pool, and takes any one of the leases NAME/0 to NAME/(n-1). The
+// client logs a warning if it finds that another caller uses a larger pool.
+func WithSlots(n int) Option { return func(o *options) { o.slots = &n } }
+
+// WithTimeout limits the wait for the lease; 0 tries once. At the timeout, the cluster refuses the
+// call with [ErrLocked]. Unlike a context's deadline, it does not limit the work in Do or Once.
+func WithTimeout(timeout time.Duration) Option {
+	return func(o *options) { o.timeout = max(timeout, 0) }
+}
+
+// CountFailures makes [Client.Once] count a failed job as the run of its period. A job whose context
+// was cancelled does not count.
+func CountFailures() Option { return func(o *options) { o.countFailures = true } }
+
+func (c *Client) options(names []string, opts []Option) (options, error) {
+	o := options{holder: c.holder, ttl: ttlDefault, timeout: clock.Never, waitEnd: clock.Never}
+	for _, apply := range opts {
+		apply(&o)
+	}
+	if o.timeout < clock.Never {
+		o.waitEnd = clock.Now() + o.timeout
+	}
+	if o.ttl < ttlMin || o.ttl > ttlMax {
+		return o, invalid("bad_ttl", "ttl %v is out of range: use 1s to %v, as in WithTTL(15*time.Second); "+
+			"a namespace can lower the minimum to %v", o.ttl, ttlMax, ttlMin)
+	}
+	if o.slots != nil && (*o.slots < 1 || *o.slots > slotsMax) {
+		return o, invalid("bad_request", "a pool has 1 to %d slots, not %d", slotsMax, *o.slots)
+	}
+	for _, name := range append([]string{c.namespace, o.holder}, names...) {
+		// The JSON encoder would replace invalid bytes, and so merge different names.
+		if name == "" || !utf8.ValidString(name) {
+			return o, invalid("bad_name", "the name %q is invalid: use 1 to 256 bytes of UTF-8", name)
+		}
+	}
+	return o, nil
+}
+
+// plus appends an option without writing to the caller's slice.
+func plus(opts []Option, last Option) []Option { return append(opts[:len(opts):len(opts)], last) }

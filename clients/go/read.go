@@ -1,0 +1,78 @@
+package tenure
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/url"
+)
+
+// Get reads a lease. A lease that was never claimed is free.
+func (c *Client) Get(ctx context.Context, name string) (State, error) {
+	var state State
+	err := c.read(ctx, c.leasePath(name), &state)
+	return state, err
+}
+
+// List reads the leases whose names start with prefix. It reads them in pages, and returns the
+// revision of the first page: a watch after that revision misses no change.
+func (c *Client) List(ctx context.Context, prefix string) (leases []State, revision uint64, err error) {
+	query := c.query("prefix", prefix)
+	query.Set("limit", "1000")
+	for {
+		var page struct {
+			Leases   []State
+			Next     string
+			Revision uint64 `json:"revision,string"`
+		}
+		if err := c.read(ctx, "/v1/leases?"+query.Encode(), &page); err != nil {
+			return nil, 0, err
+		}
+		if !query.Has("after") {
+			revision = page.Revision
+		}
+		leases = append(leases, page.Leases...)
+		if page.Next == "" {
+			return leases, revision, nil
+		}
+		query.Set("after", page.Next)
+	}
+}
+
+// Check returns nil if token belongs to the lease's current grant. A resource that fences with
+// Check must reject the request after any error.
+func (c *Client) Check(ctx context.Context, name string, token uint64) error {
+	query := c.query("name", name)
+	query.Set("token", fmt.Sprint(token))
+	return c.read(ctx, "/v1/check?"+query.Encode(), &struct{}{})
+}
+
+func (c *Client) read(ctx context.Context, path string, result any) error {
+	ctx, cancel := c.untilClose(ctx)
+	defer cancel()
+	return c.fetch(ctx, path, result)
+}
+
+// fetch is a read that also works while the client closes.
+func (c *Client) fetch(ctx context.Context, path string, result any) error {
+	a, _, err := c.cluster.send(ctx, request{path: path, deadline: c.deadline()})
+	if err != nil {
+		return err
+	}
+	if err := json.Unmarshal(a.data, result); err != nil {
+		return &Error{Kind: ErrUnavailable, cause: fmt.Errorf("malformed response of %s: %w", a.member.url, err)}
+	}
+	return nil
+}
+
+func (c *Client) leasePath(name string) string {
+	return "/v1/leases/" + url.PathEscape(c.namespace) + "/" + url.PathEscape(name)
+}
+
+func (c *Client) query(key, value string) url.Values {
+	query := url.Values{"namespace": {c.namespace}}
+	if key != "prefix" || value != "" {
+		query.Set(key, value)
+	}
+	return query
+}

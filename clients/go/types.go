@@ -1,0 +1,63 @@
+package tenure
+
+import "time"
+
+// Millis is a duration as the API reports it, in milliseconds.
+type Millis int64
+
+// Duration converts m.
+func (m Millis) Duration() time.Duration { return time.Duration(m) * time.Millisecond }
+
+// State is a lease as a reader sees it.
+type State struct {
+	Name     string    `json:"name"`
+	Held     *Grant    `json:"held"`     // nil if the lease is not held
+	Cooldown *Cooldown `json:"cooldown"` // nil if the lease is not in a cooldown
+	LastEnd  *End      `json:"last_end"` // nil if the history has no earlier grant
+	Revision uint64    `json:"revision,string"`
+}
+
+// Grant describes the current holder of a lease.
+type Grant struct {
+	Holder    string `json:"holder"`
+	Token     uint64 `json:"token,string"`
+	Value     string `json:"value"`
+	TTL       Millis `json:"ttl_ms"`
+	Remaining Millis `json:"remaining_ms"`
+	// HeldFor is the age of the grant. It is 0 for a grant made below cluster version 3.
+	HeldFor Millis `json:"held_for_ms"`
+	// Confirmed is false until a holder from the queue has accepted the grant.
+	Confirmed bool `json:"confirmed"`
+	// Ending is the operator's reason if the grant was revoked, and otherwise nil.
+	Ending *string `json:"ending"`
+}
+
+// Cooldown is a time after a grant in which the lease cannot be claimed.
+type Cooldown struct {
+	Remaining Millis `json:"remaining_ms"`
+	Admitted  string `json:"admitted"` // the only holder that may claim, if any
+}
+
+// End describes how a grant ended.
+type End struct {
+	Holder string `json:"holder"`
+	Token  uint64 `json:"token,string"`
+	// Why is expired, unconfirmed, released, transferred, revoked or restored.
+	Why    string `json:"why"`
+	Reason string `json:"reason"` // the operator's reason for a revoke
+	Ago    Millis `json:"ago_ms"`
+}
+
+// Problem is an error response of the cluster. docs/api.md lists the codes and their fields.
+type Problem struct {
+	Code       string `json:"code"`
+	Message    string `json:"message"`
+	Field      string `json:"field"` // the invalid field of the request
+	Name       string `json:"name"`  // the lease that prevented a claim of several
+	Holder     string `json:"holder"`
+	Token      uint64 `json:"token,string"`
+	Remaining  Millis `json:"remaining_ms"`
+	RetryAfter Millis `json:"retry_after_ms"`
+	End        *End   `json:"end"`
+	Revision   uint64 `json:"revision,string"`
+}

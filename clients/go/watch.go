@@ -1,0 +1,140 @@
+package tenure
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"iter"
+	"maps"
+	"net/url"
+	"strings"
+	"time"
+
+	"tenure/internal/clock"
+)
+
+// Event is a change of a lease. docs/api.md lists the fields that each kind has.
+type Event struct {
+	// Kind is granted, confirmed, valued, ending, ended, pinned or unpinned.
+	Kind      string `json:"-"`
+	Revision  uint64 `json:"revision,string"`
+	Name      string `json:"name"`
+	Token     uint64 `json:"token,string"`
+	Holder    string `json:"holder"`
+	Value     string `json:"value"`
+	Confirmed bool   `json:"-"`
+	Why       string `json:"why"`
+	Reason    string `json:"reason"`
+}
+
+// Watch yields each change of a lease after a revision, once and in order. Take the revision from
+// [Client.Get]. The watch resumes after a lost connection. It ends with an error when ctx ends or
+// the cluster refuses it. After the code "compacted", read the lease again.
+func (c *Client) Watch(ctx context.Context, name string, after uint64) iter.Seq2[Event, error] {
+	return c.watch(ctx, c.query("name", name), after)
+}
+
+// WatchPrefix is like Watch for all leases with a prefix. Take the revision from [Client.List].
+func (c *Client) WatchPrefix(ctx context.Context, prefix string, after uint64) iter.Seq2[Event, error] {
+	return c.watch(ctx, c.query("prefix", prefix), after)
+}
+
+type watcher struct {
+	cluster  *cluster
+	query    url.Values
+	after    uint64 // the revision of the last event that was yielded
+	failures int    // since a stream last began
+	yield    func(Event, error) bool
+}
+
+func (c *Client) watch(ctx context.Context, query url.Values, after uint64) iter.Seq2[Event, error] {
+	return func(yield func(Event, error) bool) {
+		ctx, cancel := c.untilClose(ctx)
+		defer cancel()
+		w := watcher{cluster: c.cluster, query: maps.Clone(query), after: after, yield: yield}
+		for ctx.Err() == nil {
+			m := c.cluster.pick()
+			err := w.stream(ctx, m)
+			switch problem := problemOf(err); {
+			case err == nil:
+				return
+			case ctx.Err() != nil:
+			case problem.isRefusal():
+				yield(Event{}, err)
+				return
+			default:
+				c.cluster.avoid(m)
+				w.failures++
+				pause := cmp.Or(problem.RetryAfter.Duration(), c.cluster.backoff(w.failures, true))
+				clock.SleepUntil(ctx, clock.Now()+pause)
+			}
+		}
+		yield(Event{}, contextError(ctx))
+	}
+}
+
+// stream yields the server-sent events of one request. It returns nil if the consumer stops.
+func (w *watcher) stream(ctx context.Context, m *member) error {
+	id, err := w.cluster.verify(ctx, m)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	silence := time.AfterFunc(patienceMax, cancel)
+	defer silence.Stop()
+	w.query.Set("after", fmt.Sprint(w.after))
+	body, err := m.open(ctx, id, "/v1/watch?"+w.query.Encode(), nil)
+	if err != nil {
+		return err
+	}
+	defer body.Close()
+	w.failures = 0
+	lines := bufio.NewScanner(body)
+	lines.Buffer(nil, responseMax)
+	for kind := ""; w.cluster.hasID(id); {
+		silence.Reset(pingInterval + pingTimeout) // The member sends a comment every 15 s.
+		if !lines.Scan() {
+			return cmp.Or(lines.Err(), io.ErrUnexpectedEOF)
+		}
+		silence.Stop()
+		field, text, _ := strings.Cut(lines.Text(), ":")
+		if field == "event" {
+			kind = strings.TrimSpace(text)
+		} else if field == "data" && w.cluster.hasID(id) {
+			event, err := parseEvent(kind, []byte(text))
+			if err != nil || event.Revision > w.after && !w.yield(event, nil) {
+				return err
+			}
+			w.after = max(w.after, event.Revision)
+		}
+	}
+	return errSuperseded
+}
+
+// parseEvent flattens {"revision":…,"name":…,KIND:{…}}.
+func parseEvent(kind string, data []byte) (Event, error) {
+	if kind == "error" {
+		var problem Problem
+		if err := json.Unmarshal(data, &problem); err != nil {
+			return Event{}, err
+		}
+		return Event{}, &Error{Kind: problem.kind(), Problem: problem}
+	}
+	event := Event{Kind: kind}
+	var fields map[string]json.RawMessage
+	if err := cmp.Or(json.Unmarshal(data, &event), json.Unmarshal(data, &fields)); err != nil {
+		return Event{}, err
+	}
+	// "confirmed" is a kind in the outer object, and a flag in the inner one.
+	details := struct {
+		*Event
+		Flag bool `json:"confirmed"`
+	}{Event: &event}
+	_ = json.Unmarshal(fields[kind], &details) // A kind of a later server may have another shape.
+	event.Confirmed = details.Flag || kind == "confirmed"
+	return event, nil
+}

@@ -1,0 +1,75 @@
+package tenure
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"unicode"
+)
+
+// Paths of the calls that change state.
+const (
+	pathClaim    = "/v1/claim"
+	pathAcquire  = "/v1/acquire"
+	pathExtend   = "/v1/extend"
+	pathRelease  = "/v1/release"
+	pathTransfer = "/v1/transfer"
+)
+
+// command is the body of a call that changes state.
+type command struct {
+	Namespace string   `json:"namespace"`
+	Name      string   `json:"name,omitempty"`
+	Names     []string `json:"names,omitempty"`
+	Holder    string   `json:"holder,omitempty"`
+	Instance  uint64   `json:"instance,string"`
+	Seq       uint64   `json:"seq,string,omitempty"`
+	Token     uint64   `json:"token,string,omitempty"`
+	Slots     int      `json:"slots,omitempty"`
+	Value     *string  `json:"value,omitempty"`
+	To        string   `json:"to,omitempty"`
+	TTL       int64    `json:"ttl_ms,omitempty"`
+	Cooldown  int64    `json:"cooldown_ms,omitempty"`
+	Deadline  int64    `json:"deadline_ms,omitempty"`
+	Timeout   *int64   `json:"timeout_ms,omitempty"`
+}
+
+// reply is the successful response to a command.
+type reply struct {
+	Name        string  `json:"name"`
+	Token       uint64  `json:"token,string"`
+	Slot        *int    `json:"slot"`
+	TTL         Millis  `json:"ttl_ms"`
+	Hold        Millis  `json:"hold_ms"`
+	ExtendAfter Millis  `json:"extend_after_ms"`
+	Confirmed   bool    `json:"confirmed"`
+	Grants      []reply `json:"grants"`
+}
+
+// fits reports whether r is about the leases or the token that c names.
+func (r reply) fits(c *command) bool {
+	switch {
+	case c.Token != 0:
+		return r.Token == c.Token && (c.TTL == 0 || r.TTL > 0)
+	case c.Names != nil:
+		return slices.EqualFunc(r.Grants, c.Names, reply.grants)
+	case c.Slots != 0:
+		return r.Slot != nil && *r.Slot < c.Slots && r.grants(slotName(c.Name, *r.Slot))
+	default:
+		return r.grants(c.Name)
+	}
+}
+
+func (r reply) grants(name string) bool {
+	return r.Token != 0 && r.TTL > 0 && mayEqual(name, r.Name)
+}
+
+func slotName(pool string, slot int) string { return fmt.Sprintf("%s/%d", pool, slot) }
+
+// mayEqual reports whether the cluster may spell our name as theirs. The cluster normalizes names
+// to Unicode NFC, which the standard library cannot do. Only ASCII is certain to stay unchanged.
+func mayEqual(ours, theirs string) bool { return ours == theirs || !isASCII(ours) }
+
+func isASCII(text string) bool {
+	return !strings.ContainsFunc(text, func(r rune) bool { return r > unicode.MaxASCII })
+}
