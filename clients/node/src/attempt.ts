@@ -1,0 +1,112 @@
+import { now } from "./clock.js";
+import type { Cluster } from "./cluster.js";
+import { TenureError, UnknownOutcomeError } from "./errors.js";
+import * as limits from "./limits.js";
+import type { Member } from "./member.js";
+import { Scope } from "./scope.js";
+import { type Command, fits } from "./wire.js";
+
+/** Describes a call, which can take several attempts. Instants are readings of `now()`. */
+export interface Request {
+  /** A change. With neither `command` nor `read`, the call only verifies a member. */
+  command?: Command;
+  /** The path and query of a read. */
+  read?: string;
+  /** When the call gives up. */
+  deadline: number;
+  /** When an acquire leaves the queue. */
+  waitEnd?: number;
+  /** How long to wait for a response before trying another member too. */
+  patience?: number;
+  /** The longest pause between attempts. */
+  pauseMax?: number;
+  /** Set for claims and acquires. */
+  nextSeq?: () => bigint;
+}
+
+/** One HTTP request of a call. */
+export class Attempt {
+  /** The request got a connection, so the member may have received it. */
+  wasSent = false;
+  /** Read before sending. Belief counts from here. */
+  sentAt = 0;
+  response: object | undefined;
+  error: unknown;
+  /** When the attempt succeeded or failed. */
+  endedAt: number | undefined;
+  #deadline = 0;
+
+  constructor(
+    readonly member: Member,
+    private readonly request: Request,
+  ) {}
+
+  /** Whether the attempt may have had an effect that no response has reported. */
+  get isUnanswered(): boolean {
+    const didNothing =
+      this.error instanceof TenureError && !(this.error instanceof UnknownOutcomeError);
+    return this.request.command !== undefined && this.wasSent && !didNothing;
+  }
+
+  /** The attempt can have no effect after this instant, if it is closed now. */
+  get notAfter(): number {
+    return this.request.command?.path === "/v1/acquire"
+      ? (this.endedAt ?? now()) + limits.ACQUIRE_MARGIN
+      : this.#deadline + limits.EFFECT_MARGIN;
+  }
+
+  /** Sets `response` or `error`. */
+  async run(cluster: Cluster, signal: AbortSignal): Promise<void> {
+    try {
+      this.response = await this.#send(cluster, signal);
+    } catch (error) {
+      this.error = error;
+    }
+    this.endedAt = now();
+  }
+
+  async #send(cluster: Cluster, signal: AbortSignal): Promise<object> {
+    const { command, read, deadline } = this.request;
+    const clusterId = await cluster.verify(this.member, signal);
+    const path = command?.path ?? read;
+    if (!path) return {};
+    using scope = new Scope(signal);
+    using pings = setInterval(() => this.#ping(scope), limits.PING_INTERVAL);
+    this.sentAt = now();
+    if (this.sentAt >= deadline) throw new Error("no connection before the deadline");
+    const body = command && this.#withTimeLeft(command);
+    const response = await this.member
+      .exchange<object>({
+        path,
+        body,
+        clusterId,
+        signal: scope.signal,
+        onConnection: () => (this.wasSent = true),
+      })
+      .finally(() => cluster.throwIfSuperseded(clusterId));
+    if (!response || (command && !fits(command, response)))
+      throw new Error("the response does not match the request");
+    return response;
+  }
+
+  #withTimeLeft({ path, body }: Command): Command["body"] {
+    const { deadline, waitEnd = Infinity } = this.request;
+    if (path === "/v1/acquire") {
+      // 0 tries a pool once. Other acquires need at least 1 ms.
+      const least = body.slots ? 0 : 1;
+      return {
+        ...body,
+        timeout_ms: limits.clamp(Math.ceil(waitEnd - this.sentAt), least, limits.WAIT_MAX),
+      };
+    }
+    const left = limits.clamp(Math.floor(deadline - this.sentAt), 1, limits.DEADLINE_MAX);
+    this.#deadline = this.sentAt + left;
+    return { ...body, deadline_ms: left };
+  }
+
+  #ping(scope: Scope): void {
+    this.member.hello(limits.PING_TIMEOUT, scope.signal).catch((error: unknown) => {
+      if (!(error instanceof TenureError)) scope.abort(error);
+    });
+  }
+}

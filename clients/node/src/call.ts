@@ -1,0 +1,164 @@
+import { Attempt, type Request } from "./attempt.js";
+import { now, sleepUntil } from "./clock.js";
+import type { Cluster } from "./cluster.js";
+import {
+  UnavailableError,
+  UnknownOutcomeError,
+  errorFor,
+  hasCode,
+  messageOf,
+  problemOf,
+  refusalOf,
+} from "./errors.js";
+import { PATIENCE_MAX, WAIT_SLACK } from "./limits.js";
+import type { Member } from "./member.js";
+import { isConclusive, judgeRetry } from "./outcome.js";
+import { Scope } from "./scope.js";
+import type { Problem } from "./wire.js";
+
+export interface Success<T> {
+  response: T;
+  /** When the successful attempt was sent. */
+  sentAt: number;
+}
+
+/**
+ * Repeats a request until it has an outcome. A slow attempt stays open while the next one goes to
+ * another member, and the first success counts.
+ */
+export class Call {
+  /** Until when an unanswered attempt can take effect, or -Infinity. Final once `run` has ended. */
+  doubtUntil = -Infinity;
+  /** Attempts whose result has not been processed. */
+  readonly #open = new Set<Attempt>();
+  #newest: Attempt | undefined;
+  /** Closed attempts that may have had an effect. */
+  #unanswered: Attempt[] = [];
+  #nextAt = -Infinity;
+  #deadline: number;
+  /** Consecutive failures, for the backoff. */
+  #failures = 0;
+  /** Once set, no further attempt starts. */
+  #refusal: Problem | undefined;
+  #lastProblem: Problem | undefined;
+  readonly #faults = new Map<Member, string>();
+  #wake: Scope | undefined;
+
+  constructor(
+    private readonly cluster: Cluster,
+    private readonly request: Request,
+  ) {
+    this.#deadline = request.deadline;
+  }
+
+  async run<T>(signal: AbortSignal): Promise<Success<T>> {
+    const success = await this.#repeat(signal);
+    for (const attempt of this.#open) this.#noteDoubt(attempt);
+    if (success) return { response: success.response as T, sentAt: success.sentAt };
+    if (!this.#refusal) {
+      signal.throwIfAborted();
+      throw this.#timeoutError();
+    }
+    const { command } = this.request;
+    if (!command || this.#unanswered.length === 0) throw errorFor(this.#refusal);
+    const sentAt = Math.min(...this.#unanswered.map((attempt) => attempt.sentAt));
+    judgeRetry(command, this.#refusal, now() - sentAt);
+    // Only a release or transfer gets here. Like its response, the end has the token.
+    return { response: this.#refusal.end as T, sentAt };
+  }
+
+  async #repeat(signal: AbortSignal): Promise<Attempt | undefined> {
+    using attempts = new Scope();
+    while (!signal.aborted && now() < this.#deadline && !this.#isDecided()) {
+      if (now() >= this.#nextAt) this.#start(attempts.signal);
+      using wake = (this.#wake = new Scope(signal));
+      await sleepUntil(Math.min(this.#nextAt, this.#deadline), wake.signal);
+      for (const attempt of this.#open) {
+        if (attempt.endedAt === undefined) continue;
+        this.#open.delete(attempt);
+        if (attempt.response) return attempt;
+        this.#onFailure(attempt);
+      }
+    }
+    return undefined;
+  }
+
+  #isDecided(): boolean {
+    const { command } = this.request;
+    if (!this.#refusal) return false;
+    // The end of a grant must reach its holder at once.
+    if (!command || command.path === "/v1/extend") return true;
+    return this.#open.size === 0 || isConclusive(command, this.#refusal);
+  }
+
+  #start(signal: AbortSignal): void {
+    if (this.#newest) {
+      this.#faults.set(this.#newest.member, "no response in time");
+      this.cluster.avoid(this.#newest.member);
+    }
+    this.#nextAt = now() + Math.min(this.request.patience ?? Infinity, PATIENCE_MAX);
+    if (this.request.command?.path === "/v1/acquire") {
+      this.#nextAt = Infinity;
+      // The new attempt returns any grant that an expired attempt has won.
+      this.#unanswered = this.#unanswered.filter((attempt) => attempt.notAfter > now());
+    }
+    this.#newest = new Attempt(this.cluster.current, this.request);
+    this.#open.add(this.#newest);
+    void this.#newest.run(this.cluster, signal).then(() => this.#wake?.[Symbol.dispose]());
+  }
+
+  #noteDoubt(attempt: Attempt): void {
+    if (!attempt.isUnanswered) return;
+    this.#unanswered.push(attempt);
+    this.doubtUntil = Math.max(this.doubtUntil, attempt.notAfter);
+  }
+
+  #onFailure(attempt: Attempt): void {
+    this.#noteDoubt(attempt);
+    this.#faults.set(attempt.member, messageOf(attempt.error));
+    this.#lastProblem = problemOf(attempt.error) ?? this.#lastProblem;
+    const refusal = refusalOf(attempt.error);
+    if (refusal && !this.#keepsWaiting(refusal)) {
+      // This member's clock may be wrong.
+      if (refusal.code === "unauthenticated") this.cluster.avoid(attempt.member);
+      this.#refusal = refusal;
+      this.#nextAt = Infinity;
+      // The responses to the open attempts can still make the outcome certain.
+      this.#deadline = Math.min(this.#deadline, now() + PATIENCE_MAX);
+    } else if (!this.#refusal && attempt === this.#newest) {
+      this.#scheduleRetry(attempt);
+    }
+  }
+
+  /** Whether an acquire must be sent again despite this refusal. */
+  #keepsWaiting({ code }: Problem): boolean {
+    const { command, waitEnd = Infinity } = this.request;
+    if (command?.path !== "/v1/acquire") return false;
+    const canBeCertain = this.#unanswered.length > 0 && this.doubtUntil <= now();
+    return (
+      code === "queued" || (code === "still_held" && (now() + WAIT_SLACK < waitEnd || canBeCertain))
+    );
+  }
+
+  #scheduleRetry(attempt: Attempt): void {
+    const { command, nextSeq, pauseMax = Infinity } = this.request;
+    const problem = problemOf(attempt.error);
+    if (problem?.code === "late" && command && "seq" in command.body)
+      command.body.seq = nextSeq?.();
+    if (!hasCode(problem, "overloaded", "queued", "still_held")) this.cluster.avoid(attempt.member);
+    // The member has served a waiting call for a while.
+    if (attempt.wasSent && now() - attempt.sentAt > PATIENCE_MAX) this.#failures = 0;
+    this.#failures += 1;
+    const pause = problem?.retry_after_ms || this.cluster.backoff(this.#failures, attempt.wasSent);
+    this.#newest = undefined;
+    this.#nextAt = now() + Math.min(pause, pauseMax);
+  }
+
+  #timeoutError(): Error {
+    const faults = [...this.#faults].map(([member, fault]) => `${member.endpoint.text}: ${fault}`);
+    const detail = faults.join("; ") || "no response in time";
+    return this.#unanswered.length > 0
+      ? new UnknownOutcomeError(`outcome unknown: ${detail}`, this.#lastProblem)
+      : new UnavailableError(`unavailable, nothing was done: ${detail}`, this.#lastProblem);
+  }
+}

@@ -1,0 +1,205 @@
+import { randomBytes } from "node:crypto";
+import type { Request } from "./attempt.js";
+import { type Belief, beliefOf } from "./belief.js";
+import { Call, type Success } from "./call.js";
+import { now, sleepUntil } from "./clock.js";
+import {
+  UnknownOutcomeError,
+  isGone,
+  isLocked,
+  isTransient,
+  problemOf,
+  refusalOf,
+} from "./errors.js";
+import { BACKOFF_MIN, CONFIRMATION_MAX, CONFIRMATION_MIN, WAIT_SLACK, clamp } from "./limits.js";
+import type { Terms } from "./options.js";
+import type { Session } from "./session.js";
+import type { Command, Grant, Schemas } from "./wire.js";
+
+type GrantId = Pick<Grant, "name" | "token">;
+
+/** Whether another try may win the lease after this error. */
+export function canRetry(error: unknown): boolean {
+  return isTransient(error) || isGone(problemOf(error)) || isLocked(problemOf(error));
+}
+
+/**
+ * Sends the commands of one lock call, and cleans up after them.
+ *
+ * Each claimant has its own instance, so the cluster treats it as a separate client. Two lock calls
+ * therefore never share a grant, and a delayed release cannot end the grant of a later call.
+ */
+export class Claimant {
+  /** Until when an unanswered claim can win a grant, or -Infinity. */
+  doubtUntil = -Infinity;
+  readonly #instance = randomBytes(8).readBigUInt64BE() || 1n;
+  #seq = 0n;
+  /** The latest token that this claimant has won for each lease. */
+  readonly #tokens = new Map<string, bigint>();
+
+  constructor(
+    readonly session: Session,
+    readonly terms: Terms,
+  ) {}
+
+  /** Claims or acquires a lease until it has a confirmed grant. */
+  async win(name: string, signal: AbortSignal): Promise<Belief> {
+    const { timeoutMs, waitEnd, slots } = this.terms;
+    const deadline = timeoutMs === 0 ? this.session.deadline() : waitEnd + WAIT_SLACK;
+    for (;;) {
+      const body = { ...this.#claimFields(), name, ...(slots && { slots, value: undefined }) };
+      const path = timeoutMs === 0 && !slots ? "/v1/claim" : "/v1/acquire";
+      const belief = this.#note(await this.#send({ path, body }, { deadline, waitEnd }, signal));
+      try {
+        return await this.#confirm(belief, deadline, signal);
+      } catch (error) {
+        if (!canRetry(error) || now() >= deadline) throw error;
+      }
+    }
+  }
+
+  /** Claims several leases with one command. */
+  async winAll(names: string[], signal: AbortSignal): Promise<Belief[]> {
+    const { timeoutMs, waitEnd } = this.terms;
+    const deadline = Math.min(
+      this.session.deadline(),
+      timeoutMs === 0 ? Infinity : waitEnd + WAIT_SLACK,
+    );
+    const command: Command = { path: "/v1/claim", body: { ...this.#claimFields(), names } };
+    const { response, sentAt } = await this.#send<Schemas["Grants"]>(command, { deadline }, signal);
+    const confirmed = [];
+    for (const belief of response.grants.map((grant) => this.#note({ response: grant, sentAt }))) {
+      confirmed.push(await this.#confirm(belief, deadline, signal));
+    }
+    return confirmed.map(requireValid);
+  }
+
+  async extend(
+    grant: GrantId,
+    deadline: number,
+    signal: AbortSignal,
+    value?: string,
+  ): Promise<Belief> {
+    const timing = { deadline, pauseMax: this.terms.ttlMs / 8 };
+    return beliefOf(await this.#send(this.#extendCommand(grant, value), timing, signal));
+  }
+
+  /** Releases a grant, with a cooldown if `cooldownEnd` is in the future. */
+  release(grant: GrantId, cooldownEnd = -Infinity): Promise<void> {
+    const cooldown = Math.floor(cooldownEnd - now());
+    const body = { ...this.#grantFields(grant), cooldown_ms: cooldown > 0 ? cooldown : undefined };
+    return this.#end({ path: "/v1/release", body });
+  }
+
+  transfer(grant: GrantId, to: string): Promise<void> {
+    return this.#end({ path: "/v1/transfer", body: { ...this.#grantFields(grant), to } });
+  }
+
+  /** Releases whatever a failed lock call has won. */
+  async abandon(names: string[]): Promise<void> {
+    await Promise.all(
+      [...this.#tokens].map(([name, token]) => this.insist(() => this.release({ name, token }))),
+    );
+    await Promise.all(names.map((name) => this.releaseStrayGrant(name)));
+  }
+
+  /** Looks for a grant that an unanswered attempt has won, and releases it. */
+  async releaseStrayGrant(name: string): Promise<void> {
+    if (this.doubtUntil === -Infinity) return;
+    // A closing client cannot wait, and looks at once.
+    await sleepUntil(this.doubtUntil, this.session.open.signal, { ref: false });
+    const held = (await this.insist(() => this.session.get(name, this.session.cleanup.signal)))
+      ?.held;
+    if (held?.holder.normalize() === this.terms.holder) {
+      // The cluster refuses this release if the grant belongs to another instance.
+      await this.insist(() => this.release({ name, token: held.token }));
+    }
+  }
+
+  /** Repeats a call until the cluster has decided it, or the client has closed. */
+  async insist<T>(call: () => Promise<T>): Promise<T | undefined> {
+    do {
+      try {
+        return await call();
+      } catch (error) {
+        if (refusalOf(error)) break;
+      }
+    } while (await sleepUntil(now() + BACKOFF_MIN, this.session.cleanup.signal, { ref: false }));
+    return undefined;
+  }
+
+  /** Extends a grant if it came from the queue, or if its response took too long. */
+  async #confirm(belief: Belief, deadline: number, signal: AbortSignal): Promise<Belief> {
+    if (now() < belief.safeUntil) return belief;
+    const { ttlMs, value, slots } = this.terms;
+    const { grant } = belief;
+    const window = clamp(ttlMs, CONFIRMATION_MIN, CONFIRMATION_MAX);
+    // Unlike an extend, a claim sets the value in every cluster version.
+    const command: Command =
+      value !== undefined && !slots
+        ? { path: "/v1/claim", body: { ...this.#claimFields(), name: grant.name } }
+        : this.#extendCommand(grant, value);
+    const timing = {
+      deadline: Math.min(deadline, now() + Math.max(window, ttlMs)),
+      patience: window / 3,
+      pauseMax: Math.min(window, ttlMs) / 8,
+    };
+    const confirmed = this.#note(await this.#send(command, timing, signal));
+    confirmed.grant.slot = grant.slot;
+    return requireValid(confirmed);
+  }
+
+  #note(success: Success<Grant>): Belief {
+    this.#tokens.set(success.response.name, success.response.token);
+    return beliefOf(success);
+  }
+
+  async #end(command: Command): Promise<void> {
+    const { signal } = this.session.cleanup;
+    try {
+      await this.#send(command, { deadline: this.session.deadline() }, signal);
+    } catch (error) {
+      throw error === signal.reason
+        ? new UnknownOutcomeError("outcome unknown: the client has closed")
+        : error;
+    }
+  }
+
+  async #send<T>(command: Command, timing: Request, signal: AbortSignal): Promise<Success<T>> {
+    const call = new Call(this.session.cluster, {
+      command,
+      patience: this.terms.ttlMs / 6,
+      nextSeq: () => ++this.#seq,
+      ...timing,
+    });
+    try {
+      return await call.run(signal);
+    } finally {
+      // A slot needs no search: it is granted unconfirmed, and so ends within 2 s.
+      if ("seq" in command.body && !this.terms.slots)
+        this.doubtUntil = Math.max(this.doubtUntil, call.doubtUntil);
+    }
+  }
+
+  #claimFields(): Omit<Schemas["Claim"], "name"> {
+    const { holder, ttlMs, value } = this.terms;
+    const { namespace } = this.session;
+    return { namespace, holder, instance: this.#instance, seq: ++this.#seq, ttl_ms: ttlMs, value };
+  }
+
+  #grantFields({ name, token }: GrantId): GrantId & { namespace: string; instance: bigint } {
+    return { namespace: this.session.namespace, name, token, instance: this.#instance };
+  }
+
+  #extendCommand(grant: GrantId, value?: string): Command {
+    return {
+      path: "/v1/extend",
+      body: { ...this.#grantFields(grant), ttl_ms: this.terms.ttlMs, value },
+    };
+  }
+}
+
+function requireValid(belief: Belief): Belief {
+  if (now() < belief.safeUntil) return belief;
+  throw new UnknownOutcomeError("the grant ended before it was confirmed: use a longer ttl");
+}

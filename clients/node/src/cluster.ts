@@ -1,0 +1,76 @@
+import { refusalOf, warn } from "./errors.js";
+import { BACKOFF_MAX, BACKOFF_MIN, CONNECT_TIMEOUT } from "./limits.js";
+import type { ClusterIdentity, Member } from "./member.js";
+
+/** Chooses the member for each attempt, and keeps the client with one cluster. */
+export class Cluster {
+  #index = 0;
+  /** The first cluster that responded, or one recovered from it. */
+  #id: string | undefined;
+  /** Members that have named this id since their last failure. */
+  readonly #verified = new Set<Member>();
+  /** Other clusters that a warning has reported. */
+  readonly #foreign = new Map<Member, string>();
+
+  /** `members` is not empty. */
+  constructor(readonly members: readonly Member[]) {}
+
+  get current(): Member {
+    return this.members[this.#index]!;
+  }
+
+  /** Moves on to the next member, unless another call has already done so. */
+  avoid(member: Member): void {
+    this.#verified.delete(member);
+    if (member === this.current) this.#index = (this.#index + 1) % this.members.length;
+    member.closeIdleConnections();
+  }
+
+  /** Checks that `member` belongs to the client's cluster, and returns the cluster's id. */
+  async verify(member: Member, signal: AbortSignal): Promise<string> {
+    if (this.#id && this.#verified.has(member)) return this.#id;
+    try {
+      return this.#bind(member, await member.hello(CONNECT_TIMEOUT, signal));
+    } catch (error) {
+      const refusal = refusalOf(error);
+      if (!refusal || refusal.code === "unauthenticated") throw error;
+      // This is a fault of the endpoint, and must not count as a refusal of the call.
+      throw new Error(`cannot read the cluster's id: ${refusal.message}`);
+    }
+  }
+
+  throwIfSuperseded(id: string): void {
+    if (id !== this.#id)
+      throw new Error("the response is from a cluster that a recovery has replaced");
+  }
+
+  /** The pause after a number of consecutive failures. */
+  backoff(failures: number, wasConnected: boolean): number {
+    // Many clients may have lost this member at the same moment.
+    if (wasConnected && failures === 1) return Math.random() * BACKOFF_MIN;
+    const rounds = failures / this.members.length;
+    if (!Number.isInteger(rounds)) return 0;
+    return Math.min(BACKOFF_MIN * 2 ** (rounds - 1), BACKOFF_MAX) * (1 - Math.random() / 2);
+  }
+
+  #bind(member: Member, { cluster, predecessors }: ClusterIdentity): string {
+    if (!cluster)
+      throw new Error("the response names no cluster: check that this is a Tenure server");
+    if (!this.#id || predecessors?.includes(this.#id)) {
+      this.#id = cluster;
+      this.#verified.clear();
+    }
+    if (cluster === this.#id) {
+      this.#verified.add(member);
+      return cluster;
+    }
+    const message =
+      `it belongs to cluster ${cluster}, but this client uses cluster ${this.#id}: ` +
+      "list only members of one cluster, and connect again after a restore";
+    if (this.#foreign.get(member) !== cluster) {
+      this.#foreign.set(member, cluster);
+      warn("TENURE_OTHER_CLUSTER", `ignoring endpoint ${member.endpoint.text}: ${message}`);
+    }
+    throw new Error(message);
+  }
+}

@@ -1,0 +1,99 @@
+import { isIPv4 } from "node:net";
+import type { SecureContext } from "node:tls";
+import { type TlsFiles, type TlsSource, isSecret, loadToken, reloadingTls } from "./credentials.js";
+import { messageOf, usageError } from "./errors.js";
+import { type Endpoint, Member } from "./member.js";
+
+/** Without options, the client uses the same environment as the `tenure` command. */
+export interface ConnectOptions extends TlsFiles {
+  /**
+   * Members of one cluster: `HOST:PORT`, or `https://HOST:PORT` for TLS. Default:
+   * `TENURE_ENDPOINTS`, or else `127.0.0.1:7400`.
+   */
+  endpoints?: string | readonly string[];
+  /** The namespace of all leases of this client. Default: `default`. */
+  namespace?: string;
+  /** The name that readers of a lease see. Default: `HOST:PID:RANDOM`. */
+  holder?: string;
+  /** A bearer token. Default: the first of `TENURE_CREDENTIAL`, `TENURE_TOKEN_FILE`, `TENURE_TOKEN`. */
+  credential?: string;
+  /** Replaces `caFile`, `certFile` and `keyFile`. */
+  secureContext?: SecureContext;
+  /** Limits each call that does not wait for a lease. Default: 5,000. */
+  requestTimeoutMs?: number;
+}
+
+export const CONNECT_OPTIONS: (keyof ConnectOptions)[] = [
+  "endpoints",
+  "namespace",
+  "holder",
+  "credential",
+  "caFile",
+  "certFile",
+  "keyFile",
+  "secureContext",
+  "requestTimeoutMs",
+];
+
+const ENDPOINT = /^(?:(?:http|ws)(s)?:\/\/)?(?:\[([\da-f:.]+)\]|([\w.-]+))(?::(\d+))?\/?$/i;
+
+export async function configureMembers(options: ConnectOptions): Promise<Member[]> {
+  try {
+    const list = String(options.endpoints ?? (process.env.TENURE_ENDPOINTS || "127.0.0.1:7400"));
+    if (isSecret(list) || list.includes("@")) {
+      throw new Error(
+        "an endpoint contains a credential: use the option credential, or TENURE_CREDENTIAL",
+      );
+    }
+    const endpoints = list.split(",").map(parseEndpoint);
+    const token = await loadToken(options.credential);
+    const exposed = endpoints.find(({ usesTls, host }) => !usesTls && !isLocal(host));
+    if (token && exposed) {
+      throw new Error(
+        `sending a token to another machine requires TLS: add https:// to ${exposed.host}`,
+      );
+    }
+    const tls = await tlsSource(options, endpoints);
+    return endpoints.map(
+      (endpoint) => new Member(endpoint, token, endpoint.usesTls ? tls : undefined),
+    );
+  } catch (error) {
+    throw usageError(messageOf(error));
+  }
+}
+
+function parseEndpoint(text: string): Endpoint {
+  const [, secure, ipv6, host = ipv6, port = "7400"] = ENDPOINT.exec(text.trim()) ?? [];
+  if (!host || Number(port) < 1 || Number(port) > 65_535) {
+    throw new Error(
+      `endpoint "${text}" is malformed: write HOST:PORT, or https://HOST:PORT for TLS`,
+    );
+  }
+  return { text: text.trim(), host, port: Number(port), usesTls: secure !== undefined };
+}
+
+function isLocal(host: string): boolean {
+  return host === "localhost" || host === "::1" || (isIPv4(host) && host.startsWith("127."));
+}
+
+async function tlsSource(
+  options: ConnectOptions,
+  endpoints: Endpoint[],
+): Promise<TlsSource | undefined> {
+  const { env } = process;
+  const {
+    caFile = env.TENURE_CA,
+    certFile = env.TENURE_CERT,
+    keyFile = env.TENURE_KEY,
+    secureContext,
+  } = options;
+  if (endpoints.some((endpoint) => endpoint.usesTls)) {
+    return secureContext
+      ? () => Promise.resolve(secureContext)
+      : reloadingTls({ caFile, certFile, keyFile });
+  }
+  if (secureContext || caFile || certFile || keyFile) {
+    throw new Error("certificates are set, but no endpoint uses TLS: add https://, or unset them");
+  }
+  return undefined;
+}

@@ -1,0 +1,121 @@
+// Loads bearer tokens and certificates. No error quotes a secret.
+
+import { X509Certificate } from "node:crypto";
+import { readFile, stat } from "node:fs/promises";
+import { type SecureContext, createSecureContext } from "node:tls";
+import { messageOf, warn } from "./errors.js";
+
+const TOKEN_PREFIX = "tenure-token-";
+const PEM_BLOCK = /-----BEGIN ([^-\r\n]+)-----(.*?)-----END \1-----/gs;
+
+/** Paths of PEM files, which are read for each new connection. */
+export interface TlsFiles {
+  /** The cluster's CA. Default: `TENURE_CA`. */
+  caFile?: string;
+  /** A client certificate. Default: `TENURE_CERT`. */
+  certFile?: string;
+  /** The certificate's key. Default: `TENURE_KEY`. */
+  keyFile?: string;
+}
+
+/** Supplies the TLS settings of each new connection. */
+export type TlsSource = () => Promise<SecureContext>;
+
+/** Whether `text` contains a token or PEM data, and so must not be quoted. */
+export function isSecret(text: string): boolean {
+  return text.includes(TOKEN_PREFIX) || text.includes("-----BEGIN");
+}
+
+/** The given bearer token, or else that of the environment. */
+export async function loadToken(given?: string): Promise<string | undefined> {
+  const { TENURE_CREDENTIAL, TENURE_TOKEN_FILE, TENURE_TOKEN } = process.env;
+  if (given !== undefined) return parseToken("the option credential", given);
+  if (TENURE_CREDENTIAL) return parseToken("TENURE_CREDENTIAL", TENURE_CREDENTIAL);
+  if (TENURE_TOKEN_FILE) return parseToken(TENURE_TOKEN_FILE, await readSecret(TENURE_TOKEN_FILE));
+  // The prefix matters, because `tenure run` puts the fencing token in this variable.
+  return TENURE_TOKEN?.includes(TOKEN_PREFIX)
+    ? parseToken("TENURE_TOKEN", TENURE_TOKEN)
+    : undefined;
+}
+
+function parseToken(source: string, text: string): string {
+  const token = String(text).trim();
+  if (token.startsWith(TOKEN_PREFIX) && /^[a-z0-9-]+$/i.test(token)) return token;
+  throw new Error(`${source} has no valid token: create one with \`tenure token create\``);
+}
+
+/** While the files are unusable, as during a renewal, the source returns its previous result. */
+export async function reloadingTls(files: TlsFiles): Promise<TlsSource> {
+  let current = await loadTls(files);
+  let isLoading = false;
+  let hasWarned = false;
+  return async () => {
+    if (isLoading) return current; // A file system that hangs blocks only one connection.
+    isLoading = true;
+    try {
+      current = await loadTls(files);
+      hasWarned = false;
+    } catch (error) {
+      if (!hasWarned)
+        warn("TENURE_CERTIFICATES", `keeping the previous certificates: ${messageOf(error)}`);
+      hasWarned = true;
+    }
+    isLoading = false;
+    return current;
+  };
+}
+
+async function loadTls({ caFile, certFile, keyFile }: TlsFiles): Promise<SecureContext> {
+  if (!caFile) throw new Error("an https endpoint needs the cluster's CA: set caFile or TENURE_CA");
+  if (!certFile !== !keyFile) {
+    throw new Error(
+      "set both the client certificate and its key (TENURE_CERT, TENURE_KEY), or neither",
+    );
+  }
+  const ca = repairPem(caFile, await readText(caFile));
+  const cert = certFile && repairPem(certFile, await readText(certFile));
+  const key = keyFile && repairPem(keyFile, await readSecret(keyFile));
+  try {
+    new X509Certificate(ca); // createSecureContext ignores a damaged CA.
+    return createSecureContext({ ca, cert, key, minVersion: "TLSv1.3" });
+  } catch (error) {
+    const paths = [caFile, certFile, keyFile].filter(Boolean).join(", ");
+    throw new Error(`cannot use ${paths} for TLS: ${messageOf(error)}`);
+  }
+}
+
+/** Restores the line breaks that secret stores drop or escape. */
+function repairPem(path: string, text: string): string {
+  const blocks = [...text.matchAll(PEM_BLOCK)].map(([block, label, body = ""]) => {
+    if (block.includes("ENCRYPTED")) {
+      throw new Error(`${path} is encrypted: store the key without a password, with mode 0600`);
+    }
+    const lines = body.replace(/\s|\\r|\\n/g, "").replace(/.{1,64}/g, "$&\n");
+    return `-----BEGIN ${label}-----\n${lines}-----END ${label}-----\n`;
+  });
+  if (blocks.length !== text.match(/-----BEGIN /g)?.length) {
+    throw new Error(`${path} is not a complete PEM file: a BEGIN or END line is missing`);
+  }
+  return blocks.join("");
+}
+
+/** Reads a file in UTF-8 or, with a byte-order mark, UTF-16. */
+async function readText(path: string): Promise<string> {
+  if (isSecret(path)) {
+    throw new Error("expected a path, but got a file's content: write it to a file with mode 0600");
+  }
+  const data = await readFile(path);
+  const encoding = { fffe: "utf-16le", feff: "utf-16be" }[data.toString("hex", 0, 2)];
+  return new TextDecoder(encoding).decode(data);
+}
+
+async function readSecret(path: string): Promise<string> {
+  const text = await readText(path);
+  const info = await stat(path);
+  if (info.isFile() && info.mode & 0o037 && process.platform !== "win32") {
+    throw new Error(
+      `other users can read or change ${path} (mode ${(info.mode & 0o777).toString(8)}): use chmod 600`,
+    );
+  }
+  return text;
+}

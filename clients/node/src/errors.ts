@@ -1,0 +1,151 @@
+import type { Problem } from "./wire.js";
+
+type Code = Problem["code"];
+
+/** The base class of this package's errors. */
+export class TenureError extends Error {
+  override name = this.constructor.name;
+  /** The last error response, if any. */
+  readonly problem: Problem | undefined;
+  /** The code of `problem`, such as `still_held`. */
+  readonly code: Code | undefined;
+
+  constructor(message: string, problem?: Problem) {
+    super(message);
+    this.problem = problem;
+    this.code = problem?.code;
+  }
+}
+
+/** The cluster refused the call. `code` has the reason. */
+export class RefusedError extends TenureError {}
+
+/** An argument or the configuration is wrong. A retry cannot succeed. */
+export class UsageError extends TenureError {}
+
+/** Nothing was done. A retry is safe. */
+export class UnavailableError extends TenureError {}
+
+/**
+ * The call may have taken effect, or may still do so. `problem` describes only one attempt. If a
+ * failed lock call has won a grant, the client releases it.
+ */
+export class UnknownOutcomeError extends TenureError {}
+
+/** A lease ended before its holder released it. */
+export class LeaseLostError extends TenureError {
+  /**
+   * `unheard` if no extend succeeded in time, `refused` if the cluster refused to extend, `closed`
+   * after `client.close()`, an end that the cluster reported (`expired`, `revoked` …), or `lost` if
+   * the cluster gave no details.
+   */
+  readonly why: string;
+
+  constructor(
+    readonly leaseName: string,
+    readonly token: bigint,
+    reason: Problem | "closed" | "unheard",
+  ) {
+    const [why, detail] = explainLoss(token, reason);
+    super(
+      `lease "${leaseName}" with token ${token} is lost (${why}): ${detail}`,
+      typeof reason === "string" ? undefined : reason,
+    );
+    this.why = why;
+  }
+}
+
+function explainLoss(token: bigint, reason: Problem | "closed" | "unheard"): [string, string] {
+  if (reason === "closed") return [reason, "the client is closed"];
+  if (reason === "unheard") {
+    return [
+      reason,
+      "no extend succeeded in time; the cluster was unavailable, or the event loop did not run",
+    ];
+  }
+  if (reason.end?.token === token) return [reason.end.why, reason.message];
+  if (reason.code === "ending") return ["revoked", reason.message];
+  return [isGone(reason) ? "lost" : "refused", reason.message];
+}
+
+export function hasCode(problem: Problem | undefined, ...codes: Code[]): boolean {
+  return problem !== undefined && codes.includes(problem.code);
+}
+
+export function isGone(problem?: Problem): boolean {
+  return hasCode(problem, "lost", "stale_token", "not_yours");
+}
+
+export function isLocked(problem?: Problem): boolean {
+  return hasCode(problem, "held", "still_held", "queued", "cooldown", "ending");
+}
+
+export function isMalformed(problem?: Problem): boolean {
+  return hasCode(problem, "bad_request", "bad_name", "too_large", "not_found");
+}
+
+/** Whether a job has finished, and has released the lease with a cooldown. */
+export function isDone(problem?: Problem): boolean {
+  return problem?.code === "cooldown" && problem.end?.why === "released";
+}
+
+const OTHER_REFUSALS: Code[] = [
+  "not_waiting",
+  "full",
+  "version",
+  "conflict",
+  "members",
+  "compacted",
+  "unauthenticated",
+  "forbidden",
+];
+const UNAVAILABLE: Code[] = [
+  "overloaded",
+  "late",
+  "behind",
+  "no_leader",
+  "draining",
+  "stopping",
+  "disk_full",
+  "disk_stalled",
+];
+
+function classOf(problem?: Problem): typeof TenureError {
+  if (isLocked(problem) || isGone(problem) || hasCode(problem, ...OTHER_REFUSALS))
+    return RefusedError;
+  if (isMalformed(problem) || hasCode(problem, "bad_ttl", "index_ahead")) return UsageError;
+  return hasCode(problem, ...UNAVAILABLE) ? UnavailableError : UnknownOutcomeError;
+}
+
+export function errorFor(problem: Problem): TenureError {
+  return new (classOf(problem))(problem.message, problem);
+}
+
+export function usageError(message: string, code: Code = "bad_request"): UsageError {
+  return new UsageError(message, { code, message });
+}
+
+export function problemOf(error: unknown): Problem | undefined {
+  return error instanceof TenureError ? error.problem : undefined;
+}
+
+/** The refusal in an error, even if the outcome of the whole call is unknown. */
+export function refusalOf(error: unknown): Problem | undefined {
+  const problem = problemOf(error);
+  return [RefusedError, UsageError].includes(classOf(problem)) ? problem : undefined;
+}
+
+export function isTransient(error: unknown): boolean {
+  return error instanceof UnavailableError || error instanceof UnknownOutcomeError;
+}
+
+export function messageOf(error: unknown): string {
+  // A host with several addresses fails with an AggregateError that has no message.
+  if (error instanceof AggregateError) return error.errors.map(messageOf).join(", ");
+  return error instanceof Error ? error.message : String(error);
+}
+
+/** Emits a process warning, which Node.js prints to stderr by default. */
+export function warn(code: string, message: string): void {
+  process.emitWarning(message, { type: "TenureWarning", code });
+}

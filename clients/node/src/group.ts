@@ -1,0 +1,115 @@
+import { canRetry } from "./claimant.js";
+import { now } from "./clock.js";
+import { problemOf, usageError } from "./errors.js";
+import { Keeper } from "./keeper.js";
+import { Lease, throwIfLost } from "./lease.js";
+import { GROUP_MAX, WAIT_SLACK } from "./limits.js";
+import { lock, withClaimant } from "./lock.js";
+import { type Terms, parseName } from "./options.js";
+import { Scope } from "./scope.js";
+import type { Session } from "./session.js";
+
+/** Several leases that were all held at one instant. */
+export class LeaseGroup implements AsyncDisposable {
+  /** Aborts when the first of the leases ends. The others stay held until `release`. */
+  readonly signal: AbortSignal;
+
+  constructor(readonly leases: readonly Lease[]) {
+    const scope = new Scope(...leases.map((lease) => lease.signal));
+    scope.checkOnRead(() => this.held);
+    this.signal = scope.signal;
+  }
+
+  /** Whether all leases are held now. */
+  get held(): boolean {
+    return this.leases.every((lease) => lease.held);
+  }
+
+  /** The lease for one of the names of the lock call. */
+  get(name: string): Lease {
+    const lease = this.leases.find((one) => one.name === parseName("name", name));
+    if (lease) return lease;
+    throw usageError(
+      `the group has no lease "${name}", only ${this.leases.map((one) => one.name).join(", ")}`,
+    );
+  }
+
+  /** Releases all leases, as `Lease.release` does. A loss takes precedence over other errors. */
+  async release(): Promise<void> {
+    const results = await Promise.allSettled(this.leases.map((lease) => lease.release()));
+    const failures = results.filter((result) => result.status === "rejected");
+    for (const failure of failures) throwIfLost(failure.reason);
+    if (failures[0]) throw failures[0].reason;
+  }
+
+  /** Releases all leases. Rejects only if one was lost. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.release().catch(throwIfLost);
+  }
+}
+
+export async function lockAll(
+  session: Session,
+  names: readonly string[],
+  terms: Terms,
+): Promise<LeaseGroup> {
+  const sorted = parseNames(names);
+  let keepers = sorted.length > 1 ? await claimTogether(session, sorted, terms) : undefined;
+  while (!keepers) keepers = await lockInOrder(session, sorted, terms);
+  return new LeaseGroup(keepers.map((keeper) => new Lease(keeper)));
+}
+
+/** Sorts by UTF-8 bytes, as all clients do. The default order of JavaScript could deadlock. */
+function parseNames(names: unknown): string[] {
+  if (!Array.isArray(names) || names.length < 1 || names.length > GROUP_MAX) {
+    const found = Array.isArray(names) ? names.length : typeof names;
+    throw usageError(`expected an array of 1 to ${GROUP_MAX} names, but got ${found}`);
+  }
+  const sorted = names
+    .map((name) => parseName("name", name))
+    .sort((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b)));
+  const repeated = sorted.find((name, i) => name === sorted[i + 1]);
+  if (repeated) throw usageError(`lease "${repeated}" is named twice: list each lease once`);
+  return sorted;
+}
+
+/** Returns undefined if the caller must wait for the leases one by one. */
+async function claimTogether(
+  session: Session,
+  names: string[],
+  terms: Terms,
+): Promise<Keeper[] | undefined> {
+  try {
+    return await withClaimant(session, names, terms, async (claimant, signal) =>
+      (await claimant.winAll(names, signal)).map((belief) => new Keeper(claimant, belief)),
+    );
+  } catch (error) {
+    const { code, field } = problemOf(error) ?? {};
+    const isOldCluster = code === "version" || (code === "bad_request" && field === "names");
+    const hasTime = terms.timeoutMs !== 0 && now() < terms.waitEnd + WAIT_SLACK;
+    if (hasTime && (isOldCluster || canRetry(error))) return undefined;
+    throw error;
+  }
+}
+
+/** Returns undefined if a lease was lost during the wait for a later one. */
+async function lockInOrder(
+  session: Session,
+  names: string[],
+  terms: Terms,
+): Promise<Keeper[] | undefined> {
+  const keepers: Keeper[] = [];
+  let isComplete = false;
+  try {
+    for (const name of names) {
+      using scope = new Scope(terms.signal, ...keepers.map((keeper) => keeper.scope.signal));
+      keepers.push(await lock(session, name, { ...terms, signal: scope.signal }));
+    }
+    isComplete = !keepers.some((keeper) => keeper.isEnding);
+  } catch (error) {
+    if (keepers.every((keeper) => keeper.check())) throw error;
+  } finally {
+    if (!isComplete) await Promise.allSettled(keepers.map((keeper) => keeper.giveUp()));
+  }
+  return isComplete ? keepers : undefined;
+}

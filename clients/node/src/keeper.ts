@@ -1,0 +1,135 @@
+import type { Belief } from "./belief.js";
+import type { Claimant } from "./claimant.js";
+import { now, sleepUntil } from "./clock.js";
+import { LeaseLostError, RefusedError, isGone, problemOf, refusalOf } from "./errors.js";
+import { BACKOFF_MIN } from "./limits.js";
+import { Scope } from "./scope.js";
+import type { Grant, Problem } from "./wire.js";
+
+/** How the holder gives up a grant. Without fields, it is a plain release. */
+export interface Handover {
+  successor?: string;
+  cooldownEnd?: number;
+}
+
+/** Extends one confirmed grant, tracks the belief in it, and ends it. */
+export class Keeper {
+  readonly grant: Grant;
+  readonly since = now();
+  /** Aborts when belief ends. */
+  readonly scope = new Scope();
+  #belief: Belief;
+  /** Why belief has ended. It never begins again. */
+  #reason: Error | undefined;
+  /** The refusal of the last extend, if any. */
+  #refusal: Problem | undefined;
+  /** The outcome of the release or transfer. */
+  #result: Promise<void> | undefined;
+
+  constructor(
+    readonly claimant: Claimant,
+    belief: Belief,
+  ) {
+    this.grant = belief.grant;
+    this.#belief = belief;
+    this.scope.checkOnRead(() => this.check());
+    void claimant.session.track(this.#keepAlive());
+  }
+
+  /** Ends belief if it has expired or the client is closed. Returns whether the lease is held. */
+  check(): boolean {
+    if (this.#reason) return false;
+    if (now() >= this.#belief.safeUntil) this.#end(this.#loss(this.#refusal ?? "unheard"));
+    else if (this.claimant.session.open.signal.aborted) this.#end(this.#loss("closed"));
+    return !this.#reason;
+  }
+
+  /** Whether the lease has ended, or was revoked and is about to end. */
+  get isEnding(): boolean {
+    return !this.check() || this.#refusal?.code === "ending";
+  }
+
+  get safeUntil(): number {
+    return this.#belief.safeUntil;
+  }
+
+  async extend(deadline: number, signal: AbortSignal, value?: string): Promise<void> {
+    try {
+      const belief = await this.claimant.extend(
+        this.grant,
+        Math.min(deadline, this.safeUntil),
+        signal,
+        value,
+      );
+      if (this.check() && belief.safeUntil > this.safeUntil) this.#belief = belief;
+    } catch (error) {
+      const problem = problemOf(error);
+      if (!problem || !isGone(problem)) throw error;
+      if (this.check()) this.#end(this.#loss(problem));
+      throw this.scope.signal.reason;
+    }
+  }
+
+  async giveUp(handover: Handover = {}): Promise<void> {
+    if (this.check())
+      this.#end(
+        new DOMException(`lease "${this.grant.name}" was released`, "AbortError"),
+        handover,
+      );
+    if (this.#reason instanceof LeaseLostError) throw this.#reason;
+    await this.#result;
+  }
+
+  async #keepAlive(): Promise<void> {
+    using scope = this.claimant.session.scope(this.scope.signal);
+    let retryAt = -Infinity;
+    while (this.check()) {
+      const due = Math.max(this.#belief.extendAt, retryAt);
+      if (now() < due) {
+        await sleepUntil(Math.min(due, this.safeUntil), scope.signal);
+        continue;
+      }
+      this.#refusal = await this.extend(Infinity, scope.signal).then(() => undefined, refusalOf);
+      if (this.#refusal && this.#refusal.code !== "unauthenticated") {
+        retryAt = Infinity;
+      } else if (this.#belief.extendAt <= now()) {
+        retryAt = now() + Math.min(this.claimant.terms.ttlMs / 8, BACKOFF_MIN);
+      }
+    }
+  }
+
+  #end(reason: Error, handover: Handover = {}): void {
+    this.#reason = reason;
+    // The request leaves in a later microtask, after the signal's listeners have run.
+    if (!isGone(problemOf(reason))) this.#result = this.#handOver(handover);
+    void this.claimant.session.track(this.#cleanUp(handover));
+    this.scope.abort(reason);
+  }
+
+  async #handOver({ successor, cooldownEnd }: Handover): Promise<void> {
+    try {
+      await (successor
+        ? this.claimant.transfer(this.grant, successor)
+        : this.claimant.release(this.grant, cooldownEnd));
+    } catch (error) {
+      const refusal = error instanceof RefusedError && error.problem;
+      throw refusal && isGone(refusal) ? this.#loss(refusal) : error;
+    }
+  }
+
+  async #cleanUp({ cooldownEnd }: Handover): Promise<void> {
+    // An attempt that expired during the grant can only have extended it.
+    const mayHaveStray = this.claimant.doubtUntil > Math.min(now(), this.safeUntil);
+    try {
+      await this.#result;
+    } catch (error) {
+      if (!isGone(problemOf(error)))
+        await this.claimant.insist(() => this.claimant.release(this.grant, cooldownEnd));
+    }
+    if (mayHaveStray) await this.claimant.releaseStrayGrant(this.grant.name);
+  }
+
+  #loss(reason: Problem | "closed" | "unheard"): LeaseLostError {
+    return new LeaseLostError(this.grant.name, this.grant.token, reason);
+  }
+}

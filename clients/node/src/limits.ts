@@ -1,0 +1,38 @@
+// Times are in milliseconds. Limits of the cluster; see docs/api.md.
+export const TTL_DEFAULT = 15_000;
+export const TTL_MIN = 200;
+export const TTL_MAX = 86_400_000;
+export const DEADLINE_MAX = 60_000;
+export const WAIT_MAX = 86_400_000;
+export const PERIOD_MAX = 366 * 86_400_000;
+export const SLOTS_MAX = 1024;
+export const GROUP_MAX = 16;
+export const RESPONSE_MAX = 16 * 1024 * 1024;
+export const CONFIRMATION_MIN = 500;
+export const CONFIRMATION_MAX = 2_000;
+/** How long after its deadline an attempt can still take effect. */
+export const EFFECT_MARGIN = 1_500;
+/** How long after its connection has closed an acquire can still take effect. */
+export const ACQUIRE_MARGIN = 6_500;
+
+// Timeouts of the client; see docs/writing-a-client.md.
+export const REQUEST_TIMEOUT_DEFAULT = 5_000;
+export const CONNECT_TIMEOUT = 2_000;
+/** A member closes an idle connection after 10 s. A request that crosses the close is lost. */
+export const IDLE_TIMEOUT = 8_000;
+export const PATIENCE_MAX = 2_000;
+export const PING_INTERVAL = 20_000;
+export const PING_TIMEOUT = 10_000;
+export const BACKOFF_MIN = 250;
+export const BACKOFF_MAX = 10_000;
+/** How long after its timeout the response to an acquire may arrive. */
+export const WAIT_SLACK = 2_000;
+
+/** The least time that one clock counts while another counts `ms`. */
+export function discountDrift(ms: number): number {
+  return Math.floor((ms * 990) / 1010);
+}
+
+export function clamp(value: number, min: number, max: number): number {
+  return Math.min(Math.max(value, min), max);
+}

@@ -1,0 +1,83 @@
+// Takes one lease, and runs a callback under it.
+
+import { AsyncLocalStorage } from "node:async_hooks";
+import { Claimant } from "./claimant.js";
+import { LeaseLostError, usageError, warn } from "./errors.js";
+import { type Handover, Keeper } from "./keeper.js";
+import { Lease, type Work, throwIfLost } from "./lease.js";
+import type { Terms } from "./options.js";
+import type { Session } from "./session.js";
+
+/** The leases of the callbacks that enclose the current task. */
+const enclosing = new AsyncLocalStorage<Keeper[]>();
+
+export async function lock(session: Session, name: string, terms: Terms): Promise<Keeper> {
+  if (terms.timeoutMs !== 0) rejectNested(session, name, terms.slots);
+  return withClaimant(session, [name], terms, async (claimant, signal) => {
+    const keeper = new Keeper(claimant, await claimant.win(name, signal));
+    if (terms.slots) void session.track(checkPoolSize(session, name, terms.slots));
+    return keeper;
+  });
+}
+
+/** Runs a lock call. If the call fails, releases whatever it may have won. */
+export async function withClaimant<T>(
+  session: Session,
+  names: string[],
+  terms: Terms,
+  win: (claimant: Claimant, signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  using scope = session.scope(terms.signal);
+  const claimant = new Claimant(session, terms);
+  const result = win(claimant, scope.signal);
+  void session.track(result.catch(() => claimant.abandon(names)));
+  return await result;
+}
+
+/** Runs `work`, and then gives up the lease. */
+export async function runUnder<T>(
+  keeper: Keeper,
+  work: Work<T>,
+  onSuccess?: Handover,
+  onFailure?: Handover,
+): Promise<T> {
+  const outer = enclosing.getStore()?.filter((other) => other.check()) ?? [];
+  let result: T;
+  try {
+    result = await enclosing.run([...outer, keeper], work, new Lease(keeper));
+  } catch (error) {
+    const isAbort = error instanceof Error && error.name === "AbortError";
+    // An interrupted job has not failed, and must run elsewhere.
+    const handover = isAbort || keeper.claimant.terms.signal?.aborted ? {} : onFailure;
+    await keeper.giveUp(handover).catch(() => {}); // The callback's error takes precedence.
+    // Node.js wraps the reason of an aborted signal in an AbortError.
+    throw isAbort && error.cause instanceof LeaseLostError ? error.cause : error;
+  }
+  // A release with a cooldown records the run, so its failure matters to the caller.
+  await (onSuccess ? keeper.giveUp(onSuccess) : keeper.giveUp().catch(throwIfLost));
+  return result;
+}
+
+/** Throws if the enclosing callbacks hold every lease that the call can get. */
+function rejectNested(session: Session, name: string, slots?: number): void {
+  const held =
+    enclosing.getStore()?.filter((outer) => outer.claimant.session === session && outer.check()) ??
+    [];
+  const wanted = slots ? Array.from({ length: slots }, (_, slot) => `${name}/${slot}`) : [name];
+  if (wanted.every((one) => held.some((outer) => outer.grant.name === one))) {
+    const fault = `this call already runs under lease "${wanted[0]}", and would wait for itself`;
+    throw usageError(`${fault}: pass the lease on instead of locking it again`, "held");
+  }
+}
+
+/** Warns, once for each pool, if the first slot beyond the pool is held. */
+async function checkPoolSize(session: Session, pool: string, slots: number): Promise<void> {
+  const { name, held } = await session.get(`${pool}/${slots}`, session.cleanup.signal);
+  if (!held || session.warnedPools.has(pool)) return;
+  session.warnedPools.add(pool);
+  warn(
+    "TENURE_POOL_SIZE",
+    `this call gives pool "${pool}" the size ${slots}, but "${held.holder}" holds "${name}": ` +
+      "give all callers the same number of slots",
+  );
+}

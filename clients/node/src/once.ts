@@ -1,0 +1,75 @@
+import { now, sleepUntil } from "./clock.js";
+import { errorFor, isDone, problemOf } from "./errors.js";
+import type { Keeper } from "./keeper.js";
+import type { Work } from "./lease.js";
+import { PERIOD_MAX } from "./limits.js";
+import { lock, runUnder } from "./lock.js";
+import { type LeaseOptions, type Terms, checkCallback, checkRange, parseTerms } from "./options.js";
+import type { Session } from "./session.js";
+
+export interface OnceOptions extends LeaseOptions {
+  /** The interval of the schedule: 1 s to 366 days. */
+  periodMs: number;
+  /** Counts a job that throws as the run of its period, unless it was aborted. */
+  countFailures?: boolean;
+}
+
+export type OnceResult<T> = { ran: true; result: T } | { ran: false };
+
+export async function runOnce<T>(
+  session: Session,
+  name: string,
+  options: OnceOptions,
+  job: Work<T>,
+): Promise<OnceResult<T>> {
+  checkCallback(job);
+  const terms = parseTerms(options, session.holder, "periodMs", "countFailures");
+  checkRange("periodMs", options.periodMs, 1000, PERIOD_MAX);
+  const validity = 0.9 * options.periodMs;
+  if (terms.timeoutMs === undefined) terms.waitEnd = now() + validity;
+  const keeper = await lockUnlessDone(session, name, terms, options.periodMs);
+  if (!keeper) return { ran: false };
+  const done = { cooldownEnd: keeper.since + validity };
+  return {
+    ran: true,
+    result: await runUnder(keeper, job, done, options.countFailures ? done : {}),
+  };
+}
+
+async function lockUnlessDone(
+  session: Session,
+  name: string,
+  terms: Terms,
+  periodMs: number,
+): Promise<Keeper | undefined> {
+  using scope = session.scope(terms.signal);
+  await requireCooldowns(session, scope.signal);
+  for (;;) {
+    try {
+      return await lock(session, name, terms);
+    } catch (error) {
+      const problem = problemOf(error);
+      if (!isDone(problem)) throw error;
+      const remaining = Math.max(problem?.remaining_ms ?? Infinity, 10);
+      if (remaining > periodMs / 10) return undefined;
+      if (terms.timeoutMs === undefined) terms.waitEnd += remaining;
+      else if (now() + remaining > terms.waitEnd) return undefined;
+      // The cooldown belongs to the previous period. Skipping this run would leave a gap.
+      await sleepUntil(now() + remaining, scope.signal);
+    }
+  }
+}
+
+/** Rejects an old cluster before the job runs, instead of at the release after it. */
+async function requireCooldowns(session: Session, signal: AbortSignal): Promise<void> {
+  try {
+    await session.read("/v1/hello?needs=3", signal);
+  } catch (error) {
+    if (problemOf(error)?.code !== "not_found") throw error;
+    throw errorFor({
+      code: "version",
+      message:
+        "once needs cluster version 3: upgrade all servers, then run `tenure members upgrade`",
+    });
+  }
+}

@@ -1,0 +1,93 @@
+// The options of lock calls. They are checked at run time, because JavaScript has no type checker.
+
+import { inspect } from "node:util";
+import { now } from "./clock.js";
+import { usageError } from "./errors.js";
+import { SLOTS_MAX, TTL_DEFAULT, TTL_MAX, TTL_MIN } from "./limits.js";
+
+export interface CallOptions {
+  /** Aborts the call, which then rejects with the signal's reason. It does not end a held lease. */
+  signal?: AbortSignal;
+}
+
+export interface LeaseOptions extends CallOptions {
+  /**
+   * How long the lease lasts after its last extend. Default: 15,000. The minimum is 1,000, unless
+   * the namespace sets another.
+   */
+  ttlMs?: number;
+  /** Replaces the client's holder name. */
+  holder?: string;
+  /** A text of up to 1 KiB that readers of the lease see. */
+  value?: string;
+  /** Limits the wait; 0 tries once. At the timeout, the call rejects with a `RefusedError`. */
+  timeoutMs?: number;
+}
+
+export interface LockOptions extends LeaseOptions {
+  /** Treats the name as a pool, and takes any one of the leases `NAME/0` to `NAME/(slots-1)`. */
+  slots?: number;
+}
+
+/** Checked options, with their defaults. */
+export interface Terms extends LockOptions {
+  ttlMs: number;
+  holder: string;
+  /** The start of the call plus `timeoutMs`, or Infinity. */
+  waitEnd: number;
+}
+
+/** `extra` lists the valid options besides those of `LeaseOptions`. */
+export function parseTerms(options: LockOptions, defaultHolder: string, ...extra: string[]): Terms {
+  checkKeys(options, ["ttlMs", "holder", "value", "timeoutMs", "signal", ...extra]);
+  const { ttlMs = TTL_DEFAULT, holder = defaultHolder, timeoutMs = Infinity, slots } = options;
+  if (!isInRange(ttlMs, TTL_MIN, TTL_MAX)) {
+    const remedy = `use 1000 to ${TTL_MAX} milliseconds; a namespace can lower the minimum to ${TTL_MIN}`;
+    throw usageError(`ttlMs ${inspect(ttlMs)} is out of range: ${remedy}`, "bad_ttl");
+  }
+  checkRange("timeoutMs", timeoutMs, 0, Infinity);
+  if (slots !== undefined) checkRange("slots", slots, 1, SLOTS_MAX);
+  return {
+    ...options,
+    ttlMs: Math.round(ttlMs),
+    holder: parseName("holder", holder),
+    waitEnd: now() + timeoutMs,
+  };
+}
+
+/** Rejects unknown options: a misspelled `ttl` or `timeout` would silently get its default. */
+export function checkKeys(options: unknown, known: readonly string[]): void {
+  const remedy = `the options are ${known.join(", ")}`;
+  if (typeof options !== "object" || options === null) {
+    throw usageError(`expected an object of options, but got ${typeof options}: ${remedy}`);
+  }
+  const unknown = Object.keys(options).find((key) => !known.includes(key));
+  if (unknown) throw usageError(`unknown option "${unknown}": ${remedy}`);
+}
+
+export function checkRange(what: string, value: unknown, min: number, max: number): void {
+  if (!isInRange(value, min, max)) {
+    throw usageError(`${what} must be a number from ${min} to ${max}, not ${inspect(value)}`);
+  }
+}
+
+export function checkCallback(work: unknown): void {
+  if (typeof work !== "function") {
+    throw usageError(
+      `expected a function, but got ${typeof work}: the arguments are (name, options, callback)`,
+    );
+  }
+}
+
+/** Returns the name in Unicode NFC, as the cluster compares it. */
+export function parseName(what: string, name: unknown): string {
+  if (typeof name === "string" && /^\P{Surrogate}+$/u.test(name)) return name.normalize();
+  throw usageError(
+    `the ${what} must be a string of 1 to 256 bytes in UTF-8, not ${inspect(name)}`,
+    "bad_name",
+  );
+}
+
+function isInRange(value: unknown, min: number, max: number): boolean {
+  return typeof value === "number" && value >= min && value <= max;
+}

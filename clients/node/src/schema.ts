@@ -1,0 +1,528 @@
+// Generated from docs/openapi.json by `clients/node/run fix`. Do not edit.
+
+export type paths = Record<string, never>;
+export type webhooks = Record<string, never>;
+export interface components {
+    schemas: {
+        /**
+         * @description Claim a lease, or wait for it in a first-in, first-out queue.
+         *
+         *     A grant from the queue is unconfirmed. The holder must confirm it before acting on it, with an
+         *     extend or with a claim by the same instance. The confirmation timeout is the ttl, limited to
+         *     between 500 ms and 2 s.
+         *
+         *     A waiter is identified by its holder and instance. If it repeats the request, it keeps its
+         *     position, and the newest request gets the response.
+         */
+        Acquire: {
+            /** @description The holder's name, 1 to 256 bytes. */
+            holder: string;
+            /**
+             * @description Distinguishes programs that use the same holder name: a random number from 1 to 2^64 - 1,
+             *     generated once per session. Two programs with the same number share a grant, and both act as
+             *     the holder. If omitted, the server generates one for this call.
+             * @example a random number
+             */
+            instance?: bigint;
+            /** @description The lease's name, 1 to 256 bytes. */
+            name: string;
+            /** @description The lease's namespace, 1 to 64 bytes. */
+            namespace?: string;
+            /**
+             * @description Sequence number, used with `instance`. Increase it for each claim or acquire that is not a
+             *     retry.
+             * @example 1
+             */
+            seq?: bigint;
+            /**
+             * Format: int64
+             * @description How long to wait, in milliseconds: 1 to 86,400,000. Default: no limit on a session, 30,000
+             *     over HTTP.
+             */
+            timeout_ms?: number | null;
+            /**
+             * Format: int64
+             * @description How long the grant lasts, in milliseconds: 200 to 86,400,000, within the namespace's range.
+             *     Default 15,000.
+             */
+            ttl_ms?: number | null;
+            /**
+             * @description A value that readers of the lease see, up to 1 KiB. A grant from the queue has no value
+             *     until its holder sets one with a claim.
+             */
+            value?: string | null;
+            slots?: number | null;
+        };
+        /** @description The response to a check: the token belongs to the lease's current grant. */
+        Checked: {
+            /** @description The holder. */
+            holder: string;
+            /**
+             * Format: int64
+             * @description How long until its deadline, in milliseconds, as far as the member that answers knows.
+             */
+            remaining_ms: number;
+            /** @description The revision of this read. */
+            revision: bigint;
+            /**
+             * @description The token.
+             * @example 41
+             */
+            token: bigint;
+        };
+        /** @description Claim a free lease. If this holder and instance already hold it, extend it. */
+        Claim: {
+            /**
+             * Format: int64
+             * @description The request timeout in milliseconds: 1 to 60,000. Default 5,000.
+             */
+            deadline_ms?: number | null;
+            /** @description The holder's name, 1 to 256 bytes. */
+            holder: string;
+            /**
+             * @description Distinguishes programs that use the same holder name: a random number from 1 to 2^64 - 1,
+             *     generated once per session. Two programs with the same number share a grant, and both act as
+             *     the holder. If omitted, the server generates one for this call.
+             * @example a random number
+             */
+            instance?: bigint;
+            /** @description The lease's name, 1 to 256 bytes. */
+            name: string;
+            /** @description The lease's namespace, 1 to 64 bytes. */
+            namespace?: string;
+            /**
+             * @description Sequence number, used with `instance`. Increase it for each claim that is not a retry.
+             * @example 1
+             */
+            seq?: bigint;
+            /**
+             * Format: int64
+             * @description The grant's ttl in milliseconds: 1,000 to 86,400,000, unless the namespace sets another
+             *     range. No namespace allows less than 200. Default 15,000.
+             */
+            ttl_ms?: number | null;
+            /** @description A value that readers of the lease see, up to 1 KiB. */
+            value?: string | null;
+        };
+        /** @description Claim a free lease. If this holder and instance already hold it, extend it. */
+        ClaimAll: {
+            /**
+             * Format: int64
+             * @description The request timeout in milliseconds: 1 to 60,000. Default 5,000.
+             */
+            deadline_ms?: number | null;
+            /** @description The holder's name, 1 to 256 bytes. */
+            holder: string;
+            /**
+             * @description Distinguishes programs that use the same holder name: a random number from 1 to 2^64 - 1,
+             *     generated once per session. Two programs with the same number share a grant, and both act as
+             *     the holder. If omitted, the server generates one for this call.
+             * @example a random number
+             */
+            instance?: bigint;
+            /** @description The lease's namespace, 1 to 64 bytes. */
+            namespace?: string;
+            /**
+             * @description Sequence number, used with `instance`. Increase it for each claim that is not a retry.
+             * @example 1
+             */
+            seq?: bigint;
+            /**
+             * Format: int64
+             * @description The grant's ttl in milliseconds: 1,000 to 86,400,000, unless the namespace sets another
+             *     range. No namespace allows less than 200. Default 15,000.
+             */
+            ttl_ms?: number | null;
+            /** @description A value that readers of the lease see, up to 1 KiB. */
+            value?: string | null;
+            names: string[];
+        };
+        /**
+         * @description A stable error code.
+         * @enum {string}
+         */
+        Code: "held" | "cooldown" | "queued" | "stale_token" | "lost" | "ending" | "not_yours" | "full" | "version" | "conflict" | "not_waiting" | "members" | "still_held" | "unauthenticated" | "forbidden" | "bad_request" | "bad_name" | "bad_ttl" | "too_large" | "not_found" | "index_ahead" | "compacted" | "overloaded" | "late" | "behind" | "no_leader" | "draining" | "stopping" | "disk_full" | "disk_stalled" | "unknown";
+        /** @description A period after an expiry during which only one holder may claim. */
+        Cooldown: {
+            /** @description The holder that may claim. If absent, all claims are refused. */
+            admitted?: string | null;
+            /**
+             * Format: int64
+             * @description The remaining time in milliseconds.
+             */
+            remaining_ms: number;
+        };
+        /** @description How a grant ended. */
+        End: {
+            /**
+             * Format: int64
+             * @description Milliseconds since the end, on the lease clock. That clock stops while no lease is held.
+             */
+            ago_ms: number;
+            /** @description The holder. */
+            holder: string;
+            /** @description The operator's reason, if the grant was revoked. */
+            reason?: string | null;
+            /**
+             * Format: int64
+             * @description How close the grant came to expiring: the milliseconds that remained at its last extend.
+             */
+            remained_ms: number;
+            /**
+             * @description The grant's token.
+             * @example 41
+             */
+            token: bigint;
+            /** @description How: `expired`, `unconfirmed`, `released`, `transferred`, `revoked` or `restored`. */
+            why: string;
+        };
+        /** @description The body of every HTTP error response. */
+        ErrorBody: {
+            /** @description The error. */
+            error: components["schemas"]["Problem"];
+        };
+        /** @description One change of one lease. */
+        Event: components["schemas"]["What"] & {
+            /** @description The lease's name. */
+            name: string;
+            /** @description The lease's namespace. */
+            namespace: string;
+            /** @description The event's revision. Pass it as `after` to resume the watch. */
+            revision: bigint;
+        };
+        /** @description A grant that was revoked. */
+        EventEnding: {
+            /** @description The successor, if the revoke named one. */
+            heir?: string | null;
+            /** @description The operator's reason. */
+            reason: string;
+            /**
+             * @description The grant's token.
+             * @example 41
+             */
+            token: bigint;
+        };
+        /** @description A grant, as watches see it. */
+        EventGrant: {
+            /** @description Whether the grant is confirmed, so that its holder may act on it. */
+            confirmed: boolean;
+            /** @description The holder. */
+            holder: string;
+            /**
+             * @description Its token.
+             * @example 41
+             */
+            token: bigint;
+            /** @description The value that the holder has set. */
+            value?: string | null;
+        };
+        /** @description A pin that was added or removed. */
+        EventPin: {
+            /** @description The pin's owner. */
+            entity: string;
+        };
+        /** @description The grant that an event refers to. */
+        EventToken: {
+            /**
+             * @description Its token.
+             * @example 41
+             */
+            token: bigint;
+        };
+        /** @description A grant's new value. */
+        EventValue: {
+            /**
+             * @description The grant's token.
+             * @example 41
+             */
+            token: bigint;
+            /** @description The value. */
+            value: string;
+        };
+        /** @description Extend a grant, so that its deadline is at least one ttl from now. */
+        Extend: {
+            /**
+             * Format: int64
+             * @description The request timeout in milliseconds: 1 to 60,000. Default 5,000.
+             */
+            deadline_ms?: number | null;
+            /** @description The instance that claimed the lease. Only an operator or an app-admin may omit it. */
+            instance?: bigint;
+            /** @description The lease's name. */
+            name: string;
+            /** @description The lease's namespace. */
+            namespace?: string;
+            /**
+             * @description The grant's token.
+             * @example 41
+             */
+            token: bigint;
+            /**
+             * Format: int64
+             * @description The new ttl in milliseconds. Default: the grant's current ttl.
+             */
+            ttl_ms?: number | null;
+            value?: string;
+        };
+        /** @description The response to a successful claim, acquire or extend. */
+        Grant: {
+            /** @description If false, the holder must extend the grant before acting on it. */
+            confirmed: boolean;
+            /**
+             * Format: int64
+             * @description When to extend, in milliseconds after this response: about a third of the ttl, with jitter.
+             */
+            extend_after_ms: number;
+            /**
+             * Format: int64
+             * @description How long the caller may act as the holder, in milliseconds. Count on the caller's clock,
+             *     from just before the request was sent.
+             */
+            hold_ms: number;
+            /** @description The lease's name. */
+            name: string;
+            /** @description The lease's namespace. */
+            namespace: string;
+            /**
+             * @description The fencing token, which identifies this grant. It is higher than that of every earlier
+             *     grant, and extends do not change it.
+             * @example 41
+             */
+            token: bigint;
+            /**
+             * Format: int64
+             * @description How long the grant lasts from its last claim or extend, in milliseconds.
+             */
+            ttl_ms: number;
+            slot?: number | null;
+        };
+        Grants: {
+            grants: components["schemas"]["Grant"][];
+        };
+        /** @description A current grant, as readers see it. */
+        Held: {
+            /** @description Whether its holder has confirmed it. */
+            confirmed: boolean;
+            /** @description The operator's reason, if the grant was revoked and ends at its deadline. */
+            ending?: string | null;
+            /** @description The successor, if a revoke named one. */
+            ending_heir?: string | null;
+            /** @description The holder. */
+            holder: string;
+            /**
+             * Format: int64
+             * @description How long until its deadline, in milliseconds, as far as the member that answers knows.
+             */
+            remaining_ms: number;
+            /**
+             * @description The grant's token.
+             * @example 41
+             */
+            token: bigint;
+            /**
+             * Format: int64
+             * @description Its ttl in milliseconds.
+             */
+            ttl_ms: number;
+            /** @description The value that the holder has set. */
+            value?: string | null;
+            held_for_ms?: number | null;
+        };
+        /** @description One lease, as returned by get and list. */
+        Lease: {
+            cooldown?: components["schemas"]["Cooldown"] | null;
+            held?: components["schemas"]["Held"] | null;
+            last_end?: components["schemas"]["End"] | null;
+            /** @description Its name. */
+            name: string;
+            /** @description Its namespace. */
+            namespace: string;
+            /** @description The pins that keep its grant from expiring. */
+            pins?: components["schemas"]["Pinned"][];
+            /** @description The revision of this read. */
+            revision: bigint;
+            stale?: components["schemas"]["Stale"] | null;
+        };
+        /** @description A page of a list. */
+        Page: {
+            /** @description The leases, ordered by namespace and name. */
+            leases: components["schemas"]["Lease"][];
+            /** @description The cursor to pass as `after` for the next page. Absent on the last page. */
+            next?: string | null;
+            /** @description The revision of this read. To follow changes, watch after the first page's revision. */
+            revision: bigint;
+            stale?: components["schemas"]["Stale"] | null;
+        };
+        /** @description A pin. */
+        Pinned: {
+            /** @description The pin's owner. */
+            entity: string;
+            /** @description The operator's reason. */
+            why: string;
+        };
+        /** @description An error response. */
+        Problem: {
+            /** @description For `held`: whether another instance with the caller's holder name holds the lease. */
+            by_you?: boolean | null;
+            /** @description The error code. Programs should branch on it, not on the message. */
+            code: components["schemas"]["Code"];
+            end?: components["schemas"]["End"] | null;
+            /** @description For `bad_request` and other usage errors: the invalid field. */
+            field?: string | null;
+            /**
+             * @description For `held`, and for `not_yours` if known: the current holder. For `cooldown`: the holder
+             *     that may claim.
+             */
+            holder?: string | null;
+            /** @description A description of the error and its remedy, for people. */
+            message: string;
+            /**
+             * Format: int64
+             * @description How long until the grant's deadline, or the cooldown's end.
+             */
+            remaining_ms?: number | null;
+            /**
+             * Format: int64
+             * @description How long to wait before retrying, in milliseconds. The server adds jitter.
+             */
+            retry_after_ms?: number | null;
+            /** @description The revision at which the call was refused. Pass it to a wait as `after`. */
+            revision?: bigint;
+            /**
+             * @description For `held`, and for `not_yours` if known: the current grant's token. For `stale_token`: the
+             *     newer token.
+             */
+            token?: bigint;
+        };
+        /** @description End a grant, so that the lease can be granted again. */
+        Release: {
+            /**
+             * Format: int64
+             * @description The request timeout in milliseconds: 1 to 60,000. Default 5,000.
+             */
+            deadline_ms?: number | null;
+            /** @description The instance that claimed the lease. Only an operator or an app-admin may omit it. */
+            instance?: bigint;
+            /** @description The lease's name. */
+            name: string;
+            /** @description The lease's namespace. */
+            namespace?: string;
+            /**
+             * @description The grant's token.
+             * @example 41
+             */
+            token: bigint;
+            cooldown_ms?: number | null;
+        };
+        /** @description The response to a release: the grant has ended. */
+        Released: {
+            /**
+             * @description The token of the grant that ended.
+             * @example 41
+             */
+            token: bigint;
+        };
+        /** @description The source and age of a stale read. */
+        Stale: {
+            /**
+             * Format: int64
+             * @description Milliseconds since that member last heard from the leader, or from a quorum if it is the
+             *     leader. Changes since then, or shortly before, may be missing. Absent if it has had no such
+             *     contact since it started; the age is then unknown.
+             */
+            heard_ago_ms?: number | null;
+            /**
+             * @description The member that answered from its local state.
+             * @example 2
+             */
+            member: string;
+        };
+        /**
+         * @description Transfer a lease to another holder in one step. The caller must stop acting as the holder before
+         *     it sends this request.
+         */
+        Transfer: {
+            /**
+             * Format: int64
+             * @description The request timeout in milliseconds: 1 to 60,000. Default 5,000.
+             */
+            deadline_ms?: number | null;
+            /** @description Transfer even if the new holder is not waiting. It must then claim the lease within 2 s. */
+            force?: boolean;
+            /** @description The instance that holds it. */
+            instance: bigint;
+            /** @description The lease's name. */
+            name: string;
+            /** @description The lease's namespace. */
+            namespace?: string;
+            /** @description The new holder. Its first instance in the queue gets the grant. */
+            to: string;
+            /**
+             * @description The grant's token.
+             * @example 41
+             */
+            token: bigint;
+            /**
+             * Format: int64
+             * @description The new grant's ttl in milliseconds. Default: the ttl that the waiter requested, or else
+             *     that of the current grant.
+             */
+            ttl_ms?: number | null;
+        };
+        /** @description The response to a hello. It identifies the member and its cluster. */
+        Welcome: {
+            /**
+             * @description The cluster's id. A session must stay with one cluster, because clusters do not share
+             *     leases.
+             */
+            cluster: string;
+            /**
+             * @description The member's id.
+             * @example 1
+             */
+            member: string;
+            /**
+             * @description The ids of the clusters that this one continues, for example after `tenure recover`. It
+             *     keeps their grants, so their sessions may continue here. Absent if there are none.
+             */
+            predecessors?: string[];
+            /** @description The server's program and version. */
+            server: string;
+            /**
+             * Format: int32
+             * @description The API's version on this session.
+             */
+            version: number;
+        };
+        /** @description What happened to a lease. Ordinary extends produce no events. */
+        What: {
+            /** @description It was granted. */
+            granted: components["schemas"]["EventGrant"];
+        } | {
+            /** @description The holder confirmed a grant from the queue or from a transfer. */
+            confirmed: components["schemas"]["EventToken"];
+        } | {
+            /** @description The holder changed the value. */
+            valued: components["schemas"]["EventValue"];
+        } | {
+            /** @description A grant ended. */
+            ended: components["schemas"]["End"];
+        } | {
+            /** @description A grant was revoked, and ends at its deadline. */
+            ending: components["schemas"]["EventEnding"];
+        } | {
+            /** @description It was pinned. */
+            pinned: components["schemas"]["EventPin"];
+        } | {
+            /** @description A pin was removed. */
+            unpinned: components["schemas"]["EventPin"];
+        };
+    };
+    responses: never;
+    parameters: never;
+    requestBodies: never;
+    headers: never;
+    pathItems: never;
+}
+export type $defs = Record<string, never>;
+export type operations = Record<string, never>;

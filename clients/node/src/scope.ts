@@ -1,0 +1,45 @@
+import { setMaxListeners } from "node:events";
+
+const DISPOSED = new Error("the operation has ended");
+
+/**
+ * An AbortController that also aborts with any of its parents, and on disposal. Unlike
+ * `AbortSignal.any` in Node.js 20, it leaves nothing behind on a long-lived parent.
+ */
+export class Scope extends AbortController {
+  constructor(...parents: (AbortSignal | undefined)[]) {
+    super();
+    setMaxListeners(Infinity, this.signal);
+    for (const parent of parents) {
+      if (parent?.aborted) this.abort(parent.reason);
+      if (!parent || this.signal.aborted) continue;
+      const follow = (): void => this.abort(parent.reason);
+      parent.addEventListener("abort", follow);
+      this.signal.addEventListener("abort", () => parent.removeEventListener("abort", follow));
+    }
+  }
+
+  /** Aborts the scope after `ms`, unless the returned timer is disposed first. */
+  limit(ms: number): Disposable {
+    return setTimeout(() => this.abort(new Error(`no response within ${ms} ms`)), ms);
+  }
+
+  /**
+   * Calls `check` whenever the program asks the signal whether it is aborted. A timer alone is not
+   * enough: after a pause or a blocked event loop, the program can run before the timer does.
+   */
+  checkOnRead(check: () => void): void {
+    for (const key of ["aborted", "throwIfAborted"]) {
+      Object.defineProperty(this.signal, key, {
+        get: (): unknown => {
+          check();
+          return Reflect.get(AbortSignal.prototype, key, this.signal);
+        },
+      });
+    }
+  }
+
+  [Symbol.dispose](): void {
+    this.abort(DISPOSED);
+  }
+}

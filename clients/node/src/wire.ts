@@ -1,0 +1,73 @@
+// The messages of the HTTP API, and their encoding.
+
+import type { components } from "./schema.js";
+
+/** Types generated from the OpenAPI document. Tokens and revisions are bigints. */
+export type Schemas = components["schemas"];
+/** An error response of the cluster. */
+export type Problem = Schemas["Problem"];
+/** A lease as a reader sees it. */
+export type LeaseState = Schemas["Lease"];
+/** A change of a lease. */
+export type LeaseEvent = Schemas["Event"];
+export type Grant = Schemas["Grant"];
+
+/** A call that changes state. */
+export type Command =
+  | { path: "/v1/claim"; body: Schemas["Claim"] | Schemas["ClaimAll"] }
+  | { path: "/v1/acquire"; body: Schemas["Acquire"] }
+  | { path: "/v1/extend"; body: Schemas["Extend"] }
+  | { path: "/v1/release"; body: Schemas["Release"] }
+  | { path: "/v1/transfer"; body: Schemas["Transfer"] };
+
+export function encode(body: object): string {
+  return JSON.stringify(body, (_, value: unknown) =>
+    typeof value === "bigint" ? String(value) : value,
+  );
+}
+
+export function decode(text: string): unknown {
+  return JSON.parse(text, (key, value: unknown) => {
+    const isU64 =
+      (key === "token" || key === "revision") && typeof value === "string" && /^\d+$/.test(value);
+    return isU64 ? BigInt(value) : value;
+  });
+}
+
+export function withQuery(
+  path: string,
+  fields: Record<string, string | number | bigint | null | undefined>,
+): string {
+  const query = new URLSearchParams();
+  for (const [key, value] of Object.entries(fields)) {
+    if (value != null) query.set(key, String(value));
+  }
+  return `${path}?${query.toString()}`;
+}
+
+/** Whether a response is complete, and is about the leases or the token that the command names. */
+export function fits(
+  { path, body }: Command,
+  response: Partial<Grant & Schemas["Grants"]>,
+): boolean {
+  if ("token" in body) {
+    return response.token === body.token && (path !== "/v1/extend" || grants(response, body.name));
+  }
+  if ("names" in body)
+    return body.names.every((name, i) => grants(response.grants?.[i] ?? {}, name));
+  if ("slots" in body && body.slots) {
+    return (
+      (response.slot ?? Infinity) < body.slots && grants(response, `${body.name}/${response.slot}`)
+    );
+  }
+  return grants(response, body.name);
+}
+
+function grants(grant: Partial<Grant>, name: string): boolean {
+  return (
+    grant.name?.normalize() === name.normalize() &&
+    typeof grant.token === "bigint" &&
+    typeof grant.confirmed === "boolean" &&
+    [grant.ttl_ms, grant.hold_ms, grant.extend_after_ms].every(Number.isFinite)
+  );
+}

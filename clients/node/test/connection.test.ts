@@ -1,0 +1,115 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { chmod, readFile, writeFile } from "node:fs/promises";
+import { after, describe, it } from "node:test";
+import { inspect } from "node:util";
+import {
+  type ConnectOptions,
+  LeaseLostError,
+  UnavailableError,
+  UsageError,
+  connect,
+} from "tenure-client";
+import { LONG, Namespace, PATIENCE, start, startSecured, testsOn } from "./servers.js";
+
+const shared = await start(1);
+const own = shared.members[0].clients;
+
+// These tests run one at a time, because they block the event loop or change the environment.
+describe("connections", { timeout: 3 * PATIENCE }, () => {
+  after(() => shared[Symbol.asyncDispose]());
+
+  testsOn(shared)("signals show a loss before any timer has run", async (client) => {
+    const { signal } = await client.lock("a", { ttlMs: 2000 });
+    const group = await client.lockAll(["b", "c"], { ttlMs: 2000 });
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2000);
+    assert.throws(() => signal.throwIfAborted(), LeaseLostError);
+    assert(group.signal.aborted);
+  });
+
+  it("holder, waiter and observer survive their member", async () => {
+    await using servers = await start(3);
+    const namespace = new Namespace(servers);
+    await using client = await connect(namespace.options);
+    const lease = await client.lock("a", LONG);
+    const waiter = client.lock("a", LONG);
+    const leaders = client.election("a").observe();
+    await leaders.next();
+    const change = leaders.next();
+    await namespace.awaitWaiters("a", 1);
+
+    process.kill(servers.members[0].pid, "SIGKILL");
+    await lease.setValue("alive");
+    assert.equal((await change).value?.value, "alive");
+    await lease.release();
+    assert((await waiter).held);
+  });
+
+  it("a lease is lost when the cluster is silent", async () => {
+    await using servers = await start(1);
+    const { pid } = servers.members[0];
+    await using client = await connect(new Namespace(servers).options);
+    const { signal } = await client.lock("a", { ttlMs: 3000 });
+    process.kill(pid, "SIGSTOP");
+    try {
+      await once(signal, "abort");
+      assert.throws(() => signal.throwIfAborted(), { why: "unheard" });
+    } finally {
+      process.kill(pid, "SIGCONT");
+    }
+  });
+
+  it("bad options are rejected without their secrets", async () => {
+    for (const options of [
+      { endpoints: `ftp://${own}` },
+      { endpoints: `${own}00000` },
+      { endpoints: `user:s3cret@${own}` },
+      { endpoints: `https://${own}` },
+      { endpoints: `https://${own}`, caFile: "-----BEGIN s3cret" },
+      { endpoints: own, caFile: "ca.crt" },
+      { endpoints: own, credential: "s3cret" },
+      // 0.0.0.0 would reach the test's server, but is not a loopback address.
+      { endpoints: own.replace("127.0.0.1", "0.0.0.0"), credential: "tenure-token-s3cret" },
+    ]) {
+      await assert.rejects(
+        connect(options),
+        (error) => error instanceof UsageError && !inspect(error).includes("s3cret"),
+      );
+    }
+  });
+
+  it("credentials work over TLS", async (context) => {
+    await using servers = await startSecured();
+    const file = (name: string): string => `${servers.folder}/${name}`;
+    const edited = async (name: string): Promise<string> => {
+      const text = (await readFile(file(name), "utf8")).replaceAll("\n", " ");
+      await writeFile(file(`${name}.edited`), `\ufeff${text}\r\n`, { mode: 0o600 });
+      return file(`${name}.edited`);
+    };
+    const use = async (options?: ConnectOptions): Promise<void> => {
+      await using client = await connect({ requestTimeoutMs: PATIENCE, ...options });
+      await client.withLock("a", () => {});
+    };
+    const { env } = process;
+    context.after(() => (process.env = env));
+    process.env = {
+      TENURE_ENDPOINTS: `https://${servers.members[0].clients}`,
+      TENURE_CA: await edited("ca/client.crt"),
+      TENURE_TOKEN: "41",
+    };
+    await assert.rejects(use(), { code: "unauthenticated" });
+    await use({
+      certFile: file("operator/admin.crt"),
+      keyFile: await edited("operator/admin.key"),
+    });
+
+    process.env.TENURE_TOKEN_FILE = await edited("operator/admin.token");
+    await use();
+    await assert.rejects(
+      use({ caFile: file("ca/peer.crt"), requestTimeoutMs: 1000 }),
+      UnavailableError,
+    );
+    await chmod(process.env.TENURE_TOKEN_FILE, 0o644);
+    await assert.rejects(use(), UsageError);
+  });
+});
