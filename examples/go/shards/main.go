@@ -1,0 +1,45 @@
+// Five workers share 20 shards. Each takes up to 7, so any three workers cover all shards.
+package main
+
+import (
+	"context"
+	"fmt"
+	"log"
+	"os"
+	"time"
+
+	"tenure"
+)
+
+func main() {
+	if len(os.Args) != 2 {
+		log.Fatal("usage: shards HOLDER")
+	}
+	ctx := context.Background()
+	client, err := tenure.Connect(ctx, tenure.Config{Holder: os.Args[1]})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close()
+
+	for range 7 {
+		go serveShards(ctx, client)
+		time.Sleep(500 * time.Millisecond) // Workers that start together then get equal shares.
+	}
+	select {}
+}
+
+func serveShards(ctx context.Context, client *tenure.Client) {
+	for {
+		lease, err := client.Lock(ctx, "shards", tenure.WithSlots(20), tenure.WithTTL(5*time.Second))
+		if err != nil {
+			log.Fatal(err)
+		}
+		// lease.Slot() is the number of the shard.
+		for lease.Held() {
+			fmt.Printf("%s works on %s with token %d\n", lease.Holder(), lease.Name(), lease.Token())
+			time.Sleep(500 * time.Millisecond)
+		}
+		log.Print(lease.Err())
+	}
+}
