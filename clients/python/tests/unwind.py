@@ -8,12 +8,13 @@ still answers, and whether its event loop still hears of a thread that ends.
 import asyncio
 import json
 import os
+import signal
 import sys
 
 import tenure
 
 
-async def main(endpoint: str) -> None:
+async def hold_and_fork(endpoint: str) -> None:
     async with (
         tenure.connect(endpoint) as session,
         await session.hold("job", holder="parent") as guard,
@@ -22,8 +23,9 @@ async def main(endpoint: str) -> None:
         await asyncio.to_thread(int)
         child = os.fork()
         if child == 0:
+            signal.alarm(30)
             sys.exit()
-        os.waitpid(child, 0)
+        assert os.waitpid(child, 0)[1] == 0, "the child did not exit normally"
         lease = await session.get("job")
         is_awake = True
         try:
@@ -41,6 +43,16 @@ async def main(endpoint: str) -> None:
         print(json.dumps(found), flush=True)
         # A loop that hears of no thread would not end.
         os._exit(0)
+
+
+async def main(endpoint: str) -> None:
+    try:
+        await hold_and_fork(endpoint)
+    except SystemExit:
+        # Since 3.14, `asyncio.run` never returns in a forked child, even without this client.
+        if sys.version_info >= (3, 14):
+            os._exit(0)
+        raise
 
 
 asyncio.run(main(sys.argv[1]))
