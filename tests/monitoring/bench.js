@@ -1,6 +1,7 @@
 // Measures what monitoring costs a cluster of three. Use a release build on an idle machine.
 //
-// 1. The p99 of extends with and without three dashboard clients, in alternating runs.
+// 1. The p99 of extends, in alternating runs: unobserved, with three clients of the event stream,
+//    and with three whole dashboards, which also poll.
 // 2. The time of a scrape with many leases.
 //
 // Prints the results as JSON, and the progress to stderr.
@@ -11,6 +12,7 @@ import { setMaxListeners } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { Api } from "../../server/dashboard/api.js";
+import { watch } from "../../server/dashboard/events.js";
 import { readPage } from "../../server/dashboard/listing.js";
 import { keepFresh } from "../../server/dashboard/live.js";
 import { TENURE, numbered, startDevCluster } from "./support/cluster.js";
@@ -21,7 +23,7 @@ const { values: flags } = parseArgs({
     // Each of these leases has three holders.
     leases: { type: "string", default: "4000" },
     runs: { type: "string", default: "5" },
-    seconds: { type: "string", default: "7" },
+    seconds: { type: "string", default: "20" },
     "scrape-leases": { type: "string", default: "1000000" },
   },
 });
@@ -43,6 +45,22 @@ async function bench(members, ...args) {
   const endpoints = members.map(({ address }) => address).join();
   const { stdout } = await run(TENURE, ["bench", ...args, "--endpoints", endpoints, "--json", "-"]);
   return JSON.parse(stdout).results.tenure;
+}
+
+/**
+ * Follows the event stream without a pause. Returns the number of events.
+ * @param {Member} member
+ * @param {AbortSignal} signal
+ */
+async function streamClient(member, signal) {
+  let count = 0;
+  try {
+    for await (const events of watch(new Api(member.url), { namespace }, signal)) count += events;
+  } catch (error) {
+    if (!signal.aborted) throw error;
+  }
+  assert.ok(signal.aborted, "the event stream ended early");
+  return [count];
 }
 
 /**
@@ -84,8 +102,8 @@ async function causeEvents(member, signal) {
   }
 }
 
-/** @param {number} clients */
-async function extendP99(clients) {
+/** @param {typeof streamClient} [client] Runs once for each member. */
+async function extendP99(client) {
   const members = await startDevCluster();
   const running = new AbortController();
   setMaxListeners(50, running.signal);
@@ -99,18 +117,18 @@ async function extendP99(clients) {
     "--seconds",
     flags.seconds,
   ];
-  const [result, refreshes] = await Promise.all([
+  const [result, updates] = await Promise.all([
     bench(members, "storm", ...storm).finally(() => running.abort()),
-    Promise.all(members.slice(0, clients).map((member) => dashboardClient(member, running.signal))),
+    Promise.all(client ? members.map((member) => client(member, running.signal)) : []),
     causeEvents(members[0], running.signal),
   ]);
   await stopAll();
   assert.ok(
-    refreshes.flat().every((count) => count > 0),
+    updates.flat().every((count) => count > 0),
     "a dashboard client got no data",
   );
   console.error(
-    `${clients} dashboards: extend p99 ${result.extend_p99_ms} ms, ${result.lost} lost, refreshes [${refreshes}]`,
+    `${client?.name ?? "no client"}: extend p99 ${result.extend_p99_ms} ms, ${result.lost} lost, updates [${updates}]`,
   );
   return Number(result.extend_p99_ms);
 }
@@ -136,18 +154,27 @@ async function scrapeTimes() {
 }
 
 const alone = [];
+const streamed = [];
 const watched = [];
 for (let round = 0; round < Number(flags.runs); round++) {
-  alone.push(await extendP99(0));
-  watched.push(await extendP99(3));
+  alone.push(await extendP99());
+  streamed.push(await extendP99(streamClient));
+  watched.push(await extendP99(dashboardClient));
 }
 const scrapes = await scrapeTimes();
+const baseline = median(alone);
+/** @param {number[]} runs */
+const compared = (runs) => ({
+  median: median(runs),
+  change_percent: 100 * (median(runs) / baseline - 1),
+  runs,
+});
 const results = {
   flags,
   extend_p99_ms: {
-    without_dashboards: { median: median(alone), runs: alone },
-    with_dashboards: { median: median(watched), runs: watched },
-    change_percent: 100 * (median(watched) / median(alone) - 1),
+    without_dashboards: { median: baseline, runs: alone },
+    with_event_streams: compared(streamed),
+    with_dashboards: compared(watched),
   },
   scrape_ms: { median: median(scrapes), max: Math.max(...scrapes) },
 };
