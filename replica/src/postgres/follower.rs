@@ -30,6 +30,11 @@ const POLL_INTERVAL: Ttl = Ttl::from_millis(100);
 const POLL_INTERVAL_BUSY: Ttl = Ttl::from_millis(20);
 /// The shortest interval between polls, however many responses arrive from the leader.
 const POLL_INTERVAL_MIN: Ttl = Ttl::from_millis(2);
+/// The shortest interval after a poll that returned `LOADED_BYTES` of new entries. Under load,
+/// responses arrive all the time, and polls would cost the database as much as appends.
+const POLL_INTERVAL_LOADED: Ttl = Ttl::from_millis(15);
+/// About thirty extends.
+const LOADED_BYTES: usize = 800;
 /// The pause before a snapshot is loaded again although it did not help.
 const RELOAD_DELAY: Duration = Duration::from_secs(1);
 /// How long a reluctant server leads after no other server took over. Each transfer without a
@@ -101,7 +106,9 @@ impl<W: World> Follower<W> {
         if self.should_campaign() {
             self.campaign().await?;
         }
-        let pause = started.after(POLL_INTERVAL_MIN).since(self.context.now());
+        let new_bytes: usize = page.iter().skip(1).map(|entry| entry.body.len()).sum();
+        let shortest = if new_bytes < LOADED_BYTES { POLL_INTERVAL_MIN } else { POLL_INTERVAL_LOADED };
+        let pause = started.after(shortest).since(self.context.now());
         if pause > Ttl::ZERO {
             W::Runtime::sleep(duration(pause)).await;
         }
