@@ -3,8 +3,11 @@
 mod acquires;
 
 use std::future::{Pending as Never, pending, ready};
+use std::pin::Pin;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::task::{Context, Poll};
+use std::time::Duration;
 
 use lease::{
     Batch, Claim, Holder, Instance, Key, Name, Namespace, READS_PRESSED_MAX, RETRY_AFTER_MIN, Seq, Table,
@@ -182,6 +185,33 @@ impl Flood {
         assert!(overloaded.iter().all(|after| *after >= RETRY_AFTER_MIN), "each rejection has a retry hint");
         overloaded.len()
     }
+}
+
+#[test]
+fn extends_wake_the_driver_only_to_start_or_end_a_delay() {
+    let clock = Arc::new(ManualClock(Mutex::new(Mono(0))));
+    let shared = Arc::new(Shared::new(clock, Table::new(0), Window::default()));
+    let leadership = Leadership { term: 1, leader: Some(2), leads: false };
+    let engine = SilentEngine { leadership, ..SilentEngine::default() };
+    let me = MemberIdentity { member: 1, incarnation: 1 };
+    let mut driver = Driver::new(Arc::clone(&shared), engine, me, SnapshotTrigger::never());
+    let flood = Flood { handle: Handle { shared }, overloaded: Arc::default() };
+    let mut wakes = |count, command: &Command| {
+        flood.ask(count, || command.clone());
+        let is_poked = driver.shared.poll_poked(&Context::from_waker(std::task::Waker::noop()));
+        if is_poked {
+            step(&mut driver);
+            driver.set_wake_threshold();
+        }
+        is_poked
+    };
+    let extend = Command::Extend { token, ttl: Ttl::from_millis(10_000) };
+    assert!(wakes(20, &extend), "a large frame delays the next one");
+    assert!(wakes(1, &extend), "the driver must set its timer");
+    assert!(!wakes(1, &extend));
+    assert!(wakes(1, &Command::Claim(claim())), "claims have their own lane");
+    assert!(!wakes(125, &extend));
+    assert!(wakes(1, &extend), "128 extends end the delay");
 }
 
 /// Runs on a follower of a leader that never responds.

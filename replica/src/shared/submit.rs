@@ -39,14 +39,17 @@ impl Shared {
             };
             if inbox.proposals.len() + backlog < capacity {
                 let due = now.after(proposal.deadline);
+                if !matches!(proposal.command, Command::Extend { .. }) {
+                    inbox.wake_threshold = 0;
+                }
                 inbox.proposals.push((proposal, due));
             } else {
                 refused.push(proposal)
             }
         }
-        let is_new = !inbox.proposals.is_empty();
+        let must_wake = inbox.proposals.len() >= inbox.wake_threshold.max(1);
         drop(inbox);
-        if is_new {
+        if must_wake {
             self.poke();
         }
         refuse(refused, Unavailable::Overloaded { retry_after: self.retry_after() });

@@ -1,0 +1,105 @@
+//! Waits between the driver's steps: for a request, for a result, or for the earliest timer.
+
+use std::future::{Future, poll_fn};
+use std::pin::Pin;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use lease::Ttl;
+use openraft_rt::AsyncRuntime;
+
+use super::Driver;
+use super::role::Role;
+use crate::batch::Lane;
+use crate::clock::Mono;
+use crate::engine::Engine;
+
+impl<E: Engine> Driver<E> {
+    /// The time of the next step, unless something wakes the driver earlier.
+    pub(super) fn wake_at(&self, now: Mono, tick_at: Option<Mono>) -> Mono {
+        let anyone = !self.unchecked.is_empty()
+            || self.batcher.len() > 0
+            || !self.in_flight.is_empty()
+            || !self.awaiting_barrier.is_empty()
+            || self.forwarding.has_any()
+            || self.barrier.is_some();
+        if !self.reads.is_empty() {
+            return now;
+        }
+        let state = self.shared.state();
+        let turn_at = self.grace_ends().filter(|at| now < *at && state.queue.has_ready());
+        // Absent waiters are dropped only by the timeout scan.
+        let absent_at = state.queue.next_absent().map(|at| at.max(self.next_scan));
+        drop(state);
+        let scan_at = anyone.then_some(self.next_scan);
+        let [append_at, barrier_at] =
+            [self.append_not_before, self.barrier_not_before].map(|at| (now < at).then_some(at));
+        let idle = now.after(Ttl::from_millis(1_000));
+        let timers = [self.waiters_at(now), self.behind_at(now), self.changes_at(now)];
+        let others = [turn_at, absent_at, tick_at, self.stop_by].into_iter().chain(timers);
+        let forward_at = self.forward_at(now);
+        let all = [scan_at, append_at, barrier_at, forward_at].into_iter().chain(others);
+        all.flatten().fold(idle, Mono::min)
+    }
+
+    /// Sleeps until a request arrives, an operation in flight completes, or `wake_at` is reached.
+    pub(super) async fn sleep<R: AsyncRuntime>(&mut self, wake_at: Mono) {
+        self.set_wake_threshold();
+        let wait = wake_at.since(self.shared.clock.now());
+        let mut timer = std::pin::pin!(R::sleep(Duration::from_nanos(wait.as_nanos())));
+        poll_fn(|cx| {
+            let mut woken = self.shared.poll_poked(cx);
+            woken |= self.poll_outcomes(cx);
+            woken |= timer.as_mut().poll(cx).is_ready();
+            if woken { Poll::Ready(()) } else { Poll::Pending }
+        })
+        .await;
+    }
+
+    /// While commands wait for a batch, a new extend could only join them. It stays in the inbox
+    /// until the driver wakes for that batch, which saves two thread switches for each extend.
+    pub(super) fn set_wake_threshold(&self) {
+        self.shared.inbox().wake_threshold = match self.role {
+            Role::Leader => self.entry_delay.commands_missing(self.batcher.len()),
+            Role::Follower(_) => {
+                self.forwarding.priority_delay.commands_missing(self.batcher.len_of(Lane::Priority))
+            }
+            Role::Leaderless => 0,
+        };
+    }
+
+    /// Polls all operations in flight, and returns whether any has completed.
+    pub(crate) fn poll_outcomes(&mut self, cx: &mut Context<'_>) -> bool {
+        let batches = self.poll_in_flight(cx);
+        let forwarded = self.forwarding.poll(cx);
+        let syncs = self.waiters.poll(cx);
+        let changes = self.changes.poll(cx);
+        self.poll_barrier(cx) || batches || forwarded || syncs || changes
+    }
+
+    fn poll_in_flight(&mut self, cx: &mut Context<'_>) -> bool {
+        let before = self.completed.len();
+        let completed = &mut self.completed;
+        self.in_flight.retain_mut(|in_flight| match Pin::new(&mut in_flight.outcome).poll(cx) {
+            Poll::Pending => true,
+            Poll::Ready(outcome) => {
+                completed.push((std::mem::take(&mut in_flight.pending), outcome, in_flight.sealed_at));
+                false
+            }
+        });
+        self.completed.len() > before
+    }
+
+    fn poll_barrier(&mut self, cx: &mut Context<'_>) -> bool {
+        let Some(barrier) = self.barrier.as_mut().filter(|barrier| barrier.done.is_none()) else {
+            return false;
+        };
+        match barrier.passed.as_mut().poll(cx) {
+            Poll::Pending => false,
+            Poll::Ready(passed) => {
+                barrier.done = Some(passed);
+                true
+            }
+        }
+    }
+}
