@@ -1,17 +1,25 @@
 //! One open connection.
 
+use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use tokio::sync::Mutex;
 use tokio::task::AbortHandle;
 use tokio_postgres::error::Severity;
 use tokio_postgres::tls::MakeTlsConnect;
-use tokio_postgres::types::Type;
-use tokio_postgres::{AsyncMessage, Client, Config, Socket};
+use tokio_postgres::types::{ToSql, Type};
+use tokio_postgres::{AsyncMessage, Client, Config, Row, Socket, Statement};
 
 use crate::error::Error;
+
+/// Plans each prepared statement once, and with an index. A plan that is made while the log is
+/// short would otherwise scan the whole log later. JIT is off because the planner gives disabled
+/// scans a high cost, which would trigger compilation.
+const PLAN_ONCE: &str = "SET plan_cache_mode = force_generic_plan; SET enable_seqscan = off;
+    SET enable_bitmapscan = off; SET jit = off";
 
 /// A connection to PostgreSQL. Dropping it closes the socket, even if the server is silent.
 #[derive(Debug)]
@@ -21,6 +29,9 @@ pub struct Connection {
     task: AbortHandle,
     warnings: Arc<AtomicU64>,
     application_name: String,
+    /// The prepared statements by their SQL; `None` if the connection may lead to a pooler. The
+    /// lock is fair, so pipelined statements keep their order while one is being prepared.
+    prepared: Option<Mutex<BTreeMap<String, Statement>>>,
 }
 
 impl Connection {
@@ -42,7 +53,7 @@ impl Connection {
             }
         });
         let application_name = config.get_application_name().unwrap_or_default().to_owned();
-        Ok(Connection { client, task: task.abort_handle(), warnings, application_name })
+        Ok(Connection { client, task: task.abort_handle(), warnings, application_name, prepared: None })
     }
 
     /// Whether the backend received this connection's own startup message. A pooler starts backends
@@ -50,6 +61,29 @@ impl Connection {
     pub(crate) async fn is_direct(&self) -> Result<bool, Error> {
         let query = "SELECT 1 FROM pg_settings WHERE name = 'application_name' AND source = 'client' AND setting = $1";
         Ok(self.query_typed_opt(query, &[(&self.application_name, Type::TEXT)]).await?.is_some())
+    }
+
+    /// Lets [`Connection::query_frequent`] prepare statements. The connection must be direct.
+    pub(crate) fn allow_prepared_statements(&mut self) {
+        self.prepared = Some(Mutex::default());
+    }
+
+    /// Like `query_typed`, but prepares the statement on its first use, if that is allowed.
+    pub(crate) async fn query_frequent(
+        &self,
+        sql: &str,
+        parameters: &[(&(dyn ToSql + Sync), Type)],
+    ) -> Result<Vec<Row>, tokio_postgres::Error> {
+        let Some(prepared) = &self.prepared else { return self.query_typed(sql, parameters).await };
+        let (values, types): (Vec<_>, Vec<_>) = parameters.iter().cloned().unzip();
+        let mut prepared = prepared.lock().await;
+        if !prepared.contains_key(sql) {
+            self.batch_execute(PLAN_ONCE).await?;
+            prepared.insert(sql.to_owned(), self.prepare_typed(sql, &types).await?);
+        }
+        let statement = prepared[sql].clone();
+        drop(prepared);
+        self.query(&statement, &values).await
     }
 
     /// The number of warnings so far. A statement's warning is counted before its result arrives.

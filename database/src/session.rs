@@ -133,10 +133,11 @@ impl Session {
 
 impl Link {
     async fn open(url: Url, owner: Owner) -> Result<Link, Error> {
-        let connection = connect(&url).await?;
+        let mut connection = connect(&url).await?;
         let greeting = async {
             let is_direct = connection.is_direct().await?;
             if is_direct {
+                connection.allow_prepared_statements();
                 // Some platforms reject the setting. A lost connection also fails the next statement.
                 let _ = connection.batch_execute(DETECT_CLOSE).await;
             }

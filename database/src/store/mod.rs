@@ -94,12 +94,18 @@ impl Postgres {
         parameters: Vec<Parameter>,
         convert: fn(Response) -> Result<T, Error>,
     ) -> DatabaseFuture<T> {
+        let is_frequent = statements::FREQUENT.contains(&sql);
         let (session, sql) = (Arc::clone(session), qualify(sql, self.url.schema()));
         Box::pin(async move {
             let response = session.run(|connection| async move {
                 let warnings = connection.warnings();
                 let parameters = values::borrow(&parameters);
-                let rows = match connection.query_typed(&sql, &parameters).await {
+                let rows = if is_frequent {
+                    connection.query_frequent(&sql, &parameters).await
+                } else {
+                    connection.query_typed(&sql, &parameters).await
+                };
+                let rows = match rows {
                     // Another writer has the log index, so this statement wrote no row.
                     Err(error) if error.code() == Some(&SqlState::UNIQUE_VIOLATION) => Vec::new(),
                     rows => rows?,

@@ -51,6 +51,9 @@ pub(super) const APPEND_ON_ANY_TIMELINE: &str = append!();
 pub(super) const FOLLOW: &str =
     "SELECT index, term, leader, body FROM tenure.log WHERE index >= $1 ORDER BY index LIMIT $2";
 
+/// These are worth preparing: parsing and planning cost more than running them.
+pub(super) const FREQUENT: [&str; 3] = [APPEND, APPEND_ON_ANY_TIMELINE, FOLLOW];
+
 /// Whether the role may read the system identifier, and the timeline.
 pub(super) const MAY_LOOK: &str = "SELECT has_function_privilege('pg_control_system()', 'EXECUTE'),
     has_function_privilege('pg_walfile_name(pg_lsn)', 'EXECUTE')
