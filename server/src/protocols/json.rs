@@ -115,6 +115,10 @@ fn check_object(text: &str) -> Result<(), Problem> {
 
 /// Enforces the nesting limit without parsing.
 fn check_depth(text: &str) -> Result<(), Problem> {
+    // Counting is much faster than tracking strings, and enough for all but bulk calls.
+    if text.bytes().filter(|byte| matches!(byte, b'{' | b'[')).count() <= FRAME_DEPTH_MAX {
+        return Ok(());
+    }
     let (mut depth, mut in_string, mut escaped) = (0_usize, false, false);
     for (at, byte) in text.bytes().enumerate() {
         match byte {

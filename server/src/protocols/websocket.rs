@@ -79,6 +79,8 @@ pub(super) struct Socket {
     stall_deadline: Option<Instant>,
     /// The stream was not ready at the last send.
     full: bool,
+    /// The stream may have buffered a message, or its own answer to a ping or close frame.
+    must_flush: bool,
     /// Reading has failed. Writes may still reach the client.
     read_failed: bool,
 }
@@ -134,6 +136,7 @@ pub(super) fn serve<P: Protocol>(
                 stall_after,
                 stall_deadline: None,
                 full: false,
+                must_flush: false,
                 read_failed: false,
             });
             // Spawn a new task, so that the task that ran the upgrade can end. That task uses more
@@ -206,11 +209,13 @@ fn send(protocol: &mut impl Protocol, cx: &mut Context<'_>, now: Instant) -> Res
         };
         let Some(message) = message else { break };
         protocol.socket().stream.start_send_unpin(message).map_err(|_| Hangup)?;
+        protocol.socket().must_flush = true;
     }
     let socket = protocol.socket();
-    if socket.stream.poll_flush_unpin(cx).map_err(|_| Hangup)?.is_pending() {
+    if socket.must_flush && socket.stream.poll_flush_unpin(cx).map_err(|_| Hangup)?.is_pending() {
         return Ok(socket.block());
     }
+    socket.must_flush = false;
     socket.stall_deadline = None;
     Ok(Poll::Ready(()))
 }
@@ -242,6 +247,7 @@ fn receive(
     };
     socket.last_activity = now;
     socket.read_failed = received.is_err();
+    socket.must_flush |= !matches!(received, Ok(Message::Text(_)));
     match received {
         _ if socket.is_closing() => {}
         Ok(message) => {
