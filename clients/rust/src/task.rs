@@ -17,8 +17,8 @@ use crate::machine::{Config, Effect, End, Input, LinkId, Machine, OpId, Request,
 use crate::mailbox::{Command, Mailbox};
 use crate::transport::{Event, Transport};
 use crate::{
-    Bearer, Clock, ClusterBinding, ConnectionEvent, Endpoint, Error, Instant, OnForeign, OnLink, Options,
-    Tls, Unavailable,
+    Bearer, Clock, ClusterBinding, ConnectionEvent, Endpoint, Error, OnForeign, OnLink, Options, Tls,
+    Unavailable,
 };
 
 /// The timeout for closing the WebSockets when the session ends.
@@ -41,7 +41,7 @@ pub(crate) struct Task {
     answers: BTreeMap<OpId, oneshot::Sender<Result<Response, Error>>>,
     feeds: BTreeMap<OpId, Arc<Feed>>,
     inputs: VecDeque<Input>,
-    timer: Option<(Instant, Pin<Box<Sleep>>)>,
+    timer: Option<Pin<Box<Sleep>>>,
     shutdown: Option<Shutdown>,
 }
 
@@ -154,16 +154,11 @@ impl Task {
         // suspend. Each wake-up is checked against holder time, and the timer is set again if it
         // was early.
         let wake = tokio::time::Instant::now() + now.until(at);
-        let timer = match &mut self.timer {
-            Some((set, timer)) => {
-                if *set != at {
-                    timer.as_mut().reset(wake);
-                    *set = at;
-                }
-                timer
-            }
-            None => &mut self.timer.insert((at, Box::pin(tokio::time::sleep_until(wake)))).1,
-        };
+        let timer = self.timer.get_or_insert_with(|| Box::pin(tokio::time::sleep_until(wake)));
+        // The timer is never postponed: one early wake-up is cheaper than a reset for every call.
+        if wake < timer.deadline() {
+            timer.as_mut().reset(wake);
+        }
         if timer.as_mut().poll(cx).is_ready() {
             self.timer = None;
             cx.waker().wake_by_ref();
@@ -356,7 +351,10 @@ impl Future for Task {
         while task.shutdown.is_none() {
             task.read_commands();
             task.read_transports(cx);
-            task.read_timer(cx);
+            // Every input also runs the timers that are due.
+            if task.inputs.is_empty() {
+                task.read_timer(cx);
+            }
             if task.inputs.is_empty() {
                 return Poll::Pending;
             }

@@ -6,11 +6,14 @@
 use std::collections::VecDeque;
 use std::future::Future;
 use std::pin::Pin;
-use std::task::{Context, Poll, ready};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::task::{Context, Poll, Wake, Waker, ready};
 use std::time::Duration;
 
 use api::rules::REPLY_BYTES_MAX;
 use api::wire;
+use futures_util::task::AtomicWaker;
 use futures_util::{Sink, Stream as _};
 use tokio::net::TcpStream;
 use tokio_tungstenite::WebSocketStream;
@@ -56,6 +59,40 @@ pub(crate) struct Transport {
     /// Whether the handshake failed with HTTP 401.
     pub(crate) unauthenticated: bool,
     state: State,
+    reader: Arc<ReadWaker>,
+}
+
+/// Tells wake-ups by the socket from those by callers. A read that finds nothing is not cheap: the
+/// library clears its whole buffer first.
+#[derive(Default)]
+struct ReadWaker {
+    /// The last read found nothing, and the socket has not called this waker since.
+    is_waiting: AtomicBool,
+    task: AtomicWaker,
+}
+
+impl ReadWaker {
+    fn poll_next(
+        self: &Arc<Self>,
+        socket: &mut Socket,
+        cx: &Context<'_>,
+    ) -> Poll<Option<Result<Message, Error>>> {
+        self.task.register(cx.waker());
+        if self.is_waiting.swap(true, Ordering::AcqRel) {
+            return Poll::Pending;
+        }
+        let waker = Waker::from(Arc::clone(self));
+        let message = ready!(Pin::new(socket).poll_next(&mut Context::from_waker(&waker)));
+        self.is_waiting.store(false, Ordering::Release);
+        Poll::Ready(message)
+    }
+}
+
+impl Wake for ReadWaker {
+    fn wake(self: Arc<Self>) {
+        self.is_waiting.store(false, Ordering::Release);
+        self.task.wake();
+    }
 }
 
 enum State {
@@ -82,7 +119,7 @@ impl Transport {
         within: Duration,
     ) -> Transport {
         let state = State::Handshake(Box::pin(connect(endpoint.clone(), credentials, within)));
-        Transport { id, endpoint, unauthenticated: false, state }
+        Transport { id, endpoint, unauthenticated: false, state, reader: Arc::default() }
     }
 
     /// Queues a text frame.
@@ -118,7 +155,7 @@ impl Transport {
                 if let Poll::Ready(Err(error)) = write(socket, outbox, flushing, cx) {
                     return self.lost(cause(&error, None));
                 }
-                match ready!(Pin::new(&mut **socket).poll_next(cx)) {
+                match ready!(self.reader.poll_next(socket, cx)) {
                     Some(Ok(message)) => {
                         // The library has queued a pong, which needs a flush.
                         *flushing |= message.is_ping();

@@ -96,7 +96,7 @@ pub struct Machine {
     own_op_last: u64,
     /// The latest sequence number of a claim or acquire.
     seq_last: u64,
-    /// The effects of the current step. Empty between steps.
+    /// The caller's list of effects during a step. Empty between steps.
     out: Vec<Effect>,
 }
 
@@ -127,6 +127,7 @@ impl Machine {
 
     /// Handles one input, and appends the resulting effects in order. `now` must never decrease.
     pub fn step(&mut self, now: Instant, input: Input, effects: &mut Vec<Effect>) {
+        std::mem::swap(&mut self.out, effects);
         let told = self.timers.first();
         self.connections.forget_closed();
         match input {
@@ -146,7 +147,7 @@ impl Machine {
             Input::Close => self.close(),
         }
         self.run_due(now);
-        effects.append(&mut self.out);
+        std::mem::swap(&mut self.out, effects);
         match self.timers.first() {
             Some(at) if Some(at) != told => effects.push(Effect::Wake(at)),
             _ => {}

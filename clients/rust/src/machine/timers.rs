@@ -26,11 +26,17 @@ pub(super) struct Timers {
 impl Timers {
     /// Sets or resets a timer. `None` cancels it.
     pub(super) fn set(&mut self, timer: Timer, at: Option<Instant>) {
-        if let Some(old) = self.times.remove(&timer) {
+        let old = match at {
+            Some(at) => self.times.insert(timer.clone(), at),
+            None => self.times.remove(&timer),
+        };
+        if old == at {
+            return;
+        }
+        if let Some(old) = old {
             self.by_time.remove(&(old, timer.clone()));
         }
         if let Some(at) = at {
-            self.times.insert(timer.clone(), at);
             self.by_time.insert((at, timer));
         }
     }
