@@ -11,7 +11,8 @@ use tokio::time::timeout;
 
 use crate::proxy::Proxy;
 use crate::support::{
-    WAIT_MAX, admin, commit, entry, id, open, query, retry, server_with, wait_for_backends, write_snapshot,
+    WAIT_MAX, admin, commit, entry, id, open, query, retry, server_with, wait_for, wait_for_backends,
+    write_snapshot,
 };
 
 async fn check_appends(store: &Postgres) {
@@ -83,6 +84,22 @@ async fn statements_work_directly_and_through_pgbouncer() {
         assert_eq!(store.about().await.unwrap().cluster, store.cluster());
         assert_eq!(store.unblock().await, Ok(0));
     }
+}
+
+/// For a log of one entry, a scan is the cheapest plan. A prepared statement would keep it.
+#[tokio::test]
+async fn statements_prepared_on_a_short_log_use_the_index() {
+    let server = server_with("fsync = off\nautovacuum = off", "");
+    let store = open(server.url()).await;
+    server.psql("ANALYZE tenure.log").unwrap();
+    for index in 1..=50 {
+        commit(&store, index).await;
+        store.follow(index).await.unwrap();
+    }
+    // A backend reports its statistics when it exits.
+    drop(store);
+    let sql = "SELECT idx_scan >= 100 FROM pg_stat_user_tables WHERE relname = 'log'";
+    wait_for(&admin(&server).await, sql, "t").await;
 }
 
 #[tokio::test]

@@ -205,7 +205,7 @@ fn extends_wake_the_driver_only_to_start_or_end_a_delay() {
         }
         is_poked
     };
-    let extend = Command::Extend { token, ttl: Ttl::from_millis(10_000) };
+    let extend = Command::Extend { token: Token::from_u64(7), ttl: Ttl::from_millis(10_000) };
     assert!(wakes(20, &extend), "a large frame delays the next one");
     assert!(wakes(1, &extend), "the driver must set its timer");
     assert!(!wakes(1, &extend));
