@@ -8,7 +8,8 @@
 //! ```
 //!
 //! The program must stop its work when [`Guard::lost`] resolves. That happens at `safe_until` at
-//! the latest, even if the cluster is unreachable.
+//! the latest, even if the cluster is unreachable. If the machine is suspended at that time, it
+//! happens within a second of the resume.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,6 +19,10 @@ use api::wire;
 use crate::mailbox::Command;
 use crate::session::{SessionState, WAIT_SLACK};
 use crate::{Acquire, Claim, Error, Grant, Instant, Loss, LossReason, PoolSizeWarning, Session};
+
+/// The runtime's timers stop during a suspend. After the resume, [`Guard::lost`] notices an expiry
+/// within this time.
+const CLOCK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A grant that the session extends automatically. A guard keeps its session open.
 ///
@@ -206,7 +211,7 @@ async fn lost(session: Arc<SessionState>, grant: Grant) -> Loss {
         tokio::select! {
             biased;
             () = changed => {}
-            () = tokio::time::sleep(now.until(until)) => {}
+            () = tokio::time::sleep(now.until(until).min(CLOCK_CHECK_INTERVAL)) => {}
         }
     }
 }

@@ -195,7 +195,9 @@ impl Machine {
         };
         let Some(name) = name else { return };
         // The cooldown may be the reason for the refusal, so the cleanup must not repeat it.
+        // `unauthenticated` concerns only the caller, and may come from one member's wrong clock.
         if let (Part::Release(_), Some(lease)) = (part, self.leases.get_mut(name))
+            && problem.code != Code::Unauthenticated
             && lease.last_ended_token == *token
         {
             lease.release_cooldown_ms = None;

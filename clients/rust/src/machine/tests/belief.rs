@@ -6,6 +6,10 @@ use super::rig::*;
 use crate::Instant;
 use crate::machine::{Effect, End, Input, LinkId, Response};
 
+fn keep(token: u64) -> Input {
+    Input::Keep { namespace: "default".to_owned(), name: "a".to_owned(), token, instance: None }
+}
+
 #[test]
 fn belief_counts_from_the_attempts_send_time() {
     let mut rig = Rig::connected(1);
@@ -110,12 +114,7 @@ fn ending_grant_is_held_until_safe_until() {
 fn auto_extend_runs_every_third_of_the_ttl() {
     let mut rig = Rig::connected(1);
     rig.won(5);
-    rig.input(Input::Keep {
-        namespace: "default".to_owned(),
-        name: "a".to_owned(),
-        token: 5,
-        instance: None,
-    });
+    rig.input(keep(5));
     for round in 1..=20 {
         assert!(rig.at(round * 4_000 - 1).sent().is_empty(), "too early");
         let (link, frame, call) = rig.at(round * 4_000).sent_one();
@@ -137,12 +136,7 @@ fn slow_claim_is_extended_immediately() {
     }
     rig.at(2_100).answer(link, frame, granted(5, 3_000));
     rig.sent();
-    rig.input(Input::Keep {
-        namespace: "default".to_owned(),
-        name: "a".to_owned(),
-        token: 5,
-        instance: None,
-    });
+    rig.input(keep(5));
     assert!(matches!(rig.sent_one().2, Call::Extend(_)));
 }
 
@@ -150,12 +144,7 @@ fn slow_claim_is_extended_immediately() {
 fn auto_extend_stops_at_safe_until() {
     let mut rig = Rig::connected(1);
     rig.won(5);
-    rig.input(Input::Keep {
-        namespace: "default".to_owned(),
-        name: "a".to_owned(),
-        token: 5,
-        instance: None,
-    });
+    rig.input(keep(5));
     rig.at(4_000).sent_one();
     assert!(rig.at(11_761).is_held());
     rig.at(11_762);
@@ -175,12 +164,7 @@ fn auto_extend_confirms_immediately() {
     grant.confirmed = false;
     rig.at(10).answer(link, frame, wire::Reply::Granted(grant));
     assert!(!rig.is_held());
-    rig.input(Input::Keep {
-        namespace: "default".to_owned(),
-        name: "a".to_owned(),
-        token: 5,
-        instance: None,
-    });
+    rig.input(keep(5));
     let (link, frame, _) = rig.sent_one();
     rig.at(20).answer(link, frame, granted(5, 12_000));
     assert!(rig.is_held());
@@ -230,12 +214,7 @@ fn later_grant_ends_the_previous_belief() {
 fn unauthenticated_extend_does_not_end_the_grant() {
     let mut rig = Rig::connected(1);
     rig.won(5);
-    rig.input(Input::Keep {
-        namespace: "default".to_owned(),
-        name: "a".to_owned(),
-        token: 5,
-        instance: None,
-    });
+    rig.input(keep(5));
     let (link, frame, _) = rig.at(4_000).sent_one();
     rig.answer(link, frame, no(Code::Unauthenticated));
     assert!(rig.at(5_499).is_held() && rig.sent().is_empty(), "the retry follows an eighth of the ttl later");
@@ -250,12 +229,7 @@ fn unauthenticated_extend_does_not_end_the_grant() {
 fn ending() -> (Rig, (u64, u64)) {
     let mut rig = Rig::connected(1);
     rig.won(5);
-    rig.input(Input::Keep {
-        namespace: "default".to_owned(),
-        name: "a".to_owned(),
-        token: 5,
-        instance: None,
-    });
+    rig.input(keep(5));
     let (link, frame, _) = rig.at(4_000).sent_one();
     rig.answer(link, frame, no(Code::Ending));
     let (link, frame, call) = rig.sent_one();
@@ -291,12 +265,7 @@ fn revocation_is_reported_without_a_reason() {
 fn refused_extend_becomes_the_reason_at_expiry() {
     let mut rig = Rig::connected(1);
     rig.won(5);
-    rig.input(Input::Keep {
-        namespace: "default".to_owned(),
-        name: "a".to_owned(),
-        token: 5,
-        instance: None,
-    });
+    rig.input(keep(5));
     let (link, frame, _) = rig.at(4_000).sent_one();
     rig.answer(link, frame, no(Code::BadTtl));
     assert!(rig.at(11_761).is_held() && rig.sent().is_empty());
@@ -308,12 +277,7 @@ fn refused_extend_becomes_the_reason_at_expiry() {
 fn lost_grant_reports_its_history() {
     let mut rig = Rig::connected(1);
     rig.won(5);
-    rig.input(Input::Keep {
-        namespace: "default".to_owned(),
-        name: "a".to_owned(),
-        token: 5,
-        instance: None,
-    });
+    rig.input(keep(5));
     let (link, frame, _) = rig.at(4_000).sent_one();
     rig.answer(link, frame, lost_since(5, "revoked", 100));
     let Some(End::Lost(problem)) = rig.over(5) else { panic!("{:?}", rig.over(5)) };

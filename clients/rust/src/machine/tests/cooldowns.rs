@@ -21,7 +21,7 @@ fn cooldown_of_cleanup(reply: Reply) -> Option<u64> {
 
 #[test]
 fn cleanup_repeats_the_cooldown() {
-    for code in [Code::Unknown, Code::NoLeader] {
+    for code in [Code::Unknown, Code::NoLeader, Code::Unauthenticated] {
         assert_eq!(cooldown_of_cleanup(no_after(code, 1_000)), Some(60_000), "{code}");
     }
 }
