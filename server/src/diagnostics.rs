@@ -34,20 +34,26 @@ const CONNECT_WITHIN: Duration = Duration::from_secs(1);
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct Diagnostics {
     /// The member's id.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub member: Option<String>,
     /// Whether the log is in PostgreSQL. The member then has no data folder.
     pub uses_database: bool,
     /// The hard limit on the process's open files.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub open_files_max: Option<u64>,
     /// The number of open files that `limits.connections` requires.
     pub open_files_needed: u64,
     /// The kernel's limit on a listen backlog.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub somaxconn: Option<u64>,
     /// An upper bound on the 99th percentile of disk syncs, or of commits with PostgreSQL.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub sync_ms: Option<u64>,
     /// The disk of the data folder.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub disk: Option<DiskUsage>,
     /// How much the rates of the two monotonic clocks differ, in parts per million.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub clock_slew_ppm: Option<u64>,
     /// The certificates and CAs of both ports.
     pub certificates: Vec<CertificateState>,
@@ -65,8 +71,10 @@ pub struct CertificateState {
     /// `leaf` or `ca`.
     pub kind: String,
     /// The time until it expires; negative afterwards.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub expires_in_ms: Option<i64>,
     /// Why its files cannot be loaded.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
 }
 
@@ -82,6 +90,7 @@ pub struct PeerState {
     /// Whether it reaches this member.
     pub inbound: Reachability,
     /// How far its wall clock is ahead of this member's, accurate to two seconds.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub clock_offset_ms: Option<i64>,
 }
 
