@@ -1,0 +1,113 @@
+"""Keeps generated requests harmless and short, and lists the rules that no schema can state."""
+
+import os
+import re
+import unicodedata
+from typing import Any
+
+import schemathesis
+from schemathesis import Case, HookContext, Response
+from schemathesis.core.failures import Failure
+from schemathesis.openapi.checks import RejectedPositiveData
+
+PEER_ADDRESS = os.environ["PEER_ADDRESS"]
+OWN_TOKEN_ID = os.environ["OWN_TOKEN_ID"]
+WAIT_MS_MAX = 86_400_000
+DEADLINE_MS_MAX = 60_000
+SHORT_WAIT_MS = 20
+U64_MAX = 2**64 - 1
+
+
+def with_own_address(value: Any, in_address: bool = False) -> Any:
+    """Replaces every text that the server could take for a member's address, and dial."""
+    if isinstance(value, dict):
+        return {
+            key: item
+            if key == "id"
+            else with_own_address(item, in_address or key in ("add", "set_address"))
+            for key, item in value.items()
+        }
+    if isinstance(value, list):
+        return [with_own_address(item, in_address) for item in value]
+    return PEER_ADDRESS if in_address and isinstance(value, str) else value
+
+
+def replace_valid(fields: Any, name: str, valid: range, replacement: int | str) -> None:
+    """Replaces a number that is valid or absent. An invalid one stays, to be rejected."""
+    if not isinstance(fields, dict):
+        return
+    value = fields.get(name)
+    if value is None or (re.fullmatch("[0-9]+", str(value)) and int(value) in valid):
+        fields[name] = str(replacement) if isinstance(value, str) else replacement
+
+
+@schemathesis.hook
+def before_call(context: HookContext, case: Case[Any], kwargs: dict[str, Any]) -> None:
+    if isinstance(case.body, dict) and case.body.get("deadline_ms"):
+        # With a short deadline, the call would time out before the table checks it.
+        replace_valid(case.body, "deadline_ms", range(1, DEADLINE_MS_MAX), DEADLINE_MS_MAX)
+    waits = range(SHORT_WAIT_MS, WAIT_MS_MAX + 1)
+    match case.path:
+        case "/v1/members":
+            case.body = with_own_address(case.body)
+        case "/v1/tokens" if OWN_TOKEN_ID in str(case.body):
+            # Schemathesis reuses ids from responses, and could revoke its own token.
+            case.body = {}
+        case "/v1/acquire":
+            replace_valid(case.body, "timeout_ms", waits, SHORT_WAIT_MS)
+        case "/v1/wait":
+            replace_valid(case.query, "timeout_ms", waits, SHORT_WAIT_MS)
+        case "/v1/watch":
+            # A stream never ends. A future revision is refused, after all other validation.
+            replace_valid(case.query, "after", range(U64_MAX), str(U64_MAX))
+
+
+def breaks_unstated_rule(case: Case[Any], error: dict[str, Any]) -> bool:
+    """Whether the request breaks a rule that depends on state, or that JSON Schema cannot state."""
+    body: dict[str, Any] = case.body if isinstance(case.body, dict) else {}
+    change = body.get("change") or {}
+    fields = {**case.query, **case.path_parameters, **body, **change, **change.get("create", {})}
+    value = fields.get(error.get("field", "").split(".")[-1])
+    match case.path, error["code"], error.get("field"):
+        case _, "index_ahead", _:
+            return True
+        case _, "bad_request", _ if isinstance(value, float):
+            # JSON Schema takes 5.0 for an integer.
+            return True
+        case _, "bad_ttl", _:
+            # Only the table knows a namespace's range, and its refusals have a revision.
+            return "revision" in error
+        case "/v1/acquire", "bad_name", "name" if body.get("slots"):
+            return exceeds_bytes("name", f"{value}/{body['slots'] - 1}")
+        case _, "bad_name" | "too_large", str(field):
+            return exceeds_bytes(field, value)
+        case "/v1/leases", "bad_request", "after":
+            # A cursor must come from a page.
+            return True
+        case "/v1/watch", "bad_request", "prefix":
+            return "name" in fields
+        case "/v1/namespaces", "bad_request", None:
+            # The shortest ttl must not exceed the longest, and either may be the stored one.
+            return bool(change.get("ttl_ms_min") or change.get("ttl_ms_max"))
+    return False
+
+
+def exceeds_bytes(field: str, value: Any) -> bool:
+    """Whether a text, or one in a list, is longer than its field's `x-max-bytes`."""
+    limit = {"namespace": 64, "value": 1024}.get(field, 256)
+    texts = value if isinstance(value, list) else [str(value)]
+    forms = texts + [unicodedata.normalize("NFC", text) for text in texts]
+    return any(len(text.encode()) > limit for text in forms)
+
+
+@schemathesis.hook
+def filter_failure(
+    context: HookContext, failure: Failure, case: Case[Any], response: Response
+) -> bool:
+    """Returns whether a failure counts."""
+    if not isinstance(failure, RejectedPositiveData):
+        return True
+    if case.path in ("/v1/session", "/leases/revoke"):
+        # A session needs a WebSocket. Juju reports a lease that is not held as 400.
+        return response.status_code != 400
+    return not breaks_unstated_rule(case, response.json()["error"])
