@@ -170,12 +170,28 @@ impl Failure {
     /// Converts a client error, and appends `remedy` to the message if the outcome is unknown.
     pub(crate) fn of_call(failure: tenure_client::Error, remedy: &str) -> Failure {
         match failure {
-            tenure_client::Error::Refused(problem) => problem.into(),
+            tenure_client::Error::Refused(problem) => explain_old_server(problem).into(),
             tenure_client::Error::Unavailable(Unavailable::Answered(problem)) => problem.into(),
             tenure_client::Error::Unavailable(cause) => Failure::unavailable(cause.to_string()),
             tenure_client::Error::Unknown(outcome) => Failure::unknown(unknown(&outcome) + remedy),
         }
     }
+}
+
+/// Turns an old server's rejection of a new field into the refusal `version`, which names the flag.
+fn explain_old_server(problem: api::Problem) -> api::Problem {
+    let feature = match problem.field.as_deref().filter(|_| problem.code == api::Code::BadRequest) {
+        Some("call.acquire.slots") => "--slots",
+        Some("call.claim.names") => "a claim of several leases",
+        Some("call.release.cooldown_ms") => "--cooldown",
+        Some("call.extend.value") => "--value in an extend",
+        _ => return problem,
+    };
+    let message = format!(
+        "the server is too old for {feature}. Nothing was done; install this release on every member, \
+         then run `tenure members upgrade`"
+    );
+    api::Problem::new(api::Code::Version, message)
 }
 
 /// Describes a call with an unknown outcome.

@@ -111,6 +111,9 @@ fn checked(value: &str, result: Result<(), InvalidName>, remedy: &str) -> Result
         Err(error @ InvalidName::Forbidden { .. }) => {
             Err(bad("bad_name", format!("{error}; remove control and invisible characters")))
         }
+        Err(error @ InvalidName::Dots { .. }) => {
+            Err(bad("bad_name", format!("{error}; remove that segment")))
+        }
         Err(error) => Err(bad("bad_name", format!("{error}; {remedy}"))),
     }
 }

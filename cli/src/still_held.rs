@@ -54,7 +54,7 @@ pub(crate) fn explain_pool_timeout(failure: Failure, namespace: &str, pool: &str
         return failure;
     }
     failure.with_message(format!(
-        "pool {} in namespace {} had no free slot among {slots} within --timeout. Retry, or allow more time",
+        "pool {} (size {slots}) in namespace {} had no free slot within --timeout. Retry, or allow more time",
         quoted(pool),
         quoted(namespace)
     ))

@@ -75,7 +75,7 @@ pub(crate) fn lease_to_read(name: &str, slots: Option<u32>) -> String {
 pub(crate) fn describe_queue(lease: &Lease, slots: Option<u32>) -> String {
     let (name, holder) = (quoted(&lease.name), describe_holder(lease));
     match slots {
-        Some(slots) => format!("waiting in the queue for a free slot among {slots}: {name} is {holder}"),
+        Some(slots) => format!("waiting in the queue for a slot in a pool of {slots}: {name} is {holder}"),
         None => format!("waiting in the queue for {name}: {holder}"),
     }
 }

@@ -81,6 +81,11 @@ fn pid_namespace_ends_with_all_its_guards() {
     let ended = RunProcess::start(&node, &["--pid-namespace"], &["sh", "-c", script]).end();
     assert_eq!((ended.code, ended.stdout.as_str()), (Some(7), "2 /proc/1\n"), "{}", ended.stderr);
 
+    // The innermost run cannot see the outermost guardian, but must still find its grant.
+    let tenure = env!("CARGO_BIN_EXE_tenure");
+    let middle = ["run", "a", "--", tenure, "run", "--pid-namespace", "b", "--"];
+    node.done(&[&middle[..], &[tenure, "run", "--reuse", "--timeout=0", "a", "b", "--", "true"]].concat());
+
     let run = start(&node, &journal, &["--pid-namespace"]);
     let unshare = run.guardian();
     let guardian = only_child(unshare, &[]);
