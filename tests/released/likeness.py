@@ -15,6 +15,7 @@ VARYING = {
     "controller-tag",
     "extend_after_ms",
     "heard_ago_ms",
+    "held_for_ms",
     "hold_ms",
     "message",
     "port",

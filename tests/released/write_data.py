@@ -56,7 +56,7 @@ def cluster_flags(folder: pathlib.Path, member: int) -> list[str]:
     return ["--config", str(path)]
 
 
-def fill(member: Member) -> None:
+def fill(member: Member, version: int) -> None:
     """Leases in each state that a record can have."""
 
     def call(path: str, **body: Any) -> Any:
@@ -90,6 +90,15 @@ def fill(member: Member) -> None:
     call("transfer", name="transferred", token=token, instance="13", to="b", force=True)
     heir = member.http("GET", "/v1/leases/default/transferred")[1]["held"]["token"]
     call("extend", name="transferred", token=heir)
+    if version >= 3:
+        call("release", name="done", token=claim("done", "a"), cooldown_ms=DAY)
+        again = claim("done-and-revoked", "a")
+        call("release", name="done-and-revoked", token=again, cooldown_ms=DAY)
+        call("revoke", name="done-and-revoked", token=again, why="run it again", now=True)
+        call("extend", name="new-value", token=claim("new-value", "a", value="1"), value="2")
+        call("claim", names=["acct/1", "acct/2"], holder="a", ttl_ms=DAY)
+        slot = call("acquire", name="gpu", slots=2, holder="a", ttl_ms=DAY, instance="15", seq="1")
+        call("extend", name=slot["name"], token=slot["token"], instance="15")
 
 
 def snapshot_taken(data: pathlib.Path) -> bool:
@@ -147,7 +156,7 @@ def lone(out: pathlib.Path, name: str, snapshot: str) -> dict[str, Any]:
         if int(out.name) >= 2:
             role = member.tenure("token", "create", "nightly", "--role", "backup")
             assert role.returncode == 0, role.stderr
-        fill(member)
+        fill(member, int(out.name))
         if name == "snapshot":
             fill_until_snapshot(member, folder / "data")
             member.http(
@@ -167,7 +176,7 @@ def cluster(out: pathlib.Path) -> dict[str, Any]:
     with contextlib.ExitStack() as stack:
         folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
         members = start_cluster(stack, folder, *(["--first-start"] if int(out.name) >= 2 else []))
-        fill(members[0])
+        fill(members[0], int(out.name))
         answers = reads(members[0])
         for member in members:
             member.process.kill()
