@@ -1,0 +1,14 @@
+# The settings of your cluster. docs/kubernetes.md has the procedures.
+apiVersion: kustomize.config.k8s.io/v1beta1
+kind: Kustomization
+namespace: tenure
+resources:
+  - ../base
+images:
+  - name: tenure
+    newName: registry.example/tenure
+    newTag: 0.1.0
+replicas:
+  - name: tenure
+    count: 3
+# components: [../cert-manager]
