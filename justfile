@@ -13,6 +13,10 @@ fix:
 dist:
     ./dist
 
+# Builds the packages, the image and the checksums in target/dist/VERSION. See docs/releasing.md.
+release version:
+    deploy/release {{quote(version)}}
+
 # Checks licences, sources and advisories. Not part of `verify`, because CI cannot fetch the advisory database.
 deny:
     cargo deny check
