@@ -1,0 +1,51 @@
+"""The container image, and `tenure` as its process 1."""
+
+import os
+import signal
+from pathlib import Path
+
+from container import Container, Image
+from support import Case, child_named, children, output, run, until
+
+CONNECT = (
+    "--endpoints=https://localhost:7400",
+    "--ca=tenure/ca/client.crt",
+    "--token-file=tenure/operator/admin.token",
+    "--patience=60s",
+)
+
+
+class ContainerImage(Case):
+    def setUp(self) -> None:
+        super().setUp()
+        self.image = Image(self.folder)
+        # An engine gives a new volume the owner that its mount point has in the image.
+        run("cp", "--archive", self.image.root / "var/lib/tenure", self.folder / "volume")
+
+    def start(self, *args: str) -> Container:
+        mounts = {"/var/lib/tenure": self.folder / "volume", "/etc/hosts": Path("/etc/hosts")}
+        container = Container(self.image, list(args), mounts)
+        self.addCleanup(container.kill)
+        return container
+
+    def test_lease_survives_a_new_container(self) -> None:
+        self.start("init").wait()
+        member = self.start()
+        token = output(member.exec("tenure", "claim", "a", "--ttl=1h", *CONNECT)).split()[0]
+        self.assertRegex(
+            run("cat", f"/proc/{member.pid}/status"), r"(?s)Uid:\t65532.*NSpid:\t\d+\t1\n"
+        )
+        os.kill(member.pid, signal.SIGHUP)
+        until("it reloads", lambda: "configuration reloaded" in member.log.read_text())
+        member.stop()
+        output(self.start().exec("tenure", "check", "a", token, *CONNECT))
+
+    def test_process_one_reaps_orphans_and_passes_on_signals(self) -> None:
+        self.start("claim").wait(2)
+        # This command has no signal handler, like a member that is still reading its log.
+        watch = self.start("status", "--watch")
+        child_named(watch.pid, "tenure")
+        run("nsenter", f"--target={watch.pid}", "--pid", "sh", "-c", "sleep 600 >&- 2>&- &")
+        os.kill(child_named(watch.pid, "sleep"), signal.SIGKILL)
+        until("the orphan is reaped", lambda: len(children(watch.pid)) == 1)
+        watch.stop(128 + signal.SIGTERM)

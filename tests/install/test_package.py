@@ -1,0 +1,172 @@
+"""The Debian package and its unit, in a root that debootstrap has made."""
+
+import json
+import shutil
+from pathlib import Path
+
+from machine import Machine
+from support import ROOT, TENURE, Case, released, run, until
+
+OPERATOR = ". /etc/tenure/operator.env; "
+
+
+class Package(Case):
+    def setUp(self) -> None:
+        super().setUp()
+        self.machine = Machine(self.folder)
+        self.addCleanup(self.machine.kill)
+        self.install(released("*.deb"))
+
+    def install(self, package: Path) -> None:
+        shutil.copy(package, self.machine.root / "root/tenure.deb")
+        self.machine("dpkg --install /root/tenure.deb")
+
+    def unit(self, name: str) -> str:
+        return self.machine(f"systemctl show --value --property {name} tenure")
+
+    def first_lease(self) -> str:
+        """Runs the three commands. Returns a command that succeeds while their grant is held."""
+        self.machine("tenure init --system")
+        self.machine("systemctl enable --now tenure || ! journalctl --unit tenure || exit 1")
+        grant = self.machine(
+            "tenure claim db/primary --holder me --ttl 1h --endpoints https://localhost:7400"
+            " --ca /etc/tenure/ca/client.crt --token-file /etc/tenure/operator/admin.token"
+        )
+        return f"{OPERATOR}tenure check db/primary {grant.split()[0]} --patience 60s"
+
+    def test_lease_survives_reboot_upgrade_and_removal(self) -> None:
+        sh = self.machine
+        self.assertEqual((self.unit("ActiveState"), sh("dpkg --verify tenure")), ("inactive", ""))
+        sh("cd /usr/share; ls man/man1/tenure-doctor.1.gz bash-completion/*/tenure zsh/*/_tenure")
+        self.assertNotIn(".symtab", run("readelf", "--sections", sh.root / "usr/bin/tenure"))
+        is_held = self.first_lease()
+        sh.reboot()
+        sh(is_held)
+
+        before = self.unit("InvocationID")
+        self.install(
+            Path(run("env", f"OUT={self.folder}", ROOT / "deploy/debian/build", TENURE, "2"))
+        )
+        self.assertNotEqual(self.unit("InvocationID"), before)
+        sh(is_held)
+
+        sh("dpkg --remove tenure; test ! -e /usr/bin/tenure")
+        self.assertEqual(self.unit("ActiveState"), "inactive")
+        self.install(released("*.deb"))
+        sh(f"systemctl start tenure; {is_held}")
+
+        sh("dpkg --purge tenure")
+        self.assertEqual(sh("find /etc /usr /var -name '*tenure*'"), "")
+
+    def test_service_is_confined(self) -> None:
+        sh = self.machine
+        is_held = self.first_lease()
+        print(
+            sh("systemd-analyze security --offline=yes --threshold=25 tenure.service").splitlines()[
+                -1
+            ]
+        )
+        self.assertEqual(sh("systemd-analyze verify --man=no tenure.service 2>&1"), "")
+        process = f"/proc/{self.unit('MainPID')}"
+        self.assertRegex(sh(f"cat {process}/status"), r"(?s)CapBnd:\t0+\n.*Seccomp:\t2")
+        self.assertEqual(sh(f"stat -c %U {process}"), "tenure")
+        sh(f"touch {process}/root/etc/x", code=1)
+        findings = json.loads(sh.attempt(f"{OPERATOR}tenure doctor --json").stdout)["findings"]
+        self.assertEqual([it for it in findings if it["severity"] == "unknown"], [])
+
+        # A CA change replaces files that the service must still be able to read.
+        sh("tenure ca add /etc/tenure; tenure ca switch /etc/tenure")
+        sh(f"systemctl restart tenure; {is_held}")
+        find = "runuser -u tenure -- find /etc/tenure"
+        self.assertEqual(sh(f"{find} -writable"), "")
+        self.assertCountEqual(
+            sh(f"{find} -type f -readable ! -name '*.crt' -printf '%P '").split(),
+            ["tenure.toml", "node/server.key", "node/peer.key"],
+        )
+
+    def test_logs_go_to_the_journal_and_are_rotated(self) -> None:
+        sh = self.machine
+        self.first_lease()
+        sh.until("grep db/primary /var/log/tenure/audit.jsonl")
+        sh("logrotate --force /etc/logrotate.d/tenure")
+        sh.until("journalctl --unit tenure | grep 'configuration reloaded'")
+        sh.until(f"{OPERATOR}tenure claim later-$$; grep later /var/log/tenure/audit.jsonl")
+        sh("grep db/primary /var/log/tenure/audit.jsonl.1")
+
+    def test_watchdog_restarts_a_hung_replica(self) -> None:
+        sh = self.machine
+        sh("cd /etc/systemd/system; mkdir tenure.service.d")
+        settings = "[Service]\nWatchdogSec=5s\nTimeoutAbortSec=1s\nLimitCORE=0\n"
+        (sh.root / "etc/systemd/system/tenure.service.d/short.conf").write_text(settings)
+        is_held = self.first_lease()
+        longer = int(self.unit("ActiveEnterTimestampMonotonic")) + 6_000_000
+        until(
+            "it outlives the timeout", lambda: int(self.unit("WatchdogTimestampMonotonic")) > longer
+        )
+        self.assertEqual(self.unit("NRestarts"), "0")
+        # Freezes only the replica's thread. The threads for clients continue.
+        sh(
+            f"thread=$(grep -lx replica /proc/{self.unit('MainPID')}/task/*/comm | cut -d/ -f5); "
+            "cd /sys/fs/cgroup/system.slice/tenure.service; mkdir hung; cd hung; "
+            "echo threaded >cgroup.type; echo $thread >cgroup.threads; echo 1 >cgroup.freeze"
+        )
+        sh.until("journalctl --unit tenure | grep 'Watchdog timeout'")
+        until("it restarts", lambda: self.unit("NRestarts") != "0")
+        sh(is_held)
+
+    def test_removed_member_is_not_restarted(self) -> None:
+        sh = self.machine
+        sh("tenure init /srv/1 --listen 127.0.0.1:7500 --voters 1=127.0.0.1:7501")
+        sh("tenure serve --config /srv/1/tenure.toml >/srv/log 2>&1 &")
+        sh(
+            "tenure init /srv/2 --from /srv/1 --node 2 --join; tenure init --system --install /srv/2"
+        )
+        members = ". /srv/1/operator.env; tenure members"
+        token = sh(f"{members} invite 2 --patience 60s")
+        sh(
+            "runuser -u tenure -- tenure join --config /etc/tenure/tenure.toml"
+            f" --address 127.0.0.1:7401 --token {token}; systemctl start tenure"
+        )
+        sh.until(f"{members} list --endpoints https://localhost:7400")
+        sh(f"{members} remove 2")
+        until("it ends", lambda: self.unit("ActiveState") == "failed")
+        self.assertEqual((self.unit("ExecMainStatus"), self.unit("NRestarts")), ("1", "0"))
+
+    def test_init_overwrites_nothing(self) -> None:
+        sh = self.machine
+        files = "find /etc/tenure /var/lib/tenure -type f | sort | xargs md5sum"
+        before = sh(files)
+        sh("runuser -u tenure -- tenure init --system", code=2)
+        sh("tenure init --system --install /srv/missing", code=2)
+        for leftover in ("/etc/tenure/operator.env", "/var/lib/tenure/identity.toml"):
+            sh(f"touch {leftover}; tenure init --system", code=1)
+            self.assertEqual(sh(f"rm {leftover}; {files}"), before)
+
+        sh("tenure init /srv/1 --voters 1=127.0.0.1:7401,2=127.0.0.2:7401,3=127.0.0.3:7401")
+        sh("tenure init --system --install /srv/1; test ! -e /srv/1/data/identity.toml")
+        installed = sh(files)
+        sh("tenure init --system", code=1)
+        self.assertEqual(sh(files), installed)
+        # The start must not wait for the other voters.
+        sh("systemctl start tenure")
+
+    def test_archive_has_a_working_unit(self) -> None:
+        sh = self.machine
+        shutil.copy(released("*-linux.tar.gz"), sh.root / "root/archive")
+        sh("dpkg --purge tenure; userdel tenure")
+        sh("tar -xf /root/archive --strip-components 1 --no-overwrite-dir -C /usr/local")
+        sh("tenure init --system", code=2)
+        sh("useradd --system --user-group tenure")
+        sh(self.first_lease())
+
+    def test_restored_member_is_installed(self) -> None:
+        sh = self.machine
+        self.first_lease()
+        sh(f"{OPERATOR}tenure backup /srv/backup; systemctl stop tenure")
+        sh("tenure restore /srv/backup --from /etc/tenure --folder /srv/new --keep-tokens")
+        sh("mv /etc/tenure /etc/tenure.old; mkdir /srv/old; mv /var/lib/tenure/* /srv/old")
+        sh("tenure init --system --install /srv/new", code=2)
+        sh("mv /srv/new/data/* /var/lib/tenure; chown -R tenure: /var/lib/tenure")
+        sh("tenure init --system --install /srv/new; systemctl start tenure")
+        sh("cp -an /etc/tenure.old/operator* /etc/tenure")
+        self.assertIn("cooldown", sh(f"{OPERATOR}tenure get db/primary --patience 60s"))
