@@ -18,7 +18,9 @@ Manifest = dict[str, Any]
 
 
 def render(folder: Path) -> list[Manifest]:
-    return list(yaml.safe_load_all(run("kubectl", "kustomize", folder)))
+    return list(
+        yaml.safe_load_all(run("env", "KUBECONFIG=/dev/null", "kubectl", "kustomize", folder))
+    )
 
 
 def find(manifests: list[Manifest], kind: str, name: str = "tenure") -> Manifest:

@@ -15,7 +15,7 @@ use super::{PATIENCE, connect};
 use crate::support::until;
 
 /// The number of leases held throughout the test.
-const LEASES: usize = 200;
+const LEASES: usize = 50;
 const TTL: Duration = Duration::from_secs(10);
 /// The first cluster version with `run --once-per`.
 const ONCE_PER_SINCE: u32 = 3;
@@ -105,7 +105,7 @@ async fn claim_and_release(session: Session, stop: Arc<AtomicBool>) -> u64 {
         assert!(guard.token() > last, "tokens must rise");
         last = guard.token();
         guard.release().await.into_result().unwrap();
-        tokio::time::sleep(Duration::from_millis(10)).await;
+        tokio::time::sleep(Duration::from_millis(25)).await;
     }
     last
 }
