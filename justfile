@@ -8,6 +8,8 @@ fix:
     cargo clippy --workspace --all-targets --fix --allow-dirty --allow-staged
     UPDATE_GOLDENFILES=1 cargo nextest run --workspace -E 'binary_id(lease::scripts) + binary_id(server::juju) + binary_id(server::openapi) + test(golden_file) + test(introspection::engine) + test(page_matches)'
     tests/monitoring/run fix
+    clients/go/run fix
+    clients/node/run fix
 
 # Builds an archive with the stripped binary, man pages and completions, in target/dist.
 dist:
