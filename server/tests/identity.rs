@@ -183,8 +183,14 @@ const BULK: u64 = 1_000_000;
 
 /// Routes without authorization: the public paths, the caller's own identity, and the session, which
 /// authorizes each call.
-const WITHOUT_A_VERB: [&str; 5] =
-    ["GET /healthz", "GET /readyz", "GET /v1/openapi.json", "GET /v1/whoami", "GET /v1/session"];
+const WITHOUT_A_VERB: [&str; 6] = [
+    "GET /healthz",
+    "GET /readyz",
+    "GET /v1/openapi.json",
+    "GET /v1/whoami",
+    "GET /v1/hello",
+    "GET /v1/session",
+];
 /// Session calls without authorization. `bulk` is authorized per step, and `cancel` affects only
 /// its own session.
 const CALLS_WITHOUT_A_VERB: [&str; 3] = ["hello", "cancel", "bulk"];
