@@ -20,8 +20,8 @@ impl Table {
                 claims.iter().map(|claim| self.claim(self.slot(&claim.key), claim, step)).collect(),
             ),
             Err(refusal) => {
-                let first = &claims[0];
-                planted!(PartialClaim if self.is_free(&first.key) => self.claim(self.slot(&first.key), first, step));
+                let (first, key) = (&claims[0], &claims[0].key);
+                planted!(PartialClaim if self.is_free(key) => self.claim(self.slot(key), first, step));
                 Outcome::Refused(refusal)
             }
         };

@@ -73,8 +73,8 @@ impl Handle {
         self.shared.acquire(claim, None, reply)
     }
 
-    /// Like [`Handle::acquire`], for the lowest free slot of the pool `claim.key`. The grant arrives
-    /// as [`Answer::Slot`]. A holder and instance that already have a slot get that one.
+    /// Like [`Handle::acquire`], for the lowest free slot of the pool `claim.key`. The grant
+    /// arrives as [`Answer::Slot`]. A holder and instance that already have a slot get that one.
     pub fn acquire_slot(&self, claim: Claim, pool: PoolRequest, reply: ReplyFn<Answer>) -> WaitId {
         let pool = PoolRequest { slots: pool.slots.clamp(1, lease::POOL_SLOTS_MAX), ..pool };
         self.shared.acquire(claim, Some(pool), reply)

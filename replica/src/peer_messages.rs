@@ -30,7 +30,8 @@
 //! answer   1 decided       reading │ lease::Outcome      2 not yours    reading │ mismatch u8 │ held?: holder text, token u64
 //!          3 queued        reading                       4 not waiting  reading        5 replaced  reading
 //!          6 unavailable   why u8 │ retry after u64 ns   7 unknown      8 not its turn  reading
-//!          9 slot          reading │ slot u32 │ lease::Outcome: granted                10 one queued  reading │ name text
+//!          9 slot          reading │ slot u32 │ lease::Outcome: granted
+//!         10 one queued    reading │ name text
 //! reading  revision u64 │ lease clock u64 ns
 //! ```
 //!

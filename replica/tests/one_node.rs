@@ -189,7 +189,7 @@ async fn restart_reads_the_snapshot_and_the_compacted_log() {
         || replica::Options { segment_bytes: Some(64 * 1024), snapshot_log_bytes: 64 * 1024, ..options() };
     let member = start(folder.path(), small()).await.unwrap();
     let handle = member.handle();
-    let kept = token(&ask(&handle, claim("kept", "h1", 1, 60_000)).await);
+    let kept = token(&ask(&handle, claim("kept", "h1", 1, 3_600_000)).await);
     // Write enough entries for several snapshots and purges.
     for seq in 0..3_000 {
         let granted = token(&ask(&handle, claim("b", "h2", seq + 1, 60_000)).await);

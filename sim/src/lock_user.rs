@@ -2,7 +2,7 @@
 //! choices into inputs for the client's real state machine.
 //!
 //! ```text
-//!   idle ──▶ request a job, a slot or several leases ──▶ hold, set values ──▶ release or die ──▶ idle
+//!   idle ──▶ request leases ──▶ hold, set values ──▶ release or die ──▶ idle
 //! ```
 
 use std::ops::Range;

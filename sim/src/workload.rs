@@ -25,7 +25,8 @@ pub(crate) enum Workload {
     Locks,
 }
 
-/// Picks the leases of a locks run. Most runs use only one feature, so that its leases are contended.
+/// Picks the leases of a locks run. Most runs use only one feature, so that its leases are
+/// contended.
 pub(crate) fn pick_leases(rng: &mut Rng) -> Range<usize> {
     [PLAIN, JOB..JOB + 1, SLOTS, SLOTS, 0..POOL][rng.index(5)].clone()
 }

@@ -9,8 +9,8 @@ use crate::request::{Proposal, TransferPolicy};
 use crate::response::Answer;
 
 impl<E: Engine> Driver<E> {
-    /// Proposes the cluster version of a new cluster, until it is applied. Commands and barriers wait
-    /// meanwhile, so that no client is refused because of version 0.
+    /// Proposes the cluster version of a new cluster, until it is applied. Commands and barriers
+    /// wait meanwhile, so that no client is refused because of version 0.
     pub(super) fn initialize_cluster(&mut self, now: Mono) {
         if !self.is_initializing {
             return;

@@ -26,8 +26,8 @@ impl Queue {
         self.queues.grant_next(key)
     }
 
-    /// The grants that must precede `claims` in their batch, so that they overtake no waiter. `None`
-    /// if the claims must first wait for the outcome of a grant in flight.
+    /// The grants that must precede `claims` in their batch, so that they overtake no waiter.
+    /// `None` if the claims must first wait for the outcome of a grant in flight.
     pub(crate) fn grants_before(&mut self, claims: &[Claim]) -> Option<Vec<GrantNext>> {
         lease::planted!(ClaimAllPastQueue if claims.len() > 1 => return Some(Vec::new()));
         let contested: Vec<&Key> =

@@ -91,7 +91,8 @@ impl LeaseQueue {
         Some(GrantNext { key: key.clone(), to: Successor { holder, instance, ttl, confirm: confirm(ttl) } })
     }
 
-    /// Records that the grant of `slot` is no longer in flight. Returns its waiter, if still queued.
+    /// Records that the grant of `slot` is no longer in flight. Returns its waiter, if still
+    /// queued.
     pub(super) fn end_offer(&mut self, slot: u32) -> Option<&Waiter> {
         let at = self.offers.iter().position(|(offered, _)| *offered == slot)?;
         let (_, identity) = self.offers.swap_remove(at);

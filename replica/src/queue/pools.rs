@@ -14,9 +14,9 @@ impl Queue {
         self.acquires.get(&id)?.pool
     }
 
-    /// Admits the pool acquire `id`. The leader of `term` queues it, or answers it with the slot that
-    /// it already has. Another member schedules it to be sent to the leader. Repeated calls are
-    /// harmless.
+    /// Admits the pool acquire `id`. The leader of `term` queues it, or answers it with the slot
+    /// that it already has. Another member schedules it to be sent to the leader. Repeated calls
+    /// are harmless.
     ///
     /// # Errors
     /// The refusal according to `table`, which may be out of date. The acquire stays unanswered.
@@ -54,7 +54,8 @@ impl Queue {
         }
     }
 
-    /// Once all free slots are assigned, answers the acquires that got none and do not want to wait.
+    /// Once all free slots are assigned, answers the acquires that got none and do not want to
+    /// wait.
     pub(crate) fn end_single_attempts(&mut self, at: Reading) -> Vec<DueAnswer> {
         let mut due = Vec::new();
         if self.has_ready() {

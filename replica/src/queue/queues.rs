@@ -160,8 +160,8 @@ impl Queues {
         }
     }
 
-    /// Removes the pool's lowest candidate if a waiter is eligible for it, and keeps the pool ready.
-    /// Otherwise no waiter is eligible for a higher slot either.
+    /// Removes the pool's lowest candidate if a waiter is eligible for it, and keeps the pool
+    /// ready. Otherwise no waiter is eligible for a higher slot either.
     fn take_candidate(&mut self, key: Key) -> Option<Key> {
         let Pool { queue, candidates, .. } = self.pools.get_mut(&key)?;
         let slot = *candidates.first()?;

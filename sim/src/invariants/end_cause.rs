@@ -24,7 +24,9 @@ fn is_caused(ledger: &mut Ledger, entry: &CommittedEntry<'_>, end: &End) -> bool
     match end.why {
         EndReason::Expired | EndReason::Unconfirmed => is_over(),
         EndReason::Released => {
-            commands(entry).any(|it| matches!(it, Command::Release { token } | Command::ReleaseWithCooldown { token, .. } if *token == end.token))
+            let releases =
+                |it: &&Command| matches!(it, Command::Release { .. } | Command::ReleaseWithCooldown { .. });
+            commands(entry).filter(releases).any(|it| it.token() == Some(end.token))
         }
         EndReason::Transferred => {
             commands(entry).any(|it| matches!(it, Command::Transfer { token, .. } if *token == end.token))

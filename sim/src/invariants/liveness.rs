@@ -1,6 +1,6 @@
 //! Liveness: a free lease is granted to a live waiter, and waits for it are answered. This applies
-//! while the leader is past its grace period and the log makes progress. The waiters of a lease that
-//! was released with a cooldown are answered within the same time.
+//! while the leader is past its grace period and the log makes progress. The waiters of a lease
+//! that was released with a cooldown are answered within the same time.
 
 use std::collections::BTreeMap;
 

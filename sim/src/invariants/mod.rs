@@ -152,8 +152,8 @@ impl Invariants {
         }
     }
 
-    /// Observes an effect of a `LockUser`'s session, and checks for a deadlock. `strays` says whether
-    /// the client's clock drifts by more than rho.
+    /// Observes an effect of a `LockUser`'s session, and checks for a deadlock. `strays` says
+    /// whether the client's clock drifts by more than rho.
     pub(crate) fn lock_effect(
         &mut self,
         client: usize,

@@ -40,7 +40,8 @@ impl NoDeadlock {
         self.0.retain(|of, request| (*of, request.op) != (client, op));
     }
 
-    /// Records that `client` sends an acquire of `key`. `holds` says whether a client holds a lease.
+    /// Records that `client` sends an acquire of `key`. `holds` says whether a client holds a
+    /// lease.
     pub(super) fn acquires(
         &mut self,
         client: usize,

@@ -1,5 +1,5 @@
-//! A grant's start time is that of the entry that made it, and never changes. An extend acts only on
-//! the grant that it names, so it never creates or takes over another.
+//! A grant's start time is that of the entry that made it, and never changes. An extend acts only
+//! on the grant that it names, so it never creates or takes over another.
 
 use std::collections::BTreeMap;
 

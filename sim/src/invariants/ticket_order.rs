@@ -24,8 +24,8 @@ pub(crate) struct TicketOrder {
 }
 
 impl TicketOrder {
-    /// Checks that a proposed grant goes to the first live waiter. A pool's waiter is skipped if its
-    /// instance already has a grant `in_flight`.
+    /// Checks that a proposed grant goes to the first live waiter. A pool's waiter is skipped if
+    /// its instance already has a grant `in_flight`.
     pub(crate) fn proposed(
         &self,
         key: &Key,
