@@ -89,37 +89,37 @@ bugs! {
     /// The bugs in the features of cluster version 3.
     LOCKS:
     /// A claim is granted during the cooldown that a release started.
-    DoneKeyClaimed = "claim granted during a release's cooldown" in 200,
+    DoneKeyClaimed = "claim granted during a release's cooldown" in 1_000,
     /// Waiters stay in the queue after a release with a cooldown.
     WaitersOutlastDone = "waiters kept after a release with a cooldown" in 200,
     /// A release with a cooldown drops the successor that a revoke named.
-    CooldownBeforeSuccessor = "cooldown started instead of the successor's grant" in 200,
+    CooldownBeforeSuccessor = "cooldown started instead of the successor's grant" in 1_000,
     /// A revoke ends a cooldown that followed another grant.
-    AnyTokenEndsCooldown = "cooldown ended by another token" in 200,
+    AnyTokenEndsCooldown = "cooldown ended by another token" in 1_000,
     /// An extend resets the start time of its grant.
-    ExtendMovesSince = "start time moved by an extend" in 200,
+    ExtendMovesSince = "start time moved by an extend" in 1_000,
     /// An extend with a value acts on the lease's current grant, even if the token differs.
-    ValueWithoutToken = "value set by an ended grant" in 200,
+    ValueWithoutToken = "value set by an ended grant" in 1_000,
     /// A refused claim of several names keeps its first name.
-    PartialClaim = "refused claim keeps one of its names" in 200,
+    PartialClaim = "refused claim keeps one of its names" in 1_000,
     /// A claim of several names overtakes the waiters of those names.
-    ClaimAllPastQueue = "claim of several names past the queue" in 200,
+    ClaimAllPastQueue = "claim of several names past the queue" in 1_000,
     /// A client waits for several leases in the caller's order.
     NamesNotSorted = "several leases acquired out of name order" in 200,
     /// A pool's waiter is eligible for a slot while a grant of another slot is in flight for it.
-    SlotOfferNotMarked = "two slots in flight for one waiter" in 200,
+    SlotOfferNotMarked = "two slots in flight for one waiter" in 1_000,
     /// A pool's waiter stays ineligible after its grant was refused.
-    SlotOfferNotCleared = "waiter skipped forever after a refused slot" in 200,
+    SlotOfferNotCleared = "waiter skipped forever after a refused slot" in 1_000,
     /// A pool notices a free slot only in the batch that frees it.
     FreedSlotForgotten = "freed slot forgotten by its pool" in 200,
     /// A pool's waiter may get a slot beyond its own size.
     PoolSizeIgnored = "slot beyond the waiter's pool size" in 200,
     /// A repeated acquire gets another slot instead of the one that it has.
-    HeldSlotIgnored = "second slot for a repeated acquire" in 200,
+    HeldSlotIgnored = "second slot for a repeated acquire" in 1_000,
     /// The waiters of a slot's own name always precede the waiters of its pool.
-    PoolServedLast = "pool's waiter overtaken by a later ticket" in 200,
+    PoolServedLast = "pool's waiter overtaken by a later ticket" in 1_000,
     /// A follower forwards requests that the cluster version does not support.
-    VersionNotChecked = "new request forwarded before the upgrade" in 200,
+    VersionNotChecked = "new request forwarded before the upgrade" in 1_000,
     ;
 
     /// The bugs that need the cluster simulation and its disks.

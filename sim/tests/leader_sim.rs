@@ -1,7 +1,7 @@
 //! Runs sample and regression seeds of the leader simulation, and checks that it is deterministic.
 
 use sim::{
-    Trace,
+    RunSummary, Trace, Violation,
     leader_sim::{run, run_locks},
 };
 
@@ -16,7 +16,12 @@ fn a_few_hundred_seeds_are_clean() {
 
 #[test]
 fn seeds_that_once_failed_are_clean() {
-    let seeds = include_str!("../regressions/leader_sim.txt").lines().filter(|line| !line.starts_with('#'));
+    check_regressions(run, include_str!("../regressions/leader_sim.txt"));
+    check_regressions(run_locks, include_str!("../regressions/leader_sim_locks.txt"));
+}
+
+fn check_regressions(run: impl Fn(u64, Trace) -> (RunSummary, Result<(), Violation>), list: &str) {
+    let seeds = list.lines().filter(|line| !line.starts_with('#'));
     for line in seeds {
         let seed = line.split_whitespace().next().and_then(|seed| seed.parse().ok());
         let seed = seed.unwrap_or_else(|| panic!("{line:?} does not start with a seed"));

@@ -114,11 +114,16 @@ impl<E: Engine> Driver<E> {
     /// Retries commands. A `GrantNext` is not retried: the queue makes a new one for the waiter
     /// that is first by then.
     pub(super) fn retry(&mut self, pending: Vec<PendingCommand>) {
-        let (grants, others): (Vec<_>, Vec<_>) =
+        let (grants, mut others): (Vec<_>, Vec<_>) =
             pending.into_iter().partition(|pending| matches!(pending.origin, Origin::Queue(_)));
         let retry =
             Answer::Decided { outcome: Outcome::Refused(Refusal::Retry), at: self.shared.state().reading() };
         self.answer_all(grants, &retry);
+        // Acquires reach the new leader through waiter sync. A forwarded claim would count as a
+        // plain one there, and could win the full ttl for a caller that is gone.
+        if !self.leadership.leads {
+            others.retain(|pending| !matches!(pending.origin, Origin::Acquire(_)));
+        }
         self.batcher.put_back(others);
     }
 }

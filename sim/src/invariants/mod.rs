@@ -161,6 +161,9 @@ impl Invariants {
         effect: &Effect,
         now: u64,
     ) -> CheckResult {
+        if matches!(effect, Effect::Send { .. }) {
+            self.no_deadlock.sends(client);
+        }
         match effect {
             Effect::Send { frame: ClientFrame { call: Call::Acquire(acquire), .. }, .. } => {
                 self.pool_slots.sizes.extend(acquire.instance.map(Instance).zip(acquire.slots));

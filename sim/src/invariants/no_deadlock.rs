@@ -23,6 +23,8 @@ struct HoldAll {
     /// The leases for which it has sent acquires, in order. It waits for the last one.
     acquires: Vec<usize>,
     began: u64,
+    /// Whether the client has sent a frame since. It may still be waiting to reconnect.
+    is_connected: bool,
     /// When one of its leases was last seen to be unavailable.
     blocked_at: u64,
 }
@@ -32,8 +34,22 @@ impl NoDeadlock {
         let keys = names.iter().map(|name| index(name)).collect();
         self.0.insert(
             client,
-            HoldAll { op, instance, keys, acquires: Vec::new(), began: now, blocked_at: now },
+            HoldAll {
+                op,
+                instance,
+                keys,
+                acquires: Vec::new(),
+                began: now,
+                is_connected: false,
+                blocked_at: now,
+            },
         );
+    }
+
+    pub(super) fn sends(&mut self, client: usize) {
+        if let Some(request) = self.0.get_mut(&client) {
+            request.is_connected = true;
+        }
     }
 
     pub(super) fn ends(&mut self, client: usize, op: u64) {
@@ -84,7 +100,7 @@ impl NoDeadlock {
                 table.is_free(key)
                     || grant.is_some_and(|it| it.instance.0 == request.instance && it.ending.is_none())
             };
-            if !request.keys.iter().all(|key| is_available(&keys[*key])) {
+            if !request.is_connected || !request.keys.iter().all(|key| is_available(&keys[*key])) {
                 request.blocked_at = now;
             } else if request.blocked_at + BOUND < now {
                 return Err(format!(

@@ -374,9 +374,12 @@ impl World {
                 self.record_check(invariant, checked);
             }
         }
+        // After a lost frame, a client may wait for the whole deadline of that call.
+        let lost_until =
+            self.faults_end + if self.network.lost > 0 { lease::DEADLINE_DEFAULT.as_nanos() } else { 0 };
         let pauses = self.clients.iter().map(|client| client.paused_until);
         let calm_since = pauses
-            .fold(self.faults_end.max(self.network.slow_until + SECOND), u64::max)
+            .fold(lost_until.max(self.network.slow_until + SECOND), u64::max)
             .max(self.disruption.until());
         let checked =
             self.invariants.no_deadlock.check_overdue(&self.table, &self.leases.keys, self.now, calm_since);
