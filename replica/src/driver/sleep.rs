@@ -44,7 +44,6 @@ impl<E: Engine> Driver<E> {
 
     /// Sleeps until a request arrives, an operation in flight completes, or `wake_at` is reached.
     pub(super) async fn sleep<R: AsyncRuntime>(&mut self, wake_at: Mono) {
-        self.set_wake_threshold();
         let wait = wake_at.since(self.shared.clock.now());
         let mut timer = std::pin::pin!(R::sleep(Duration::from_nanos(wait.as_nanos())));
         poll_fn(|cx| {

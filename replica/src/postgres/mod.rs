@@ -134,7 +134,8 @@ pub async fn start<W: World>(options: Options, parts: Parts<W>) -> Result<Member
     let engine = PostgresEngine { context: Arc::clone(&context), remotes };
     // The id is already new at each start.
     let me = MemberIdentity { member: id, incarnation: id };
-    let driver = DriverTask::spawn(Driver::new(shared, engine, me, SnapshotTrigger::never()));
+    let driver =
+        DriverTask::spawn(Driver::new(shared, engine, me, SnapshotTrigger::never()), W::defers_wakeups());
     Ok(Member { context, driver })
 }
 

@@ -96,6 +96,10 @@ impl World for SimWorld {
         FIRST_VERSION.get()
     }
 
+    fn defers_wakeups() -> bool {
+        WORKLOAD.get() == Workload::Locks
+    }
+
     fn entries_kept() -> u64 {
         ENTRIES_KEPT.get()
     }
@@ -103,6 +107,7 @@ impl World for SimWorld {
 
 thread_local! {
     static ENTRIES_KEPT: Cell<u64> = const { Cell::new(0) };
+    static WORKLOAD: Cell<Workload> = const { Cell::new(Workload::Basic) };
     static FIRST_VERSION: Cell<u32> = const { Cell::new(0) };
 }
 
@@ -175,6 +180,7 @@ fn run_here(
 }
 
 async fn random_scenario(store: Store, workload: Workload) {
+    WORKLOAD.set(workload);
     ENTRIES_KEPT.set(executor::with_rng(|it| it.pick(&[0, 10, 100, 1_000])));
     let parameters = executor::with_rng(|it| Parameters {
         voters: it.pick(if store == Store::Raft { &[1, 3, 3, 3, 5] } else { &[1, 2, 2, 3, 4] }),
