@@ -45,6 +45,9 @@ export function parseTerms(options: LockOptions, defaultHolder: string, ...extra
     const remedy = `use 1000 to ${TTL_MAX} milliseconds; a namespace can lower the minimum to ${TTL_MIN}`;
     throw usageError(`ttlMs ${inspect(ttlMs)} is out of range: ${remedy}`, "bad_ttl");
   }
+  if (options.signal && !("aborted" in Object(options.signal))) {
+    throw usageError("signal must be an AbortSignal, such as controller.signal");
+  }
   checkRange("timeoutMs", timeoutMs, 0, Infinity);
   if (slots !== undefined) checkRange("slots", slots, 1, SLOTS_MAX);
   return {

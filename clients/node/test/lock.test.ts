@@ -118,6 +118,7 @@ describe("locks", { concurrency: true }, () => {
       ["bad_request", () => client.once("a", { periodMs: 24 }, () => {})],
       ["bad_request", () => client.lockAll([])],
       ["bad_request", () => client.lockAll(["\u00fc", "u\u0308"])],
+      ["bad_request", () => client.lock("a", { signal: new AbortController() as never })],
       ["held", () => client.withLock("a", { slots: 1 }, () => client.lock("a", { slots: 1 }))],
       ["held", () => client.withLock("a", () => client.lock("a"))],
     ];
