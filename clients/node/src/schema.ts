@@ -21,7 +21,6 @@ export interface components {
              * @description Distinguishes programs that use the same holder name: a random number from 1 to 2^64 - 1,
              *     generated once per session. Two programs with the same number share a grant, and both act as
              *     the holder. If omitted, the server generates one for this call.
-             * @example a random number
              */
             instance?: bigint;
             /** @description The lease's name, 1 to 256 bytes. */
@@ -31,13 +30,18 @@ export interface components {
             /**
              * @description Sequence number, used with `instance`. Increase it for each claim or acquire that is not a
              *     retry.
-             * @example 1
              */
             seq?: bigint;
             /**
              * Format: int64
+             * @description Treats `name` as a pool of 1 to 1,024 slots, and requests the lowest free lease of `NAME/0`
+             *     to `NAME/(slots - 1)`. A slot is always granted unconfirmed. Needs cluster version 3.
+             */
+            slots?: number | null;
+            /**
+             * Format: int64
              * @description How long to wait, in milliseconds: 1 to 86,400,000. Default: no limit on a session, 30,000
-             *     over HTTP.
+             *     over HTTP. With `slots`, 0 tries once.
              */
             timeout_ms?: number | null;
             /**
@@ -48,10 +52,9 @@ export interface components {
             ttl_ms?: number | null;
             /**
              * @description A value that readers of the lease see, up to 1 KiB. A grant from the queue has no value
-             *     until its holder sets one with a claim.
+             *     until its holder sets one with a claim or an extend.
              */
             value?: string | null;
-            slots?: number | null;
         };
         /** @description The response to a check: the token belongs to the lease's current grant. */
         Checked: {
@@ -83,17 +86,13 @@ export interface components {
              * @description Distinguishes programs that use the same holder name: a random number from 1 to 2^64 - 1,
              *     generated once per session. Two programs with the same number share a grant, and both act as
              *     the holder. If omitted, the server generates one for this call.
-             * @example a random number
              */
             instance?: bigint;
             /** @description The lease's name, 1 to 256 bytes. */
             name: string;
             /** @description The lease's namespace, 1 to 64 bytes. */
             namespace?: string;
-            /**
-             * @description Sequence number, used with `instance`. Increase it for each claim that is not a retry.
-             * @example 1
-             */
+            /** @description Sequence number, used with `instance`. Increase it for each claim that is not a retry. */
             seq?: bigint;
             /**
              * Format: int64
@@ -104,7 +103,7 @@ export interface components {
             /** @description A value that readers of the lease see, up to 1 KiB. */
             value?: string | null;
         };
-        /** @description Claim a free lease. If this holder and instance already hold it, extend it. */
+        /** @description Claim several leases in one step: all are granted, or none. Needs cluster version 3. */
         ClaimAll: {
             /**
              * Format: int64
@@ -113,39 +112,31 @@ export interface components {
             deadline_ms?: number | null;
             /** @description The holder's name, 1 to 256 bytes. */
             holder: string;
-            /**
-             * @description Distinguishes programs that use the same holder name: a random number from 1 to 2^64 - 1,
-             *     generated once per session. Two programs with the same number share a grant, and both act as
-             *     the holder. If omitted, the server generates one for this call.
-             * @example a random number
-             */
+            /** @description The holder's instance, as in a claim of one lease. */
             instance?: bigint;
-            /** @description The lease's namespace, 1 to 64 bytes. */
+            /** @description 2 to 16 different names. */
+            names: string[];
+            /** @description The namespace of all the leases. */
             namespace?: string;
-            /**
-             * @description Sequence number, used with `instance`. Increase it for each claim that is not a retry.
-             * @example 1
-             */
+            /** @description Sequence number, used with `instance`. A retry with the same number gets the same grants. */
             seq?: bigint;
             /**
              * Format: int64
-             * @description The grant's ttl in milliseconds: 1,000 to 86,400,000, unless the namespace sets another
-             *     range. No namespace allows less than 200. Default 15,000.
+             * @description The ttl of each grant in milliseconds. Default 15,000.
              */
             ttl_ms?: number | null;
-            /** @description A value that readers of the lease see, up to 1 KiB. */
+            /** @description The value of each grant, up to 1 KiB. */
             value?: string | null;
-            names: string[];
         };
         /**
          * @description A stable error code.
          * @enum {string}
          */
         Code: "held" | "cooldown" | "queued" | "stale_token" | "lost" | "ending" | "not_yours" | "full" | "version" | "conflict" | "not_waiting" | "members" | "still_held" | "unauthenticated" | "forbidden" | "bad_request" | "bad_name" | "bad_ttl" | "too_large" | "not_found" | "index_ahead" | "compacted" | "overloaded" | "late" | "behind" | "no_leader" | "draining" | "stopping" | "disk_full" | "disk_stalled" | "unknown";
-        /** @description A period after an expiry during which only one holder may claim. */
+        /** @description A period after the end of a grant during which at most one holder may claim. */
         Cooldown: {
             /** @description The holder that may claim. If absent, all claims are refused. */
-            admitted?: string | null;
+            admitted?: string;
             /**
              * Format: int64
              * @description The remaining time in milliseconds.
@@ -162,7 +153,7 @@ export interface components {
             /** @description The holder. */
             holder: string;
             /** @description The operator's reason, if the grant was revoked. */
-            reason?: string | null;
+            reason?: string;
             /**
              * Format: int64
              * @description How close the grant came to expiring: the milliseconds that remained at its last extend.
@@ -193,7 +184,7 @@ export interface components {
         /** @description A grant that was revoked. */
         EventEnding: {
             /** @description The successor, if the revoke named one. */
-            heir?: string | null;
+            heir?: string;
             /** @description The operator's reason. */
             reason: string;
             /**
@@ -214,7 +205,7 @@ export interface components {
              */
             token: bigint;
             /** @description The value that the holder has set. */
-            value?: string | null;
+            value?: string;
         };
         /** @description A pin that was added or removed. */
         EventPin: {
@@ -262,7 +253,8 @@ export interface components {
              * @description The new ttl in milliseconds. Default: the grant's current ttl.
              */
             ttl_ms?: number | null;
-            value?: string;
+            /** @description A new value for the grant, up to 1 KiB. Default: the value is kept. Needs cluster version 3. */
+            value?: string | null;
         };
         /** @description The response to a successful claim, acquire or extend. */
         Grant: {
@@ -284,6 +276,11 @@ export interface components {
             /** @description The lease's namespace. */
             namespace: string;
             /**
+             * Format: int32
+             * @description The slot's number. Present only in the response to an acquire with `slots`.
+             */
+            slot?: number;
+            /**
              * @description The fencing token, which identifies this grant. It is higher than that of every earlier
              *     grant, and extends do not change it.
              * @example 41
@@ -294,9 +291,10 @@ export interface components {
              * @description How long the grant lasts from its last claim or extend, in milliseconds.
              */
             ttl_ms: number;
-            slot?: number | null;
         };
+        /** @description The HTTP response to a successful claim of several leases. */
         Grants: {
+            /** @description The grants, in the order of `names`. */
             grants: components["schemas"]["Grant"][];
         };
         /** @description A current grant, as readers see it. */
@@ -304,9 +302,15 @@ export interface components {
             /** @description Whether its holder has confirmed it. */
             confirmed: boolean;
             /** @description The operator's reason, if the grant was revoked and ends at its deadline. */
-            ending?: string | null;
+            ending?: string;
             /** @description The successor, if a revoke named one. */
-            ending_heir?: string | null;
+            ending_heir?: string;
+            /**
+             * Format: int64
+             * @description Milliseconds since it was granted, on the lease clock. Absent if it was granted below
+             *     cluster version 3.
+             */
+            held_for_ms?: number;
             /** @description The holder. */
             holder: string;
             /**
@@ -325,14 +329,16 @@ export interface components {
              */
             ttl_ms: number;
             /** @description The value that the holder has set. */
-            value?: string | null;
-            held_for_ms?: number | null;
+            value?: string;
         };
         /** @description One lease, as returned by get and list. */
         Lease: {
-            cooldown?: components["schemas"]["Cooldown"] | null;
-            held?: components["schemas"]["Held"] | null;
-            last_end?: components["schemas"]["End"] | null;
+            /** @description The cooldown, if one is in effect. */
+            cooldown?: components["schemas"]["Cooldown"];
+            /** @description The current grant. Absent if the lease is free. */
+            held?: components["schemas"]["Held"];
+            /** @description How its last grant ended, if the history still contains it. */
+            last_end?: components["schemas"]["End"];
             /** @description Its name. */
             name: string;
             /** @description Its namespace. */
@@ -341,17 +347,19 @@ export interface components {
             pins?: components["schemas"]["Pinned"][];
             /** @description The revision of this read. */
             revision: bigint;
-            stale?: components["schemas"]["Stale"] | null;
+            /** @description The source and age of the data. Present only for a stale read. */
+            stale?: components["schemas"]["Stale"];
         };
         /** @description A page of a list. */
         Page: {
             /** @description The leases, ordered by namespace and name. */
             leases: components["schemas"]["Lease"][];
             /** @description The cursor to pass as `after` for the next page. Absent on the last page. */
-            next?: string | null;
+            next?: string;
             /** @description The revision of this read. To follow changes, watch after the first page's revision. */
             revision: bigint;
-            stale?: components["schemas"]["Stale"] | null;
+            /** @description The source and age of the data. Present only for a stale read. */
+            stale?: components["schemas"]["Stale"];
         };
         /** @description A pin. */
         Pinned: {
@@ -363,29 +371,35 @@ export interface components {
         /** @description An error response. */
         Problem: {
             /** @description For `held`: whether another instance with the caller's holder name holds the lease. */
-            by_you?: boolean | null;
+            by_you?: boolean;
             /** @description The error code. Programs should branch on it, not on the message. */
             code: components["schemas"]["Code"];
-            end?: components["schemas"]["End"] | null;
+            /**
+             * @description For `lost`: how the grant ended, if the history still contains it. For `cooldown`: the
+             *     release that started the cooldown, if a release did.
+             */
+            end?: components["schemas"]["End"];
             /** @description For `bad_request` and other usage errors: the invalid field. */
-            field?: string | null;
+            field?: string;
             /**
              * @description For `held`, and for `not_yours` if known: the current holder. For `cooldown`: the holder
              *     that may claim.
              */
-            holder?: string | null;
+            holder?: string;
             /** @description A description of the error and its remedy, for people. */
             message: string;
+            /** @description For a claim of several leases: the first lease that prevents it. */
+            name?: string;
             /**
              * Format: int64
              * @description How long until the grant's deadline, or the cooldown's end.
              */
-            remaining_ms?: number | null;
+            remaining_ms?: number;
             /**
              * Format: int64
              * @description How long to wait before retrying, in milliseconds. The server adds jitter.
              */
-            retry_after_ms?: number | null;
+            retry_after_ms?: number;
             /** @description The revision at which the call was refused. Pass it to a wait as `after`. */
             revision?: bigint;
             /**
@@ -396,6 +410,12 @@ export interface components {
         };
         /** @description End a grant, so that the lease can be granted again. */
         Release: {
+            /**
+             * Format: int64
+             * @description Marks the work as done: for this many milliseconds, up to 366 days, every claim and acquire
+             *     is refused with `cooldown`. Default 0. Any other value needs cluster version 3.
+             */
+            cooldown_ms?: number | null;
             /**
              * Format: int64
              * @description The request timeout in milliseconds: 1 to 60,000. Default 5,000.
@@ -412,7 +432,6 @@ export interface components {
              * @example 41
              */
             token: bigint;
-            cooldown_ms?: number | null;
         };
         /** @description The response to a release: the grant has ended. */
         Released: {
@@ -430,7 +449,7 @@ export interface components {
              *     leader. Changes since then, or shortly before, may be missing. Absent if it has had no such
              *     contact since it started; the age is then unknown.
              */
-            heard_ago_ms?: number | null;
+            heard_ago_ms?: number;
             /**
              * @description The member that answered from its local state.
              * @example 2
@@ -476,6 +495,16 @@ export interface components {
              *     leases.
              */
             cluster: string;
+            /**
+             * Format: int32
+             * @description The cluster version, as far as this member knows. Older servers omit it.
+             */
+            cluster_version?: number;
+            /**
+             * Format: int32
+             * @description The newest cluster version that this member supports. Older servers omit it.
+             */
+            cluster_version_max?: number;
             /**
              * @description The member's id.
              * @example 1

@@ -16,7 +16,10 @@ export interface WatchOptions extends CallOptions {
   after: bigint;
 }
 
-export async function* watch(session: Session, options: WatchOptions): AsyncGenerator<LeaseEvent, void> {
+export async function* watch(
+  session: Session,
+  options: WatchOptions,
+): AsyncGenerator<LeaseEvent, void> {
   checkKeys(options, ["name", "prefix", "after", "signal"]);
   let { after } = options;
   if (typeof after !== "bigint") {

@@ -114,7 +114,7 @@ describe("locks", { concurrency: true }, () => {
       ["bad_name", () => client.get("\ud800")],
       ["bad_request", () => client.lock("a", Object.fromEntries([["ttl", 15]]))],
       ["bad_request", () => client.lock("a", { slots: 0 })],
-      ["bad_request", () => client.withLock("a", {} as never)],
+      ["bad_request", () => client.withLock("a", {}, 7 as never)],
       ["bad_request", () => client.once("a", { periodMs: 24 }, () => {})],
       ["bad_request", () => client.lockAll([])],
       ["bad_request", () => client.lockAll(["\u00fc", "u\u0308"])],
