@@ -127,6 +127,8 @@ class Holding:
         return {}
 
     def _open_block(self) -> Block:
+        if self._is_finished:
+            self.ensure_held()  # Unlike a lock, a guard does not take its lease again.
         is_inner = any(outer in self._blocks for outer in blocks.enclosing(self._grants[0]))
         block = Block(self._grants, releases=not (is_inner or self._is_borrowed))
         self._is_borrowed = False

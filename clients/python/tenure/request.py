@@ -24,6 +24,8 @@ class Request:
     @staticmethod
     def of(namespace: str, name: str, holder: str, ttl: float, value: str | None) -> "Request":
         """From the arguments of a call."""
+        if isinstance(name, list | set):
+            raise TypeError(f"name is {name!r}: give one string, or use hold_all or claim_all")
         names = composed({"namespace": namespace, "name": name, "holder": holder})
         return Request(**names, ttl_ms=round(seconds("ttl", ttl) * 1_000), value=value)
 

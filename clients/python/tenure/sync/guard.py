@@ -39,6 +39,8 @@ class Holding:
 
     def lost(self, timeout: float | None = None) -> Lost | None:
         """Waits until the lease is lost, and returns the reason. None after `timeout` seconds."""
+        if not isinstance(timeout, int | float | None):
+            raise TypeError(f"timeout is {timeout!r}: give seconds as a number, such as timeout=15")
         with contextlib.suppress(TimeoutError, Unavailable):
             self._runner.call(lambda: asyncio.wait_for(self._inner.lost(), timeout))
         return error.lost if (error := self._inner._error()) else None
@@ -76,6 +78,13 @@ class Holding:
             self._runner.blocks.pop(block, None)
         if error := inner._loss() if is_complete else inner._error():
             raise error
+        if inspect.iscoroutine(results[0]):
+            # Otherwise `once` would record a job as done that has never started.
+            results[0].close()
+            raise TypeError(
+                "the work returned a coroutine, which tenure.sync does not run: "
+                "call asyncio.run in the work, or use tenure.connect for async code"
+            )
         return results[0]
 
     def on_lost(self, callback: Callable[[Lost], object]) -> None:
@@ -95,6 +104,8 @@ class Holding:
 
     def __enter__(self) -> Self:
         reject_event_loop()
+        if self._has_ended():
+            self.ensure_held()
         self._runner.blocks[self._inner._open_block()] = threading.current_thread()
         return self
 
@@ -117,9 +128,12 @@ class Holding:
     def __repr__(self) -> str:
         return repr(self._inner)
 
+    def _has_ended(self) -> bool:
+        return all(grant.lost() is not None for grant in self._inner._grants)
+
     # Does nothing if all leases have ended, even if the session is closed or inherited.
     def _give_up(self, call: Callable[[], Awaitable[None]]) -> None:
-        if any(grant.lost() is None for grant in self._inner._grants):
+        if not self._has_ended():
             self._runner.call(call, is_release=True)
 
 
