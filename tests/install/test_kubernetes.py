@@ -37,6 +37,15 @@ class Schema(Case):
         self.assertRaises(kubernetes_validate.ValidationError, validate, manifests)
 
 
+class Prepare(Case):
+    def test_wrong_pod_or_used_id_changes_nothing(self) -> None:
+        shutil.copy(MANIFESTS / "prepare", self.folder)
+        self.sh("./prepare cluster keys; ./prepare join keys 3 6; cp -r keys/secret before")
+        for words in ("join keys tenure-4 4", "join keys 3 3", "join keys 4 6", "renew keys 9"):
+            self.sh(f"./prepare {words}", code=2)
+        self.sh("diff -r before keys/secret")
+
+
 class Pods(Case):
     def setUp(self) -> None:
         super().setUp()
