@@ -40,6 +40,36 @@ pub(crate) enum Command {
     Close { done: oneshot::Sender<()> },
 }
 
+/// Which grants in a request's result are new to the caller. An extend also returns a grant, but
+/// the caller still uses that grant after it has cancelled the extend.
+pub(crate) enum NewGrants {
+    None,
+    All,
+    /// The positions of the claims in a bulk call, in ascending order.
+    Steps(Vec<usize>),
+}
+
+impl NewGrants {
+    pub(crate) fn of(request: &Request) -> NewGrants {
+        match request {
+            Request::Call(wire::Call::Extend(_)) => NewGrants::None,
+            Request::Call(wire::Call::Bulk(steps)) => {
+                let claims = (0..steps.len()).filter(|at| matches!(steps[*at], wire::Step::Claim(_)));
+                NewGrants::Steps(claims.collect())
+            }
+            _ => NewGrants::All,
+        }
+    }
+
+    fn contains(&self, at: usize) -> bool {
+        match self {
+            NewGrants::None => false,
+            NewGrants::All => true,
+            NewGrants::Steps(claims) => claims.binary_search(&at).is_ok(),
+        }
+    }
+}
+
 #[derive(Default)]
 pub(crate) struct Mailbox {
     queue: Mutex<Queue>,
@@ -92,14 +122,19 @@ impl Mailbox {
         true
     }
 
-    /// Asks the session to release the grants in a result that no caller will read.
-    pub(crate) fn disown(&self, result: Result<Response, Error>) {
-        match result {
-            Ok(Response::Granted { grant: wire::Grant { namespace, name, token, .. }, instance, .. }) => {
+    /// Asks the session to release the new grants in a result that no caller will read.
+    pub(crate) fn disown(&self, result: Result<Response, Error>, new_grants: &NewGrants) {
+        let parts = match result {
+            Ok(Response::Bulk(parts)) => parts,
+            result => vec![result],
+        };
+        for (at, part) in parts.into_iter().enumerate() {
+            if let Ok(Response::Granted { grant, instance, .. }) = part
+                && new_grants.contains(at)
+            {
+                let wire::Grant { namespace, name, token, .. } = grant;
                 self.post(Command::Disown { namespace, name, token, instance });
             }
-            Ok(Response::Bulk(parts)) => parts.into_iter().for_each(|part| self.disown(part)),
-            _ => {}
         }
     }
 

@@ -10,7 +10,7 @@ use tokio::sync::oneshot;
 use crate::clock::millis;
 use crate::error::ApiVersion;
 use crate::machine::{OpId, Request, Response};
-use crate::mailbox::{Command, Mailbox};
+use crate::mailbox::{Command, Mailbox, NewGrants};
 use crate::task::Task;
 use crate::validity::Validity;
 use crate::{
@@ -273,7 +273,9 @@ impl Session {
         let ends = within.map(|within| self.shared.clock.now().after(within));
         let (answer, answered) = oneshot::channel();
         let op = self.shared.mailbox.next_op();
-        let mut waiting = PendingCall { mailbox: &self.shared.mailbox, op, answered, is_read: false };
+        let new_grants = NewGrants::of(&ask);
+        let mut waiting =
+            PendingCall { mailbox: &self.shared.mailbox, op, answered, new_grants, is_read: false };
         let has_effect = match &ask {
             Request::Ready => false,
             Request::Call(call) => call.has_effect(),
@@ -309,6 +311,7 @@ struct PendingCall<'a> {
     mailbox: &'a Mailbox,
     op: OpId,
     answered: oneshot::Receiver<Result<Response, Error>>,
+    new_grants: NewGrants,
     is_read: bool,
 }
 
@@ -319,7 +322,7 @@ impl Drop for PendingCall<'_> {
         }
         self.answered.close();
         match self.answered.try_recv() {
-            Ok(result) => self.mailbox.disown(result),
+            Ok(result) => self.mailbox.disown(result, &self.new_grants),
             Err(_) => {
                 self.mailbox.post(Command::Abandon { op: self.op });
             }

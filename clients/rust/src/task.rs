@@ -14,7 +14,7 @@ use tokio::time::Sleep;
 use crate::error::ApiVersion;
 use crate::feed::Feed;
 use crate::machine::{Config, Effect, End, Input, LinkId, Machine, OpId, Request, Response};
-use crate::mailbox::{Command, Mailbox};
+use crate::mailbox::{Command, Mailbox, NewGrants};
 use crate::transport::{Event, Transport};
 use crate::{
     Bearer, Clock, ClusterBinding, ConnectionEvent, Endpoint, Error, OnForeign, OnLink, Options, Tls,
@@ -38,11 +38,17 @@ pub(crate) struct Task {
     /// The endpoints at which the latest connection failed with HTTP 401.
     rejected: Vec<String>,
     transports: Vec<Transport>,
-    answers: BTreeMap<OpId, oneshot::Sender<Result<Response, Error>>>,
+    answers: BTreeMap<OpId, Caller>,
     feeds: BTreeMap<OpId, Arc<Feed>>,
     inputs: VecDeque<Input>,
     timer: Option<Pin<Box<Sleep>>>,
     shutdown: Option<Shutdown>,
+}
+
+/// A caller that waits for a result.
+struct Caller {
+    answer: oneshot::Sender<Result<Response, Error>>,
+    new_grants: NewGrants,
 }
 
 struct Shutdown {
@@ -97,11 +103,11 @@ impl Task {
         for command in self.mailbox.take() {
             match command {
                 Command::Ask { op, ask, ends, answer } => {
-                    self.answers.insert(op, answer);
+                    self.answers.insert(op, Caller { answer, new_grants: NewGrants::of(&ask) });
                     self.inputs.push_back(Input::Ask { op, ask, ends });
                 }
                 Command::Watch { op, watch, ends, answer, feed } => {
-                    self.answers.insert(op, answer);
+                    self.answers.insert(op, Caller { answer, new_grants: NewGrants::None });
                     self.feeds.insert(op, feed);
                     let ask = Request::Call(wire::Call::Watch(watch));
                     self.inputs.push_back(Input::Ask { op, ask, ends });
@@ -240,10 +246,10 @@ impl Task {
                     }
                     error => error,
                 });
-                if let Some(answer) = self.answers.remove(&op)
+                if let Some(Caller { answer, new_grants }) = self.answers.remove(&op)
                     && let Err(result) = answer.send(result)
                 {
-                    self.mailbox.disown(result);
+                    self.mailbox.disown(result, &new_grants);
                 }
             }
             Effect::Events { op, events } => {

@@ -1,9 +1,12 @@
 //! A guard without a session task, on a paused clock.
 
+use futures_util::FutureExt as _;
+
 use super::*;
-use crate::Clock;
+use crate::machine::Response;
 use crate::mailbox::Mailbox;
 use crate::validity::Validity;
+use crate::{Clock, Step};
 
 /// Holder time that follows the runtime's paused clock.
 struct PausedClock(tokio::time::Instant);
@@ -16,6 +19,19 @@ impl Clock for PausedClock {
 
 const TOKEN: u64 = 7;
 
+fn wire_grant(token: u64) -> wire::Grant {
+    wire::Grant {
+        namespace: "default".to_owned(),
+        name: "a".to_owned(),
+        token,
+        ttl_ms: 10_000,
+        hold_ms: 9_000,
+        extend_after_ms: 3_000,
+        confirmed: true,
+        slot: None,
+    }
+}
+
 // A guard without a session task. The test plays the task.
 fn guarded() -> (Arc<Mailbox>, Arc<Validity>, Guard) {
     let mailbox = Arc::new(Mailbox::default());
@@ -23,17 +39,7 @@ fn guarded() -> (Arc<Mailbox>, Arc<Validity>, Guard) {
     let shared = Arc::new(SessionState { mailbox: mailbox.clone(), clock: clock.clone(), instance: 1 });
     let session = Session { shared, deadline: Duration::from_secs(5) };
     let validity = Validity::new();
-    let grant = wire::Grant {
-        namespace: "default".to_owned(),
-        name: "a".to_owned(),
-        token: TOKEN,
-        ttl_ms: 10_000,
-        hold_ms: 9_000,
-        extend_after_ms: 3_000,
-        confirmed: true,
-        slot: None,
-    };
-    let guard = session.guard(Grant::new(grant, 1, None, validity.clone(), clock));
+    let guard = session.guard(Grant::new(wire_grant(TOKEN), 1, None, validity.clone(), clock));
     (mailbox, validity, guard)
 }
 
@@ -159,4 +165,28 @@ async fn drop_ends_belief_and_releases() {
     assert!(!grant.is_held() && grant.is_over());
     assert_eq!(lost.await.why, LossReason::Released);
     assert_eq!(commands(&mailbox), (vec![], vec![TOKEN]));
+}
+
+/// Starts `call`, responds to it, and drops it before it has read the response.
+fn cancel_after_response(mailbox: &Mailbox, call: impl Future, response: Response) {
+    let mut call = Box::pin(call);
+    assert!(call.as_mut().now_or_never().is_none());
+    let Some(Command::Ask { answer, .. }) = mailbox.take().pop_back() else { panic!("no call was made") };
+    assert!(answer.send(Ok(response)).is_ok());
+}
+
+#[tokio::test(start_paused = true)]
+async fn cancelled_call_releases_only_new_grants() {
+    let (mailbox, _validity, guard) = held(9_000);
+    let granted = |token| Response::Granted { grant: wire_grant(token), safe_until: None, instance: None };
+    cancel_after_response(&mailbox, guard.set_value("phase 2"), granted(TOKEN));
+    assert_eq!(commands(&mailbox), (vec![], vec![]));
+
+    cancel_after_response(&mailbox, guard.session.claim(Claim::new("b", "h")), granted(8));
+    assert_eq!(commands(&mailbox), (vec![], vec![8]));
+
+    let extend = Step::Extend(guard.grant().clone(), Duration::from_secs(10));
+    let bulk = guard.session.bulk(vec![extend, Step::Claim(Claim::new("b", "h"))]);
+    cancel_after_response(&mailbox, bulk, Response::Bulk(vec![Ok(granted(TOKEN)), Ok(granted(9))]));
+    assert_eq!(commands(&mailbox), (vec![], vec![9]));
 }
