@@ -10,6 +10,7 @@ import re
 import subprocess
 from collections.abc import Callable
 from dataclasses import dataclass
+from pathlib import Path
 
 import psutil
 from servers import new_folder, wait_for
@@ -31,6 +32,10 @@ class Event:
     token: int | None
 
 
+class MissedJob(Exception):
+    """The job finished before the rig could stop its holder."""
+
+
 class Worker:
     """A process and its descendants. Together they stand for one machine."""
 
@@ -41,11 +46,11 @@ class Worker:
     def stop(self) -> None:
         if self.process.poll() is not None:
             return
-        root = psutil.Process(self.process.pid)
         # A process can fork until it is stopped, so repeat until no new one appears.
-        while running := [p for p in (root, *root.children(True)) if p not in self._stopped]:
-            self._stopped += running
-            self._each(psutil.Process.suspend)
+        known = None
+        while known != len(self._stopped):
+            known = len(self._stopped)
+            self._stop_tree(self.process.pid)
 
     def resume(self) -> None:
         self._each(psutil.Process.resume)
@@ -61,6 +66,17 @@ class Worker:
     def exit_code(self) -> int:
         wait_for("a worker to exit", lambda: self.process.poll() is not None)
         return self.process.returncode
+
+    def _stop_tree(self, pid: int) -> None:
+        with contextlib.suppress(psutil.NoSuchProcess, FileNotFoundError, ProcessLookupError):
+            process = psutil.Process(pid)
+            process.suspend()
+            if process not in self._stopped:
+                self._stopped.append(process)
+            # `process.children` reads all of /proc, which can take longer than a step.
+            for children in Path(f"/proc/{pid}/task").glob("*/children"):
+                for child in children.read_text().split():
+                    self._stop_tree(int(child))
 
     def _each(self, action: Callable[[psutil.Process], None]) -> None:
         for process in self._stopped:
@@ -95,7 +111,9 @@ class Fleet:
                 stdout=self._stdout,
                 stderr=self._stderr,
                 env=self._environment,
-                start_new_session=True,
+                # Not a new session: Linux shares the CPU between sessions (autogroup), so the
+                # workers would starve the servers.
+                process_group=0,
             )
             self.workers[name] = Worker(process)
             self._stack.callback(self.workers[name].kill)
@@ -117,6 +135,8 @@ class Fleet:
 
         def attempt() -> Event | None:
             nonlocal seen
+            if self.events(action="finished"):
+                raise MissedJob
             steps = [event for event in self.events(seen) if event.action in ("works", "read")]
             if not steps:
                 return None

@@ -1,5 +1,6 @@
 """The five jobs. In each, one holder is killed, and another is stopped for longer than its ttl."""
 
+import threading
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, field
@@ -9,6 +10,8 @@ from servers import Database, Tenure, wait_for
 
 #: How long the rig watches a resumed worker for steps under its old grants: four steps.
 WATCH_SECONDS = 2
+#: Only the start of workers needs much CPU time, so one job starts at a time.
+STARTING = threading.Lock()
 
 
 class Overlap(AssertionError):
@@ -32,6 +35,15 @@ class Trial:
     #: The grants of the stopped workers. Each may take one late step, because a process can be
     #: stopped between its check and its step.
     excused: set[int | None] = field(default_factory=set)
+
+    def start(self, workers: int) -> None:
+        with STARTING:
+            self.fleet.start(workers)
+            processes = [worker.process for worker in self.fleet.workers.values()]
+            wait_for(
+                "a first step", lambda: self.fleet.events() or any(p.poll() for p in processes)
+            )
+        assert self.fleet.events(), "a worker failed at its start"
 
     def kill_holder(self, steps: int | None = None) -> None:
         step = self._catch(steps)
@@ -91,7 +103,7 @@ class Trial:
 
 
 def endless_job(trial: Trial, workers: int, leases: set[str], steps: int | None = None) -> None:
-    trial.fleet.start(workers)
+    trial.start(workers)
     trial.expect_work_on(leases)
     trial.kill_holder(steps)
     trial.stop_holder(steps)
@@ -115,7 +127,7 @@ def semaphore(trial: Trial) -> None:
 def counter(trial: Trial) -> None:
     fleet, database = trial.fleet, trial.database
     assert database is not None
-    fleet.start(3)
+    trial.start(3)
     trial.kill_holder()
     read = trial.stop_holder()
     # On a slow machine the stop can come just after the write, and then shows nothing.
@@ -135,7 +147,7 @@ def counter(trial: Trial) -> None:
 
 def nightly(trial: Trial) -> None:
     fleet = trial.fleet
-    fleet.start(4)
+    trial.start(4)
     trial.kill_holder(steps=6)
     stopped = trial.stop_holder(steps=6).holder
     assert fleet.workers.pop(stopped).exit_code() != 0, "the stopped worker reports success"

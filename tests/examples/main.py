@@ -5,13 +5,12 @@ import contextlib
 import os
 import subprocess
 import sys
-import time
 import traceback
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 
-from fleet import Fleet
+from fleet import Fleet, MissedJob
 from jobs import JOBS, LostUpdate, Overlap, Trial
 from servers import ROOT, Postgres, Tenure
 
@@ -24,8 +23,8 @@ COMMANDS = {
     "go": [f"{ROOT}/target/go/bin/{{}}"],
     "rust": [f"{BINARIES}/examples/{{}}"],
 }
-#: Cases mostly wait, so they overlap. They start apart, because a start needs much CPU time.
-START_INTERVAL_SECONDS = 0.7
+#: Cases mostly wait, so they overlap.
+RUNNING_MAX = 9
 NO_FENCE = """CREATE OR REPLACE FUNCTION tenure.fence(resource text, token bigint) RETURNS void
 LANGUAGE sql AS ''"""
 
@@ -45,7 +44,7 @@ PLANTED = [
 ]
 
 
-def run(case: Case, postgres: Postgres) -> bool:
+def run(case: Case, postgres: Postgres, attempts: int = 3) -> bool:
     with contextlib.ExitStack() as stack:
         tenure = Tenure(stack)
         environment = {
@@ -63,6 +62,10 @@ def run(case: Case, postgres: Postgres) -> bool:
             JOBS[case.job](Trial(fleet, tenure, database, is_supervised=case.label == "shell"))
             problem = "the rig missed the planted bug" if case.planted else None
         except Exception as error:  # noqa: BLE001 (any exception fails only this test)
+            if isinstance(error, MissedJob) and attempts > 1:
+                print(f"repeat {case.label:7} {case.job}: it ended before the fault", flush=True)
+                stack.close()
+                return run(case, postgres, attempts - 1)
             problem = None if type(error) is case.planted else traceback.format_exc()
         verdict, details = ("FAILED", f"\n{problem}\n{fleet.output()}") if problem else ("ok", "")
         print(f"{verdict:6} {case.label:7} {case.job}{details}", flush=True)
@@ -84,12 +87,9 @@ def main() -> None:
     for language in {"go", "node"} & set(options.languages):
         subprocess.run([ROOT / "clients" / language / "run", "build"], check=True)
 
-    with contextlib.ExitStack() as stack, ThreadPoolExecutor(len(cases)) as pool:
-        postgres, runs = Postgres(stack), []
-        for case in cases:
-            runs.append(pool.submit(run, case, postgres))
-            time.sleep(START_INTERVAL_SECONDS)
-        passed = sum(future.result() for future in runs)
+    with contextlib.ExitStack() as stack, ThreadPoolExecutor(RUNNING_MAX) as pool:
+        postgres = Postgres(stack)
+        passed = sum(pool.map(lambda case: run(case, postgres), cases))
     print(f"{passed} passed, {len(cases) - passed} failed")
     sys.exit(0 if passed == len(cases) else 1)
 
