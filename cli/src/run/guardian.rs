@@ -39,7 +39,7 @@ use tenure_client::{Clock, HolderClock, Instant};
 use super::forward::Forwarder;
 use super::reaper::ReaperHandle;
 use super::schedule::Belief;
-use super::signals::FORWARDED;
+use super::signals::{FORWARDED, TERMINATING};
 use super::tree::{ProcessId, Tree};
 use super::wire::{Event, LineBuffer, Order, Program, Recipients, line, receive_file};
 use super::{SIGNALLED, child};
@@ -314,6 +314,9 @@ impl Guardian {
             self.send(&Event::Probed(code == 0 || is_stopped));
         }
         if let Some(code) = self.command.as_ref().and_then(ReaperHandle::ended) {
+            // A signal to the whole group may have caused the exit. `tenure` can notice its own copy
+            // too late, and would then count an interrupted job as done.
+            self.read_signals()?;
             self.command = None;
             self.send(&Event::Exited(code));
             // The command's descendants must not outlive the lease either.
@@ -353,8 +356,16 @@ impl Guardian {
         let all = [self.signals.as_fd(), self.timer.as_fd()].into_iter().chain(socket).chain(reapers);
         let mut wakers: Vec<PollFd> = all.map(|file| PollFd::new(file, PollFlags::POLLIN)).collect();
         poll(&mut wakers, PollTimeout::NONE)?;
+        self.read_signals()
+    }
+
+    fn read_signals(&mut self) -> io::Result<()> {
         while let Some(info) = self.signals.read_signal()? {
-            self.forwarder.witness(info.ssi_signo.cast_signed(), self.clock.now());
+            let number = info.ssi_signo.cast_signed();
+            self.forwarder.witness(number, self.clock.now());
+            if self.command.is_some() && TERMINATING.iter().any(|signal| *signal as i32 == number) {
+                self.send(&Event::Interrupted);
+            }
         }
         Ok(())
     }

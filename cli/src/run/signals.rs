@@ -14,6 +14,10 @@ use super::wire::Recipients;
 pub(crate) const FORWARDED: [Signal; 6] =
     [Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP, Signal::SIGUSR1, Signal::SIGUSR2, Signal::SIGQUIT];
 
+/// The forwarded signals that request termination.
+pub(crate) const TERMINATING: [Signal; 4] =
+    [Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP, Signal::SIGQUIT];
+
 /// The `si_code` of signals from the kernel, such as those for Ctrl-C or a terminal hangup.
 const SI_KERNEL: i32 = 0x80;
 
@@ -28,7 +32,7 @@ pub(crate) struct ReceivedSignal {
 impl ReceivedSignal {
     /// Whether the signal requests termination.
     pub(crate) fn ends(self) -> bool {
-        !matches!(self.signal, Signal::SIGUSR1 | Signal::SIGUSR2)
+        TERMINATING.contains(&self.signal)
     }
 }
 

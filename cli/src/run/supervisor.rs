@@ -164,6 +164,7 @@ impl<'a> Supervisor<'a> {
             Event::Ready(_) => {}
             Event::Starting => self.report.outcome = Outcome::Terminated,
             Event::Gone(killed) => self.report.killed = killed,
+            Event::Interrupted => self.report.interrupted |= !self.is_ending(),
             Event::Ack => self.acknowledged = self.sent,
             Event::Ending => self.set_reason(StopReason::NotExtended),
             Event::Exited(code) => {

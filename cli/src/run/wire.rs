@@ -80,6 +80,8 @@ pub(crate) enum Event {
     Ack,
     /// The lease was not extended in time, and the tree is being stopped.
     Ending,
+    /// The guardian got a signal that requests termination while the command ran.
+    Interrupted,
     /// The command has exited with this shell-style code.
     Exited(u8),
     /// The health check has finished; false if it failed.
