@@ -63,7 +63,7 @@ async fn acquire_and_confirm(args: &Acquire) -> Result<Reply, Failure> {
     let holder = request.holder();
     let session = args.cluster.connect_reporting_outages().await?;
     let identity = request.identity(&session, holder);
-    // Without `--instance`, the session fills in its own.
+    // Without `--instance`, the session uses its own instance.
     let acquire = wire::Acquire {
         namespace: args.cluster.namespace.clone(),
         name: args.name.clone(),
@@ -94,7 +94,8 @@ async fn acquire_and_confirm(args: &Acquire) -> Result<Reply, Failure> {
         reply => reply,
     };
     let reply = reply.map_err(|error| match (args.slots, request.instance) {
-        // The session has generated an instance for this call, so a retry cannot repeat it.
+        // The session has generated an instance for this call, so a retry cannot reuse that
+        // instance.
         (Some(_), None) => Failure::of_call(error, ". Retry it; a slot from this attempt expires by itself"),
         _ => unknown_outcome::with_remedy(error, &args.cluster, names, &identity),
     });

@@ -46,7 +46,8 @@ pub(crate) struct Transfer {
 
 /// Revoke a grant: it can no longer be extended, and ends at its deadline.
 ///
-/// With --now, this also ends a cooldown: of a finished job, after a restore, or after an expiry.
+/// With --now, this command also ends the cooldown that follows a finished job, a restore or an
+/// expiry.
 #[derive(Debug, Args)]
 pub(crate) struct Revoke {
     /// The lease's name.
@@ -58,7 +59,7 @@ pub(crate) struct Revoke {
     /// The reason, which is shown to the holder and in the history.
     #[arg(long, value_name = "REASON", default_value = "", value_parser = parse::reason())]
     why: String,
-    /// End the grant or cooldown at once. The holder may keep acting for up to its ttl, so only the
+    /// End the grant or cooldown at once. The holder may keep acting for up to one ttl, so only the
     /// fencing token protects the resource.
     #[arg(long)]
     now: bool,

@@ -209,7 +209,8 @@ pub(crate) fn exit_by_signal(signal: Signal) -> ! {
     alone.add(signal);
     let _ = alone.thread_unblock();
     let _ = raise(signal);
-    // The signal is ignored, as in a script's background job. Use the shell's code for it.
+    // The signal is ignored, as in a script's background job. Exit with the code that a shell
+    // reports for this signal.
     std::process::exit(128 + signal as i32)
 }
 

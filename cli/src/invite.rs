@@ -58,7 +58,8 @@ pub(crate) fn invite(
     Ok(Exit::Done)
 }
 
-/// Whether the cluster reports the PostgreSQL store. Versions without a status have only Raft.
+/// Whether the cluster reports the PostgreSQL store. Versions that lack the status call support
+/// only Raft.
 fn uses_database(cluster: &ClusterArgs) -> Result<bool, Failure> {
     let body = runtime()?.block_on(cluster.download("/v1/status")).unwrap_or_default();
     Ok(serde_json::from_slice(&body).is_ok_and(|status: ClusterStatus| status.store == "postgresql"))

@@ -2,7 +2,8 @@
 //!
 //! Process 1 has two duties that an ordinary program does not fulfil (pid_namespaces(7)). It must
 //! handle signals, because the kernel discards them instead of applying their default action. It
-//! must also reap orphans. So process 1 runs the command in a child process, and does only that.
+//! must also reap orphans. So process 1 runs the command in a child process, and performs only
+//! these two duties.
 
 use std::ffi::OsString;
 use std::io;
@@ -31,7 +32,8 @@ pub(crate) fn supervise(args: &[OsString]) -> Result<Exit, Failure> {
 }
 
 fn run(args: &[OsString]) -> io::Result<i32> {
-    // The child inherits the mask, and unblocks only these two signals. The others must wait.
+    // The child inherits the signal mask, and unblocks only SIGINT and SIGTERM. So block the other
+    // signals only after the child has started.
     BlockedSignals::block();
     // Without /proc, only the first argument names the program.
     let program = std::env::current_exe().or_else(|error| args.first().map(Into::into).ok_or(error))?;

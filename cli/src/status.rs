@@ -70,7 +70,7 @@ async fn fetch(cluster: &ClusterArgs) -> Result<ClusterStatus, Failure> {
     let body = cluster.download("/v1/status").await.map_err(|failure| {
         if failure.code == api::Code::NotFound.as_str() {
             failure
-                .with_message("this member's version has no status: upgrade it, or use `tenure members list`")
+                .with_message("this member is too old for `status`: upgrade it, or use `tenure members list`")
         } else {
             failure
         }

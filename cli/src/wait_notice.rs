@@ -86,7 +86,8 @@ pub(crate) fn describe_holder(lease: &Lease) -> String {
         (Some(held), _) => {
             let since = match (held.held_for_ms, &lease.last_end) {
                 (Some(held_for), _) => format!(" for {} so far", format_seconds(held_for)),
-                // Before cluster version 3, a grant has no start. It began after the previous one.
+                // Before cluster version 3, a grant has no start time. The end of the previous
+                // grant gives an upper bound on its age.
                 (None, Some(end)) => format!(" for at most {} so far", format_seconds(end.ago_ms)),
                 (None, None) => String::new(),
             };

@@ -60,7 +60,7 @@ const PARAMETERS: [(&str, Option<&str>, Format); 21] = [
     ("sslcert", Some("PGSSLCERT"), Format::Text),
     ("sslkey", Some("PGSSLKEY"), Format::Text),
     ("channel_binding", Some("PGCHANNELBINDING"), Format::Choice(&["disable", "prefer", "require"])),
-    // Tenure writes, so all three select a server that accepts writes.
+    // Tenure needs to write, so all three values select a server that accepts writes.
     ("target_session_attrs", Some("PGTARGETSESSIONATTRS"), Format::Choice(&["read-write", "primary", "any"])),
     ("application_name", Some("PGAPPNAME"), Format::Text),
     ("options", Some("PGOPTIONS"), Format::Text),

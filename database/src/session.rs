@@ -63,7 +63,7 @@ struct Link {
     retired: AtomicBool,
 }
 
-/// A call in progress. Dropping it retires its connection, unless that has proved usable.
+/// A call in progress. Dropping it retires its connection, unless the connection has proved usable.
 struct Call<'a> {
     session: &'a Session,
     link: Arc<Link>,

@@ -17,7 +17,7 @@ use crate::url::Url;
 pub(crate) const SETUP_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// Empties a schema on which no server has led. Only a leader appends entries with a body. The
-/// first check spares a running cluster the lock.
+/// first check avoids locking the tables of a running cluster.
 const RESET: &str = "DO $$ BEGIN
     IF EXISTS (SELECT FROM tenure.log WHERE body <> '') THEN RETURN; END IF;
     LOCK tenure.log IN EXCLUSIVE MODE;

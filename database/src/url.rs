@@ -38,8 +38,8 @@ impl Url {
         let rest =
             SCHEMES.iter().find_map(|scheme| text.trim().strip_prefix(scheme)).ok_or(InvalidUrl::Scheme)?;
         let (authority, rest) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
-        // The password may contain a `/` or `?`. Its parts must not become a host or a database,
-        // which messages show.
+        // The password may contain a `/` or `?`. No part of it may be parsed as a host or database
+        // name, because messages show those names.
         if rest.contains('@') {
             return Err(InvalidUrl::Syntax);
         }
@@ -102,7 +102,7 @@ impl Url {
     }
 
     /// The TCP hosts and their ports, with the defaults of `PGHOST` and `PGPORT`. Empty if the
-    /// environment is invalid, which connecting reports.
+    /// environment is invalid; a connection attempt reports that error.
     pub fn tcp_hosts(&self) -> Vec<(String, u16)> {
         let hosts = self.parameters.clone().with_defaults(&process_environment).and_then(|all| all.hosts());
         let tcp = hosts.unwrap_or_default().into_iter().filter(|host| host.socket_folder().is_none());

@@ -1,7 +1,8 @@
 //! Claims of several names: all are granted in one step, or none.
 //!
 //! Each name follows the rules of a single claim, except that the names count towards the
-//! namespace's limit together. All names are settled, even if the first one is refused.
+//! namespace's limit together. Overdue grants and cooldowns end for all names, even if the first
+//! name is refused.
 
 use crate::table::BatchState;
 use crate::{ClaimAll, Outcome, Refusal, Table, Time, planted};
@@ -25,8 +26,8 @@ impl Table {
                 Outcome::Refused(refusal)
             }
         };
-        // Unused records are removed last, because validation needs their last ends. Each removal
-        // can remove other records too, so every key is looked up again.
+        // Unused records are removed last, because validation needs to know how their last grants
+        // ended. Each removal can remove other records too, so every key is looked up again.
         if step.maybe_unused.take().is_some() {
             for claim in claims {
                 if let Some(slot) = self.slot(&claim.key) {

@@ -1,4 +1,5 @@
-//! A namespace's history: its most recent ends, oldest first. Snapshots share it copy-on-write.
+//! A namespace's history: its most recent *ends* (records of how a grant ended), oldest first.
+//! Snapshots share it copy-on-write.
 //!
 //! An end is dropped when it leaves the history. The exception is the last end of a key that is in
 //! use, which stays in the key's record. A holder can thus learn how its grant ended even after a

@@ -13,7 +13,8 @@
 //! * A revoked grant is **ending** until its deadline. It cannot be extended.
 //! * A **pin** keeps a confirmed grant from expiring.
 //! * A **cooldown** is a period in which claims of an unheld key are refused. After an expiry, it
-//!   still admits the last holder. A key is **done** during a cooldown that its release started.
+//!   still admits the last holder. A key is **done** during a cooldown that was started by a
+//!   release.
 //! * A **pool** is the set of leases `NAME/0`, `NAME/1` and so on. The table does not store it.
 //! * An [`End`] records how a grant ended. A namespace's **history** holds its newest ends.
 //!

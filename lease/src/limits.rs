@@ -35,9 +35,9 @@ pub const PINS_MAX: usize = 16;
 pub const BATCH_COMMANDS_MAX: usize = 1_024;
 /// A batch is sealed when its encoding reaches this many bytes.
 pub const BATCH_BYTES_SEAL: usize = 64 * 1024;
-/// Grants, cooldowns and unclaimable keys that one batch's sweep ends.
+/// The maximum number of grants and cooldowns that one batch's sweep ends.
 pub const SWEEP_MAX: u32 = 1_024;
-/// Ends kept in a namespace's history, unless it sets fewer.
+/// Ended grants kept in a namespace's history, unless the namespace sets a lower limit.
 pub const HISTORY_MAX: usize = 10_000;
 /// Leases in one namespace, unless it sets another number. Free names with pins and cooldowns
 /// count.
@@ -125,7 +125,7 @@ pub const JOIN_TOKEN_LIFE_DEFAULT: Ttl = Ttl::from_millis(60 * 60 * 1_000);
 pub const DEADLINE_DEFAULT: Ttl = Ttl::from_millis(5_000);
 /// The longest deadline a call may name.
 pub const DEADLINE_MAX: Ttl = Ttl::from_millis(60_000);
-/// The longest a wait may last.
+/// The maximum duration of a wait.
 pub const WAIT_MAX: Ttl = Ttl::from_millis(24 * 60 * 60 * 1000);
 /// The default duration of a wait over HTTP. Proxies and clients give up on a silent request soon
 /// after.

@@ -229,8 +229,8 @@ impl Lease {
         Some((end, heir))
     }
 
-    /// Ends the grant and returns its end. Then grants the key to the successor with token `next`,
-    /// or starts the cooldown after an expiry.
+    /// Ends the grant and returns the record of how it ended. Then grants the key to the successor
+    /// with token `next`, or starts the cooldown after an expiry.
     pub(crate) fn finish(
         &mut self,
         now: Time,

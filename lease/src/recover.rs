@@ -1,7 +1,8 @@
 //! Adjusts the table after a restore from a backup, or a recovery from a sole surviving member.
 //!
-//! Both may have lost the newest log entries. A holder may therefore believe in a grant that the
-//! table lacks, or has with an earlier deadline. Two measures limit the harm:
+//! Both may have lost the newest log entries. A holder may therefore believe in a grant that is
+//! missing from the table, or whose deadline in the table is too early. Two measures limit the
+//! harm:
 //!
 //! * Tokens continue in a new epoch, above any token that may have been issued.
 //! * Each held key is blocked, or stays with its holder, for its grant's whole ttl. That is the

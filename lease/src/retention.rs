@@ -97,7 +97,8 @@ impl Table {
         self.trim(space);
     }
 
-    /// Drops the oldest ends beyond the history limit. Removes the namespace if it is then unused.
+    /// Drops the oldest ended grants beyond the history limit. Removes the namespace if it is then
+    /// unused.
     pub(crate) fn trim(&mut self, id: NamespaceId) {
         if !self.spaces.contains(id) {
             return;

@@ -15,7 +15,8 @@
 //! * A release, transfer or revoke of an ended grant is `lost`. Only an extend can get
 //!   `stale_token`. Exception: an immediate revoke without a successor ends the grant's cooldown.
 //! * A successor's ttl is checked when the successor is named, not when it gets the grant.
-//!   Transfers and revokes need no capacity, because their key already counts.
+//!   Transfers and revokes need no capacity, because their key already counts towards the
+//!   namespace's limit.
 
 use std::borrow::Cow;
 use std::sync::Arc;

@@ -36,7 +36,7 @@ pub struct NamespaceSettings {
     pub cooldown: Ttl,
     /// The maximum number of leases. Unheld keys with pins or cooldowns count.
     pub leases_max: u64,
-    /// The maximum number of ends in the history.
+    /// The maximum number of ended grants in the history.
     pub history_max: u32,
 }
 
@@ -127,7 +127,7 @@ impl Settings {
             }
             Change::Namespace(namespace, Some(settings)) => {
                 settings.check()?;
-                // The defaults are not stored, so that equal settings are equal bytes.
+                // The defaults are not stored, so that equal settings have the same encoding.
                 if *settings == NamespaceSettings::default() {
                     self.namespaces.remove(namespace)
                 } else {

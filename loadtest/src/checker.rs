@@ -91,7 +91,7 @@ impl Checker {
         }
     }
 
-    /// Counts the leases that have a believer at `now`.
+    /// Counts the leases that some holder believes it holds at `now`.
     pub fn held(&self, now: Nanos) -> usize {
         let mut held = vec![false; self.leases.len()];
         for belief in self.open.iter().flatten().filter(|belief| belief.until >= now) {
@@ -181,7 +181,7 @@ struct Findings {
 impl Findings {
     /// Checks the beliefs in one lease, which must be sorted by start time.
     fn check(&mut self, lease: &str, beliefs: &[Belief], holders: &[String], end: Nanos) {
-        // A grant that arrived after its own deadline was never believed.
+        // The holder never acted on a grant that arrived after its own deadline.
         let was_believed = |belief: &&Belief| belief.from <= end && belief.from < belief.until;
         let beliefs: Vec<Belief> = beliefs.iter().filter(was_believed).copied().collect();
         let Some(mut last) = beliefs.first().copied() else {
@@ -224,7 +224,7 @@ impl Findings {
                 let other = *owners.entry(belief.token).or_insert(lease);
                 if other != lease {
                     let (a, b) = (&leases[other], &leases[lease]);
-                    self.tokens.push(format!("token {} named a grant of {a} and one of {b}", belief.token));
+                    self.tokens.push(format!("token {} was issued for both {a} and {b}", belief.token));
                 }
             }
         }
@@ -272,7 +272,7 @@ pub struct Verdict {
     pub leases: usize,
     /// Whether tokens were checked.
     pub tokens: Tokens,
-    /// Number of leases with a believer at the end.
+    /// Number of leases that some holder believed it held at the end.
     pub held: usize,
     /// How often a lease had no holder after its first claim.
     pub gaps: usize,

@@ -9,9 +9,9 @@
 //! ```
 //!
 //! The service rate of claims is measured only while batches leave claims behind, because otherwise
-//! there is no backlog. A request that is not admitted is rejected at once, with the time that the
-//! backlog needs as a retry hint. The claim queue always has room for one bulk frame, however slow
-//! the member is. A claim that would time out in the queue is still rejected.
+//! there is no backlog. A request that is not admitted is rejected at once, with a retry hint: the
+//! time needed to clear the backlog. The claim queue always has room for one bulk frame, however
+//! slow the member is. A claim that would time out in the queue is still rejected.
 //!
 //! This module reads no clock: the caller passes the time in.
 

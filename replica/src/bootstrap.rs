@@ -15,9 +15,10 @@
 //! ```
 //!
 //! * An initial voter writes the mark once every other initial voter has reported, since this
-//!   process started, that it has not begun. No voter begins before all others have the mark. An
-//!   unmarked member that finds a begun one has therefore lost its folder. The loss of two folders
-//!   at once during formation cannot be detected.
+//!   process started, that it has not begun. No member starts voting before all other initial
+//!   voters have the bootstrap mark. So if a member has no mark but another voter has begun, the
+//!   member has lost its folder. The loss of two folders at once during formation cannot be
+//!   detected.
 //! * An added member writes the mark once it has applied all committed entries, including one of
 //!   the current leader's term, and they show it as an observer. The leader checks for the mark
 //!   before a promotion. An unmarked voter has therefore lost its folder.
@@ -74,7 +75,7 @@ pub(crate) fn lost(me: u64, other: u64, what: &str) -> String {
 
 /// The fatal error of a forming member that receives Raft traffic from a running cluster.
 pub(crate) fn lost_while_forming(me: u64, caller: u64) -> String {
-    lost(me, caller, "calls it as a member of a running cluster")
+    lost(me, caller, "treats it as a member of a running cluster")
 }
 
 /// The fatal error of a member that waits to be added but is already a voter.

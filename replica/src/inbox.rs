@@ -20,8 +20,8 @@ use crate::waiter_sessions::Registration;
 #[derive(Default)]
 pub(crate) struct Inbox {
     pub(crate) proposals: Vec<(Proposal, Mono)>,
-    /// Extends wake the driver only once `proposals` has this length. It is zero unless the driver
-    /// is asleep with commands that wait for a batch.
+    /// An extend wakes the driver only once `proposals` has this length. The threshold is zero
+    /// unless the driver is asleep with commands that wait for a batch.
     pub(crate) wake_threshold: usize,
     pub(crate) reads: Vec<(Read, Mono)>,
     pub(crate) waits: Vec<u64>,

@@ -1,7 +1,8 @@
 //! Counters and latency histograms of a replica. Nothing here affects a decision.
 //!
-//! Only the leader that decided a grant or its end counts it. The members' counters can therefore
-//! be added up, and a member that replays its log counts nothing twice.
+//! Each grant, and each end of a grant, is counted only by the leader that proposed it. The
+//! members' counters can therefore be added up, and a member that replays its log counts nothing
+//! twice.
 
 mod grant_times;
 mod histogram;
@@ -79,7 +80,7 @@ impl Recorder {
                 self.ends[reason_index(&end.why)].fetch_add(1, Ordering::Relaxed);
             }
             EventKind::Confirmed { key, token } => {
-                // The last end may be that of this grant, if the same batch released it.
+                // `last_end` may describe this very grant, if the same batch released it.
                 if let Some(end) = table.get(key).and_then(|lease| lease.last_end)
                     && end.why == EndReason::Released
                     && end.token < *token

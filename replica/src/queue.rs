@@ -395,7 +395,7 @@ impl Queue {
 }
 
 /// Whether a refused `GrantNext` or acquire should wait until the lease is free. A waiter that
-/// outlasted `Done` would repeat a finished job at the end of the cooldown.
+/// stayed queued after the refusal `Done` would repeat a finished job at the end of the cooldown.
 pub(crate) fn is_transient(refusal: &Refusal) -> bool {
     matches!(refusal, Refusal::Held { .. } | Refusal::Cooldown { .. } | Refusal::Retry)
 }

@@ -47,8 +47,8 @@ pub struct GrantIdentity {
 /// Which slots of a pool an acquire may get, and whether it waits for one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PoolRequest {
-    /// The caller's size of the pool, from 1 to [`lease::POOL_SLOTS_MAX`]. It gets a lower slot
-    /// number than this.
+    /// The caller's size of the pool, from 1 to [`lease::POOL_SLOTS_MAX`]. The granted slot's
+    /// number is below this size.
     pub slots: u32,
     /// If false, the answer is [`Answer::NotItsTurn`] as soon as the leader finds no slot for it.
     pub waits: bool,

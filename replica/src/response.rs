@@ -103,7 +103,7 @@ pub enum Unavailable {
     #[error("this member has no contact with the store (Raft quorum or database)")]
     Behind,
     /// This member hears the leader, but its own requests do not reach the leader.
-    #[error("this member hears the leader, and gets no answers from it")]
+    #[error("this member receives the leader's heartbeats, but no responses to its requests")]
     Unanswered,
     /// The member is stopping.
     #[error("stopping")]

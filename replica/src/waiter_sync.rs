@@ -69,8 +69,8 @@ impl WaiterSync {
         for changed in queue.take_changed() {
             match changed {
                 AcquireChange::GivenUp(id) if queue.claim(id).is_none() => self.withdraw_join(id, |_| true),
-                // A join with a ticket from an earlier leader is still sent, so that the new leader
-                // keeps the waiter's position.
+                // A queue join with a ticket from an earlier leader is still sent, so that the new
+                // leader keeps the waiter's position.
                 AcquireChange::Left(id) => self.withdraw_join(id, |place| place.is_none()),
                 _ => {}
             }

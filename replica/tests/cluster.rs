@@ -96,7 +96,7 @@ async fn voter_without_its_data_stops_and_can_be_replaced() {
     // It also stops as an initial voter, with the entries it has just received.
     cluster.begin(lost).await;
     let why = cluster.ends_with(lost).await;
-    assert!(why.contains("has a vote") || why.contains("calls it as a member"), "{why}");
+    assert!(why.contains("has a vote") || why.contains("treats it as a member"), "{why}");
     // It also stops as a single-member cluster.
     cluster.wipe(lost);
     cluster.begin_alone(lost).await;
@@ -260,7 +260,7 @@ async fn next_leader_completes_a_joint_configuration() {
 /// Transfers leadership, retrying until a new leader has heard from the target.
 async fn lead(handle: &replica::Handle, to: u64) {
     while let Err(why) = change(handle, MemberChange::Lead(Some(to))).await {
-        assert!(why.to_string().contains("has not been heard of"), "{why}");
+        assert!(why.to_string().contains("has not responded yet"), "{why}");
         tokio::time::sleep(std::time::Duration::from_millis(5)).await;
     }
 }
@@ -321,7 +321,7 @@ async fn cluster_grows_transfers_leadership_and_shrinks_under_load() {
         match change(&handle, MemberChange::Promote([4, 5].into())).await {
             Ok(members) => break members,
             // The observers have not responded yet.
-            Err(MemberChangeError::Refused(why)) => assert!(why.contains("has not been heard of"), "{why}"),
+            Err(MemberChangeError::Refused(why)) => assert!(why.contains("has not responded yet"), "{why}"),
             Err(other) => panic!("{other}"),
         }
         tokio::time::sleep(std::time::Duration::from_millis(10)).await;

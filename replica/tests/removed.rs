@@ -20,7 +20,7 @@ async fn change(handle: &Handle, change: MemberChange) -> Vec<MemberView> {
         );
         match changed.await.unwrap() {
             Ok(members) => return members,
-            Err(why) => assert!(why.to_string().contains("has not been heard of"), "{why}"),
+            Err(why) => assert!(why.to_string().contains("has not responded yet"), "{why}"),
         }
         tokio::time::sleep(Duration::from_millis(5)).await;
     }

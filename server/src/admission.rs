@@ -96,7 +96,7 @@ pub(crate) fn connections_max(wanted: usize) -> usize {
         tracing::warn!(
             wanted,
             fits,
-            "fewer connections fit than are configured: raise the limit on open files (nofile)"
+            "the limit on open files (nofile) is too low for limits.connections: raise that file limit"
         );
     }
     wanted.min(fits)

@@ -91,7 +91,7 @@ async fn install_first_token(service: Arc<Service>, first: FirstToken) {
 }
 
 async fn propose(service: &Service, wanted: CredentialChange) -> Option<CallResult> {
-    // Without a leader, the request would only wait.
+    // Without a leader, the request would block, so do not send it.
     if !service.status().serving {
         return None;
     }

@@ -123,7 +123,8 @@ impl DatabaseError {
     fn exit_kind(&self) -> ExitKind {
         match self {
             DatabaseError::Open(error) => match error.kind() {
-                // A standby may be promoted, and a full disk may get space.
+                // These errors can be temporary: a standby may be promoted, or disk space may be
+                // freed.
                 ErrorKind::Unreachable | ErrorKind::ReadOnly | ErrorKind::Statement => ExitKind::Unavailable,
                 ErrorKind::Authentication
                 | ErrorKind::NoDatabase
@@ -167,7 +168,7 @@ impl ServeError {
 
 fn bind_remedy(kind: io::ErrorKind) -> &'static str {
     match kind {
-        io::ErrorKind::AddrInUse => "another process has it: stop that process, or choose another port",
+        io::ErrorKind::AddrInUse => "another process uses it: stop that process, or choose another port",
         io::ErrorKind::AddrNotAvailable => "this machine has no such address: choose a local address",
         io::ErrorKind::PermissionDenied => {
             "ports below 1024 are privileged: choose a higher one, or grant CAP_NET_BIND_SERVICE"
@@ -183,7 +184,7 @@ mod tests {
     #[test]
     fn bind_error_names_the_listener_and_the_remedy() {
         let cases = [
-            (io::ErrorKind::AddrInUse, "another process has it", ExitKind::Unavailable),
+            (io::ErrorKind::AddrInUse, "another process uses it", ExitKind::Unavailable),
             (io::ErrorKind::AddrNotAvailable, "this machine has no such address", ExitKind::Usage),
             (io::ErrorKind::PermissionDenied, "ports below 1024 are privileged", ExitKind::Usage),
         ];

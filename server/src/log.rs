@@ -90,9 +90,10 @@ fn filter(level: LogLevel) -> Targets {
     Targets::new()
         .with_default(level)
         .with_target("openraft", engine)
-        // Its debug lines show the parameters of statements, which include instances.
+        // tokio_postgres logs statement parameters at debug level, including secret instances.
         .with_target("tokio_postgres", level.min(LevelFilter::WARN))
-        // These log twenty lines a second about an unreachable member. `peers` reports it once.
+        // These targets log twenty lines a second about an unreachable member. `peers` reports the
+        // outage once.
         .with_target("openraft::core::heartbeat", quiet(LevelFilter::OFF))
         .with_target("openraft::replication", quiet(LevelFilter::ERROR))
         .with_target("openraft::engine::handler::replication_handler", quiet(LevelFilter::ERROR))

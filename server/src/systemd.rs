@@ -16,7 +16,7 @@ use std::os::unix::ffi::OsStrExt;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::time::Duration;
 
-/// The watchdog is reset this often within its timeout, so that one lost message is harmless.
+/// The watchdog is reset this many times within its timeout, so that one lost message is harmless.
 const RESETS_PER_TIMEOUT: u32 = 4;
 
 /// The connection to the service manager. Without a service manager, it sends nothing.

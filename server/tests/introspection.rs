@@ -112,7 +112,7 @@ fn lease_report_filters_jujus_leases() {
     assert!(node.get(&apps(64)).text.contains("redis/3"));
     let (status, code, message) = node.get(&apps(65)).problem();
     assert_eq!((status, code.as_str()), (400, "bad_request"));
-    assert!(message.contains("more than 64 times, the limit; send several requests"), "{message}");
+    assert!(message.contains("more than 64 times (the limit); send several requests"), "{message}");
     let (status, code, message) = node.get("/leases?models=x").problem();
     assert_eq!((status, code.as_str()), (400, "bad_request"), "{message}");
 }

@@ -81,7 +81,7 @@ fn an_address_in_use_names_the_listener() {
     let error = server::Server::start(&config).err().unwrap();
     let expected = format!("the client listener (listen) cannot bind {}: ", node.address());
     assert!(error.to_string().starts_with(&expected), "{error}");
-    assert!(error.to_string().contains("another process has it"), "{error}");
+    assert!(error.to_string().contains("another process uses it"), "{error}");
     config.listen = "127.0.0.1:0".parse().unwrap();
     config.peer_listen = Some(node.address());
     let error = server::Server::start(&config).err().unwrap();

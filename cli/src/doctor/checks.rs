@@ -128,12 +128,12 @@ fn disk_space(disk: Option<&DiskUsage>) -> Finding {
     let Some(disk) = disk else {
         return Finding::unmeasured("disk_space", "check that the data folder is mounted and readable");
     };
-    // `tenure status` also warns below a tenth of the disk.
+    // `tenure status` also warns if less than a tenth of the disk is free.
     let wanted = LOG_BYTES.saturating_add(disk.snapshot_bytes.saturating_mul(2)).max(disk.size_bytes / 10);
     Finding::new(
         "disk_space",
         warning_if(disk.free_bytes < wanted).max(critical_if(disk.free_bytes < FREE_BYTES_CRITICAL)),
-        format!("{} MiB are free, and at least {} MiB should be", disk.free_bytes >> 20, wanted >> 20),
+        format!("{} MiB are free; the minimum is {} MiB", disk.free_bytes >> 20, wanted >> 20),
         "enlarge the disk or delete other files, but none in the data folder",
     )
 }

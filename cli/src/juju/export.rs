@@ -1,5 +1,5 @@
-//! `tenure juju export`: lists all leases and converts Juju's to a snapshot. Prints the snapshot,
-//! or writes it with a `meta.json` into a controller's snapshot folder.
+//! `tenure juju export`: lists all leases and converts the Juju leases to a snapshot. Prints the
+//! snapshot, or writes it with a `meta.json` into a controller's snapshot folder.
 
 #![allow(clippy::disallowed_types, reason = "Juju names a snapshot by the time at which it was made")]
 

@@ -2,8 +2,8 @@
 //! that a short lease cannot expire before it is pinned.
 //!
 //! The cluster assigns new tokens. Each claim uses the current revision plus one as its sequence
-//! number. This exceeds all earlier ones: the Juju front end increments a sequence number only when
-//! a grant ends, and each end also increments the revision.
+//! number. That number exceeds all earlier sequence numbers: the Juju front end increments a
+//! sequence number only when a grant ends, and each end also increments the revision.
 
 use std::fs::File;
 use std::io::{self, Read};

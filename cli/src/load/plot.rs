@@ -136,7 +136,7 @@ impl Plot {
         let input = plot::read(&bytes, &name).map_err(|error| unreadable(error.to_string()))?;
         if let Some(first) = input.damaged_lines.first() {
             let count = input.damaged_lines.len();
-            say(format!("{shown}: skipped line {first}, whose time or latency is invalid ({count} in all)"));
+            say(format!("{shown}: skipped line {first}: invalid time or latency ({count} in all)"));
         }
         if Counts::of(&input.timelines) == Counts::default() {
             let message = format!(

@@ -28,7 +28,8 @@ use crate::parse;
 /// TENURE_HOLDER and TENURE_ENDPOINTS. Present the token to the protected resource before the first
 /// read. If in use, TENURE_CA, TENURE_CERT, TENURE_KEY, TENURE_TOKEN_FILE and the secret
 /// TENURE_CREDENTIAL are set too, so `tenure check $TENURE_LEASE $TENURE_TOKEN` uses the same
-/// cluster and identity. With several names, TENURE_LEASES and TENURE_TOKENS list them, one a line.
+/// cluster and identity. With several names, TENURE_LEASES and TENURE_TOKENS list the names and
+/// tokens, one per line.
 ///
 /// The exit code is the command's, or 128 + N if signal N killed it. Otherwise it is 1 if the lease
 /// is still held at --timeout, or was revoked; 2 if the command was not found, or an enclosing run
@@ -56,10 +57,12 @@ pub(crate) struct Run {
     #[arg(short = 'E', long, value_name = "N", allow_negative_numbers = true, value_parser = parse::exit_code())]
     pub(super) conflict_exit_code: Option<u8>,
     /// Skip the command and exit with 0 if it has succeeded on any machine in this period. Give the
-    /// interval of your schedule, such as 24h. A run counts for 90% of the period from its start.
+    /// interval of your schedule, such as 24h. After a successful run starts, further runs are
+    /// skipped for 90% of the period.
     #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = parse::period())]
     pub(super) once_per: Option<Period>,
-    /// With --once-per: count a failed run too, instead of letting the next machine try.
+    /// With --once-per: treat the job as done even if it fails, instead of letting the next machine
+    /// try.
     #[arg(long, requires = "once_per")]
     pub(super) count_failures: bool,
     /// Hold any one of the leases NAME/0 to NAME/(N-1), so that at most N commands run at once.

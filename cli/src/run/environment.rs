@@ -39,7 +39,8 @@ pub(crate) fn variables(
 fn grants(args: &Run, cluster: &str, leases: &[LeaseRecord], guardian: ProcessId) -> Vec<EnclosingGrant> {
     let mut grants = EnclosingGrant::all();
     if args.pid_namespace {
-        // The command cannot see the outer guardians. Ours descends from them, so it can stand in.
+        // The command cannot see the outer guardians. This run's guardian is their descendant, so
+        // it can represent them.
         for grant in &mut grants {
             grant.guardian = guardian;
         }

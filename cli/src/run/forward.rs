@@ -20,8 +20,8 @@ use tenure_client::Instant;
 /// one at a time.
 const LATER: Duration = Duration::from_millis(100);
 
-/// How long before the report from `tenure` the guardian may have received the same signal. On a
-/// busy machine, `tenure` reports late.
+/// The longest time between the guardian's receipt of a signal and the report of the same signal
+/// from `tenure`. On a busy machine, `tenure` reports late.
 const EARLIER: Duration = Duration::from_secs(1);
 
 /// The recent signals.

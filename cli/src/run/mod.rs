@@ -90,7 +90,7 @@ const CHILD: &str = "__child";
 /// The name of the reaper and the guardian in `ps`. It must not match `pkill -f tenure`.
 const GUARD_NAME: &str = "lease-guard";
 
-/// Sets the kernel's name for this process, by which the list of killed processes omits it.
+/// Sets the kernel's name for this process. The list of killed processes omits that name.
 fn set_guard_name() -> std::io::Result<()> {
     Ok(nix::sys::prctl::set_name(&CString::new(GUARD_NAME)?)?)
 }

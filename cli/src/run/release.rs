@@ -17,7 +17,8 @@ use crate::output::say;
 /// The timeout of a release.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The timeout of a release with a cooldown. It is longer, because a failure repeats the job.
+/// The timeout of a release with a cooldown. It is longer, because the job runs again if the
+/// release fails.
 const COOLDOWN_TIMEOUT: Duration = Duration::from_nanos(api::rules::DEADLINE_MAX.as_nanos());
 
 /// Releases the leases that are still ours, and records the results in the report. A failure is
@@ -55,7 +56,7 @@ pub(crate) async fn release_all(
     }
 }
 
-/// The rest of the period, if this run counts as the period's run.
+/// The rest of the period, if this run marks the job as done.
 fn cooldown(args: &Run, report: &Report, grant: &Grant) -> Option<Duration> {
     // Many programs exit with 0 at SIGTERM, although their work is unfinished.
     let is_complete = report.outcome == Outcome::Succeeded && !report.interrupted;

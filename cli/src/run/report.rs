@@ -83,7 +83,7 @@ pub(crate) struct Report {
     /// How long the process tree existed, if the command started.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) ran_ms: Option<u64>,
-    /// The cooldown that this run started, or the remainder that made it skip the job.
+    /// The cooldown that this run started, or the remaining cooldown that made it skip the job.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) cooldown_ms: Option<u64>,
     /// The holder that ran the job, if this run skipped it.

@@ -40,9 +40,9 @@ pub(crate) async fn reuse(
     if !args.reuse {
         let remedy = match args.once_per {
             Some(_) => "move --once-per to the outer run, or use another name",
-            None => "add --reuse to go on under the same grant",
+            None => "add --reuse to continue under the same grant",
         };
-        let message = format!("this command runs under {} already (token {token}): {remedy}", quoted(&name));
+        let message = format!("an enclosing run already holds {} (token {token}): {remedy}", quoted(&name));
         return Err(Failure::new(Exit::Usage, api::Code::Held.as_str(), message));
     }
     let holder = session.check(&namespace, &name, token).await?.holder;
@@ -55,7 +55,7 @@ pub(crate) async fn reuse(
     Ok(Some(LeaseRecord { namespace, name, holder, token, slot, reused: true, released: false }))
 }
 
-/// A warning if waiting for `lease` breaks the name order, which prevents deadlocks.
+/// A warning if waiting for `lease` would take leases out of name order, and so could deadlock.
 pub(crate) fn order_warning(enclosing: &[EnclosingGrant], lease: &api::wire::Lease) -> Option<String> {
     let later =
         enclosing.iter().find(|grant| (&grant.namespace, &grant.name) > (&lease.namespace, &lease.name))?;

@@ -21,7 +21,7 @@ impl StopReason {
     /// The error of a run that held the leases `names`.
     pub(crate) fn failure(&self, names: &[&str]) -> Failure {
         let leases = lease_names(names);
-        // A run that only reuses leases gives up none.
+        // `names` is empty if all leases belong to enclosing runs (`--reuse`).
         let gave_up = if names.is_empty() { String::new() } else { format!("gave up {leases}: ") };
         let (exit, code, why) = match self {
             StopReason::Lost(name, why) => {

@@ -72,7 +72,8 @@ pub(crate) enum Recipients {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Event {
-    /// The guardian has started and is a subreaper. The id is its own, as the command will see it.
+    /// The guardian has started and is a subreaper. Contains the guardian's process id, as the
+    /// command will see it.
     Ready(ProcessId),
     /// The guardian is about to start the command.
     Starting,

@@ -94,7 +94,7 @@ fn join_token_admits_one_member_once() {
     // A retry with the same folder succeeds, as it must after a lost response.
     assert_eq!(new.join(&token, &[]).0, Some(0));
     let other = Newcomer::new(folder.path(), "other");
-    other.refused(&token, 1, &["token is used", "member 4", "members invite 5"]);
+    other.refused(&token, 1, &["already used", "member 4", "members invite 5"]);
     assert!(!other.data.exists(), "a refused join leaves no folder");
 
     let clients = new.serve().to_string();
@@ -107,7 +107,7 @@ fn join_token_admits_one_member_once() {
     });
     new.refused(&token, 3, &["is in use by the process"]);
     new.stop();
-    new.refused(&token, 1, &["the token is used: ", "has run already", "tenure serve"]);
+    new.refused(&token, 1, &["the token was already used: ", "has run already", "tenure serve"]);
 
     // A restart reads the identity from the folder, without flags.
     new.serve();

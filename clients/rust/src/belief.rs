@@ -92,7 +92,7 @@ pub(crate) fn safe_until(sent_at: Instant, grant: &wire::Grant) -> Option<Instan
 }
 
 fn extend_after(grant: &wire::Grant) -> Duration {
-    // Use a third of the ttl if the server gives no time, or one too late for a retry.
+    // Use a third of the ttl if the server suggests no extend time, or a time too late for a retry.
     let third = grant.ttl_ms / 3;
     let said = grant.extend_after_ms;
     Duration::from_millis(if said == 0 || said > grant.hold_ms / 3 * 2 { third } else { said })

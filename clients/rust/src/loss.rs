@@ -78,7 +78,7 @@ impl fmt::Display for LossReason {
             (LossReason::Ended(problem), None) => problem.fmt(f),
             (LossReason::Revoked { reason: Some(reason) }, _) => write!(f, "revoked: {reason}"),
             (LossReason::Revoked { reason: None }, _) => f.write_str("revoked"),
-            (LossReason::Replaced { by }, _) => write!(f, "a later grant, token {by}, took its place"),
+            (LossReason::Replaced { by }, _) => write!(f, "a later grant (token {by}) replaced it"),
             (LossReason::Expired, _) => f.write_str("nothing was heard from the cluster in time"),
         }
     }

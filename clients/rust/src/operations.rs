@@ -88,7 +88,7 @@ impl Session {
     /// Checks that the cluster version is at least `version`. Otherwise the call is refused with
     /// the code `version`.
     pub async fn require_cluster_version(&self, version: u32) -> Result<(), Error> {
-        // The state machine fills in the agent.
+        // The state machine fills in the field `agent`.
         let hello = wire::Hello { version: api::VERSION, agent: String::new(), needs: Some(version) };
         match self.answer(wire::Call::Hello(hello)).await {
             // An old server does not know the field `needs`.

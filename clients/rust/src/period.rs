@@ -1,8 +1,9 @@
 //! The arithmetic of a job that runs once a period.
 //!
-//! A scheduler's next tick often comes slightly early. If a run counted for the whole period, that
-//! tick would be refused, and a whole period would pass without a run. So a run counts for 90 % of
-//! the period from its start, and a client waits if at most 10 % of the period remains.
+//! A scheduler's next tick often comes slightly early. If a run blocked other runs for the whole
+//! period, that tick would be refused, and a whole period would pass without a run. So a successful
+//! run blocks other runs for 90 % of the period, measured from its start. A client waits if at most
+//! 10 % of the period remains.
 
 use std::time::Duration;
 

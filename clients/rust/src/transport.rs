@@ -62,8 +62,8 @@ pub(crate) struct Transport {
     reader: Arc<ReadWaker>,
 }
 
-/// Tells wake-ups by the socket from those by callers. A read that finds nothing is not cheap: the
-/// library clears its whole buffer first.
+/// Distinguishes wake-ups by the socket from wake-ups by callers. A read that finds nothing is not
+/// cheap: the library clears its whole buffer first.
 #[derive(Default)]
 struct ReadWaker {
     /// The last read found nothing, and the socket has not called this waker since.

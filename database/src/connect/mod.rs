@@ -68,8 +68,9 @@ fn unreachable(cause: impl std::fmt::Display) -> Error {
     Error::new(ErrorKind::Unreachable, cause)
 }
 
-/// Starts attempts `0..count` in order, until one succeeds or all have failed. While one is silent,
-/// those that found a standby or no server are repeated, because a failover may be under way.
+/// Starts attempts `0..count` in order, until one succeeds or all have failed. While one attempt is
+/// unanswered, the attempts that found a standby or no server are repeated, because a failover may
+/// be under way.
 async fn first_success<F>(count: usize, attempt: impl Fn(usize) -> F) -> Result<Connection, Error>
 where
     F: Future<Output = Result<Connection, Error>>,

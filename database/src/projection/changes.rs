@@ -44,8 +44,8 @@ pub(super) struct Holding {
 }
 
 impl Holding {
-    /// A grant from before cluster version 3 has no start time, and only its event has its age.
-    /// Without either, the time since the last extend is the best estimate.
+    /// A grant from before cluster version 3 has no start time, so its age comes from its event.
+    /// Without that event, the time since the last extend is the best estimate.
     pub(super) fn new(grant: GrantView, age: Option<Ttl>, now: Time) -> Holding {
         let since_extend =
             if grant.confirmed { grant.deadline.until(now.after(grant.ttl)) } else { Ttl::ZERO };

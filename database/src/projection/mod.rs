@@ -7,9 +7,9 @@
 //! ```
 //!
 //! Each write is a compare-and-set on a cursor in the database. The projection therefore notices
-//! another writer, lost commits, and a write that committed although its response was lost. The
-//! remedy is always a comparison. That proceeds in pages, and each page also carries the newest
-//! events, so a long comparison does not hold them back.
+//! another writer, lost commits, and a write that committed although its response was lost. In each
+//! case, it compares the whole table with the leases. This *comparison* proceeds in pages, and each
+//! page also carries the newest events, so a long comparison does not hold them back.
 //!
 //! The replica never waits for the projection and queues nothing for it.
 
@@ -56,7 +56,8 @@ pub struct Projection {
     target: Target,
     /// The state after the last write. `None` if the table's contents are unknown.
     progress: Option<Progress>,
-    /// The last negative cursor. None is used twice, so an abandoned write cannot succeed later.
+    /// The last negative cursor. No cursor is used twice, so an abandoned write cannot succeed
+    /// later.
     marker: i64,
 }
 
@@ -107,7 +108,8 @@ impl Projection {
                     if progress.phase == Phase::Follow && failure.take().is_some() {
                         tracing::info!("updates of the table leaseholders have resumed");
                     }
-                    // A comparison rests as long as it works, to leave the database to the log.
+                    // During a comparison, pause for as long as the work took, so that the database
+                    // has capacity for log appends.
                     let rest = if progress.phase == Phase::Follow { Duration::ZERO } else { start.elapsed() };
                     self.progress = Some(progress);
                     sleep_until((start + WRITE_INTERVAL).max(Instant::now() + rest)).await;
@@ -116,7 +118,7 @@ impl Projection {
                 Ok(None) => self.progress = None,
                 Err(error) => {
                     if failure.replace(error.kind()) != Some(error.kind()) {
-                        tracing::warn!(%error, "the table leaseholders is not updated; retrying");
+                        tracing::warn!(%error, "the table leaseholders could not be updated; retrying");
                     }
                     if error.kind() == ErrorKind::NoSchema {
                         self.progress = None;

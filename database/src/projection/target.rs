@@ -66,8 +66,8 @@ impl Target {
         Target { session: Session::new(&url, owner), url, owner }
     }
 
-    /// Checks the schema, and creates that of a mirror. Then sets the cursor, which makes the
-    /// writes of an earlier leader fail.
+    /// Checks the schema; for a mirror, creates the schema if necessary. Then sets the cursor,
+    /// which makes the writes of an earlier leader fail.
     pub(super) async fn take_over(&self, cursor: Cursor) -> Result<Charset, Error> {
         // A new term may follow a failover of the database.
         self.session.reconnect();

@@ -43,7 +43,7 @@ pub struct Postgres {
 /// The result of a statement.
 struct Response {
     rows: Vec<Row>,
-    /// Whether a warning arrived meanwhile. It may belong to a neighbour in the pipeline.
+    /// Whether a warning arrived meanwhile. It may belong to another pipelined statement.
     has_warning: bool,
 }
 

@@ -14,7 +14,7 @@ macro_rules! durable {
 }
 
 /// The commit does not wait, so a missing standby cannot block it. A crash loses only a suffix of
-/// the WAL, and therefore never a snapshot without the clean-up that followed it.
+/// the WAL, so if it loses a snapshot, it also loses the clean-up that followed.
 macro_rules! relaxed {
     () => {
         " set_config('synchronous_commit', 'off', true) IS NOT NULL
@@ -30,7 +30,7 @@ macro_rules! timeline {
 }
 
 /// Without the row lock, a deposed leader could see its last entry during an uncommitted clean-up,
-/// wait for that, and then reuse the index of a deleted entry.
+/// wait for the clean-up to commit, and then reuse the index of a deleted entry.
 macro_rules! append {
     ($($condition:expr),*) => {
         concat!(

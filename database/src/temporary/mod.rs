@@ -143,7 +143,8 @@ impl Server {
     pub fn restart(&mut self) -> io::Result<()> {
         let mut command = self.0.command("postgres")?;
         command.args(["-D", "data", "-h", "127.0.0.1", "-p", &self.port().to_string(), "-k"]);
-        // The path of a Unix socket has about 100 bytes at most. Without one, TCP still works.
+        // The path of a Unix socket has about 100 bytes at most. Without a Unix socket, TCP still
+        // works.
         command.arg(if self.folder().as_os_str().len() < 85 { self.folder() } else { Path::new("") });
         self.0.start(&mut command, Signal::SIGQUIT, &self.url())
     }

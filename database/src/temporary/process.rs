@@ -25,7 +25,8 @@ const WATCHDOG: &str = r#"read -r _; kill "-$1" "$2"; kill -CONT "$2"; sleep 2; 
 #[derive(Debug)]
 pub(super) struct Sandbox {
     folder: TempDir,
-    /// The user that runs the programs if this process is root, which PostgreSQL refuses.
+    /// The user that runs the programs if this process is root, because PostgreSQL refuses to run
+    /// as root.
     user: Option<User>,
     pub(super) port: u16,
     /// Bound but not listening. Linux lets the server listen on the same port, and gives it to no

@@ -56,7 +56,7 @@ fn read_within(text: &str, events_max: usize) -> Result<Node, InvalidYaml> {
         if line.contains('\0') {
             return invalid(number, "unexpected NUL character");
         }
-        // The parser would report the next line.
+        // The parser would report this error on the next line.
         if line
             .split_once(':')
             .is_some_and(|(key, rest)| !key.contains(['#', '"', '\'']) && rest.starts_with('\u{a0}'))

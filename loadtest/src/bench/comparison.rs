@@ -40,7 +40,7 @@ pub(super) fn compare(
     round: impl Fn(&Servers) -> Result<Round, RunError>,
 ) -> Result<(Rounds, Environment), RunError> {
     if vs == Some(Contender::Etcd) {
-        // Fail before the first round if it is not installed.
+        // Fail before the first round if the other service is not installed.
         crate::etcd::servers::version().map_err(|error| broken(format!("{error}, or omit --vs")))?;
     }
     let services: Vec<_> = std::iter::once(Contender::Tenure).chain(vs).collect();

@@ -170,7 +170,7 @@ pub fn measure(failover: Failover, options: &ServerOptions) -> Result<Report<Fai
         ("lost", Figure::Count(lost)),
         ("connections", Figure::Count(connections)),
     ]);
-    // With PostgreSQL, terms follow the clock, so their difference counts nothing.
+    // With PostgreSQL, terms follow the clock, so their difference is not the number of elections.
     if options.store.is_none() {
         figures.insert("elections", Figure::Count(elections));
     }

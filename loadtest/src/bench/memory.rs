@@ -1,4 +1,5 @@
-//! Measures server memory per connection and per lease, as the slope between few and many.
+//! Measures server memory per connection and per lease, from the growth in memory as they are
+//! added.
 //!
 //! ```text
 //!     RSS of all members   a ─ open sessions, one pending wait each ─▶ b ─ claim leases ─▶ c

@@ -14,7 +14,8 @@ use super::broken;
 use crate::RunError;
 use crate::connector::Connector;
 
-/// A session returns to its preferred member one to two times this long after that member is back.
+/// Once its preferred member is back, a session returns to it after a delay between this value and
+/// twice this value.
 pub(super) const HOME_AFTER: Duration = Duration::from_secs(1);
 /// Number of waiters that connect concurrently.
 const CONCURRENCY: usize = 256;

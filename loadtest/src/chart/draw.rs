@@ -115,7 +115,7 @@ fn legend<B: DrawingBackend>(area: &DrawingArea<B, Shift>, all: &[Series], zoom:
             Kind::Points => {}
         }
         pen.marker(at(SAMPLE / 2, 0))?;
-        // XML allows no control characters. A name that is too wide loses its middle.
+        // XML allows no control characters. A name that is too wide is shortened in the middle.
         let mut name: Vec<char> = series.name.chars().filter(|c| !c.is_control()).take(256).collect();
         while area.estimate_text_size(&String::from_iter(&name), &style)?.0.cast_signed()
             > (ENTRY.0 - SAMPLE - 16) * zoom

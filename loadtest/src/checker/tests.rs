@@ -99,7 +99,7 @@ fn token_shared_by_holders_is_a_violation() {
 #[test]
 fn token_shared_by_leases_is_a_violation() {
     let script = [(10, 0, claimed(9, 100)), (10, 1, claimed(9, 100))];
-    assert_violation(&check(&["a/0", "b/0"], &script, 90), "token 9 named a grant of a and one of b");
+    assert_violation(&check(&["a/0", "b/0"], &script, 90), "token 9 was issued for both a and b");
 }
 
 #[test]
@@ -184,7 +184,7 @@ fn grant_received_after_its_deadline_is_no_belief() {
 #[test]
 fn token_of_a_late_response_must_be_unique() {
     let script = [(20, 0, claimed(2, 100)), (70, 1, claimed(2, 60))];
-    assert_violation(&check(&["a/0", "b/0"], &script, 90), "token 2 named a grant of a and one of b");
+    assert_violation(&check(&["a/0", "b/0"], &script, 90), "token 2 was issued for both a and b");
 }
 
 #[test]

@@ -1,4 +1,5 @@
-//! Runs the article's ramp against several systems, one after the other on fresh servers.
+//! Runs the growing load of the article "Lease Scale testing" against several systems, one after
+//! the other on fresh servers.
 //!
 //! ```text
 //!   leases          ┌───────────┐  every lease is held, and is extended at least once

@@ -8,7 +8,7 @@ use crate::chart::{Axis, Chart, Kind, Series};
 use crate::timeline::{Sample, Timeline, mean};
 
 /// The slowest successful claim that the article quotes for each step of its test: leases, and
-/// milliseconds. Its text does not have the data of its own figure.
+/// milliseconds. The article does not list the data behind its chart.
 const ARTICLE: [(&str, &[(u32, u32)]); 2] = [
     ("Juju 2.5.0 (article, slowest quoted)", &[(1_000, 1_652), (2_000, 10_922), (4_000, 35_607)]),
     (

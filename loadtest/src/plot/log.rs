@@ -9,8 +9,8 @@ use input::duration::GoDuration;
 use super::Input;
 use crate::timeline::{Outcome, TimelineBuilder};
 
-/// Latencies are rounded to milliseconds, and a logarithmic axis cannot show `0s`. This is the most
-/// that it can stand for.
+/// Latencies are rounded to milliseconds, and a logarithmic axis cannot show `0s`. This value is
+/// the highest latency that `0s` can stand for.
 const ZERO_LATENCY: Duration = Duration::from_micros(500);
 
 #[derive(Debug, PartialEq)]

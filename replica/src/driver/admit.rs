@@ -201,7 +201,7 @@ impl<E: Engine> Driver<E> {
                 let begun = state.events.watch(id, watched, after, Arc::clone(&wake));
                 drop(state);
                 reply(begun);
-                // There may be something to pull already.
+                // The watch may already have events to pull.
                 wake();
             }
             BarrierWaiter::Refusal(pending) => self.decide_again(pending),

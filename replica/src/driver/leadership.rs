@@ -24,7 +24,8 @@ const REFUSE_AFTER: Ttl = Ttl::from_millis(400);
 /// A leader counts as heard for this long after a heartbeat. It sends one every 50 ms.
 ///
 /// A leader that receives nothing stops its heartbeats at least 200 ms before its followers find it
-/// silent. With a longer time here, they would blame themselves and send their sessions to it.
+/// silent. With a longer time here, the followers would assume that they are cut off, and redirect
+/// their sessions to that leader.
 const HEARD_FOR: Ttl = Ttl::from_millis(175);
 /// The interval between a leader's attempts to transfer leadership, for example because its disk is
 /// stalled.

@@ -46,7 +46,8 @@ impl Changes {
         let mut over: Vec<_> = late.map(|pending| (pending, Err(MemberChangeError::NoLeader))).collect();
         let under_way = self.under_way.extract_if(.., |(pending, _)| pending.due <= now);
         over.extend(under_way.map(|(pending, _)| {
-            // A list has no effect, so its timeout only means that no leader responded.
+            // Listing the members changes nothing, so a timeout only means that no leader
+            // responded.
             let is_list = matches!(pending.change, MemberChange::List);
             (pending, Err(if is_list { MemberChangeError::NoLeader } else { MemberChangeError::Unknown }))
         }));

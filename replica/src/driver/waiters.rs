@@ -149,15 +149,16 @@ impl<E: Engine> Driver<E> {
 
     /// Answers cancelled acquires that no leader will answer.
     fn end_given_up(&mut self) {
-        // A leader that has not anchored its clock has made no claim yet, and may never make one.
+        // A leader that has not started its lease clock has made no claim yet, and may never make
+        // one.
         let leads = self.role == Role::Leader;
         if matches!(self.role, Role::Follower(_)) || (leads && self.clock.is_some()) {
             return;
         }
         let due = self.shared.state().queue.end_given_up(|_, is_begun| match is_begun {
             false => Some(Answer::NotBegun(Unavailable::NoLeader)),
-            // A leader does not answer yet. Its claim for this acquire will show whether an earlier
-            // leader granted the lease.
+            // If this member leads, it defers the answer. Its claim for this acquire will show
+            // whether an earlier leader granted the lease.
             true => (!leads).then_some(Answer::Unknown),
         });
         send_all(due);

@@ -52,7 +52,8 @@ pub(super) fn repair(mut reader: LogReader, cut: Option<Cut>) -> Result<(LogCont
 
 fn repair_tail(tail: &Tail, cut: Option<&Cut>) -> io::Result<()> {
     if let Some(cut) = cut {
-        // Zero the whole cut, because a shorter new batch would leave part of it behind.
+        // Zero the whole discarded range, because a shorter new batch would leave part of it
+        // behind.
         tail.file.write_at(cut.offset, &vec![0; cut.bytes as usize])?;
         tail.file.sync_data()?;
     }
@@ -63,8 +64,8 @@ fn repair_tail(tail: &Tail, cut: Option<&Cut>) -> io::Result<()> {
 }
 
 fn remove_leftovers(reader: &LogReader, tail: u64) -> io::Result<()> {
-    // A closed tail needs its next segment to exist at all times. Keep that file until a rename
-    // replaces it.
+    // If the last written segment is closed, the next segment must exist at all times. Keep that
+    // file until a rename replaces it.
     let unusable = reader.unusable.iter().filter(|number| **number != tail + 1);
     for number in reader.stray.iter().chain(unusable) {
         reader.disk.remove(&segment_name(*number))?;

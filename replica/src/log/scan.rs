@@ -159,7 +159,7 @@ impl Segment<'_> {
             return wrong(at, "the batch's header does not match its checksum", beyond);
         };
         if header.position != (Position { segment: self.number, offset: at as u64 }) {
-            return foreign("the batch was written elsewhere");
+            return foreign("the batch belongs at another position");
         }
         if chain.is_some_and(|chain| {
             (header.number, header.before, header.synced) != (chain.number, chain.before, chain.synced)

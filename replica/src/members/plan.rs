@@ -26,7 +26,7 @@ pub(crate) fn plan(state: &MembershipState, change: &MemberChange) -> PlanResult
         MemberChange::List | MemberChange::Knows(_) => Ok(Step::Nothing),
         MemberChange::Add { id, address } => add(state, *id, address),
         MemberChange::Join { id, .. } if state.members.contains_key(id) => refused(format!(
-            "the token is used: member {id} already exists. Create a new token with `tenure members \
+            "the token was already used: member {id} already exists. Create a new token with `tenure members \
              invite {}`",
             unused(state)
         )),
@@ -242,7 +242,7 @@ fn check_near(member: &MemberView) -> Result<(), MemberChangeError> {
     match member.lacks {
         _ if member.is_voter && member.leads => Ok(()),
         None => Err(MemberChangeError::Refused(format!(
-            "member {id} at {} has not been heard of: start it, and check with `tenure members list` \
+            "member {id} at {} has not responded yet: start it, and check with `tenure members list` \
              that it has caught up",
             member.address
         ))),

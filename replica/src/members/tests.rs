@@ -181,7 +181,7 @@ fn removal_is_permanent_and_idempotent() {
 fn join_token_works_once() {
     let join = |id| MemberChange::Join { id, address: "m4:7401".to_owned() };
     assert_eq!(plan(&state(&[1, 2, 3], &[]), &join(4)), Ok(Step::Add(4, "m4:7401".to_owned())));
-    refused(&[1, 2, 3], &[4], &join(4), "the token is used: member 4");
+    refused(&[1, 2, 3], &[4], &join(4), "the token was already used: member 4");
     let state = MembershipState { removed: ids(&[4]), ..state(&[1, 2, 3], &[]) };
     let planned = plan(&state, &join(4));
     assert!(

@@ -23,7 +23,7 @@ pub(super) fn put_answer(answer: &Answer, to: &mut Vec<u8>) {
         Answer::Queued { at } => put_reading(3, at, to),
         Answer::NotWaiting { at } => put_reading(4, at, to),
         Answer::Replaced { at } => put_reading(5, at, to),
-        // Only this member can vouch for `NotBegun`, so it is sent as `Unavailable`.
+        // `NotBegun` is only known to be true on this member, so peers receive `Unavailable`.
         Answer::Unavailable(why) | Answer::NotBegun(why) => {
             to.push(6);
             let (why, retry_after) = match why {

@@ -32,7 +32,7 @@ pub(super) struct Context {
     pub(super) shared: Arc<Shared>,
     pub(super) database: Arc<dyn Database>,
     pub(super) cluster: u128,
-    /// This server as it started. `control` has the current value of `drains`.
+    /// This server's registration at startup. `control` has the current value of `drains`.
     pub(super) me: Server,
     control: Mutex<Control>,
     is_woken: AtomicBool,
@@ -50,7 +50,7 @@ pub(super) struct Control {
     pub(super) contact_at: Option<Mono>,
     /// When the leader first sent its oldest unconfirmed entry.
     pub(super) unconfirmed_since: Option<Mono>,
-    /// The database's message, from an append that found its disk full until the next new entry.
+    /// The database's disk-full error. Set when an append fails, and cleared by the next new entry.
     pub(super) disk_full: Option<String>,
     /// Whether this server is draining.
     pub(super) drains: bool,
@@ -213,7 +213,8 @@ impl Context {
                 let now = self.now();
                 let mut control = self.control();
                 control.disk_full = Some(error.message.clone());
-                // Otherwise clients would be sent to other servers, which have the same database.
+                // Count this error as contact. Otherwise clients would be redirected to other
+                // servers, which use the same full database.
                 control.contact_at = Some(now);
                 drop(control);
                 self.shared.poke();

@@ -3,9 +3,9 @@
 //! There are no votes. A candidate appends a term's first entry directly after the last entry that
 //! it has applied. The append fails if any other server has written since.
 //!
-//! A term is at least the database's clock in seconds. It is therefore higher than the terms that a
-//! failover has lost, which no server may remember. For the same reason a term should not run ahead
-//! of that clock, so at most one term begins in each second.
+//! A term is at least the database's clock in seconds. It is therefore higher than any term lost in
+//! a failover, even if no server remembers that term. For the same reason a term should not run
+//! ahead of that clock, so at most one term begins in each second.
 //!
 //! This module is pure: it reads no clock and draws no random number.
 
@@ -20,8 +20,8 @@ use crate::clock::Mono;
 pub(super) const ELECTION_TIMEOUT: Ttl = Ttl::from_millis(1_000);
 /// The most that is added to the timeout, so that followers rarely compete.
 const JITTER_MAX: Ttl = Ttl::from_millis(300);
-/// The most silence that one poll can prove. A longer gap means that this server or the database
-/// was paused, and the leader may have been paused with it.
+/// The most time that one poll can add to the leader's measured silence. A longer gap means that
+/// this server or the database was paused, and the leader may have been paused with it.
 const POLL_GAP_MAX: Ttl = Ttl::from_millis(250);
 
 /// The last applied entry.
@@ -107,7 +107,7 @@ impl Election {
             None => true,
             Some(Content::Over { successor: Some(successor) }) => *successor == self.me,
             Some(Content::Over { successor: None }) => tip.id.leader != self.me,
-            // This server knows that it no longer leads.
+            // If this server wrote the last entry, it knows that the leader has stepped down.
             Some(_) => tip.id.leader == self.me,
         };
         is_invited || self.silence >= self.timeout
@@ -126,8 +126,8 @@ impl Election {
         let mut has_moved = tip.body.as_ref().is_some_and(|body| body.identity != identity);
         lease::planted!(IdentityIgnored => has_moved = false);
         let lost = has_moved || self.discarded_term.is_some();
-        // A lost term may have begun in this very second. A log without any term cannot show a
-        // loss.
+        // A term that a failover lost may have begun in the current second, so skip that term
+        // number. If the log has no term yet, only the timeline shows that a loss is possible.
         if (lost || tip.body.is_none() && identity.timeline > 1)
             && self.lost_in.replace(identity) != Some(identity)
         {
@@ -146,7 +146,8 @@ impl Election {
         if term > TERM_MAX {
             return Err(StoreError::TermOverflow { term });
         }
-        // A clock that is further behind was set back. Waiting for it could take any time.
+        // If the database's clock is further behind, it was set back. Waiting for it to catch up
+        // could take arbitrarily long.
         if clock > 0 && term == clock + 1 {
             return Ok(None);
         }

@@ -29,9 +29,9 @@ type OnDropped = fn(oneshot::Canceled) -> ProposeResult;
 impl<W: World> Engine for PostgresEngine<W> {
     type ProposeFuture = UnwrapOrElse<oneshot::Receiver<ProposeResult>, OnDropped>;
 
-    /// A commit is faster than Raft's, so fewer commands collect during it, and the delay must start
-    /// with smaller entries. It also ends sooner: otherwise a few dozen holders would get fewer
-    /// extends than with a transaction for each.
+    /// A database commit is faster than a Raft commit, so fewer commands collect during it. The
+    /// delay must therefore apply to smaller entries. The delay is also shorter: otherwise a few
+    /// dozen holders would get fewer extends than with one transaction per extend.
     const ENTRY_DELAY: BatchDelay = BatchDelay::new(Ttl::from_millis(2), 8, 64);
 
     fn leadership(&self) -> Leadership {

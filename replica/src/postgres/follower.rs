@@ -35,10 +35,10 @@ const POLL_INTERVAL_MIN: Ttl = Ttl::from_millis(2);
 const POLL_INTERVAL_LOADED: Ttl = Ttl::from_millis(15);
 /// About thirty extends.
 const LOADED_BYTES: usize = 800;
-/// The pause before a snapshot is loaded again although it did not help.
+/// The pause before loading a snapshot again, if the previous load did not help.
 const RELOAD_DELAY: Duration = Duration::from_secs(1);
-/// How long a reluctant server leads after no other server took over. Each transfer without a
-/// successor costs two seconds without a leader.
+/// How long a server that wants to step down keeps leading after no other server took over. Each
+/// transfer without a successor costs two seconds without a leader.
 const RELUCTANT_TERM: Ttl = Ttl::from_millis(30_000);
 
 /// The state of the log task.
@@ -143,7 +143,7 @@ impl<W: World> Follower<W> {
     }
 
     fn apply(&mut self, id: EntryId, body: Body, bytes: usize, confirms: bool) {
-        // A replay passes old failovers, which must not look like new ones.
+        // Do not warn about past failovers while replaying the log.
         if self.known_end.is_some() && matches!(body.content, Content::Begin { lost: true }) {
             tracing::warn!(
                 term = id.term,
@@ -196,7 +196,7 @@ impl<W: World> Follower<W> {
             tracing::error!(
                 snapshot = last.index,
                 applied,
-                "the table `log` does not continue the newest snapshot: retrying. If this persists, \
+                "the table `log` does not continue from the newest snapshot: retrying. If this persists, \
                  rows were deleted: restore a backup into a new schema"
             );
             W::Runtime::sleep(RELOAD_DELAY).await;

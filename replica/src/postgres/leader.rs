@@ -9,7 +9,7 @@
 //! | no confirmation for a second | stop leading |
 //!
 //! No error is taken to mean "not appended", because an earlier attempt may still commit. Only the
-//! log settles that.
+//! log shows whether an entry was appended.
 
 use std::ops::ControlFlow::{self, Break, Continue};
 use std::sync::Arc;
@@ -121,7 +121,7 @@ impl<W: World> Leader<'_, W> {
         since.max(self.context.control().contact_at.unwrap_or(since)).after(ELECTION_TIMEOUT)
     }
 
-    /// Sends all appends that are due. Returns when the next one is.
+    /// Sends all appends that are due. Returns the time at which the next one is due.
     fn send(&mut self, now: Mono) -> Option<Mono> {
         loop {
             let mut control = self.context.control();
@@ -172,7 +172,8 @@ impl<W: World> Leader<'_, W> {
     /// Prepares the next attempt after a failure.
     async fn recover(&mut self, failure: Failure) -> Progress {
         let is_full = matches!(&failure, Failure::Error(error) if error.kind == DatabaseErrorKind::DiskFull);
-        // A full disk hides a rejection: another leader's smaller entry may have found room.
+        // A disk-full error can hide a rejection: another leader's smaller entry may have found
+        // room.
         let must_read = is_full || matches!(failure, Failure::Rejection);
         if let Failure::Error(error) = failure {
             self.context.handle_append_error::<W::Runtime>(error).await;
@@ -188,7 +189,8 @@ impl<W: World> Leader<'_, W> {
         Continue(())
     }
 
-    /// Finds out whether a rejected append has met its own earlier attempt, or the end of the term.
+    /// Finds out why an append was rejected: an earlier attempt already wrote the entry, or the
+    /// term has ended.
     async fn check_term(&mut self) -> Result<Progress, StoreError> {
         let log = self.context.database.follow(self.machine.tip.id.index);
         let log = within::<W::Runtime, _>(STATEMENT_TIMEOUT, log).await?;

@@ -66,8 +66,8 @@ impl<W: World> Machine<W> {
 
     /// Replaces the state by `table`, the state after entry `last`. Returns the old table.
     ///
-    /// If this `rewinds` the state, all waits end. The replay that follows passes through states
-    /// from before their requests, in which their leases may be free.
+    /// If this `rewinds` the state, all waits end. Otherwise the replay that follows could report a
+    /// lease as free, based on a state older than the wait.
     pub(super) fn install(&mut self, last: EntryId, table: Table, rewinds: bool) -> Table {
         self.tip = Tip { id: last, body: None };
         self.snapshots.reset();

@@ -132,7 +132,7 @@ pub async fn start<W: World>(options: Options, parts: Parts<W>) -> Result<Member
     drop(W::Runtime::spawn(registry::keep_registered::<W::Runtime>(Arc::clone(&context))));
     drop(W::Runtime::spawn(probe::probe_servers(Arc::clone(&remotes))));
     let engine = PostgresEngine { context: Arc::clone(&context), remotes };
-    // The id is already new at each start.
+    // The member id is new at each start, so it also serves as the incarnation.
     let me = MemberIdentity { member: id, incarnation: id };
     let driver =
         DriverTask::spawn(Driver::new(shared, engine, me, SnapshotTrigger::never()), W::defers_wakeups());

@@ -116,7 +116,8 @@ impl Detector {
         }
         Contact {
             silent: leader.filter(|_| is_silent).into_iter().collect(),
-            // A single round with new entries may be a slow poll of a dead leader's last ones.
+            // One round with new entries is not enough: a slow poll may have returned the last
+            // entries of a dead leader.
             is_cut_off: self.silent_appends > 1 || (self.is_stale() && self.missed >= MISSED_ROUNDS),
             ..Contact::default()
         }

@@ -1,7 +1,7 @@
 //! Keeps this server's row in the table `servers`, and reads the other rows into the state's
 //! roster.
 //!
-//! The table only tells servers where to find each other. No promise depends on it.
+//! The table only tells servers where to find each other. No guarantee depends on it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -58,7 +58,7 @@ pub(super) async fn register<R: AsyncRuntime>(
 pub(super) async fn read<R: AsyncRuntime>(context: &Context) -> Result<Vec<Registration>, DatabaseError> {
     let rows = within::<R, _>(STATEMENT_TIMEOUT, context.database.servers()).await?;
     let leader = context.leadership().leader;
-    // After an outage of the database, all rows are old.
+    // Always keep the leader, because all rows look stale after a database outage.
     let members = rows.iter().filter(|row| row.seen_ago < MEMBER_FOR || Some(row.server.id) == leader);
     let peer = |server: &Server, drains| (server.id, Peer { address: server.address.clone(), drains });
     let mut peers: BTreeMap<_, _> = members.map(|row| peer(&row.server, row.server.drains)).collect();

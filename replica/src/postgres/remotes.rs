@@ -31,7 +31,7 @@ impl<W: World> Remotes<W> {
         Remotes { context, network, links: Mutex::default() }
     }
 
-    // This lock is taken before the state's.
+    // Lock order: this lock first, then the state lock.
     fn links(&self) -> MutexGuard<'_, BTreeMap<u64, <W::Network as Network>::Link>> {
         self.links.lock().unwrap_or_else(PoisonError::into_inner)
     }

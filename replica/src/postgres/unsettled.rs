@@ -1,8 +1,9 @@
 //! Settles the batches that were in flight when this server stopped leading.
 //!
 //! The server reads the log as a follower. Another entry at a batch's index proves that the batch
-//! was not appended. The batch's own entry proves less: a commit is visible even if its wait for
-//! the standby was cancelled. It is acknowledged only once a later commit is known to be durable.
+//! was not appended. Finding the batch's own entry does not prove that it is durable: a commit is
+//! visible even if its wait for the standby was cancelled. It is acknowledged only once a later
+//! commit is known to be durable.
 
 use futures_channel::oneshot;
 use lease::Ttl;
@@ -43,8 +44,8 @@ impl UnsettledBatches {
         });
     }
 
-    /// Gives up on all batches, because a snapshot replaces the state. Even a log without their
-    /// predecessors proves nothing: the read may have reached a replaced primary.
+    /// Gives up on all batches, because a snapshot replaces the state. Their outcome is unknown
+    /// even if the log lacks the preceding entries: the read may have reached a replaced primary.
     pub(super) fn clear(&mut self) {
         self.0.clear();
     }

@@ -39,7 +39,7 @@ impl Queue {
     }
 
     /// Updates the queues after an applied batch. Returns the answers for the waiters that were
-    /// granted, or whose key is done.
+    /// granted, or whose key was released with a cooldown.
     pub(crate) fn on_applied(&mut self, applied: &BatchResult, table: &Table, at: Reading) -> Vec<DueAnswer> {
         let mut due = Vec::new();
         if self.queues.is_empty() {
@@ -137,7 +137,7 @@ impl Queue {
         let given_up = waiter.is_some_and(|waiter| matches!(waiter.presence, Presence::GivenUp(_)));
         self.queues.mark_freed(key);
         self.queues.remove_if_unused(&queue);
-        // A pool has other slots if this one is done.
+        // If this slot was released with a cooldown, the pool's waiters can still get other slots.
         let can_wait = |refusal: &Refusal| {
             is_transient(refusal) || matches!((&queue, refusal), (QueueId::Pool(_), Refusal::Done { .. }))
         };

@@ -1,8 +1,9 @@
 //! All queues of the leader, and the choice of the waiter that gets a lease next.
 //!
 //! The lease `gpu/1` can be granted from two queues: its own, and that of the pool `gpu`. Tickets
-//! are numbered across all queues, so the lowest eligible ticket of both comes first. A pool's
-//! waiter is eligible if the slot is within its size, and no other slot is in flight for it.
+//! are numbered across all queues, so the eligible waiter with the lowest ticket in either queue is
+//! served first. A pool's waiter is eligible if the slot is within its size, and no other slot is
+//! in flight for it.
 //!
 //! Each pool tracks its *candidates*, the slots that may be free. Every free slot is a candidate or
 //! has a `GrantNext` in flight, so a pool never has to scan its slots again.

@@ -104,7 +104,7 @@ async fn form<W: World>(
         shared.set_bootstrap_stage(BootstrapStage::Ready);
     }
     poll_voters(&raft, &others, |_, stage| match stage {
-        // No voter begins before all others have the mark.
+        // No member starts voting before all other initial voters have the bootstrap mark.
         BootstrapStage::Begun => Ok(Polling::Stop),
         BootstrapStage::Ready => Ok(Polling::Others),
         BootstrapStage::Forming | BootstrapStage::Waiting => Ok(Polling::Retry),

@@ -60,8 +60,8 @@ pub enum SnapshotError {
     },
     /// The snapshot belongs to another cluster.
     #[error(
-        "{path} belongs to member {} of cluster {:032x}, and this is member {} of cluster {:032x}; point \
-         it at its own folder",
+        "{path} belongs to member {} of cluster {:032x}, and this is member {} of cluster {:032x}; give \
+         this member its own data folder",
         found.1,
         found.0,
         wanted.1,

@@ -173,7 +173,7 @@ pub fn misspelt_env(names: impl Iterator<Item = String>) -> Option<(String, Stri
     };
     names.filter(|name| !known().any(|known| name.strip_prefix("TENURE_") == Some(known))).find_map(|name| {
         let word = name.strip_prefix("TENURE_")?;
-        // The flag `--store` suggests a variable of that name.
+        // Users may guess this variable's name from the flag `--store`.
         let meant = if word == "STORE" { "STORE_URL" } else { nearest(word, known())? };
         let meant = format!("TENURE_{meant}");
         Some((name, meant))

@@ -116,7 +116,7 @@ impl RawSettings {
                     self.add_table(file, &format!("{key}."), inner);
                 }
                 (None, _) => {
-                    // The flag `--store` suggests a key of that name.
+                    // Users may guess this key from the flag `--store`.
                     let nearest = if key == "store" {
                         Some("store.url")
                     } else {

@@ -73,7 +73,7 @@ fn logs(config: &Config, raws: &RawSettings) -> Result<(), ConfigError> {
             raws.from("audit.file"),
             raws.from("audit.lease_log")
         ),
-        why: "rotating one log would take the other's lines with it",
+        why: "rotating one log would also rotate the other log's lines",
     })
 }
 
@@ -132,7 +132,7 @@ fn join(config: &Config, raws: &RawSettings) -> Result<(), ConfigError> {
                     raws.from("peer.join"),
                     raws.from("peer.voters")
                 ),
-                why: "a member either bootstraps a cluster or joins one: remove one of the two",
+                why: "a member either bootstraps or joins a cluster: remove one of the settings",
             });
         }
         () => return Ok(()),

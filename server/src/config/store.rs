@@ -62,7 +62,7 @@ fn reject_raft_settings(config: &Config, raws: &RawSettings) {
     let set = |key| (key, raws.effective(key).map(|(_, origin)| origin.clone()));
     let conflicts = [
         (set("data"), "a server that uses PostgreSQL has no data folder: remove one of the two"),
-        (set("member"), "a server that uses PostgreSQL draws a new id at each start: remove member"),
+        (set("member"), "a server that uses PostgreSQL gets a new id at each start: remove `member`"),
         (set("peer.voters"), NO_BOOTSTRAP),
         (("peer.join", set("peer.join").1.filter(|_| config.peer_join)), NO_BOOTSTRAP),
         (("--first-start", config.first_start.then_some(Origin::Flag("the command line"))), NO_BOOTSTRAP),

@@ -181,8 +181,8 @@ impl AccessControl {
         self.check_all(caller, operation, &[scope])
     }
 
-    /// Like [`AccessControl::check`], for an operation on several scopes. Each scope needs the
-    /// right, and counts against the claim rate.
+    /// Like [`AccessControl::check`], for an operation on several scopes. Each scope is authorized
+    /// separately, and counts against the claim rate.
     pub(crate) fn check_all(
         &self,
         caller: &Caller,

@@ -1,5 +1,5 @@
 //! The audit log: one JSON object per line, for refusals and for all changes except extends
-//! without a value. Those are frequent, and only prolong a grant that is already logged.
+//! without a value. Such extends are frequent, and only prolong a grant that is already logged.
 //!
 //! ```text
 //! {"at":"2026-11-26T18:47:00.123Z","who":"mysql/0","role":"unit","by":"token 00…",

@@ -103,7 +103,7 @@ impl CredentialCache {
     }
 
     /// Numbers a refresh. The caller must hold the table's lock. The settings' version cannot order
-    /// refreshes, because it falls when a database loses commits.
+    /// refreshes, because it decreases when a database loses commits.
     pub(crate) fn next_sequence(&self) -> u64 {
         self.refreshes.fetch_add(1, Ordering::Relaxed)
     }

@@ -41,7 +41,7 @@ pub enum JoinError {
     /// The advertised address is local, but the member will not listen there.
     #[error(
         "the other members would connect to {address}, but this member listens at {listen}; nothing was \
-         changed: give that as --address, or set peer.listen"
+         changed: give the listen address as --address, or set peer.listen"
     )]
     NotListening {
         /// The advertised address.
@@ -95,7 +95,7 @@ pub enum JoinError {
     },
     /// The folder's member has run already.
     #[error(
-        "the token is used: {path} belongs to a member that has run already. Start it with `tenure \
+        "the token was already used: {path} belongs to a member that has run already. Start it with `tenure \
          serve`. To add another member, use another folder and a token for an id other than {member}"
     )]
     Begun {

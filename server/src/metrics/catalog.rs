@@ -109,12 +109,12 @@ const MEMBERS: &[Metric] = &[
     Gauge.of(
         "tenure_member_lag_entries",
         "Entries that a member has not acknowledged; the whole log if it never responded to this \
-         leader. Only at Raft's leader.",
+         leader. Only the Raft leader reports it.",
         |it| by("member", it.replication.iter().map(|view| (view.id, view.lacks.unwrap_or(it.status.last)))),
     ),
     Gauge.of(
         "tenure_member_contact_age_seconds",
-        "Time since a member last responded, if it ever did. Only at Raft's leader.",
+        "Time since a member last responded, if it ever did. Only the Raft leader reports it.",
         |it| by("member", it.replication.iter().filter_map(|view| Some((view.id, view.heard_ago?)))),
     ),
     Counter.of(

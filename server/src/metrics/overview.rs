@@ -9,9 +9,11 @@ use super::report::{DAY_SECONDS, SelfReport, first_token_expiry, reason, time_le
 use super::sample::Sample;
 use super::versions::{Program, unfinished_upgrade};
 
-/// A member is reported if it lags by more entries. A busy leader writes as many in about 4 s.
+/// A member is reported if it lags by more than this many entries. A busy leader writes that many
+/// in about 4 s.
 const LAG_MAX: u64 = 1_000;
-/// A member of an old version counts as unreachable if the leader has not heard it for longer.
+/// A member of an old version counts as unreachable if the leader has not heard from it for longer
+/// than this.
 const SILENCE_MAX: Ttl = Ttl::from_millis(2_000);
 /// A token is reported this many days before it expires.
 const TOKEN_DAYS_MIN: i64 = 7;
@@ -59,7 +61,7 @@ pub(crate) fn overview(own: &Sample, mut entries: Vec<Entry>) -> ClusterStatus {
 }
 
 fn member((view, result): Entry, leader: Option<u64>, leader_report: Option<&MemberReport>) -> MemberStatus {
-    // An old member receives no query, so only the leader notices if it hangs.
+    // A member of an older version is never queried, so only the leader notices that it hangs.
     let result = match (result, view.heard_ago) {
         (Err(QueryError::Unsupported), Some(ago)) if ago > SILENCE_MAX => {
             Err(QueryError::Unreachable(format!("silent for {}", api::Span(ago.as_millis()))))
@@ -75,7 +77,7 @@ fn member((view, result): Entry, leader: Option<u64>, leader_report: Option<&Mem
     };
     let reports_draining = reasons.iter().any(|reason| reason.code == Code::Draining.as_str());
     if view.drains && !reports_draining {
-        let message = format!("it is draining; `tenure members drain {} --end` ends that", view.id);
+        let message = format!("it is draining; `tenure members drain {} --end` stops the drain", view.id);
         reasons.push(reason(Severity::Warning, Code::Draining.as_str(), message));
     }
     // Only Raft's leader tracks the progress of the others.

@@ -43,7 +43,8 @@ impl Process {
 /// The number of open file descriptors.
 pub(crate) async fn open_files() -> Option<u64> {
     const FOLDER: &str = "/proc/self/fd";
-    // Since Linux 6.2, the folder's size is the count. Listing it is slow with many connections.
+    // Since Linux 6.2, the folder's size is the number of open files. Listing the folder is slow
+    // with many connections.
     match fs::metadata(FOLDER).ok()?.len() {
         0 => tokio::task::spawn_blocking(|| Some(fs::read_dir(FOLDER).ok()?.count() as u64)).await.ok()?,
         count => Some(count),

@@ -13,7 +13,7 @@ pub(super) const DAY_SECONDS: i64 = 24 * 60 * 60;
 const CERTIFICATE_DAYS_MIN: i64 = 30;
 /// The disk is reported if less than this share is free.
 const DISK_FREE_PERCENT_MIN: u64 = 10;
-/// Connections are reported from this share of their limit.
+/// A warning is reported once the connections reach this share of their limit.
 const CONNECTIONS_PERCENT_MAX: u64 = 90;
 
 /// What one member contributes to the overview. Members exchange it as JSON, so a later version may

@@ -33,7 +33,7 @@ impl Default for Resources {
     }
 }
 
-/// Measures the data folder. A hung disk blocks one thread, and never the metrics that report it.
+/// Measures the data folder. A hung disk blocks only one thread, so the metrics stay available.
 pub(crate) struct DiskProbe {
     log: PathBuf,
     snapshots: PathBuf,

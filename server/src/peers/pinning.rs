@@ -19,7 +19,7 @@ use crate::tls::{Fingerprint, PeerConfigs};
 /// The least time between two reads of the table, so that unknown callers cannot load the database.
 const READ_PAUSE: Duration = Duration::from_millis(50);
 
-/// This server's certificate, and the hashes of the others'.
+/// This server's certificate, and the hashes of the other servers' certificates.
 pub(crate) struct Pinning {
     configs: PeerConfigs,
     database: Arc<dyn Database>,

@@ -5,8 +5,9 @@
 //! response   body                 empty if the member does not support the query; 0 u8 if it is too busy
 //! ```
 //!
-//! Queries exist since version 2 of the peer protocol. An older member would close the connection,
-//! which Raft shares. The caller therefore sends it nothing, and supplies the empty response itself.
+//! Queries exist since version 2 of the peer protocol. An older member that received a query would
+//! close the connection, which also carries Raft's traffic. The caller therefore sends no query to
+//! an older member, and supplies the empty response itself.
 
 use replica::{ReplyFuture, WireError};
 use tokio::sync::{mpsc, oneshot};

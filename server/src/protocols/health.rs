@@ -101,7 +101,7 @@ pub(super) async fn readyz(State(protocols): State<RouterState>, request: Reques
 
 /// The message for clients of a draining member.
 pub(crate) fn drains(member: u64) -> String {
-    format!("member {member} is draining; `tenure members drain {member} --end` ends that")
+    format!("member {member} is draining; `tenure members drain {member} --end` stops the drain")
 }
 
 /// Why the member is not ready, if it is not.

@@ -98,7 +98,7 @@ fn lease_filter(uri: &Uri) -> Result<LeaseFilter, Problem> {
             "model" => lease_filter.model = value,
             "app" if lease_filter.apps.len() == LEASES_APPS_MAX => {
                 let message = format!(
-                    "invalid query: app appears more than {LEASES_APPS_MAX} times, the limit; send \
+                    "invalid query: app appears more than {LEASES_APPS_MAX} times (the limit); send \
                      several requests, or use substrings that match more names"
                 );
                 return Err(Problem::new(Code::BadRequest, message).in_field("app"));

@@ -76,7 +76,7 @@ fn refusal(protocols: &RouterState, request: &Request) -> Option<Problem> {
 pub(super) fn full(limit: usize) -> Problem {
     let millis = retry_after_ms(Ttl::from_millis(2_000), rand::random());
     let message = format!(
-        "{limit} connections are open, the limit. Nothing was done; retry in {}, or use another member",
+        "{limit} connections are open (the limit). Nothing was done; retry in {}, or use another member",
         Span(millis)
     );
     Problem::new(Code::Overloaded, message).retry_after_ms(millis)

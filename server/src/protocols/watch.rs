@@ -77,7 +77,7 @@ fn after(watch: &Watch, headers: &HeaderMap) -> Result<Option<u64>, Problem> {
         None => {
             let last = String::from_utf8_lossy(last.as_bytes());
             let message = format!(
-                "Last-Event-ID {} is not a revision: send that of the last event, or leave it out",
+                "Last-Event-ID {} is not a revision: send the last event's id, or omit the header",
                 Quoted(&last)
             );
             Err(Problem::new(Code::BadRequest, message).in_field("Last-Event-ID"))

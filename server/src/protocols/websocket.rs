@@ -139,7 +139,7 @@ pub(super) fn serve<P: Protocol>(
                 must_flush: false,
                 read_failed: false,
             });
-            // Spawn a new task, so that the task that ran the upgrade can end. That task uses more
+            // Spawn a new task, so that the larger task that ran the upgrade can end and free its
             // memory.
             tokio::spawn(poll_fn(move |cx| match advance(&mut protocol, cx) {
                 Ok(()) => Poll::Pending,
@@ -158,8 +158,8 @@ fn advance(protocol: &mut impl Protocol, cx: &mut Context<'_>) -> Result<(), Han
         check_timeouts(protocol, start)?;
         let blocked = send(protocol, cx, start)?.is_pending();
         let now = Instant::now();
-        // The server reads nothing while it encodes replies, so that time is not the client's
-        // silence.
+        // The server reads nothing while it encodes replies, so that time does not count towards
+        // the client's idle timeout.
         protocol.socket().last_activity += now - start;
         close_if_drained(protocol);
         // Backpressure: stop reading while replies are blocked, so that they do not pile up.

@@ -5,7 +5,7 @@
 //! ```
 //!
 //! No server starts on a marked schema. A restore may replace a schema until a server has led on
-//! it, so the same command can be repeated wherever it was killed.
+//! it, so a restore that was killed at any step can be repeated.
 
 use std::path::Path;
 use std::time::SystemTime;

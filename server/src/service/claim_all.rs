@@ -1,4 +1,4 @@
-//! A claim of several leases. It is one command, but each lease needs the caller's right, counts
+//! A claim of several leases. It is one command, but each lease is authorized separately, counts
 //! against the caller's claim rate, and gets an audit entry.
 
 use std::time::Instant;

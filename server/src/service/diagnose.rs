@@ -23,7 +23,7 @@ use crate::metrics::{QueryError, Store};
 use crate::peers::QUERY_MARK;
 use crate::tls::wall_seconds;
 
-/// Shorter than the timeout of a query, so that the result of a call back arrives in time.
+/// Shorter than the timeout of a query, so that the result of a `CallBack` query arrives in time.
 const CALL_BACK_WITHIN: Duration = Duration::from_millis(700);
 
 impl Service {
@@ -87,7 +87,7 @@ impl Service {
     /// Completes after the next turn of the replica's driver loop, and never if that loop hangs.
     pub(crate) async fn ping_driver(&self) {
         // No member has the id 0, so the driver rejects the frame without using the network. A read
-        // would not do, because admission control can answer it without the driver.
+        // would not test the driver, because admission control can answer it without the driver.
         drop(self.backend.ask(0, vec![QUERY_MARK], Duration::ZERO).await);
     }
 }
@@ -96,7 +96,7 @@ fn reachability(clock: Result<i64, QueryError>) -> Reachability {
     match clock {
         Ok(_) => Reachability::Reachable,
         Err(QueryError::Unreachable(cause)) => Reachability::Unreachable(cause),
-        Err(QueryError::Unsupported) => Reachability::Untested("its version lacks this test".to_owned()),
+        Err(QueryError::Unsupported) => Reachability::Untested("it is too old for this test".to_owned()),
     }
 }
 

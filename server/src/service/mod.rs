@@ -241,7 +241,7 @@ pub(crate) fn response_timeout(call: &Call) -> Duration {
         Call::Members(members) => members.deadline_ms,
         Call::Tokens(tokens) => tokens.deadline_ms,
         Call::Namespaces(namespaces) => namespaces.deadline_ms,
-        // A step without a deadline has the default, which may be the longest.
+        // A step without a deadline gets the default, which may exceed the other steps' deadlines.
         Call::Bulk(steps) => {
             let default = DEADLINE_DEFAULT.as_millis();
             steps.iter().map(|step| bulk::deadline_ms(step).unwrap_or(default)).max()

@@ -15,7 +15,7 @@ use crate::peers::QUERY_MARK;
 /// How long a member has to answer.
 const QUERY_WITHIN: Duration = Duration::from_secs(1);
 /// The most client requests of one kind that query other members at a time. Queries share the
-/// replica's connections, and must not crowd it out.
+/// replica's connections, and must not crowd out its traffic.
 pub(super) const QUERIES_MAX: usize = 16;
 
 /// A query for another member.
@@ -55,7 +55,7 @@ impl Service {
 /// Admits a client request that queries other members.
 pub(super) fn admit(limit: &Arc<ConcurrencyLimit>) -> Result<Arc<Permit>, Problem> {
     limit.enter().ok_or_else(|| {
-        let message = format!("{QUERIES_MAX} requests of this kind are waiting, the limit; try again in 1s");
+        let message = format!("{QUERIES_MAX} requests of this kind are waiting (the limit); try again in 1s");
         Problem::new(Code::Overloaded, message).retry_after_ms(1_000)
     })
 }

@@ -118,7 +118,7 @@ fn done(lease: &str, remaining: Ttl, end: api::End) -> Problem {
     let remaining_ms = remaining.as_millis();
     let message = format!(
         "{lease} is done: {} released it {} ago, and it can be claimed again in {}; to run it earlier, \
-         revoke it with now",
+         revoke it with the option `now`",
         Quoted(&end.holder),
         Span(end.ago_ms),
         Span(remaining_ms),

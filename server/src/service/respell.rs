@@ -222,7 +222,7 @@ fn decide(
     }
 }
 
-/// The refusal for the first of several leases that a legacy key keeps from being claimed.
+/// In a claim of several leases, the refusal for the first lease that a legacy key blocks.
 fn refusal_of_several(known: &LegacyKeys, table: &Table, all: &ClaimAll) -> Option<Refusal> {
     let mut spelt = all.claims().iter().filter(|claim| !known.in_force(table, &claim.key).is_empty());
     spelt.find_map(|claim| {

@@ -141,7 +141,7 @@ fn still_held(
 fn behind_revision(after: Revision, at: Reading) -> Problem {
     let (wanted, own) = (after.0, at.revision.0);
     let message = format!(
-        "this member is at revision {own}, and the wait is for {wanted}: wait again, or use another \
+        "this member is at revision {own}, but the wait needs revision {wanted}: wait again, or use another \
          member"
     );
     let problem = Problem::new(Code::Behind, message);

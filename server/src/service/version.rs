@@ -16,7 +16,8 @@ use super::{CallResult, Responder, Service, parse};
 const _: () = assert!(LOCKS_CLUSTER_VERSION == LOCKS_SINCE);
 
 impl Service {
-    /// The cluster version in the local state. The cluster's may be higher, but is never lower.
+    /// The cluster version in the local state. The cluster's actual version may be higher, but is
+    /// never lower.
     pub(super) fn cluster_version(&self) -> u32 {
         let mut version = 0;
         self.backend.look(&mut |table, _| version = table.settings().cluster_version);
@@ -49,7 +50,7 @@ impl Service {
         match parse::deadline(upgrade.deadline_ms) {
             Ok(deadline) => SettingsUpdate {
                 backend: Arc::clone(&self.backend),
-                // The update itself adds the change of the version.
+                // The list is empty, because `SettingsUpdate` itself raises the cluster version.
                 changes: Box::new(move |settings| Ok((settings.cluster_version < since).then(Vec::new))),
                 since,
                 view: |settings| {
@@ -63,8 +64,8 @@ impl Service {
         }
     }
 
-    /// Prepares a revoke. An old cluster refuses to end a cooldown with `lost`, as it always has.
-    /// The request is then marked, so that the message names the remedy.
+    /// Prepares a revoke. An old cluster cannot end a cooldown, and refuses such a revoke with
+    /// `lost`. The request is then marked, so that the message names the remedy.
     pub(super) fn prepare_revoke(&self, revoke: Revoke) -> PrepareResult<Draft> {
         let may_end_cooldown = revoke.now && revoke.heir.is_none();
         let (mut request, draft) = prepare::revoke(revoke)?;

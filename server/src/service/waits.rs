@@ -39,7 +39,8 @@ struct PreparedAcquire {
 impl PreparedAcquire {
     fn of(acquire: api::wire::Acquire) -> Result<PreparedAcquire, Problem> {
         let slots = acquire.slots;
-        // A pool has no claim, so a timeout of 0 tries it once. That still takes a round trip.
+        // A pool cannot be claimed, so an acquire with a timeout of 0 means "try once". That
+        // attempt still needs time for a round trip.
         let waits = slots.is_none() || acquire.timeout_ms != Some(0);
         let timeout =
             parse::timeout(if waits { acquire.timeout_ms } else { Some(DEADLINE_DEFAULT.as_millis()) })?;

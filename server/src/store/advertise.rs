@@ -11,7 +11,8 @@ pub(super) fn address(config: &Config, url: &Url, bound: SocketAddr) -> String {
     if let Some(address) = &config.peer_advertise {
         return address.clone();
     }
-    // All servers reach the database, so its network is likely to connect them too.
+    // All servers reach the database, so they can probably reach each other on the database's
+    // network.
     let databases = url.tcp_hosts().into_iter().filter_map(|host| host.to_socket_addrs().ok()).flatten();
     let address = choose(bound, databases.filter_map(source_towards));
     if address.ip().is_loopback() && !config.dev {

@@ -26,7 +26,7 @@ pub(super) fn open(
 ) -> Result<Store, ServeError> {
     let listener = listen_for_peers(config)?;
     let peer_address = listener.as_ref().and_then(|listener| listener.local_addr().ok());
-    // The port is bound first, so that no data folder is created if it is in use.
+    // The port is bound first, so that no data folder is created if the port is in use.
     let data = DataFolder::open(config)?;
     if let Some(address) = peer_address {
         data.keep_peer_listen(address)?;

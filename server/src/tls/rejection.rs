@@ -62,10 +62,10 @@ fn why(ca: &'static str, cause: &CertificateError) -> String {
             format!("it names a CA in {ca} as its issuer, but that CA did not sign it")
         }
         CertificateError::ExpiredContext { time, not_after } => {
-            format!("it was valid until {}, and it is {}", date(not_after.as_secs()), date(time.as_secs()))
+            format!("it was valid until {}; the time is {}", date(not_after.as_secs()), date(time.as_secs()))
         }
         CertificateError::NotValidYetContext { time, not_before } => {
-            format!("it is valid from {} on, and it is {}", date(not_before.as_secs()), date(time.as_secs()))
+            format!("it is valid from {}; the time is {}", date(not_before.as_secs()), date(time.as_secs()))
         }
         CertificateError::InvalidPurposeContext { .. } => {
             "its key usage does not allow this side of a connection".to_owned()

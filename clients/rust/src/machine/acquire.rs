@@ -104,7 +104,8 @@ impl Machine {
                 self.finish(now, id, result.clone());
             }
             _ => {
-                // The slot may still be granted, and no check would find it.
+                // The grant may still exist, and the check for unwanted grants does not cover pool
+                // slots.
                 let has_ended =
                     matches!(result, Err(Error::Refused(problem)) if problem.code != Code::Ending);
                 if let Some(slot) = op.slot.take().filter(|_| !has_ended) {
@@ -169,7 +170,7 @@ impl Machine {
 }
 
 /// The call that confirms `grant`. A grant from the queue has no value, so the call sets it. That
-/// needs a claim, because clusters older than pools accept no value in an extend.
+/// needs a claim, because clusters below version 3 accept no value in an extend.
 fn confirming(acquire: &wire::Acquire, grant: &wire::Grant) -> Call {
     match &acquire.value {
         Some(value) if acquire.slots.is_none() => Call::Claim(api::Claim {

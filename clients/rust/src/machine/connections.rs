@@ -13,8 +13,8 @@
 //! (see `cluster_binding`).
 //!
 //! The first endpoint is the session's *home*. After a failover, the session eventually returns
-//! there, so that a restarted member gets its share of the load again. Each time home asks the
-//! session to leave, the session stays away twice as long.
+//! there, so that a restarted member gets its share of the load again. Each time the home member
+//! asks the session to leave, the session stays away twice as long.
 
 use std::time::Duration;
 
@@ -247,7 +247,8 @@ impl Machine {
         self.timers.set(Timer::Connection(id), None);
         if let Some(link) = self.connections.candidate.take_if(|link| link.id == id) {
             self.connections.causes[link.endpoint] = Some(cause.to_owned());
-            // A failed return home does not count as a failure while another connection works.
+            // A failed reconnect to the first endpoint does not count as a failure while another
+            // connection works.
             if std::mem::take(&mut self.connections.homing) && self.connections.current.is_some() {
                 let home_at = self.home_at(now);
                 self.timers.set(Timer::Home, Some(home_at));

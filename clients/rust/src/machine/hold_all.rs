@@ -7,8 +7,8 @@
 //!                             └──────────┘ more names; or a lease was lost, so all are released
 //! ```
 //!
-//! Every client acquires in the order of the names' UTF-8 bytes. It waits only for a name above
-//! those that it holds, so clients cannot wait for each other in a cycle.
+//! Every client acquires in the order of the names' UTF-8 bytes. A client waits only for a name
+//! that sorts after those that it holds, so clients cannot wait for each other in a cycle.
 //!
 //! An outcome or a loss only sets the request's timer, which runs later in the same step. So the
 //! request never starts a call while the state machine is in the middle of another change.
@@ -161,7 +161,8 @@ impl Machine {
         }
         let Some(mut request) = self.hold_alls.remove(&id) else { return };
         if request.grants.iter().any(|(name, grant)| self.held_until(now, name, grant).is_none()) {
-            // Keeping the others would mean waiting for a name below them, which can deadlock.
+            // Keeping the other leases would mean waiting for a name that sorts before them, which
+            // can deadlock.
             self.release_all(now, &mut request);
         }
         for (name, grant) in &request.grants {

@@ -100,7 +100,7 @@ pub struct Machine {
     out: Vec<Effect>,
 }
 
-// The machine's own calls are numbered from here; callers' from 1.
+// The machine's own calls are numbered from this value. Callers' calls are numbered from 1.
 const OWN_OPS_START: u64 = 1 << 63;
 
 impl Machine {

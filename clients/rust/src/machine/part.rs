@@ -18,7 +18,7 @@ pub(super) enum Part<'a> {
     Release(&'a wire::Release),
     Acquire(&'a wire::Acquire),
     Transfer(&'a api::Transfer),
-    /// A call with several parts as a whole, or a call that does not affect the session's grants.
+    /// An entire call that has several parts, or a call that does not affect the session's grants.
     Other(&'a Call),
 }
 

@@ -300,8 +300,8 @@ impl Machine {
         }
     }
 
-    // The server could not parse a frame, so it had no effect. The call can be identified only if
-    // it is the only one in flight on the connection.
+    // The server could not parse a frame, so that frame had no effect. The call can be identified
+    // only if it is the only one in flight on the connection.
     fn unreadable(&mut self, now: Instant, link: LinkId, problem: Problem) {
         let mut frames = self.frames.iter().filter(|(_, (_, on))| *on == link).map(|(frame, _)| *frame);
         match (frames.next(), frames.next()) {

@@ -69,7 +69,7 @@ fn describe_server_certificate(cause: &CertificateError, ca: &Path) -> String {
             between(*not_after, *time)
         ),
         CertificateError::NotValidYetContext { time, not_before } => format!(
-            "its certificate is valid only in {}, by this machine's clock: correct the clock",
+            "its certificate is not valid for another {}, by this machine's clock: correct the clock",
             between(*time, *not_before)
         ),
         CertificateError::InvalidPurposeContext { .. } => {

@@ -139,8 +139,8 @@ impl Reload {
             // This reload was abandoned, and a later one may have read newer files.
             _ if *lock(&self.tls.reload_started) != Some(self.since) => {}
             Ok(again) => *read = again,
-            // Log an error once, but keep retrying. A fix such as `chmod` does not change the
-            // stamps.
+            // Log an error once, but keep retrying. A fix such as `chmod` does not change a file's
+            // inode, modification time or size.
             Err(error) if read.last_error.as_ref() == Some(&error) => {}
             Err(error) => {
                 tracing::warn!(%error, "the changed certificates cannot be used; keeping the previous ones");
@@ -159,7 +159,8 @@ impl Drop for Reload {
 
 impl LoadedConfig {
     fn of(files: &TlsFiles) -> Result<LoadedConfig, TlsError> {
-        // Take the stamps first, so that the next reload detects a change during this read.
+        // Read the files' metadata first, so that the next reload detects a change during this
+        // read.
         let stamps = Stamps::of(files);
         let wrong = |path: &Path, why: String| TlsError { path: path.to_owned(), why };
         let mut roots = RootCertStore::empty();

@@ -147,7 +147,7 @@ fn each_failure_says_what_to_do() {
         ),
         (
             theirs(CertificateError::NotValidYetContext { time: at(0), not_before: at(60) }),
-            vec!["valid only in 1m0s", "clock"],
+            vec!["not valid for another 1m0s", "clock"],
         ),
         (alert(AlertDescription::CertificateRequired, &anonymous), vec!["--cert", "TENURE_KEY"]),
         (alert(AlertDescription::UnknownCA, &known), vec!["does not know the CA that issued", &cert]),
