@@ -1,9 +1,12 @@
 //! `tenure run --once-per`.
 
-use nix::sys::signal::Signal;
+use std::os::unix::process::CommandExt;
+
+use nix::sys::signal::{Signal, killpg};
 
 use super::{finish, holder, json, start, waiter};
-use crate::node::Node;
+use crate::node::{Node, until};
+use crate::runs::RunProcess;
 
 const NIGHTLY: &str = "--once-per 24h nightly";
 
@@ -38,6 +41,20 @@ fn waiter_runs_the_job_after_a_failure_an_interruption_or_a_crash() {
         let waiting = waiter(&node, NIGHTLY, "true");
         first.signal(signal);
         waiting.ends_as("succeeded", 0);
+    }
+}
+
+/// The command's exit races with the signal to `tenure`, so one round is not enough.
+#[test]
+fn signal_to_the_process_group_starts_no_cooldown() {
+    let node = Node::start();
+    for _ in 0..30 {
+        let mut command = node.command(&["run", "--json", "--once-per", "24h", "nightly", "--", "sh", "-c"]);
+        let run = RunProcess::of(command.arg(super::JOB).process_group(0));
+        until("the job runs", || !run.stdout().is_empty());
+        killpg(run.pid(), Signal::SIGTERM).expect("it runs");
+        let report = run.end().report();
+        assert!(report["cooldown_ms"].is_null(), "{report}");
     }
 }
 
@@ -76,7 +93,7 @@ fn cooldown_is_set_after_an_outage_at_the_end_of_the_job() {
     let first = holder(&node, "--once-per 24h --ttl 1m nightly");
     node.kill();
     first.signal(Signal::SIGUSR1);
-    crate::node::until("the job has ended", || !crate::runs::is_alive(first.guardian()));
+    until("the job has ended", || !crate::runs::is_alive(first.guardian()));
     node.start_again();
     first.ends_as("succeeded", 0);
     start(&node, NIGHTLY, "true").ends_as("skipped", 0);
