@@ -24,7 +24,7 @@ const CRATES: &[(&str, &[&str])] = &[
     ("server", &["api", "clock", "database", "input", "juju", "lease", "replica"]),
     ("loadtest", &["api", "client", "clock", "database", "input", "juju"]),
     ("cli", &["api", "clients/rust", "database", "input", "juju", "loadtest", "server"]),
-    ("sim", &["api", "client", "lease", "replica"]),
+    ("sim", &["api", "clients/rust", "lease", "replica"]),
     ("tests/torture", &["api", "client"]),
 ];
 
