@@ -112,6 +112,7 @@ class Package(Case):
         )
         sh.until("journalctl --unit tenure | grep 'Watchdog timeout'")
         until("it restarts", lambda: self.unit("NRestarts") != "0")
+        sh.until("systemctl is-active tenure")
         sh(is_held)
 
     def test_removed_member_is_not_restarted(self) -> None:
