@@ -65,6 +65,7 @@ fn seeds_that_once_failed_are_clean() {
 #[test]
 fn postgres_seeds_that_once_failed_are_clean() {
     check_regressions(run_postgres, include_str!("../regressions/cluster_sim_postgres.txt"));
+    check_regressions(run_postgres_locks, include_str!("../regressions/cluster_sim_postgres_locks.txt"));
 }
 
 fn check_regressions(run: Run, list: &str) {

@@ -27,6 +27,12 @@ impl Cooldowns {
         self.run_starts.entry(Token::from_u64(token)).or_insert(now);
     }
 
+    /// Forgets what a failover may have lost. It cannot change when a run started.
+    pub(super) fn forget_history(&mut self) {
+        self.cooldowns.clear();
+        self.with_successor.clear();
+    }
+
     pub(super) fn committed(&mut self, entry: &CommittedEntry<'_>) -> CheckResult {
         for (request, _) in entry.outcomes().filter(|(_, outcome)| !matches!(outcome, Outcome::Refused(_))) {
             match &request.command {

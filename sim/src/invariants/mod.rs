@@ -189,7 +189,8 @@ impl Invariants {
         self.ledger.deadlines.clear();
         self.ledger.unconfirmed.clear();
         self.on_time = LateExpiryCheck::default();
-        (self.cooldowns, self.stable_grants) = Default::default();
+        self.cooldowns.forget_history();
+        self.stable_grants = Default::default();
         self.pool_slots.granted.clear();
         for token in tokens {
             if table.grant(*token).is_some_and(|(_, grant)| grant.heir.is_some()) {
