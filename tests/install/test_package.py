@@ -18,8 +18,8 @@ class Package(Case):
         self.install(released("*.deb"))
 
     def install(self, package: Path) -> None:
-        shutil.copy(package, self.machine.root / "root/tenure.deb")
-        self.machine("dpkg --install /root/tenure.deb")
+        shutil.copy(package, self.machine.root / "srv/tenure.deb")
+        self.machine("dpkg --install /srv/tenure.deb")
 
     def unit(self, name: str) -> str:
         return self.machine(f"systemctl show --value --property {name} tenure")
@@ -70,7 +70,7 @@ class Package(Case):
         process = f"/proc/{self.unit('MainPID')}"
         self.assertRegex(sh(f"cat {process}/status"), r"(?s)CapBnd:\t0+\n.*Seccomp:\t2")
         self.assertEqual(sh(f"stat -c %U {process}"), "tenure")
-        sh(f"touch {process}/root/etc/x", code=1)
+        self.assertIn("Read-only", sh(f"cd {process}; touch root/etc/x 2>&1", code=1))
         findings = json.loads(sh.attempt(f"{OPERATOR}tenure doctor --json").stdout)["findings"]
         self.assertEqual([it for it in findings if it["severity"] == "unknown"], [])
 
@@ -153,9 +153,9 @@ class Package(Case):
 
     def test_archive_has_a_working_unit(self) -> None:
         sh = self.machine
-        shutil.copy(released("*-linux.tar.gz"), sh.root / "root/archive")
+        shutil.copy(released("*-linux.tar.gz"), sh.root / "srv/archive")
         sh("dpkg --purge tenure; userdel tenure")
-        sh("tar -xf /root/archive --strip-components 1 --no-overwrite-dir -C /usr/local")
+        sh("tar -xf /srv/archive --strip-components 1 --no-overwrite-dir -C /usr/local")
         sh("tenure init --system", code=2)
         sh("useradd --system --user-group tenure")
         sh(self.first_lease())
