@@ -136,8 +136,8 @@ fn whole_nanos(digits: &str, unit: u64) -> Result<u64, InvalidDuration> {
     whole.checked_mul(unit).ok_or(InvalidDuration::OutOfRange)
 }
 
-/// A decimal fraction of `unit`, rounded down. Digits after the 18th are less than a nanosecond in
-/// every unit.
+/// Converts a decimal fraction of `unit` to nanoseconds, rounded down. Digits after the 18th are
+/// ignored, because they add less than a nanosecond.
 fn fraction_nanos(digits: &str, unit: u64) -> u64 {
     let mut value = 0_u128;
     let mut scale = 1_u128;
@@ -151,7 +151,7 @@ fn fraction_nanos(digits: &str, unit: u64) -> u64 {
 fn unit_nanos(unit: &str) -> Result<u64, InvalidDuration> {
     match unit {
         "ns" => Ok(1),
-        // The micro sign and the Greek letter look the same, and keyboards have either.
+        // The micro sign and the Greek letter look the same, so accept both.
         "us" | "\u{b5}s" | "\u{3bc}s" => Ok(MICROSECOND),
         "ms" => Ok(MILLISECOND),
         "s" => Ok(SECOND),

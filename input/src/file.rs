@@ -21,8 +21,8 @@ pub fn read(path: &Path) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-/// Returns the file's mode if it is too permissive for a secret, and `None` if it is safe or the
-/// file does not exist.
+/// Returns the file's mode if it is too permissive for a secret. Returns `None` if the mode is safe
+/// or the file does not exist.
 ///
 /// Only the owner may write. The group may read, because services often get their secrets that way.
 /// Other users must have no access.

@@ -1,4 +1,4 @@
-//! Makes a message that contains user input safe to show.
+//! Sanitizes messages that contain user input.
 
 use lease::EscapedText;
 

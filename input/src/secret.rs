@@ -70,8 +70,8 @@ fn until_quote(text: &str) -> &str {
     &text[..end.unwrap_or(text.len())]
 }
 
-/// Finds the password in the text after `://`. It may contain delimiters that should have been
-/// escaped, and a message may have truncated the URL before its `@`.
+/// Finds the password in the text after `://`. The password may contain unescaped delimiters. The
+/// `@` may be missing, because messages truncate long URLs.
 fn url_password(text: &str) -> Option<Range<usize>> {
     let word = text.split(' ').next()?;
     let start = word.find([':', '/', '[']).filter(|at| word[*at..].starts_with(':'))? + 1;

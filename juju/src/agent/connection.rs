@@ -66,7 +66,7 @@ impl Connection {
         let task_cause = Rc::clone(&cause);
         tokio::task::spawn_local(async move {
             let mut task = ConnectionTask { socket, waiting: BTreeMap::new(), next: 1, pinged: None };
-            // Pending callers are woken only after this, so they see the cause.
+            // Store the cause before waking the pending callers, so that they can read it.
             *task_cause.borrow_mut() = task.run(incoming).await;
         });
         Ok(Connection { requests, cause })

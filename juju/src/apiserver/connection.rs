@@ -48,8 +48,8 @@ pub struct Connection<S: Service> {
 
 struct State<S: Service> {
     login: LoginState<S>,
-    /// When the ping timeout last started: at connect, at a successful or throttled login, or at a
-    /// ping.
+    /// The start of the ping timeout. It starts at connect, and restarts at each ping and at each
+    /// successful or throttled login.
     pinged: Instant,
 }
 

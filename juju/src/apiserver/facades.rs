@@ -1,4 +1,4 @@
-//! The facades and methods that are available after login, and which entities may call them.
+//! The facades and methods that are available after login, with their access rules.
 
 use serde_json::{Value, json};
 
@@ -64,7 +64,7 @@ impl Method {
         }
     }
 
-    /// The change that the method makes and its namespace, or `None` if it only reads.
+    /// The kind of change and the affected namespace, or `None` for a read-only method.
     pub(super) fn change(self) -> Option<(Change, LeaseKind)> {
         match self {
             Method::ClaimLeadership => Some((Change::Claim, LeaseKind::Leadership)),

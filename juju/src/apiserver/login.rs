@@ -28,7 +28,7 @@ use super::secretary::LeaseKind;
 use super::service::{LoginError, Principal, Service};
 use super::tags::{self, Tag};
 
-/// The Juju version that is reported. Clients require one that they can parse.
+/// The Juju version in the login response. Clients reject a version that they cannot parse.
 const SERVER_VERSION: &str = "2.5.1";
 
 #[derive(Default, Deserialize)]

@@ -60,7 +60,7 @@ pub(super) async fn pinned<S: Service>(context: CallContext<S>) -> MethodResult 
     Ok(json!({"result": pinned}))
 }
 
-/// The applications that the call lists, or else those for which `predicate` returns true.
+/// The applications that the call lists. If it lists none, `predicate` selects them.
 async fn select_applications<S: Service>(
     context: &CallContext<S>,
     params: PinParams,

@@ -14,7 +14,7 @@ pub trait Service: Send + Sync + 'static {
     /// Applies the rate limit for agents' logins. Returns `None` if the agent must try again.
     fn admit_login(&self) -> impl Future<Output = Option<Self::LoginPermit>> + Send;
 
-    /// Authenticates a token, and logs the connection in if `accepts` returns true for its
+    /// Authenticates a token. The login succeeds if `accepts` returns true for the token's
     /// principal. With authentication turned off, every login succeeds.
     fn log_in(
         &self,

@@ -2,9 +2,9 @@
 //! controller.
 //!
 //! Machines and Kubernetes controller agents (`controller-0`) may claim, each only for itself. The
-//! agent needs an operator token, or a unit token that is named after its tag and valid for the
-//! model's `singular-controller` namespace. Otherwise the whole call fails with
-//! `permission denied`.
+//! agent needs an operator token or a unit token. A unit token must be named after the agent's tag,
+//! and be valid for the model's `singular-controller` namespace. Otherwise the whole call fails
+//! with `permission denied`.
 
 use std::time::Duration;
 

@@ -29,7 +29,8 @@ pub struct Engine {
     pub is_stopping: bool,
     /// This member's view of the cluster's members.
     pub members: Vec<MemberView>,
-    /// The time since the last contact with the leader or, on the leader, with a quorum.
+    /// The time since the last contact with the leader. The leader reports its last contact with a
+    /// quorum.
     pub heard_ago: Option<Ttl>,
     /// When its workers started.
     pub history: History,

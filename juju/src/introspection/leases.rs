@@ -24,8 +24,8 @@ use lease::{Key, LeaseView, Name, Namespace, Time};
 pub struct LeaseFilter {
     /// Only models whose UUID contains this text.
     pub model: String,
-    /// Only applications whose name contains one of these texts. If any is given, controller leases
-    /// are omitted.
+    /// An application's name must contain one of these strings. A non-empty list also excludes
+    /// controller leases.
     pub apps: Vec<String>,
 }
 

@@ -89,7 +89,8 @@ impl Snapshot {
         }
     }
 
-    /// An empty snapshot. Its clock is at the maximum TTL, so that no start time is negative.
+    /// An empty snapshot. Its clock starts at the maximum TTL instead of zero, so that no start
+    /// time is negative.
     pub fn empty() -> Snapshot {
         let reading = i64::try_from(TTL_MAX.as_nanos()).ok().and_then(Moment::from_nanos);
         Snapshot { global_time: reading.unwrap_or_default(), ..Snapshot::default() }

@@ -84,9 +84,9 @@ fn read_within(text: &str, events_max: usize) -> Result<Node, InvalidYaml> {
     Ok(children(&mut events, 0)?.pop().unwrap_or(Node { line: 1, kind: Kind::Null }))
 }
 
-/// Converts a parser error. The parser notices a missing colon only at the next token, so that
-/// error is moved back to the line of the key. It is recognized by its text, because the parser's
-/// errors have no kind.
+/// Converts a parser error. The parser notices a missing colon only at the next token, so this
+/// function reports the line of the key instead. It has to match the error's text, because the
+/// parser has no error codes.
 fn syntax_error<T>(text: &str, error: &ScanError) -> Result<T, InvalidYaml> {
     let line = error.marker().line();
     if !error.info().starts_with("simple key") {
