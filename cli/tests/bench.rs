@@ -7,7 +7,7 @@ mod node;
 use std::process::{Command, Stdio};
 
 use node::Node;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 /// Runs a benchmark, and returns its text and JSON output.
 fn measured(args: &[&str]) -> (String, Value) {
@@ -191,7 +191,7 @@ fn growth_reports_each_size_and_draws_charts() {
     let args = ["growth", "--leases", "1500", "--connections", "100", "--holders", "20", "--seconds", "1"];
     let (_, report) = measured(&[&args[..], &["--charts", folder]].concat());
     let figures = &report["results"]["tenure"];
-    assert_eq!(figures["leases"], serde_json::json!([1000.0, 1500.0]), "{report}");
+    assert_eq!(figures["leases"], json!([1000.0, 1500.0]), "{report}");
     for name in ["extend_p99_ms", "server_cpu_us_per_op", "rss_bytes_per_lease"] {
         assert_eq!(figures[name].as_array().map(Vec::len), Some(2), "{name}: {report}");
     }
@@ -205,25 +205,98 @@ fn growth_reports_each_size_and_draws_charts() {
 }
 
 #[test]
-fn etcd_is_compared_or_reported_missing() {
-    let args = ["extend", "--holders", "10", "--seconds", "1", "--runs", "1", "--vs", "etcd"];
-    if Command::new("etcd").arg("--version").output().is_err() {
-        let mut bench = Command::new(env!("CARGO_BIN_EXE_tenure"));
-        let refused = bench.arg("bench").args(args).output().expect("it runs");
-        let stderr = String::from_utf8_lossy(&refused.stderr);
-        assert_eq!(refused.status.code(), Some(3), "{stderr}");
-        assert!(
-            stderr.contains("error[unavailable]") && stderr.contains("apt-get install etcd-server"),
-            "{stderr}"
-        );
-        return;
-    }
+fn single_peer_is_reported_line_by_line() {
+    let args = ["--holders", "10", "--seconds", "1", "--runs", "1", "--vs", "etcd"];
     for bench in ["extend", "claim"] {
-        let (text, report) = measured(&[&[bench], &args[1..]].concat());
+        let (text, report) = measured(&[&[bench], &args[..]].concat());
         assert!(text.contains("compared with etcd"), "{text}");
+        assert!(text.contains("\n  etcd  ops_per_s ") && text.contains("\n  ratio  "), "{text}");
+        assert_eq!(report["run"]["vs"], "etcd");
         assert_is_sound(&report, "tenure");
         assert_is_sound(&report, "etcd");
         assert!(report["ratio"].as_f64() > Some(0.0), "{report}");
+    }
+}
+
+/// Runs one round of each form, and checks that each has a row without losses or errors.
+fn compared(args: &str, forms: &[&str]) -> Value {
+    let args = format!("{args} --holders 8 --connections 2 --runs 1 --vs {}", forms.join(","));
+    let (text, report) = measured(&args.split(' ').collect::<Vec<_>>());
+    for (row, form) in ["tenure"].iter().chain(forms).enumerate() {
+        assert_eq!(report["comparison"][row]["name"], *form);
+        assert_eq!(figures(&report, form, ["lost", "errors"]), [0.0, 0.0], "{report}");
+        assert!(text.contains(&format!("\n| {form} ")), "{text}");
+    }
+    report
+}
+
+/// One field of each row of a comparison.
+fn column(report: &Value, pointer: &str) -> Value {
+    let rows = report["comparison"].as_array().expect("a list");
+    rows.iter().map(|row| row.pointer(pointer).cloned()).collect()
+}
+
+#[test]
+fn extends_are_compared_like_for_like() {
+    let forms = ["tenure-leader-mux", "etcd-leader-pipeline", "redis-mux"];
+    let report = compared("extend --leases 300 --seconds 1", &forms);
+    assert_eq!(column(&report, "/connections"), json!([8, 2, 2, 2]));
+    assert_eq!(column(&report, "/copies/synced"), json!([2, 2, 0, 1]));
+    assert_eq!(column(&report, "/ratios/baseline"), json!([null, null, "tenure-leader-mux", "tenure"]));
+    let [[ours], [theirs], _] = forms.map(|form| figures(&report, form, ["ops_per_s"]));
+    let ratio = column(&report, "/ratios/rate")[2].as_f64().expect("a number");
+    assert!((ratio * theirs / ours - 1.0).abs() < 0.01, "{report}");
+}
+
+#[test]
+fn claims_are_compared_with_their_durability() {
+    let report = compared("claim --leases 80 --seconds 30", &["etcd-mux", "etcd-leader-session", "redis"]);
+    assert_eq!(
+        column(&report, "/on_disk"),
+        json!(["log entry", "two log entries", "log entry", "AOF record"])
+    );
+}
+
+#[test]
+fn rate_counts_leases_even_if_a_request_extends_many() {
+    let report = compared("extend --leases 40 --rate 100 --seconds 1", &["tenure-bulk", "etcd-mux-session"]);
+    for (form, leases_per_request) in [("tenure", 1.0), ("tenure-bulk", 5.0), ("etcd-mux-session", 5.0)] {
+        let [leases, requests] = figures(&report, form, ["ops_per_s", "requests_per_s"]);
+        assert_eq!((leases / requests).round(), leases_per_request, "{report}");
+        // A stall can move the warm-up's requests into the window.
+        assert!(leases < 300.0, "{report}");
+    }
+}
+
+#[test]
+fn unreachable_rate_shows_in_the_latency() {
+    let args = ["extend", "--members", "1", "--holders", "1", "--rate", "200000", "--seconds", "1"];
+    let (text, report) = measured(&args);
+    let [unsent, p50] = figures(&report, "tenure", ["unsent", "p50_ms"]);
+    assert!(unsent > 0.0 && p50 > 500.0 && text.contains("--rate"), "{report}");
+}
+
+#[test]
+fn shared_sessions_leave_no_lease_on_an_existing_server() {
+    let node = Node::start();
+    let report = compared(&format!("claim --leases 80 --endpoints {}", node.address), &["tenure-mux"]);
+    assert_eq!(column(&report, "/copies"), json!([null, null]));
+    assert_eq!(node.done(&["count"]), "0\n");
+}
+
+#[test]
+fn unusable_comparison_is_rejected() {
+    let node = Node::start();
+    for (args, code, hint) in [
+        (&["etcd-fast"][..], 2, "etcd[-leader]"),
+        (&["tenure-bulk"], 2, "only to extends"),
+        (&["etcd", "--connections", "2"], 2, "etcd-mux"),
+        (&["tenure-leader", "--endpoints", &node.address], 2, "omit --endpoints"),
+        (&["etcd@/nonexistent/etcd"], 3, "apt-get install etcd-server"),
+        (&["redis@/nonexistent/redis"], 3, "apt-get install redis-server"),
+    ] {
+        let stderr = node.fails(&[&["bench", "claim", "--vs"], args].concat(), code);
+        assert!(stderr.contains(hint), "{stderr}");
     }
 }
 

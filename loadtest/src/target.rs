@@ -39,6 +39,12 @@ impl Contender {
     }
 }
 
+impl From<Contender> for &'static str {
+    fn from(service: Contender) -> &'static str {
+        service.name()
+    }
+}
+
 /// Connects holders to a service.
 pub trait Target: 'static {
     /// One holder's connection.

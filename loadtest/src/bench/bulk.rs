@@ -15,8 +15,7 @@ use clap::{Args, value_parser};
 use serde::Serialize;
 
 use super::closed_loop::{Load, Operation};
-use super::comparison::{Schedule, compare};
-use super::{Report, ServerOptions, count, raise_file_limit};
+use super::{Lineup, Report, ServerOptions, count, raise_file_limit};
 use crate::RunError;
 
 /// The parameters of the benchmark.
@@ -57,9 +56,6 @@ pub fn measure(mut bulk: Bulk, options: &ServerOptions) -> Result<Report<Bulk>, 
     bulk.holders = bulk.holders.min(bulk.leases);
     raise_file_limit(bulk.holders)?;
     let Bulk { leases, holders, frame, seconds, runs, members } = bulk;
-    let load = Load { operation: Operation::Extend(leases), holders, seconds, frame: Some(frame) };
-    let (rounds, setting) = compare(Schedule { runs, members, vs: None, pool: None }, options, |servers| {
-        servers.closed_loop(load)
-    })?;
-    Ok(rounds.report("bulk", bulk, setting, "each extend returned its own token"))
+    let load = Load { frame: Some(frame), ..Load::new(Operation::Extend(leases), holders, seconds) };
+    Lineup::alone(runs, members).measure("bulk", bulk, load, options)
 }

@@ -1,8 +1,8 @@
 //! Measures the throughput and server cost of claims. Holders claim new leases in a closed loop.
 //!
 //! A claim in Tenure is one request. In etcd it is two: a LeaseGrant, and a transaction that
-//! creates the key with that lease if the key is absent. Both services acknowledge a claim after a
-//! majority has synced it.
+//! creates the key with that lease if the key is absent. Keys that share a session lease need only
+//! the transaction. Both services acknowledge a claim after a majority has synced it.
 //!
 //! At the end, the benchmark checks that the service lists each lease under the token that its
 //! holder received.
@@ -13,8 +13,7 @@ use clap::{Args, value_parser};
 use serde::Serialize;
 
 use super::closed_loop::{Load, Operation};
-use super::comparison::{Schedule, compare};
-use super::{Report, ServerOptions, count, raise_file_limit};
+use super::{Lineup, Report, ServerOptions, count, raise_file_limit};
 use crate::RunError;
 
 /// The parameters of the benchmark.
@@ -23,21 +22,22 @@ pub struct Claim {
     /// Maximum number of leases claimed in a round.
     #[arg(long, value_name = "N", default_value = "1000000", value_parser = count(1..=2_000_000))]
     pub leases: usize,
-    /// Number of holders, each with its own connection.
+    /// Number of holders, each with one request in flight and, by default, its own connection.
     #[arg(long, value_name = "N", default_value = "512", value_parser = count(1..=15_000))]
     pub holders: usize,
     /// Length of each round in seconds, after one second of warm-up.
     #[arg(long, value_name = "N", default_value = "5", value_parser = value_parser!(u64).range(1..=3_600))]
     pub seconds: u64,
-    /// The rounds, and the service to compare with.
+    /// The rounds, and the services to compare with.
     #[command(flatten)]
     #[serde(flatten)]
-    pub schedule: Schedule,
+    pub lineup: Lineup,
 }
 
 impl fmt::Display for Claim {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Claim { holders, seconds, schedule: Schedule { runs, .. }, .. } = self;
+        let Claim { holders, seconds, lineup, .. } = self;
+        let runs = lineup.schedule.runs;
         write!(f, "new leases, claimed by {holders} holders in a closed loop; {runs} x {seconds} s")
     }
 }
@@ -51,8 +51,5 @@ pub fn measure(mut claim: Claim, options: &ServerOptions) -> Result<Report<Claim
     raise_file_limit(claim.holders)?;
 
     let operation = Operation::Claim(claim.leases.div_ceil(claim.holders));
-    let load = Load { operation, holders: claim.holders, seconds: claim.seconds, frame: None };
-    let (rounds, setting) = compare(claim.schedule, options, |servers| servers.closed_loop(load))?;
-    let ratio = rounds.ratio(claim.schedule.vs, "ops_per_s");
-    Ok(Report { ratio, ..rounds.report("claim", claim, setting, "each claim was granted") })
+    claim.lineup.measure("claim", claim, Load::new(operation, claim.holders, claim.seconds), options)
 }

@@ -1,5 +1,5 @@
-//! A closed-loop load generator: each holder has its own connection, and sends its next request
-//! when the previous one is answered.
+//! A closed-loop load generator: each holder sends its next request when the previous one is
+//! answered. With a rate, it also waits until the request is due: see `pace`.
 //!
 //! ```text
 //!     holder 1   call ─✓ call ──✓ call ─✓ …
@@ -19,32 +19,34 @@ use std::time::{Duration, Instant};
 
 use futures_util::stream::{self, StreamExt, TryStreamExt};
 use tokio::task::JoinSet;
-use tokio::time::{sleep, timeout_at};
+use tokio::time::{sleep, sleep_until, timeout_at};
 
-use super::cost::Cost;
-use super::rounds::{Round, percentile_names};
-use super::{CONCURRENCY, Figure};
+use super::CONCURRENCY;
+use super::pace::Pace;
+use super::rounds::Round;
+use super::window::Window;
 use crate::RunError;
-use crate::latency::Latencies;
 
 /// How long the loop runs before it is measured.
 const WARM_UP: Duration = Duration::from_secs(1);
+/// With a rate: how long after the window holders may still send overdue requests.
+const CATCH_UP: Duration = Duration::from_secs(1);
 /// Delay after a failed request.
 const PAUSE: Duration = Duration::from_millis(10);
 
 /// A service that can be measured.
 pub(super) trait Service {
-    /// One holder's connection.
+    /// Its client.
     type Holder: Holder;
 
-    /// Opens the connection of holder `number`.
-    async fn connect(&self, number: usize) -> Result<Self::Holder, RunError>;
+    /// Creates holder `number`. It uses the connection of `shared`, or else opens its own.
+    async fn connect(&self, number: usize, shared: Option<&Self::Holder>) -> Result<Self::Holder, RunError>;
 
     /// Lists the held leases under `prefix`, with their tokens.
     async fn held(&self, prefix: &str) -> Result<BTreeMap<String, u64>, RunError>;
 }
 
-/// One connection to a service, and the leases claimed over it.
+/// A client of a service, and its leases.
 pub(super) trait Holder: Sized + 'static {
     /// Claims a free lease.
     async fn claim(&mut self, name: String) -> Result<(), RunError>;
@@ -84,6 +86,10 @@ pub(super) enum Operation {
 pub(super) struct Load {
     pub(super) operation: Operation,
     pub(super) holders: usize,
+    /// The connections that holders share: `1 <= connections <= holders`.
+    pub(super) connections: usize,
+    /// Leases to extend each second. Without it, holders do not pause.
+    pub(super) rate: Option<u32>,
     /// Length of the measured window.
     pub(super) seconds: u64,
     /// If set, each extend request to Tenure is a bulk frame of this many leases.
@@ -91,11 +97,15 @@ pub(super) struct Load {
 }
 
 impl Load {
+    /// A load at full speed, with a connection for each holder and a request for each operation.
+    pub(super) fn new(operation: Operation, holders: usize, seconds: u64) -> Load {
+        Load { operation, holders, connections: holders, rate: None, seconds, frame: None }
+    }
+
     /// Runs one round: the setup, the loop, the final check against the service, and the cleanup.
     pub(super) async fn round<S: Service>(self, service: &S, pids: &[u32]) -> Result<Round, RunError> {
         let prefix = super::prefix(if let Operation::Claim(_) = self.operation { "claim" } else { "extend" });
-        let connecting = stream::iter(0..self.holders).map(|number| service.connect(number));
-        let mut holders: Vec<S::Holder> = connecting.buffered(CONCURRENCY).try_collect().await?;
+        let mut holders = self.connect(service).await?;
         if let Operation::Extend(leases) = self.operation {
             let claims = holders.iter_mut().enumerate().map(|(at, holder)| {
                 let names = (at..leases).step_by(self.holders).map(|number| format!("{prefix}{number}"));
@@ -103,161 +113,125 @@ impl Load {
             });
             stream::iter(claims).buffer_unordered(CONCURRENCY).try_collect::<()>().await?;
         }
-        let lasts = Duration::from_secs(self.seconds);
-        let (holders, mut round) = run(holders, self.operation, &prefix, lasts, pids).await?;
+        let (holders, mut round) = self.run(holders, &prefix, pids).await?;
         check(service, &holders, &prefix, &mut round).await?;
         for holder in holders {
             holder.leave().await;
         }
         Ok(round)
     }
-}
 
-/// Latencies of successful requests, and the number of operations in them.
-#[derive(Default)]
-struct Responses {
-    times: Latencies,
-    done: u64,
-}
+    async fn connect<S: Service>(self, service: &S) -> Result<Vec<S::Holder>, RunError> {
+        let owners = stream::iter(0..self.connections).map(|number| service.connect(number, None));
+        let mut holders: Vec<_> = owners.buffered(CONCURRENCY).try_collect().await?;
+        let others = stream::iter(self.connections..self.holders)
+            .map(|number| service.connect(number, Some(&holders[number % self.connections])));
+        let others: Vec<_> = others.buffered(CONCURRENCY).try_collect().await?;
+        holders.extend(others);
+        Ok(holders)
+    }
 
-impl Responses {
-    fn take(&mut self, time: Duration, done: usize) {
-        self.times.record(time);
-        self.done += done as u64;
+    /// Converts the rate of leases into a schedule of requests, which may extend many leases each.
+    fn pace(self, holders: &[impl Holder]) -> Option<Pace> {
+        let Operation::Extend(leases) = self.operation else { return None };
+        let requests: usize = holders.iter().map(Holder::turns).sum();
+        Some(Pace::new(f64::from(self.rate?) * requests as f64 / leases as f64, holders.len()))
+    }
+
+    /// Runs the warm-up and then the measured window. Must run in a `LocalSet`. `pids` are the
+    /// server processes.
+    ///
+    /// If the claims run out, the window ends early. If they do so during the warm-up, the warm-up
+    /// is reported.
+    async fn run<H: Holder>(
+        self,
+        holders: Vec<H>,
+        prefix: &str,
+        pids: &[u32],
+    ) -> Result<(Vec<H>, Round), RunError> {
+        let window = RefCell::new(Window::open(pids));
+        let from = Instant::now() + WARM_UP;
+        let until = from + Duration::from_secs(self.seconds);
+        let (operation, pace) = (self.operation, self.pace(&holders));
+        let state = Rc::new(LoopState { operation, pace, until, window, round: RefCell::default() });
+        let mut tasks = JoinSet::new();
+        for (number, holder) in holders.into_iter().enumerate() {
+            tasks.spawn_local(Rc::clone(&state).work(holder, number, format!("{prefix}{number}/")));
+        }
+        let mut tasks = pin!(tasks.join_all());
+        let finished = if let Some(pace) = &state.pace {
+            let measure = async {
+                sleep_until(from.into()).await;
+                state.window.replace(Window::open(pids));
+                sleep_until(until.into()).await;
+                // Every request that was due in the window counts, however late its response is.
+                Ok(tasks.as_mut().await)
+            };
+            Some(tokio::try_join!(measure, pace.wake_holders(until))?.0)
+        } else if let Ok(holders) = timeout_at(from.into(), &mut tasks).await {
+            Some(holders)
+        } else {
+            state.window.replace(Window::open(pids));
+            timeout_at(until.into(), &mut tasks).await.ok()
+        };
+        state.window.borrow().report(pids, &mut state.round.borrow_mut())?;
+        let holders = match finished {
+            Some(holders) => holders,
+            None => tasks.await,
+        };
+        Ok((holders, state.round.take()))
     }
 }
 
-/// The counters of a running loop.
-struct Counters {
-    /// Responses during the warm-up.
-    warming: Responses,
-    answered: Responses,
-    errors: u64,
-    why: Option<String>,
-    from: Instant,
+/// The state that the holders of a running loop share.
+struct LoopState {
+    operation: Operation,
+    pace: Option<Pace>,
+    /// The end of the measured window.
     until: Instant,
+    /// The warm-up at first, and then the measured window.
+    window: RefCell<Window>,
+    /// Collects errors from the start of the warm-up until the last response.
+    round: RefCell<Round>,
 }
 
-impl Counters {
-    fn take(&mut self, sent: Instant, answer: Result<usize, RunError>) {
-        let now = Instant::now();
-        match answer {
-            Ok(done) if now < self.from => self.warming.take(now - sent, done),
-            Ok(done) if now <= self.until => self.answered.take(now - sent, done),
-            Ok(_) => {}
-            Err(error) => {
-                self.errors += 1;
-                self.why.get_or_insert_with(|| error.to_string());
+impl LoopState {
+    /// The loop of holder `number`.
+    async fn work<H: Holder>(self: Rc<Self>, mut holder: H, number: usize, prefix: String) -> H {
+        let each = holder.turns();
+        let turns = match self.operation {
+            Operation::Extend(_) if each == 0 => 0,
+            Operation::Extend(_) => usize::MAX,
+            Operation::Claim(most) => most,
+        };
+        for turn in 0..turns {
+            let mut sent = Instant::now();
+            let due = self.pace.as_ref().map(|pace| pace.due(number, turn));
+            if due.unwrap_or(sent) >= self.until {
+                break;
+            }
+            if let (Some(pace), Some(due)) = (&self.pace, due) {
+                if sent > self.until + CATCH_UP {
+                    self.window.borrow_mut().record_unsent(sent - due);
+                    continue;
+                }
+                pace.wait(number, due).await;
+                sent = Instant::now();
+            }
+            let response = match self.operation {
+                Operation::Extend(_) => holder.extend(turn % each).await,
+                Operation::Claim(_) => holder.claim(format!("{prefix}{turn}")).await.map(|()| 1),
+            };
+            match response {
+                Ok(operations) => self.window.borrow_mut().record(due, sent, operations),
+                Err(error) => {
+                    self.round.borrow_mut().add_error(&error);
+                    sleep(PAUSE).await;
+                }
             }
         }
+        holder
     }
-}
-
-/// Runs the warm-up and then the measured window. Must run in a `LocalSet`. `pids` are the server
-/// processes.
-///
-/// If the work ends early, so does the window. If it ends during the warm-up, the warm-up is
-/// reported.
-async fn run<H: Holder>(
-    holders: Vec<H>,
-    operation: Operation,
-    prefix: &str,
-    lasts: Duration,
-    pids: &[u32],
-) -> Result<(Vec<H>, Round), RunError> {
-    let mut start = WindowStart { begun: Instant::now(), before: Cost::baseline(pids) };
-    let from = start.begun + WARM_UP;
-    let until = from + lasts;
-    let (warming, answered) = (Responses::default(), Responses::default());
-    let counters = Counters { warming, answered, errors: 0, why: None, from, until };
-    let counters = Rc::new(RefCell::new(counters));
-    let mut loops = JoinSet::new();
-    for (number, holder) in holders.into_iter().enumerate() {
-        let prefix = format!("{prefix}{number}/");
-        loops.spawn_local(work(holder, operation, prefix, Rc::clone(&counters)));
-    }
-    let mut all_back = pin!(loops.join_all());
-    let mut back = done_by(&mut all_back, from).await;
-    let warmed_up = back.is_none();
-    if warmed_up {
-        start = WindowStart { begun: Instant::now(), before: Cost::baseline(pids) };
-        back = done_by(&mut all_back, until).await;
-    }
-    // Sample the cost before waiting for the last responses.
-    let (ended, after) = (Instant::now(), Cost::of(pids));
-    let back = match back {
-        Some(back) => back,
-        None => all_back.await,
-    };
-    let round = counters.borrow().round(warmed_up, &start, ended, after.as_ref())?;
-    Ok((back, round))
-}
-
-/// Returns the future's output if it completes by `time`.
-async fn done_by<F: Future + Unpin>(future: F, time: Instant) -> Option<F::Output> {
-    timeout_at(time.into(), future).await.ok()
-}
-
-/// The start of the measured window, and the servers' resource usage at that time.
-struct WindowStart {
-    begun: Instant,
-    before: Option<Cost>,
-}
-
-impl Counters {
-    fn round(
-        &self,
-        warmed_up: bool,
-        start: &WindowStart,
-        ended: Instant,
-        after: Option<&Cost>,
-    ) -> Result<Round, RunError> {
-        let Responses { times, done } = if warmed_up { &self.answered } else { &self.warming };
-        if *done == 0 {
-            let why = self.why.as_deref().unwrap_or("no request was answered: increase --seconds");
-            return Err(RunError::Broken(format!("no operation succeeded: {why}")));
-        }
-        let mut round = Round { errors: self.errors, why: self.why.clone(), ..Round::default() };
-        round.add("ops_per_s", Figure::Number(*done as f64 / (ended - start.begun).as_secs_f64()));
-        round.add_percentiles(percentile_names!(""), times);
-        if let (Some(before), Some(after)) = (&start.before, after) {
-            let micros = after.cpu_since(before).as_secs_f64() * 1e6;
-            round.add("server_cpu_us_per_op", Figure::Number(micros / *done as f64));
-            round.add_memory(after);
-        }
-        Ok(round)
-    }
-}
-
-async fn work<H: Holder>(
-    mut holder: H,
-    operation: Operation,
-    prefix: String,
-    counters: Rc<RefCell<Counters>>,
-) -> H {
-    let until = counters.borrow().until;
-    let each = holder.turns();
-    let turns = match operation {
-        Operation::Extend(_) if each == 0 => 0,
-        Operation::Extend(_) => usize::MAX,
-        Operation::Claim(most) => most,
-    };
-    for turn in 0..turns {
-        let sent = Instant::now();
-        if sent >= until {
-            break;
-        }
-        let answer = match operation {
-            Operation::Extend(_) => holder.extend(turn % each).await,
-            Operation::Claim(_) => holder.claim(format!("{prefix}{turn}")).await.map(|()| 1),
-        };
-        let failed = answer.is_err();
-        counters.borrow_mut().take(sent, answer);
-        if failed {
-            sleep(PAUSE).await;
-        }
-    }
-    holder
 }
 
 /// Counts a lease as lost unless the service lists it under its holder's token.

@@ -1,4 +1,5 @@
-//! Runs the same benchmark against Tenure and another service, in alternating rounds.
+//! Runs the load test's holders against Tenure and one other service, in alternating rounds.
+//! Throughput benchmarks use `lineup` instead.
 
 use clap::builder::ArgPredicate;
 use clap::{Args, value_parser};
@@ -7,15 +8,12 @@ use serde::Serialize;
 use super::rounds::{Round, Rounds, alternate};
 use super::servers::Servers;
 use super::{Contender, Environment, ServerOptions, count};
+use crate::etcd::servers as etcd;
 use crate::{RunError, broken};
 
-/// The rounds of a benchmark.
+/// The rounds of a benchmark that has the flag `--vs`.
 #[derive(Clone, Copy, Debug, Args, Serialize)]
 pub struct Schedule {
-    /// Also measure this service, in alternating rounds. It must be installed. It runs with real
-    /// disk syncs and no TLS.
-    #[arg(long, value_name = "SERVICE", conflicts_with = "tls")]
-    pub vs: Option<Contender>,
     /// Number of rounds, each on fresh servers; medians are reported [default: 1, or 3 with --vs].
     #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..=1_000))]
     #[arg(
@@ -35,13 +33,14 @@ pub struct Schedule {
 
 /// Runs all rounds, each on fresh servers. Returns their results and the environment.
 pub(super) fn compare(
-    Schedule { runs, members, vs, pool }: Schedule,
+    Schedule { runs, members, pool }: Schedule,
+    vs: Option<Contender>,
     options: &ServerOptions,
     round: impl Fn(&Servers) -> Result<Round, RunError>,
 ) -> Result<(Rounds, Environment), RunError> {
     if vs == Some(Contender::Etcd) {
         // Fail before the first round if the other service is not installed.
-        crate::etcd::servers::version().map_err(|error| broken(format!("{error}, or omit --vs")))?;
+        etcd::version(etcd::PROGRAM).map_err(|error| broken(format!("{error}, or omit --vs")))?;
     }
     let services: Vec<_> = std::iter::once(Contender::Tenure).chain(vs).collect();
     let (mut setting, mut other) = (None, None);

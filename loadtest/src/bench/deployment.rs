@@ -49,6 +49,12 @@ impl Deployment {
         }
     }
 
+    /// The client port of a temporary cluster's leader. `None` for a single or external server.
+    pub(crate) fn leader_port(&self) -> Result<Option<u16>, RunError> {
+        let Processes::Cluster(cluster) = &self.processes else { return Ok(None) };
+        Ok(Some(cluster.leader()?.address.port()))
+    }
+
     /// Whether the servers are external.
     pub(crate) fn is_external(&self) -> bool {
         matches!(self.processes, Processes::Nothing)

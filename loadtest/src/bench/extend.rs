@@ -1,7 +1,7 @@
 //! Measures the throughput and server cost of extends. Holders extend their leases round-robin in a
-//! closed loop.
+//! closed loop, or at a fixed rate.
 //!
-//! The two services give different guarantees for the same purpose. Tenure acknowledges an extend
+//! The services give different guarantees for the same purpose. Tenure acknowledges an extend
 //! after a majority has synced it. etcd's leader answers a LeaseKeepAlive from memory, and a new
 //! leader restarts the ttl of every lease.
 //!
@@ -14,8 +14,7 @@ use clap::{Args, value_parser};
 use serde::Serialize;
 
 use super::closed_loop::{Load, Operation};
-use super::comparison::{Schedule, compare};
-use super::{Report, ServerOptions, count, raise_file_limit};
+use super::{Lineup, Report, ServerOptions, count, raise_file_limit};
 use crate::RunError;
 
 /// The parameters of the benchmark.
@@ -24,23 +23,30 @@ pub struct Extend {
     /// Number of leases [default: one per holder].
     #[arg(long, value_name = "N", value_parser = count(1..=2_000_000))]
     pub leases: Option<usize>,
-    /// Number of holders, each with its own connection.
+    /// Number of holders, each with one request in flight and, by default, its own connection.
     #[arg(long, value_name = "N", default_value = "512", value_parser = count(1..=15_000))]
     pub holders: usize,
     /// Length of each round in seconds, after one second of warm-up.
     #[arg(long, value_name = "N", default_value = "5", value_parser = value_parser!(u64).range(1..=3_600))]
     pub seconds: u64,
-    /// The rounds, and the service to compare with.
+    /// Extend N leases a second in all, evenly spaced. Latency counts from the time at which an
+    /// extend was due [default: as fast as possible].
+    #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..=1_000_000))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rate: Option<u32>,
+    /// The rounds, and the services to compare with.
     #[command(flatten)]
     #[serde(flatten)]
-    pub schedule: Schedule,
+    pub lineup: Lineup,
 }
 
 impl fmt::Display for Extend {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Extend { leases, holders, seconds, schedule: Schedule { runs, .. }, .. } = self;
+        let Extend { leases, holders, seconds, rate, lineup } = self;
+        let runs = lineup.schedule.runs;
         let leases = leases.unwrap_or(*holders);
-        write!(f, "{leases} leases, extended by {holders} holders in a closed loop; {runs} x {seconds} s")
+        let pace = rate.map_or("in a closed loop".to_owned(), |rate| format!("at {rate} a second"));
+        write!(f, "{leases} leases, extended by {holders} holders {pace}; {runs} x {seconds} s")
     }
 }
 
@@ -54,9 +60,6 @@ pub fn measure(mut extend: Extend, options: &ServerOptions) -> Result<Report<Ext
     extend.holders = extend.holders.min(leases);
     raise_file_limit(extend.holders)?;
 
-    let operation = Operation::Extend(leases);
-    let load = Load { operation, holders: extend.holders, seconds: extend.seconds, frame: None };
-    let (rounds, setting) = compare(extend.schedule, options, |servers| servers.closed_loop(load))?;
-    let ratio = rounds.ratio(extend.schedule.vs, "ops_per_s");
-    Ok(Report { ratio, ..rounds.report("extend", extend, setting, "each extend returned its own token") })
+    let load = Load::new(Operation::Extend(leases), extend.holders, extend.seconds);
+    extend.lineup.measure("extend", extend, Load { rate: extend.rate, ..load }, options)
 }

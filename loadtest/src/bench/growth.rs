@@ -16,7 +16,7 @@ use std::fmt;
 use clap::{Args, value_parser};
 use serde::Serialize;
 
-use super::comparison::Schedule;
+use super::lineup::Lineup;
 use super::{Environment, Figure, Figures, Report, ServerOptions, count, extend, memory};
 use crate::RunError;
 use crate::chart::{Axis, Chart, Kind, Series};
@@ -108,7 +108,8 @@ fn measure_extends(growth: Growth, leases: usize) -> Result<Report<extend::Exten
         leases: Some(leases),
         holders: growth.holders,
         seconds: growth.seconds,
-        schedule: Schedule { runs: growth.runs, members: 3, vs: None, pool: None },
+        rate: None,
+        lineup: Lineup::alone(growth.runs, 3),
     };
     let report = extend::measure(extend, &ServerOptions::default())?;
     let failed = ["lost", "errors"].into_iter().find(|name| figure(&report, name).is_ok_and(|it| it > 0.0));

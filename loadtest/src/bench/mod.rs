@@ -21,6 +21,7 @@ use crate::workload::Trust;
 use crate::{RunError, Store, broken, on_one_thread};
 pub use comparison::Schedule;
 use deployment::Deployment;
+pub use lineup::Lineup;
 pub use report::{Environment, Figure, Figures, Report};
 
 mod agents;
@@ -37,17 +38,22 @@ pub mod extend;
 pub mod failover;
 pub mod growth;
 pub mod handover;
+mod lineup;
 pub mod memory;
 pub mod million;
 pub mod overload;
+mod pace;
+mod redis;
 mod report;
 mod requests;
 mod rounds;
 mod rows;
 pub(crate) mod servers;
+mod standings;
 pub mod storm;
 mod tenure;
 mod waiters;
+mod window;
 
 /// Number of connections that are opened concurrently.
 const CONCURRENCY: usize = 64;

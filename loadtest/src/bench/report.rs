@@ -6,6 +6,7 @@ use std::fmt;
 use client::Endpoint;
 use serde::Serialize;
 
+use super::standings::{self, Standing};
 use crate::embedded::Protocol;
 use crate::latency::{Latencies, Quantiles};
 use crate::timeline;
@@ -99,10 +100,12 @@ pub struct Report<P> {
     pub setting: Environment,
     /// The results, by service and then by name.
     pub results: BTreeMap<&'static str, Figures>,
-    /// The factor by which Tenure beats the compared service in the main result, if there is a
-    /// comparison.
+    /// The factor by which Tenure beats the first compared service in the main result.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ratio: Option<f64>,
+    /// The table of a comparison of extends or claims.
+    #[serde(rename = "comparison", skip_serializing_if = "Vec::is_empty")]
+    pub(super) standings: Vec<Standing>,
     /// The correctness checks that were made.
     pub checked: Vec<String>,
 }
@@ -116,20 +119,34 @@ impl<P> Report<P> {
         figures: Figures,
         checked: Vec<String>,
     ) -> Self {
-        Report { bench, run, setting, results: [("tenure", figures)].into(), ratio: None, checked }
+        Report {
+            bench,
+            run,
+            setting,
+            results: [("tenure", figures)].into(),
+            ratio: None,
+            standings: Vec::new(),
+            checked,
+        }
     }
 }
 
 impl<P: fmt::Display> fmt::Display for Report<P> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "{}: {}; {}", self.bench, self.run, self.setting)?;
-        for (service, figures) in &self.results {
-            for (name, figure) in figures {
-                writeln!(f, "  {service}  {name:23}  {figure}")?;
+        // With several compared services, these lines would bury the table.
+        if self.standings.len() <= 2 {
+            for (service, figures) in &self.results {
+                for (name, figure) in figures {
+                    writeln!(f, "  {service}  {name:23}  {figure}")?;
+                }
+            }
+            if let Some(ratio) = self.ratio {
+                writeln!(f, "  ratio  {ratio:.2}")?;
             }
         }
-        if let Some(ratio) = self.ratio {
-            writeln!(f, "  ratio  {ratio:.2}")?;
+        if !self.standings.is_empty() {
+            standings::write(f, &self.standings)?;
         }
         write!(f, "  checked: {}", self.checked.join("; "))
     }

@@ -14,6 +14,7 @@ use super::{Environment, Figure, Figures, Report};
 use crate::RunError;
 use crate::latency::Latencies;
 use crate::target::Contender;
+use crate::timeline::rounded;
 
 /// The names of the four reported percentiles of one kind of request.
 macro_rules! percentile_names {
@@ -47,6 +48,11 @@ impl Round {
         self.figures.insert(name, figure);
     }
 
+    pub(super) fn add_error(&mut self, error: &RunError) {
+        self.errors += 1;
+        self.why.get_or_insert_with(|| error.to_string());
+    }
+
     /// Adds four percentiles, with names from `percentile_names!`.
     pub(super) fn add_percentiles(&mut self, names: [&'static str; 4], times: &Latencies) {
         let q = times.quantiles();
@@ -64,6 +70,8 @@ impl Round {
 
 /// All rounds of all services.
 pub(super) struct Rounds {
+    /// The rounds of each service, in order.
+    all: BTreeMap<&'static str, Vec<Round>>,
     /// The results of each service: sums for losses and errors, and medians for the rest.
     pub(super) results: BTreeMap<&'static str, Figures>,
     /// The first cause of a loss or error for each service.
@@ -72,16 +80,16 @@ pub(super) struct Rounds {
     pub(super) leases_checked: u64,
 }
 
-/// Runs `runs` rounds of each service, alternating between them.
-pub(super) fn alternate(
+/// Runs `runs` rounds of each service, alternating between them. A service converts to its name.
+pub(super) fn alternate<S: Copy + Into<&'static str>>(
     runs: u32,
-    services: &[Contender],
-    mut round: impl FnMut(Contender) -> Result<Round, RunError>,
+    services: &[S],
+    mut round: impl FnMut(S) -> Result<Round, RunError>,
 ) -> Result<Rounds, RunError> {
     let mut all: BTreeMap<&'static str, Vec<Round>> = BTreeMap::new();
     for _ in 0..runs {
-        for service in services {
-            all.entry(service.name()).or_default().push(round(*service)?);
+        for &service in services {
+            all.entry(service.into()).or_default().push(round(service)?);
         }
     }
     let failures = all.iter().filter_map(|(service, rounds)| {
@@ -91,8 +99,8 @@ pub(super) fn alternate(
     let failures = failures.collect();
     let ours = all.get(Contender::Tenure.name());
     let leases_checked = ours.map_or(0, |rounds| rounds.iter().map(|round| round.leases_checked).sum());
-    let results = all.into_iter().map(|(service, rounds)| (service, aggregate(&rounds))).collect();
-    Ok(Rounds { results, failures, leases_checked })
+    let results = all.iter().map(|(service, rounds)| (*service, aggregate(rounds))).collect();
+    Ok(Rounds { all, results, failures, leases_checked })
 }
 
 fn aggregate(rounds: &[Round]) -> Figures {
@@ -116,11 +124,23 @@ fn median(figures: &[&Figure]) -> Option<Figure> {
 }
 
 impl Rounds {
-    /// Tenure's result divided by the other service's.
-    pub(super) fn ratio(&self, other: Option<Contender>, figure: &str) -> Option<f64> {
-        let of = |service: Contender| Some(self.results.get(service.name())?.get(figure)?.size());
-        let (ours, theirs) = (of(Contender::Tenure)?, of(other?)?);
-        (theirs > 0.0).then(|| ours / theirs)
+    /// One service's result divided by another's.
+    pub(super) fn quotient(&self, dividend: &str, divisor: &str, figure: &str) -> Option<f64> {
+        let of = |service: &str| Some(self.results.get(service)?.get(figure)?.size());
+        Some(of(dividend)? / of(divisor).filter(|divisor| *divisor > 0.0)?)
+    }
+
+    /// Each figure's value in each round of a service.
+    pub(super) fn series(&self, service: &str) -> BTreeMap<&'static str, Vec<f64>> {
+        let mut series: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for round in self.all.get(service).into_iter().flatten() {
+            for (name, figure) in aggregate(std::slice::from_ref(round)) {
+                if let Figure::Number(_) | Figure::Count(_) = figure {
+                    series.entry(name).or_default().push(rounded(figure.size()));
+                }
+            }
+        }
+        series
     }
 
     /// Builds the report, without a ratio. Its checks are `first`, the final check against the
@@ -140,12 +160,12 @@ impl Rounds {
         );
         let mut checked = vec![first.to_owned(), asked];
         checked.extend(self.failures);
-        Report { bench, run, setting, results: self.results, ratio: None, checked }
+        Report { bench, run, setting, results: self.results, ratio: None, standings: Vec::new(), checked }
     }
 
     /// The other service's result divided by Tenure's. Use it where lower is better.
     pub(super) fn inverse_ratio(&self, other: Option<Contender>, figure: &str) -> Option<f64> {
-        self.ratio(other, figure).filter(|ratio| *ratio > 0.0).map(f64::recip)
+        self.quotient(other?.name(), Contender::Tenure.name(), figure)
     }
 }
 
@@ -167,8 +187,9 @@ mod tests {
         assert_eq!(turns, ["tenure", "etcd", "tenure", "etcd", "tenure", "etcd"]);
         assert_eq!(rounds.results["tenure"]["ops_per_s"], Figure::Number(7.0));
         assert_eq!(rounds.results["etcd"]["lost"], Figure::Count(3));
-        assert_eq!(rounds.ratio(Some(Contender::Etcd), "ops_per_s"), Some(3.5));
+        assert_eq!(rounds.quotient("tenure", "etcd", "ops_per_s"), Some(3.5));
         assert_eq!(rounds.inverse_ratio(Some(Contender::Etcd), "ops_per_s"), Some(1.0 / 3.5));
-        assert_eq!(rounds.ratio(None, "ops_per_s"), None);
+        assert_eq!(rounds.inverse_ratio(None, "ops_per_s"), None);
+        assert_eq!(rounds.series("tenure")["ops_per_s"], [5.0, 9.0, 7.0]);
     }
 }

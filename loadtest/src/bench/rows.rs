@@ -11,7 +11,7 @@ use crate::{RunError, broken};
 impl Service for Rc<Pool> {
     type Holder = RowsHolder;
 
-    async fn connect(&self, number: usize) -> Result<RowsHolder, RunError> {
+    async fn connect(&self, number: usize, _: Option<&RowsHolder>) -> Result<RowsHolder, RunError> {
         Ok(RowsHolder { pool: Rc::clone(self), holder: format!("holder-{number}"), leases: Vec::new() })
     }
 

@@ -1,14 +1,13 @@
-//! The running servers of any service under test.
+//! The running servers of any service that the load test's holders support.
 
 use std::collections::BTreeMap;
-use std::rc::Rc;
 
-use super::closed_loop::{Load, Service};
-use super::rounds::Round;
+use super::closed_loop::Service;
+use super::etcd::Etcd;
 use super::tenure::Tenure;
-use super::{Contender, Deployment, Protocol, ServerOptions, agents, on_one_thread};
+use super::{Contender, Deployment, Protocol, ServerOptions, agents};
 use crate::RunError;
-use crate::etcd::servers::EtcdCluster;
+use crate::etcd::servers::{self as etcd, EtcdCluster};
 use crate::postgres::Database;
 use crate::postgres::rows::{self, Pool};
 use crate::workload::Access;
@@ -30,7 +29,7 @@ impl Servers {
     ) -> Result<Servers, RunError> {
         Ok(match service {
             Contender::Tenure => Servers::Tenure(Box::new(Deployment::find(options, members)?)),
-            Contender::Etcd => Servers::Etcd(EtcdCluster::start()?),
+            Contender::Etcd => Servers::Etcd(EtcdCluster::start(etcd::PROGRAM)?),
             Contender::PostgresRows => Servers::Rows {
                 database: Box::new(rows::create(&options.store.clone().unwrap_or_default())?),
                 pool: pool.unwrap_or(rows::POOL),
@@ -42,10 +41,8 @@ impl Servers {
     pub(crate) fn version(&self) -> Result<String, RunError> {
         match self {
             Servers::Tenure(deployment) => Ok(deployment.environment().software()),
-            Servers::Etcd(_) => crate::etcd::servers::version(),
-            Servers::Rows { database, pool } => {
-                Ok(format!("rows in {}, pool of {pool}", database.version()?))
-            }
+            Servers::Etcd(_) => etcd::version(etcd::PROGRAM),
+            Servers::Rows { database, pool } => rows::version(database, *pool),
         }
     }
 
@@ -74,27 +71,11 @@ impl Servers {
         }
     }
 
-    /// Runs one round of a closed loop, with all holders on this thread.
-    pub(super) fn closed_loop(&self, load: Load) -> Result<Round, RunError> {
-        let pids = self.pids();
-        on_one_thread(async {
-            match self {
-                Servers::Tenure(deployment) => {
-                    load.round(&Tenure::at(deployment).with_frame(load.frame), &pids).await
-                }
-                Servers::Etcd(etcd) => load.round(etcd, &pids).await,
-                Servers::Rows { database, pool } => {
-                    load.round(&Rc::new(Pool::open(&database.url, *pool).await?), &pids).await
-                }
-            }
-        })
-    }
-
     /// Lists the held leases under `prefix`, with their tokens.
     pub(super) async fn held(&self, prefix: &str) -> Result<BTreeMap<String, u64>, RunError> {
         match self {
             Servers::Tenure(deployment) => Tenure::at(deployment).held(prefix).await,
-            Servers::Etcd(etcd) => etcd.held(prefix).await,
+            Servers::Etcd(etcd) => Etcd { urls: etcd.urls.clone(), ..Etcd::default() }.held(prefix).await,
             Servers::Rows { database, .. } => Pool::open(&database.url, 1).await?.list(prefix).await,
         }
     }

@@ -66,7 +66,11 @@ pub struct Storm {
     /// Number of observers (non-voting members) to add to the temporary cluster.
     #[arg(long, value_name = "N", default_value = "0", value_parser = value_parser!(u64).range(..=9), conflicts_with = "endpoints")]
     pub observers: u64,
-    /// The rounds, and the service to compare with.
+    /// Also measure this service, in alternating rounds. It must be installed. It runs with real
+    /// disk syncs and no TLS.
+    #[arg(long, value_name = "SERVICE", conflicts_with = "tls")]
+    pub vs: Option<Contender>,
+    /// The rounds.
     #[command(flatten)]
     #[serde(flatten)]
     pub schedule: Schedule,
@@ -102,7 +106,7 @@ pub fn measure(storm: Storm, options: &ServerOptions) -> Result<Report<Storm>, R
         )));
     }
     let options = ServerOptions { observers: storm.observers, ..options.clone() };
-    let (rounds, setting) = compare(storm.schedule, &options, |servers| round(storm, servers))?;
+    let (rounds, setting) = compare(storm.schedule, storm.vs, &options, |servers| round(storm, servers))?;
     let check = match options.protocol {
         Protocol::Session => {
             "no two holders believed in one lease at once, tokens increased, and every Tenure member \
@@ -113,7 +117,7 @@ pub fn measure(storm: Storm, options: &ServerOptions) -> Result<Report<Storm>, R
              Juju protocol has no tokens"
         }
     };
-    let ratio = rounds.inverse_ratio(storm.schedule.vs, "all_held_s");
+    let ratio = rounds.inverse_ratio(storm.vs, "all_held_s");
     Ok(Report { ratio, ..rounds.report("storm", storm, setting, check) })
 }
 

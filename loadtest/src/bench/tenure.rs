@@ -1,10 +1,11 @@
-//! Tenure as a closed-loop service. Each holder has its own client session.
+//! Tenure as a closed-loop service. A connection is a session of the Rust client.
 
 use std::collections::BTreeMap;
+use std::rc::Rc;
 use std::time::Duration;
 
 use api::{Held, List};
-use client::{Claim, Grant, Session, Step, Stepped};
+use tenure_client::{Claim, Grant, Session, Step, StepOutput};
 
 use super::closed_loop::{Holder, Service};
 use super::requests::claim_all;
@@ -14,8 +15,8 @@ use crate::connector::Connector;
 
 /// The ttl of every lease. It is long enough that none expires between two extends.
 pub(super) const TTL: Duration = Duration::from_secs(3_600);
-/// Steps per bulk frame during setup and cleanup.
-const FRAME_STEPS: usize = 1_000;
+/// Steps per bulk frame, unless `bench bulk` sets another number.
+pub(super) const FRAME_STEPS: usize = 1_000;
 /// Leases per page of a list: the maximum allowed.
 const PAGE_LEASES: u64 = 1_000;
 /// Timeout of a request, including retries.
@@ -76,8 +77,11 @@ impl Tenure {
 impl Service for Tenure {
     type Holder = TenureHolder;
 
-    async fn connect(&self, number: usize) -> Result<TenureHolder, RunError> {
-        let session = self.connector.session(number, TIMEOUT).await?;
+    async fn connect(&self, number: usize, shared: Option<&TenureHolder>) -> Result<TenureHolder, RunError> {
+        let session = match shared {
+            Some(other) => Rc::clone(&other.session),
+            None => Rc::new(Session::connect(self.connector.options(number, TIMEOUT)).await.map_err(broken)?),
+        };
         let holder = format!("holder-{number}");
         Ok(TenureHolder {
             session,
@@ -96,7 +100,8 @@ impl Service for Tenure {
 
 /// A holder's session, and the grants that it has.
 pub(super) struct TenureHolder {
-    session: Session,
+    /// The last holder to leave closes it.
+    session: Rc<Session>,
     holder: String,
     grants: Vec<Grant>,
     release_at_end: bool,
@@ -115,9 +120,9 @@ impl TenureHolder {
         let steps = grants.iter().map(|grant| Step::Extend(grant.clone(), TTL)).collect();
         let done = self.session.bulk(steps).await.map_err(broken)?;
         for (grant, step) in grants.iter().zip(done) {
-            match step.into_result().map_err(broken)? {
-                Stepped::Granted(extended) => check_token(grant, &extended)?,
-                Stepped::Released => {
+            match step.map_err(broken)? {
+                StepOutput::Granted(extended) => check_token(grant, &extended)?,
+                StepOutput::Released => {
                     return Err(broken("an extend was answered as a release"));
                 }
             }
@@ -128,14 +133,14 @@ impl TenureHolder {
 
 impl Holder for TenureHolder {
     async fn claim(&mut self, name: String) -> Result<(), RunError> {
-        let grant = self.session.claim(self.new_claim(name)).await.into_result().map_err(broken)?;
+        let grant = self.session.claim(self.new_claim(name)).await.map_err(broken)?;
         self.grants.push(grant);
         Ok(())
     }
 
     async fn claim_all(&mut self, names: Vec<String>) -> Result<(), RunError> {
         let claims = names.into_iter().map(|name| self.new_claim(name));
-        let grants = claim_all(&self.session, claims, FRAME_STEPS).await?;
+        let grants = claim_all(&Session::clone(&self.session).into(), claims, FRAME_STEPS).await?;
         self.grants.extend(grants);
         Ok(())
     }
@@ -149,7 +154,7 @@ impl Holder for TenureHolder {
             return self.extend_many(turn * frame, frame).await;
         }
         let grant = &self.grants[turn];
-        let extended = self.session.extend(grant, TTL).await.into_result().map_err(broken)?;
+        let extended = self.session.extend(grant, TTL).await.map_err(broken)?;
         check_token(grant, &extended).map(|()| 1)
     }
 
@@ -164,7 +169,9 @@ impl Holder for TenureHolder {
                 drop(self.session.bulk(grants.iter().cloned().map(Step::Release).collect()).await);
             }
         }
-        self.session.close().await;
+        if let Some(session) = Rc::into_inner(self.session) {
+            session.close().await;
+        }
     }
 }
 

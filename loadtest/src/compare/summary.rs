@@ -103,15 +103,7 @@ impl Comparison {
 
 impl fmt::Display for Comparison {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut rows = vec![HEADINGS.map(str::to_owned)];
-        rows.extend(self.systems.iter().map(Measurement::cells));
-        let widths: [usize; 8] =
-            std::array::from_fn(|column| rows.iter().map(|row| row[column].len()).max().unwrap_or(0));
-        rows.insert(1, widths.map(|width| "-".repeat(width)));
-        for row in rows {
-            row.iter().zip(widths).try_for_each(|(cell, width)| write!(f, "| {cell:width$} "))?;
-            writeln!(f, "|")?;
-        }
+        crate::table::write(f, HEADINGS, self.systems.iter().map(Measurement::cells))?;
         writeln!(f)?;
         self.notes().iter().try_for_each(|note| writeln!(f, "* {note}"))
     }

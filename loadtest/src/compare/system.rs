@@ -6,6 +6,7 @@ use serde::{Serialize, Serializer};
 use crate::RunError;
 use crate::bench::ServerOptions;
 use crate::bench::servers::Servers;
+use crate::etcd::servers as etcd;
 use crate::postgres::{Database, Store};
 use crate::target::Contender;
 
@@ -84,7 +85,7 @@ pub(super) fn check_installed(systems: &[System]) -> Result<(), RunError> {
         }
     };
     require(&[System::TenurePostgres, System::PostgresRows], || Database::open(&Store::Temporary).map(drop));
-    require(&[System::Etcd], || crate::etcd::servers::version().map(drop));
+    require(&[System::Etcd], || etcd::version(etcd::PROGRAM).map(drop));
     if problems.is_empty() {
         return Ok(());
     }

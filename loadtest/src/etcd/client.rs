@@ -3,25 +3,28 @@
 //!
 //! ```text
 //!     claim    LeaseGrant ─▶ id;  Txn: if the key is absent, put it with that lease
-//!     extend   LeaseKeepAlive on one stream, one id at a time
+//!     extend   LeaseKeepAlive on a stream
 //!     wait     Watch from a revision until the key is deleted
 //! ```
+
+use std::rc::Rc;
 
 use futures_util::stream;
 use http::uri::PathAndQuery;
 use prost::Message;
-use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
+use tokio::sync::mpsc::unbounded_channel;
 use tonic::client::Grpc;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Request, Status, Streaming};
 use tonic_prost::ProstCodec;
 
 use super::wire::*;
+use crate::pipeline::Pipeline;
 
 /// Keys in one page.
 const PAGE_KEYS: i64 = 10_000;
 
-/// A connection.
+/// A connection. Clones share it.
 #[derive(Clone)]
 pub(crate) struct Client {
     grpc: Grpc<Channel>,
@@ -49,21 +52,46 @@ impl Client {
     /// Creates a lease, and creates the key with it. If the key already exists, revokes the new
     /// lease.
     pub(crate) async fn claim(&mut self, key: &str, value: &str, ttl_s: i64) -> Result<ClaimOutcome, Status> {
+        let id = self.grant(ttl_s).await?;
+        let Some(revision) = self.create(&[(key.to_owned(), id)], value).await? else {
+            return Ok(ClaimOutcome::Created(id));
+        };
+        let _: LeaseRevokeResponse =
+            self.call("/etcdserverpb.Lease/LeaseRevoke", LeaseRevokeRequest { id }).await?;
+        Ok(ClaimOutcome::Held(revision))
+    }
+
+    /// Creates a lease, and returns its id.
+    pub(crate) async fn grant(&mut self, ttl_s: i64) -> Result<i64, Status> {
         let grant = LeaseGrantRequest { ttl: ttl_s };
         let granted: LeaseGrantResponse = self.call("/etcdserverpb.Lease/LeaseGrant", grant).await?;
-        if !granted.error.is_empty() {
-            return Err(Status::unknown(granted.error));
+        if granted.error.is_empty() { Ok(granted.id) } else { Err(Status::unknown(granted.error)) }
+    }
+
+    /// Creates keys with the given lease ids, in one transaction. If a key exists, creates none and
+    /// returns the revision of that conflict.
+    pub(crate) async fn create(
+        &mut self,
+        keys: &[(String, i64)],
+        value: &str,
+    ) -> Result<Option<i64>, Status> {
+        let mut txn = TxnRequest::default();
+        for (key, lease) in keys {
+            let key = key.as_bytes();
+            let absent =
+                Compare { target: 1, key: key.into(), create_revision: Some(0), ..Compare::default() };
+            let put = PutRequest { key: key.into(), value: value.into(), lease: *lease };
+            txn.compare.push(absent);
+            txn.success.push(RequestOp { put: Some(put) });
         }
-        let absent = Compare { target: 1, key: key.into(), create_revision: Some(0), ..Compare::default() };
-        let put = PutRequest { key: key.into(), value: value.into(), lease: granted.id };
-        let txn = TxnRequest { compare: vec![absent], success: vec![RequestOp { put: Some(put) }] };
         let response: TxnResponse = self.call("/etcdserverpb.KV/Txn", txn).await?;
-        if response.succeeded {
-            return Ok(ClaimOutcome::Created(granted.id));
-        }
-        let revoke = LeaseRevokeRequest { id: granted.id };
-        let _: LeaseRevokeResponse = self.call("/etcdserverpb.Lease/LeaseRevoke", revoke).await?;
-        Ok(ClaimOutcome::Held(response.header.map_or(0, |header| header.revision)))
+        Ok((!response.succeeded).then(|| response.header.map_or(0, |header| header.revision)))
+    }
+
+    /// Whether this member considers itself the leader.
+    pub(crate) async fn is_leader(&mut self) -> Result<bool, Status> {
+        let status: StatusResponse = self.call("/etcdserverpb.Maintenance/Status", StatusRequest {}).await?;
+        Ok(status.header.is_some_and(|header| header.member_id == status.leader))
     }
 
     /// Returns the key's lease id, if any, and the revision of the read.
@@ -108,9 +136,9 @@ impl Client {
         // to trigger one.
         let _ = request.send(LeaseKeepAliveRequest { id: 0 });
         let responses = self.grpc.streaming(Request::new(requests), path, ProstCodec::default()).await?;
-        let mut stream = KeepAlive { request, responses: responses.into_inner() };
-        stream.responses.message().await?;
-        Ok(stream)
+        let mut responses = responses.into_inner();
+        responses.message().await?;
+        Ok(KeepAlive(Pipeline::new(request, responses)))
     }
 
     /// Waits until the key is deleted at or after `start_revision`.
@@ -149,18 +177,16 @@ impl Client {
     }
 }
 
-/// The stream on which leases are kept alive, one at a time.
-pub(crate) struct KeepAlive {
-    request: UnboundedSender<LeaseKeepAliveRequest>,
-    responses: Streaming<LeaseKeepAliveResponse>,
-}
+/// The stream on which leases are kept alive. Clones share it.
+#[derive(Clone)]
+pub(crate) struct KeepAlive(Rc<Pipeline<LeaseKeepAliveRequest, Streaming<LeaseKeepAliveResponse>>>);
 
 impl KeepAlive {
     /// Renews a lease for its ttl. Returns false if the lease no longer exists.
-    pub(crate) async fn extend(&mut self, id: i64) -> Result<bool, Status> {
+    pub(crate) async fn extend(&self, id: i64) -> Result<bool, Status> {
         let gone = || Status::unavailable("the stream of keep-alives ended");
-        self.request.send(LeaseKeepAliveRequest { id }).map_err(|_| gone())?;
-        let response = self.responses.message().await?.ok_or_else(gone)?;
+        let mut responses = self.0.send(LeaseKeepAliveRequest { id }).await.ok_or_else(gone)?;
+        let response = responses.message().await?.ok_or_else(gone)?;
         if response.id == id {
             Ok(response.ttl > 0)
         } else {

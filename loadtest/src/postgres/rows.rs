@@ -68,6 +68,11 @@ pub(crate) fn create(store: &Store) -> Result<Database, RunError> {
     Ok(database)
 }
 
+/// Describes the comparator in a report.
+pub(crate) fn version(database: &Database, pool: usize) -> Result<String, RunError> {
+    Ok(format!("rows in {}, pool of {pool}", database.version()?))
+}
+
 /// A connection pool for the holders of one thread. Each connection runs one statement at a time.
 pub(crate) struct Pool {
     url: Url,

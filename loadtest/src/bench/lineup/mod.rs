@@ -1,0 +1,168 @@
+//! Runs one load against Tenure and any number of other forms, in alternating rounds.
+//!
+//! ```text
+//!     --vs ──▶ forms ──▶ a round of each, repeated ──▶ standings: medians, ranges, ratios
+//! ```
+
+mod form;
+mod round;
+
+use std::collections::BTreeMap;
+use std::io::Write;
+
+use clap::Args;
+use serde::Serialize;
+
+use self::form::{Form, Selection, Sharing, Software};
+use self::round::Setup;
+use super::closed_loop::{Load, Operation};
+use super::comparison::Schedule;
+use super::rounds::{Rounds, alternate};
+use super::standings::{Ratios, Standing};
+use super::{Environment, Report, ServerOptions, count};
+use crate::{RunError, broken};
+
+/// `--vs all` for extends.
+const ALL_EXTENDS: &str = "etcd,tenure-leader,etcd-leader,tenure-leader-mux,etcd-leader-mux,\
+                           etcd-leader-pipeline,postgres,redis,tenure-mux,redis-mux";
+/// `--vs all` for claims.
+const ALL_CLAIMS: &str = "etcd,etcd-session,tenure-leader-mux,etcd-leader-mux,etcd-leader-mux-session,\
+                          postgres,redis,tenure-mux,redis-mux";
+/// The default of `--connections`: two for each of three members.
+const CONNECTIONS: usize = 6;
+
+/// The services of a throughput benchmark, and their rounds.
+#[derive(Clone, Copy, Debug, Args, Serialize)]
+pub struct Lineup {
+    /// Also measure these services, in alternating rounds: a comma-separated list of etcd, postgres,
+    /// redis and their forms, or "all". They must be installed, and run with disk syncs and no TLS.
+    ///
+    /// A form adds suffixes to a service, in the order below, as in etcd-leader-mux or tenure-leader.
+    ///
+    /// -leader (tenure, etcd): all holders connect to the leader.
+    ///
+    /// -mux (tenure, etcd, redis): holders share a few connections. With -pipeline instead (etcd),
+    /// they also share each connection's keep-alive stream.
+    ///
+    /// -session (etcd): a holder's keys share one etcd lease. -bulk (tenure): a holder extends its
+    /// leases in one frame.
+    ///
+    /// @PROGRAM (etcd, redis): run this server instead of the one in PATH.
+    #[arg(long, value_name = "SERVICES", conflicts_with = "tls")]
+    vs: Option<Selection>,
+    /// With a -mux or -pipeline form: the number of connections that holders share [default: 6].
+    #[arg(long, value_name = "N", value_parser = count(1..=15_000), requires = "vs")]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    connections: Option<usize>,
+    /// The rounds.
+    #[command(flatten)]
+    #[serde(flatten)]
+    pub schedule: Schedule,
+}
+
+impl Lineup {
+    /// Measures only Tenure.
+    pub(super) fn alone(runs: u32, members: u64) -> Lineup {
+        Lineup { vs: None, connections: None, schedule: Schedule { runs, members, pool: None } }
+    }
+
+    /// Runs all rounds, each on fresh servers. `bench` and `run` are the benchmark's name and
+    /// parameters.
+    pub(super) fn measure<P>(
+        self,
+        bench: &'static str,
+        run: P,
+        load: Load,
+        options: &ServerOptions,
+    ) -> Result<Report<P>, RunError> {
+        let forms = self.forms(load.operation)?;
+        self.validate(&forms, load.operation, options)?;
+        let (mut setting, mut profiles) = (Environment::unknown(), BTreeMap::new());
+        let rounds = alternate(self.schedule.runs, &forms, |form| {
+            let connections = match form.sharing {
+                Sharing::Nothing => load.holders,
+                Sharing::Connection | Sharing::Stream => {
+                    self.connections.unwrap_or(CONNECTIONS).min(load.holders)
+                }
+            };
+            let setup = Setup { form, load: Load { connections, ..load }, schedule: self.schedule, options };
+            let (round, profile) = setup.run(&mut setting).map_err(|error| match error {
+                RunError::Broken(why) if self.vs.is_some() => broken(format!("{}: {why}", form.name)),
+                other => other,
+            })?;
+            profiles.insert(form.name, profile);
+            if forms.len() > 2 {
+                // Such a run takes minutes, so show its progress.
+                let rate = round.figures["ops_per_s"].size();
+                let _ = writeln!(std::io::stderr(), "{}: {rate:.0} a second", form.name);
+            }
+            Ok(round)
+        })?;
+
+        let check = match load.operation {
+            Operation::Extend(_) => "each extend returned its own token",
+            Operation::Claim(_) => "each claim was granted",
+        };
+        let Some(&first) = forms.get(1) else { return Ok(rounds.report(bench, run, setting, check)) };
+        let standing = |form: &Form| Standing {
+            name: form.name,
+            profile: profiles[form.name].clone(),
+            rounds: rounds.series(form.name),
+            ratios: (form.software != Software::Tenure)
+                .then(|| ratios(&rounds, form.baseline(&forms), *form)),
+        };
+        let standings: Vec<Standing> = forms.iter().map(standing).collect();
+        let setting = setting.beside(other_versions(&standings));
+        let ratio = rounds.quotient(Form::TENURE.name, first.name, "ops_per_s");
+        Ok(Report { ratio, standings, ..rounds.report(bench, run, setting, check) })
+    }
+
+    /// The forms in the order of their rounds, starting with plain Tenure.
+    fn forms(self, operation: Operation) -> Result<Vec<Form>, RunError> {
+        let others = match (self.vs, operation) {
+            (None, _) => Ok(Vec::new()),
+            (Some(Selection::List(forms)), _) => Ok(forms.to_vec()),
+            (Some(Selection::All), Operation::Extend(_)) => Form::parse_list(ALL_EXTENDS),
+            (Some(Selection::All), Operation::Claim(_)) => Form::parse_list(ALL_CLAIMS),
+        };
+        Ok([vec![Form::TENURE], others.map_err(RunError::Invalid)?].concat())
+    }
+
+    /// Finds unusable flags and missing programs before the first round.
+    fn validate(self, forms: &[Form], operation: Operation, options: &ServerOptions) -> Result<(), RunError> {
+        if self.connections.is_some() && forms.iter().all(|form| form.sharing == Sharing::Nothing) {
+            let why = "--connections has no effect: add a form such as etcd-mux to --vs, or omit it";
+            return Err(RunError::Invalid(why.into()));
+        }
+        for form in forms {
+            let invalid = |why| Err(RunError::Invalid(format!("--vs {}: {why}", form.name)));
+            if form.is_for_extends() && matches!(operation, Operation::Claim(_)) {
+                return invalid("-bulk and -pipeline apply only to extends; omit that suffix");
+            }
+            if form.software == Software::Tenure && form.is_at_leader && !options.endpoints.is_empty() {
+                return invalid("it needs a temporary cluster; omit --endpoints, or omit -leader");
+            }
+            round::check_installed(*form)
+                .map_err(|error| broken(format!("{error}, or omit it from --vs")))?;
+        }
+        Ok(())
+    }
+}
+
+fn ratios(rounds: &Rounds, ours: Form, theirs: Form) -> Ratios {
+    Ratios {
+        baseline: ours.name,
+        rate: rounds.quotient(ours.name, theirs.name, "ops_per_s"),
+        server_cpu: rounds.quotient(theirs.name, ours.name, "server_cpu_us_per_op"),
+        p50: rounds.quotient(theirs.name, ours.name, "p50_ms"),
+    }
+}
+
+/// The distinct versions of the services other than Tenure.
+fn other_versions(standings: &[Standing]) -> Option<String> {
+    let others = standings.iter().filter(|standing| standing.ratios.is_some());
+    let mut versions: Vec<&str> = others.map(|standing| standing.profile.version.as_str()).collect();
+    versions.sort_unstable();
+    versions.dedup();
+    (!versions.is_empty()).then(|| versions.join("; "))
+}
