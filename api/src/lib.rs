@@ -20,12 +20,14 @@
 //! * Replies arrive in any order. The `id` matches a reply to its call.
 //!
 //! [`wire`] has the current messages. The root has those of version 0.1.0, which stay valid.
+//! [`binary`] has a faster encoding of the most frequent frames.
 //!
 //! This crate has no logic: the server validates names and computes times.
 //!
 //! The default feature `openapi` derives an OpenAPI schema for each message. The doc comments of
 //! the messages become the descriptions in `docs/openapi.json`.
 
+pub mod binary;
 mod call;
 mod claim_all;
 mod debug;
@@ -44,6 +46,9 @@ mod span;
 mod status;
 mod tokens;
 mod upgrade;
+// Shared by the server and the Rust client. Not a stable interface.
+#[doc(hidden)]
+pub mod websocket;
 pub mod wire;
 mod yaml;
 

@@ -25,7 +25,7 @@ pub struct Grant {
     /// How long the caller may act as the holder, in milliseconds. Count on the caller's clock,
     /// from just before the request was sent.
     pub hold_ms: u64,
-    /// When to extend, in milliseconds after this response: about a third of the ttl, with jitter.
+    /// When to extend, in milliseconds counted like `hold_ms`: a third of the ttl, with jitter.
     pub extend_after_ms: u64,
     /// If false, the holder must extend the grant before acting on it.
     pub confirmed: bool,
