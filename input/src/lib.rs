@@ -5,6 +5,7 @@
 //! | [`text`] | decodes text files; strips a byte-order mark, and reports UTF-16 as such |
 //! | [`mod@file`] | reads small files, and checks the permissions of secret ones |
 //! | [`pem`] | parses certificates and private keys, even with lost or escaped line breaks |
+//! | [`certificate`] | reads the expiry of certificates, and verifies handshake signatures |
 //! | [`secret`] | redacts tokens and private keys in messages |
 //! | [`duration`], [`size`] | parses `1m30s` and `64MiB` |
 //!
@@ -13,6 +14,7 @@
 
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "tests may panic"))]
 
+pub mod certificate;
 pub mod duration;
 pub mod file;
 pub mod message;

@@ -1,0 +1,66 @@
+//! The certificate checks that servers and clients share.
+
+use std::sync::LazyLock;
+use std::time::Duration;
+
+use rustls::client::verify_server_cert_signed_by_trust_anchor;
+use rustls::crypto::{WebPkiSupportedAlgorithms, ring};
+use rustls::pki_types::{CertificateDer, UnixTime};
+use rustls::server::ParsedCertificate;
+use rustls::{CertificateError, Error, RootCertStore};
+
+/// The signature algorithms that Tenure accepts.
+pub static ALGORITHMS: LazyLock<WebPkiSupportedAlgorithms> =
+    LazyLock::new(|| ring::default_provider().signature_verification_algorithms);
+
+/// The last second in which no certificate of `chain` has expired, in Unix time. Returns 0 if one
+/// is malformed.
+pub fn first_expiry(chain: &[CertificateDer<'_>]) -> u64 {
+    chain.iter().map(expiry).min().unwrap_or(u64::MAX)
+}
+
+/// rustls reveals the expiry only in an error, so this verifies the certificate in the far future.
+/// That costs no cryptography, and clients need no second X.509 parser.
+fn expiry(certificate: &CertificateDer<'_>) -> u64 {
+    let future = UnixTime::since_unix_epoch(Duration::MAX);
+    let verified = ParsedCertificate::try_from(certificate).and_then(|parsed| {
+        verify_server_cert_signed_by_trust_anchor(&parsed, &RootCertStore::empty(), &[], future, &[])
+    });
+    match verified {
+        Err(Error::InvalidCertificate(CertificateError::ExpiredContext { not_after, .. })) => {
+            not_after.as_secs()
+        }
+        _ => 0,
+    }
+}
+
+/// Defines the three methods that `ServerCertVerifier` and `ClientCertVerifier` have in common.
+/// They check that the peer has the key of its certificate.
+#[macro_export]
+macro_rules! verify_signatures {
+    () => {
+        fn verify_tls12_signature(
+            &self,
+            message: &[u8],
+            cert: &rustls::pki_types::CertificateDer<'_>,
+            dss: &rustls::DigitallySignedStruct,
+        ) -> Result<rustls::client::danger::HandshakeSignatureValid, rustls::Error> {
+            let algorithms = *$crate::certificate::ALGORITHMS;
+            rustls::crypto::verify_tls12_signature(message, cert, dss, &algorithms)
+        }
+
+        fn verify_tls13_signature(
+            &self,
+            message: &[u8],
+            cert: &rustls::pki_types::CertificateDer<'_>,
+            dss: &rustls::DigitallySignedStruct,
+        ) -> Result<rustls::client::danger::HandshakeSignatureValid, rustls::Error> {
+            let algorithms = *$crate::certificate::ALGORITHMS;
+            rustls::crypto::verify_tls13_signature(message, cert, dss, &algorithms)
+        }
+
+        fn supported_verify_schemes(&self) -> Vec<rustls::SignatureScheme> {
+            $crate::certificate::ALGORITHMS.supported_schemes()
+        }
+    };
+}
