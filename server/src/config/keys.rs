@@ -74,6 +74,10 @@ keys! {
     "tls.client_ca" = Varies(r#""ca/client.crt""#): "A PEM file of CAs. Clients may authenticate with a certificate from one of them instead of a \
          token; the certificate's URI name identifies the client. Certificates from other CAs are \
          rejected. Default: none, so clients use tokens.";
+    "tls.resumption" = Fixed(r#"true"#): "If true, the client port issues and accepts TLS session tickets, so that a client can reconnect \
+         without exchanging certificates again. Default true.";
+    "tls.ticket_lifetime" = Fixed(r#""24h""#): "How long after a full TLS handshake a client can resume its session: at most 24h, counted in whole \
+         seconds. Use the same value on every member. Default 24h.";
     "tls.former_clusters" = Varies(r#""000102030405060708090a0b0c0d0e0f""#): "The comma-separated ids of this cluster's predecessors. A client certificate that names one of \
          them is accepted too, if a CA in tls.client_ca issued it. `tenure recover` and `tenure restore` \
          set this. Default: none.";

@@ -74,6 +74,10 @@ pub struct Config {
     pub(crate) spare_listen: Vec<SocketAddr>,
     /// The client port's TLS files, or `None` for plain HTTP.
     pub tls: Option<TlsFiles>,
+    /// Clients may resume TLS sessions.
+    pub tls_resumption: bool,
+    /// How long after a full handshake its session can be resumed.
+    pub ticket_lifetime: Duration,
     /// Predecessors of this cluster. Client certificates that name one of them are accepted.
     pub former_clusters: BTreeSet<u128>,
     /// Clients and members may connect from other machines without TLS.
@@ -266,6 +270,10 @@ impl Config {
             spare_listen: if has_spares { store::spare_addresses(listen) } else { Vec::new() },
             peer_advertise: raws.get("peer.advertise", store::advertised),
             tls: rules::tls_files(raws, CLIENT_TLS),
+            tls_resumption: raws.get("tls.resumption", value::yes_or_no).unwrap_or(true),
+            ticket_lifetime: raws
+                .get("tls.ticket_lifetime", value::duration)
+                .unwrap_or(Duration::from_hours(24)),
             former_clusters: raws.get("tls.former_clusters", former::clusters).unwrap_or_default(),
             peer_tls: rules::tls_files(raws, PEER_TLS),
             insecure_plain_listener: raws.get("insecure_plain_listener", value::yes_or_no).unwrap_or(false),

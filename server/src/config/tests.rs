@@ -102,6 +102,8 @@ fn every_setting_can_be_set_in_the_file() {
             key: "/etc/a.key".into(),
             ca: Some(folder.0.path().join("ca.crt")),
         }),
+        tls_resumption: true,
+        ticket_lifetime: Duration::from_hours(24),
         former_clusters: BTreeSet::new(),
         peer_tls: Some(TlsFiles {
             cert: folder.0.path().join("node/p.crt"),

@@ -154,6 +154,11 @@ const SECURITY: &[Metric] = &[
         |it| by("role", it.tokens.iter().map(|(role, until)| (role, Value::timestamp(*until)))),
     ),
     Counter.of(
+        "tenure_tls_handshakes_total",
+        "Completed TLS handshakes on the client port. The kind is `full` or `resumed`.",
+        |it| by("kind", it.handshakes.into_iter()),
+    ),
+    Counter.of(
         "tenure_audit_lines_lost_total",
         "Entries that could not be written to the audit log.",
         |it| one(it.audit_lines_lost),

@@ -7,7 +7,7 @@ use std::time::Duration;
 use api::DiskUsage;
 
 use crate::admission::ConcurrencyLimit;
-use crate::tls::Reload;
+use crate::tls::{HandshakeCounters, Reload};
 
 /// How long a reading of the disk may take before the previous one is used.
 const PROBE_WITHIN: Duration = Duration::from_millis(250);
@@ -20,6 +20,7 @@ pub(crate) struct Resources {
     /// `limits.connections`. The limit in effect is lower if too few files can be opened.
     pub(crate) connections_configured: usize,
     pub(crate) certificates: Vec<Arc<dyn Reload>>,
+    pub(crate) handshakes: Arc<HandshakeCounters>,
 }
 
 impl Default for Resources {
@@ -29,6 +30,7 @@ impl Default for Resources {
             connections: ConcurrencyLimit::new(0),
             connections_configured: 0,
             certificates: Vec::new(),
+            handshakes: Arc::default(),
         }
     }
 }

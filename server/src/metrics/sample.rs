@@ -38,6 +38,8 @@ pub(crate) struct Sample {
     pub(crate) connections_limit: u64,
     pub(crate) disk: Option<DiskUsage>,
     pub(crate) certificates: Vec<Expiry>,
+    /// The completed TLS handshakes of clients, by kind.
+    pub(crate) handshakes: [(&'static str, u64); 2],
     /// As [`token_expiries`].
     pub(crate) tokens: Vec<(Role, i64)>,
     pub(crate) audit_lines_lost: u64,

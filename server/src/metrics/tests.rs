@@ -53,6 +53,7 @@ fn sample() -> Sample {
         connections_limit: 100,
         disk: Some(DiskUsage { free_bytes: 100, size_bytes: 1_000, ..DiskUsage::default() }),
         certificates: vec![Expiry { port: "client", kind: "leaf", until: 30 * DAY_SECONDS }],
+        handshakes: [("full", 0), ("resumed", 0)],
         tokens: vec![(Role::Operator, 7 * DAY_SECONDS), (Role::Unit, 1)],
         audit_lines_lost: 0,
         process: Process::default(),

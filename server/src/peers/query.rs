@@ -23,6 +23,8 @@ const WAITING_MAX: usize = 64;
 
 /// A query from another member.
 pub(crate) struct Query {
+    /// The id of the member that sent it. Only TLS proves this id.
+    pub(crate) caller: u64,
     pub(crate) body: Vec<u8>,
     pub(crate) response: oneshot::Sender<Vec<u8>>,
 }
@@ -33,6 +35,13 @@ pub(crate) struct QuerySender(mpsc::Sender<Query>);
 
 /// Diverts queries, and passes all other frames to `inner`.
 pub(crate) struct QueryFilter<T> {
+    queries: QuerySender,
+    inner: T,
+}
+
+/// The [`QueryFilter`] of one member's connection.
+pub(crate) struct FilteredConnection<T> {
+    caller: u64,
     queries: QuerySender,
     inner: T,
 }
@@ -51,20 +60,20 @@ impl QuerySender {
 }
 
 impl<T: HandlerFactory> HandlerFactory for QueryFilter<T> {
-    type Connection = QueryFilter<T::Connection>;
+    type Connection = FilteredConnection<T::Connection>;
 
     fn connection(&self, caller: u64) -> Self::Connection {
-        self.queries.clone().filter(self.inner.connection(caller))
+        FilteredConnection { caller, queries: self.queries.clone(), inner: self.inner.connection(caller) }
     }
 }
 
-impl<T: RequestHandler> RequestHandler for QueryFilter<T> {
+impl<T: RequestHandler> RequestHandler for FilteredConnection<T> {
     fn take(&mut self, frame: &[u8]) -> Result<ReplyFuture, WireError> {
         let [QUERY_MARK, body @ ..] = frame else { return self.inner.take(frame) };
         let (response, answered) = oneshot::channel();
         // A waiting query occupies one of the connection's request slots, which Raft needs. So a
         // full queue drops the query.
-        drop(self.queries.0.try_send(Query { body: body.to_vec(), response }));
+        drop(self.queries.0.try_send(Query { caller: self.caller, body: body.to_vec(), response }));
         Ok(Box::pin(async move { answered.await.unwrap_or_else(|_| vec![QUERY_MARK]) }))
     }
 }

@@ -34,7 +34,7 @@ use tokio::time::timeout;
 
 use super::reply::raw_problem;
 use crate::log::LogLimiter;
-use crate::tls::{ReloadingCert, Stream};
+use crate::tls::{ClientPort, HandshakeCounters, ReloadingCert, Stream, TicketKeys, resumable};
 use sources::Sources;
 
 /// Timeout from accept to the end of the handshake.
@@ -60,7 +60,10 @@ pub(crate) struct Handshakes {
     slots: Semaphore,
     within: Duration,
     slot_for: Duration,
-    config: Arc<ReloadingCert<Arc<ServerConfig>>>,
+    port: Arc<ReloadingCert<Arc<ClientPort>>>,
+    /// `None` if resumption is turned off.
+    ticket_keys: Option<Arc<TicketKeys>>,
+    counters: Arc<HandshakeCounters>,
 }
 
 /// The step at which a handshake timed out.
@@ -73,9 +76,22 @@ enum Stage {
 }
 
 impl Handshakes {
-    pub(crate) fn new(config: Arc<ReloadingCert<Arc<ServerConfig>>>) -> Handshakes {
+    pub(crate) fn new(
+        port: Arc<ReloadingCert<Arc<ClientPort>>>,
+        ticket_keys: Option<Arc<TicketKeys>>,
+        counters: Arc<HandshakeCounters>,
+    ) -> Handshakes {
         let (sources, slots) = (Sources::new(HANDSHAKES_OF_SOURCE_MAX), Semaphore::new(HANDSHAKES_MAX));
-        Handshakes { sources, slots, within: WITHIN, slot_for: SLOT_FOR, config }
+        Handshakes { sources, slots, within: WITHIN, slot_for: SLOT_FOR, port, ticket_keys, counters }
+    }
+
+    /// The configuration for one handshake.
+    fn config(&self) -> Result<Arc<ServerConfig>, rustls::Error> {
+        let port = self.port.get();
+        match &self.ticket_keys {
+            Some(keys) => resumable(port, Arc::clone(keys)).map(Arc::new),
+            None => Ok(Arc::clone(&port.config)),
+        }
     }
 
     /// Performs the TLS handshake. On failure, sends the client an error if possible and closes the
@@ -133,7 +149,7 @@ impl Handshakes {
             }
             Ok(0) | Err(_) => return None,
         }
-        let mut secured = match Stream::new(stream, self.config.get()) {
+        let mut secured = match self.config().and_then(|config| Stream::new(stream, config)) {
             Ok(stream) => Box::new(stream),
             Err(error) => {
                 log_failure(peer, &std::io::Error::other(error));
@@ -165,7 +181,10 @@ impl Handshakes {
         };
         drop(place);
         match done {
-            Ok(()) => Some(secured),
+            Ok(()) => {
+                self.counters.count(secured.is_resumed());
+                Some(secured)
+            }
             Err(error) => {
                 log_failure(peer, &error);
                 send_and_close(secured.into_inner(), b"").await;

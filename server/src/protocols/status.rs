@@ -15,7 +15,7 @@ use crate::diagnostics::Diagnostics;
 use crate::identity::{Operation, Scope};
 use crate::metrics::{Sample, SelfReport};
 use crate::peers::Query;
-use crate::service::PeerQuery;
+use crate::service::{KeyExchange, PeerQuery};
 use crate::tls::wall_seconds;
 
 /// Get the health and the figures of all members.
@@ -54,7 +54,11 @@ pub(super) async fn diagnostics(context: RequestContext) -> Response {
 }
 
 /// Answers the queries of the other members, until the peer port closes.
-pub(crate) async fn answer_queries(protocols: RouterState, mut queries: Receiver<Query>) {
+pub(crate) async fn answer_queries(
+    protocols: RouterState,
+    key_exchange: Option<KeyExchange>,
+    mut queries: Receiver<Query>,
+) {
     while let Some(query) = queries.recv().await {
         let response = match serde_json::from_slice(&query.body) {
             Ok(PeerQuery::Clock) => serde_json::to_vec(&wall_seconds()),
@@ -70,6 +74,9 @@ pub(crate) async fn answer_queries(protocols: RouterState, mut queries: Receiver
             }
             Ok(PeerQuery::Report) => serde_json::to_vec(&own_report(&protocols).await.1),
             Ok(PeerQuery::Queue(request)) => serde_json::to_vec(&protocols.service.local_queue(&request)),
+            Ok(PeerQuery::TicketKeys(keys)) => {
+                serde_json::to_vec(&key_exchange.as_ref().and_then(|it| it.receive(query.caller, keys)))
+            }
             Err(unknown) => Err(unknown),
         };
         // An empty response tells a newer member that this one does not support the query.

@@ -11,6 +11,7 @@ use super::Service;
 use crate::admission::{ConcurrencyLimit, Permit};
 use crate::metrics::QueryError;
 use crate::peers::QUERY_MARK;
+use crate::tls::KeySet;
 
 /// How long a member has to answer.
 const QUERY_WITHIN: Duration = Duration::from_secs(1);
@@ -30,6 +31,8 @@ pub(crate) enum PeerQuery {
     CallBack(u64),
     /// The response is the result of [`Service::local_queue`].
     Queue(GetQueue),
+    /// The response is the result of [`super::KeyExchange::receive`].
+    TicketKeys(KeySet),
 }
 
 impl Service {

@@ -53,6 +53,7 @@ impl Service {
             connections_limit: connections.limit() as u64,
             disk,
             certificates: certificates.iter().flat_map(|port| port.expiries()).collect(),
+            handshakes: self.resources.handshakes.read(),
             tokens: metrics::token_expiries(credentials.values(), now),
             audit_lines_lost: self.access_control.audit_lines_lost(),
             process: Process::read(),

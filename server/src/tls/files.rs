@@ -7,7 +7,7 @@ use input::pem::{self, InvalidPem};
 use rustls::RootCertStore;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
-use super::{Leaf, TlsError, TlsFiles, wall_seconds};
+use super::{Fingerprint, Leaf, TlsError, TlsFiles, wall_seconds};
 
 /// The unparsed contents of a port's TLS files.
 #[derive(Clone, PartialEq, Eq)]
@@ -62,6 +62,17 @@ impl PemFiles {
         all.iter().filter_map(|ca| Some(Leaf::read(ca).ok()?.until)).max()
     }
 
+    /// One fingerprint of all CAs. It does not depend on their order, or on the file's formatting.
+    ///
+    /// # Errors
+    /// The file has no certificate, or a malformed one.
+    pub(super) fn ca_fingerprint(&self, files: &TlsFiles) -> Result<Fingerprint, TlsError> {
+        let (Some(path), Some(text)) = (&files.ca, &self.ca) else { return Ok(Fingerprint::of(&[])) };
+        let mut each: Vec<_> = certificates(path, text)?.iter().map(|ca| Fingerprint::of(ca).0).collect();
+        each.sort_unstable();
+        Ok(Fingerprint::of(each.as_flattened()))
+    }
+
     /// The CAs for verifying the other side, if configured.
     ///
     /// # Errors
@@ -106,4 +117,13 @@ fn of_pem(path: &Path, fault: InvalidPem) -> TlsError {
         InvalidPem::Locked => TlsError::Encrypted { path },
         fault => TlsError::Malformed { path, cause: fault.to_string() },
     }
+}
+
+/// The fingerprints of all certificates in a file.
+///
+/// # Errors
+/// The file cannot be read, or has no certificate.
+pub(crate) fn fingerprints(path: &Path) -> Result<Vec<Fingerprint>, TlsError> {
+    let all = certificates(path, &read(path)?)?;
+    Ok(all.iter().map(|der| Fingerprint::of(der)).collect())
 }

@@ -1,12 +1,8 @@
 //! SHA-256 fingerprints of certificates, which distinguish CAs with the same name.
 
 use std::fmt;
-use std::path::Path;
 
 use ring::digest::{SHA256, digest};
-
-use super::TlsError;
-use super::files::{certificates, read};
 
 /// The length of a fingerprint.
 pub(crate) const FINGERPRINT_BYTES: usize = 32;
@@ -28,13 +24,4 @@ impl fmt::Display for Fingerprint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.iter().try_for_each(|byte| write!(f, "{byte:02x}"))
     }
-}
-
-/// The fingerprints of all certificates in a file.
-///
-/// # Errors
-/// The file cannot be read, or has no certificate.
-pub(crate) fn fingerprints(path: &Path) -> Result<Vec<Fingerprint>, TlsError> {
-    let all = certificates(path, &read(path)?)?;
-    Ok(all.iter().map(|der| Fingerprint::of(der)).collect())
 }

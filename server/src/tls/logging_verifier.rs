@@ -4,11 +4,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use rustls::client::danger::HandshakeSignatureValid;
 use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::WebPkiClientVerifier;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
-use rustls::{DigitallySignedStruct, DistinguishedName, Error, RootCertStore, SignatureScheme};
+use rustls::{DistinguishedName, Error, RootCertStore};
 
 use super::{Leaf, provider, rejection};
 
@@ -48,9 +47,7 @@ impl LoggingVerifier {
         };
         inner.map(|inner| Arc::new(LoggingVerifier { inner, ca, auth })).map_err(|error| error.to_string())
     }
-}
 
-impl LoggingVerifier {
     /// Whether the client's own certificate has expired, but its chain was valid until then. An
     /// expired issuer alone does not qualify: before the protocols accept a certificate as an
     /// identity, they recheck only the expiry of the end-entity certificate.
@@ -91,25 +88,5 @@ impl ClientCertVerifier for LoggingVerifier {
         verified
     }
 
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        cert: &CertificateDer<'_>,
-        dss: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.inner.verify_tls12_signature(message, cert, dss)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        cert: &CertificateDer<'_>,
-        dss: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.inner.verify_tls13_signature(message, cert, dss)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.inner.supported_verify_schemes()
-    }
+    input::verify_signatures!();
 }

@@ -10,13 +10,14 @@
 //! Guarantees:
 //! * Only TLS 1.3 ([RFC 8446](https://www.rfc-editor.org/rfc/rfc8446)) is accepted. The provider is
 //!   always ring, passed explicitly so that no other can replace it.
-//! * Sessions are never resumed. Every connection presents its certificate, so removing a CA takes
-//!   effect for all new connections.
+//! * Only the client port resumes sessions, and only while their certificates are valid and its CAs
+//!   are unchanged ([`resumption`]).
 //! * A new certificate applies to new connections. Open ones are unaffected.
 //!
 //! This module also provides the wall clock for the expiry of certificates, client tokens and join
 //! tokens, and for the audit log. That clock has no effect on leases.
 
+mod counters;
 mod error;
 mod files;
 mod fingerprint;
@@ -27,28 +28,33 @@ mod peers;
 mod port;
 mod rejection;
 mod reloading_cert;
+mod resumption;
 mod self_signed;
-mod signatures;
 mod stream;
 #[cfg(test)]
 mod tests;
+mod ticket_keys;
 
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use rustls::crypto::CryptoProvider;
 
+pub(crate) use counters::HandshakeCounters;
 pub use error::TlsError;
 pub(crate) use error::instant_now;
-pub(crate) use fingerprint::{Fingerprint, fingerprints};
+pub(crate) use files::fingerprints;
+pub(crate) use fingerprint::Fingerprint;
 pub(crate) use leaf::Leaf;
 pub(crate) use name::{Name, Role, operator};
 pub(crate) use peers::{PeerConfigs, member_of, peer_port};
-pub(crate) use port::client_port;
+pub(crate) use port::{ClientPort, client_port};
 pub(crate) use rejection::{PEER_CA, describe_handshake_error};
 pub(crate) use reloading_cert::{Expiry, Reload, ReloadingCert};
+pub(crate) use resumption::resumable;
 pub(crate) use self_signed::self_signed;
 pub(crate) use stream::Stream;
+pub(crate) use ticket_keys::{KeySet, TicketKeys};
 
 /// The TLS files of one port.
 #[derive(Clone, Debug, PartialEq, Eq)]

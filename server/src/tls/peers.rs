@@ -18,8 +18,7 @@ use rustls::{ClientConfig, Error, RootCertStore, ServerConfig, version};
 
 use super::files::PemFiles;
 use super::logging_verifier::ClientAuth;
-use super::port::{mismatch, server_config, unusable};
-use super::signatures::verify_signatures;
+use super::port::{client_verifier, mismatch, server_config, unusable};
 use super::{Leaf, Name, PEER_CA, ReloadingCert, Role, TlsError, TlsFiles, provider, rejection};
 
 /// A member's TLS configurations for both directions.
@@ -61,7 +60,11 @@ pub(crate) fn peer_port(
     ReloadingCert::read("peer", files, move |files, texts| {
         let identity = own_identity(files, texts, cluster, member)?;
         Ok(PeerConfigs {
-            inbound: Arc::new(server_config(files, texts, (PEER_CA, ClientAuth::Required))?),
+            inbound: Arc::new(server_config(
+                files,
+                texts,
+                client_verifier(files, texts, PEER_CA, ClientAuth::Required)?,
+            )?),
             outbound: Arc::new(client_config(files, texts)?),
             identity,
         })
@@ -135,7 +138,7 @@ impl ServerCertVerifier for PeerVerifier {
         _: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        let algorithms = provider().signature_verification_algorithms.all;
+        let algorithms = input::certificate::ALGORITHMS.all;
         let verified = ParsedCertificate::try_from(end_entity).and_then(|parsed| {
             verify_server_cert_signed_by_trust_anchor(&parsed, &self.0, intermediates, now, algorithms)
         });
@@ -145,5 +148,5 @@ impl ServerCertVerifier for PeerVerifier {
         verified.map(|()| ServerCertVerified::assertion())
     }
 
-    verify_signatures!();
+    input::verify_signatures!();
 }

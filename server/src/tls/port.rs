@@ -3,48 +3,72 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use rustls::server::NoServerSessionStorage;
+use input::certificate::first_expiry;
+use rustls::server::danger::ClientCertVerifier;
+use rustls::server::{NoClientAuth, NoServerSessionStorage};
 use rustls::{Error, ServerConfig, version};
 
 use super::files::PemFiles;
 use super::logging_verifier::{ClientAuth, LoggingVerifier};
-use super::{ReloadingCert, TlsError, TlsFiles, provider};
+use super::{Fingerprint, ReloadingCert, TlsError, TlsFiles, provider};
 
 /// The client port's ALPN protocols. Sessions need HTTP/1.1; other requests may use either.
 const PROTOCOLS: [&[u8]; 2] = [b"h2", b"http/1.1"];
+
+/// The client port's TLS configuration, and the facts that limit its session tickets.
+pub(crate) struct ClientPort {
+    /// The configuration without resumption.
+    pub(crate) config: Arc<ServerConfig>,
+    /// The verifier in `config`.
+    pub(super) verifier: Arc<dyn ClientCertVerifier>,
+    /// Identifies the CAs of `tls.client_ca`. A ticket is valid only under the same CAs.
+    pub(super) authorities: Fingerprint,
+    /// The earliest expiry in the chain of `tls.cert`, in Unix seconds.
+    pub(super) until: u64,
+}
 
 /// Loads the client port's TLS configuration.
 ///
 /// # Errors
 /// The files are unreadable or invalid.
-pub(crate) fn client_port(files: TlsFiles) -> Result<ReloadingCert<Arc<ServerConfig>>, TlsError> {
+pub(crate) fn client_port(files: TlsFiles) -> Result<ReloadingCert<Arc<ClientPort>>, TlsError> {
     ReloadingCert::read("client", files, |files, texts| {
-        let mut config = server_config(files, texts, ("tls.client_ca", ClientAuth::Optional))?;
+        let until = first_expiry(&texts.pair(files)?.chain);
+        let verifier = client_verifier(files, texts, "tls.client_ca", ClientAuth::Optional)?;
+        let mut config = server_config(files, texts, Arc::clone(&verifier))?;
         config.alpn_protocols = PROTOCOLS.map(<[u8]>::to_vec).into();
-        Ok(Arc::new(config))
+        let authorities = texts.ca_fingerprint(files)?;
+        Ok(Arc::new(ClientPort { config: Arc::new(config), verifier, authorities, until }))
     })
 }
 
-/// Builds a listener's configuration. `ca` is the name of the CA setting, for log lines.
+/// Builds a listener's verifier. `ca` is the name of the CA setting, for log lines.
+pub(super) fn client_verifier(
+    files: &TlsFiles,
+    texts: &PemFiles,
+    ca: &'static str,
+    auth: ClientAuth,
+) -> Result<Arc<dyn ClientCertVerifier>, TlsError> {
+    let (Some(roots), Some(path)) = (texts.roots(files)?, &files.ca) else {
+        return Ok(Arc::new(NoClientAuth));
+    };
+    Ok(LoggingVerifier::new(roots, ca, auth).map_err(|cause| unusable(path, cause))?)
+}
+
+/// Builds a listener's configuration, without resumption.
 pub(super) fn server_config(
     files: &TlsFiles,
     texts: &PemFiles,
-    (ca, auth): (&'static str, ClientAuth),
+    verifier: Arc<dyn ClientCertVerifier>,
 ) -> Result<ServerConfig, TlsError> {
     let pair = texts.pair(files)?;
     let builder = ServerConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&version::TLS13])
-        .map_err(|error| unusable(&files.cert, error))?;
-    let builder = match (texts.roots(files)?, &files.ca) {
-        (Some(roots), Some(path)) => {
-            let verifier = LoggingVerifier::new(roots, ca, auth).map_err(|cause| unusable(path, cause))?;
-            builder.with_client_cert_verifier(verifier)
-        }
-        _ => builder.with_no_client_auth(),
-    };
+        .map_err(|error| unusable(&files.cert, error))?
+        .with_client_cert_verifier(verifier);
     let paired = builder.with_single_cert(pair.chain, pair.key);
     let mut config = paired.map_err(|error| mismatch(files, &error))?;
-    // Disable resumption, which would skip the certificate check.
+    // rustls's own resumption would ignore expired certificates.
     config.send_tls13_tickets = 0;
     config.session_storage = Arc::new(NoServerSessionStorage {});
     Ok(config)

@@ -7,6 +7,7 @@
 use std::io;
 use std::sync::Arc;
 
+use input::verify_signatures;
 use rcgen::{CertificateParams, KeyPair, SanType};
 use rustls::client::Resumption;
 use rustls::client::danger::{ServerCertVerified, ServerCertVerifier};
@@ -14,7 +15,6 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{ClientConfig, DistinguishedName, Error, ServerConfig, version};
 
-use super::signatures::verify_signatures;
 use super::{Fingerprint, Name, PeerConfigs, Role, provider};
 
 /// Creates a member's certificate. Returns the configurations that present it, and its fingerprint.

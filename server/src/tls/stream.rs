@@ -24,7 +24,7 @@ use std::task::{Context, Poll, ready};
 use rustls::pki_types::CertificateDer;
 use rustls::server::{ServerConnectionData, UnbufferedServerConnection};
 use rustls::unbuffered::{ConnectionState, EncodeError, EncodeTlsData, EncryptError, UnbufferedStatus};
-use rustls::{InvalidMessage, ServerConfig};
+use rustls::{HandshakeKind, InvalidMessage, ServerConfig};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 /// The maximum size of a read: a full TLS record (16 KiB plus overhead) and the start of the next.
@@ -40,6 +40,9 @@ const PARTIAL_BYTES_MAX: usize = 64 * 1024 + READ_BYTES;
 const RECORD_BYTES_MAX: usize = RECORD_BYTES + 2 * 1024;
 /// The length of a record header: type, version and length.
 const HEAD_BYTES: usize = 5;
+/// Pending output up to this size is sent together with the next write. A session ticket then
+/// shares a system call with the first response.
+const COALESCED_BYTES_MAX: usize = 2 * 1024;
 
 thread_local! {
     /// The thread's read buffer, allocated on first use.
@@ -119,6 +122,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Stream<S> {
     /// The peer's own certificate, if it presented one.
     pub(crate) fn presented(&self) -> Option<&CertificateDer<'static>> {
         self.tls.peer_certificates()?.first()
+    }
+
+    /// Whether the handshake resumed an earlier session.
+    pub(crate) fn is_resumed(&self) -> bool {
+        self.tls.handshake_kind() == Some(HandshakeKind::Resumed)
     }
 
     /// Returns the underlying transport, so that the caller can close it gracefully.
@@ -362,13 +370,13 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for Stream<S> {
             return Poll::Ready(Ok(()));
         }
         while buf.filled().len() == before && buf.remaining() > 0 && !this.read_closed {
-            // Also send pending handshake or key update records. Reading can continue even if that
-            // fails.
-            let _ = this.poll_send(cx);
-            if let Err(error) = ready!(this.poll_process(cx, buf)) {
+            let processed = this.poll_process(cx, buf);
+            // Before waiting or failing, send any pending ticket, key update or alert. Reading can
+            // continue even if that fails.
+            if !matches!(processed, Poll::Ready(Ok(_))) {
                 let _ = this.poll_send(cx);
-                return Poll::Ready(Err(error));
             }
+            ready!(processed)?;
         }
         Poll::Ready(Ok(()))
     }
@@ -377,7 +385,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for Stream<S> {
 impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for Stream<S> {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
         let this = &mut *self;
-        ready!(this.poll_send(cx))?;
+        if this.ciphertext.bytes.len() > COALESCED_BYTES_MAX {
+            ready!(this.poll_send(cx))?;
+        }
         if buf.is_empty() {
             return Poll::Ready(Ok(0));
         }

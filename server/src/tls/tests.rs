@@ -41,8 +41,8 @@ fn put_valid_between(files: &TlsFiles, from: i32, until: i32) {
 fn files_from_init_are_accepted() {
     let parent = tempfile::tempdir().unwrap();
     let files = made(parent.path());
-    let config = client_port(files.clone()).unwrap().get();
-    assert_eq!(config.alpn_protocols, [b"h2".to_vec(), b"http/1.1".to_vec()]);
+    let port = client_port(files.clone()).unwrap().get();
+    assert_eq!(port.config.alpn_protocols, [b"h2".to_vec(), b"http/1.1".to_vec()]);
     let without = TlsFiles { ca: None, ..files };
     assert!(client_port(without).is_ok(), "a port that asks for no certificate");
 }

@@ -26,10 +26,10 @@ fn sides(folder: &Path, of_source: usize) -> (Handshakes, Arc<ClientConfig>) {
         .unwrap()
         .with_root_certificates(roots)
         .with_no_client_auth();
-    let config = Arc::new(client_port(files).unwrap());
+    let defaults = Handshakes::new(Arc::new(client_port(files).unwrap()), None, Arc::default());
     let (sources, slots) = (Sources::new(of_source), Semaphore::new(1));
     let (within, slot_for) = (Duration::from_secs(60), Duration::from_millis(50));
-    (Handshakes { sources, slots, within, slot_for, config }, Arc::new(client))
+    (Handshakes { sources, slots, within, slot_for, ..defaults }, Arc::new(client))
 }
 
 /// Connects a client that sends its hello and then stalls.
