@@ -15,6 +15,7 @@ mod files;
 mod stream;
 #[cfg(test)]
 mod tests;
+mod tickets;
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -22,12 +23,13 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use rustls::{ClientConfig, RootCertStore, version};
+use rustls::{CipherSuite, ClientConfig, RootCertStore, version};
 use tokio::sync::oneshot;
 
 pub(crate) use errors::cause;
 use files::{Stamps, certificates, private_key};
 pub(crate) use stream::{Stream, secure};
+use tickets::TicketStore;
 
 /// A reload is abandoned after this time. A new one may succeed if the file system has been
 /// replaced.
@@ -52,12 +54,15 @@ pub struct ClientCertFiles {
 }
 
 /// A TLS configuration that reloads its files when they change. Clones share it.
+///
+/// It keeps the session tickets of its connections, so that later connections can resume them.
 #[derive(Clone)]
 pub struct Tls {
     files: Arc<TlsFiles>,
     read: Arc<Mutex<LoadedConfig>>,
     /// When the running reload started, if there is one.
     reload_started: Arc<Mutex<Option<Instant>>>,
+    tickets: Arc<TicketStore>,
 }
 
 /// The configuration from the last successful load.
@@ -89,7 +94,21 @@ impl Tls {
     /// A file is unreadable or invalid, or the key's permissions are too open.
     pub fn load(files: TlsFiles) -> Result<Tls, TlsError> {
         let read = LoadedConfig::of(&files)?;
-        Ok(Tls { files: Arc::new(files), read: Arc::new(Mutex::new(read)), reload_started: Arc::default() })
+        Ok(Tls {
+            files: Arc::new(files),
+            read: Arc::new(Mutex::new(read)),
+            reload_started: Arc::default(),
+            tickets: Arc::default(),
+        })
+    }
+
+    /// Returns the same configuration with a separate, empty store of session tickets.
+    ///
+    /// A connection uses one ticket and receives one. Sessions that share a store may therefore
+    /// lack tickets when they all reconnect at once. To avoid that, give each its own store.
+    #[must_use]
+    pub fn with_own_tickets(&self) -> Tls {
+        Tls { tickets: Arc::default(), ..self.clone() }
     }
 
     /// Reloads changed files and returns the configuration. Returns the previous one if the files
@@ -169,8 +188,10 @@ impl LoadedConfig {
                 .add(certificate)
                 .map_err(|error| wrong(&files.ca, format!("not a valid CA certificate: {error}")))?;
         }
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
-        let builder = ClientConfig::builder_with_provider(provider)
+        let mut provider = rustls::crypto::ring::default_provider();
+        // Prefer the suite with SHA-256. Most CPUs have instructions for it, but not for SHA-384.
+        provider.cipher_suites.sort_by_key(|suite| suite.suite() != CipherSuite::TLS13_AES_128_GCM_SHA256);
+        let builder = ClientConfig::builder_with_provider(Arc::new(provider))
             .with_protocol_versions(&[&version::TLS13])
             .map_err(|error| wrong(&files.ca, error.to_string()))?
             .with_root_certificates(roots);

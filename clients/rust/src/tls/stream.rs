@@ -1,11 +1,15 @@
 //! A TCP stream with or without TLS.
 
+use std::sync::Arc;
+
+use rustls::client::Resumption;
 use rustls::pki_types::ServerName;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 use tokio_util::either::Either;
 
+use super::tickets::ConnectionTickets;
 use super::{Tls, errors};
 use crate::Endpoint;
 
@@ -27,8 +31,12 @@ pub(crate) async fn secure(tcp: TcpStream, endpoint: &Endpoint, tls: Option<&Tls
     let name = ServerName::try_from(endpoint.host().to_owned()).map_err(|_| {
         format!("the host {} is not a valid TLS server name: use another of its names", endpoint.host())
     })?;
-    match TlsConnector::from(tls.config().await).connect(name, tcp).await {
-        Ok(stream) => Ok(Either::Right(Box::new(stream))),
-        Err(error) => Err(errors::cause(&error, Some(tls))),
-    }
+    let tickets = Arc::new(ConnectionTickets::new(Arc::clone(&tls.tickets)));
+    let mut config = tls.config().await;
+    // This copies the shared configuration.
+    Arc::make_mut(&mut config).resumption = Resumption::store(tickets.clone());
+    let connected = TlsConnector::from(config).connect(name, tcp).await;
+    let stream = connected.map_err(|error| errors::cause(&error, Some(tls)))?;
+    tickets.record(stream.get_ref().1);
+    Ok(Either::Right(Box::new(stream)))
 }
