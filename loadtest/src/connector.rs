@@ -44,6 +44,32 @@ impl Connector {
         self.tls.as_ref()
     }
 
+    /// The TLS configuration of a new client. Real clients cannot share session tickets, so its
+    /// first handshake is a full one.
+    pub(crate) fn new_client_tls(&self) -> Option<Tls> {
+        self.tls.as_ref().map(Tls::with_own_tickets)
+    }
+
+    /// Fetches a text from one member over HTTP.
+    ///
+    /// # Errors
+    /// The member is unreachable, or refuses the request.
+    pub(crate) async fn page(
+        &self,
+        member: &Endpoint,
+        path: &str,
+        timeout: Duration,
+    ) -> Result<String, RunError> {
+        let tls = self.new_client_tls();
+        let request =
+            client::fetch(std::slice::from_ref(member), (tls.as_ref(), self.bearer.as_ref()), path, timeout);
+        let (mut download, mut bytes) = (request.await.map_err(broken)?, Vec::new());
+        while let Some(piece) = download.piece(timeout).await.map_err(broken)? {
+            bytes.extend_from_slice(&piece);
+        }
+        String::from_utf8(bytes).map_err(broken)
+    }
+
     /// Options for session `number`. Consecutive sessions prefer different members, which spreads
     /// the load.
     pub(crate) fn options(&self, number: usize, deadline: Duration) -> Options {
@@ -52,7 +78,7 @@ impl Connector {
         endpoints.rotate_left(nearest);
         Options {
             deadline,
-            tls: self.tls.clone(),
+            tls: self.new_client_tls(),
             token: self.bearer.clone(),
             clock: Some(Arc::clone(&self.clock)),
             agent: None,

@@ -9,7 +9,9 @@ use std::rc::Rc;
 use std::sync::mpsc::Sender;
 
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
-use tokio::sync::{Semaphore, oneshot};
+use serde::{Deserialize, Serialize};
+use tokio::sync::Semaphore;
+use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::task::LocalSet;
 
 use crate::RunError;
@@ -23,7 +25,16 @@ use crate::workload::{DESCRIPTORS_SPARE, Share, lease_of};
 /// measured as slow.
 const CONNECTING_MAX: usize = 32;
 
-/// Runs the holders of `share` until `stop` fires or its sender is dropped.
+/// A command for all holders of a worker.
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Command {
+    /// Connect and claim, as at the start.
+    Connect,
+    /// Close the connections, and let the leases expire.
+    Disconnect,
+}
+
+/// Runs the holders of `share` until the sender of `commands` is dropped.
 ///
 /// # Errors
 /// The limit of open files is too low, or the runtime cannot start.
@@ -31,7 +42,7 @@ pub(crate) fn run_holders<T: Target>(
     share: &Share,
     target: T,
     out: Sender<Message>,
-    stop: oneshot::Receiver<()>,
+    mut commands: UnboundedReceiver<Command>,
 ) -> io::Result<()> {
     raise_descriptors(share.holders.len())?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
@@ -45,13 +56,19 @@ pub(crate) fn run_holders<T: Target>(
         pid: std::process::id(),
         opened: Cell::new(0),
     });
-    let holders = LocalSet::new();
-    runtime.block_on(holders.run_until(async {
-        tokio::select! {
-            () = start_holders(share, &context) => {}
-            _ = stop => {}
+    runtime.block_on(async {
+        let mut next = Some(Command::Connect);
+        while let Some(command) = next {
+            let phase = async {
+                tokio::select! {
+                    () = start_holders(share, &context), if command == Command::Connect => None,
+                    next = commands.recv() => next,
+                }
+            };
+            // Dropping the set ends its holders.
+            next = LocalSet::new().run_until(phase).await;
         }
-    }));
+    });
     Ok(())
 }
 

@@ -4,6 +4,7 @@
 //! ```text
 //!   parent ── share (one JSON line) ────▶ stdin  ┐
 //!          ◀─ events (a JSON line each) ─ stdout │  tenure claimer --child
+//!          ── commands (a line each) ───▶ stdin  │
 //!          ── end of file: stop ────────▶ stdin  ┘
 //! ```
 //!
@@ -16,11 +17,11 @@ use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use tokio::sync::oneshot;
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
 use crate::RunError;
 use crate::history::{Event, Nanos};
-use crate::runner::{Message, run_holders};
+use crate::runner::{Command, Message, run_holders};
 use crate::target::Contender;
 use crate::targets::etcd::EtcdTarget;
 use crate::targets::juju::Juju;
@@ -39,7 +40,7 @@ pub(crate) struct Workers {
 }
 
 enum Worker {
-    Thread { stop: oneshot::Sender<()>, thread: JoinHandle<()> },
+    Thread { commands: UnboundedSender<Command>, thread: JoinHandle<()> },
     Child { child: Child, reader: JoinHandle<()> },
 }
 
@@ -85,6 +86,14 @@ impl Workers {
         })
     }
 
+    /// Sends a command to all workers.
+    ///
+    /// # Errors
+    /// A worker has stopped.
+    pub(crate) fn send(&self, command: Command) -> io::Result<()> {
+        self.handles.iter().try_for_each(|worker| worker.send(command))
+    }
+
     /// Stops all workers and waits for them. Their last messages remain in the inbox.
     pub(crate) fn stop(&mut self) {
         for worker in &mut self.handles {
@@ -106,12 +115,12 @@ impl Drop for Workers {
 
 impl Worker {
     fn on_thread(share: Share, out: Sender<Message>) -> Worker {
-        let (stop, stopped) = oneshot::channel();
+        let (commands, received) = unbounded_channel();
         let thread = thread::spawn(move || {
-            let ended = run_share(&share, out.clone(), stopped);
+            let ended = run_share(&share, out.clone(), received);
             let _ = out.send(Message::Ended(ended));
         });
-        Worker::Thread { stop, thread }
+        Worker::Thread { commands, thread }
     }
 
     fn in_child(share: &Share, out: Sender<Message>) -> io::Result<Worker> {
@@ -128,10 +137,20 @@ impl Worker {
         Ok(Worker::Child { child, reader })
     }
 
+    fn send(&self, command: Command) -> io::Result<()> {
+        match self {
+            Worker::Thread { commands, .. } => commands.send(command).map_err(io::Error::other),
+            Worker::Child { child, .. } => {
+                let mut stdin = child.stdin.as_ref().ok_or(io::ErrorKind::BrokenPipe)?;
+                writeln!(stdin, "{}", serde_json::to_string(&command)?)
+            }
+        }
+    }
+
     fn join(self) {
         match self {
-            Worker::Thread { stop, thread } => {
-                let _ = stop.send(());
+            Worker::Thread { commands, thread } => {
+                drop(commands);
                 let _ = thread.join();
             }
             Worker::Child { mut child, reader } => {
@@ -144,15 +163,21 @@ impl Worker {
 }
 
 /// Runs a share against its service.
-fn run_share(share: &Share, out: Sender<Message>, stop: oneshot::Receiver<()>) -> Result<(), String> {
+fn run_share(
+    share: &Share,
+    out: Sender<Message>,
+    commands: UnboundedReceiver<Command>,
+) -> Result<(), String> {
     let access = &share.access;
     let worked = match (access.service, &access.juju) {
         (Contender::Tenure, None) => {
-            run_holders(share, TenureTarget::new(access).map_err(|error| error.to_string())?, out, stop)
+            run_holders(share, TenureTarget::new(access).map_err(|error| error.to_string())?, out, commands)
         }
-        (Contender::Tenure, Some(login)) => run_holders(share, Juju::new(access, login.clone()), out, stop),
-        (Contender::Etcd, _) => run_holders(share, EtcdTarget, out, stop),
-        (Contender::PostgresRows, _) => run_holders(share, RowsTarget::new(access), out, stop),
+        (Contender::Tenure, Some(login)) => {
+            run_holders(share, Juju::new(access, login.clone()), out, commands)
+        }
+        (Contender::Etcd, _) => run_holders(share, EtcdTarget, out, commands),
+        (Contender::PostgresRows, _) => run_holders(share, RowsTarget::new(access), out, commands),
     };
     worked.map_err(|error| error.to_string())
 }
@@ -183,14 +208,14 @@ pub fn child() -> Result<(), String> {
         .map_err(|error| format!("cannot read the worker's share: {error}"))?;
     let share: Share =
         serde_json::from_str(&line).map_err(|error| format!("the worker's share is invalid: {error}"))?;
-    let (stop, stopped) = oneshot::channel();
+    let (commands, received) = unbounded_channel();
     thread::spawn(move || {
-        let _ = io::copy(&mut io::stdin().lock(), &mut io::sink());
-        let _ = stop.send(());
+        let mut parsed = io::stdin().lines().map_while(|line| serde_json::from_str(&line.ok()?).ok());
+        parsed.try_for_each(|command| commands.send(command))
     });
     let (out, inbox) = mpsc::channel();
     let writer = thread::spawn(move || write_events(&inbox));
-    let worked = run_share(&share, out, stopped);
+    let worked = run_share(&share, out, received);
     let _ = writer.join();
     worked
 }

@@ -12,6 +12,12 @@
 //! as their file descriptors require. Beliefs in a lease must not overlap, tokens must increase,
 //! and every lease must be held at the end. Finally, the holders' grants are compared with the
 //! service's list.
+//!
+//! With `--reconnect`, all holders then disconnect. Once their leases have expired, the storm is
+//! repeated. Each holder keeps only its TLS session ticket, and connects to the next member.
+
+mod handshakes;
+mod observations;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -22,29 +28,29 @@ use clap::{Args, value_parser};
 use juju::agent::{CLAIM_SECONDS, Login};
 use serde::Serialize;
 
+use self::handshakes::Handshakes;
+use self::observations::{GrantId, Observations, by_token};
 use super::comparison::{Schedule, compare};
 use super::cost::Cost;
-use super::rounds::{Round, percentile_names};
+use super::rounds::Round;
 use super::servers::Servers;
 use super::tenure::Tenure;
 use super::{Contender, Figure, Protocol, Report, ServerOptions, broken, count, on_one_thread};
 use crate::RunError;
-use crate::checker::Checker;
 use crate::clock;
-use crate::history::{Event, EventKind, Nanos};
 use crate::latency::Latencies;
-use crate::report::Counters;
+use crate::runner::Command;
 use crate::workers::Workers;
-use crate::workload::{Pace, Tokens, Workload, lease_of, make_holders};
+use crate::workload::{Pace, Workload, make_holders};
 
 /// How long the processes have to start before the first holder connects.
 const START_IN: Duration = Duration::from_secs(1);
-/// How long it may take until all leases are held.
-const TIMEOUT: Duration = Duration::from_secs(600);
+/// How long after their ttl the leases of disconnected holders may still be held.
+const EXPIRY_SLACK: Duration = Duration::from_secs(60);
+/// The interval between checks for their expiry.
+const EXPIRY_POLL: Duration = Duration::from_millis(500);
 /// The prefix of all lease names.
 const PREFIX: &str = "a";
-/// How often to check for the end of the storm while no events arrive.
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The delay between the storm and the steady state is the ttl divided by this.
 const SETTLES_IN: u32 = 12;
 
@@ -63,6 +69,10 @@ pub struct Storm {
     /// Seconds of steady state to measure after the storm; at least half of the ttl.
     #[arg(long, value_name = "N", default_value = "60", value_parser = value_parser!(u64).range(1..=3_600))]
     pub seconds: u64,
+    /// Afterwards, disconnect all holders, wait one ttl, and repeat the storm. With TLS, the
+    /// holders resume their sessions.
+    #[arg(long, conflicts_with = "vs")]
+    pub reconnect: bool,
     /// Number of observers (non-voting members) to add to the temporary cluster.
     #[arg(long, value_name = "N", default_value = "0", value_parser = value_parser!(u64).range(..=9), conflicts_with = "endpoints")]
     pub observers: u64,
@@ -97,6 +107,9 @@ pub fn measure(storm: Storm, options: &ServerOptions) -> Result<Report<Storm>, R
             storm.ttl_s.div_ceil(2)
         )));
     }
+    if options.protocol == Protocol::Juju && storm.reconnect {
+        return Err(RunError::Invalid("--reconnect needs the session protocol: omit --target juju".into()));
+    }
     if options.protocol == Protocol::Juju && !CLAIM_SECONDS.contains(&storm.ttl_s) {
         return Err(RunError::Invalid(format!(
             "--ttl {}: Juju takes claims of {} s to {} s; use a value in this range",
@@ -121,17 +134,6 @@ pub fn measure(storm: Storm, options: &ServerOptions) -> Result<Report<Storm>, R
     Ok(Report { ratio, ..rounds.report("storm", storm, setting, check) })
 }
 
-/// Identifies a grant by its token, or by its holder if the protocol has no tokens.
-#[derive(Clone, Debug, PartialEq, Eq)]
-enum GrantId {
-    Token(u64),
-    Holder(String),
-}
-
-fn by_token(held: BTreeMap<String, u64>) -> BTreeMap<String, GrantId> {
-    held.into_iter().map(|(lease, token)| (lease, GrantId::Token(token))).collect()
-}
-
 /// Asks the service for the current grant of each lease.
 async fn held(servers: &Servers, juju: Option<&Login>) -> Result<BTreeMap<String, GrantId>, RunError> {
     let (Servers::Tenure(deployment), Some(login)) = (servers, juju) else {
@@ -146,22 +148,13 @@ fn round(storm: Storm, servers: &Servers) -> Result<Round, RunError> {
     let (ttl, pids) = (Duration::from_secs(storm.ttl_s), servers.pids());
     let holders = make_holders(storm.leases, storm.holders)?;
     let workload = Workload { access: servers.access(), holders, pace: Pace::of_ttl(ttl) };
+    let handshakes = storm.reconnect.then(|| Handshakes::read(servers)).transpose()?;
     let start = clock::now().plus(START_IN);
     let shares = workload.split(workload.processes_default(), start)?;
     let mut observations = Observations::new(&workload);
     let before = Cost::of(&pids);
     let mut workers = Workers::start(shares)?;
-    let deadline = start.plus(TIMEOUT);
-    observations.until(&workers, deadline, |observations| observations.all_held.is_some())?;
-    let Some(all_held) = observations.all_held else {
-        return Err(RunError::Broken(format!(
-            "{} of {} leases were held after {TIMEOUT:?}, with {} errors{}",
-            observations.grants.len(),
-            storm.leases,
-            observations.counters.failed(),
-            observations.why.as_ref().map_or_else(String::new, |why| format!(": {why}"))
-        )));
-    };
+    let all_held = observations.until_all_held(&workers)?;
     let stormed = Cost::of(&pids);
     let settled = all_held.plus(ttl / SETTLES_IN);
     observations.until(&workers, settled, |_| false)?;
@@ -174,7 +167,12 @@ fn round(storm: Storm, servers: &Servers) -> Result<Round, RunError> {
     // moment.
     let held = on_one_thread(held(servers, workload.access.juju.as_ref()))?;
     let end = clock::now();
-    workers.stop();
+    if storm.reconnect {
+        workers.send(Command::Disconnect)?;
+        wait_for_expiry(servers, ttl)?;
+    } else {
+        workers.stop();
+    }
     for event in workers.remaining_events(end) {
         observations.observe(&event);
     }
@@ -184,152 +182,62 @@ fn round(storm: Storm, servers: &Servers) -> Result<Round, RunError> {
         round.add("steady_server_cpu_s", Figure::Number(steady.cpu_since(&stormed).as_secs_f64()));
         round.add_memory(&steady);
     }
+    if let Some(handshakes) = handshakes {
+        second_storm(&mut round, &workload, &workers, servers, handshakes)?;
+        workers.stop();
+    }
     if let Servers::Tenure(deployment) = servers {
         deployment.wait_until_ready()?;
     }
     Ok(round)
 }
 
-/// A summary of the holders' events so far.
-struct Observations {
-    checker: Checker,
-    holders: Vec<String>,
-    leases: usize,
-    /// Whether grants have tokens.
-    tokens: Tokens,
-    /// The latest grant of each claimed lease.
-    grants: BTreeMap<String, (Nanos, GrantId)>,
-    /// The latest time at which a lease was claimed for the first time.
-    last_claim: Nanos,
-    all_held: Option<Nanos>,
-    counters: Counters,
-    why: Option<String>,
+/// Waits until the leases of the disconnected holders have expired.
+fn wait_for_expiry(servers: &Servers, ttl: Duration) -> Result<(), RunError> {
+    std::thread::sleep(ttl);
+    let deadline = clock::now().plus(EXPIRY_SLACK);
+    while !on_one_thread(servers.held(PREFIX))?.is_empty() {
+        if clock::now() > deadline {
+            return Err(broken(format!(
+                "leases that start with {PREFIX:?} are still held {EXPIRY_SLACK:?} after their ttl: stop \
+                 their holders, or omit --reconnect"
+            )));
+        }
+        std::thread::sleep(EXPIRY_POLL);
+    }
+    Ok(())
 }
 
-impl Observations {
-    fn new(workload: &Workload) -> Observations {
-        Observations {
-            checker: Checker::new(&workload.holders, workload.tokens()),
-            holders: workload.holders.clone(),
-            leases: workload.leases(),
-            tokens: workload.tokens(),
-            grants: BTreeMap::new(),
-            last_claim: Nanos(0),
-            all_held: None,
-            counters: Counters { pool: workload.access.pool, ..Counters::default() },
-            why: None,
-        }
-    }
-
-    /// Processes the workers' events until `time`, or until `enough` returns true.
-    fn until(
-        &mut self,
-        workers: &Workers,
-        time: Nanos,
-        enough: impl Fn(&Observations) -> bool,
-    ) -> Result<(), RunError> {
-        while !enough(self) && clock::now() < time {
-            if let Some(event) = workers.next_event(POLL_INTERVAL.min(time.since(clock::now())))? {
-                self.observe(&event);
-            }
-        }
-        Ok(())
-    }
-
-    fn observe(&mut self, event: &Event) {
-        self.checker.observe(event);
-        self.counters.observe(event);
-        let lease = lease_of(&self.holders[event.holder as usize]);
-        match &event.kind {
-            EventKind::Claimed { token, .. } => {
-                let grant_id = match self.tokens {
-                    Tokens::Reported => GrantId::Token(*token),
-                    Tokens::Absent => GrantId::Holder(self.holders[event.holder as usize].clone()),
-                };
-                // Events from different processes arrive in any order, so compare their timestamps.
-                let before = self.grants.get(lease).map(|(at, _)| *at);
-                if before.is_none_or(|before| before <= event.at) {
-                    self.grants.insert(lease.to_owned(), (event.at, grant_id));
-                }
-                if before.is_none() {
-                    self.last_claim = self.last_claim.max(event.at);
-                    if self.grants.len() == self.leases {
-                        self.all_held = Some(self.last_claim);
-                    }
-                }
-            }
-            EventKind::Lost { .. } => {
-                self.why.get_or_insert_with(|| format!("{lease} was lost"));
-            }
-            EventKind::ConnectFailed { why, .. }
-            | EventKind::Failed { why, .. }
-            | EventKind::TimedOut { why, .. }
-            | EventKind::Invalid { why } => {
-                self.why.get_or_insert_with(|| why.clone());
-            }
-            _ => {}
-        }
-    }
-
-    /// Checks the history, compares it with the service's list `held`, and returns the results.
-    fn round(
-        self,
-        contender: Contender,
-        all_held: Nanos,
-        start: Nanos,
-        held: &BTreeMap<String, GrantId>,
-        end: Nanos,
-    ) -> Result<Round, RunError> {
-        let wrong =
-            self.grants.iter().filter(|(lease, (_, grant))| held.get(*lease) != Some(grant)).count() as u64;
-        let mut round = Round {
-            lost: self.counters.lost.max(wrong),
-            errors: self.counters.failed(),
-            why: self.why,
-            leases_checked: self.grants.len() as u64,
-            ..Round::default()
-        };
-        let verdict = self.checker.finish(end);
-        match (verdict.is_clean(), contender) {
-            (true, _) => {}
-            (false, Contender::Tenure) => return Err(broken(verdict)),
-            // Other services give different guarantees, so a violation is reported with their
-            // results and is not an error.
-            (false, _) => round.why = Some(verdict.to_string()),
-        }
-        round.add("all_held_s", Figure::Number(all_held.since(start).as_secs_f64()));
-        round.add("connections", Figure::Count(self.counters.connections));
-        round.add_percentiles(percentile_names!("claim_"), &self.counters.claim);
-        round.add_percentiles(percentile_names!("extend_"), &self.counters.extend);
-        Ok(round)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn all_held_time_ignores_event_order() {
-        let pace = Pace::of_ttl(Duration::from_secs(60));
-        let workload = Workload { access: Default::default(), holders: make_holders(2, 2).unwrap(), pace };
-        let mut observations = Observations::new(&workload);
-        let claimed = |holder, at, token| Event {
-            at: Nanos(at),
-            holder,
-            kind: EventKind::Claimed { token, until: Nanos(u64::MAX), took: Duration::from_millis(2) },
-        };
-        observations.observe(&claimed(2, 900, 8));
-        observations.observe(&Event {
-            at: Nanos(950),
-            holder: 3,
-            kind: EventKind::Denied { took: Duration::from_millis(1) },
-        });
-        assert_eq!(observations.all_held, None);
-        observations.observe(&claimed(0, 700, 7));
-        assert_eq!(observations.all_held, Some(Nanos(900)));
-        let held = by_token(BTreeMap::from([("a0000".to_owned(), 7), ("a0001".to_owned(), 9)]));
-        let round = observations.round(Contender::Tenure, Nanos(900), Nanos(0), &held, Nanos(1_000)).unwrap();
-        assert_eq!((round.lost, round.leases_checked), (1, 2), "the service lists a different grant");
-    }
+/// Lets the disconnected holders connect and claim again, and adds the results to `round`.
+/// `at_start` are the handshakes from before the first storm.
+fn second_storm(
+    round: &mut Round,
+    workload: &Workload,
+    workers: &Workers,
+    servers: &Servers,
+    at_start: Handshakes,
+) -> Result<(), RunError> {
+    let mut observations = Observations::new(workload);
+    let (after_first, pids) = (Handshakes::read(servers)?, servers.pids());
+    let (before, start) = (Cost::of(&pids), clock::now());
+    workers.send(Command::Connect)?;
+    let all_held = observations.until_all_held(workers)?;
+    let cpu = Cost::of(&pids).zip(before).map(|(after, before)| after.cpu_since(&before));
+    observations.until_all_connected(workers)?;
+    let after_second = Handshakes::read(servers)?;
+    let (held, end) = (on_one_thread(held(servers, None))?, clock::now());
+    workers.remaining_events(end).for_each(|event| observations.observe(&event));
+    let mut second = observations.round(Contender::Tenure, all_held, start, &held, end)?;
+    let figures = [
+        ("resumed_share", after_first.resumed_share_since(at_start)),
+        ("reconnect_resumed_share", after_second.resumed_share_since(after_first)),
+        ("reconnect_all_held_s", second.figures.remove("all_held_s")),
+        ("reconnect_connections", second.figures.remove("connections")),
+        ("reconnect_server_cpu_s", cpu.map(|cpu| Figure::Number(cpu.as_secs_f64()))),
+    ];
+    round.figures.extend(figures.into_iter().filter_map(|(name, figure)| Some((name, figure?))));
+    round.lost += second.lost;
+    round.errors += second.errors;
+    round.why = round.why.take().or(second.why);
+    Ok(())
 }

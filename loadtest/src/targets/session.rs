@@ -1,9 +1,11 @@
 //! The target for Tenure's session protocol. Each holder has its own client session.
 
+use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use api::{Code, Kind, Problem};
-use client::{Claim, Failure, Grant, Unavailable};
+use client::{Claim, Failure, Grant, Options, Tls, Unavailable};
 
 use crate::connector::Connector;
 use crate::history::Nanos;
@@ -15,6 +17,8 @@ use crate::{RunError, clock};
 pub(crate) struct TenureTarget {
     connector: Connector,
     namespace: String,
+    /// The TLS configuration of each holder that has connected. It contains the session ticket.
+    connected: RefCell<BTreeMap<u32, Option<Tls>>>,
 }
 
 impl TenureTarget {
@@ -22,7 +26,7 @@ impl TenureTarget {
     pub(crate) fn new(access: &Access) -> Result<TenureTarget, RunError> {
         let endpoints = access.endpoints.iter().filter_map(|endpoint| endpoint.parse().ok()).collect();
         let connector = Connector::new(endpoints, access.trust.clone(), access.token.clone())?;
-        Ok(TenureTarget { connector, namespace: access.namespace.clone() })
+        Ok(TenureTarget { connector, namespace: access.namespace.clone(), connected: RefCell::default() })
     }
 }
 
@@ -30,8 +34,15 @@ impl Target for TenureTarget {
     type Session = TenureSession;
 
     async fn connect(&self, spec: &HolderSpec) -> Result<TenureSession, String> {
-        let options = self.connector.options(spec.number as usize, DEADLINE);
+        let number = spec.number as usize;
+        let options = match self.connected.borrow().get(&spec.number) {
+            None => self.connector.options(number, DEADLINE),
+            // A returning holder prefers the next member, which did not issue its ticket.
+            Some(tls) => Options { tls: tls.clone(), ..self.connector.options(number + 1, DEADLINE) },
+        };
+        let tls = options.tls.clone();
         let session = client::Session::connect(options).await.map_err(|failure| failure.to_string())?;
+        self.connected.borrow_mut().insert(spec.number, tls);
         let claim = Claim {
             namespace: self.namespace.clone(),
             ttl: Duration::from_millis(spec.ttl_ms),
