@@ -86,7 +86,8 @@ impl Member {
         Member::of_with(folder, &[])
     }
 
-    fn of_with(folder: &Path, settings: &[(&str, &str)]) -> Member {
+    /// Like [`Member::of`], with environment variables.
+    pub(crate) fn of_with(folder: &Path, settings: &[(&str, &str)]) -> Member {
         let log = folder.join("log.txt");
         let mut command = serve(folder);
         command.envs(settings.iter().copied());
