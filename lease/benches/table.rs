@@ -77,15 +77,14 @@ fn memory() {
     assert!(table.next_deadline().is_some());
     let each = (rss_bytes() - before) / LEASES;
     println!("memory: {each} B of RSS a lease, {LEASES} leases with 32-byte names and holders");
-    // Extend every lease once. Like a leader, ask for the next deadline after each batch, which
-    // reorganizes the index.
+    // Extend every lease once. Like a leader, ask for the next deadline after each batch.
     for first in (0..LEASES).step_by(BATCH as usize) {
         let ttl = Ttl::from_millis(3_600_000);
         let tokens = (first + 1..=(first + BATCH).min(LEASES)).map(Token::from_u64);
         let applied = table
             .apply(TERM, &batch(10_000 + first / BATCH, tokens.map(|token| Command::Extend { token, ttl })));
         assert!(applied.outcomes.iter().all(|outcome| matches!(outcome, Outcome::Extended(_))));
-        table.next_deadline();
+        table.upcoming_deadline();
     }
     let each = (rss_bytes() - before) / LEASES;
     println!("memory: {each} B of RSS a lease after each was extended");
@@ -131,7 +130,7 @@ fn commands(c: &mut Criterion) {
                 let batch = extends(&table, &mut rng);
                 let start = Instant::now();
                 black_box(table.apply(TERM, &batch));
-                black_box(table.next_deadline());
+                black_box(table.upcoming_deadline());
                 spent += start.elapsed();
             }
             spent.mul_f64(count as f64 / (count.div_ceil(BATCH) * BATCH) as f64)

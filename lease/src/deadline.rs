@@ -13,6 +13,9 @@
 //! against its record once more, and is then the minimum by (deadline, token). The result does not
 //! depend on the index's past, so a table loaded from a snapshot gives the same answers.
 //!
+//! A bucket stays closed until its time is near. An entry therefore moves about once per ttl,
+//! however often its grant is extended, and these moves are spread over time.
+//!
 //! An entry is *stale* if its slot's mark names another bucket. A bucket is cleaned when half of
 //! its entries are stale, so repeated claims and releases do not grow the index.
 
@@ -88,10 +91,11 @@ impl Deadlines {
         }
     }
 
-    /// The earliest entry by (deadline, token). `due_of` returns a slot's current deadline.
-    pub(crate) fn first(&mut self, due_of: impl Fn(Slot) -> Option<Expiry>) -> Option<(Expiry, Slot)> {
+    /// The earliest entry by (deadline, token), unless it is after `horizon`. Later buckets stay
+    /// closed. `due_of` returns a slot's current deadline.
+    pub(crate) fn first(&mut self, horizon: Time, due_of: impl Fn(Slot) -> Option<Expiry>) -> Option<(Expiry, Slot)> {
         loop {
-            let (&at, bucket) = self.buckets.iter_mut().next()?;
+            let (&at, bucket) = self.buckets.iter_mut().next().filter(|(at, _)| **at <= bucket_of(horizon))?;
             let Entries::Opened(set) = &mut bucket.entries else {
                 self.open(at, &due_of);
                 continue;
@@ -106,7 +110,7 @@ impl Deadlines {
                 continue;
             }
             match due_of(slot) {
-                Some(due) if due == key => return Some((due, slot)),
+                Some(due) if due == key => return (due.at <= horizon).then_some((due, slot)),
                 due => {
                     set.pop_first();
                     self.marks.set(slot, NOWHERE);

@@ -19,11 +19,14 @@ use crate::table::BatchState;
 use crate::tokens::TokenState;
 use crate::{EndReason, EventKind, Holder, Key, Successor, Table, Time, Ttl};
 
+/// How far beyond the lease clock a deadline counts as upcoming. The leader ticks far more often.
+const LOOKAHEAD: Ttl = Ttl::from_millis(2_000);
+
 impl Table {
     /// Ends at most `limit` grants and cooldowns that are over.
     pub(crate) fn sweep(&mut self, limit: u32, step: &mut BatchState) {
         for _ in 0..limit {
-            let Some((_, slot)) = self.first_due().filter(|(due, _)| due.at < self.now) else { return };
+            let Some((_, slot)) = self.first_due(self.horizon()).filter(|(due, _)| due.at < self.now) else { return };
             self.settle(slot, step);
             if let Some(slot) = step.maybe_unused.take() {
                 self.collect_garbage(slot);
@@ -34,7 +37,17 @@ impl Table {
     /// The earliest deadline of any cooldown, or of any grant that can expire. May reorganize the
     /// index, which affects no outcome.
     pub fn next_deadline(&mut self) -> Option<Time> {
-        self.first_due().map(|(due, _)| due.at)
+        self.first_due(Time::from_nanos(u64::MAX)).map(|(due, _)| due.at)
+    }
+
+    /// [`Table::next_deadline`], if it is at most 2 s after the lease clock. This is cheaper, because
+    /// it does not sort later deadlines, most of which an extend will move again.
+    pub fn upcoming_deadline(&mut self) -> Option<Time> {
+        self.first_due(self.horizon()).map(|(due, _)| due.at)
+    }
+
+    fn horizon(&self) -> Time {
+        self.now.after(LOOKAHEAD)
     }
 
     /// Predicts the sweep of the next batch, given its stamp and limit, so that the leader can
@@ -57,9 +70,9 @@ impl Table {
         due.into_iter().map(|(_, slot)| freed(slot)).collect()
     }
 
-    fn first_due(&mut self) -> Option<(Expiry, Slot)> {
+    fn first_due(&mut self, horizon: Time) -> Option<(Expiry, Slot)> {
         let slab = &self.slab;
-        self.deadlines.first(|slot| slab.get(slot)?.due())
+        self.deadlines.first(horizon, |slot| slab.get(slot)?.due())
     }
 
     /// Ends the lease's grant or cooldown if it is over.

@@ -28,7 +28,7 @@
 //! | `rules` | decides which commands are refused |
 //! | `expiry` | ends grants and cooldowns |
 //! | `record`, `namespace`, `history`, `settings`, `access` | the state |
-//! | `slab`, `names`, `tokens`, `deadline`, `retention` | storage and indexes |
+//! | `slab`, `span`, `names`, `tokens`, `deadline`, `retention` | storage and indexes |
 //! | `views`, `pool` | reads |
 //! | `codec`, `snapshot` | binary formats |
 //! | `recover`, `lineage` | restore from a backup, and recovery from a lost quorum |
@@ -59,6 +59,7 @@ mod rules;
 mod settings;
 mod slab;
 mod snapshot;
+mod span;
 mod table;
 mod text;
 mod time;

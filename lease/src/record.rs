@@ -12,11 +12,12 @@
 //!
 //! A record exists while its key is held, pinned or in a cooldown, or its last end is in the
 //! history. A table holds millions of records, so the struct is limited to 88 bytes. The name and
-//! holder share one allocation, and rarely used fields are boxed.
+//! holder are in a buffer that records share, and rarely used fields are boxed.
 
 use std::num::NonZeroU64;
 use std::sync::Arc;
 
+use crate::span::Span;
 use crate::{
     Claim, End, EndReason, Entity, Holder, Instance, Reason, Seq, Successor, Time, Token, Ttl, Value,
 };
@@ -29,11 +30,10 @@ pub(crate) type NamespaceId = u16;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Lease {
-    /// The name, followed by the holder while there is a grant. Copies of a page share this
-    /// allocation.
+    /// The buffer with the name and the holder. Other records of the page may share it.
     texts: Arc<str>,
-    /// The length of the name within `texts`.
-    name_bytes: u16,
+    /// This record's part of `texts`.
+    span: Span,
     pub(crate) space: NamespaceId,
     pub(crate) grant: Option<Grant>,
     pub(crate) extras: Option<Box<Extras>>,
@@ -126,26 +126,47 @@ pub(crate) struct Expiry {
     pub(crate) token: Token,
 }
 
-/// Joins a name and a holder in one allocation.
-fn texts(name: &str, holder: &str) -> Arc<str> {
-    if holder.is_empty() { name.into() } else { [name, holder].concat().into() }
+/// Joins a name and a holder in a buffer of their own.
+fn texts(name: &str, holder: &str) -> (Arc<str>, Span) {
+    ([name, holder].concat().into(), Span::new(0, name.len(), holder.len()))
+}
+
+/// Moves the names and holders of `leases` into one new buffer.
+pub(crate) fn pack_texts(leases: &mut [Option<Lease>]) {
+    let parts: Vec<&str> = leases.iter().map(|lease| lease.as_ref().map_or("", Lease::name_and_holder)).collect();
+    let texts: Arc<str> = parts.concat().into();
+    let mut start = 0;
+    for lease in leases.iter_mut().flatten() {
+        lease.texts = Arc::clone(&texts);
+        lease.span = Span::new(start, lease.span.name().len(), lease.span.holder().len());
+        start = lease.span.holder().end;
+    }
 }
 
 impl Lease {
     /// Creates a record without a grant. Passing the `holder` that is about to get one saves an
     /// allocation.
     pub(crate) fn new(space: NamespaceId, name: &str, holder: Option<&str>) -> Lease {
-        let (texts, name_bytes) = (texts(name, holder.unwrap_or_default()), name.len() as u16);
-        Lease { texts, name_bytes, space, grant: None, extras: None, confirmed: false }
+        let (texts, span) = texts(name, holder.unwrap_or_default());
+        Lease { texts, span, space, grant: None, extras: None, confirmed: false }
     }
 
     pub(crate) fn name(&self) -> &str {
-        &self.texts[..usize::from(self.name_bytes)]
+        &self.texts[self.span.name()]
     }
 
     /// The holder, or an empty string if there is none.
     pub(crate) fn holder(&self) -> &str {
-        &self.texts[usize::from(self.name_bytes)..]
+        &self.texts[self.span.holder()]
+    }
+
+    fn name_and_holder(&self) -> &str {
+        &self.texts[self.span.name().start..self.span.holder().end]
+    }
+
+    /// Identifies the text buffer, to detect that a change has replaced it.
+    pub(crate) fn buffer_address(&self) -> usize {
+        self.texts.as_ptr().addr()
     }
 
     /// Sets the grant and its holder. Does not change `confirmed`.
@@ -155,8 +176,12 @@ impl Lease {
     }
 
     fn set_holder(&mut self, holder: &str) {
-        if self.holder() != holder {
-            self.texts = texts(self.name(), holder);
+        let name = self.span.name();
+        // The end of a grant needs no new buffer, nor does a claim by the previous holder.
+        if self.texts[name.end..].starts_with(holder) {
+            self.span = Span::new(name.start, name.len(), holder.len());
+        } else {
+            (self.texts, self.span) = texts(self.name(), holder);
         }
     }
 

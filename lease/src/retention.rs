@@ -46,9 +46,9 @@ impl Table {
 
     /// Changes a record, and updates the counters and the deadline index.
     pub(crate) fn edit<R>(&mut self, slot: Slot, change: impl FnOnce(&mut Lease) -> R) -> R {
-        let lease = self.lease_mut(slot);
-        let before = Usage::of(lease);
-        let result = change(lease);
+        let edited = self.slab.edit(slot, |lease| (Usage::of(lease), change(lease)));
+        let Some((before, result)) = edited else { broken("a slot is empty") };
+        let lease = self.lease(slot);
         let (after, due, space) = (Usage::of(lease), lease.due(), lease.space);
         self.update_counters(space, &before, &after);
         if let Some(due) = due {

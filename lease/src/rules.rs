@@ -231,7 +231,9 @@ impl Table {
         if lease.is_some_and(Lease::counts) {
             return Ok(());
         }
-        self.validate_one_more(&key.namespace, self.leases_except(&key.namespace, [key]))
+        // A key without a record is not counted, so it needs no second search.
+        let stored = lease.map(|_| key);
+        self.validate_one_more(&key.namespace, self.leases_except(&key.namespace, stored))
     }
 
     /// The number of leases in `namespace` other than `keys`. In a dry run, the stored records of

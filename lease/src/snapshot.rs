@@ -83,6 +83,8 @@ pub struct FrozenTable {
     next_token: Token,
     settings: Settings,
     pages: Vec<Arc<Page>>,
+    /// The number of records in `pages`.
+    records: u64,
     /// The namespaces with records, sorted. `ranks` maps a namespace's id to its position here.
     spaces: Vec<(Namespace, History)>,
     ranks: Vec<u32>,
@@ -103,6 +105,7 @@ impl Table {
             next_token: self.next_token,
             settings: self.settings.clone(),
             pages: self.slab.share(),
+records: used().map(|(_, space)| space.names.len() as u64).sum(),
             spaces: used().map(|(_, space)| (space.namespace.clone(), space.history.clone())).collect(),
             ranks,
         }
@@ -168,7 +171,7 @@ impl FrozenTable {
 
     fn tail(&self) -> Vec<u8> {
         section(TAIL, |writer| {
-            writer.u64(walk(&self.pages).count() as u64);
+            writer.u64(self.records);
             writer.u64(self.spaces.iter().map(|(_, history)| history.len() as u64).sum());
         })
     }

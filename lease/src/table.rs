@@ -29,6 +29,8 @@
 //! * Setting a value produces an event only if the value changes.
 //! * When a key passes to a successor, the event for the end precedes the event for the new grant.
 
+use std::hint::black_box;
+
 use crate::deadline::Deadlines;
 use crate::error::broken;
 use crate::namespace::Namespaces;
@@ -98,7 +100,7 @@ impl Table {
         let mut step = self.step(batch.requests.len());
         self.sweep(batch.sweep, &mut step);
         for group in batch.requests.chunks(WARM) {
-            self.warm(group.iter().map(|request| &request.command));
+            self.warm_records(group.iter().map(|request| &request.command));
             for request in group {
                 let outcome = self.apply_request(request, &mut step);
                 step.applied.outcomes.push(outcome);
@@ -118,23 +120,35 @@ impl Table {
         step.applied
     }
 
-    /// Prefetches the records that the extends among `commands` will change.
+    /// Prefetches the records and names that the leader reads to check the extends among `commands`.
     ///
-    /// With a million leases, each lookup is a chain of cache misses. This loop lets many chains
-    /// overlap, which halves the time of an extend.
+    /// With a million leases, each lookup is a chain of cache misses. One short loop for each link
+    /// lets many chains overlap.
     pub fn warm<'a>(&self, commands: impl Iterator<Item = &'a Command>) {
         let mut commands = commands.peekable();
         while commands.peek().is_some() {
-            let mut slots = [Slot::MAX; WARM];
-            for (slot, command) in slots.iter_mut().zip(&mut commands) {
-                if let Command::Extend { token, .. } = command {
-                    *slot = self.tokens.get(*token).map_or(Slot::MAX, |(slot, _)| slot);
-                }
-            }
-            for slot in slots {
-                std::hint::black_box(self.slab.touch(slot));
+            let (slots, count) = self.warm_records(&mut commands);
+            for slot in &slots[..count] {
+                black_box(self.slab.get(*slot).map(|lease| lease.name().bytes().next()));
             }
         }
+    }
+
+    /// Prefetches the records of up to [`WARM`] extends. Returns their slots and their number.
+    fn warm_records<'a>(&self, commands: impl Iterator<Item = &'a Command>) -> ([Slot; WARM], usize) {
+        let (mut slots, mut count) = ([0; WARM], 0);
+        for command in commands.take(WARM) {
+            if let Command::Extend { token, .. } = command
+                && let Some((slot, _)) = self.tokens.get(*token)
+            {
+                slots[count] = slot;
+                count += 1;
+            }
+        }
+        for slot in &slots[..count] {
+            black_box(self.slab.touch(*slot));
+        }
+        (slots, count)
     }
 
     fn apply_request(&mut self, request: &Request, step: &mut BatchState) -> Outcome {

@@ -112,3 +112,34 @@ fn repeated_transfers_keep_the_index_bounded() {
     }
     assert_eq!(table.check(), Ok(()));
 }
+
+#[test]
+fn deadline_is_upcoming_for_its_last_two_seconds() {
+    let mut table = Table::new(0);
+    let token = table.next_token();
+    apply(&mut table, claim(1, 3));
+    let Outcome::Extended(grant) = apply(&mut table, Command::Extend { token, ttl: Ttl::from_millis(9_000) }) else {
+        panic!("the extend was refused")
+    };
+    for (nanos_left, is_upcoming) in [(7_000_000_000, false), (2_000_000_001, false), (2_000_000_000, true), (0, true)] {
+        let stamp = Time::from_nanos(grant.deadline.as_nanos() - nanos_left);
+        table.apply(1, &Batch { term: 1, stamp, sweep: SWEEP_MAX, requests: Vec::new() });
+        assert_eq!(table.upcoming_deadline(), is_upcoming.then_some(grant.deadline));
+    }
+}
+
+#[test]
+fn lease_with_64_bytes_of_text_takes_at_most_190_bytes() {
+    const LEASES: i64 = 8_192;
+    let claims = (0..LEASES).map(|n| {
+        let name = Name::parse(&format!("{:062}", n * 377 % LEASES)).unwrap();
+        Request { not_after: None, command: claim_of(Key { name, ..key() }, 1, 60) }
+    });
+    let batch = Batch { term: 1, stamp: Time::ZERO, sweep: SWEEP_MAX, requests: claims.collect() };
+    let mut table = Table::new(0);
+    let used = allocation_counter::measure(|| drop(table.apply(1, &batch)));
+    assert_eq!(table.count(&Filter::default()), LEASES as u64);
+    // An allocator adds about 16 bytes to each block.
+    let each = (used.bytes_current + 16 * used.count_current) / LEASES;
+    assert!(each <= 190, "{each} bytes for each lease");
+}
