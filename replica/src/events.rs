@@ -16,8 +16,9 @@
 //! entries that the log still has.
 
 mod ledger;
+mod ring;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use lease::{Event, Key, Name, Namespace, Revision, Ttl, WATCHES_MAX};
@@ -25,6 +26,7 @@ use lease::{Event, Key, Name, Namespace, Revision, Ttl, WATCHES_MAX};
 use crate::clock::Mono;
 use ledger::Ledger;
 pub use ledger::LedgerPage;
+use ring::Ring;
 
 /// The retention policy for events. An event is kept if it is among the newest `events` or is
 /// younger than `age`. The memory limit `bytes` overrides both.
@@ -89,8 +91,7 @@ pub(crate) struct Events {
     window: Window,
     /// How many watches there may be.
     capacity: usize,
-    ring: VecDeque<StoredEvent>,
-    bytes: usize,
+    ring: Ring,
     newest: Revision,
     /// Watches that wait for their barrier.
     reserved: BTreeSet<u64>,
@@ -98,35 +99,6 @@ pub(crate) struct Events {
     by_key: BTreeMap<Key, BTreeSet<u64>>,
     by_prefix: BTreeMap<Namespace, BTreeMap<String, BTreeSet<u64>>>,
     ledger: Option<Ledger>,
-}
-
-struct StoredEvent {
-    /// The encoded event, which takes a third of the memory of a decoded one.
-    bytes: Box<[u8]>,
-    at: Mono,
-}
-
-impl StoredEvent {
-    /// Encodes the event in `scratch` and copies it out. Shrinking a vector instead would fragment
-    /// the heap, by 13 MB for a million leases.
-    fn of(event: &Event, at: Mono, scratch: &mut Vec<u8>) -> StoredEvent {
-        scratch.clear();
-        event.encode(scratch);
-        StoredEvent { bytes: scratch.as_slice().into(), at }
-    }
-
-    fn event(&self) -> Event {
-        match Event::decode(&self.bytes) {
-            Ok(event) => event,
-            Err(error) => panic!("an event that this member wrote itself cannot be read: {error}"),
-        }
-    }
-
-    /// The approximate memory use, including the ring slot and allocator overhead.
-    fn size(&self) -> usize {
-        const FIXED: usize = size_of::<StoredEvent>() + 16;
-        FIXED + self.bytes.len()
-    }
 }
 
 struct Watch {
@@ -143,8 +115,7 @@ impl Events {
         Events {
             window,
             capacity: WATCHES_MAX,
-            ring: VecDeque::new(),
-            bytes: 0,
+            ring: Ring::default(),
             newest: Revision(0),
             reserved: BTreeSet::new(),
             watches: BTreeMap::new(),
@@ -174,10 +145,9 @@ impl Events {
     pub(crate) fn restart(&mut self, revision: Revision) -> Vec<Wake> {
         let first = self.first();
         if let Some(ledger) = &mut self.ledger {
-            (first.0..).zip(&self.ring).for_each(|(at, stored)| ledger.lose(Revision(at), stored));
+            (first.0..).zip(self.ring.iter_from(0)).for_each(|(at, stored)| ledger.lose(Revision(at), stored));
         }
-        self.ring.clear();
-        (self.bytes, self.newest) = (0, revision);
+        (self.ring, self.newest) = (Ring::default(), revision);
         let missed = self.watches.values_mut();
         missed
             .map(|watch| {
@@ -199,13 +169,11 @@ impl Events {
 
     /// Appends the events of a batch. Returns the watches to wake.
     pub(crate) fn on_applied(&mut self, events: &[Event], now: Mono) -> Vec<Wake> {
-        let (mut wakes, mut scratch) = (Vec::new(), Vec::new());
+        let mut wakes = Vec::new();
         for event in events {
             self.wake_for(event, &mut wakes);
             self.newest = event.revision;
-            let stored = StoredEvent::of(event, now, &mut scratch);
-            self.bytes += stored.size();
-            self.ring.push_back(stored);
+self.ring.push(event, now);
         }
         self.trim(now);
         wakes
@@ -286,7 +254,7 @@ impl Events {
             if pulled.events.len() >= limit || at - from >= PULL_LOOKS_MAX {
                 break;
             }
-            if watch.watched.concerns(&stored.bytes) {
+            if watch.watched.concerns(stored.bytes) {
                 pulled.events.push(stored.event());
             }
             at += 1;
@@ -300,7 +268,7 @@ impl Events {
     /// reach back to `after`, or `after` is in the future.
     pub(crate) fn after(&self, after: Revision, limit: usize, now: Mono) -> Option<Vec<(Event, Ttl)>> {
         let newer = usize::try_from(self.newest.0.checked_sub(after.0)?).ok()?;
-        let stored = self.ring.range(self.ring.len().checked_sub(newer)?..).take(limit);
+        let stored = self.ring.iter_from(self.ring.len().checked_sub(newer)?).take(limit);
         Some(stored.map(|stored| (stored.event(), now.since(stored.at))).collect())
     }
 
@@ -325,17 +293,16 @@ impl Events {
 
     fn trim(&mut self, now: Mono) {
         let Window { events, age, bytes } = self.window;
-        while let Some(oldest) = self.ring.front() {
+        while let Some(oldest) = self.ring.get(0) {
             let is_old = self.ring.len() > events && oldest.at.after(age) < now;
-            if !is_old && self.bytes <= bytes {
+            if !is_old && self.ring.bytes() <= bytes {
                 break;
             }
-            self.bytes -= oldest.size();
-            let revision = Revision(self.newest.0 + 1 - self.ring.len() as u64);
+let revision = self.first();
             if let Some(ledger) = &mut self.ledger {
                 ledger.lose(revision, oldest);
             }
-            self.ring.pop_front();
+            self.ring.pop();
         }
     }
 }

@@ -16,7 +16,8 @@ use std::sync::Arc;
 
 use lease::{Event, EventKind, Revision};
 
-use super::{Events, StoredEvent, Wake};
+use super::ring::StoredEvent;
+use super::{Events, Wake};
 
 /// The result of one pull from the ledger.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -47,7 +48,7 @@ impl Ledger {
     }
 
     /// Records that the oldest event leaves the ring.
-    pub(super) fn lose(&mut self, revision: Revision, stored: &StoredEvent) {
+    pub(super) fn lose(&mut self, revision: Revision, stored: StoredEvent<'_>) {
         let Some(oldest) = self.unread.front_mut().filter(|oldest| oldest.contains(&revision.0)) else {
             return;
         };
@@ -89,7 +90,7 @@ impl Events {
             let end = oldest.end.min(oldest.start.saturating_add(left));
             left -= end - oldest.start;
             let from = (oldest.start - first.0) as usize;
-            let stored = self.ring.range(from..(end - first.0) as usize);
+            let stored = self.ring.iter_from(from).take((end - oldest.start) as usize);
             led.events.extend(stored.map(StoredEvent::event).filter(belongs));
             oldest.start = end;
             if oldest.is_empty() {
