@@ -133,6 +133,17 @@ pub(super) fn put(
     Ok(())
 }
 
+/// The range of each record's body in `bytes`, from offset `at` on. Nothing is verified: the caller
+/// must have encoded these records, and must stop after the last one.
+pub(super) fn bodies(bytes: &[u8], mut at: usize) -> impl Iterator<Item = Range<usize>> {
+    std::iter::repeat_with(move || {
+        let start = at + RECORD_HEADER_BYTES;
+        let mark = start + u32_at(bytes, at) as usize;
+        at = mark + 1;
+        start..mark
+    })
+}
+
 /// Parses the record at `at`. `end` is the end of the batch's records, or of the written bytes.
 pub(super) fn parse(bytes: &[u8], at: usize, end: usize, group: u16) -> ParseResult {
     let Some(header) = bytes.get(at..at + RECORD_HEADER_BYTES).filter(|_| at + RECORD_HEADER_BYTES <= end)

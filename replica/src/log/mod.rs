@@ -31,6 +31,7 @@
 mod batch;
 mod disk;
 mod entry;
+mod entry_reader;
 mod error;
 mod failure;
 mod folder;
@@ -54,6 +55,7 @@ mod writer;
 
 pub use disk::{Disk, LogFile};
 pub use entry::StoredRecord;
+pub(crate) use entry_reader::EntryReader;
 pub(crate) use error::DATA_LOSS_REMEDY;
 pub use error::{Cut, CutKind, OpenError};
 pub(crate) use failure::is_disk_full;
@@ -67,6 +69,6 @@ pub use open::{open, read};
 pub use options::{
     ExpectedContents, Options, SEGMENT_BYTES_DEFAULT, SEGMENT_BYTES_MAX, SEGMENT_BYTES_MIN, UnprovableTail,
 };
-pub use record::{AppendCallback, Job, LogId, Payload, Record, Vote};
+pub use record::{AppendCallback, Job, Location, LogId, Payload, Record, Vote};
 pub use replay::{Entry, LogContents};
 pub use writer::{WriteOutcome, Writer};

@@ -101,7 +101,7 @@ impl LogReader {
     fn read_segment(&mut self, number: u64, file: Box<dyn LogFile>, bytes: Bytes) -> Result<(), OpenError> {
         let segment = Segment { bytes: &bytes, number, group: self.identity.group };
         let replay = &mut self.replay;
-        replay.index_max = None;
+        (replay.segment, replay.index_max) = (number, None);
         let scan = segment.scan(&mut self.chain, |offset, found| replay.add(&bytes, offset, found));
         let index_max = replay.index_max;
         if let SegmentEnd::Damaged { offset, what } = &scan.end {

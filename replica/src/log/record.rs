@@ -2,12 +2,36 @@
 
 use std::fmt;
 use std::io;
+use std::ops::Range;
 use std::sync::Arc;
 
 /// An entry's payload. It is encoded on the writer thread, to save the Raft thread that work.
 pub trait Payload: Send + Sync {
     /// Appends the payload to `into`. Must not change the existing contents.
     fn encode(&self, into: &mut Vec<u8>);
+
+    /// Called on the writer thread once the payload is durable at `location`.
+    fn on_synced(&self, _location: Location) {}
+}
+
+/// Where an entry's payload is in the log's files.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Location {
+    pub(super) segment: u64,
+    /// The offset within the segment, which has at most 2 GiB.
+    pub(super) offset: u32,
+    bytes: u32,
+}
+
+impl Location {
+    pub(super) fn new(segment: u64, payload: Range<usize>) -> Location {
+        Location { segment, offset: payload.start as u32, bytes: payload.len() as u32 }
+    }
+
+    /// The payload's length.
+    pub fn bytes(self) -> usize {
+        self.bytes as usize
+    }
 }
 
 impl Payload for Vec<u8> {

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use super::entry::StoredRecord;
 use super::error::Cut;
 use super::format::{Checkpoint, FIRST_BATCH};
-use super::record::{LogId, Vote};
+use super::record::{Location, LogId, Vote};
 
 /// The contents of a log when it was opened.
 #[derive(Debug)]
@@ -32,6 +32,8 @@ pub struct Entry {
     pub id: LogId,
     /// The payload. It is a slice of the segment's buffer, and keeps that whole buffer alive.
     pub payload: Bytes,
+    /// Where the payload is stored.
+    pub location: Location,
 }
 
 /// The result of the records replayed so far.
@@ -41,6 +43,8 @@ pub(super) struct Replay {
     pub(super) entries: VecDeque<Entry>,
     /// Whether a checkpoint has been replayed. `state` is meaningless until then.
     pub(super) began: bool,
+    /// The number of the current segment.
+    pub(super) segment: u64,
     /// The highest entry index in the current segment.
     pub(super) index_max: Option<u64>,
 }
@@ -56,7 +60,8 @@ impl Replay {
             StoredRecord::Entry { id, payload } => {
                 self.state.apply_entry(id).map_err(|error| error.to_string())?;
                 self.index_max = self.index_max.max(Some(id.index));
-                self.entries.push_back(Entry { id, payload: bytes.slice(payload) });
+                let location = Location::new(self.segment, payload.clone());
+self.entries.push_back(Entry { id, payload: bytes.slice(payload), location });
             }
             StoredRecord::Vote(vote) => self.state.apply_vote(vote).map_err(|error| error.to_string())?,
             StoredRecord::Committed(id) => self.state.committed = Some(id),

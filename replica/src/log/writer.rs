@@ -25,13 +25,14 @@ use std::sync::Arc;
 
 use super::batch::{ActiveSegment, clear, space_for};
 use super::disk::Disk;
-use super::entry::encode;
+use super::entry::{bodies, encode};
+use super::entry_reader::EntryReader;
 use super::failure::{DiskFull, FatalError, WriteError};
-use super::format::{CHECKPOINT_BATCH_BYTES, Checkpoint, FIRST_BATCH, Identity, padded};
+use super::format::{BATCH_HEADER_BYTES, CHECKPOINT_BATCH_BYTES, Checkpoint, FIRST_BATCH, Identity, padded};
 use super::log_state::InvalidRecord;
 use super::options::Options;
 use super::preallocate::{Spare, segment_name};
-use super::record::{Job, Record};
+use super::record::{Job, Location, Record};
 use super::scan::Chain;
 
 /// Writes records to the segments of an open log.
@@ -103,7 +104,7 @@ impl Writer {
         self.alive()?;
         let batch = self.encode(jobs);
         if batch.records > 0 {
-            match self.store(&batch) {
+            match self.store(jobs, &batch) {
                 Ok(()) => on_synced(),
                 Err(Halt::NoSpace) => return Ok(WriteOutcome::DiskFull),
                 Err(Halt::Fatal(fatal)) => return Err(fatal),
@@ -160,6 +161,11 @@ impl Writer {
         }
     }
 
+    /// A reader for the synced entries of this log.
+    pub(crate) fn entry_reader(&self) -> EntryReader {
+        EntryReader { disk: Arc::clone(&self.disk), group: self.identity.group }
+    }
+
     fn alive(&self) -> Result<(), FatalError> {
         self.fatal.clone().map_or(Ok(()), Err)
     }
@@ -196,7 +202,7 @@ impl Writer {
         Ok(())
     }
 
-    fn store(&mut self, batch: &PendingBatch) -> Result<(), Halt> {
+    fn store(&mut self, jobs: &VecDeque<Job>, batch: &PendingBatch) -> Result<(), Halt> {
         let bytes = padded(self.buffer.len());
         if !self.active.fits(bytes) {
             let records = std::mem::take(&mut self.buffer);
@@ -204,8 +210,10 @@ impl Writer {
             self.buffer = records;
             rotated?;
         }
+        let offset = self.active.offset as usize;
         let put = self.active.put(&mut self.chain, &mut self.buffer, batch.records);
         put.map_err(|error| self.halt(error, true))?;
+        self.report_locations(jobs, batch, offset);
         if batch.sealed {
             // The batch is already written, so a failure from here on cannot be retried.
             let sealed = self.active.seal(&mut self.chain, &mut self.buffer);
@@ -214,6 +222,17 @@ impl Writer {
         self.state = batch.state;
         self.active.index_max = self.active.index_max.max(batch.index_max);
         Ok(())
+    }
+
+    /// Tells each payload of the batch in the buffer where it is. The batch starts at `offset`.
+    fn report_locations(&self, jobs: &VecDeque<Job>, batch: &PendingBatch, offset: usize) {
+        let written = (0..batch.jobs).filter(|job| batch.refused.iter().all(|(refused, _)| refused != job));
+        let records = written.flat_map(|job| &jobs[job].records);
+        for (record, body) in records.zip(bodies(&self.buffer, BATCH_HEADER_BYTES)) {
+            if let Record::Entry { payload, .. } = record {
+                payload.on_synced(Location::new(self.active.segment.number, offset + body.start..offset + body.end));
+            }
+        }
     }
 
     /// Switches to the next segment, which is made large enough for a batch of `bytes`.

@@ -1,12 +1,13 @@
 //! Implements openraft's log storage on the segmented log.
 //!
-//! Entries stay in memory until they are purged ([`LogCache`]), so the disk is read only at
-//! startup. An appended entry is readable at once, and durable when the writer thread reports it.
+//! An appended entry is readable at once, and durable when the writer thread reports it. Only the
+//! newest entries stay in memory ([`LogCache`]). Older ones are read from the segments on a blocking
+//! thread, so a lagging member does not delay the replica's thread.
 
 use std::fmt::Debug;
 use std::io;
 use std::marker::PhantomData;
-use std::ops::RangeBounds;
+use std::ops::{Bound, Range, RangeBounds};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -15,13 +16,12 @@ use openraft::storage::{IOFlushed, RaftLogStorage};
 use openraft::type_config::async_runtime::oneshot::{Oneshot, OneshotSender};
 use openraft::{LogState, OptionalSend, RaftLogReader};
 
-use super::log_cache::LogCache;
+use super::log_cache::{LogCache, Selection};
 use crate::codec::{LogPayload, decode_payload};
-use crate::log::{Log, LogContents, Record};
+use crate::log::{EntryReader, Log, LogContents, Record};
 use crate::raft_types::{Entry, LeaderId, LogId, Types, Vote, log_id, record_id};
 
-/// The most bytes decoded at once for a lagging member. This takes a few milliseconds of the
-/// replica's thread.
+/// The most bytes read from disk for one append to a lagging member.
 const PIECE_BYTES: usize = 1 << 20;
 
 /// The log as openraft sees it.
@@ -32,6 +32,7 @@ pub(crate) struct Store<R> {
 
 struct Inner {
     log: Log,
+    reader: EntryReader,
     memory: Mutex<Memory>,
     written: Arc<AtomicU64>,
 }
@@ -44,6 +45,8 @@ struct Memory {
     committed_unwritten: bool,
     purged: Option<LogId>,
     entries: LogCache,
+    /// True until the first append.
+    is_starting: bool,
 }
 
 impl Memory {
@@ -53,7 +56,12 @@ impl Memory {
     }
 
     fn last(&self) -> Option<LogId> {
-        self.entries.last().or(self.purged)
+        self.entries.last().map(log_id).or(self.purged)
+    }
+
+    fn select(&self, indexes: &Range<u64>, bytes_max: usize) -> Selection {
+        let position = |index: u64| index.saturating_sub(self.first()) as usize;
+        self.entries.select(position(indexes.start)..position(indexes.end), bytes_max)
     }
 }
 
@@ -64,25 +72,26 @@ impl<R> Store<R> {
     /// An entry has a valid checksum but cannot be decoded, because a newer version wrote it.
     pub(crate) fn new(
         log: Log,
+reader: EntryReader,
         recovered: LogContents,
         written: Arc<AtomicU64>,
     ) -> Result<Store<R>, lease::DecodeError> {
-        let mut memory = Memory {
+        let memory = Memory {
             vote: recovered.vote.map(|vote| Vote {
                 leader_id: LeaderId { term: vote.term, voted_for: vote.node },
                 committed: vote.committed,
             }),
             committed: recovered.committed.map(log_id),
             committed_unwritten: false,
+is_starting: true,
             purged: recovered.purged.map(log_id),
-            entries: LogCache::default(),
+            entries: LogCache::new(recovered.entries.iter().map(|entry| (entry.id, entry.location)).collect()),
         };
         for entry in recovered.entries {
             written.fetch_add(entry.payload.len() as u64, Ordering::Relaxed);
-            let payload = decode_payload(&entry.payload)?;
-            memory.entries.push(Entry { log_id: log_id(entry.id), payload });
+decode_payload(&entry.payload)?;
         }
-        let inner = Inner { log, memory: Mutex::new(memory), written };
+        let inner = Inner { log, reader, memory: Mutex::new(memory), written };
         Ok(Store { inner: Arc::new(inner), runtime: PhantomData })
     }
 
@@ -110,9 +119,9 @@ impl<R: AsyncRuntime> Store<R> {
         let keep = {
             let memory = self.memory();
             let place = snapshot.index.checked_sub(memory.first());
-            let there = place.map(|place| memory.entries.get(place as usize)).transpose()?.flatten();
+            let there = place.and_then(|place| memory.entries.id(place as usize));
             let keep = memory.committed.max(memory.purged);
-            let disagrees = there.is_some_and(|entry| entry.log_id < snapshot);
+            let disagrees = there.is_some_and(|id| log_id(id) < snapshot);
             if !disagrees || keep.is_some_and(|keep| keep.index >= snapshot.index) {
                 return Ok(());
             }
@@ -120,6 +129,32 @@ impl<R: AsyncRuntime> Store<R> {
         };
         self.truncate_after(keep).await?;
         self.purge(snapshot).await
+    }
+
+    /// The unpurged entries among `indexes`. Reads at most `bytes_max` from disk, or one entry.
+    async fn read(&self, indexes: Range<u64>, bytes_max: usize) -> io::Result<Vec<Entry>> {
+        loop {
+            let Selection { stored, recent } = self.memory().select(&indexes, bytes_max);
+            let Some(&(oldest, _)) = stored.first() else { return Ok(recent) };
+            let reader = self.inner.reader.clone();
+            let decode = |id, bytes: &[u8]| {
+                Ok(Entry { log_id: log_id(id), payload: decode_payload(bytes).map_err(io::Error::other)? })
+            };
+let read = move || reader.read(&stored, decode);
+// The replay at startup makes thousands of small reads, from files that were just read
+// in full. A thread for each would cost more than the read.
+let is_starting = self.memory().is_starting;
+let result = if is_starting { read() } else { R::spawn_blocking(read).await? };
+match result {
+                Ok(entries) => return Ok(entries.into_iter().chain(recent).collect()),
+                // A purge may have deleted the segment meanwhile.
+                Err(_) if oldest.index < self.memory().first() => {}
+                Err(error) => {
+                    tracing::error!(%error, "the log could not be read");
+                    return Err(error);
+                }
+            }
+        }
     }
 
     async fn write(&self, record: Record) -> io::Result<()> {
@@ -138,13 +173,21 @@ impl<R: AsyncRuntime> RaftLogReader<Types<R>> for Store<R> {
         &mut self,
         range: RB,
     ) -> io::Result<Vec<Entry>> {
-        let memory = self.memory();
-        memory.entries.range(memory.first(), range)
+        let start = match range.start_bound() {
+            Bound::Included(index) => *index,
+            Bound::Excluded(index) => index + 1,
+            Bound::Unbounded => 0,
+        };
+        let end = match range.end_bound() {
+            Bound::Included(index) => index + 1,
+            Bound::Excluded(index) => *index,
+            Bound::Unbounded => u64::MAX,
+        };
+        self.read(start..end, usize::MAX).await
     }
 
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
-        let memory = self.memory();
-        memory.entries.piece(memory.first(), start..end, PIECE_BYTES)
+        self.read(start..end, PIECE_BYTES).await
     }
 
     async fn read_vote(&mut self) -> io::Result<Option<Vote>> {
@@ -196,15 +239,15 @@ impl<R: AsyncRuntime> RaftLogStorage<Types<R>> for Store<R> {
     {
         let mut records = Vec::new();
         let mut memory = self.memory();
+memory.is_starting = false;
         if let Some(committed) = memory.committed.filter(|_| memory.committed_unwritten) {
             records.push(Record::Committed(record_id(committed)));
             memory.committed_unwritten = false;
         }
         for entry in entries {
-            let written = Arc::clone(&self.inner.written);
-            let payload = Arc::new(LogPayload { payload: entry.payload.clone(), written });
-            records.push(Record::Entry { id: record_id(entry.log_id), payload });
-            memory.entries.push(entry);
+let (id, written) = (record_id(entry.log_id), Arc::clone(&self.inner.written));
+let payload = memory.entries.push(id, LogPayload { payload: entry.payload, written });
+records.push(Record::Entry { id, payload });
         }
         lease::planted!(AckBeforeSync => self.inner.log.append(records, Box::new(drop)); callback.io_completed(Ok(())); return Ok(()));
         // Hold the lock, so that appends reach the writer in the same order as the cache.
@@ -227,11 +270,10 @@ impl<R: AsyncRuntime> RaftLogStorage<Types<R>> for Store<R> {
         {
             let mut memory = self.memory();
             let gone = (upto.index + 1).saturating_sub(memory.first()) as usize;
-            let gone = gone.min(memory.entries.len());
             memory.entries.forget(gone);
             memory.purged = memory.purged.max(Some(upto));
         }
-        lease::planted!(PurgeBeyondSnapshot => upto = self.memory().entries.get(2)?.map_or(upto, |it| it.log_id));
+        lease::planted!(PurgeBeyondSnapshot => upto = self.memory().entries.id(2).map_or(upto, log_id));
         self.write(Record::Purge { upto: record_id(upto) }).await
     }
 }

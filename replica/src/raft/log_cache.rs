@@ -1,187 +1,146 @@
-//! Caches all unpurged log entries in memory: the newest decoded, the older ones encoded.
+//! Tracks all unpurged log entries. The newest are in memory. Of the others, only the location on
+//! disk is kept.
 //!
 //! ```text
-//!     purged │ bytes  bytes  bytes … │ entry  entry … entry │ the next
-//!            first                    └──── at most 64 ─────┘
+//!     purged │ location  location  location … │ entry  entry … entry │ the next
+//!            first                             └──── at most 64 ─────┘
 //! ```
 //!
 //! Applying and replicating normally read only the newest entries, and share them without copying.
-//! The older entries, back to the last snapshot, serve lagging members. An extend takes 26 bytes
-//! encoded and 112 decoded.
+//! The older entries serve lagging members and the replay at startup. An entry stays in memory
+//! until it is synced, even if that exceeds the limits.
 
 use std::collections::VecDeque;
-use std::io;
-use std::ops::{Bound, Range, RangeBounds};
+use std::ops::Range;
+use std::sync::{Arc, OnceLock};
 
-use crate::codec::{decode_payload, encode_payload};
-use crate::raft_types::{Entry, LogId};
+use openraft::EntryPayload;
 
-/// The number of entries kept decoded. It exceeds the number in flight to an up-to-date member.
-const DECODED_MAX: usize = 64;
+use crate::codec::LogPayload;
+use crate::log::{Location, LogId, Payload};
+use crate::raft_types::{Data, Entry, log_id};
 
-/// A contiguous range of entries.
+/// The number of entries kept in memory. It exceeds the number in flight to an up-to-date member.
+const RECENT_ENTRIES_MAX: usize = 64;
+/// The number of commands in these entries. A decoded extend takes 112 bytes.
+const RECENT_COMMANDS_MAX: usize = 16 * lease::BATCH_COMMANDS_MAX;
+
+/// An entry in memory. The cache shares it with the log's writer.
+pub(super) struct RecentEntry {
+    id: LogId,
+    content: LogPayload,
+    /// Set by the writer once the entry is synced.
+    location: OnceLock<Location>,
+}
+
+impl RecentEntry {
+    fn entry(&self) -> Entry {
+        Entry { log_id: log_id(self.id), payload: self.content.payload.clone() }
+    }
+
+    fn commands(&self) -> usize {
+        match &self.content.payload {
+            EntryPayload::Normal(Data(batch)) => batch.requests.len(),
+            EntryPayload::Blank | EntryPayload::Membership(_) => 0,
+        }
+    }
+}
+
+impl Payload for RecentEntry {
+    fn encode(&self, into: &mut Vec<u8>) {
+        self.content.encode(into);
+    }
+
+    fn on_synced(&self, location: Location) {
+        self.location.get_or_init(|| location);
+    }
+}
+
+/// A contiguous range of entries. Positions count from the oldest.
 #[derive(Default)]
 pub(super) struct LogCache {
-    encoded: VecDeque<(LogId, Box<[u8]>)>,
-    decoded: VecDeque<Entry>,
+    /// The entries that are only on disk.
+    stored: VecDeque<(LogId, Location)>,
+    /// The entries after `stored`.
+    recent: VecDeque<Arc<RecentEntry>>,
+    /// The number of commands in `recent`.
+    commands: usize,
+}
+
+/// Consecutive entries: first those that must be read from disk, then those from memory.
+pub(super) struct Selection {
+    pub(super) stored: Vec<(LogId, Location)>,
+    pub(super) recent: Vec<Entry>,
 }
 
 impl LogCache {
-    pub(super) fn len(&self) -> usize {
-        self.encoded.len() + self.decoded.len()
+    pub(super) fn new(stored: VecDeque<(LogId, Location)>) -> LogCache {
+        LogCache { stored, ..LogCache::default() }
+    }
+
+    fn len(&self) -> usize {
+        self.stored.len() + self.recent.len()
+    }
+
+    pub(super) fn id(&self, position: usize) -> Option<LogId> {
+        match self.stored.get(position) {
+            Some((id, _)) => Some(*id),
+            None => self.recent.get(position - self.stored.len()).map(|entry| entry.id),
+        }
     }
 
     pub(super) fn last(&self) -> Option<LogId> {
-        self.decoded.back().map(|entry| entry.log_id).or(self.encoded.back().map(|(id, _)| *id))
+        self.id(self.len().checked_sub(1)?)
     }
 
-    pub(super) fn push(&mut self, entry: Entry) {
-        self.decoded.push_back(entry);
-        if self.decoded.len() > DECODED_MAX
-            && let Some(Entry { log_id, payload }) = self.decoded.pop_front()
+    /// Appends an entry, and returns its payload for the writer.
+    pub(super) fn push(&mut self, id: LogId, content: LogPayload) -> Arc<RecentEntry> {
+        let entry = Arc::new(RecentEntry { id, content, location: OnceLock::new() });
+        self.commands += entry.commands();
+        self.recent.push_back(Arc::clone(&entry));
+        while (self.recent.len() > RECENT_ENTRIES_MAX || self.commands > RECENT_COMMANDS_MAX)
+            && let Some(oldest) = self.recent.front()
+            && let Some(location) = oldest.location.get()
         {
-            let mut bytes = Vec::new();
-            encode_payload(&payload, &mut bytes);
-            self.encoded.push_back((log_id, bytes.into()));
+            self.stored.push_back((oldest.id, *location));
+            self.drop_recent(0..1);
         }
+        entry
     }
 
     /// Forgets all but the first `count`.
     pub(super) fn truncate(&mut self, count: usize) {
-        self.decoded.truncate(count.saturating_sub(self.encoded.len()));
-        self.encoded.truncate(count);
+        self.drop_recent(self.recent_part(count..usize::MAX));
+        self.stored.truncate(count);
     }
 
     /// Forgets the first `count`.
     pub(super) fn forget(&mut self, count: usize) {
-        let encoded = count.min(self.encoded.len());
-        self.encoded.drain(..encoded);
-        self.decoded.drain(..(count - encoded).min(self.decoded.len()));
+        self.drop_recent(self.recent_part(0..count));
+        self.stored.drain(..count.min(self.stored.len()));
     }
 
-    /// The entry at offset `at`.
-    ///
-    /// # Errors
-    /// The entry cannot be decoded. That is a bug, because this process encoded it.
-    pub(super) fn get(&self, at: usize) -> io::Result<Option<Entry>> {
-        let Some((log_id, bytes)) = self.encoded.get(at) else {
-            return Ok(self.decoded.get(at.wrapping_sub(self.encoded.len())).cloned());
-        };
-        let payload = decode_payload(bytes).map_err(io::Error::other)?;
-        Ok(Some(Entry { log_id: *log_id, payload }))
-    }
-
-    /// Returns the first entries of `range`. Decodes at most `bytes` bytes, but always returns at
-    /// least one entry. `first` is the index of the oldest cached entry.
-    ///
-    /// # Errors
-    /// As [`LogCache::get`].
-    pub(super) fn piece(&self, first: u64, range: Range<u64>, bytes: usize) -> io::Result<Vec<Entry>> {
-        let start = range.start.max(first);
-        let from = (start - first) as usize;
-        let mut sizes = self.encoded.iter().skip(from).map(|(_, bytes)| bytes.len());
-        let mut left = bytes;
-        let read = sizes.position(|size| {
-            let full = left < size;
-            left = left.saturating_sub(size);
-            full
-        });
-        // Decoded entries are shared, and do not count against the limit.
-        let most = read.map_or(u64::MAX, |count| count.max(1) as u64);
-        self.range(first, start..range.end.min(start.saturating_add(most)))
-    }
-
-    /// The cached entries in `range`. `first` is the index of the oldest cached entry.
-    pub(super) fn range(&self, first: u64, range: impl RangeBounds<u64>) -> io::Result<Vec<Entry>> {
-        let from = match range.start_bound() {
-            Bound::Included(index) => *index,
-            Bound::Excluded(index) => index + 1,
-            Bound::Unbounded => 0,
-        };
-        let to = match range.end_bound() {
-            Bound::Included(index) => index + 1,
-            Bound::Excluded(index) => *index,
-            Bound::Unbounded => u64::MAX,
-        };
-        let place = |index: u64| (index.saturating_sub(first) as usize).min(self.len());
-        (place(from)..place(to)).filter_map(|at| self.get(at).transpose()).collect()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::sync::Arc;
-
-    use lease::{Batch, Command, Request, Time, Token, Ttl};
-    use openraft::EntryPayload;
-
-    use super::*;
-    use crate::raft_types::{CommittedLeaderId, Data};
-
-    fn entry(index: u64) -> Entry {
-        let command = Command::Extend { token: Token::from_u64(index), ttl: Ttl::from_millis(1_000) };
-        let requests = vec![Request { not_after: None, command }];
-        let batch = Batch { term: 1, stamp: Time::from_nanos(index), sweep: 0, requests };
-        let log_id = LogId::new(CommittedLeaderId::new(1), index);
-        Entry { log_id, payload: EntryPayload::Normal(Data(Arc::new(batch))) }
-    }
-
-    fn cache(count: u64) -> LogCache {
-        let mut cache = LogCache::default();
-        (0..count).for_each(|index| cache.push(entry(index)));
-        cache
-    }
-
-    fn indexes(cache: &LogCache, first: u64, range: impl RangeBounds<u64>) -> Vec<u64> {
-        let entries = cache.range(first, range).unwrap();
-        entries.iter().for_each(|it| assert_eq!(*it, entry(it.log_id.index), "the entry is unchanged"));
-        entries.iter().map(|entry| entry.log_id.index).collect()
-    }
-
-    #[test]
-    fn encoded_and_decoded_entries_read_alike() {
-        let cache = cache(200);
-        assert_eq!((cache.encoded.len(), cache.decoded.len()), (200 - DECODED_MAX, DECODED_MAX));
-        assert_eq!(indexes(&cache, 0, ..), (0..200).collect::<Vec<_>>());
-        assert_eq!(indexes(&cache, 0, 130..=140), (130..=140).collect::<Vec<_>>());
-        assert_eq!(indexes(&cache, 0, 198..), [198, 199]);
-        assert!(indexes(&cache, 0, 200..).is_empty());
-    }
-
-    #[test]
-    fn limited_read_is_bounded_and_never_empty() {
-        let cache = cache(200);
-        let size = cache.encoded[0].1.len();
-        let piece = |range: Range<u64>, bytes| {
-            let entries = cache.piece(0, range, bytes).unwrap();
-            entries.iter().map(|entry| entry.log_id.index).collect::<Vec<_>>()
-        };
-        assert_eq!(piece(0..200, 0), [0]);
-        assert_eq!(piece(3..200, 1), [3]);
-        assert_eq!(piece(3..200, 4 * size), [3, 4, 5, 6]);
-        assert_eq!(piece(3..5, 4 * size), [3, 4]);
-        assert_eq!(piece(134..200, 2 * size), (134..200).collect::<Vec<_>>(), "decoded entries do not count");
-        assert_eq!(piece(150..160, 0), (150..160).collect::<Vec<_>>());
-        let mut purged = cache;
-        purged.forget(100);
-        let entries = purged.piece(100, 0..200, 0).unwrap();
-        assert_eq!(entries.iter().map(|entry| entry.log_id.index).collect::<Vec<_>>(), [100]);
-    }
-
-    #[test]
-    fn purge_and_truncate_cover_both_parts() {
-        for purged in [0, 3, 136, 150, 200] {
-            for left in [0, 1, 100, 170] {
-                let mut cache = cache(200);
-                cache.forget(purged);
-                let count = left.min(200 - purged);
-                cache.truncate(count);
-                let end = (purged + count) as u64;
-                assert_eq!(indexes(&cache, purged as u64, ..), (purged as u64..end).collect::<Vec<_>>());
-                assert_eq!(cache.last().map(|id| id.index), (count > 0).then(|| end - 1));
-                cache.push(entry(end));
-                assert_eq!(cache.len(), count + 1);
+    /// Selects the entries at `positions`. Stops before the entries on disk exceed `bytes_max`, but
+    /// never before the first entry.
+    pub(super) fn select(&self, positions: Range<usize>, bytes_max: usize) -> Selection {
+        let (mut stored, mut bytes) = (Vec::new(), 0);
+        for (id, location) in positions.clone().map_while(|position| self.stored.get(position)) {
+            bytes += location.bytes();
+            if bytes > bytes_max && !stored.is_empty() {
+                return Selection { stored, recent: Vec::new() };
             }
+            stored.push((*id, *location));
         }
+        Selection { stored, recent: self.recent_part(positions).map(|at| self.recent[at].entry()).collect() }
+    }
+
+    /// The indexes of `recent` that `positions` covers.
+    fn recent_part(&self, positions: Range<usize>) -> Range<usize> {
+        let index = |position: usize| position.saturating_sub(self.stored.len()).min(self.recent.len());
+        index(positions.start)..index(positions.end)
+    }
+
+    fn drop_recent(&mut self, indexes: Range<usize>) {
+        self.commands -= self.recent.drain(indexes).map(|entry| entry.commands()).sum::<usize>();
     }
 }
