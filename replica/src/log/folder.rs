@@ -8,6 +8,10 @@ use std::path::{Path, PathBuf};
 use nix::sys::statvfs::fstatvfs;
 
 use super::disk::{Disk, LogFile};
+use super::reclaim::{protect, remove_gradually};
+
+/// With less free space, a removal frees the file at once, because a write may be waiting for it.
+const AMPLE_FREE_BYTES: u64 = 1024 * 1024 * 1024;
 
 /// A folder of the file system.
 pub struct Folder {
@@ -43,6 +47,7 @@ impl Disk for Folder {
 
     fn open(&self, name: &str) -> io::Result<Box<dyn LogFile>> {
         let file = OpenOptions::new().read(true).write(true).open(self.path.join(name))?;
+        protect(&file);
         Ok(Box::new(file))
     }
 
@@ -51,7 +56,11 @@ impl Disk for Folder {
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
-        fs::remove_file(self.path.join(name))
+        if self.free_bytes() >= Some(AMPLE_FREE_BYTES) {
+            remove_gradually(&self.path, name).map(drop)
+        } else {
+            fs::remove_file(self.path.join(name))
+        }
     }
 
     fn sync_folder(&self) -> io::Result<()> {

@@ -45,6 +45,7 @@ mod options;
 pub(crate) mod parsers;
 mod preallocate;
 mod reader;
+mod reclaim;
 mod record;
 mod repair;
 mod replay;

@@ -153,6 +153,7 @@ impl<W: World> Builder<W> {
         };
         let (head, snapshots) = (self.head.clone(), self.snapshots.clone());
         let written = <W::Runtime as AsyncRuntime>::spawn_blocking(move || {
+            W::on_snapshot_thread();
             // Drop the frozen table on this thread too, which is slow for a million leases.
             let written = snapshots.write(&head, &table);
             let again = written.is_err().then_some(table);

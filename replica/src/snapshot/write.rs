@@ -12,11 +12,9 @@ use crate::codec::encode_membership;
 use crate::log::LogFile;
 use crate::raft_types::LogId;
 
-/// The size of the write buffer.
+/// The buffer is written and synced once it has this many bytes. A sync of the log may have to wait
+/// for one such write.
 const WRITE_BYTES: usize = 256 * 1024;
-/// The bytes between syncs. With a single sync at the end, the log's next sync would wait for the
-/// whole snapshot.
-const SYNC_BYTES: u64 = 4 * 1024 * 1024;
 
 impl Snapshots {
     /// Writes a snapshot and unlinks the older ones.
@@ -41,12 +39,11 @@ impl Snapshots {
         if self.disk.list()?.iter().any(|other| other == temporary) {
             self.disk.remove(temporary)?;
         }
-        let mut writer =
-            Writer { file: self.disk.create(temporary)?, offset: 0, synced: 0, buffer: Vec::new() };
+        let mut writer = Writer { file: self.disk.create(temporary)?, offset: 0, buffer: Vec::new() };
         for piece in pieces(self.owner, head, table) {
             writer.put(&piece)?;
         }
-        writer.finish()?;
+        writer.flush()?;
         self.disk.rename(temporary, name)?;
         let file = SnapshotFile { disk: Arc::clone(&self.disk), name: name.to_owned() };
         lease::planted!(SnapshotNameNotSynced => return Ok(file));
@@ -94,7 +91,6 @@ fn trailer(chunks: u32, checksums: u32) -> Vec<u8> {
 struct Writer {
     file: Box<dyn LogFile>,
     offset: u64,
-    synced: u64,
     buffer: Vec<u8>,
 }
 
@@ -104,10 +100,6 @@ impl Writer {
         if self.buffer.len() >= WRITE_BYTES {
             self.flush()?;
         }
-        if self.offset - self.synced >= SYNC_BYTES {
-            self.file.sync_data()?;
-            self.synced = self.offset;
-        }
         Ok(())
     }
 
@@ -115,11 +107,6 @@ impl Writer {
         self.file.write_at(self.offset, &self.buffer)?;
         self.offset += self.buffer.len() as u64;
         self.buffer.clear();
-        Ok(())
-    }
-
-    fn finish(mut self) -> io::Result<()> {
-        self.flush()?;
         self.file.sync_data()
     }
 }

@@ -25,12 +25,23 @@ use crate::peers::{self, TcpNetwork};
 use crate::replica_thread::{PeerListener, ReplicaThread};
 use crate::tls::{PeerConfigs, ReloadingCert};
 
+/// A snapshot has a lower priority than the client threads, but still gets about a tenth of a busy
+/// processor. With less, the log would grow for minutes.
+const SNAPSHOT_THREAD_NICE: i32 = 10;
+
 /// The replica's production environment: tokio and TCP.
 struct Process;
 
 impl World for Process {
     type Runtime = TokioRuntime;
     type Network = TcpNetwork;
+
+    // `TokioRuntime` starts a new thread for each blocking call, so no other work is affected.
+    fn on_snapshot_thread() {
+        if let Err(error) = rustix::process::nice(SNAPSHOT_THREAD_NICE) {
+            tracing::debug!(%error, "could not lower the priority of the snapshot thread");
+        }
+    }
 }
 
 /// An open store with its running replica.
