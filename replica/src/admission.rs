@@ -10,8 +10,13 @@
 //!
 //! The service rate of claims is measured only while batches leave claims behind, because otherwise
 //! there is no backlog. A request that is not admitted is rejected at once, with a retry hint: the
-//! time needed to clear the backlog. The claim queue always has room for one bulk frame, however
-//! slow the member is. A claim that would time out in the queue is still rejected.
+//! time needed to clear the backlog.
+//!
+//! Once the claim queue reaches its capacity, the load is [`Load::Full`], and the client threads
+//! reject new claims. The queue has *headroom* beyond its capacity for the claims that have already
+//! passed that check, here or at a follower. Rejecting those would take time from the driver, which
+//! also serves the extends. A follower whose claims wait at the leader fills its own queue, and then
+//! rejects new claims itself.
 //!
 //! This module reads no clock: the caller passes the time in.
 
@@ -23,13 +28,26 @@ use crate::clock::Mono;
 
 /// Each sample has a weight of 1/8 in the moving average.
 const WEIGHT: u64 = 8;
+/// Room for claims beyond the capacity: one bulk frame.
+const HEADROOM: usize = FRAME_OPERATIONS_MAX;
+/// The queueing delay above which a slow member's capacity falls below one bulk frame.
+const SLOW_WAIT_MAX: Ttl = Ttl::from_nanos(2 * CLAIMS_WAIT_MAX.as_nanos());
+/// A queued claim may be shed once it has less than this time left. Before then, the service rate
+/// may still recover.
+const SHED_WITHIN: Ttl = Ttl::from_millis(2_000);
+/// The most claims in a batch with extends, under pressure. An extend waits until its own batch and
+/// those in flight are applied, so their size determines its latency.
+const CLAIMS_BESIDE_EXTENDS: usize = BATCH_COMMANDS_MAX / 4;
 
 /// Decides whether a command may wait for a batch, or for a frame to the leader.
 #[derive(Debug)]
 pub(crate) struct Admission {
     /// The most commands that may wait in each class.
     limit: usize,
-    /// The average service time of one claim in ns; `None` until it is measured.
+    /// The moving sums of the time that recent batches took, in ns, and of their claims. Averaging
+    /// each batch's time per claim instead would let one small batch outweigh many full ones.
+    recent: Option<(u64, u64)>,
+    /// The quotient of `recent`: the service time of one claim in ns.
     claim_nanos: Option<u64>,
     /// When the last batch left claims behind; `None` if there is no backlog.
     busy: Option<Mono>,
@@ -37,7 +55,7 @@ pub(crate) struct Admission {
 
 impl Admission {
     pub(crate) fn new(limit: usize) -> Admission {
-        Admission { limit, claim_nanos: None, busy: None }
+        Admission { limit, recent: None, claim_nanos: None, busy: None }
     }
 
     /// The most commands that may wait in each class.
@@ -48,9 +66,13 @@ impl Admission {
     /// Records that a batch took `claims` claims and left `left` behind.
     pub(crate) fn record_batch(&mut self, at: Mono, claims: usize, left: usize) {
         if let Some(since) = self.busy.filter(|_| claims > 0) {
-            let each = (at.since(since).as_nanos() / claims as u64).min(CLAIMS_WAIT_MAX.as_nanos());
-            self.claim_nanos =
-                Some(self.claim_nanos.map_or(each, |before| (before * (WEIGHT - 1) + each) / WEIGHT));
+            let claims = claims as u64;
+            let nanos = at.since(since).as_nanos().min(CLAIMS_WAIT_MAX.as_nanos() * claims);
+            let (nanos_sum, claims_sum) = self.recent.unwrap_or((nanos * WEIGHT, claims * WEIGHT));
+            let nanos_sum = nanos_sum - nanos_sum / WEIGHT + nanos;
+            let claims_sum = claims_sum - claims_sum / WEIGHT + claims;
+            self.recent = Some((nanos_sum, claims_sum));
+            self.claim_nanos = Some(nanos_sum / claims_sum);
         }
         if claims > 0 || left == 0 {
             self.busy = (left > 0).then_some(at);
@@ -62,12 +84,13 @@ impl Admission {
         self.busy = None;
     }
 
-    /// How many claims may wait.
-    pub(crate) fn claim_capacity(&self) -> usize {
-        let least = FRAME_OPERATIONS_MAX.min(self.limit);
-        let in_time = |each: u64| CLAIMS_WAIT_MAX.as_nanos() / each.max(1);
-        let measured = self.claim_nanos.and_then(|each| usize::try_from(in_time(each)).ok());
-        measured.map_or(self.limit, |room| room.clamp(least, self.limit))
+    /// The number of waiting claims at which the member is full.
+    fn claim_capacity(&self) -> usize {
+        let most = self.limit.saturating_sub(HEADROOM).max(FRAME_OPERATIONS_MAX).min(self.limit);
+        let Some(each) = self.claim_nanos else { return most };
+        let served_in = |time: Ttl| (time.as_nanos() / each.max(1)) as usize;
+        let least = served_in(SLOW_WAIT_MAX).clamp(BATCH_COMMANDS_MAX, FRAME_OPERATIONS_MAX);
+        served_in(CLAIMS_WAIT_MAX).max(least).min(most)
     }
 
     /// The expected wait of a claim behind `claims` others.
@@ -80,7 +103,24 @@ impl Admission {
     /// samples would arrive to correct that rate.
     pub(crate) fn admits(&self, claims: usize, deadline: Ttl) -> bool {
         let in_time = claims < BATCH_COMMANDS_MAX || self.wait_behind(claims) < deadline;
-        claims < self.claim_capacity() && in_time
+        claims < (self.claim_capacity() + HEADROOM).min(self.limit) && in_time
+    }
+
+    /// Whether to reject a queued claim that waits behind `claims` others and has the time `left`.
+    /// If service slows down after a claim was admitted, its caller should learn that before the
+    /// deadline. The factor of two leaves time to forward and commit the claim.
+    pub(crate) fn sheds(&self, claims: usize, left: Ttl) -> bool {
+        claims >= self.claim_capacity().max(BATCH_COMMANDS_MAX)
+            && left < SHED_WITHIN.min(self.wait_behind(2 * claims))
+    }
+
+    /// How many of the `claims` waiting claims may join a batch that has `extends` extends.
+    pub(crate) fn claims_in_batch(&self, claims: usize, extends: usize) -> usize {
+        if extends > 0 && self.load(claims) >= Load::UnderPressure {
+            claims.min(CLAIMS_BESIDE_EXTENDS)
+        } else {
+            claims
+        }
     }
 
     /// The retry hint while `claims` claims wait.
@@ -138,16 +178,18 @@ mod tests {
     fn claim_capacity_follows_the_measured_rate() {
         let quick = measured(40);
         assert_eq!(quick.claim_capacity(), 20_000, "40 a millisecond, for 500 ms");
-        assert!(quick.admits(19_999, PATIENT) && !quick.admits(20_000, PATIENT));
+        assert!(quick.load(19_999) < Load::Full && quick.load(20_000) == Load::Full);
+        assert!(quick.admits(29_999, PATIENT) && !quick.admits(30_000, PATIENT), "the headroom");
         assert_eq!(quick.retry_after(20_000), Ttl::from_millis(500));
-        assert_eq!(measured(1_000).claim_capacity(), QUEUE_MAX, "capped by the queue limit");
+        assert_eq!(measured(1_000).claim_capacity(), QUEUE_MAX - HEADROOM, "capped by the queue limit");
     }
 
     #[test]
     fn slow_member_admits_one_bulk_frame_within_deadlines() {
         let slow = measured(2);
-        assert_eq!(slow.claim_capacity(), FRAME_OPERATIONS_MAX);
-        assert!(slow.admits(9_000, PATIENT));
+        assert_eq!(slow.claim_capacity(), 2_000, "2 a millisecond, for 1 s");
+        assert_eq!(measured(15).claim_capacity(), FRAME_OPERATIONS_MAX);
+        assert!(slow.admits(FRAME_OPERATIONS_MAX, PATIENT));
         assert!(!slow.admits(9_000, Ttl::from_millis(4_500)), "its turn comes in 4.5 s");
     }
 
@@ -155,7 +197,7 @@ mod tests {
     fn rate_is_measured_only_with_a_backlog() {
         let mut admission = Admission::new(QUEUE_MAX);
         (0..10).for_each(|at| admission.record_batch(Mono(at * 1_000 * MS), 1, 0));
-        assert_eq!(admission.claim_capacity(), QUEUE_MAX, "a low arrival rate is not a low service rate");
+        assert_eq!(admission.wait_behind(1), Ttl::ZERO, "a low arrival rate is not a low service rate");
         // Time spent behind a batch of only extends counts too.
         admission.record_batch(Mono(20_000 * MS), 1, 5);
         admission.record_batch(Mono(20_001 * MS), 0, 5);
@@ -176,6 +218,13 @@ mod tests {
         assert!(!admission.admits(BATCH_COMMANDS_MAX, Ttl::from_millis(5_000)));
         (0..100).for_each(|at| admission.record_batch(Mono((1_200_001 + at) * MS), 10, 1));
         assert!(admission.wait_behind(1) < Ttl::from_millis(1), "{}", admission.wait_behind(1));
+    }
+
+    #[test]
+    fn small_last_batch_barely_changes_the_rate() {
+        let mut admission = measured(1_000);
+        admission.record_batch(Mono(100 * MS), 1, 0);
+        assert!(admission.wait_behind(1_000) < Ttl::from_millis(2), "{}", admission.wait_behind(1_000));
     }
 
     #[test]

@@ -165,3 +165,31 @@ fn removing_overdue_commands_keeps_the_order() {
     assert_eq!(batcher.take_overdue(Mono(20)).len(), 2);
     assert_eq!(commands(&seal(&mut batcher, 1, 0)), [extend(2), extend(4)]);
 }
+
+#[test]
+fn batch_with_an_extend_takes_few_claims_under_pressure() {
+    let sealed = |limit, first: Command| {
+        let mut batcher = Batcher::new(limit);
+        (0..1_000).for_each(|_| push(&mut batcher, claim("a")));
+        push(&mut batcher, first);
+        seal(&mut batcher, 1, 0).pending.len()
+    };
+    assert_eq!(sealed(2_000, extend(1)), 257);
+    assert_eq!(sealed(2_000, release(1)), 1_001, "no extend");
+    assert_eq!(sealed(4_000, extend(1)), 1_001, "no pressure");
+}
+
+#[test]
+fn excess_claims_are_shed_before_their_deadline() {
+    const SECOND: u64 = 1_000_000_000;
+    let mut batcher = Batcher::default();
+    for _ in 0..10_000 {
+        assert!(batcher.push(pending(claim("a"), 5 * SECOND), Mono(0)).is_none());
+    }
+    // The leader takes only one frame a second.
+    batcher.take_frame(Lane::Others, Mono(0));
+    batcher.take_frame(Lane::Others, Mono(SECOND));
+    assert!(batcher.shed_claim(Mono(SECOND)).is_none(), "the rate may still recover");
+    while batcher.shed_claim(Mono(4 * SECOND)).is_some() {}
+    assert_eq!(batcher.len(), BATCH_COMMANDS_MAX);
+}

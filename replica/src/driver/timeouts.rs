@@ -16,7 +16,7 @@ const OVERDUE_SCAN: Ttl = Ttl::from_millis(10);
 
 impl<E: Engine> Driver<E> {
     /// Answers requests that have timed out: *not done* if they were never sent, *unknown* if they
-    /// are in flight.
+    /// are in flight. Also rejects queued claims that are about to time out.
     pub(super) fn settle_overdue(&mut self, now: Mono) {
         if now < self.next_scan {
             return;
@@ -32,6 +32,7 @@ impl<E: Engine> Driver<E> {
         let mut late: Vec<PendingCommand> =
             self.unchecked.extract_if(.., |pending| pending.due <= now).collect();
         late.extend(self.batcher.take_overdue(now));
+        late.extend(std::iter::from_fn(|| self.batcher.shed_claim(now)));
         let barriers =
             self.barrier.iter_mut().map(|barrier| &mut barrier.waiters).chain([&mut self.awaiting_barrier]);
         let mut state = self.shared.state();
