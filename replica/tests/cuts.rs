@@ -8,7 +8,9 @@ use std::time::{Duration, Instant};
 use common::cluster::Cluster;
 use common::{ask, ask_named, claim, extend, token};
 use lease::Ttl;
-use replica::{Answer, Handle, MemberChange, MemberChangeError, MemberView, Unavailable};
+use replica::{
+    Answer, Handle, MemberChange, MemberChangeError, MemberView, Proposal, Read, TransferPolicy, Unavailable,
+};
 use tokio::sync::oneshot;
 
 const TTL: u64 = 60_000;
@@ -100,4 +102,27 @@ async fn follower_that_cannot_send_stops_serving() {
     assert!(cut.elapsed() < NEWS_AWAITED, "{:?}", cut.elapsed());
     let answer = ask(&cluster.handle(two), claim("a", "h", 1, TTL)).await;
     assert!(matches!(answer, Answer::Decided { .. }), "{answer:?}");
+}
+
+/// The first late reply commits an entry, so the leader queues an append with the commit index.
+/// The second late reply must not count as the reply to that append.
+#[tokio::test]
+async fn delayed_replies_do_not_confirm_a_later_read() {
+    let (cluster, leader, others) = in_touch().await;
+    let (switch, handle) = (&cluster.switch, cluster.handle(leader));
+    others.iter().for_each(|id| switch.hold_replies(*id));
+    let (claim_sender, claimed) = oneshot::channel();
+    let (command, deadline) = (claim("a", "h", TTL), Ttl::from_millis(2_000));
+    let reply = Box::new(move |answer| _ = claim_sender.send(answer));
+    handle.propose(Proposal { command, named: None, heir: TransferPolicy::Wait, deadline, reply });
+    until(|| others.iter().all(|id| switch.has_held_reply(*id))).await;
+    others.iter().for_each(|id| switch.cut_one_way(leader, *id));
+
+    let (sender, is_served) = oneshot::channel();
+    handle.read(Read { stale: false, deadline, reply: Box::new(move |read| _ = sender.send(read.is_ok())) });
+    until(|| handle.status().reads > 0).await;
+    switch.release_replies(others[0]);
+    claimed.await.unwrap();
+    switch.release_replies(others[1]);
+    assert_eq!(is_served.await, Ok(false), "no request has reached a follower since the read began");
 }

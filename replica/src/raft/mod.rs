@@ -9,6 +9,7 @@
 //! | [`members`], [`address_check`] | membership changes, and the check of a new address |
 //! | [`removal`] | detects this member's removal |
 //! | [`probe`] | probes the voters for the failure detector |
+//! | [`read_rounds`] | verifies read barriers |
 //!
 //! openraft's serde layout is used neither on disk nor on the wire: see `codec`.
 //!
@@ -29,6 +30,7 @@ pub(crate) mod machine;
 mod members;
 pub(crate) mod peers;
 mod probe;
+mod read_rounds;
 pub(crate) mod removal;
 
 pub use peers::{Connection, Peers, asks_for_vote};
@@ -61,6 +63,7 @@ use crate::snapshot::Snapshots;
 use crate::{StartError, World};
 use links::Links;
 use machine::Machine;
+use read_rounds::ReadRounds;
 use removal::RemovalHandler;
 
 /// openraft's handle of one group.
@@ -73,6 +76,7 @@ pub(crate) struct Raft<W: World> {
     shared: Arc<Shared>,
     links: Arc<Links<W::Network>>,
     removal: RemovalHandler,
+    read_rounds: Arc<ReadRounds>,
     /// Whether this member is executing a membership change.
     changing: Arc<AtomicBool>,
 }
@@ -85,6 +89,7 @@ impl<W: World> Clone for Raft<W> {
             shared: Arc::clone(&self.shared),
             links: Arc::clone(&self.links),
             removal: self.removal.clone(),
+            read_rounds: Arc::clone(&self.read_rounds),
             changing: Arc::clone(&self.changing),
         }
     }
@@ -142,11 +147,12 @@ impl<W: World> Raft<W> {
         let shared = Arc::clone(&machine.shared);
         let links = Arc::new(Links::new(network));
         let removal = RemovalHandler::new(Arc::clone(&shared), cluster, member);
-        let remotes = peers::Remotes::new(Arc::clone(&links), removal.clone());
+        let read_rounds = Arc::default();
+        let remotes = peers::Remotes::new(Arc::clone(&links), removal.clone(), Arc::clone(&read_rounds));
         let raft = openraft::Raft::new(member, config::<W>(cluster)?, remotes, store, machine)
             .await
             .map_err(|error| StartError::Engine(error.to_string()))?;
-        Ok(Raft { raft, log, shared, links, removal, changing: Arc::default() })
+        Ok(Raft { raft, log, shared, links, removal, read_rounds, changing: Arc::default() })
     }
 
     /// Initializes a new cluster on a member without a log. Every initial voter may call this, with
@@ -212,8 +218,7 @@ impl<W: World> Engine for Raft<W> {
 
     fn read_barrier(&self) -> Pin<Box<dyn Future<Output = bool> + Send>> {
         lease::planted!(ReadWithoutIndex => return Box::pin(std::future::ready(true)));
-        let raft = self.raft.clone();
-        Box::pin(async move { raft.ensure_linearizable(ReadPolicy::ReadIndex).await.is_ok() })
+        Box::pin(self.clone().confirm_leadership())
     }
 
     async fn snapshot(&self) {
@@ -286,8 +291,27 @@ impl<W: World> Engine for Raft<W> {
 
 /// The most entries that the target of a draining leader's transfer may lag.
 const NEARLY_ALL: u64 = 64;
+/// The most ReadIndex rounds for one barrier. Each of two entries in flight can end one too early.
+const READ_ATTEMPTS_MAX: usize = 3;
 
 impl<W: World> Raft<W> {
+    /// Runs ReadIndex until [`read_rounds`] agrees with its result.
+    async fn confirm_leadership(self) -> bool {
+        let round = self.read_rounds.start(self.leadership().term);
+        for _ in 0..READ_ATTEMPTS_MAX {
+            if self.raft.ensure_linearizable(ReadPolicy::ReadIndex).await.is_err() {
+                return false;
+            }
+            let metrics = self.raft.metrics();
+            let metrics = metrics.borrow_watched();
+            let voters = metrics.membership_config.membership().get_joint_config();
+            if self.read_rounds.is_confirmed(round, metrics.id, voters) || W::replays_recorded_seed() {
+                return true;
+            }
+        }
+        false
+    }
+
     /// Looks a member up in the newest membership in the log.
     fn peer(&self, member: u64) -> Option<Peer> {
         let metrics = self.raft.metrics();

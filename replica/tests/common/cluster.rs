@@ -31,6 +31,8 @@ thread_local! {
     pub static FIRST_VERSION: Cell<u32> = const { Cell::new(lease::CLUSTER_VERSION_KNOWN) };
 }
 
+/// The frame kind and lane of an append that is not a heartbeat.
+const ENTRIES: [u8; 2] = [1, 0];
 /// The frame kind of a snapshot chunk.
 const PIECE: u8 = 5;
 /// The frame kind of a probe.
@@ -54,6 +56,8 @@ struct Wires {
     muted: Option<u64>,
     /// Pairs `(from, to)` for which requests are dropped. Responses still pass.
     one_way: BTreeSet<(u64, u64)>,
+    /// Members whose replies to entries are held back, with the signals that release these replies.
+    held: BTreeMap<u64, Vec<oneshot::Sender<()>>>,
     /// The number of snapshot chunks delivered.
     pieces: usize,
     /// The number of probes for each pair `(from, to)`.
@@ -79,11 +83,15 @@ impl Network for Port {
 
 impl Link for Port {
     fn ask(&self, frame: Vec<u8>) -> ResponseFuture {
+        let is_entries = frame[3..].starts_with(&ENTRIES);
         let answer = self.switch.carry(self.from, self.to, frame);
         let (switch, pair) = (self.switch.clone(), [self.from, self.to]);
         Box::pin(async move {
             let lost = || SendError::unanswered("the wire is cut");
             let answer = answer?.await.map_err(|_| lost())?;
+            if is_entries && let Some(released) = switch.hold_reply(pair[1]) {
+                _ = released.await;
+            }
             if switch.is_cut(pair) { Err(lost()) } else { Ok(answer) }
         })
     }
@@ -101,6 +109,25 @@ impl Switch {
         let pairs = members.iter().flat_map(|a| members.iter().map(move |b| (*a, *b)));
         let count = |pair| wires.probes.get(&pair).copied().unwrap_or_default();
         pairs.filter(|(a, b)| a != b).map(count).min().unwrap_or_default()
+    }
+
+    /// Holds back the replies of `member` to entries.
+    pub fn hold_replies(&self, member: u64) {
+        self.0.lock().unwrap().held.insert(member, Vec::new());
+    }
+
+    pub fn has_held_reply(&self, member: u64) -> bool {
+        !self.0.lock().unwrap().held[&member].is_empty()
+    }
+
+    pub fn release_replies(&self, member: u64) {
+        self.0.lock().unwrap().held.remove(&member);
+    }
+
+    fn hold_reply(&self, member: u64) -> Option<oneshot::Receiver<()>> {
+        let (release, released) = oneshot::channel();
+        self.0.lock().unwrap().held.get_mut(&member)?.push(release);
+        Some(released)
     }
 
     fn is_cut(&self, pair: [u64; 2]) -> bool {

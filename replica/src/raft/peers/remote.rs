@@ -27,6 +27,7 @@ use super::wire::{Chunk, Lane, Reply, Request};
 use crate::network::{Link, Network};
 use crate::peer_messages::{PeerRequest, PeerResponse, encode_request};
 use crate::raft::links::{Links, Route};
+use crate::raft::read_rounds::{ReadRound, ReadRounds};
 use crate::raft::removal::RemovalHandler;
 use crate::raft_types::{Peer, Types, Vote};
 use crate::snapshot::SnapshotFile;
@@ -49,6 +50,7 @@ const SNAPSHOT_BYTES_A_SECOND: u64 = 64 * 1024 * 1024;
 pub(crate) struct Remotes<N: Network> {
     links: Arc<Links<N>>,
     removal: RemovalHandler,
+    read_rounds: Arc<ReadRounds>,
     acknowledged: BTreeMap<u64, Arc<Acknowledgements>>,
 }
 
@@ -65,8 +67,12 @@ impl<R: AsyncRuntime, N: Network> RaftNetworkFactory<Types<R>> for Remotes<N> {
 }
 
 impl<N: Network> Remotes<N> {
-    pub(crate) fn new(links: Arc<Links<N>>, removal: RemovalHandler) -> Remotes<N> {
-        Remotes { links, removal, acknowledged: BTreeMap::new() }
+    pub(crate) fn new(
+        links: Arc<Links<N>>,
+        removal: RemovalHandler,
+        read_rounds: Arc<ReadRounds>,
+    ) -> Remotes<N> {
+        Remotes { links, removal, read_rounds, acknowledged: BTreeMap::new() }
     }
 
     fn remote<R: AsyncRuntime>(&mut self, target: u64, node: &Peer, lane: Lane) -> Remote<R, N::Link> {
@@ -75,6 +81,7 @@ impl<N: Network> Remotes<N> {
             target,
             route: self.links.route(target, &node.address),
             removal: self.removal.clone(),
+            read_rounds: Arc::clone(&self.read_rounds),
             lane,
             acknowledged,
             runtime: PhantomData,
@@ -87,6 +94,7 @@ pub(crate) struct Remote<R, L> {
     target: u64,
     route: Arc<Route<L>>,
     removal: RemovalHandler,
+    read_rounds: Arc<ReadRounds>,
     lane: Lane,
     acknowledged: Arc<Acknowledgements>,
     runtime: PhantomData<fn() -> R>,
@@ -157,10 +165,10 @@ impl<R: AsyncRuntime, L: Link> NetStreamAppend<Types<R>> for Remote<R, L> {
         // same order.
         let answers = input
             .map(move |append| {
-                let term = append.vote.leader_id.term;
-                let had = remote.acknowledged.in_term(term);
+                let round = remote.read_rounds.current(append.vote.leader_id.term);
+                let had = remote.acknowledged.in_term(round.term);
                 let asked = remote.ask(&Request::Append(remote.lane, append), timeout);
-                async move { remote.appended(asked.await?, term, had).await }
+                async move { remote.appended(asked.await?, round, had).await }
             })
             .buffered(APPENDS_MAX);
         // End the stream at the first failure or conflict, because later appends cannot succeed.
@@ -178,7 +186,7 @@ impl<R: AsyncRuntime, L: Link> Remote<R, L> {
     async fn appended(
         &self,
         reply: Reply<R>,
-        term: u64,
+        round: ReadRound,
         had: Option<u64>,
     ) -> Result<StreamAppendResult<Types<R>>, RPCError<Types<R>>> {
         match (reply, had) {
@@ -199,7 +207,10 @@ impl<R: AsyncRuntime, L: Link> Remote<R, L> {
             }
             (Reply::Appended(result), _) => {
                 if let Ok(Some(last)) = &result {
-                    self.acknowledged.add(term, last.index);
+                    self.acknowledged.add(round.term, last.index);
+                }
+                if !matches!(result, Err(StreamAppendError::HigherVote(_))) {
+                    self.read_rounds.record(self.target, round);
                 }
                 Ok(result)
             }
