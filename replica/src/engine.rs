@@ -58,6 +58,12 @@ pub trait Engine: Send + Sync + 'static {
     /// within `timeout`.
     fn ask(&self, member: u64, frame: Vec<u8>, timeout: Duration) -> ResponseFuture;
 
+    /// Like [`Engine::ask`], for a frame of plain extends. No client of this member needs their
+    /// entry to be applied here.
+    fn forward_extends(&self, leader: u64, frame: Vec<u8>, timeout: Duration) -> ResponseFuture {
+        self.ask(leader, frame, timeout)
+    }
+
     /// Like [`Engine::ask`], for a frame that the embedding program's transport handles itself. The
     /// engine must send it unchanged.
     fn ask_transport(&self, member: u64, frame: Vec<u8>, timeout: Duration) -> ResponseFuture {

@@ -19,10 +19,11 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::Context;
 
 use futures_util::task::AtomicWaker;
-use lease::{Batch, BatchResult, QUEUE_MAX, Table};
+use lease::{Batch, BatchResult, Command, QUEUE_MAX, Table};
 
 use crate::bootstrap::BootstrapStage;
 use crate::clock::Clock;
+use crate::commit_demand::CommitDemand;
 use crate::events::{Events, Window};
 use crate::inbox::{Inbox, Stage};
 use crate::log::LogId;
@@ -40,6 +41,7 @@ pub(crate) use submit::RETRY_AFTER;
 pub(crate) struct Shared {
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) metrics: Recorder,
+    pub(crate) commit_demand: Arc<CommitDemand>,
     driver: AtomicWaker,
     poked: AtomicBool,
     inbox: Mutex<Inbox>,
@@ -81,6 +83,7 @@ impl Shared {
         Shared {
             clock,
             metrics: Recorder::default(),
+            commit_demand: Arc::default(),
             driver: AtomicWaker::new(),
             poked: AtomicBool::new(false),
             inbox: Mutex::new(Inbox::default()),
@@ -128,12 +131,19 @@ impl Shared {
     pub(crate) fn apply(&self, id: LogId, batch: Option<&Batch>) -> (BatchResult, Reading) {
         let mut state = self.state();
         state.applied = Some(id);
-        let Some(batch) = batch else { return (BatchResult::default(), state.reading()) };
+        let Some(batch) = batch else {
+            self.commit_demand.raise(id.index);
+            return (BatchResult::default(), state.reading());
+        };
         let applied = state.table.apply(id.term, batch);
         let reading = state.reading();
         self.metrics.on_applied(&applied.events, &state.table, state.led == Some(id.term));
         let notifications = state.on_applied(id.term, &applied, reading, self.clock.now());
         drop(state);
+        let only_extends = batch.requests.iter().all(|it| matches!(it.command, Command::Extend { .. }));
+        if !(only_extends && applied.events.is_empty() && applied.freed.is_empty()) {
+            self.commit_demand.raise(id.index);
+        }
         notifications.send(reading);
         (applied, reading)
     }

@@ -206,7 +206,11 @@ impl<E: Engine> Driver<E> {
             }
             BarrierWaiter::Refusal(pending) => self.decide_again(pending),
             BarrierWaiter::PoolRefusal(id) => self.decide_pool_again(id),
-            BarrierWaiter::Index(reply, _) => reply(self.shared.state().applied.map(|id| id.index)),
+            BarrierWaiter::Index(reply, _) => {
+                let index = self.shared.state().applied.map(|id| id.index);
+                self.shared.commit_demand.raise(index.unwrap_or_default());
+                reply(index);
+            }
         }
     }
 

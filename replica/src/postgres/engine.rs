@@ -24,6 +24,14 @@ pub(super) struct PostgresEngine<W: World> {
     pub(super) remotes: Arc<Remotes<W>>,
 }
 
+impl<W: World> PostgresEngine<W> {
+    /// Sends a frame to the driver of another server.
+    fn send(&self, member: u64, frame: &[u8], timeout: Duration) -> ResponseFuture {
+        let request = Request::Relay { term: self.leadership().term, frame };
+        self.remotes.ask(member, request.encode(), timeout)
+    }
+}
+
 type OnDropped = fn(oneshot::Canceled) -> ProposeResult;
 
 impl<W: World> Engine for PostgresEngine<W> {
@@ -79,10 +87,13 @@ impl<W: World> Engine for PostgresEngine<W> {
     }
 
     fn ask(&self, member: u64, frame: Vec<u8>, timeout: Duration) -> ResponseFuture {
-        let request = Request::Relay { term: self.leadership().term, frame: &frame };
         let context = Arc::clone(&self.context);
         // A response usually means that the log has a new entry that a local client waits for.
-        self.remotes.ask(member, request.encode(), timeout).inspect(move |_| context.wake()).boxed()
+        self.send(member, &frame, timeout).inspect(move |_| context.wake()).boxed()
+    }
+
+    fn forward_extends(&self, leader: u64, frame: Vec<u8>, timeout: Duration) -> ResponseFuture {
+        self.send(leader, &frame, timeout)
     }
 
     fn ask_transport(&self, member: u64, frame: Vec<u8>, timeout: Duration) -> ResponseFuture {

@@ -33,7 +33,7 @@ const POLL_INTERVAL_MIN: Ttl = Ttl::from_millis(2);
 /// The shortest interval after a poll that returned `LOADED_BYTES` of new entries. Under load,
 /// responses arrive all the time, and polls would cost the database as much as appends.
 const POLL_INTERVAL_LOADED: Ttl = Ttl::from_millis(15);
-/// About thirty extends.
+/// About ten claims, or thirty extends.
 const LOADED_BYTES: usize = 800;
 /// The pause before loading a snapshot again, if the previous load did not help.
 const RELOAD_DELAY: Duration = Duration::from_secs(1);

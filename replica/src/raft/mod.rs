@@ -147,8 +147,12 @@ impl<W: World> Raft<W> {
         let shared = Arc::clone(&machine.shared);
         let links = Arc::new(Links::new(network));
         let removal = RemovalHandler::new(Arc::clone(&shared), cluster, member);
-        let read_rounds = Arc::default();
-        let remotes = peers::Remotes::new(Arc::clone(&links), removal.clone(), Arc::clone(&read_rounds));
+        let (read_rounds, demand) = (Arc::default(), Arc::clone(&shared.commit_demand));
+        if W::replays_recorded_seed() {
+            demand.raise(u64::MAX);
+        }
+        let remotes =
+            peers::Remotes::new(Arc::clone(&links), removal.clone(), Arc::clone(&read_rounds), demand);
         let raft = openraft::Raft::new(member, config::<W>(cluster)?, remotes, store, machine)
             .await
             .map_err(|error| StartError::Engine(error.to_string()))?;

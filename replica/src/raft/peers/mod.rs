@@ -11,11 +11,13 @@
 //! lost entries.
 //!
 //! * Appends are pipelined: up to 32 are in flight to a member, which handles them in order.
+//! * The commit index of extends travels with the next entry or heartbeat ([`commit_notices`]).
 //! * Heartbeats have their own lane, so that a slow disk does not delay them.
 //! * A failed link fails all its requests, and openraft retries. Any request may therefore arrive
 //!   twice.
 
 mod acknowledgements;
+mod commit_notices;
 mod incoming;
 #[cfg(any(test, feature = "parsers"))]
 pub(crate) mod parsers;

@@ -23,7 +23,9 @@ use openraft::{OptionalSend, RaftNetworkFactory};
 use openraft_rt::Select2;
 
 use super::acknowledgements::Acknowledgements;
+use super::commit_notices::defer_notices;
 use super::wire::{Chunk, Lane, Reply, Request};
+use crate::commit_demand::CommitDemand;
 use crate::network::{Link, Network};
 use crate::peer_messages::{PeerRequest, PeerResponse, encode_request};
 use crate::raft::links::{Links, Route};
@@ -51,6 +53,7 @@ pub(crate) struct Remotes<N: Network> {
     links: Arc<Links<N>>,
     removal: RemovalHandler,
     read_rounds: Arc<ReadRounds>,
+    commit_demand: Arc<CommitDemand>,
     acknowledged: BTreeMap<u64, Arc<Acknowledgements>>,
 }
 
@@ -71,8 +74,9 @@ impl<N: Network> Remotes<N> {
         links: Arc<Links<N>>,
         removal: RemovalHandler,
         read_rounds: Arc<ReadRounds>,
+        commit_demand: Arc<CommitDemand>,
     ) -> Remotes<N> {
-        Remotes { links, removal, read_rounds, acknowledged: BTreeMap::new() }
+        Remotes { links, removal, read_rounds, commit_demand, acknowledged: BTreeMap::new() }
     }
 
     fn remote<R: AsyncRuntime>(&mut self, target: u64, node: &Peer, lane: Lane) -> Remote<R, N::Link> {
@@ -82,6 +86,7 @@ impl<N: Network> Remotes<N> {
             route: self.links.route(target, &node.address),
             removal: self.removal.clone(),
             read_rounds: Arc::clone(&self.read_rounds),
+            commit_demand: Arc::clone(&self.commit_demand),
             lane,
             acknowledged,
             runtime: PhantomData,
@@ -95,6 +100,7 @@ pub(crate) struct Remote<R, L> {
     route: Arc<Route<L>>,
     removal: RemovalHandler,
     read_rounds: Arc<ReadRounds>,
+    commit_demand: Arc<CommitDemand>,
     lane: Lane,
     acknowledged: Arc<Acknowledgements>,
     runtime: PhantomData<fn() -> R>,
@@ -163,7 +169,7 @@ impl<R: AsyncRuntime, L: Link> NetStreamAppend<Types<R>> for Remote<R, L> {
         let remote = &*self;
         // Each append is sent as soon as it is taken from the input. Replies are returned in the
         // same order.
-        let answers = input
+        let answers = defer_notices(input, remote.target, &remote.commit_demand)
             .map(move |append| {
                 let round = remote.read_rounds.current(append.vote.leader_id.term);
                 let had = remote.acknowledged.in_term(round.term);
