@@ -140,6 +140,10 @@ impl<'a> Reader<'a> {
         rest
     }
 
+    pub(crate) fn remaining(&self) -> usize {
+        self.bytes.len() - self.offset
+    }
+
     pub(crate) fn is_at_end(&self) -> bool {
         self.offset == self.bytes.len()
     }

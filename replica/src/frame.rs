@@ -39,7 +39,9 @@ pub enum WireError {
 }
 
 pub(crate) fn new_frame() -> Vec<u8> {
-    let mut to = vec![VERSION];
+    // Most frames of a quiet cluster fit, and need no second allocation.
+    let mut to = Vec::with_capacity(256);
+    to.push(VERSION);
     to.extend_from_slice(&GROUP.to_le_bytes());
     to
 }
@@ -120,13 +122,14 @@ pub(crate) fn sized<T>(
     read(Reader::new(from.take(length)?, "an answer from a peer"))
 }
 
-/// Decodes a counted list, without preallocating for the untrusted count.
+/// Decodes a counted list. The count is untrusted, so the remaining bytes limit the preallocation.
 pub(crate) fn many<T>(
     from: &mut Reader<'_>,
     read: impl Fn(&mut Reader<'_>) -> Result<T, DecodeError>,
 ) -> Result<Vec<T>, DecodeError> {
-    let mut values = Vec::new();
-    for _ in 0..from.u32()? {
+    let count = from.u32()? as usize;
+    let mut values = Vec::with_capacity(count.min(4 * from.remaining() / size_of::<T>()));
+    for _ in 0..count {
         values.push(read(from)?);
     }
     Ok(values)

@@ -1,15 +1,22 @@
 //! Collects the answers to the commands that a follower forwarded in one frame.
 
+use std::ops::Range;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use futures_channel::oneshot;
 
-use crate::response::Answer;
+use crate::response::{Answer, Unavailable};
 
 /// The destination of one forwarded command's answer.
 pub(crate) struct AnswerSlot {
     frame: Arc<Mutex<FrameAnswers>>,
     index: usize,
+}
+
+/// The slots of one frame, in order.
+pub(crate) struct AnswerSlots {
+    frame: Arc<Mutex<FrameAnswers>>,
+    indexes: Range<usize>,
 }
 
 struct FrameAnswers {
@@ -21,15 +28,28 @@ struct FrameAnswers {
 
 /// Returns `count` slots, and a future of their answers in order. If a slot is dropped unfilled,
 /// all answers are unknown.
-pub(crate) fn answer_slots(
-    count: usize,
-) -> (impl Iterator<Item = AnswerSlot>, impl Future<Output = Vec<Answer>>) {
+pub(crate) fn answer_slots(count: usize) -> (AnswerSlots, impl Future<Output = Vec<Answer>>) {
     let (sender, receiver) = oneshot::channel();
     let unknown = move || vec![Answer::Unknown; count];
     let frame =
         Arc::new(Mutex::new(FrameAnswers { answers: unknown(), missing: count, sender: Some(sender) }));
-    let slots = (0..count).map(move |index| AnswerSlot { frame: Arc::clone(&frame), index });
+    let slots = AnswerSlots { frame, indexes: 0..count };
     (slots, async move { receiver.await.unwrap_or_else(|_| unknown()) })
+}
+
+impl AnswerSlots {
+    /// Rejects all commands of the frame.
+    pub(crate) fn reject(self, why: Unavailable) {
+        self.for_each(|slot| slot.fill(Answer::Unavailable(why)));
+    }
+}
+
+impl Iterator for AnswerSlots {
+    type Item = AnswerSlot;
+
+    fn next(&mut self) -> Option<AnswerSlot> {
+        self.indexes.next().map(|index| AnswerSlot { frame: Arc::clone(&self.frame), index })
+    }
 }
 
 impl AnswerSlot {
@@ -54,7 +74,6 @@ mod tests {
     use futures_util::FutureExt as _;
 
     use super::*;
-    use crate::response::Unavailable;
 
     #[test]
     fn answers_keep_the_order_of_their_slots() {

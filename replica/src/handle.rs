@@ -43,6 +43,12 @@ impl Handle {
         self.shared.submit(proposals);
     }
 
+    /// Runs the replies to proposals on the caller's executor, and wakes the driver once for all
+    /// proposals that are ready together. It is optional and never ends. At most one may run.
+    pub async fn relay(self) {
+        self.shared.relay.run(|| self.shared.poke()).await;
+    }
+
     /// Reads the table.
     pub fn read(&self, read: Read) {
         self.shared.read(read);

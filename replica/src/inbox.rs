@@ -5,21 +5,22 @@ use std::time::Duration;
 use futures_channel::oneshot;
 use lease::{Revision, Ttl};
 
+use crate::batch::PendingCommand;
 use crate::clock::Mono;
 use crate::events::{Wake, WatchError, WatchTarget};
-use crate::frame_answers::AnswerSlot;
+use crate::frame_answers::AnswerSlots;
 use crate::members::{ChangeResult, MemberChange, MemberChangeError};
 use crate::network::ResponseFuture;
 use crate::peer_messages::{ForwardedCommand, SyncRequest, SyncResponse};
 use crate::queue::RemoteAcquire;
-use crate::request::{Proposal, Read};
+use crate::request::Read;
 use crate::response::{Answer, ReplyFn, Unavailable};
 use crate::waiter_sessions::Registration;
 
 /// The requests that the driver has not yet taken.
 #[derive(Default)]
 pub(crate) struct Inbox {
-    pub(crate) proposals: Vec<(Proposal, Mono)>,
+    pub(crate) proposals: Vec<PendingCommand>,
     /// An extend wakes the driver only once `proposals` has this length. The threshold is zero
     /// unless the driver is asleep with commands that wait for a batch.
     pub(crate) wake_threshold: usize,
@@ -77,8 +78,8 @@ pub(crate) struct PendingChange {
 
 /// A request from another member, in the inbox.
 pub(crate) enum InboundRequest {
-    /// A command.
-    Command(ForwardedCommand, AnswerSlot),
+    /// A frame of commands, with a slot for each answer.
+    Commands(Vec<ForwardedCommand>, AnswerSlots),
     /// A ReadIndex request.
     ReadIndex(ReplyFn<Option<u64>>),
     /// Changes to the member's waiters.
@@ -91,7 +92,7 @@ impl InboundRequest {
     /// Answers that this member does not lead.
     pub(crate) fn refuse(self) {
         match self {
-            InboundRequest::Command(_, slot) => slot.fill(Answer::Unavailable(Unavailable::NoLeader)),
+            InboundRequest::Commands(_, slots) => slots.reject(Unavailable::NoLeader),
             InboundRequest::ReadIndex(reply) => reply(None),
             InboundRequest::Sync(_, reply) => reply(SyncResponse::default()),
             InboundRequest::Members(_, _, reply) => reply(Err(MemberChangeError::NoLeader)),

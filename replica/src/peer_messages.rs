@@ -153,6 +153,9 @@ pub(crate) enum WaiterUpdate {
     Answer(u64, Answer),
 }
 
+/// The space that is reserved for each command or answer of a frame.
+const ITEM_BYTES: usize = 96;
+
 const COMMANDS: u8 = 16;
 const INDEX: u8 = 17;
 const SYNC: u8 = 18;
@@ -168,7 +171,9 @@ impl PeerRequest {
             PeerRequest::Commands(commands) => {
                 to.push(COMMANDS);
                 put_u32(commands.len(), to);
-                commands.iter().for_each(|command| put_forwarded(command, to));
+                for ForwardedCommand { request, named, heir, deadline } in commands {
+                    put_forwarded(request, named.as_ref(), *heir, *deadline, to);
+                }
             }
             PeerRequest::ReadIndex => to.push(INDEX),
             PeerRequest::Sync(request) => {
@@ -228,6 +233,7 @@ impl PeerResponse {
         match self {
             PeerResponse::Answers(answers) => {
                 to.push(COMMANDS);
+                to.reserve(answers.len() * ITEM_BYTES);
                 put_u32(answers.len(), to);
                 answers.iter().for_each(|answer| put_sized(to, |to| put_answer(answer, to)));
             }
@@ -320,14 +326,30 @@ pub(crate) fn decode_response(bytes: &[u8]) -> Result<PeerResponse, WireError> {
 
 /// Whether a response says that the caller was removed.
 pub(crate) fn says_removed(bytes: &[u8]) -> bool {
-    matches!(decode_response(bytes), Ok(PeerResponse::Removed))
+    read_header(bytes).is_ok_and(|mut from| from.rest() == [REMOVED])
 }
 
-fn put_forwarded(command: &ForwardedCommand, to: &mut Vec<u8>) {
-    put_u64(command.deadline.as_nanos(), to);
-    to.push(u8::from(command.heir == TransferPolicy::Claim));
-    put_named(command.named.as_ref(), to);
-    put_sized(to, |to| command.request.encode(to));
+/// Starts a frame of `count` commands, each of which [`put_forwarded`] must add.
+pub(crate) fn commands_frame(count: usize) -> Vec<u8> {
+    let mut to = new_frame();
+    to.push(COMMANDS);
+    put_u32(count, &mut to);
+    to.reserve(count * ITEM_BYTES);
+    to
+}
+
+/// Encodes the fields of a [`ForwardedCommand`].
+pub(crate) fn put_forwarded(
+    request: &Request,
+    named: Option<&GrantIdentity>,
+    heir: TransferPolicy,
+    deadline: Ttl,
+    to: &mut Vec<u8>,
+) {
+    put_u64(deadline.as_nanos(), to);
+    to.push(u8::from(heir == TransferPolicy::Claim));
+    put_named(named, to);
+    put_sized(to, |to| request.encode(to));
 }
 
 fn forwarded(from: &mut Reader<'_>) -> Result<ForwardedCommand, DecodeError> {

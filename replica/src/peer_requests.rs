@@ -14,7 +14,7 @@ use crate::frame_answers::answer_slots;
 use crate::inbox::{InboundRequest, Stage};
 use crate::members::MemberChangeError;
 use crate::peer_messages::{PeerRequest, PeerResponse, SyncResponse};
-use crate::response::{Answer, ReplyFn, Unavailable};
+use crate::response::{ReplyFn, Unavailable};
 use crate::shared::Shared;
 
 /// Resolves to the response to a request.
@@ -26,10 +26,7 @@ impl Shared {
         match request {
             PeerRequest::Commands(commands) => {
                 let (slots, answers) = answer_slots(commands.len());
-                let commands = commands.into_iter().zip(slots);
-                self.push_peer_requests(
-                    commands.map(|(command, slot)| InboundRequest::Command(command, slot)),
-                );
+                self.push_peer_request(InboundRequest::Commands(commands, slots));
                 Box::pin(async move { PeerResponse::Answers(answers.await) })
             }
             PeerRequest::ReadIndex => {
@@ -62,22 +59,22 @@ impl Shared {
         fallback: T,
     ) -> PendingResponse {
         let (sender, receiver) = oneshot::channel();
-        self.push_peer_requests([request(Box::new(|value| _ = sender.send(value)))]);
+        self.push_peer_request(request(Box::new(|value| _ = sender.send(value))));
         Box::pin(async move { response(receiver.await.unwrap_or(fallback)) })
     }
 
-    fn push_peer_requests(&self, incoming: impl IntoIterator<Item = InboundRequest>) {
+    fn push_peer_request(&self, request: InboundRequest) {
         let mut inbox = self.inbox();
-        let runs = inbox.stage == Stage::Running;
-        let mut refused = Vec::new();
-        for incoming in incoming {
-            match incoming {
-                InboundRequest::Command(_, slot) if !runs => refused.push(slot),
-                incoming => inbox.incoming.push(incoming),
+        match request {
+            InboundRequest::Commands(_, slots) if inbox.stage != Stage::Running => {
+                drop(inbox);
+                slots.reject(Unavailable::Stopping);
+            }
+            request => {
+                inbox.incoming.push(request);
+                drop(inbox);
             }
         }
-        drop(inbox);
         self.poke();
-        refused.into_iter().for_each(|slot| slot.fill(Answer::Unavailable(Unavailable::Stopping)));
     }
 }

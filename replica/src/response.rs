@@ -2,7 +2,7 @@
 
 use lease::{GrantInfo, Holder, Name, Outcome, Revision, Time, Token, Ttl};
 
-/// Called exactly once, on the replica's thread: it must not block.
+/// Called exactly once, usually on the replica's thread or in the relay task: it must not block.
 pub type ReplyFn<T> = Box<dyn FnOnce(T) + Send>;
 
 /// The response to a proposal or an acquire.

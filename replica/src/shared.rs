@@ -29,6 +29,7 @@ use crate::inbox::{Inbox, Stage};
 use crate::log::LogId;
 use crate::metrics::Recorder;
 use crate::queue::Queue;
+use crate::relay::Relay;
 use crate::response::Reading;
 use crate::roster::Roster;
 use crate::status::Status;
@@ -42,6 +43,7 @@ pub(crate) struct Shared {
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) metrics: Recorder,
     pub(crate) commit_demand: Arc<CommitDemand>,
+    pub(crate) relay: Relay,
     driver: AtomicWaker,
     poked: AtomicBool,
     inbox: Mutex<Inbox>,
@@ -84,6 +86,7 @@ impl Shared {
             clock,
             metrics: Recorder::default(),
             commit_demand: Arc::default(),
+            relay: Relay::default(),
             driver: AtomicWaker::new(),
             poked: AtomicBool::new(false),
             inbox: Mutex::new(Inbox::default()),

@@ -14,8 +14,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use lease::{
-    CREDENTIALS_SINCE, Claim, Command, GrantOwner, Holder, Instance, Name, Outcome, Refusal, TTL_DEFAULT,
-    Time, Token, Ttl,
+    Claim, Command, GrantOwner, Holder, Instance, Name, Outcome, Refusal, TTL_DEFAULT, Time, Token, Ttl,
 };
 
 use super::role::Role;
@@ -70,9 +69,9 @@ impl<E: Engine> Driver<E> {
         let (mut answers, mut joining) = (Vec::new(), Vec::new());
         let mut state = self.shared.state();
         let (at, lease_now) = (state.reading(), clock.read(state.table.now(), now));
-        let unchecked = std::mem::take(&mut self.unchecked);
+        let mut unchecked = std::mem::take(&mut self.unchecked);
         state.table.warm(unchecked.iter().map(|pending| &pending.request.command));
-        for mut pending in unchecked {
+        for mut pending in unchecked.drain(..) {
             if !pending.is_forwarded() {
                 pending.request.not_after = Some(lease_now.after(CLAMP).after(pending.due.since(now)));
             }
@@ -92,6 +91,7 @@ impl<E: Engine> Driver<E> {
             }
         }
         drop(state);
+        self.unchecked = unchecked;
         joining.into_iter().for_each(|id| self.join(id));
         answers.into_iter().for_each(|(origin, answer)| self.answer(origin, answer));
     }
@@ -362,12 +362,9 @@ fn grant_mismatch(named: &GrantIdentity, grant: GrantOwner<'_>) -> Option<TokenM
 impl<E: Engine> Driver<E> {
     /// Enforces on a follower that a caller restricted to one holder uses only that holder's
     /// grants. Then removes the restriction from the request, because the leader may be too old to
-    /// decode it. Does nothing once the cluster version supports credentials.
+    /// decode it. Needed only until the cluster version supports credentials.
     pub(super) fn check_holder_locally(&self, pending: &mut PendingCommand) -> Option<Answer> {
         let state = self.shared.state();
-        if state.table.settings().cluster_version >= CREDENTIALS_SINCE {
-            return None;
-        }
         let token = pending.request.command.token();
         let named = pending.named.as_mut()?;
         let mismatch = token.and_then(|token| holder_mismatch(&state, named, token));

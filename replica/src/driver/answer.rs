@@ -13,7 +13,7 @@ use crate::shared::State;
 impl<E: Engine> Driver<E> {
     pub(super) fn answer(&mut self, origin: Origin, answer: Answer) {
         let due = match origin {
-            Origin::Client(reply) => return reply(answer),
+            Origin::Client(reply) => return self.answers.push((reply, answer)),
             Origin::Follower(slot) => return slot.fill(answer),
             // Resend the acquire to the next leader. Its answer will show whether this claim took
             // effect.

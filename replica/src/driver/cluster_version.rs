@@ -2,7 +2,8 @@
 
 use lease::{Command, DEADLINE_DEFAULT, Outcome};
 
-use super::{Driver, pending};
+use super::Driver;
+use crate::batch::PendingCommand;
 use crate::clock::Mono;
 use crate::engine::Engine;
 use crate::request::{Proposal, TransferPolicy};
@@ -25,7 +26,7 @@ impl<E: Engine> Driver<E> {
         if self.is_initializing && self.batcher.len() == 0 && self.in_flight.is_empty() {
             let (heir, deadline) = (TransferPolicy::Wait, DEADLINE_DEFAULT);
             let proposal = Proposal { command, named: None, heir, deadline, reply: Box::new(drop) };
-            self.enqueue(pending(proposal, now.after(deadline)), now);
+            self.enqueue(PendingCommand::new(proposal, now), now);
         }
     }
 

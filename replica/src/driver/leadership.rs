@@ -118,15 +118,9 @@ impl<E: Engine> Driver<E> {
     /// Rejects forwarded commands on a member that does not lead. Only local clients' commands
     /// remain in `unchecked`.
     pub(super) fn reject_forwarded(&mut self) {
-        let mut forwarded = Vec::new();
-        for pending in std::mem::take(&mut self.unchecked) {
-            match pending.origin {
-                // Drop the claim. Its acquire reaches the leader through waiter sync.
-                Origin::Acquire(_) => {}
-                _ if pending.is_forwarded() => forwarded.push(pending),
-                _ => self.unchecked.push(pending),
-            }
-        }
+        // Drop the claims of acquires, which reach the leader through waiter sync.
+        self.unchecked.retain(|pending| !matches!(pending.origin, Origin::Acquire(_)));
+        let forwarded: Vec<_> = self.unchecked.extract_if(.., |pending| pending.is_forwarded()).collect();
         self.answer_all(forwarded, &Answer::Unavailable(Unavailable::NoLeader));
     }
 
@@ -243,6 +237,9 @@ impl<E: Engine> Driver<E> {
     /// Transfers leadership to an up-to-date voter if this leader is cut off, draining or stopping,
     /// if its disk is stalled or full, or if its clocks disagree.
     pub(super) async fn transfer_leadership_if_unfit(&mut self, now: Mono) {
+        if !self.leadership.leads || now < self.transfer_not_before {
+            return;
+        }
         let stalled = self.engine.oldest_unsynced().is_some_and(|unsynced| unsynced > STALLED);
         let strays = self.shared.clock.strays();
         let must = stalled
@@ -250,7 +247,7 @@ impl<E: Engine> Driver<E> {
             || self.shared.is_cut_off()
             || self.engine.disk_full().is_some()
             || self.stop_by.is_some();
-        if (must || self.engine.drains()) && self.leadership.leads && self.transfer_not_before <= now {
+        if must || self.engine.drains() {
             if strays {
                 tracing::warn!(
                     "the rates of CLOCK_MONOTONIC and CLOCK_MONOTONIC_RAW differ by more than 1 %: \

@@ -13,6 +13,9 @@ const BUDGET: Ttl = Ttl::from_millis(1);
 impl<E: Engine> Driver<E> {
     /// Serves ready reads until the budget is spent, and always at least one.
     pub(super) fn serve_reads(&mut self) {
+        if self.reads.is_empty() {
+            return;
+        }
         let until = self.shared.clock.now().after(BUDGET);
         while let Some((read, due)) = self.reads.pop_front() {
             let now: Mono = self.shared.clock.now();

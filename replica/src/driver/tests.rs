@@ -23,6 +23,7 @@ use crate::log::DiskFull;
 use crate::members::{MemberChange, MemberChangeError, MemberView};
 use crate::network::ResponseFuture;
 use crate::peer_messages::{PeerRequest, decode_request};
+use crate::request::Proposal;
 
 /// An engine that records requests and never responds.
 #[derive(Default)]

@@ -79,6 +79,7 @@ impl<E: Engine> Driver<E> {
         self.waiters.close_sessions();
         self.changes.drain().into_iter().for_each(|(pending, result)| (pending.reply)(result));
         self.answer_all(unknown, &Answer::Unknown);
+        self.shared.relay.deliver(&mut self.answers);
         let mut state = self.shared.state();
         self.waiters.mark_announced(&mut state.queue);
         let (waits, acquires) = (state.waits.drain(), state.queue.drain(Unavailable::Stopping));

@@ -7,6 +7,7 @@ use std::sync::atomic::Ordering;
 use lease::{Claim, Command, Key, RETRY_AFTER_MIN, Revision, Ttl};
 
 use super::{Shared, State};
+use crate::batch::PendingCommand;
 use crate::events::{Wake, WatchError, WatchTarget};
 use crate::inbox::{PendingChange, PendingWatch, Stage};
 use crate::members::{ChangeResult, MemberChange, MemberChangeError};
@@ -38,21 +39,22 @@ impl Shared {
                 _ => self.capacity + self.capacity / 2,
             };
             if inbox.proposals.len() + backlog < capacity {
-                let due = now.after(proposal.deadline);
                 if !matches!(proposal.command, Command::Extend { .. }) {
                     inbox.wake_threshold = 0;
                 }
-                inbox.proposals.push((proposal, due));
+                inbox.proposals.push(PendingCommand::new(proposal, now));
             } else {
                 refused.push(proposal)
             }
         }
         let must_wake = inbox.proposals.len() >= inbox.wake_threshold.max(1);
         drop(inbox);
-        if must_wake {
+        if must_wake && !self.relay.defer_poke() {
             self.poke();
         }
-        refuse(refused, Unavailable::Overloaded { retry_after: self.retry_after() });
+        if !refused.is_empty() {
+            refuse(refused, Unavailable::Overloaded { retry_after: self.retry_after() });
+        }
     }
 
     pub(crate) fn read(&self, read: Read) {
