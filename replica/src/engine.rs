@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use lease::{Batch, Outcome, Ttl};
 
-pub use crate::batch_delay::BatchDelay;
+pub use crate::batch_delay::DelayRule;
 use crate::log::DiskFull;
 use crate::members::{MemberChange, MemberChangeError, MemberView};
 use crate::network::ResponseFuture;
@@ -26,9 +26,9 @@ pub trait Engine: Send + Sync + 'static {
     /// A proposal in flight.
     type ProposeFuture: Future<Output = ProposeResult> + Send + Unpin;
 
-    /// Delays log entries under load. The default suits Raft: by at most 4 ms after an entry with
-    /// 32 commands or more, unless 256 commands wait.
-    const ENTRY_DELAY: BatchDelay = BatchDelay::new(Ttl::from_millis(4), 32, 256);
+    /// Delays log entries. The default suits Raft.
+    const ENTRY_DELAY: DelayRule =
+        DelayRule { large_size: 64, ready_size: 256, percent: 300, max_delay: Ttl::from_millis(10) };
 
     /// This member's current view of leadership.
     fn leadership(&self) -> Leadership;

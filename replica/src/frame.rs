@@ -1,7 +1,7 @@
 //! The header of every frame between members, and the encoding of basic fields.
 //! `raft/peers/wire.rs` draws the layout.
 
-use lease::DecodeError;
+use lease::{BATCH_COMMANDS_MAX, DecodeError};
 
 use crate::codec::Reader;
 
@@ -128,7 +128,8 @@ pub(crate) fn many<T>(
     read: impl Fn(&mut Reader<'_>) -> Result<T, DecodeError>,
 ) -> Result<Vec<T>, DecodeError> {
     let count = from.u32()? as usize;
-    let mut values = Vec::with_capacity(count.min(4 * from.remaining() / size_of::<T>()));
+    let mut values =
+        Vec::with_capacity(count.min(BATCH_COMMANDS_MAX).min(4 * from.remaining() / size_of::<T>()));
     for _ in 0..count {
         values.push(read(from)?);
     }

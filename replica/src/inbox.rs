@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures_channel::oneshot;
-use lease::{Revision, Ttl};
+use lease::{Command, Revision, Ttl};
 
 use crate::batch::PendingCommand;
 use crate::clock::Mono;
@@ -21,9 +21,7 @@ use crate::waiter_sessions::Registration;
 #[derive(Default)]
 pub(crate) struct Inbox {
     pub(crate) proposals: Vec<PendingCommand>,
-    /// An extend wakes the driver only once `proposals` has this length. The threshold is zero
-    /// unless the driver is asleep with commands that wait for a batch.
-    pub(crate) wake_threshold: usize,
+    pub(crate) wake_thresholds: WakeThresholds,
     pub(crate) reads: Vec<(Read, Mono)>,
     pub(crate) waits: Vec<u64>,
     pub(crate) acquires: Vec<u64>,
@@ -35,6 +33,25 @@ pub(crate) struct Inbox {
     pub(crate) changes: Vec<PendingChange>,
     pub(crate) outgoing: Vec<OutboundFrame>,
     pub(crate) stage: Stage,
+}
+
+/// How many proposals must be in the inbox before an extend or a claim wakes the driver. A
+/// threshold is zero unless such a command would have to wait for its batch anyway.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct WakeThresholds {
+    pub(crate) extend: usize,
+    pub(crate) claim: usize,
+}
+
+impl Inbox {
+    /// Whether any proposal from position `first` on must wake the driver.
+    pub(crate) fn must_wake(&self, first: usize) -> bool {
+        self.proposals[first..].iter().any(|pending| match pending.request.command {
+            Command::Extend { .. } => self.proposals.len() >= self.wake_thresholds.extend,
+            Command::Claim(_) => self.proposals.len() >= self.wake_thresholds.claim,
+            _ => true,
+        })
+    }
 }
 
 /// A frame of the embedding program, which the driver passes to the engine.

@@ -281,3 +281,17 @@ async fn extends_continue_when_the_leader_stops() {
     }
     assert!([one, two].contains(&cluster.leader().await));
 }
+
+/// Extends and ticks cause no commit notice, so a heartbeat must deliver their commit index.
+#[tokio::test]
+async fn followers_apply_the_last_entry_without_a_later_one() {
+    let (cluster, leader, others) = past_grace().await;
+    let handle = cluster.handle(leader);
+    let token = token(&ask(&handle, claim("a", "h", 1, TTL)).await);
+    let claimed = handle.status().applied;
+    ask(&handle, extend(token, TTL)).await;
+    let is_current = |id: &u64| cluster.status(*id).applied == handle.status().last.max(claimed + 1);
+    while !others.iter().all(is_current) {
+        tokio::time::sleep(Duration::from_millis(1)).await;
+    }
+}

@@ -13,6 +13,7 @@ use super::role::Role;
 use crate::batch::Lane;
 use crate::clock::Mono;
 use crate::engine::Engine;
+use crate::inbox::WakeThresholds;
 
 impl<E: Engine> Driver<E> {
     /// The time of the next step, unless something wakes the driver earlier.
@@ -55,16 +56,29 @@ impl<E: Engine> Driver<E> {
         .await;
     }
 
-    /// While commands wait for a batch, a new extend could only join them. It stays in the inbox
-    /// until the driver wakes for that batch, which saves two thread switches for each extend.
-    pub(super) fn set_wake_threshold(&self) {
-        self.shared.inbox().wake_threshold = match self.role {
-            Role::Leader => self.entry_delay.commands_missing(self.batcher.len()),
-            Role::Follower(_) => {
-                self.forwarding.priority_delay.commands_missing(self.batcher.len_of(Lane::Priority))
+    /// While the next batch is delayed, a new extend or claim could only wait for it. The command
+    /// stays in the inbox until the driver wakes for that batch, which saves two thread switches.
+    pub(super) fn set_wake_thresholds(&self) {
+        let missing = |lane| match self.role {
+            // A completed entry wakes the driver. So does the timeout scan, if the entry is slow.
+            Role::Leader if self.batcher.len() > 0 || !self.in_flight.is_empty() => {
+                self.entry_delay.commands_missing(self.batcher.len())
             }
-            Role::Leaderless => 0,
+            Role::Follower(_) if self.batcher.len_of(lane) > 0 => {
+                self.forwarding.delay(lane).commands_missing(self.batcher.len_of(lane))
+            }
+            _ => 0,
         };
+        // Deferred commands must not fill the inbox.
+        let threshold = |lane| missing(lane).min(self.shared.capacity() / 2);
+        let mut inbox = self.shared.inbox();
+        inbox.wake_thresholds =
+            WakeThresholds { extend: threshold(Lane::Priority), claim: threshold(Lane::Others) };
+        // Commands that arrived during the step saw the previous thresholds.
+        if inbox.must_wake(0) {
+            drop(inbox);
+            self.shared.poke();
+        }
     }
 
     /// Polls all operations in flight, and returns whether any has completed.

@@ -202,7 +202,7 @@ fn extends_wake_the_driver_only_to_start_or_end_a_delay() {
         let is_poked = driver.shared.poll_poked(&Context::from_waker(std::task::Waker::noop()));
         if is_poked {
             step(&mut driver);
-            driver.set_wake_threshold();
+            driver.set_wake_thresholds();
         }
         is_poked
     };

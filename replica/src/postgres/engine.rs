@@ -13,7 +13,7 @@ use super::members;
 use super::remotes::Remotes;
 use super::wire::Request;
 use crate::World;
-use crate::engine::{BatchDelay, Engine, Leadership, ProposeResult};
+use crate::engine::{DelayRule, Engine, Leadership, ProposeResult};
 use crate::log::DiskFull;
 use crate::members::{ChangeResult, MemberChange};
 use crate::network::ResponseFuture;
@@ -38,9 +38,9 @@ impl<W: World> Engine for PostgresEngine<W> {
     type ProposeFuture = UnwrapOrElse<oneshot::Receiver<ProposeResult>, OnDropped>;
 
     /// A database commit is faster than a Raft commit, so fewer commands collect during it. The
-    /// delay must therefore apply to smaller entries. The delay is also shorter: otherwise a few
-    /// dozen holders would get fewer extends than with one transaction per extend.
-    const ENTRY_DELAY: BatchDelay = BatchDelay::new(Ttl::from_millis(2), 8, 64);
+    /// delay must therefore apply to smaller entries.
+    const ENTRY_DELAY: DelayRule =
+        DelayRule { large_size: 32, ready_size: 256, percent: 300, max_delay: Ttl::from_millis(6) };
 
     fn leadership(&self) -> Leadership {
         self.context.leadership()

@@ -29,7 +29,7 @@ impl Shared {
             return refuse(proposals, Unavailable::Stopping);
         }
         let (backlog, is_full) = (self.backlog.load(Ordering::Relaxed), self.is_full());
-        let mut refused = Vec::new();
+        let (first, mut refused) = (inbox.proposals.len(), Vec::new());
         for proposal in proposals {
             // The priorities match the batcher's: extends are rejected last, and claims first.
             let capacity = match &proposal.command {
@@ -39,15 +39,12 @@ impl Shared {
                 _ => self.capacity + self.capacity / 2,
             };
             if inbox.proposals.len() + backlog < capacity {
-                if !matches!(proposal.command, Command::Extend { .. }) {
-                    inbox.wake_threshold = 0;
-                }
                 inbox.proposals.push(PendingCommand::new(proposal, now));
             } else {
                 refused.push(proposal)
             }
         }
-        let must_wake = inbox.proposals.len() >= inbox.wake_threshold.max(1);
+        let must_wake = inbox.must_wake(first);
         drop(inbox);
         if must_wake && !self.relay.defer_poke() {
             self.poke();

@@ -1,4 +1,4 @@
-//! Tests acquires that lose their caller before the claim is granted.
+//! Tests a leader's claims: their batches, and acquires that lose their caller before the grant.
 
 use tokio::sync::oneshot;
 
@@ -249,4 +249,30 @@ fn new_leader_drops_its_sync_with_the_old_one() {
     rig.driver.engine.leads = true;
     rig.step();
     assert!(!rig.driver.poll_outcomes(&mut cx));
+}
+
+#[test]
+fn commands_that_arrive_during_an_entry_share_the_next() {
+    let mut rig = Rig::leading();
+    rig.driver.defers_work = true;
+    let handle = Handle { shared: Arc::clone(&rig.shared) };
+    let wakes = || {
+        let (command, heir) = (Command::Claim(claim()), TransferPolicy::Wait);
+        handle.propose(Proposal { command, named: None, heir, deadline: WANTED, reply: Box::new(drop) });
+        handle.shared.poll_poked(&Context::from_waker(std::task::Waker::noop()))
+    };
+    assert!(wakes());
+    rig.step();
+    rig.driver.set_wake_thresholds();
+    assert!(!wakes());
+    rig.step();
+    assert!(!wakes());
+    assert_eq!(rig.take_claims().len(), 1);
+    rig.commit();
+    assert_eq!((rig.proposals.lock().unwrap().len(), rig.take_claims().len()), (1, 2));
+
+    rig.commit();
+    assert!(!wakes(), "this claim arrives before the thresholds are lowered");
+    rig.driver.set_wake_thresholds();
+    assert!(rig.shared.poll_poked(&Context::from_waker(std::task::Waker::noop())));
 }
