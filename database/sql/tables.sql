@@ -14,12 +14,13 @@ DO $$ BEGIN
   );
 
   -- The replicated log. Truncating its file would take a lock that blocks appends.
+  -- An entry that fits into a page stays in its row, which saves the inserts into the TOAST table.
   CREATE TABLE tenure.log (
     index bigint PRIMARY KEY,
     term bigint NOT NULL,
     leader bigint NOT NULL,
     body bytea NOT NULL
-  ) WITH (vacuum_truncate = off, toast.vacuum_truncate = off);
+  ) WITH (vacuum_truncate = off, toast.vacuum_truncate = off, toast_tuple_target = 8160);
   ALTER TABLE tenure.log ALTER body SET STORAGE EXTERNAL;
   INSERT INTO tenure.log VALUES (0, 0, 0, '');
 
