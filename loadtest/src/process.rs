@@ -98,12 +98,17 @@ pub(crate) fn tenure() -> io::Result<Command> {
     // Read once: the path becomes invalid if a build replaces the binary during a run.
     static PROGRAM: LazyLock<io::Result<PathBuf>> = LazyLock::new(std::env::current_exe);
     let missing = |error| io::Error::other(format!("cannot locate the tenure executable: {error}"));
-    let mut command = Command::new(PROGRAM.as_ref().map_err(missing)?);
+    Ok(server(PROGRAM.as_ref().map_err(missing)?))
+}
+
+/// Like [`tenure`], for any program that runs a server.
+pub(crate) fn server(program: impl AsRef<std::ffi::OsStr>) -> Command {
+    let mut command = Command::new(program);
     // A file or database that the environment names is meant for another server.
     command.env_remove("TENURE_CONFIG").env_remove("TENURE_STORE_URL").env_remove("TENURE_MIRROR_POSTGRES");
     // Ctrl-C must reach only this process, which stops its children after the last measurement.
     command.process_group(0).stdin(Stdio::piped()).stdout(Stdio::piped());
-    Ok(command)
+    command
 }
 
 /// Stops a server that exits when its stdin closes. Kills it after `timeout`, which is harmless

@@ -37,6 +37,7 @@ pub mod expiry;
 pub mod extend;
 pub mod failover;
 pub mod growth;
+pub mod guard;
 pub mod handover;
 mod lineup;
 pub mod memory;

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 use loadtest::RunError;
 use loadtest::bench::{
-    Report, ServerOptions, bulk, claim, expiry, extend, failover, growth, handover, memory, million,
+    Report, ServerOptions, bulk, claim, expiry, extend, failover, growth, guard, handover, memory, million,
     overload, storm,
 };
 use serde::Serialize;
@@ -64,6 +64,12 @@ enum Benchmark {
     /// Reports the latency of extends during snapshots and while all leases expire at once, and the
     /// restart time of a member. Runs on a temporary cluster and takes several minutes.
     Million(Invocation<million::Million, TlsArg>),
+    /// Compare two tenure binaries, and report what became slower.
+    ///
+    /// Counts each binary's instructions for fixed workloads with valgrind, and then times both in
+    /// alternating rounds. Takes about two minutes with release builds. Exits with 1 if NEW is
+    /// slower than OLD by more than the threshold; a time must also exceed its noise.
+    Guard(GuardArgs),
 }
 
 pub(crate) fn bench(args: &Bench) -> Result<Exit, Failure> {
@@ -79,6 +85,7 @@ pub(crate) fn bench(args: &Bench) -> Result<Exit, Failure> {
         Benchmark::Overload(args) => args.run(overload::measure),
         Benchmark::Growth(args) => args.run(),
         Benchmark::Million(args) => args.run(million::measure),
+        Benchmark::Guard(args) => args.run(),
     }
 }
 
@@ -97,7 +104,8 @@ struct Invocation<P: Args, S: Args> {
 impl<P: Args + Copy + Display + Serialize, S: ServerFlags> Invocation<P, S> {
     fn run(&self, measure: fn(P, &ServerOptions) -> Result<Report<P>, RunError>) -> Result<Exit, Failure> {
         let options = self.servers.resolve()?;
-        self.output.run(|| measure(self.parameters, &options))
+        self.output.run(|| measure(self.parameters, &options))?;
+        Ok(Exit::Done)
     }
 }
 
@@ -127,7 +135,23 @@ impl GrowthArgs {
                     .try_for_each(|(file, chart)| chart.save(&folder.join(file)))?;
             }
             Ok(report)
-        })
+        })?;
+        Ok(Exit::Done)
+    }
+}
+
+#[derive(Debug, Args)]
+struct GuardArgs {
+    #[command(flatten)]
+    parameters: guard::Guard,
+    #[command(flatten)]
+    output: OutputArgs,
+}
+
+impl GuardArgs {
+    fn run(&self) -> Result<Exit, Failure> {
+        let report = self.output.run(|| guard::measure(&self.parameters, say))?;
+        Ok(if report.passed { Exit::Done } else { Exit::Refused })
     }
 }
 
@@ -140,10 +164,11 @@ struct OutputArgs {
 }
 
 impl OutputArgs {
-    fn run<P: Display + Serialize>(
+    /// Measures, and prints and returns the report.
+    fn run<R: Display + Serialize>(
         &self,
-        measure: impl FnOnce() -> Result<Report<P>, RunError>,
-    ) -> Result<Exit, Failure> {
+        measure: impl FnOnce() -> Result<R, RunError>,
+    ) -> Result<R, Failure> {
         let mut json = JsonOutput::open(self.json.as_deref())?;
         let report = measure()?;
         json.write(&report)?;
@@ -152,6 +177,6 @@ impl OutputArgs {
         } else {
             write_out(format!("{report}\n").as_bytes())?;
         }
-        Ok(Exit::Done)
+        Ok(report)
     }
 }

@@ -12,7 +12,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde::Deserialize;
 
-use self::raft::DevCluster;
+pub(super) use self::raft::DevCluster;
 use self::stateless::StatelessServers;
 use super::{Environment, ServerOptions};
 use crate::RunError;
@@ -43,7 +43,7 @@ enum Processes {
 pub(crate) struct MemberProcess {
     pub(crate) id: u64,
     pub(crate) address: SocketAddr,
-    pid: i32,
+    pub(crate) pid: i32,
 }
 
 /// The response of `/readyz`.
@@ -81,7 +81,7 @@ impl Cluster {
                 processes: Processes::Stateless(servers),
             }
         } else {
-            let raft = DevCluster::start(members, options)?;
+            let raft = DevCluster::start(crate::process::tenure()?, members, options)?;
             let members = ids.map(|_| raft.next()).collect::<Result<Vec<_>, _>>()?;
             let connector = connector(&members, options.tls.then_some(raft.data.as_path()))?;
             Cluster { connector, members, processes: Processes::Raft(raft) }
@@ -214,7 +214,7 @@ impl Cluster {
 
 /// Builds the connector. With TLS, it uses the certificates that `dev-cluster` wrote to the folder
 /// `secured`.
-fn connector(members: &[MemberProcess], secured: Option<&Path>) -> Result<Connector, RunError> {
+pub(super) fn connector(members: &[MemberProcess], secured: Option<&Path>) -> Result<Connector, RunError> {
     let scheme = if secured.is_some() { "https" } else { "http" };
     let parse = |member: &MemberProcess| format!("{scheme}://{}", member.address).parse();
     let endpoints: Result<_, _> = members.iter().map(parse).collect();

@@ -4,7 +4,7 @@
 use std::fs::File;
 use std::io::{BufRead, BufReader};
 use std::path::PathBuf;
-use std::process::Child;
+use std::process::{Child, Command};
 use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
 
@@ -19,22 +19,27 @@ use crate::embedded::TIED_FLAG;
 const STOP_MAX: Duration = Duration::from_secs(15);
 
 /// The `dev-cluster` process. Dropping this stops it.
-pub(super) struct DevCluster {
+pub(crate) struct DevCluster {
     child: Child,
     /// Receives a member each time it starts or restarts.
     started: Receiver<MemberProcess>,
     log: PathBuf,
     /// The parent of the members' data folders.
-    pub(super) data: PathBuf,
+    pub(crate) data: PathBuf,
     _folder: TempDir,
 }
 
 impl DevCluster {
-    pub(super) fn start(members: u64, options: &ServerOptions) -> Result<DevCluster, RunError> {
+    /// Starts the cluster. `tenure` is the command that runs the binary.
+    pub(crate) fn start(
+        mut tenure: Command,
+        members: u64,
+        options: &ServerOptions,
+    ) -> Result<DevCluster, RunError> {
         let folder = TempDir::with_prefix("tenure-bench-")?;
         let log = folder.path().join("log");
         let data = folder.path().join("cluster");
-        let mut child = crate::process::tenure()?
+        let mut child = tenure
             .args(["dev-cluster", "--restart", TIED_FLAG, "--members", &members.to_string()])
             .args(["--observers", &options.observers.to_string(), "--data"])
             .arg(&data)
@@ -54,11 +59,11 @@ impl DevCluster {
     }
 
     /// Waits for the next member that starts or restarts.
-    pub(super) fn next(&self) -> Result<MemberProcess, RunError> {
+    pub(crate) fn next(&self) -> Result<MemberProcess, RunError> {
         self.started.recv_timeout(TIMEOUT).map_err(|_| self.broken("a member did not start"))
     }
 
-    pub(super) fn broken(&self, why: &str) -> RunError {
+    pub(crate) fn broken(&self, why: &str) -> RunError {
         let log = std::fs::read_to_string(&self.log).unwrap_or_default();
         RunError::Broken(format!("{why}; cluster log:\n{}", log.trim_end()))
     }

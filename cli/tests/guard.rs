@@ -1,0 +1,76 @@
+//! `tenure bench guard`: its verdict, exit codes and errors. Instruction counts need valgrind.
+
+#![allow(clippy::unwrap_used, reason = "tests panic on unexpected errors")]
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::process::Command;
+
+use serde_json::Value;
+
+const TENURE: &str = env!("CARGO_BIN_EXE_tenure");
+
+fn guard(old: &str, new: &str, flags: &str) -> Command {
+    let mut command = Command::new(TENURE);
+    command.args(["bench", "guard", old, new, "--json", "-"]).args(flags.split_whitespace());
+    command
+}
+
+/// Checks the exit code, and returns the text and the JSON report.
+fn run(command: &mut Command, code: i32) -> (String, Value) {
+    let output = command.output().unwrap();
+    let text = String::from_utf8(output.stderr).unwrap();
+    assert_eq!(output.status.code(), Some(code), "{text}");
+    (text, serde_json::from_slice(&output.stdout).unwrap_or_default())
+}
+
+#[test]
+fn binary_that_executes_more_instructions_fails() {
+    // The member of this script does more work: it replicates every entry to an observer.
+    let folder = tempfile::tempdir().unwrap();
+    let slower = folder.path().join("slower");
+    let script = r#"#!/bin/sh
+for argument; do
+    [ "$previous" = --observers ] && argument=1
+    previous=$argument
+    shift
+    set -- "$@" "$argument"
+done
+exec "$REAL_TENURE" "$@"
+"#;
+    fs::write(&slower, script).unwrap();
+    fs::set_permissions(&slower, fs::Permissions::from_mode(0o755)).unwrap();
+    let mut command = guard(TENURE, slower.to_str().unwrap(), "--only instructions --requests 20");
+    let (text, report) = run(command.env("REAL_TENURE", TENURE), 1);
+    let extend = &report["results"][0];
+    assert!(extend["workload"] == "extend" && extend["verdict"] == "slower", "{text}");
+    assert!(report["passed"] == false && text.contains("slower: extend instructions_per_op"), "{text}");
+}
+
+#[test]
+fn timed_rounds_need_no_valgrind() {
+    // The high threshold keeps the verdict independent of the machine's load.
+    let mut command = guard(TENURE, TENURE, "--only times --runs 2 --holders 2 --threshold 1000");
+    let (text, report) = run(command.env("PATH", "/nonexistent"), 0);
+    let results = report["results"].as_array().unwrap();
+    assert!(results.len() == 4 && report["passed"] == true, "{text}");
+    for result in results {
+        assert!(["old", "new"].iter().all(|side| result[side].as_f64() > Some(0.0)), "{result}");
+    }
+}
+
+#[test]
+fn missing_valgrind_is_reported_with_remedies() {
+    let (text, _) = run(guard(TENURE, TENURE, "").env("PATH", "/nonexistent"), 3);
+    assert!(text.contains("install valgrind") && text.contains("--only times"), "{text}");
+}
+
+#[test]
+fn other_files_are_usage_errors() {
+    for path in ["/nonexistent", "Cargo.toml", "src", "/bin/true", "/bin/false"] {
+        for (role, old, new) in [("OLD", path, TENURE), ("NEW", TENURE, path)] {
+            let (text, _) = run(&mut guard(old, new, ""), 2);
+            assert!(text.contains(&format!("{role} {path} is not a usable tenure binary")), "{text}");
+        }
+    }
+}
