@@ -4,6 +4,9 @@
 //! WebSockets, because a client session would track every lease. Unlike a real program, it never
 //! retries: only the first response counts.
 //!
+//! The flood's threads have normal priority. At a low priority they would run only while the servers
+//! are idle: they would send in bursts, and count their own wait for a processor as latency.
+//!
 //! ```text
 //!   timer ── due frames, round-robin ──▶ writer tasks ──▶ server ──▶ reader tasks ──▶ counters
 //! ```
@@ -25,14 +28,12 @@ use crate::latency::Latencies;
 
 /// Two threads, so that one core does not limit the offered load.
 const THREADS: usize = 2;
-/// The `nice` value of those threads.
-const NICENESS: i32 = 19;
 /// Frames in flight per connection in the closed loop.
 const FRAMES_IN_FLIGHT: usize = 2;
 /// A claim's deadline: the service's own default.
 pub(super) const WITHIN: Duration = Duration::from_secs(5);
-/// Allowance for the time that a response spends in this process before it counts as late.
-const SLACK: Duration = Duration::from_millis(250);
+/// How long a response is awaited. This exceeds the deadline, so that late rejections are counted.
+const RESPONSE_WITHIN: Duration = WITHIN.saturating_mul(2);
 const WARM_UP: Duration = Duration::from_secs(1);
 /// Interval at which due frames are sent.
 const TICK: Duration = Duration::from_millis(2);
@@ -92,9 +93,13 @@ impl FloodResults {
     /// Records the response to a frame.
     fn take(&mut self, took: Duration, answered: FrameOutcome) {
         let FrameOutcome { granted, overloaded, without_retry_after, other } = answered;
-        let late = took > WITHIN + SLACK;
+        let late = took > WITHIN;
         granted.iter().for_each(|_| self.claims.record(took));
-        self.tokens.extend(granted);
+        if late {
+            self.timed_out += granted.len() as u64;
+        } else {
+            self.tokens.extend(granted);
+        }
         (0..overloaded).for_each(|_| self.refusals.record(took));
         self.overloaded += overloaded;
         self.too_late += if late { overloaded } else { 0 };
@@ -172,9 +177,6 @@ impl Flood {
     ) -> Result<Vec<T>, RunError> {
         let each = self.claimers.div_ceil(THREADS);
         let one = |thread: usize| {
-            // These threads model remote clients, which would not take CPU time from the servers or
-            // the holders.
-            let _ = rustix::process::setpriority_process(None, NICENESS);
             on_one_thread(async {
                 let mut connections = Vec::new();
                 for number in thread * each..(thread + 1) * each {
@@ -212,7 +214,7 @@ async fn offer(
             let offered = Rc::clone(&offered);
             calls.spawn_local(async move {
                 let asked = Instant::now();
-                let answered = connection.claim(WITHIN + SLACK).await;
+                let answered = connection.claim(RESPONSE_WITHIN).await;
                 let mut offered = offered.borrow_mut();
                 match answered {
                     Some(answered) => offered.take(asked.elapsed(), answered),

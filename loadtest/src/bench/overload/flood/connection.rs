@@ -3,7 +3,6 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -15,7 +14,8 @@ use tokio::net::TcpStream;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 use tokio_tungstenite::tungstenite::Message;
-use tokio_tungstenite::{WebSocketStream, client_async};
+use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
+use tokio_tungstenite::{WebSocketStream, client_async_with_config};
 
 use super::WITHIN;
 use crate::RunError;
@@ -23,6 +23,8 @@ use crate::bench::broken;
 
 /// The ttl of the claims. They are never extended.
 const TTL: Duration = Duration::from_secs(10);
+/// The library zeroes its buffer before each read, which is costly at the default of 128 KiB.
+const READ_BYTES: usize = 8 * 1024;
 
 type Socket = WebSocketStream<TcpStream>;
 
@@ -31,9 +33,8 @@ type Socket = WebSocketStream<TcpStream>;
 pub(super) struct Connection(Rc<Inner>);
 
 struct Inner {
-    prefix: String,
-    /// Claims per frame.
-    frame: usize,
+    /// The text of a frame, split wherever its id belongs.
+    template: Vec<String>,
     next: Cell<u64>,
     out: mpsc::UnboundedSender<Message>,
     waiting: Rc<RefCell<BTreeMap<u64, oneshot::Sender<FrameOutcome>>>>,
@@ -61,7 +62,8 @@ impl Connection {
         let tcp = TcpStream::connect((endpoint.host(), endpoint.port())).await?;
         tcp.set_nodelay(true)?;
         let url = format!("ws://{}:{}/v1/session", endpoint.host(), endpoint.port());
-        let (socket, _) = client_async(url, tcp).await.map_err(broken)?;
+        let config = WebSocketConfig::default().read_buffer_size(READ_BYTES);
+        let (socket, _) = client_async_with_config(url, tcp, Some(config)).await.map_err(broken)?;
         let (mut sink, stream) = socket.split();
         let (out, mut outbox) = mpsc::unbounded_channel();
         let waiting = Rc::new(RefCell::new(BTreeMap::new()));
@@ -74,7 +76,12 @@ impl Connection {
             }
         });
         tokio::task::spawn_local(read(stream, Rc::clone(&waiting), frame));
-        Ok(Connection(Rc::new(Inner { prefix, frame, next: Cell::new(1), out, waiting })))
+        Ok(Connection(Rc::new(Inner {
+            template: template(&prefix, frame),
+            next: Cell::new(1),
+            out,
+            waiting,
+        })))
     }
 
     /// Sends one frame of claims. Returns `None` if no response arrives within `time_limit`.
@@ -83,27 +90,23 @@ impl Connection {
         self.0.next.set(id + 1);
         let (answer, answered) = oneshot::channel();
         self.0.waiting.borrow_mut().insert(id, answer);
-        let sent = self.0.out.send(Message::text(self.claims(id)));
+        let sent = self.0.out.send(Message::text(self.0.template.join(&id.to_string())));
         let answered = timeout(time_limit, answered).await.ok().and_then(Result::ok);
         self.0.waiting.borrow_mut().remove(&id);
         sent.ok().and(answered)
     }
+}
 
-    fn claims(&self, id: u64) -> String {
-        let Inner { prefix, frame, .. } = &*self.0;
-        let (ttl, within) = (TTL.as_millis(), WITHIN.as_millis());
-        let mut text = format!(r#"{{"id":{id},"call":{{"bulk":["#);
-        for number in 0..*frame {
-            let comma = if number > 0 { "," } else { "" };
-            // The prefix needs no JSON escaping, and writing to a `String` cannot fail.
-            let _ = write!(
-                text,
-                r#"{comma}{{"claim":{{"name":"{prefix}{id}/{number}","holder":"claimer","instance":"1","seq":"1","ttl_ms":{ttl},"deadline_ms":{within}}}}}"#
-            );
-        }
-        text.push_str("]}}");
-        text
-    }
+/// Formats a frame of `claims` claims. The prefix has no `$`, and needs no JSON escaping.
+fn template(prefix: &str, claims: usize) -> Vec<String> {
+    let (ttl, within) = (TTL.as_millis(), WITHIN.as_millis());
+    let claim = |number| {
+        format!(
+            r#"{{"claim":{{"name":"{prefix}$/{number}","holder":"claimer","instance":"1","seq":"1","ttl_ms":{ttl},"deadline_ms":{within}}}}}"#
+        )
+    };
+    let steps = (0..claims).map(claim).collect::<Vec<_>>().join(",");
+    format!(r#"{{"id":$,"call":{{"bulk":[{steps}]}}}}"#).split('$').map(str::to_owned).collect()
 }
 
 async fn read(
