@@ -257,7 +257,7 @@ impl AccessControl {
         self.audit.is_some().then(|| PendingAuditEntry {
             access_control: Arc::clone(self),
             principal: Arc::clone(&caller.principal),
-            entry: Some(Entry::of(caller, operation, scope)),
+            entry: Some(Box::new(Entry::of(caller, operation, scope))),
         })
     }
 
@@ -322,8 +322,8 @@ impl AuditOutcome {
 pub(crate) struct PendingAuditEntry {
     access_control: Arc<AccessControl>,
     principal: Arc<Principal>,
-    /// `None` once written.
-    entry: Option<Entry>,
+    /// `None` once written. Boxed, because every call in flight has room for this struct.
+    entry: Option<Box<Entry>>,
 }
 
 /// The outcome of an operation that got no response.
@@ -332,7 +332,7 @@ const UNANSWERED: &str = "unanswered";
 impl PendingAuditEntry {
     /// Adds a description of the change.
     pub(crate) fn about(mut self, what: impl ToString) -> PendingAuditEntry {
-        self.entry = self.entry.take().map(|entry| entry.about(what));
+        self.entry = self.entry.take().map(|entry| Box::new(entry.about(what)));
         self
     }
 
@@ -343,7 +343,7 @@ impl PendingAuditEntry {
 
     fn write(&mut self, outcome: AuditOutcome, token: Option<Token>) {
         if let Some(entry) = self.entry.take() {
-            self.access_control.write(&self.principal, (outcome, token), || entry);
+            self.access_control.write(&self.principal, (outcome, token), || *entry);
         }
     }
 }
