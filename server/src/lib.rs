@@ -41,6 +41,7 @@
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a failing test should stop and show where"))]
 
 mod admission;
+mod client_threads;
 mod clock;
 mod config;
 mod credentials;

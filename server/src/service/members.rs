@@ -23,25 +23,31 @@ impl Service {
         }
         let from = request.stale.then(|| self.stale());
         let change = request.change.map_or(MemberChange::List, changed);
-        let peer_ca = match self.peer_ca.as_deref().map_or(Ok(Vec::new()), tls::fingerprints) {
-            Ok(peer_ca) => peer_ca.iter().map(|print| print.to_string()).collect(),
-            Err(error) => return responder.reject(Problem::new(Code::Members, error.to_string())),
-        };
         let (cluster, backend) = (format!("{:032x}", self.cluster), Arc::clone(&self.backend));
-        let reply: ReplyFn<_> = Box::new(move |changed: Result<Vec<MemberView>, MemberChangeError>| {
-            let info = ClusterInfo { cluster, removed: backend.removed(), peer_ca };
-            let done = CallResult::Members(changed, info);
-            responder.respond(match from {
-                Some(from) => CallResult::Stale(from, Box::new(done)),
-                None => done,
+        let ca_file = self.peer_ca.clone();
+        let start = move || {
+            let peer_ca = match ca_file.as_deref().map_or(Ok(Vec::new()), tls::fingerprints) {
+                Ok(peer_ca) => peer_ca.iter().map(|print| print.to_string()).collect(),
+                Err(error) => return responder.reject(Problem::new(Code::Members, error.to_string())),
+            };
+            let replica = Arc::clone(&backend);
+            let reply: ReplyFn<_> = Box::new(move |changed: Result<Vec<MemberView>, MemberChangeError>| {
+                let info = ClusterInfo { cluster, removed: replica.removed(), peer_ca };
+                let done = CallResult::Members(changed, info);
+                responder.respond(match from {
+                    Some(from) => CallResult::Stale(from, Box::new(done)),
+                    None => done,
+                });
             });
-        });
-        match from {
-            // This member has applied nothing yet.
-            Some(_) if self.backend.members().is_empty() => reply(Err(MemberChangeError::NoLeader)),
-            Some(_) => reply(Ok(self.backend.members())),
-            None => self.backend.change_members(change, deadline, reply),
-        }
+            match from {
+                // This member has applied nothing yet.
+                Some(_) if backend.members().is_empty() => reply(Err(MemberChangeError::NoLeader)),
+                Some(_) => reply(Ok(backend.members())),
+                None => backend.change_members(change, deadline, reply),
+            }
+        };
+        // A slow read of the CA file must not block the thread that serves extends.
+        if self.peer_ca.is_some() { drop(tokio::task::spawn_blocking(start)) } else { start() }
     }
 }
 
