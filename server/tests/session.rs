@@ -6,10 +6,15 @@ mod support;
 use std::io::{Read, Write};
 use std::time::{Duration, Instant};
 
+use api::binary;
+use api::wire::{ClientFrame, Reply};
 use lease::SESSION_READS_MAX;
 use serde_json::{Value, json};
 use support::{Node, PATIENCE, Session, token, until};
-use tokio_tungstenite::tungstenite::Message;
+use tokio_tungstenite::tungstenite::protocol::CloseFrame;
+use tokio_tungstenite::tungstenite::protocol::frame::Frame;
+use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};
+use tokio_tungstenite::tungstenite::{self, Message};
 
 fn claim(id: u64, name: &str, holder: &str, instance: u64, seq: u64) -> String {
     json!({"id": id, "call": {"claim":
@@ -45,6 +50,51 @@ fn a_session_claims_extends_reads_and_releases() {
     assert_eq!(session.ask(&release(7, "a", &token, 7))["reply"]["released"]["token"], token);
     let lost = session.ask(&release(8, "a", &token, 7));
     assert_eq!((&lost["id"], &lost["reply"]["error"]["code"]), (&json!(8), &json!("lost")));
+}
+
+#[test]
+fn binary_calls_get_binary_grants_and_json_errors() {
+    let node = Node::start();
+    let url = format!("ws://{}/v1/session", node.address());
+    let (socket, response) = tungstenite::client::client(url, support::connect(node.address())).unwrap();
+    assert_eq!(response.headers()["Tenure-Binary"], "1");
+    let mut session = Session(socket);
+    let send = |session: &mut Session, json: String, cut: usize| {
+        let (ClientFrame { id, call }, mut bytes) = (serde_json::from_str(&json).unwrap(), Vec::new());
+        assert!(binary::encode_call(id, &call, &mut bytes));
+        bytes.truncate(bytes.len() - cut);
+        session.0.send(Message::binary(bytes)).unwrap();
+    };
+    // A truncated call claims nothing, and does not enable binary replies.
+    send(&mut session, claim(1, "a", "h2", 8, 1), 1);
+    assert_eq!(session.next()["push"]["unreadable"]["code"], "bad_request");
+    granted(&session.ask(&claim(2, "a", "h1", 7, 1)));
+    send(&mut session, claim(3, "b", "h1", 7, 2), 0);
+    let frame = binary::decode_reply(&session.0.read().unwrap().into_data()).unwrap();
+    assert!(matches!((frame.id, &frame.reply), (Some(3), Some(Reply::Granted(grant))) if grant.name == "b"));
+    for (name, code) in [("b", "held"), ("", "bad_name")] {
+        send(&mut session, claim(4, name, "h2", 8, 2), 0);
+        assert_eq!(session.next()["reply"]["error"]["code"], code);
+    }
+}
+
+#[test]
+fn fragments_are_joined_and_control_frames_are_answered() {
+    let node = Node::start();
+    let mut session = node.session();
+    let text = claim(1, "ä", "h1", 7, 1);
+    let (start, end) = text.as_bytes().split_at(text.find('ä').unwrap() + 1);
+    let fragment = |bytes: &[u8], kind, is_last| {
+        Message::Frame(Frame::message(bytes.to_vec(), OpCode::Data(kind), is_last))
+    };
+    session.0.send(fragment(start, Data::Text, false)).unwrap();
+    session.0.send(Message::Ping("there?".into())).unwrap();
+    assert_eq!(session.0.read().unwrap(), Message::Pong("there?".into()));
+    session.0.send(fragment(end, Data::Continue, true)).unwrap();
+    assert_eq!(session.next()["reply"]["granted"]["name"], "ä");
+    session.0.close(Some(CloseFrame { code: 4000.into(), reason: "bye".into() })).unwrap();
+    assert_eq!(session.rest(), (Vec::new(), Some(4000)));
+    until("the session is gone", || node.server().sessions() == 0);
 }
 
 #[test]

@@ -24,7 +24,6 @@ pub(crate) mod session;
 pub(crate) mod status;
 #[cfg(test)]
 mod tests;
-mod timer;
 mod tokens;
 mod watch;
 mod websocket;

@@ -1,37 +1,44 @@
 //! The WebSocket loop of the session protocol and of Juju's API.
 //!
+//! ```text
+//! one poll:  update ─▶ timeouts ─▶ send replies ─▶ receive frames ─▶ flush ─▶ set the timer
+//! ```
+//!
 //! The loop handles fairness between connections, backpressure, timeouts and the closing handshake.
 //! A [`Protocol`] interprets the messages. The task is polled by hand, which keeps it small: it
-//! stores the socket once and no temporaries across awaits.
+//! stores no temporaries across awaits, and reads into the thread's stack.
 
-use std::collections::VecDeque;
+mod socket;
+#[cfg(test)]
+mod tests;
+mod timer;
+mod upgrade;
+
 use std::future::poll_fn;
-use std::pin::Pin;
-use std::task::{Context, Poll, Waker};
+use std::mem::{MaybeUninit, take};
+use std::pin::{Pin, pin};
+use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
-use axum::extract::ws::{CloseFrame, Message, WebSocket, WebSocketUpgrade, close_code};
+use api::websocket::{FrameError, Message, Opcode};
+use axum::extract::ws::close_code;
 use axum::response::Response;
-use futures_util::{SinkExt as _, StreamExt as _};
-use tokio::time::Sleep;
-use tokio_tungstenite::tungstenite::error::{Error, ProtocolError};
+use tokio::io::{AsyncRead as _, ReadBuf};
 
-use super::timer::wake_at;
+use socket::Input;
+pub(super) use socket::{Phase, Socket};
+pub(super) use upgrade::Upgrade;
 
-/// The size of the read buffer, which an idle connection keeps.
-const READ_BYTES: usize = 1024;
-/// Replies are batched up to this size. The buffer grows only as needed.
+/// The size of one read.
+const READ_BYTES: usize = 8 * 1024;
+/// Replies are batched up to this size.
 const WRITE_BYTES: usize = 4 * 1024;
-/// The most frames read per poll, so that a busy connection yields to others. With a limit of 64,
-/// an extend would wait 80 ms behind 128 busy connections.
+/// The most frames handled per poll, so that a busy connection yields to others. With a limit of
+/// 64, an extend would wait 80 ms behind 128 busy connections.
 const FRAMES_PER_POLL: usize = 16;
-/// A connection also yields after reading this many bytes in one poll, because bulk frames can be
+/// A connection also yields after handling this many bytes in one poll, because bulk frames can be
 /// large.
 const BYTES_PER_POLL: usize = 16 * 1024;
-/// How long to wait for the client to acknowledge a close frame.
-const LINGER: Duration = Duration::from_secs(1);
-/// The timer's delay when nothing is due.
-const IDLE_DELAY: Duration = Duration::from_secs(60 * 60);
 
 /// The part of a connection's task that depends on the protocol.
 pub(super) trait Protocol: Send + 'static {
@@ -41,9 +48,7 @@ pub(super) trait Protocol: Send + 'static {
     const GO_AWAY_REASON: &str;
 
     fn socket(&mut self) -> &mut Socket;
-    /// Registers the task to be woken by events from other threads.
-    fn register(&self, waker: &Waker);
-    /// Handles events from other threads, and the protocol's own timeouts.
+    /// Handles the protocol's timeouts and the events from other tasks, and registers for more.
     fn update(&mut self, cx: &mut Context<'_>, now: Instant);
     /// When [`Protocol::update`] must next run.
     fn next_update(&self) -> Option<Instant> {
@@ -51,129 +56,67 @@ pub(super) trait Protocol: Send + 'static {
     }
     /// When the connection is dropped if the client stays silent.
     fn silence_deadline(&self) -> Option<Instant>;
-    /// The next message to send. Called only if the socket is ready and its queue is empty.
-    fn next_message(&mut self) -> Option<Message> {
-        None
+    /// Queues the next message, or returns false if there is none. Called only if the socket has
+    /// room.
+    fn send_next(&mut self) -> bool {
+        false
     }
     /// Whether every call has been answered.
     fn is_idle(&self) -> bool;
-    /// Handles a message. The library answers pings and close frames with the next flush.
-    fn on_message(&mut self, message: Message, now: Instant);
-    /// Closes the socket after a frame that is too large, is not UTF-8 or violates RFC 6455.
-    fn on_invalid_frame(&mut self, error: Error);
-}
-
-/// A WebSocket with its send queue and timer.
-pub(super) struct Socket {
-    stream: WebSocket,
-    /// Messages that are sent before any from [`Protocol::next_message`].
-    pub(super) queue: VecDeque<Message>,
-    pub(super) phase: Phase,
-    /// When the client last sent a frame, or made room in a full socket, plus the time that the
-    /// server has since spent sending.
-    pub(super) last_activity: Instant,
-    timer: Pin<Box<Sleep>>,
-    /// How long writing may stay blocked.
-    stall_after: Duration,
-    /// When the connection is dropped. Set only while writing is blocked.
-    stall_deadline: Option<Instant>,
-    /// The stream was not ready at the last send.
-    full: bool,
-    /// The stream may have buffered a message, or its own answer to a ping or close frame.
-    must_flush: bool,
-    /// Reading has failed. Writes may still reach the client.
-    read_failed: bool,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Phase {
-    /// Accepting calls.
-    Open,
-    /// Delivering the remaining replies.
-    Draining { until: Instant },
-    /// Waiting for the client to acknowledge the close frame.
-    Closing { until: Instant },
+    /// Handles a message. The loop itself answers pings and close frames.
+    fn on_message(&mut self, message: Message<'_>, cx: &mut Context<'_>, now: Instant);
+    /// Closes the socket after an invalid frame.
+    fn on_invalid_frame(&mut self, error: FrameError);
 }
 
 /// The connection must be dropped.
 struct Hangup;
 
-impl Socket {
-    /// Queues the close frame.
-    pub(super) fn close(&mut self, code: u16, reason: &'static str) {
-        self.queue.push_back(Message::Close(Some(CloseFrame { code, reason: reason.into() })));
-        self.phase = Phase::Closing { until: Instant::now() + LINGER };
-    }
+/// The input that one poll has handled.
+#[derive(Default)]
+struct Turn {
+    frames: usize,
+    bytes: usize,
+}
 
-    pub(super) fn is_closing(&self) -> bool {
-        matches!(self.phase, Phase::Closing { .. })
-    }
-
-    fn block(&mut self) -> Poll<()> {
-        self.stall_deadline.get_or_insert(Instant::now() + self.stall_after);
-        Poll::Pending
+impl Turn {
+    fn is_over(&self) -> bool {
+        self.frames >= FRAMES_PER_POLL || self.bytes >= BYTES_PER_POLL
     }
 }
 
 /// Accepts the upgrade, and runs the protocol that `open` returns until the connection ends.
 pub(super) fn serve<P: Protocol>(
-    upgrade: WebSocketUpgrade,
+    upgrade: Upgrade,
     stall_after: Duration,
     open: impl FnOnce(Socket) -> P + Send + 'static,
 ) -> Response {
-    upgrade
-        .read_buffer_size(READ_BYTES)
-        .write_buffer_size(WRITE_BYTES)
-        .max_message_size(P::MESSAGE_BYTES_MAX)
-        .max_frame_size(P::MESSAGE_BYTES_MAX)
-        .on_upgrade(move |stream| {
-            let mut protocol = open(Socket {
-                stream,
-                queue: VecDeque::new(),
-                phase: Phase::Open,
-                last_activity: Instant::now(),
-                timer: Box::pin(tokio::time::sleep(IDLE_DELAY)),
-                stall_after,
-                stall_deadline: None,
-                full: false,
-                must_flush: false,
-                read_failed: false,
-            });
-            // Spawn a new task, so that the larger task that ran the upgrade can end and free its
-            // memory.
-            tokio::spawn(poll_fn(move |cx| match advance(&mut protocol, cx) {
-                Ok(()) => Poll::Pending,
-                Err(Hangup) => Poll::Ready(()),
-            }));
-            std::future::ready(())
-        })
+    upgrade.accept(move |stream| {
+        let mut protocol = open(Socket::new(stream, P::MESSAGE_BYTES_MAX, stall_after));
+        // Spawn a new task, so that the task that ran the upgrade can end and free its memory.
+        tokio::spawn(poll_fn(move |cx| match advance(&mut protocol, cx) {
+            Ok(()) => Poll::Pending,
+            Err(Hangup) => Poll::Ready(()),
+        }));
+    })
 }
 
 fn advance(protocol: &mut impl Protocol, cx: &mut Context<'_>) -> Result<(), Hangup> {
-    protocol.register(cx.waker());
-    let mut bytes = 0;
-    for _ in 0..FRAMES_PER_POLL {
-        let start = Instant::now();
-        protocol.update(cx, start);
-        check_timeouts(protocol, start)?;
-        let blocked = send(protocol, cx, start)?.is_pending();
-        let now = Instant::now();
-        // The server reads nothing while it encodes replies, so that time does not count towards
-        // the client's idle timeout.
-        protocol.socket().last_activity += now - start;
-        close_if_drained(protocol);
-        // Backpressure: stop reading while replies are blocked, so that they do not pile up.
-        if blocked
-            || (receive(protocol, cx, now, &mut bytes)?.is_pending() && protocol.socket().queue.is_empty())
-        {
-            sleep(protocol, cx, now);
-            return Ok(());
-        }
-        if bytes >= BYTES_PER_POLL {
-            break;
+    let mut now = Instant::now();
+    protocol.update(cx, now);
+    check_timeouts(protocol, now)?;
+    // Backpressure: stop reading while replies are blocked, so that they do not pile up.
+    let is_blocked = send(protocol, cx, &mut now)?.is_pending();
+    close_if_drained(protocol, now);
+    if !is_blocked {
+        receive(protocol, cx, now);
+        close_if_drained(protocol, now);
+        let socket = protocol.socket();
+        if socket.poll_flush(cx, now).map_err(|_| Hangup)?.is_ready() && socket.input == Input::Ended {
+            return Err(Hangup);
         }
     }
-    cx.waker().wake_by_ref();
+    sleep(protocol, cx, now);
     Ok(())
 }
 
@@ -188,100 +131,115 @@ fn check_timeouts(protocol: &mut impl Protocol, now: Instant) -> Result<(), Hang
     Ok(())
 }
 
-/// Writes all available messages. Returns `Pending` while the socket is blocked.
-fn send(protocol: &mut impl Protocol, cx: &mut Context<'_>, now: Instant) -> Result<Poll<()>, Hangup> {
+/// Writes all available messages. Returns `Pending` while the socket is blocked. Advances `now` if
+/// there was much to write.
+fn send(protocol: &mut impl Protocol, cx: &mut Context<'_>, now: &mut Instant) -> Poll<Result<(), Hangup>> {
+    let has_room = |socket: &Socket| socket.queued_bytes() < WRITE_BYTES && !socket.is_closing();
     loop {
+        while has_room(protocol.socket()) && protocol.send_next() {}
         let socket = protocol.socket();
-        if socket.stream.poll_ready_unpin(cx).map_err(|_| Hangup)?.is_pending() {
-            socket.full = true;
-            return Ok(socket.block());
+        let is_large = socket.queued_bytes() >= WRITE_BYTES;
+        let flushed = socket.poll_flush(cx, *now).map_err(|_| Hangup)?;
+        if is_large {
+            // The server reads nothing while it encodes replies, so that time does not count
+            // towards the client's idle timeout.
+            let spent = now.elapsed();
+            socket.last_activity += spent;
+            *now += spent;
         }
-        if std::mem::take(&mut socket.full) {
-            // The socket has room again, so the client is reading. This counts as activity, because
-            // the server reads no frames from the client while replies are blocked.
-            socket.stall_deadline = None;
-            socket.last_activity = now;
+        if !is_large || flushed.is_pending() {
+            return flushed.map(Ok);
         }
-        let message = match socket.queue.pop_front() {
-            // No message may follow the close frame.
-            None if !socket.is_closing() => protocol.next_message(),
-            queued => queued,
-        };
-        let Some(message) = message else { break };
-        protocol.socket().stream.start_send_unpin(message).map_err(|_| Hangup)?;
-        protocol.socket().must_flush = true;
     }
-    let socket = protocol.socket();
-    if socket.must_flush && socket.stream.poll_flush_unpin(cx).map_err(|_| Hangup)?.is_pending() {
-        return Ok(socket.block());
-    }
-    socket.must_flush = false;
-    socket.stall_deadline = None;
-    Ok(Poll::Ready(()))
 }
 
-fn close_if_drained<P: Protocol>(protocol: &mut P) {
-    let socket = protocol.socket();
-    let Phase::Draining { until } = socket.phase else { return };
-    let drained = socket.queue.is_empty() && socket.stall_deadline.is_none() && protocol.is_idle();
-    if drained || until <= Instant::now() {
+fn close_if_drained<P: Protocol>(protocol: &mut P, now: Instant) {
+    let Phase::Draining { until } = protocol.socket().phase else { return };
+    if until <= now || (protocol.socket().stall_deadline.is_none() && protocol.is_idle()) {
         protocol.socket().close(close_code::AWAY, P::GO_AWAY_REASON);
     }
 }
 
-/// Reads one message, and adds the length of its text to `bytes`.
-fn receive(
-    protocol: &mut impl Protocol,
-    cx: &mut Context<'_>,
-    now: Instant,
-    bytes: &mut usize,
-) -> Result<Poll<()>, Hangup> {
-    let socket = protocol.socket();
-    if socket.read_failed {
-        return Ok(Poll::Pending);
-    }
-    let Poll::Ready(received) = socket.stream.poll_next_unpin(cx) else { return Ok(Poll::Pending) };
-    let received = match received.ok_or(Hangup)? {
-        Ok(message) => Ok(message),
-        Err(error) => Err(invalid_frame(error).ok_or(Hangup)?),
-    };
-    socket.last_activity = now;
-    socket.read_failed = received.is_err();
-    socket.must_flush |= !matches!(received, Ok(Message::Text(_)));
-    match received {
-        _ if socket.is_closing() => {}
-        Ok(message) => {
-            if let Message::Text(text) = &message {
-                *bytes += text.len();
-            }
-            protocol.on_message(message, now);
+/// Handles frames until the socket is empty or the connection must yield.
+fn receive(protocol: &mut impl Protocol, cx: &mut Context<'_>, now: Instant) {
+    let mut turn = Turn::default();
+    let mut buffer = [MaybeUninit::uninit(); READ_BYTES];
+    loop {
+        if !protocol.socket().unread.is_empty() {
+            let mut unread = take(&mut protocol.socket().unread);
+            let used = handle_frames(protocol, &mut unread, &mut turn, cx, now);
+            protocol.socket().unread = if used == 0 { unread } else { unread[used..].to_vec() };
         }
-        Err(error) => protocol.on_invalid_frame(error),
+        let socket = protocol.socket();
+        if socket.input != Input::Open {
+            return;
+        }
+        if turn.is_over() {
+            // Unlike a plain wake-up, this lets tokio look for other ready sockets first.
+            let _ = pin!(tokio::task::yield_now()).poll(cx);
+            return;
+        }
+        let mut read = ReadBuf::uninit(&mut buffer);
+        let Poll::Ready(result) = Pin::new(&mut socket.stream).poll_read(cx, &mut read) else { return };
+        let bytes = read.filled_mut();
+        if result.is_err() || bytes.is_empty() {
+            socket.input = Input::Ended;
+            return;
+        }
+        let used =
+            if socket.unread.is_empty() { handle_frames(protocol, bytes, &mut turn, cx, now) } else { 0 };
+        protocol.socket().unread.extend_from_slice(&bytes[used..]);
     }
-    Ok(Poll::Ready(()))
 }
 
-/// Returns a read error if it can still be reported to the client.
-fn invalid_frame(error: axum::Error) -> Option<Error> {
-    match *error.into_inner().downcast().ok()? {
-        Error::Protocol(ProtocolError::ResetWithoutClosingHandshake) => None,
-        error @ (Error::Capacity(_) | Error::Utf8(_) | Error::Protocol(_)) => Some(error),
-        _ => None,
+/// Handles complete frames from the start of `bytes`, and returns their total length.
+fn handle_frames(
+    protocol: &mut impl Protocol,
+    bytes: &mut [u8],
+    turn: &mut Turn,
+    cx: &mut Context<'_>,
+    now: Instant,
+) -> usize {
+    let mut used = 0;
+    while !turn.is_over() && protocol.socket().input == Input::Open {
+        let socket = protocol.socket();
+        let Some(decoded) = socket.decoder.decode(&mut bytes[used..]).transpose() else { break };
+        socket.last_activity = now;
+        let (length, message) = match decoded {
+            Ok(frame) => frame,
+            Err(error) => {
+                socket.input = Input::Invalid;
+                protocol.on_invalid_frame(error);
+                break;
+            }
+        };
+        used += length;
+        turn.frames += 1;
+        turn.bytes += length;
+        match message {
+            Message::Ping(payload) => socket.send(Opcode::Pong, payload),
+            Message::Close(code, reason) => {
+                socket.close(code.unwrap_or(close_code::NORMAL), reason);
+                socket.input = Input::Ended;
+            }
+            _ => {}
+        }
+        if !socket.is_closing() {
+            protocol.on_message(message, cx, now);
+        }
     }
+    used
 }
 
 /// Sets the timer to the next deadline of any kind.
 fn sleep(protocol: &mut impl Protocol, cx: &mut Context<'_>, now: Instant) {
     let (update, silence) = (protocol.next_update(), protocol.silence_deadline());
     let socket = protocol.socket();
-    if socket.queue.is_empty() {
-        // Free the memory that the queue needed during a burst.
-        socket.queue.shrink_to_fit();
-    }
     let phase = match socket.phase {
         Phase::Open => None,
         Phase::Draining { until } | Phase::Closing { until } => Some(until),
     };
-    let due = [update, silence, socket.stall_deadline, phase].into_iter().flatten().min();
-    wake_at(due.unwrap_or(now + IDLE_DELAY), socket.timer.as_mut(), cx);
+    if let Some(due) = [update, silence, socket.stall_deadline, phase].into_iter().flatten().min() {
+        socket.timer.wake_by(due, cx, now);
+    }
 }

@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 
 use api::wire::{Code, Problem, Step};
-use lease::FRAME_OPERATIONS_MAX;
+use lease::{FRAME_OPERATIONS_MAX, Ttl};
 
 use super::responder::{AuditedResponder, TimedResponder};
 use super::{CallResult, Responder, Service, prepare, rights, unavailable};
@@ -27,14 +27,7 @@ pub(super) fn begin(service: &Service, caller: &Arc<Caller>, steps: Vec<Step>, r
     if let Some(after) = service.backend.claims_retry_after()
         && steps.iter().all(|step| matches!(step, Step::Claim(_)))
     {
-        // One audit entry covers all steps.
-        if let Some(audit_entry) =
-            service.access_control.audit_entry(caller, identity::Operation::Claim, Scope::Namespace(None))
-        {
-            let audit_entry = audit_entry.about(format_args!("a bulk call of {} claims", steps.len()));
-            audit_entry.outcome(AuditOutcome::Refused(Code::Overloaded.as_str()), None);
-        }
-        return responder.reject(unavailable::overloaded(after, rand::random()));
+        return responder.reject(service.reject_claims(caller, after, || steps.len()));
     }
     let results = steps.iter().map(|_| None).collect();
     let collector =
@@ -60,6 +53,32 @@ pub(super) fn begin(service: &Service, caller: &Arc<Caller>, steps: Vec<Step>, r
         }
     }
     service.send_proposals(proposals);
+}
+
+impl Service {
+    /// The retry hint, if this member rejects new claims because their queue is full.
+    pub(crate) fn claims_retry_after(&self, caller: &Caller) -> Option<Ttl> {
+        // Shutdown and a revoked credential have their own errors.
+        self.backend
+            .claims_retry_after()
+            .filter(|_| !self.is_stopping() && self.reauthenticate(caller).is_ok())
+    }
+
+    /// Audits the rejection of a bulk call of `count` claims in one entry, and returns its error.
+    pub(crate) fn reject_claims(
+        &self,
+        caller: &Caller,
+        after: Ttl,
+        count: impl FnOnce() -> usize,
+    ) -> Problem {
+        if let Some(entry) =
+            self.access_control.audit_entry(caller, identity::Operation::Claim, Scope::Namespace(None))
+        {
+            let entry = entry.about(format_args!("a bulk call of {} claims", count()));
+            entry.outcome(AuditOutcome::Refused(Code::Overloaded.as_str()), None);
+        }
+        unavailable::overloaded(after, rand::random())
+    }
 }
 
 /// The explicit deadline of a step, if any.

@@ -13,8 +13,7 @@ use replica::{Answer, Reading, Unavailable, WaitOutcome, WatchError};
 use super::backend::MembershipResult;
 use crate::identity::Caller;
 
-/// The result of a call. The replica's thread creates it, and the protocol's task converts it with
-/// [`CallResult::reply`].
+/// The result of a call. The protocol's task converts it with [`CallResult::reply`].
 pub(crate) enum CallResult {
     /// A reply that needs no conversion.
     Reply(Reply),

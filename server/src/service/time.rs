@@ -12,7 +12,7 @@ pub(crate) fn hold_ms(ttl: Ttl) -> u64 {
     lease::surely_within(ttl).as_millis()
 }
 
-/// When to extend, in milliseconds from the reply: a third of `ttl`, with up to 10% jitter.
+/// When to extend, in milliseconds from the request: a third of `ttl`, with up to 10% jitter.
 /// `random` ranges from 0 (earliest) to `u32::MAX` (latest).
 pub(crate) fn extend_after_ms(ttl: Ttl, random: u32) -> u64 {
     spread(ttl.as_millis() / 3, SPREAD_PERCENT, random)

@@ -10,7 +10,7 @@
 //! * [`crate::identity::authorize`] checks every operation.
 //! * A client is disconnected if it sends invalid JSON, or fails to log in, ping or read. Its waits
 //!   are cancelled.
-//! * An idle connection holds only a 1 KiB read buffer and one timer.
+//! * An idle connection has one timer and no buffers.
 
 mod service;
 mod task;
@@ -20,7 +20,6 @@ mod throttle;
 
 use std::sync::Arc;
 
-use axum::extract::ws::WebSocketUpgrade;
 use axum::extract::ws::rejection::WebSocketUpgradeRejection;
 use axum::extract::{Path, State};
 use axum::http::{HeaderMap, StatusCode, Uri, header};
@@ -33,7 +32,7 @@ use super::RouterState;
 use super::authentication::ConnectionInfo;
 use super::http::not_found;
 use super::listen::Permit;
-use super::websocket;
+use super::websocket::{self, Upgrade};
 use crate::config::{Juju, Throttle};
 use service::JujuService;
 use throttle::LoginLimiter;
@@ -86,7 +85,7 @@ async fn open(
     headers: HeaderMap,
     connection: Option<Extension<ConnectionInfo>>,
     permit: Option<Extension<Arc<Permit>>>,
-    upgrade: Result<WebSocketUpgrade, WebSocketUpgradeRejection>,
+    upgrade: Result<Upgrade, WebSocketUpgradeRejection>,
 ) -> Response {
     // A request without a WebSocket upgrade is not from a Juju client.
     let (Ok(upgrade), Some(shared)) = (upgrade, protocols.juju.clone()) else { return not_found(uri).await };

@@ -2,13 +2,13 @@
 //! does not delay the others.
 
 use std::sync::Arc;
-use std::task::{Context, Poll, Waker};
+use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
-use axum::extract::ws::{Message, close_code};
+use api::websocket::{FrameError, Message, Opcode};
+use axum::extract::ws::close_code;
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use juju::apiserver::{Connection, MalformedFrame, PendingResponse, Response, respond};
-use tokio_tungstenite::tungstenite::Error;
 
 use super::service::JujuService;
 use crate::protocols::listen::Permit;
@@ -33,11 +33,8 @@ impl Protocol for Task {
         &mut self.socket
     }
 
-    fn register(&self, waker: &Waker) {
-        self.connection.service.close_signal.task.register(waker);
-    }
-
     fn update(&mut self, cx: &mut Context<'_>, now: Instant) {
+        self.connection.service.close_signal.task.register(cx.waker());
         match self.socket.phase {
             Phase::Open if self.connection.service.close_signal.is_set() => {
                 self.socket.phase = Phase::Draining { until: now + self.drain_for };
@@ -47,7 +44,7 @@ impl Protocol for Task {
             _ => {}
         }
         while let Poll::Ready(Some(response)) = self.calls.poll_next_unpin(cx) {
-            self.socket.queue.push_back(Message::text(response));
+            self.socket.send(Opcode::Text, response.as_bytes());
         }
     }
 
@@ -59,25 +56,27 @@ impl Protocol for Task {
         self.calls.is_empty()
     }
 
-    fn on_message(&mut self, message: Message, _: Instant) {
+    fn on_message(&mut self, message: Message<'_>, cx: &mut Context<'_>, now: Instant) {
         if self.socket.phase != Phase::Open {
             return;
         }
         match message {
             Message::Text(text) => match respond(&self.connection, &text, self.calls.len()) {
-                Ok(Some(Response::Ready(response))) => self.socket.queue.push_back(Message::text(response)),
+                Ok(Some(Response::Ready(response))) => self.socket.send(Opcode::Text, response.as_bytes()),
                 Ok(Some(Response::Pending(call))) => self.calls.push(call),
                 Ok(None) => {}
                 Err(MalformedFrame) => self.socket.close(close_code::PROTOCOL, "not a request in JSON"),
             },
             Message::Binary(_) => self.socket.close(close_code::PROTOCOL, "not a text frame"),
-            Message::Ping(_) | Message::Pong(_) | Message::Close(_) => {}
+            _ => {}
         }
+        // Start the new call before the next frame is handled.
+        self.update(cx, now);
     }
 
-    fn on_invalid_frame(&mut self, error: Error) {
+    fn on_invalid_frame(&mut self, error: FrameError) {
         match error {
-            Error::Capacity(_) => self.socket.close(close_code::SIZE, "a frame of more than 64 KiB"),
+            FrameError::TooLarge { .. } => self.socket.close(close_code::SIZE, "a frame of more than 64 KiB"),
             _ => self.socket.close(close_code::PROTOCOL, "WebSocket protocol error"),
         }
     }

@@ -1,32 +1,27 @@
-//! Parses a text frame and starts its call.
+//! Starts the call in a client's frame.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use api::wire::{Call, Cancel, ClientFrame, Code, Problem, Push, Reply, ServerFrame, Step, Watch};
+use api::wire::{Call, Cancel, ClientFrame, Code, Problem, Reply, ServerFrame, Step, Watch};
 
 use super::outbox::{Kind, Outbox};
 use crate::identity::Caller;
-use crate::protocols::json;
 use crate::service::{CallResult, PendingWait, Responder, Service, response_timeout};
 
 /// Timeout for starting a watch.
 const WATCH_BEGINS_WITHIN: Duration = Duration::from_millis(5_500);
 
-/// Parses a text frame and starts its call. Returns an immediate response, if any; later responses
-/// arrive in `outbox`. Lowers `due` to this call's deadline if that is earlier.
+/// Starts a call. Returns an immediate response, if any; later responses arrive in `outbox`.
+/// Lowers `due` to this call's deadline if that is earlier.
 pub(super) fn begin(
     service: &Arc<Service>,
     caller: &Arc<Caller>,
     outbox: &Arc<Outbox>,
-    text: &str,
+    frame: ClientFrame,
     now: Instant,
     due: &mut Option<Instant>,
 ) -> Option<ServerFrame> {
-    let frame: ClientFrame = match json::read_text(text) {
-        Ok(frame) => frame,
-        Err(problem) => return Some(unreadable(text, problem)),
-    };
     let id = frame.id;
     let begun = match frame.call {
         Call::Hello(hello) if hello.needs.is_none() => {
@@ -54,15 +49,6 @@ pub(super) fn begin(
             None
         }
         Err(problem) => Some(ServerFrame::reply(id, Reply::Error(problem))),
-    }
-}
-
-/// The response to an invalid frame, which has no effect: a reply if the call id is readable,
-/// otherwise a push.
-fn unreadable(text: &str, problem: Problem) -> ServerFrame {
-    match json::call_id(text) {
-        Some(id) => ServerFrame::reply(id, Reply::Error(problem)),
-        None => ServerFrame::push(Push::Unreadable(problem)),
     }
 }
 

@@ -2,7 +2,7 @@
 //! task or future per call.
 //!
 //! ```text
-//! socket ── text frame ──▶ Call ──▶ service ──▶ replica
+//! socket ──── frame ─────▶ Call ──▶ service ──▶ replica
 //!   ◀────── text frame ◀── Reply ◀── outbox ◀──────┘
 //! ```
 //!
@@ -13,9 +13,10 @@
 //!   still connected.
 //! * A dead client is detected by the end of its socket or by an unanswered ping.
 //! * The session stops reading while its replies are blocked, and closes if they stay blocked.
-//! * An idle session is small: a 1 KiB read buffer, one timer and no queue.
+//! * An idle session is small: it has one timer and no buffers.
 
 mod call;
+mod claims_only;
 mod outbox;
 mod registry;
 mod task;
@@ -23,12 +24,11 @@ mod task;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use api::{Code, Problem};
+use api::{Code, Problem, binary};
 use axum::Extension;
 use axum::extract::State;
-use axum::extract::ws::WebSocketUpgrade;
 use axum::extract::ws::rejection::WebSocketUpgradeRejection;
-use axum::response::Response;
+use axum::response::{IntoResponse as _, Response};
 use input::message::clean;
 
 pub(crate) use outbox::GoAway;
@@ -39,7 +39,7 @@ use super::RouterState;
 use super::authentication::RequestContext;
 use super::listen::Permit;
 use super::reply::problem;
-use super::websocket;
+use super::websocket::{self, Upgrade};
 
 /// How long a new session waits for a newly joined member to receive the cluster's state. This is
 /// shorter than a client's timeout for one endpoint.
@@ -72,7 +72,7 @@ pub(super) async fn session(
     State(protocols): State<RouterState>,
     context: RequestContext,
     permit: Option<Extension<Arc<Permit>>>,
-    upgrade: Result<WebSocketUpgrade, WebSocketUpgradeRejection>,
+    upgrade: Result<Upgrade, WebSocketUpgradeRejection>,
 ) -> Response {
     let upgrade = match upgrade {
         Ok(upgrade) => upgrade,
@@ -89,7 +89,8 @@ pub(super) async fn session(
         }
         tokio::time::sleep(STATE_POLL).await;
     }
-    websocket::serve(upgrade, protocols.times.stall_after, move |socket| {
+    let response = websocket::serve(upgrade, protocols.times.stall_after, move |socket| {
         task::Session::new(socket, &protocols, context.caller, permit.map(|Extension(permit)| permit))
-    })
+    });
+    ([(binary::HEADER, binary::VERSION)], response).into_response()
 }

@@ -1,8 +1,8 @@
 //! The in-flight calls of a session and their results, shared by the session's task and the
-//! replica's thread.
+//! calls' responders. A responder runs in the replica's relay task or on the replica's thread.
 //!
 //! ```text
-//! session's task ── begin ──▶ flights          replica's thread
+//! session's task ── begin ──▶ flights          responder
 //!       ▲                       │  ◀── finish ──────┘
 //!       └────── pop ── finished ◀
 //! ```
@@ -139,12 +139,14 @@ impl Outbox {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Sets the waker that is notified of results, events and go-away notices.
-    pub(super) fn register(&self, waker: &Waker) {
+    /// Sets the waker that is notified of results, events and go-away notices. Takes the pending
+    /// notice.
+    pub(super) fn register(&self, waker: &Waker) -> Option<GoAway> {
         let mut inner = self.inner();
         if !inner.waker.as_ref().is_some_and(|known| known.will_wake(waker)) {
             inner.waker = Some(waker.clone());
         }
+        inner.going.take()
     }
 
     /// Registers call `id`. Returns a ticket that distinguishes it from later calls with the same
@@ -361,11 +363,6 @@ impl Outbox {
             inner.going = Some(going.clone());
         }
         wake(inner);
-    }
-
-    /// Takes the pending go-away notice.
-    pub(super) fn take_going(&self) -> Option<GoAway> {
-        self.inner().going.take()
     }
 }
 

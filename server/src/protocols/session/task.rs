@@ -1,22 +1,23 @@
 //! The session protocol's part of the WebSocket loop: calls, replies, pings and go-away notices.
 
 use std::sync::Arc;
-use std::task::{Context, Waker};
+use std::task::Context;
 use std::time::{Duration, Instant};
 
-use api::wire::{Code, Events, Problem, Push, Reply, ServerFrame};
-use axum::extract::ws::{Message, close_code};
+use api::binary;
+use api::websocket::{FrameError, Message, Opcode};
+use api::wire::{ClientFrame, Code, Events, Problem, Push, Reply, ServerFrame};
+use axum::extract::ws::close_code;
 use lease::Ttl;
-use tokio_tungstenite::tungstenite::error::{CapacityError, Error};
 
 use super::SessionTimeouts;
-use super::call;
 use super::outbox::{GoAway, Outbox, OverdueState};
 use super::registry::{Disconnect, SessionGuard};
+use super::{call, claims_only};
 use crate::identity::{Caller, Source};
-use crate::protocols::RouterState;
 use crate::protocols::listen::Permit;
 use crate::protocols::websocket::{Phase, Protocol, Socket};
+use crate::protocols::{RouterState, json};
 use crate::service::{CallResult, PendingWait, Service, TURN_SLACK, retry_after_ms, unanswered};
 
 /// How long a partitioned member waits for in-flight results.
@@ -49,6 +50,8 @@ pub(super) struct Session {
     due: Option<Instant>,
     /// False once the session's bearer token has expired or was revoked.
     has_valid_token: bool,
+    /// Whether the client has sent a binary call, and so accepts binary replies.
+    accepts_binary: bool,
     _guard: SessionGuard,
     _permit: Option<Arc<Permit>>,
 }
@@ -103,6 +106,7 @@ impl Session {
             pinged: false,
             due: None,
             has_valid_token: true,
+            accepts_binary: false,
             _permit: permit,
         }
     }
@@ -168,26 +172,64 @@ impl Session {
         self.send(&ServerFrame::push(Push::Going(api::Going { why: why.to_owned(), reconnect_after_ms })));
     }
 
-    fn send(&mut self, frame: &ServerFrame) {
-        if let Some(message) = self.encode(frame) {
-            self.socket.queue.push_back(message);
+    fn on_text(&mut self, text: &str, now: Instant) {
+        if let Some(after) = self.service.claims_retry_after(&self.caller)
+            && let Some(id) = claims_only::frame_id(text)
+        {
+            let problem = self.service.reject_claims(&self.caller, after, || claims_only::count(text));
+            return self.reject_frame(Some(id), problem);
+        }
+        match json::read_text(text) {
+            Ok(frame) => self.begin(frame, now),
+            Err(problem) => self.reject_frame(json::call_id(text), problem),
         }
     }
 
-    /// Encodes a frame, and counts its errors.
-    fn encode(&self, frame: &ServerFrame) -> Option<Message> {
+    fn on_binary(&mut self, bytes: &[u8], now: Instant) {
+        match binary::decode_call(bytes) {
+            Ok(frame) => {
+                self.accepts_binary = true;
+                self.begin(frame, now);
+            }
+            Err(why) => {
+                let size = bytes.len();
+                let message = format!(
+                    "a binary frame of {size} bytes is invalid ({why}): correct it, or send JSON in text frames"
+                );
+                self.reject_frame(None, Problem::new(Code::BadRequest, message));
+            }
+        }
+    }
+
+    fn begin(&mut self, frame: ClientFrame, now: Instant) {
+        if let Some(reply) = call::begin(&self.service, &self.caller, &self.outbox, frame, now, &mut self.due)
+        {
+            self.send(&reply);
+        }
+    }
+
+    /// Reports a frame that had no effect: in a reply if its call id is readable, otherwise in a push.
+    fn reject_frame(&mut self, id: Option<u64>, problem: Problem) {
+        self.send(&match id {
+            Some(id) => ServerFrame::reply(id, Reply::Error(problem)),
+            None => ServerFrame::push(Push::Unreadable(problem)),
+        });
+    }
+
+    /// Queues a frame, and counts its errors.
+    fn send(&mut self, frame: &ServerFrame) {
         match (&frame.reply, &frame.push) {
             (Some(reply), _) => self.service.requests.count_errors(reply),
             (_, Some(Push::Unreadable(problem))) => self.service.requests.count_rejection(problem.code),
             _ => {}
         }
-        text(frame)
+        self.socket.send_with(|output| encode(frame, self.accepts_binary, output));
     }
 
     /// The next frame of watch events. Events are pulled only when the socket is ready. A slow
     /// client therefore falls behind in the replica's ring buffer of events, and the session
     /// buffers nothing.
-    fn next_events(&mut self) -> Option<Message> {
+    fn next_events(&mut self) -> Option<ServerFrame> {
         while let Some((id, watching)) = self.outbox.pop_ready() {
             match watching.pull(EVENTS_PER_FRAME) {
                 Ok((events, more)) => {
@@ -195,12 +237,12 @@ impl Session {
                         self.outbox.ready(id);
                     }
                     if !events.is_empty() {
-                        return self.encode(&ServerFrame::push(Push::Events(Events { id, events })));
+                        return Some(ServerFrame::push(Push::Events(Events { id, events })));
                     }
                 }
                 Err(problem) => {
                     self.outbox.end_watch(id);
-                    return self.encode(&ServerFrame::reply(id, Reply::Error(problem)));
+                    return Some(ServerFrame::reply(id, Reply::Error(problem)));
                 }
             }
         }
@@ -216,10 +258,6 @@ impl Protocol for Session {
         &mut self.socket
     }
 
-    fn register(&self, waker: &Waker) {
-        self.outbox.register(waker);
-    }
-
     fn next_update(&self) -> Option<Instant> {
         self.due.into_iter().chain(self.next_ping()).min()
     }
@@ -232,8 +270,8 @@ impl Protocol for Session {
         self.outbox.is_idle()
     }
 
-    fn update(&mut self, _: &mut Context<'_>, now: Instant) {
-        match self.outbox.take_going() {
+    fn update(&mut self, cx: &mut Context<'_>, now: Instant) {
+        match self.outbox.register(cx.waker()) {
             Some(GoAway::Graceful(why)) => {
                 self.go(&why, &Resumption::OtherMember, RECONNECT_DELAY, now);
             }
@@ -254,12 +292,14 @@ impl Protocol for Session {
         }
         if self.next_ping().is_some_and(|at| at <= now) {
             self.pinged = true;
-            self.socket.queue.push_back(Message::Ping(Default::default()));
+            self.socket.send(Opcode::Ping, &[]);
         }
     }
 
-    fn next_message(&mut self) -> Option<Message> {
-        let Some((id, done)) = self.outbox.pop() else { return self.next_events() };
+    fn send_next(&mut self) -> bool {
+        let Some((id, done)) = self.outbox.pop() else {
+            return self.next_events().inspect(|frame| self.send(frame)).is_some();
+        };
         if matches!(done, CallResult::Watching(Err(_))) {
             self.outbox.end_watch(id);
         }
@@ -273,61 +313,43 @@ impl Protocol for Session {
             }
             reply => reply,
         };
-        self.encode(&ServerFrame::reply(id, reply))
+        self.send(&ServerFrame::reply(id, reply));
+        true
     }
 
-    fn on_message(&mut self, message: Message, now: Instant) {
+    fn on_message(&mut self, message: Message<'_>, _: &mut Context<'_>, now: Instant) {
         self.pinged = false;
         match message {
-            Message::Text(frame) => {
-                let at_once = call::begin(
-                    &self.service,
-                    &self.caller,
-                    &self.outbox,
-                    frame.as_str(),
-                    now,
-                    &mut self.due,
-                );
-                if let Some(frame) = at_once {
-                    self.send(&frame);
-                }
-            }
-            Message::Binary(bytes) => {
-                let message = format!("a binary frame of {} bytes: send JSON in text frames", bytes.len());
-                self.send(&ServerFrame::push(Push::Unreadable(Problem::new(Code::BadRequest, message))));
-            }
-            Message::Ping(_) | Message::Pong(_) | Message::Close(_) => {}
+            Message::Text(text) => self.on_text(&text, now),
+            Message::Binary(bytes) => self.on_binary(&bytes, now),
+            _ => {}
         }
     }
 
-    fn on_invalid_frame(&mut self, error: Error) {
-        let (code, problem) = match error {
-            Error::Capacity(CapacityError::MessageTooLong { size, max_size }) => {
-                let message =
-                    format!("a frame of {size} bytes is over the limit, {max_size}: send it in parts");
-                (close_code::SIZE, Problem::new(Code::TooLarge, message))
-            }
-            Error::Utf8(_) => (
-                close_code::INVALID,
-                Problem::new(Code::BadRequest, "a text frame is not UTF-8: send JSON in UTF-8"),
-            ),
-
-            other => (close_code::PROTOCOL, Problem::new(Code::BadRequest, other.to_string())),
+    fn on_invalid_frame(&mut self, error: FrameError) {
+        let (status, code) = match error {
+            FrameError::TooLarge { .. } => (close_code::SIZE, Code::TooLarge),
+            FrameError::NotUtf8 => (close_code::INVALID, Code::BadRequest),
+            FrameError::Protocol(_) => (close_code::PROTOCOL, Code::BadRequest),
         };
-        self.send(&ServerFrame::push(Push::Unreadable(problem)));
-        self.socket.close(code, "unreadable: see the preceding push");
+        self.reject_frame(None, Problem::new(code, error.to_string()));
+        self.socket.close(status, "unreadable: see the preceding push");
     }
 }
 
-fn text(frame: &ServerFrame) -> Option<Message> {
-    match serde_json::to_string(frame) {
-        Ok(json) => Some(Message::Text(json.into())),
-        Err(error) => {
-            tracing::error!(%error, "a reply could not be written as JSON");
-            debug_assert!(false, "replies are always JSON: {error}");
-            None
-        }
+/// Appends a frame to `output`, in binary form if possible.
+fn encode(frame: &ServerFrame, accepts_binary: bool, output: &mut Vec<u8>) -> Opcode {
+    if accepts_binary
+        && let (Some(id), Some(reply)) = (frame.id, &frame.reply)
+        && binary::encode_reply(id, reply, output)
+    {
+        return Opcode::Binary;
     }
+    if let Err(error) = serde_json::to_writer(output, frame) {
+        tracing::error!(%error, "a reply could not be written as JSON");
+        debug_assert!(false, "replies are always JSON: {error}");
+    }
+    Opcode::Text
 }
 
 impl Drop for Session {

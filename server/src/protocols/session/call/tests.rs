@@ -25,8 +25,8 @@ fn changes_over_the_session_quota_are_audited_except_extends() {
     outbox.begin(SESSION_WAITS_MAX as u64, full, None).unwrap();
     let now = Instant::now();
     let begin = |id: u64, call: Value| {
-        let frame = json!({"id": id, "call": call}).to_string();
-        let told = begin(&service, &caller, &outbox, &frame, now, &mut None);
+        let frame = ClientFrame { id, call: serde_json::from_value(call).unwrap() };
+        let told = begin(&service, &caller, &outbox, frame, now, &mut None);
         told.and_then(|frame| match frame {
             ServerFrame { reply: Some(Reply::Error(problem)), .. } => Some(problem.code),
             _ => None,

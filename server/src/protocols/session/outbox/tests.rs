@@ -184,9 +184,9 @@ fn advisory_go_away_does_not_replace_a_mandatory_one() {
     let outbox = Outbox::new();
     outbox.go(&GoAway::Unauthenticated);
     outbox.go(&GoAway::Advisory("this member drains".into()));
-    assert_eq!(outbox.take_going(), Some(GoAway::Unauthenticated));
+    assert_eq!(outbox.register(Waker::noop()), Some(GoAway::Unauthenticated));
     outbox.go(&GoAway::Advisory("this member drains".into()));
     outbox.go(&GoAway::Graceful("this member is stopping".into()));
-    assert!(matches!(outbox.take_going(), Some(GoAway::Graceful(_))));
-    assert_eq!(outbox.take_going(), None);
+    assert!(matches!(outbox.register(Waker::noop()), Some(GoAway::Graceful(_))));
+    assert_eq!(outbox.register(Waker::noop()), None);
 }
