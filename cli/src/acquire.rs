@@ -88,14 +88,14 @@ async fn acquire_and_confirm(args: &Acquire) -> Result<Reply, Failure> {
     };
     let (reply, _) = with_notice(call, (&session, namespace, &watched), Some(&identity.holder), text).await;
     let reply = match reply {
-        // The session confirms only grants for its own instance. A grant for `--instance` must be
-        // confirmed here, before the confirmation timeout.
+        // With `--instance`, the session does not confirm the grant automatically. Confirm it here,
+        // before the confirmation timeout.
         Ok(Reply::Granted(grant)) if !grant.confirmed => confirm(args, &session, &identity, &grant).await,
         reply => reply,
     };
     let reply = reply.map_err(|error| match (args.slots, request.instance) {
-        // The session has generated an instance for this call, so a retry cannot reuse that
-        // instance.
+        // The user cannot retry with the same instance, because the session generated it for this
+        // call.
         (Some(_), None) => Failure::of_call(error, ". Retry it; a slot from this attempt expires by itself"),
         _ => unknown_outcome::with_remedy(error, &args.cluster, names, &identity),
     });
@@ -113,7 +113,8 @@ async fn acquire_and_confirm(args: &Acquire) -> Result<Reply, Failure> {
     }
 }
 
-/// Warns if the lease after the last slot is held. The read must not use up the grant's ttl.
+/// Warns if `NAME/slots` is held, which means that another client uses a larger pool. The read has
+/// a short timeout, because the grant's ttl is already running.
 async fn warn_of_larger_pool(args: &Acquire, session: &Session, slots: u32) {
     let session = session.with_deadline(args.cluster.patience.min(args.request.ttl / 4));
     let beyond = format!("{}/{slots}", args.name);

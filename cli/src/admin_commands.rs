@@ -35,7 +35,7 @@ pub(crate) struct Transfer {
     /// Transfer even if the new holder is not waiting. It must then claim the lease within 2s.
     #[arg(long)]
     force: bool,
-    /// The ttl of the new grant [default: the waiter's ttl, or else the current one].
+    /// The ttl of the new grant [default: the waiter's ttl; without a waiter, the current ttl].
     #[arg(long, allow_hyphen_values = true, value_parser = parse::ttl())]
     ttl: Option<Duration>,
     #[command(flatten)]
@@ -53,7 +53,7 @@ pub(crate) struct Revoke {
     /// The lease's name.
     #[arg(value_parser = parse::name())]
     name: String,
-    /// The grant's token [default: the current grant's, or in a cooldown the last grant's].
+    /// The token of the grant to revoke [default: the latest grant].
     #[arg(long, allow_hyphen_values = true, value_parser = parse::token())]
     token: Option<u64>,
     /// The reason, which is shown to the holder and in the history.

@@ -1,4 +1,4 @@
-//! The flags that `claim` and `acquire` share, and the check of a list of lease names.
+//! Flags shared by `claim` and `acquire`, and validation of lease name lists.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -45,7 +45,8 @@ impl ClaimArgs {
         })
     }
 
-    /// The identity of this request: from the flags, or else that of the session's first claim.
+    /// The identity of this request. Without `--instance`, it is the identity that the session
+    /// gives to its first claim.
     pub(crate) fn identity(&self, session: &Session, holder: String) -> ClaimIdentity {
         let instance = self.instance.unwrap_or(session.instance());
         ClaimIdentity { holder, instance, seq: self.seq.unwrap_or(1) }
@@ -66,7 +67,8 @@ impl ClaimArgs {
     }
 }
 
-/// Rejects too many names, and a name that occurs twice in any Unicode spelling.
+/// Rejects a list that is too long or has duplicates. Names are compared after Unicode
+/// normalization.
 pub(crate) fn check_names(names: &[String]) -> Result<(), Failure> {
     if names.len() > CLAIM_NAMES_MAX {
         return Err(Failure::usage(format!(

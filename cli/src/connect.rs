@@ -178,7 +178,8 @@ impl Failure {
     }
 }
 
-/// Turns an old server's rejection of a new field into the refusal `version`, which names the flag.
+/// If an old server rejected a field as unknown, returns a `version` error that names the
+/// unsupported flag.
 fn explain_old_server(problem: api::Problem) -> api::Problem {
     let feature = match problem.field.as_deref().filter(|_| problem.code == api::Code::BadRequest) {
         Some("call.acquire.slots") => "--slots",

@@ -146,7 +146,7 @@ impl CredentialArgs {
     }
 }
 
-/// Reads a variable, if `accepts` accepts its value as a credential.
+/// Reads a credential from a variable. Ignores the value unless `accepts` returns true.
 fn variable(name: &'static str, accepts: impl Fn(&str) -> bool) -> Option<TokenSource> {
     let text = std::env::var_os(name)?.to_string_lossy().trim().to_owned();
     accepts(&text).then_some(TokenSource::Variable { name, text })

@@ -28,8 +28,8 @@ pub(crate) struct Destination {
     /// Create only a data folder, at DIR. DIR must be empty or not exist.
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
-    /// Use the data folder, ids and certificates of this configuration, which `tenure init` created
-    /// for the first member of a new cluster.
+    /// Take the data folder, ids and certificates from this configuration file. Create the file
+    /// with `tenure init`, as for a new cluster.
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     /// Create the new member's complete folder at DIR [default: the old member's folder with the
@@ -46,8 +46,8 @@ pub(crate) struct Destination {
 }
 
 impl Destination {
-    /// Resolves the flags. `member` is the id of the first member, if given. `old` is the
-    /// configuration file of an old member, and the suffix for the new folder's default name.
+    /// Resolves the flags. `member` is the id of the first member, if given. `old` is a pair: an
+    /// old member's configuration file, and the suffix for the new folder's default name.
     pub(crate) fn beginning(
         &self,
         member: Option<u64>,
@@ -71,7 +71,8 @@ impl Destination {
         Ok(RestoreTarget { data, cluster: None, member, address, whole, allow_volatile_data })
     }
 
-    /// Resolves the flags if the new cluster's store is a database: `url`, or the one in `--config`.
+    /// Resolves the flags for a new cluster on PostgreSQL. The database comes from `url` or from
+    /// `--config`.
     pub(crate) fn database(
         &self,
         url: Option<Url>,

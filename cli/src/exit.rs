@@ -8,8 +8,8 @@
 //! | 3 | unavailable | nothing was done; a retry may succeed |
 //! | 4 | unknown | the request may have taken effect |
 //!
-//! `tenure run` passes on its command's exit code, which can be any number. Its own failures are
-//! recognisable by their message on stderr, and by its report.
+//! `tenure run` passes on its command's exit code, which can be any number. To tell a failure of
+//! `tenure run` from a failure of the command, read stderr or the report.
 //!
 //! An interrupted command dies of the signal: a shell reports 130 for SIGINT and 143 for SIGTERM.
 

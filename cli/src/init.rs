@@ -74,11 +74,12 @@ pub(crate) struct Init {
     /// With --renew: the member's current node/server.crt [default: the one in --from].
     #[arg(long, requires = "renew", value_name = "CERT")]
     old: Option<PathBuf>,
-    /// Set up this machine's systemd service: the configuration and certificates in /etc/tenure, and
-    /// the data in /var/lib/tenure. Needs root.
+    /// Set up this machine's systemd service: the configuration and certificates in /etc/tenure,
+    /// and the data in /var/lib/tenure. Needs root.
     #[arg(long, conflicts_with_all = ["folder", "from"])]
     system: bool,
-    /// With --system: install this member's folder from `tenure init`, instead of creating a cluster.
+    /// With --system: install this member's folder from `tenure init`, instead of creating a
+    /// cluster.
     #[arg(long, value_name = "DIR", requires = "system",
           conflicts_with_all = ["folder", "from", "hosts", "listen", "voters", "store", "operator"])]
     install: Option<PathBuf>,
@@ -144,8 +145,8 @@ impl Init {
         InitParams {
             folder: self.folder(of),
             hosts: if self.hosts.is_empty() { hosts_default() } else { self.hosts.clone() },
-            // The default hosts include this machine's name, which must not open the port to the
-            // network.
+            // Listen on loopback by default, even though the default hosts include this machine's
+            // name.
             listen: self.listen.or_else(|| self.hosts.is_empty().then_some(LOOPBACK)),
         }
     }

@@ -76,7 +76,7 @@ fn check(id: u64, members: &Members) -> Result<(), Failure> {
     }
     if members.removed.contains(&id) {
         Err(refused(format!(
-            "member {id} was removed, and its past votes and acknowledgements still count; choose an \
+            "member {id} was removed, and member ids cannot be reused; choose an \
              id that was never used, such as {free}"
         )))
     } else {

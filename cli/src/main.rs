@@ -157,8 +157,8 @@ fn main() -> ExitCode {
     end(cli.command.run(), wants_json)
 }
 
-/// `serve` rejects misspelt variables itself, because it could run misconfigured for months. Other
-/// commands only warn.
+/// Warns of misspelt variables. `serve` rejects them instead, because a server could run
+/// misconfigured for months.
 fn warn_of_misspelt_variables(command: &Command) {
     let names = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
     if let (Some((name, meant)), false) = (server::misspelt_env(names), matches!(command, Command::Serve(_)))

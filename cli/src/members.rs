@@ -39,8 +39,8 @@ enum Command {
     ///
     /// Columns: ID; PART (leader, voter or observer, and whether it is draining); ADDRESS (for
     /// peers); LACKS (number of log entries behind the leader); HEARD (time since its last contact
-    /// with the leader). A dash means no value: for the leader itself, or for a member that this
-    /// leader has never heard from.
+    /// with the leader). LACKS and HEARD show dashes for the leader itself, and for members that it
+    /// has never heard from.
     List {
         /// Use the contacted member's local view, which needs no quorum but may be out of date.
         /// LACKS and HEARD show dashes.

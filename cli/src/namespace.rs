@@ -24,8 +24,8 @@ enum Command {
         #[command(flatten)]
         admin: AdminArgs,
     },
-    /// Change a namespace's limits. Omitted limits keep their values, and current grants never end
-    /// because of a change.
+    /// Change a namespace's limits. Omitted limits keep their values. New limits never end an
+    /// existing grant.
     Set {
         /// The namespace to change.
         #[arg(value_parser = parse::namespace())]

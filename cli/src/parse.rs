@@ -18,7 +18,7 @@ use tenure_client::{Endpoint, Period};
 /// The maximum number of voters. Every change waits for a majority of them.
 const MEMBERS_MAX: u64 = 7;
 
-/// Why a value is invalid. The flag and the value are added from clap's error.
+/// Why a value is invalid. The caller adds the flag and the value to the message.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
 pub(crate) struct BadValue {
@@ -209,8 +209,8 @@ fn duration(
     let parsed = GoDuration::parse(value).map_err(|error| bad(code, format!("{error}; {forms}")))?;
     match parsed.unsigned() {
         None => Err(bad(code, format!("it is negative; {forms}"))),
-        // Go's syntax accepts a bare 0. If 0 is out of range, report it like any other number
-        // without a unit.
+        // Go's syntax accepts 0 without a unit. If 0 is out of range, report the missing unit
+        // instead.
         Some(length) if value.trim_start_matches(['+', '-']) == "0" && min > length => {
             Err(bad(code, format!("it has no unit; {forms}")))
         }

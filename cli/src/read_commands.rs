@@ -266,7 +266,7 @@ fn row(lease: &Lease) -> Vec<String> {
     ]
 }
 
-/// Appends the pins to a state, or replaces the state if it is plain `held`.
+/// Appends the pins to the STATE column. For the state `held`, shows only the pins.
 fn with_pins(state: &str, lease: &Lease) -> String {
     if lease.pins.is_empty() {
         return state.to_owned();

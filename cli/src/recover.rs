@@ -19,7 +19,7 @@ const TITLES: &[&str] = &["DATA", "CLUSTER", "MEMBER", "LAST ENTRY", "HELD", "NE
 /// certificates and state, and prints how to start it. Clients keep their CA, certificates and
 /// bearer tokens, and holders keep their leases.
 ///
-/// Changes that the old cluster acknowledged but this member never received are lost. If you can
+/// Acknowledged changes are lost if this member never received them. If you can
 /// bring another member back, do that instead. If several members survive, use the one with the
 /// highest last entry. First stop all members of the old cluster permanently.
 ///

@@ -39,8 +39,8 @@ pub(crate) struct Restore {
     /// An old member's folder. The new member gets a copy of its tenure.toml and certificates.
     #[arg(long, value_name = "DIR", conflicts_with_all = ["data", "config"])]
     from: Option<PathBuf>,
-    /// The new cluster's store: postgres://USER@HOST/DATABASE with a schema that no server has used,
-    /// or the word raft [default: raft; required if --from uses PostgreSQL].
+    /// The new cluster's store: postgres://USER@HOST/DATABASE with a schema that no server has
+    /// used, or the word raft [default: raft; required if --from uses PostgreSQL].
     #[arg(long, value_name = "URL", conflicts_with_all = ["data", "config", "member"])]
     store: Option<String>,
     #[command(flatten)]
@@ -52,8 +52,7 @@ pub(crate) struct Restore {
     /// free a single lease after the restore, use `tenure revoke NAME --now`.
     #[arg(long)]
     discard_grants: bool,
-    /// Keep the bearer tokens. Any that were revoked after the backup become valid, and must be
-    /// revoked again.
+    /// Keep the bearer tokens. If you revoked a token after the backup, you must revoke it again.
     #[arg(long)]
     keep_tokens: bool,
     #[command(flatten)]

@@ -26,8 +26,8 @@ pub(crate) struct Serve {
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
     /// Keep the leases in PostgreSQL instead of a data folder: postgres://USER@HOST/DATABASE. All
-    /// servers with the same URL form one cluster. Other users of this machine can see a password in
-    /// a flag, so prefer a password file or TENURE_STORE_URL.
+    /// servers with the same URL form one cluster. Other users of this machine can see a password
+    /// in a flag, so prefer a password file or TENURE_STORE_URL.
     #[arg(long, value_name = "URL")]
     store: Option<String>,
     /// Without --store: maintain the table `leaseholders` in this PostgreSQL database.
@@ -36,7 +36,7 @@ pub(crate) struct Serve {
     /// A TOML file with settings.
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
-    #[arg(long, value_name = "ADDRESS:PORT", help = format!("Where clients connect; port 0 takes a free one [default: {LISTEN_DEFAULT}]"))]
+    #[arg(long, value_name = "ADDRESS:PORT", help = format!("Where clients connect; port 0 picks a free port [default: {LISTEN_DEFAULT}]"))]
     listen: Option<String>,
     /// Where the other members of the cluster connect [default: 127.0.0.1:7401 with --peer-voters;
     /// a free port with --store]
@@ -53,7 +53,8 @@ pub(crate) struct Serve {
     #[arg(long)]
     peer_join: bool,
     /// Let the first member bootstrap a cluster in a data folder that `tenure init` did not create.
-    /// Use it only once, so that a member with a missing disk cannot bootstrap the cluster again.
+    /// Omit this flag from later starts, or a member that has lost its disk would bootstrap the
+    /// cluster again.
     #[arg(long)]
     first_start: bool,
     /// The cluster that the data folder or the store belongs to: 32 hexadecimal digits.

@@ -5,8 +5,8 @@ use tenure_client::Session;
 
 use crate::exit::{Failure, quoted};
 
-/// Adds the pins to a refusal if the lease is held past its deadline. This costs an extra read,
-/// which is skipped before the deadline because a pin has no effect then.
+/// Adds the pins to a refusal if the lease is held past its deadline. This costs an extra read.
+/// Before the deadline, pins have no effect, so the read is skipped.
 pub(crate) async fn with_pins(failure: Failure, session: &Session, namespace: &str, name: &str) -> Failure {
     let is_overdue = failure.problem.as_ref().is_some_and(|problem| {
         matches!(problem.code, api::Code::Held | api::Code::StillHeld) && problem.remaining_ms == Some(0)
@@ -28,7 +28,8 @@ pub(crate) async fn with_pins(failure: Failure, session: &Session, namespace: &s
 }
 
 /// Rebuilds the message of a `still_held` failure from its fields, so that it names `--timeout`
-/// instead of the API's `timeout_ms`. `goal` is what was not achieved: "free within --timeout".
+/// instead of the API's `timeout_ms`. `goal` completes "the lease was not", for example "free
+/// within --timeout".
 pub(crate) async fn explain_timeout(
     failure: Failure,
     (session, namespace, name): (&Session, &str, &str),

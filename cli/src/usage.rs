@@ -121,7 +121,8 @@ fn missing_separator<T: Parser>(args: &[OsString]) -> Option<Failure> {
     }
     let is_valid =
         |prefix: &[OsString]| T::try_parse_from([prefix, &["--".into(), "true".into()]].concat()).is_ok();
-    // The command is the first word, other than a flag, that follows a valid command line.
+    // Find the shortest valid command line. The next word that is not a flag is probably the
+    // command.
     let is_flag = |arg: &OsString| arg.as_encoded_bytes().starts_with(b"-");
     let command = (3..args.len()).find(|index| !is_flag(&args[*index]) && is_valid(&args[..*index]))?;
     Some(Failure::usage(format!(

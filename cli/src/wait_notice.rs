@@ -13,8 +13,8 @@ use crate::output::{format_seconds, say};
 /// The delay before the lease is first read, and between reads.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// After this many reads, a grant under our holder name is attributed to another process with that
-/// name. Before that, it is probably our own grant with the response still in flight.
+/// How many reads ignore a grant with our own holder name. At first such a grant is probably ours,
+/// with the response still in flight. Later it must belong to another process with the same name.
 const OWN_READS: u32 = 5;
 
 /// Whether the notice was printed.
@@ -25,7 +25,7 @@ pub(crate) enum Notice {
 }
 
 /// Awaits `wait`, and prints `text` once a read shows that another holder has one of the leases.
-/// Delay alone is not enough, because a slow disk causes delay too.
+/// A timer alone would also print the notice when the server is merely slow.
 pub(crate) async fn with_notice<T>(
     wait: impl Future<Output = T>,
     (session, namespace, names): (&Session, &str, &[String]),

@@ -111,7 +111,7 @@ fn later_restore_has_higher_tokens_and_can_discard_grants() {
     let (file, _) = create_backup(&folder, "1h");
     let first = restored(&file, &path(&folder, "first"), &["--member", "3"]);
     let token = |made: &Value| made["next_token"].as_str().and_then(|token| token.parse::<u64>().ok());
-    // The token epoch comes from the wall clock, so it rises only once a second.
+    // The high bits of a token come from the wall clock, so they change only once a second.
     let mut second = Value::Null;
     node::until("a later restore has higher tokens", || {
         let data = TempDir::new_in(folder.path()).expect("a temporary folder");

@@ -106,7 +106,7 @@ fn exported_snapshot_has_a_meta_json_that_a_controller_accepts() {
     fs::create_dir(&snapshots).unwrap();
     node.done(&["juju", "import", &file(folder.path(), SNAPSHOT)]);
     let refused = node.fails(&["juju", "export", "--snapshots", path], 2);
-    assert!(refused.contains("holds no snapshot"), "{refused}");
+    assert!(refused.contains("has no snapshot"), "{refused}");
     let servers = serde_json::json!({"Servers": [{"Suffrage": 0, "ID": "0", "Address": "10.0.0.1:17070"}]});
     for (id, term, index) in [("2-20-1", 2, 20), ("1-90-2", 1, 90)] {
         let meta = serde_json::json!({"Version": 1, "ID": id, "Term": term, "Index": index, "Configuration": servers});

@@ -60,7 +60,7 @@ fn ended(folder: &Path) -> (String, String) {
     (backup, text(&data))
 }
 
-/// Kills `command`, which fills the folder that it is given, at each step.
+/// Kills `command` at each of its steps. Its argument is the folder to fill.
 fn is_whole_or_refused(command: impl Fn(&str) -> Vec<String>, was_there: bool) {
     let folder = temporary();
     let data = |step: u32| text(&folder.path().join(step.to_string()));

@@ -1,6 +1,6 @@
-//! A program written against the Rust client of the first release. It must compile and behave as it did: every function of
-//! the client with its signature, literals that name all fields, and matches without a wildcard. Change it only to add what a
-//! later release promised.
+//! A program written against the Rust client of the first release. It must keep compiling and
+//! behaving the same. It calls every function, names all fields in struct literals, and matches
+//! without wildcards. Change it only to cover the API of a later release.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on must stop")]
 
@@ -31,7 +31,7 @@ fn claim(name: &str) -> Claim {
 
 fn acquire(name: &str, holder: &str) -> Acquire {
     let (namespace, name, holder) = ("default".to_owned(), name.to_owned(), holder.to_owned());
-    // A holder hears of a revoke with its next extend, after a third of the ttl.
+    // A holder learns of a revoke at its next extend, after a third of the ttl.
     let ttl = Duration::from_secs(15);
     Acquire { namespace, name, holder, ttl, value: None, timeout: Some(PATIENCE) }
 }

@@ -120,7 +120,8 @@ impl Plan {
         self.folder.join(format!("{}.toml", member.id))
     }
 
-    /// The same file, under the folder as the user typed it.
+    /// The path of a member's configuration file, for messages. It starts with the folder as the
+    /// user typed it.
     pub(super) fn settings_shown(&self, member: Member) -> PathBuf {
         self.shown.join(format!("{}.toml", member.id))
     }

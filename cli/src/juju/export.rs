@@ -74,7 +74,7 @@ fn newest(folder: &Path) -> Result<Meta, Failure> {
     });
     metas.max_by_key(Meta::position).ok_or_else(|| {
         Failure::usage(format!(
-            "{} holds no snapshot whose meta.json lists the controllers; give the raft/snapshots \
+            "{} has no snapshot with a valid meta.json; give the raft/snapshots \
              folder of a controller that has taken a snapshot; nothing was written",
             shown(folder)
         ))

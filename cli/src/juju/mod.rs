@@ -26,8 +26,8 @@ enum JujuCommand {
     /// Claim the leases of a Juju snapshot for their remaining time, and restore their pins.
     ///
     /// The file is the state.bin of a snapshot in Juju's raft folder (YAML, version 1). Nothing is
-    /// imported unless the whole file is valid. The remaining time is as of the snapshot, and at
-    /// least one second. Expired leases are skipped unless they are pinned.
+    /// imported unless the whole file is valid. Each lease gets the time that it had left in the
+    /// snapshot, but at least one second. Expired leases are skipped unless they are pinned.
     ///
     /// It is safe to import twice. A lease is extended if the same holder has it. If another holder
     /// has it, the refusal is printed and the exit code is 1.
@@ -41,8 +41,8 @@ enum JujuCommand {
     },
     /// Print all Juju leases as a snapshot, or write it to a controller's snapshot folder.
     ///
-    /// Each lease's remaining time is as of the moment it was read. Tokens are not exported,
-    /// because Juju has none.
+    /// The export records the time that each lease had left when it was read. Tokens are not
+    /// exported, because Juju has none.
     ///
     /// A controller accepts a state.bin only together with a meta.json that contains its checksum.
     /// --snapshots writes both into a new subfolder and prints its path.

@@ -18,7 +18,7 @@ use crate::wait_notice::{Notice, describe_queue, lease_to_read, with_notice};
 pub(crate) enum Acquisition {
     /// The run holds these guards. It has none if it reuses all its leases.
     Held(Vec<Guard>),
-    /// With `--once-per`: the job is done for this period, according to this refusal.
+    /// With `--once-per`: the job is done for this period. Contains the cluster's refusal.
     Done(Box<api::Problem>),
 }
 
@@ -45,7 +45,7 @@ pub(crate) async fn obtain(
     Ok((acquisition, records))
 }
 
-/// The request for the leases that no enclosing run holds.
+/// The leases that this run must acquire itself, because no enclosing run holds them.
 struct Request<'a> {
     args: &'a Run,
     session: &'a Session,

@@ -21,8 +21,8 @@ use crate::parse;
 ///
 /// If the lease cannot be extended in time, the command and all its descendants get SIGTERM and
 /// then SIGKILL, before another holder can get the lease. This also works if tenure is killed or
-/// suspended. The signals INT, TERM, HUP, QUIT, USR1 and USR2 are forwarded to the command without
-/// duplicates.
+/// suspended. The signals INT, TERM, HUP, QUIT, USR1 and USR2 are forwarded to the command, unless
+/// it has already received them.
 ///
 /// The command's environment has TENURE_TOKEN (the fencing token), TENURE_LEASE, TENURE_NAMESPACE,
 /// TENURE_HOLDER and TENURE_ENDPOINTS. Present the token to the protected resource before the first
@@ -57,8 +57,8 @@ pub(crate) struct Run {
     #[arg(short = 'E', long, value_name = "N", allow_negative_numbers = true, value_parser = parse::exit_code())]
     pub(super) conflict_exit_code: Option<u8>,
     /// Skip the command and exit with 0 if it has succeeded on any machine in this period. Give the
-    /// interval of your schedule, such as 24h. After a successful run starts, further runs are
-    /// skipped for 90% of the period.
+    /// interval of your schedule, such as 24h. Further runs are skipped for 90% of the period,
+    /// counted from the start of the successful run.
     #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = parse::period())]
     pub(super) once_per: Option<Period>,
     /// With --once-per: treat the job as done even if it fails, instead of letting the next machine

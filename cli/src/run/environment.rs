@@ -39,8 +39,8 @@ pub(crate) fn variables(
 fn grants(args: &Run, cluster: &str, leases: &[LeaseRecord], guardian: ProcessId) -> Vec<EnclosingGrant> {
     let mut grants = EnclosingGrant::all();
     if args.pid_namespace {
-        // The command cannot see the outer guardians. This run's guardian is their descendant, so
-        // it can represent them.
+        // A PID namespace hides the outer guardians from the command. Name this run's guardian
+        // instead: the outer guardians stop it before their grants end.
         for grant in &mut grants {
             grant.guardian = guardian;
         }

@@ -3,8 +3,8 @@
 //! `tenure` forwards the signals that it receives. But `systemctl stop` signals every process in
 //! the unit, and `timeout` and some supervisors signal the whole process group. Forwarding would
 //! then deliver a duplicate, and many programs treat a second SIGTERM as "exit immediately". The
-//! guardian is in the command's unit and group, so a signal that also reaches the guardian is taken
-//! to be such a broadcast.
+//! guardian is in the same unit and group as the command. If the guardian receives the signal too,
+//! it assumes that the command has received it.
 //!
 //! ```text
 //!   tenure ──signal──▶ pending ──100 ms──▶ did the guardian get it too? ── no ──▶ forward
@@ -20,8 +20,8 @@ use tenure_client::Instant;
 /// one at a time.
 const LATER: Duration = Duration::from_millis(100);
 
-/// The longest time between the guardian's receipt of a signal and the report of the same signal
-/// from `tenure`. On a busy machine, `tenure` reports late.
+/// How long the guardian remembers a signal that it received. On a busy machine, `tenure` can be
+/// slow to report the same signal.
 const EARLIER: Duration = Duration::from_secs(1);
 
 /// The recent signals.

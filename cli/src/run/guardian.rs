@@ -68,7 +68,7 @@ struct Guardian {
     environment: Vec<(String, Option<String>)>,
     stdin: Option<OwnedFd>,
     belief: Option<Belief>,
-    /// `None` unless the command is running; likewise `probe` for the health check.
+    /// `None` unless the command is running. `probe` is `None` unless a health check is running.
     command: Option<ReaperHandle>,
     probe: Option<ReaperHandle>,
     phase: Phase,
@@ -314,8 +314,9 @@ impl Guardian {
             self.send(&Event::Probed(code == 0 || is_stopped));
         }
         if let Some(code) = self.command.as_ref().and_then(ReaperHandle::ended) {
-            // A signal to the whole group may have caused the exit. `tenure` can notice its own copy
-            // too late, and would then count an interrupted job as done.
+            // A signal to the whole group may have caused the exit. Report the signal first.
+            // Otherwise `tenure` might see the exit before the signal, and count an interrupted job
+            // as done.
             self.read_signals()?;
             self.command = None;
             self.send(&Event::Exited(code));

@@ -59,8 +59,8 @@ impl GuardianHandle {
         if let Event::Ready(guardian) = self.next().await? { Some(guardian) } else { None }
     }
 
-    /// Sends an order and ignores errors. [`GuardianHandle::next`] detects a dead guardian, and a
-    /// missing acknowledgement reveals a stopped one.
+    /// Sends an order and ignores errors. If the guardian is dead, [`GuardianHandle::next`] reports
+    /// that. If it is suspended, its acknowledgement never arrives.
     pub(crate) fn send(&mut self, order: &Order) {
         if let Ok(line) = line(order) {
             let _ = self.orders.write_all(&line);

@@ -26,7 +26,7 @@
 //! Guarantees:
 //! * The tree is gone before `safe_until`. Without a successful extend, the tree gets SIGTERM when
 //!   a fifth of the hold time (see `schedule`) remains. It gets SIGKILL when a twentieth remains,
-//!   or 100 ms if that is more. SIGKILL repeats until the tree is empty.
+//!   but at least 100 ms before `safe_until`. SIGKILL repeats until the tree is empty.
 //! * This also holds if either `tenure` or the guardian is killed or stopped: the other one acts.
 //! * If both are killed, the reaper kills the tree at once.
 //! * The lease is released only after the tree is empty.

@@ -7,9 +7,9 @@
 //!   CLUSTER  NAMESPACE  NAME  TOKEN  GUARDIAN_PID  GUARDIAN_START_TIME
 //! ```
 //!
-//! A line counts only if its guardian is an ancestor of this process. An environment can leave the
-//! process tree, for example through `at` or `systemd-run`. The guardian would not stop such a
-//! process, so it must not act under the grant.
+//! A line counts only if its guardian is an ancestor of this process. A process outside the tree
+//! can inherit the variable, for example through `at` or `systemd-run`. The guardian would not stop
+//! such a process, so it must not act under the grant.
 
 use std::fmt;
 

@@ -83,7 +83,7 @@ pub(crate) struct Report {
     /// How long the process tree existed, if the command started.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) ran_ms: Option<u64>,
-    /// The cooldown that this run started, or the remaining cooldown that made it skip the job.
+    /// The length of the cooldown that this run started. For a skipped job, the remaining cooldown.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) cooldown_ms: Option<u64>,
     /// The holder that ran the job, if this run skipped it.
@@ -98,7 +98,7 @@ pub(crate) struct Report {
 }
 
 impl Report {
-    /// Writes the report to stdout, to a file, to both or to neither.
+    /// Writes the report to stdout with `--json`, and to a file with `--report`.
     pub(crate) fn write(&self, to_stdout: bool, file: Option<File>) -> io::Result<()> {
         let line = json_line(self)?;
         let saved = file.map_or(Ok(()), |mut file| file.write_all(line.as_bytes()));

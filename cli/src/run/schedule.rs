@@ -36,8 +36,8 @@ impl Belief {
         before(self.safe_until, self.kill_margin())
     }
 
-    /// When to send SIGKILL after a SIGTERM at `now`. The command gets as much time as lies between
-    /// `term_at` and `kill_at`, but is killed no later than `kill_at`.
+    /// When to send SIGKILL after a SIGTERM at `now`. The command gets `kill_at - term_at` to exit,
+    /// but is killed no later than `kill_at`.
     pub(crate) fn kill_after_term(self, now: Instant) -> Instant {
         let grace = self.term_at().until(self.kill_at());
         now.after(grace).min(self.kill_at())

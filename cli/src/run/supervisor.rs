@@ -28,7 +28,8 @@ const POLL_MAX: Duration = Duration::from_millis(250);
 /// How long killed processes may take to exit before they are reported as stuck.
 const KILL_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The deadline of a run that only reuses leases. The enclosing guardian enforces the real one.
+/// A placeholder for a run that only reuses leases. The enclosing run's guardian enforces the real
+/// deadline.
 const NO_DEADLINE: Duration = Duration::from_secs(100 * 365 * 24 * 60 * 60);
 
 pub(crate) struct Supervisor<'a> {

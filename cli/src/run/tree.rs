@@ -113,9 +113,9 @@ impl Tree {
 
     /// The root's children, including zombies.
     ///
-    /// An empty result proves that the tree is empty, if the caller is the root, is a subreaper,
-    /// and does not reap concurrently. Every live descendant is at or below a child, and a child
-    /// stays in `/proc` until it is reaped.
+    /// The caller must be the root and a subreaper, and must not reap concurrently. An empty result
+    /// then proves that the tree is empty: every live descendant is a child or descends from one,
+    /// and a child stays in `/proc` until it is reaped.
     ///
     /// # Errors
     /// If `/proc` cannot be read.

@@ -8,7 +8,8 @@ use api::{ClusterStatus, MemberReport};
 pub(super) struct Activity<'a> {
     is_since_start: bool,
     bounds_ms: &'a [f64],
-    /// Each member's report at the end of the period, and at its beginning if the member ran then.
+    /// Each member's reports at the end and the start of the period. The start is missing if the
+    /// member was not running then.
     reports: Vec<(&'a MemberReport, Option<&'a MemberReport>)>,
 }
 

@@ -1,6 +1,6 @@
-//! Upgrades a loaded cluster from each earlier format version. `tests/released/upgrade` builds those
-//! programs, and passes them as `TENURE_PREVIOUS=1=PATH:2=PATH`. Without that variable, the test
-//! upgrades from the current program, which amounts to rolling restarts.
+//! Upgrades a loaded cluster from each earlier format version. `tests/released/upgrade` builds
+//! those programs, and passes them as `TENURE_PREVIOUS=1=PATH:2=PATH`. Without that variable, the
+//! test upgrades from the current program, which amounts to rolling restarts.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -34,7 +34,8 @@ async fn upgrade_from(version: u32, old: &Path) {
     let (new, is_older) = (Path::new(TENURE), version < CLUSTER_VERSION_KNOWN);
     let folder = tempfile::tempdir().unwrap();
     let mut cluster = DevCluster::start_as(old, folder.path(), &[]);
-    // These tokens raise an old cluster to its highest cluster version.
+    // Creating these tokens raises the cluster version to the highest that the old program
+    // supports.
     cluster.done(&["token", "create", "t", "--role", if version == 1 { "auditor" } else { "backup" }]);
     let session = connect(&cluster).await;
     let mut guards = Vec::new();
@@ -79,8 +80,8 @@ fn acquire(name: &str) -> Acquire {
     Acquire { ttl: TTL, ..Acquire::new(name, "h") }
 }
 
-/// Follows docs/operating.md for each member. Each then leads, so that both versions lead a mixed
-/// cluster.
+/// Restarts each member as docs/operating.md describes, and then makes it the leader. So both
+/// versions get to lead a mixed cluster.
 fn restart(cluster: &mut DevCluster, members: &[u64], program: &Path) {
     for &member in members {
         let id = member.to_string();
@@ -97,7 +98,8 @@ fn restart(cluster: &mut DevCluster, members: &[u64], program: &Path) {
     }
 }
 
-/// Claims and releases leases until `stop` is set. Every claim must succeed. Returns the last token.
+/// Claims and releases leases until `stop` is set. Every claim must succeed. Returns the last
+/// token.
 async fn claim_and_release(session: Session, stop: Arc<AtomicBool>) -> u64 {
     let mut last = 0;
     while !stop.load(Ordering::Relaxed) {

@@ -81,7 +81,7 @@ fn promotion_that_loses_commits_keeps_fencing_and_revocation() {
         standby.psql("SELECT name FROM tenure.leaseholders").is_ok_and(|rows| rows == "kept")
     });
     standby.stop().unwrap();
-    // More changes of the settings are lost than are made afterwards.
+    // Lose more settings changes in the failover than the test makes after it.
     drop(["x", "y", "z"].map(create));
     let lost = server.claim("lost");
 

@@ -75,7 +75,7 @@ impl RunProcess {
         only_child(self.pid(), others)
     }
 
-    /// Its reaper's process, the command's parent.
+    /// The pid of the reaper, which is the command's parent.
     pub(crate) fn reaper(&self) -> Pid {
         only_child(self.guardian(), &[])
     }

@@ -61,8 +61,8 @@ fn stop_of_a_whole_unit_reaches_the_command_once() {
     }
 }
 
-/// As with `ssh -t host 'tenure run …'` when the connection breaks: the terminal signals the leader
-/// of its session alone.
+/// Simulates a broken connection under `ssh -t host 'tenure run …'`. The terminal signals only its
+/// session leader.
 #[test]
 fn closed_terminal_ends_the_command() {
     let node = Node::start();
@@ -72,7 +72,7 @@ fn closed_terminal_ends_the_command() {
     fs::write(&file, journal.script()).expect("a file");
     let tenure = env!("CARGO_BIN_EXE_tenure");
     let line = format!("exec {tenure} run job --ttl 1h -- sh {}", file.display());
-    // `script` runs it on a pseudo-terminal, whose other end closes with `script`.
+    // `script` provides a pseudo-terminal, which hangs up when `script` exits.
     let terminal = RunProcess::of(node.program("script").args(["-qec", &line, "/dev/null"]));
     until("it runs", || !journal.tokens().is_empty());
     terminal.signal(Signal::SIGKILL);

@@ -1,8 +1,8 @@
 //! Finds import cycles between sibling modules, at every depth of a crate.
 //!
-//! A module imports its sibling if it, or a module below it, names an item in or below that
-//! sibling. Named re-exports are followed to the defining module. Imports between a module and its
-//! own ancestors do not count, because a type's `impl` blocks may be spread over child modules.
+//! Module A imports its sibling B if any code under A names an item under B. Named re-exports are
+//! followed to the defining module. Imports between a module and its own ancestors do not count,
+//! because a type's `impl` blocks may be spread over child modules.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -49,7 +49,7 @@ fn cycles(modules: &Modules) -> Vec<String> {
     cyclic.map(|((from, to), items)| format!("{from} -> {to}: {items:?}")).collect()
 }
 
-/// The module that defines the item which `from` names as `path`.
+/// Resolves `path` from the module `from`, and returns the module that defines the item.
 fn resolve(modules: &Modules, from: &[String], path: &[String]) -> Segments {
     let mut module = from.to_vec();
     for (index, segment) in path.iter().enumerate() {

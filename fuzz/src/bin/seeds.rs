@@ -1,5 +1,5 @@
-//! Writes valid seed inputs for the targets that cannot find any within a minute. `seeds FOLDER`
-//! creates a subfolder per target, as `cargo fuzz run` expects in fuzz/corpus.
+//! Writes seed inputs. Without them, some targets find no valid input within a minute.
+//! `seeds FOLDER` creates a subfolder per target, as `cargo fuzz run` expects in fuzz/corpus.
 
 use std::error::Error;
 use std::fs;

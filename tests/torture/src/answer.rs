@@ -15,7 +15,7 @@ pub(crate) fn of<T>(outcome: &Outcome<T>, done: impl FnOnce(&T) -> Answer) -> An
 }
 
 fn refused(problem: &api::Problem) -> Answer {
-    // Only in a `held` refusal does the token name a conflicting live grant.
+    // The token names a conflicting live grant only if the code is `held`.
     let token = problem.token.filter(|_| problem.code == api::Code::Held);
     Answer::Refused { code: problem.code.as_str().to_owned(), token }
 }

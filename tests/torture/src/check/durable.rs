@@ -9,9 +9,9 @@ use crate::history::{Answer, Call, Change, Event, Fact};
 /// appears in it exactly once. A refused or unavailable call has no effect. A call with an unknown
 /// outcome appears at most once.
 ///
-/// Needs the log from several members, the calls, and one client per holder name. An acquire also
-/// accounts for grants that it won and lost while waiting, unnoticed by its caller. Exception:
-/// calls from before a manual recovery are not checked.
+/// Needs the log from several members, the calls, and one client per holder name. One acquire can
+/// explain several grants, because a grant may end before the waiting client learns of it.
+/// Exception: calls from before a manual recovery are not checked.
 pub(crate) fn durable(evidence: &Evidence<'_>) -> Finding {
     let mut finding = Finding::default();
     one_log(evidence, &mut finding);
@@ -93,8 +93,8 @@ fn acknowledged(evidence: &Evidence<'_>, finding: &mut Finding) {
     }
 }
 
-/// The leases of the grants whose start no watch delivered, by token. A database failover restarts
-/// all watches at once, so only its end may show that such a grant was in the log.
+/// Finds the grants for which the watches delivered an end but no start. Returns their leases by
+/// token. This can happen in a database failover, which restarts all watches at once.
 fn unobserved_grants<'a>(evidence: &Evidence<'a>) -> BTreeMap<u64, &'a str> {
     let later = evidence.records.iter().skip_while(|record| !matches!(record.what, Fact::Failover(_)));
     let ends = later.filter_map(|record| match &record.what {
@@ -109,8 +109,8 @@ fn unobserved_grants<'a>(evidence: &Evidence<'a>) -> BTreeMap<u64, &'a str> {
 /// Every grant has a call that won it, and no call won two.
 fn attributed(evidence: &Evidence<'_>, finding: &mut Finding) {
     let answered: BTreeSet<u64> = evidence.ops.iter().filter_map(|op| op.granted()).collect();
-    // The calls that may have won a grant without the caller's knowledge, by client and lease,
-    // latest first.
+    // These calls may have won a grant without the caller's knowledge. They are grouped by client
+    // and lease, latest first.
     let mut doubtful: BTreeMap<(&str, &str), Vec<(usize, bool)>> = BTreeMap::new();
     for op in evidence.ops.iter().rev().filter(|op| op.claims()) {
         let waits = matches!(op.invoke.call, Call::Acquire { .. });

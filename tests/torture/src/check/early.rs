@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use super::{Evidence, Finding, MS};
 use crate::history::Nanos;
 
-/// **H4.** A grant lasts at least ttl / (1 + rho) of true time from when its last acknowledged call
-/// was sent. It never ends while its holder believes in it.
+/// **H4.** A grant lasts at least ttl / (1 + rho) of true time, counted from the send time of its
+/// last acknowledged call. It never ends while its holder believes in it.
 ///
 /// Needs the log, and calls or beliefs. A change happens before it is observed, so there are no
 /// false positives. Exceptions: the holder's own release or transfer; an immediate revoke or a
@@ -49,7 +49,7 @@ fn raise_end(ends: &mut EarliestEnds, token: u64, until: Nanos, index: usize) {
     *known = (*known).max((until, index));
 }
 
-/// The earliest ends that follow from responses.
+/// The earliest allowed end of each grant, according to the responses.
 fn promised(evidence: &Evidence<'_>) -> EarliestEnds {
     let mut ends = EarliestEnds::new();
     for op in &evidence.ops {
@@ -62,7 +62,7 @@ fn promised(evidence: &Evidence<'_>) -> EarliestEnds {
     ends
 }
 
-/// The earliest ends that follow from beliefs.
+/// The earliest allowed end of each grant, according to the beliefs.
 fn believed(evidence: &Evidence<'_>) -> EarliestEnds {
     let mut ends = EarliestEnds::new();
     for belief in &evidence.beliefs {

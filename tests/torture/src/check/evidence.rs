@@ -30,8 +30,8 @@ pub struct Evidence<'a> {
     pub(crate) faults: FaultPeriods,
     /// The tokens that another client ended immediately.
     pub(crate) cut: BTreeSet<u64>,
-    /// The first record that gives up each grant or requests its end. No release or transfer can
-    /// precede it.
+    /// For each grant, the first record in which a client gives it up or requests its end. The log
+    /// must not show a release or transfer before that record.
     pub(crate) given_up: BTreeMap<u64, usize>,
     /// The record of each client's crash.
     pub(crate) gone: BTreeMap<&'a str, usize>,
@@ -254,9 +254,9 @@ impl<'a> Evidence<'a> {
     }
 
     fn read_wins(&mut self) {
-        // The first call since the client's last grant that may have won the lease unnoticed. A
-        // later claim then returns that grant. This includes an acquire that was granted just as it
-        // timed out.
+        // A call can win a lease unnoticed, such as an acquire that is granted just as it times
+        // out. A later claim then returns that grant. Track the first such call since the client's
+        // last grant.
         let mut doubtful: BTreeMap<(&str, &str), usize> = BTreeMap::new();
         for op in self.ops.iter().filter(|op| op.claims()) {
             let key = (op.invoke.client.as_str(), op.invoke.lease.as_str());

@@ -12,7 +12,7 @@ use super::{Evidence, Finding};
 /// client; beliefs from before a manual recovery; a clock with a rate error above rho.
 pub(crate) fn exclusive(evidence: &Evidence<'_>) -> Finding {
     let mut finding = Finding::default();
-    // For each lease: the belief that ends last, and the last-ending belief of any other client.
+    // For each lease, keep the two beliefs that end last and belong to different clients.
     let mut last: BTreeMap<&str, (Belief<'_>, Option<Belief<'_>>)> = BTreeMap::new();
     for belief in &evidence.beliefs {
         finding.count();

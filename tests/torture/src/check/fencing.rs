@@ -7,7 +7,7 @@ use crate::history::{Change, Fact};
 
 /// **H2.** Tokens are valid fencing tokens:
 /// 1. They increase with every grant, across the cluster and across restarts and restores.
-/// 2. A token won after another was returned is higher.
+/// 2. A new grant's token exceeds every token that was returned before its call started.
 /// 3. A token never names two grants.
 /// 4. A fenced resource never accepts a token after a higher one of the same lease.
 ///

@@ -7,7 +7,8 @@
 //! ```
 //!
 //! Each branch must satisfy the rules. The surviving branch omits only the events of the lost
-//! commits, and the responses and beliefs that rest on them. This excuses what the contract gives up:
+//! commits, and the responses and beliefs that rest on them. The checker thus excuses only the
+//! anomalies that the contract allows:
 //!
 //! | excused | still required |
 //! |---|---|
@@ -157,7 +158,7 @@ impl<'a> Fork<'a> {
         end.is_some_and(|(entry, _)| self.evidence.log[entry].event.revision <= self.commits.after)
     }
 
-    /// The grants whose ttl a lost commit raised. The database knows only the shorter ttl.
+    /// The grants that got a longer ttl in a lost commit. The database knows only the shorter ttl.
     fn lengthened(&self) -> BTreeSet<u64> {
         let (mut ttls, mut lengthened) = (BTreeMap::new(), BTreeSet::new());
         for op in &self.evidence.ops {
@@ -170,7 +171,8 @@ impl<'a> Fork<'a> {
         lengthened
     }
 
-    /// Copies the records that `keeps` accepts. The responses that `hides` accepts become unknown.
+    /// Copies the records that match `keeps`. If a response matches `hides`, its outcome becomes
+    /// unknown.
     fn branch(
         &self,
         keeps: impl Fn(usize, &Fact) -> bool,

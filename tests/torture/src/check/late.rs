@@ -1,4 +1,4 @@
-//! H5, late by a known bound.
+//! H5: the delay of an expiry is bounded.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,14 +8,14 @@ use crate::history::{Call, Fact, Nanos};
 /// The longest time that a waiter has to confirm its grant.
 const CONFIRM: Nanos = 2_000 * MS;
 
-/// **H5.** A grant that is no longer extended ends within ttl / (1 - rho) of the last response that
-/// its holder may have received, plus the time for a tick, a commit and a watch. Each leader change
+/// **H5.** A grant that is no longer extended ends within ttl / (1 - rho) of the last response to
+/// its holder. The bound allows extra time for a tick, a commit and a watch. Each leader change
 /// adds a fixed allowance, and fault periods do not count. The bound also applies to grants that
 /// are still live when the history ends.
 ///
 /// Needs the log, calls, beliefs and faults. Checks only unconfirmed grants, grants named in a
-/// response, and grants that a session keeps alive, which are measured from the end of belief.
-/// There are no exceptions; these histories have no pins.
+/// response, and grants that a session keeps alive. For the last kind, the time counts from the end
+/// of the belief. There are no exceptions; these histories have no pins.
 pub(crate) fn late(evidence: &Evidence<'_>) -> Finding {
     let mut finding = Finding::default();
     let last = last_extends(evidence);

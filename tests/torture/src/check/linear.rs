@@ -9,8 +9,8 @@ use crate::history::{Answer, Call, Change, Nanos};
 ///
 /// The log's revisions provide the order, so no search is needed. Each completed call bounds the
 /// time of some change: from below by the invocation, or from above by the response. The history is
-/// linearizable if and only if no change has a lower bound above the upper bound of itself or a
-/// later change. Calls without a response add no bounds.
+/// linearizable if and only if `lower(i) <= upper(j)` for all changes `i <= j`. Calls without a
+/// response add no bounds.
 ///
 /// Needs the log and calls. Exception: a manual recovery, which starts a new log.
 pub(crate) fn linear(evidence: &Evidence<'_>) -> Finding {
@@ -113,7 +113,8 @@ fn agrees_in_time(evidence: &Evidence<'_>, finding: &mut Finding) {
     compare(&bounds, finding);
 }
 
-/// A grant cannot start before its call was sent, or be given up before that was requested.
+/// A grant cannot start before its claim was sent. Likewise, a release or transfer cannot take
+/// effect before it was sent.
 fn winners(evidence: &Evidence<'_>, bounds: &mut Bounds) {
     for (token, grant) in &evidence.grants {
         if let Some((invoked, _)) = evidence.won.get(token) {

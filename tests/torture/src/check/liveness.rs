@@ -7,8 +7,8 @@ use super::{Evidence, Finding, MS, SECOND};
 use crate::history::{Answer, Call, Fact};
 
 /// **H8.** Soon after the last fault, every member is ready, has caught up, and can serve a claim
-/// and its release. Outside fault periods, a session that has two seconds for its next extend never
-/// loses its lease.
+/// and its release. Outside fault periods, a session never loses its lease, provided that the ttl
+/// leaves two seconds for each extend.
 ///
 /// Needs faults, member states, calls that name their member, and beliefs. Exceptions: a revoke, or
 /// a release by another client. In a history without faults, only the second part is checked.
@@ -87,7 +87,8 @@ fn probes(evidence: &Evidence<'_>, lifted: usize, by: u64) -> BTreeMap<u64, (boo
     done
 }
 
-/// The time that a session must have left for an extend, which it sends after a third of the ttl.
+/// The time that the ttl must leave for an extend. A session sends the extend after a third of the
+/// ttl.
 const ENOUGH: u64 = 2 * SECOND;
 
 fn kept(evidence: &Evidence<'_>, finding: &mut Finding) {

@@ -140,7 +140,8 @@ impl Finding {
         self.broken.get_or_insert(Violation { message, first, second });
     }
 
-    /// Combines two findings of one rule. They check many of the same facts, so `checked` is no sum.
+    /// Combines two findings of one rule. Their `checked` counts are not added, because they cover
+    /// many of the same facts.
     fn merge(self, other: Finding) -> Finding {
         Finding {
             checked: self.checked.max(other.checked),

@@ -10,9 +10,9 @@ const SLACK: Nanos = 5_000 * MS;
 /// One in this many waiters may be notified late.
 const OF: usize = 1_000;
 
-/// **H7.** Each wait ends once, and reports its lease as free only at a revision at which it was
-/// free. That revision is no older than the requested one. If none was requested, it was not stale
-/// when the call was sent. Outside fault periods, the notification is prompt.
+/// **H7.** Each wait ends once. If it reports the lease as free at a revision, the log must agree.
+/// That revision must be at least the requested one. Without a requested revision, the response
+/// must not be stale. Outside fault periods, the notification is prompt.
 ///
 /// Needs the log and waits. Exception: the wait of a crashed client need not end.
 pub(crate) fn waiters(evidence: &Evidence<'_>) -> Finding {
@@ -67,8 +67,8 @@ fn notified(
     }
 }
 
-/// The delay from freeing the lease to notifying the waiter, if it had to wait and no fault
-/// interfered.
+/// The delay from freeing the lease to notifying the waiter. `None` if the lease was already free,
+/// or a fault interfered.
 fn delay(evidence: &Evidence<'_>, op: &Op<'_>, revision: u64, index: usize) -> Option<(Nanos, usize, usize)> {
     let freed = evidence.log[evidence.around(&op.invoke.lease, revision).0?].index;
     let (asked, seen, notified) = (evidence.at(op.invoked), evidence.at(freed), evidence.at(index));

@@ -79,7 +79,7 @@ pub struct Invoke {
     pub client: String,
     /// The lease.
     pub lease: String,
-    /// The member, if the call can go to only one.
+    /// The target member, if the client has only one endpoint.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub through: Option<u64>,
     /// The operation.

@@ -45,7 +45,7 @@ impl ClientMix {
     };
 }
 
-/// The time for the last calls at shutdown. The longest wait is answered or abandoned within it.
+/// How long calls in flight may take at shutdown. It covers the longest wait.
 const LAST_CALLS: Duration = Duration::from_secs(20);
 
 /// A running client process.

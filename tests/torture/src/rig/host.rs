@@ -1,5 +1,5 @@
-//! Detects stalls of the host's processor or disk. Delays during a stall say nothing about the
-//! members, so it is recorded and reported as a fault.
+//! Detects stalls of the host's processor or disk. The members are not to blame for such delays, so
+//! a stall is recorded and reported as a fault.
 
 use std::fs::File;
 use std::io;

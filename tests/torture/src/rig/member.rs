@@ -46,7 +46,7 @@ impl Setup {
 pub(crate) struct Member {
     pub(crate) number: u64,
     pub(crate) disk: Disk,
-    /// Its id in the cluster: its number, until it loses its data.
+    /// The member id. It equals `number` until the member is wiped and replaced.
     id: u64,
     setup: Setup,
     namespace: String,

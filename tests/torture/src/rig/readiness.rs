@@ -90,8 +90,7 @@ impl ReadinessPoller {
         samples.iter().filter(|sample| sample.asked >= from).cloned().collect()
     }
 
-    /// The newest term among the recent samples in which a member reported itself as leader, and
-    /// that member.
+    /// The term and id of the newest leader in the recent samples.
     pub(crate) fn leader(&self) -> Option<(u64, NodeId)> {
         let samples = self.samples.lock().unwrap_or_else(PoisonError::into_inner);
         samples.iter().rev().take(200).filter_map(leads).max()

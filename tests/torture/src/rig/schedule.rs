@@ -103,8 +103,8 @@ pub(crate) struct PlannedFault {
     pub(crate) random: u64,
 }
 
-/// Plans random faults for `length`. With several kinds, one in three may start during the previous
-/// fault.
+/// Plans random faults for `length`. With several kinds, one fault in three may start during the
+/// previous fault.
 pub(crate) fn plan(seed: u64, kinds: &[Kind], length: Duration) -> Vec<PlannedFault> {
     let mut random = StdRng::seed_from_u64(seed);
     let (mut faults, mut free): (Vec<PlannedFault>, Duration) = (Vec::new(), Duration::from_secs(1));

@@ -49,7 +49,8 @@ fn mounts_below(folder: &Path) -> Vec<PathBuf> {
     points.filter(|point| point.starts_with(folder)).collect()
 }
 
-/// Whether `pid` is a number without a process. Other names do not belong to the rig.
+/// Whether the process `pid` has exited. Returns false if `pid` is not a number, because the rig
+/// did not create such a name.
 fn is_gone(pid: &str) -> bool {
     pid.parse::<u32>().is_ok() && !Path::new("/proc").join(pid).exists()
 }

@@ -32,7 +32,7 @@ struct Entry {
     lease: String,
     kept: bool,
     grant: Grant,
-    /// When the belief was last observed, and its end as of then.
+    /// The time of the last sample, and the belief's deadline in that sample.
     last: Option<(Nanos, Nanos)>,
 }
 

@@ -4,8 +4,8 @@ use torture::check::Rule;
 
 use crate::script::{bad, excused, finding, good, judge};
 
-/// The standby has the grants of `a` and `b`. It lacks an extend of `a`, the release of `b`, and the
-/// grant of `c`, which has two believers after the failover.
+/// The standby has the grants of `a` and `b`. It lacks an extend of `a`, the release of `b`, and
+/// the grant of `c`. After the failover, two clients believe that they hold `c`.
 const LOSS: &str = "
     0    c1 claim a 1000 -> granted 7 @5
     3    m1 sees 1 a granted 7 c1

@@ -14,7 +14,7 @@ pub(crate) use sql::Sql;
 
 const PROGRAMS: [&str; 3] = ["initdb", "pg_basebackup", "postgres"];
 
-/// The role is no superuser, and has an unsafe default that Tenure must override.
+/// The role is not a superuser, and has an unsafe default that Tenure must override.
 const ROLE: &str = "CREATE ROLE tenure LOGIN;
                     GRANT CREATE ON DATABASE postgres TO tenure;
                     ALTER ROLE tenure SET synchronous_commit = off";
@@ -55,7 +55,7 @@ impl Database {
         format!("postgres://tenure@{first}:5432,{second}:5432/postgres?target_session_attrs=read-write")
     }
 
-    /// Promotes the standby. The old primary must be down. Commits wait for no standby until
+    /// Promotes the standby. The old primary must be down. Commits do not wait for a standby until
     /// [`Database::rebuild_standby`].
     pub(crate) fn promote(&mut self) -> Result<(), RunError> {
         if self.standby.connect()?.run("SELECT pg_promote()")? != ["t"] {

@@ -30,7 +30,7 @@ impl World {
     fn drops(&self, active: &ActiveFault) -> Vec<Drop> {
         let (one, random) = (active.hit[0], active.planned.random);
         let others: Vec<u64> = self.numbers().into_iter().filter(|other| *other != one).collect();
-        // A single member has only its clients.
+        // A single member has no peers, so cut it off from its clients.
         let other = others.get(random as usize % others.len().max(1)).copied().unwrap_or(CLIENTS);
         match active.planned.kind {
             Kind::OneWay if random.is_multiple_of(2) => vec![Drop::all(one, other)],

@@ -1,6 +1,6 @@
 //! Freezes the leader's file system for 1.5 s, five times, which blocks both writes and syncs. The
-//! other two voters form a quorum, so it keeps leading. Measures the latency of extends through
-//! each member.
+//! other two voters form a quorum, so the leader stays in office. Measures the latency of extends
+//! through each member.
 
 use std::time::Duration;
 

@@ -19,7 +19,7 @@ use crate::workload::NAMESPACE;
 
 /// Longer than any run.
 const CANARY_TTL: Duration = Duration::from_secs(3_600);
-/// The successful calls of each client process that count as progress.
+/// How many calls of each client process must succeed to count as progress.
 const SUCCESSES_MIN: usize = 3;
 
 pub(super) struct Cluster {

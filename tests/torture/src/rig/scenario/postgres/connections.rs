@@ -1,11 +1,13 @@
-//! Interrupts an append at a chosen point. The rig first blocks the append there, so every fault hits.
+//! Interrupts an append at a chosen point. The rig first blocks the append there, so every fault
+//! hits.
 //!
 //! | point | blocked by | the entry is |
 //! |---|---|---|
 //! | before the commit | a lock on the table | not in the log |
 //! | during the commit | a suspended standby | in the primary's log, but not yet on the standby |
 //!
-//! The leader loses its connection in both cases, and must find out which one it was.
+//! The leader loses its connection in both cases, and must find out whether the entry was
+//! committed.
 
 use std::io;
 

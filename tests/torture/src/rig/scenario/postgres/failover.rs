@@ -135,9 +135,9 @@ fn recover(cluster: &mut Cluster) -> Result<(), RunError> {
     cluster.database.rebuild_standby()
 }
 
-/// Completes the observed log. A failover restarts all watches, so they may all miss the last events
-/// before it. The cluster's list of ended grants has the missing ends, but not their revisions. They
-/// get the first revisions after `revision` that no watch delivered.
+/// Completes the observed log. A failover restarts all watches, so they may all miss the last
+/// events before it. The cluster's list of ended grants has the missing ends, but not their
+/// revisions. This function assigns them the first unobserved revisions after `revision`.
 fn record_missed_ends(cluster: &Cluster, revision: u64) -> Result<(), RunError> {
     let request = api::History { namespace: NAMESPACE.to_owned(), name: None, limit: Some(1_000) };
     let listed = cluster.call("the ended grants", async |session| session.history(request.clone()).await)?;

@@ -8,7 +8,7 @@ use crate::rig::{RunError, poll_for};
 
 const ROWS: &str = "SELECT concat_ws(' ', namespace, name, holder, token, \
                     (extract(epoch FROM ttl) * 1000)::bigint, value) FROM tenure.leaseholders";
-/// The table follows the log, and the clients' last grants still expire.
+/// The time for the table to catch up with the log, and for the clients' last grants to expire.
 const AGREE_WITHIN: Duration = Duration::from_secs(30);
 
 /// Records a failure for each lost canary, and one if the table differs.
