@@ -2,6 +2,7 @@
 //! and no lease may be lost.
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests panic on unexpected errors")]
 
+mod extends;
 mod secured;
 
 use std::fs;
@@ -9,6 +10,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use client::{Acquire, Endpoint, Guard, Options, OwnFiles, Session, Tls, TlsFiles};
+use extends::wait_for_extends;
 use secured::{Member, PATIENCE, hold, init, said, tenure};
 use tempfile::TempDir;
 use tokio::net::TcpSocket;
@@ -137,16 +139,6 @@ fn put(from: &Path, to: &Path) {
     fs::rename(aside, to).unwrap();
 }
 
-/// Waits until each lease was extended once more.
-async fn extended(guards: &[Guard]) {
-    let before: Vec<_> = guards.iter().map(|guard| guard.safe_until().expect("it is held")).collect();
-    for (guard, before) in guards.iter().zip(before) {
-        while guard.safe_until().expect("it is held") <= before {
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
-    }
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn ca_rotation_loses_no_lease() {
     let mut cluster = Cluster::start();
@@ -167,15 +159,15 @@ async fn ca_rotation_loses_no_lease() {
 
     cluster.step("add");
     cluster.restart(1);
-    extended(&guards).await;
+    wait_for_extends(&guards).await;
     let (code, stderr) = said(tenure(&["ca", "switch"]).arg(cluster.folder(1)));
     assert_eq!(code, Some(0), "{stderr}");
     cluster.renew();
     cluster.restart(2);
-    extended(&guards).await;
+    wait_for_extends(&guards).await;
     cluster.step("retire");
     cluster.restart(3);
-    extended(&guards).await;
+    wait_for_extends(&guards).await;
 
     assert!(guards.iter().all(Guard::is_held));
     let session = Session::connect(cluster.options(0)).await.unwrap();

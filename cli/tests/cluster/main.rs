@@ -2,6 +2,8 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests panic on unexpected errors")]
 
 mod dev;
+#[path = "../extends/mod.rs"]
+mod extends;
 mod join;
 mod juju;
 mod members;

@@ -8,10 +8,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use api::rules::CLUSTER_VERSION_KNOWN;
-use client::{Acquire, Guard, Session};
+use client::{Acquire, Session};
 
+use super::connect;
 use super::dev::{DevCluster, TENURE, tenure};
-use super::{PATIENCE, connect};
+use crate::extends::wait_for_extends;
 use crate::support::until;
 
 /// The number of leases held throughout the test.
@@ -56,17 +57,17 @@ async fn upgrade_from(version: u32, old: &Path) {
         let (code, stdout, stderr) = run_once(&cluster);
         assert!(code == Some(1) && stdout.is_empty() && stderr.contains("error[version]"), "{stderr}");
     }
-    all_are_extended(&guards).await;
+    wait_for_extends(&guards).await;
 
     // The old program must read everything that the new one wrote, as leader and as follower.
     restart(&mut cluster, &[3, 2, 1], old);
-    all_are_extended(&guards).await;
+    wait_for_extends(&guards).await;
 
     restart(&mut cluster, &[1, 2, 3], new);
     assert_eq!(cluster.done(&["members", "upgrade"]).trim(), CLUSTER_VERSION_KNOWN.to_string());
     assert_eq!(run_once(&cluster).1, "ran\n");
     assert!(!has_reason(&cluster, "upgrade_pending") && !has_reason(&cluster, "mixed_versions"));
-    all_are_extended(&guards).await;
+    wait_for_extends(&guards).await;
 
     stop.store(true, Ordering::Relaxed);
     assert!(load.await.unwrap() > guards[LEASES - 1].token(), "the load got no grant");
@@ -110,20 +111,6 @@ async fn claim_and_release(session: Session, stop: Arc<AtomicBool>) -> u64 {
         tokio::time::sleep(Duration::from_millis(25)).await;
     }
     last
-}
-
-/// Waits for the next successful extend of every lease.
-async fn all_are_extended(guards: &[Guard]) {
-    let before: Vec<_> = guards.iter().map(Guard::safe_until).collect();
-    let extended = async {
-        for (guard, before) in guards.iter().zip(before) {
-            while guard.is_held() && guard.safe_until() == before {
-                tokio::time::sleep(Duration::from_millis(20)).await;
-            }
-            assert!(guard.is_held(), "lost: {:?}", guard.ending());
-        }
-    };
-    tokio::time::timeout(PATIENCE, extended).await.unwrap();
 }
 
 fn has_reason(cluster: &DevCluster, code: &str) -> bool {
