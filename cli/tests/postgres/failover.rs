@@ -14,9 +14,7 @@ fn killed_leader_loses_no_lease_and_no_waiter() {
     let (leader, follower) = leader_and_follower(&folder, &primary.url());
     let (held, forwarded) = (leader.claim("db/primary"), follower.claim("db/other"));
     let mut waiter = Process::spawn(follower.command("acquire db/primary --holder second --ttl 10m"));
-    until("the waiter is queued", || {
-        follower.get("/metrics").lines().any(|line| line == "tenure_acquires 1")
-    });
+    until("the waiter is queued", || follower.has_one_acquire());
 
     drop(leader);
     until("the follower leads", || follower.leads());

@@ -5,6 +5,7 @@
 mod connecting;
 mod failover;
 mod leaseholders;
+mod locks;
 mod moving;
 mod security;
 #[path = "../steps/mod.rs"]

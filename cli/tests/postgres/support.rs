@@ -189,6 +189,11 @@ impl Server {
         response.split_once("\r\n\r\n").unwrap().1.to_owned()
     }
 
+    /// Whether exactly one acquire is pending at this server.
+    pub(crate) fn has_one_acquire(&self) -> bool {
+        self.get("/metrics").lines().any(|line| line == "tenure_acquires 1")
+    }
+
     pub(crate) fn readiness(&self) -> Value {
         serde_json::from_str(&self.get("/readyz")).unwrap()
     }
