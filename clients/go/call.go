@@ -75,7 +75,7 @@ func (c *call) start(ctx context.Context, callerDeadline clock.Instant) {
 	c.nextAt = clock.Now() + min(cmp.Or(c.patience, patienceMax), patienceMax)
 	if c.path == pathAcquire {
 		c.nextAt = clock.Never
-		// The new attempt returns any grant that an expired attempt has won.
+		// Forget the expired attempts. If one of them has won a grant, the new attempt returns it.
 		c.unanswered = slices.DeleteFunc(c.unanswered, func(a *attempt) bool { return a.notAfter <= clock.Now() })
 	}
 	a, r := &attempt{member: c.cluster.pick()}, c.request
@@ -150,7 +150,7 @@ func (c *call) networkError() error {
 	var faults []error
 	for _, m := range c.cluster.members {
 		if err := c.faults[m]; err != nil {
-			// %v, because the kind of one attempt's error is not the kind of the call's.
+			// Use %v instead of %w: the call's error must not match the kind of one attempt's error.
 			faults = append(faults, fmt.Errorf("%s: %v", m.url, err))
 		}
 	}

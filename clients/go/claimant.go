@@ -87,7 +87,7 @@ func (c *claimant) confirm(ctx context.Context, sentAt, deadline clock.Instant) 
 
 func (c *claimant) send(ctx context.Context, r request) (*attempt, error) {
 	a, doubtUntil, err := c.client.cluster.send(ctx, r)
-	// A slot needs no search: it is granted unconfirmed, and so ends within 2 s.
+	// A stray slot needs no cleanup: its grant is unconfirmed, and ends within 2 s.
 	if r.nextSeq != nil && c.slots == nil {
 		c.doubtUntil = max(c.doubtUntil, doubtUntil)
 	}

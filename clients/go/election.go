@@ -8,7 +8,7 @@ import (
 	"tenure/internal/clock"
 )
 
-// Election is one candidate in, or one observer of, the election for a lease.
+// Election is a candidate or observer in the election for a lease.
 type Election struct {
 	client      *Client
 	name        string
@@ -82,7 +82,7 @@ func (e *Election) Leader(ctx context.Context) (Leader, error) {
 }
 
 // Observe sends the current leader, and then each new leader or value. It sends the zero Leader
-// when there is none. It may skip a state that has already passed. The channel closes when ctx
+// when there is none. It may skip intermediate states. The channel closes when ctx
 // ends, the client closes, or the cluster refuses the read; [Election.Leader] then returns why.
 func (e *Election) Observe(ctx context.Context) <-chan Leader {
 	leaders := make(chan Leader)

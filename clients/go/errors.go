@@ -20,7 +20,7 @@ var (
 )
 
 var (
-	// ErrLocked matches the refusals that mean that a lease is not free.
+	// ErrLocked means that the cluster refused the call because the lease is not free.
 	ErrLocked = errors.New("tenure: the lease is not free")
 	// ErrLost matches every [LostError].
 	ErrLost = errors.New("tenure: the lease is lost")

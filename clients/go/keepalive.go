@@ -16,7 +16,7 @@ func startLease(ctx context.Context, c *claimant, b belief) *Lease {
 		for dependent := range l.dependents.Range {
 			dependent.(*leaseContext).check()
 		}
-		// An attempt that expired during the grant can only have extended it.
+		// An attempt that expired while we held the lease cannot have won a second grant.
 		mayHaveStray := c.doubtUntil > min(clock.Now(), l.belief.safeUntil)
 		l.handOver()
 		if mayHaveStray {

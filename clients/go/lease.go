@@ -121,7 +121,7 @@ func (l *Lease) giveUp(ctx context.Context, how handover) error {
 	}
 }
 
-// end ends belief, and returns the first cause for which it has ended.
+// end ends the belief, and returns its cause. If it has already ended, the earlier cause stays.
 func (l *Lease) end(cause error, how handover) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -26,7 +26,7 @@ const (
 const (
 	requestTimeoutDefault = 5 * time.Second
 	connectTimeout        = 2 * time.Second
-	// A member closes an idle connection after 10 s. A request that crosses the close is lost.
+	// A member closes an idle connection after 10 s. A request sent at that moment is lost.
 	idleTimeout  = 8 * time.Second
 	patienceMax  = 2 * time.Second
 	pingInterval = 20 * time.Second
@@ -37,7 +37,7 @@ const (
 	waitSlack = 2 * time.Second
 )
 
-// discountDrift returns the least time that one clock counts while another counts d.
+// discountDrift shortens d by the largest allowed drift between two clocks.
 func discountDrift(d time.Duration) time.Duration {
 	return time.Duration(d.Milliseconds()*990/1010) * time.Millisecond
 }

@@ -28,7 +28,7 @@ func (c *Client) TryLock(ctx context.Context, name string, opts ...Option) (*Lea
 
 // Do locks a lease, runs work, and unlocks the lease, even if work panics. The context of work ends
 // with ctx or with the lease. Do returns the error of work, joined with a [*LostError] if the lease
-// was lost. An unanswered release is no error, and continues in the background.
+// was lost. An unanswered release is not an error, and continues in the background.
 func (c *Client) Do(ctx context.Context, name string, work Work, opts ...Option) error {
 	if work == nil {
 		return invalid("bad_request", "Do needs a function, but got nil")
@@ -82,7 +82,8 @@ func (c *Client) lock(ctx context.Context, name string, o options) (*Lease, erro
 	return startLease(ctx, claimant, b), nil
 }
 
-// enclosingLease returns a lease of ctx, if ctx is derived from every lease that the call can get.
+// enclosingLease detects a call that would wait for itself: ctx already runs under the requested
+// lease, or under all slots of the pool. It returns one of these leases.
 func (c *Client) enclosingLease(ctx context.Context, name string, o options) (outer *Lease) {
 	if o.slots == nil {
 		outer, _ = ctx.Value(leaseKey{c, name}).(*Lease)

@@ -8,8 +8,8 @@ import (
 )
 
 // Once runs a scheduled job on only one of the machines that call it, and reports whether it ran
-// here. period is the interval of the schedule. A successful run counts for 0.9 periods from its
-// start, and Once returns false and nil during that time.
+// here. period is the interval of the schedule. After a success, Once returns false and nil for 90%
+// of the period, counted from the start of that run.
 //
 // While the job runs elsewhere, Once waits for at most 0.9 periods. If that job fails, panics or
 // loses its lease, the next caller runs it. A crash between the job's end and the release also

@@ -40,7 +40,7 @@ func WithTimeout(timeout time.Duration) Option {
 	return func(o *options) { o.timeout = max(timeout, 0) }
 }
 
-// CountFailures makes [Client.Once] count a failed job as the run of its period. A job whose context
+// CountFailures makes [Client.Once] treat a failed job as done for this period. A job whose context
 // was cancelled does not count.
 func CountFailures() Option { return func(o *options) { o.countFailures = true } }
 

@@ -66,8 +66,9 @@ func (r reply) grants(name string) bool {
 
 func slotName(pool string, slot int) string { return fmt.Sprintf("%s/%d", pool, slot) }
 
-// mayEqual reports whether the cluster may spell our name as theirs. The cluster normalizes names
-// to Unicode NFC, which the standard library cannot do. Only ASCII is certain to stay unchanged.
+// mayEqual reports whether the name in a response may be the normalized form of the name that we
+// sent. The cluster normalizes names to Unicode NFC, which the standard library cannot do. Only
+// ASCII is certain to stay unchanged.
 func mayEqual(ours, theirs string) bool { return ours == theirs || !isASCII(ours) }
 
 func isASCII(text string) bool {

@@ -1,7 +1,7 @@
 """The registry of tests, and the rig that each test gets: a fake cluster and a client.
 
-No test asserts that a client is fast. A test either checks that belief has ended by a certain
-time, which a slow machine cannot falsify, or waits for an event.
+No test asserts that a client is fast. A test either waits for an event, or checks that belief has
+ended by a certain time. A slow machine fails neither kind.
 """
 
 import asyncio

@@ -59,7 +59,7 @@ class Trial:
         return step
 
     def expect_work_on(self, leases: set[str]) -> None:
-        """Waits for a new step on each of the leases. No other lease may ever have had one."""
+        """Waits for a new step on each of the leases. Fails if any other lease was used."""
         start = len(self.fleet.events())
         wait_for(
             f"work on all {len(leases)} leases",
@@ -85,8 +85,8 @@ class Trial:
             assert worker.process.poll() is None, f"{name} has exited"
 
     def _catch(self, steps: int | None) -> Event:
-        """Stops a holder. If its work has a number of `steps`, it must be before the last one:
-        afterwards its release may already be on the way."""
+        """Stops a holder. If `steps` is given, the stop comes before the last step, because the
+        release follows that step at once."""
 
         def is_at_work(step: Event) -> bool:
             has_work_left = steps is None or len(self.fleet.events(token=step.token)) < steps

@@ -1,7 +1,8 @@
 """Runs the pods of the manifests, each as a container in its own network namespace.
 
-The arguments, variables, volumes, ports, probes and DNS names all come from the manifests. A Secret
-is a folder of its name. This does not test Kubernetes' scheduler, controllers or storage drivers.
+The arguments, variables, volumes, ports, probes and DNS names all come from the manifests. Each
+Secret is a folder with the same name. This does not test Kubernetes' scheduler, controllers or
+storage drivers.
 """
 
 import itertools

@@ -1,7 +1,7 @@
-"""Plays the exchanges of a program with a member: HTTP calls, or the frames of a WebSocket.
+"""Replays recorded HTTP calls or WebSocket frames against a member.
 
-A file under programs/ has a request a line, and below each, by four columns indented, what the first
-release answered. Frames that come by themselves stand below the request that caused them.
+Each file in programs/ has one request per line. The responses of the first release follow it,
+indented by four spaces. Pushed frames follow the request that caused them.
 """
 
 from __future__ import annotations
@@ -45,7 +45,8 @@ def steps(text: str) -> Iterator[Step]:
 async def play(
     member: Member, text: str, recording: bool = False
 ) -> AsyncIterator[tuple[Step, list[Any]]]:
-    """Sends each request, and gives what came: as many frames as were recorded, or all while recording."""
+    """Sends each request, and collects the responses. A replay waits only for the recorded number
+    of frames."""
     socket: ClientConnection | None = None
     for step in steps(text):
         verb, _, rest = step.request.partition(" ")
@@ -82,7 +83,7 @@ async def frames(socket: ClientConnection, count: int) -> list[Any]:
 
 
 def in_order(received: list[Any]) -> list[Any]:
-    """Replies by their number, and pushes behind them: they may come in any order."""
+    """Frames may arrive in any order. Sort the replies by id, and put the pushes last."""
     return sorted(received, key=lambda frame: frame.get("id", frame.get("request-id", 1 << 53)))
 
 

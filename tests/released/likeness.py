@@ -1,7 +1,6 @@
-"""Whether an answer of today still says all that the recorded one said.
+"""Checks that a response contains everything that the recorded response contains.
 
-An answer may say more: new fields are additions. Times and sentences differ from run to run, or are
-improved: of these only the type is compared.
+New fields are allowed. Times and messages can change, so only their types are compared.
 """
 
 from __future__ import annotations
@@ -28,7 +27,7 @@ VARYING = {
 
 
 def missing(recorded: Any, answer: Any, place: str = "answer") -> list[str]:
-    """Each place where `answer` lacks what `recorded` has, in words."""
+    """Describes each part of `recorded` that is missing or different in `answer`."""
     if isinstance(recorded, dict) and isinstance(answer, dict):
         found = []
         for name, value in recorded.items():

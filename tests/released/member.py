@@ -15,7 +15,7 @@ TENURE = os.environ["TENURE_BIN"]
 
 
 class Member:
-    """A running `tenure serve`; it is killed, as by a power cut, when the stack is closed."""
+    """A running `tenure serve`. It gets SIGKILL when the stack closes."""
 
     def __init__(
         self,
@@ -45,7 +45,7 @@ class Member:
             self.process.stdout.close()
 
     def http(self, method: str, path: str, body: Any = None) -> tuple[int, Any]:
-        """One HTTP call: the status, and the answer as JSON, or as text where it is none."""
+        """Makes an HTTP call. Returns the status and the body, parsed if it is JSON."""
         headers = {"content-type": "application/json"} if body is not None else {}
         if self.token is not None:
             headers["authorization"] = f"Bearer {self.token}"

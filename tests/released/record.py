@@ -1,6 +1,6 @@
-"""Writes into programs/*.txt what the program TENURE_BIN answers.
+"""Records the responses of TENURE_BIN in programs/*.txt.
 
-Only the released version may be recorded: what it answered is what later versions must still answer.
+Record only the released version, because later versions must match its responses.
 """
 
 from __future__ import annotations

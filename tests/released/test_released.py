@@ -1,7 +1,7 @@
-"""What the first release wrote and what was written against it: later versions must open and serve it.
+"""Checks that this version opens the data of earlier versions, and serves their clients.
 
-data/N holds the folders and the backup of format version N (write_data.py makes them), programs/ the
-exchanges of programs with their recorded answers. cli/tests/released.rs is a program in Rust.
+data/N holds the folders and the backup of format version N (see write_data.py). programs/ holds
+recorded requests and responses. cli/tests/released.rs is a program in Rust.
 """
 
 from __future__ import annotations
@@ -57,7 +57,8 @@ class Data(Released):
                     self.assert_says(expected[name], reads(member), "reads")
                     self.assert_goes_on(member, expected[name])
                     member.kill()
-                    # What this version wrote behind the old entries is read again too.
+                    # A restart must also read the entries that this version appended to the old
+                    # log.
                     again = self.start(folder)
                     status, lease = again.http("GET", "/v1/leases/default/new")
                     self.assertEqual((status, lease["held"]["holder"]), (200, "h"))

@@ -1,15 +1,14 @@
-"""Writes what one version of `tenure` leaves on a disk, for later versions to open.
+"""Creates data folders and a backup with one version of `tenure`, for later versions to open.
 
     TENURE_BIN=.../tenure python write_data.py data/1
 
-It runs the program of the commit that the format version belongs to (see docs/format.md), and puts
-into the folder:
+Build TENURE_BIN from the commit of that format version (see docs/format.md). The output is:
 
     single.tar.gz    the data folder of a lone member, killed while it held leases
-    snapshot.tar.gz  the same with a snapshot, a purged log, and entries behind it
+    snapshot.tar.gz  the same with a snapshot, a purged log, and later entries
     cluster.tar.gz   three members' data folders, all killed at once
     backup           a backup of the second
-    expected.json    what the program itself answered about each of them
+    expected.json    the state of each, as that version reported it
     admin.token      the bearer token of the two lone members' operator
 """
 
@@ -28,7 +27,8 @@ from typing import Any
 from member import TENURE, Member
 
 CLUSTER = "5f3a0c1d2e4b69788796a5b4c3d2e1f0"
-# Loopback addresses of their own, so that the members find each other at the same ports wherever they are unpacked.
+# The data contains the peer addresses. Dedicated loopback addresses keep their ports free on any
+# machine.
 PEERS = {1: "127.83.0.1:7401", 2: "127.83.0.2:7401", 3: "127.83.0.3:7401"}
 DAY = 24 * 60 * 60 * 1000
 READS = {
@@ -40,13 +40,13 @@ READS = {
 
 
 def settings(first_token: str | None, snapshot: str = "64MiB") -> str:
-    """A lone member's configuration, in the folder that its `data` stands in."""
+    """A single member's configuration, in the parent folder of its `data`."""
     token = "" if first_token is None else f'auth.first_token = "{first_token}"\n'
     return f'data = "data"\nsnapshot.log_bytes = "{snapshot}"\n{token}'
 
 
 def cluster_flags(folder: pathlib.Path, member: int) -> list[str]:
-    """The flags of one of the three members, whose data stands in `folder`."""
+    """The flags of one of the three members, with its data in `folder`."""
     voters = ",".join(f"{one}={address}" for one, address in PEERS.items())
     path = folder / f"{member}.toml"
     path.write_text(
@@ -106,7 +106,7 @@ def snapshot_taken(data: pathlib.Path) -> bool:
 
 
 def fill_until_snapshot(member: Member, data: pathlib.Path) -> None:
-    """Claims and releases with long values until the log was long enough for a snapshot."""
+    """Claims and releases with long values until the log triggers a snapshot."""
     deadline = time.monotonic() + 120
     turn = 0
     while not snapshot_taken(data):
@@ -147,7 +147,8 @@ def lone(out: pathlib.Path, name: str, snapshot: str) -> dict[str, Any]:
         )
         assert found is not None, "init makes an operator's token"
         token = (made / "operator" / "admin.token").read_text().strip()
-        # The identity that the token is for. Certificates would end; what the disk holds is the same without them.
+        # Use the cluster identity of the token. Omit the certificates: they would expire, and do
+        # not affect the stored data.
         (made / "data").rename(folder / "data")
         (folder / "tenure.toml").write_text(settings(found[1], snapshot))
         member = Member(stack, folder, ["--config", str(folder / "tenure.toml")], token)

@@ -63,7 +63,7 @@ export class Call {
     if (!command || this.#unanswered.length === 0) throw errorFor(this.#refusal);
     const sentAt = Math.min(...this.#unanswered.map((attempt) => attempt.sentAt));
     judgeRetry(command, this.#refusal, now() - sentAt);
-    // Only a release or transfer gets here. Like its response, the end has the token.
+    // Only a release or transfer gets here. Its response is just the token, which `end` has too.
     return { response: this.#refusal.end as T, sentAt };
   }
 
@@ -99,7 +99,7 @@ export class Call {
     this.#nextAt = now() + Math.min(this.request.patience ?? Infinity, PATIENCE_MAX);
     if (this.request.command?.path === "/v1/acquire") {
       this.#nextAt = Infinity;
-      // The new attempt returns any grant that an expired attempt has won.
+      // Forget the expired attempts. If one of them has won a grant, the new attempt returns it.
       this.#unanswered = this.#unanswered.filter((attempt) => attempt.notAfter > now());
     }
     this.#newest = new Attempt(this.cluster.current, this.request);

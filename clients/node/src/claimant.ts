@@ -175,7 +175,7 @@ export class Claimant {
     try {
       return await call.run(signal);
     } finally {
-      // A slot needs no search: it is granted unconfirmed, and so ends within 2 s.
+      // A stray slot needs no cleanup: its grant is unconfirmed, and ends within 2 s.
       if ("seq" in command.body && !this.terms.slots)
         this.doubtUntil = Math.max(this.doubtUntil, call.doubtUntil);
     }

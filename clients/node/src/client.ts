@@ -93,8 +93,8 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Runs a scheduled job on only one of the machines that call this. A successful run counts for
-   * 0.9 periods from its start. Needs cluster version 3.
+   * Runs a scheduled job on only one of the machines that call this. After a success, the job is
+   * skipped for 90% of the period, counted from the start of that run. Needs cluster version 3.
    *
    * While the job runs elsewhere, the call waits for at most 0.9 periods. If that job throws or
    * loses its lease, the next caller runs it. A crash between the job's end and the release also
@@ -104,7 +104,7 @@ export class Client implements AsyncDisposable {
     return runOnce(this.#session, parseName("name", name), options, job);
   }
 
-  /** Creates a candidate in, or an observer of, the election for a lease. */
+  /** Creates a candidate or observer in the election for a lease. */
   election(name: string): Election {
     return new Election(this.#session, parseName("name", name));
   }

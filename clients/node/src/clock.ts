@@ -10,7 +10,7 @@ export const RATE_MIN = 0.9;
 /** Timers stop during a suspend, so a sleeper reads the clock at least this often. */
 const POLL_INTERVAL = 250;
 
-/** The greatest lead of the uptime over the monotonic clock. It grows with each suspend. */
+/** The largest value of uptime minus monotonic time so far. It grows with each suspend. */
 let lead = -Infinity;
 
 /** Milliseconds since an arbitrary instant. Never decreases. */

@@ -15,7 +15,7 @@ export interface Leader {
   value: string;
 }
 
-/** One candidate in, or one observer of, the election for a lease. */
+/** A candidate or observer in the election for a lease. */
 export class Election {
   readonly #session: Session;
   /** The latest term, until `resign`. */
@@ -78,7 +78,7 @@ export class Election {
 
   /**
    * Yields the current leader, and then each new leader or value; null means that there is none.
-   * It may skip a state that has already passed. It continues through outages of the cluster.
+   * It may skip intermediate states. It continues through outages of the cluster.
    */
   async *observe({ signal }: CallOptions = {}): AsyncGenerator<Leader | null, void> {
     using scope = this.#session.scope(signal);

@@ -118,7 +118,7 @@ export class Keeper {
   }
 
   async #cleanUp({ cooldownEnd }: Handover): Promise<void> {
-    // An attempt that expired during the grant can only have extended it.
+    // An attempt that expired while we held the lease cannot have won a second grant.
     const mayHaveStray = this.claimant.doubtUntil > Math.min(now(), this.safeUntil);
     try {
       await this.#result;

@@ -18,7 +18,7 @@ export const ACQUIRE_MARGIN = 6_500;
 // Timeouts of the client; see docs/writing-a-client.md.
 export const REQUEST_TIMEOUT_DEFAULT = 5_000;
 export const CONNECT_TIMEOUT = 2_000;
-/** A member closes an idle connection after 10 s. A request that crosses the close is lost. */
+/** A member closes an idle connection after 10 s. A request sent at that moment is lost. */
 export const IDLE_TIMEOUT = 8_000;
 export const PATIENCE_MAX = 2_000;
 export const PING_INTERVAL = 20_000;
@@ -28,7 +28,7 @@ export const BACKOFF_MAX = 10_000;
 /** How long after its timeout the response to an acquire may arrive. */
 export const WAIT_SLACK = 2_000;
 
-/** The least time that one clock counts while another counts `ms`. */
+/** Shortens `ms` by the largest allowed drift between two clocks. */
 export function discountDrift(ms: number): number {
   return Math.floor((ms * 990) / 1010);
 }

@@ -38,7 +38,7 @@ export class Member {
     tlsSource?: TlsSource,
   ) {
     this.#token = token;
-    // The agent gets only connected sockets, so a request without a socket has sent nothing.
+    // The HTTP agent gets only connected sockets, so a request without a socket has sent nothing.
     Object.assign(this.#agent, {
       createConnection(_: unknown, done: (error: unknown, socket?: net.Socket) => void): void {
         openSocket(endpoint, tlsSource).then((socket) => done(null, socket), done);

@@ -10,7 +10,7 @@ import type { Session } from "./session.js";
 export interface OnceOptions extends LeaseOptions {
   /** The interval of the schedule: 1 s to 366 days. */
   periodMs: number;
-  /** Counts a job that throws as the run of its period, unless it was aborted. */
+  /** Treats the job as done for this period even if it throws, unless it was aborted. */
   countFailures?: boolean;
 }
 

@@ -67,7 +67,7 @@ def extend_at(sent_at: int, now: int, grant: dict[str, Any]) -> int:
     """When to extend next. The attempt was sent at `sent_at` and answered at `now`."""
     if not grant["confirmed"]:
         return now
-    # Use a third of the ttl if the server names no time, or one too late for a second try.
+    # Use a third of the ttl if the server's time is missing, or leaves no room for a retry.
     said: int = grant["extend_after_ms"]
     after = said if 0 < said <= grant["hold_ms"] * 2 // 3 else int(grant["ttl_ms"]) // 3
     # Count from the send time, as `safe_until` does. After a slow response, counting from its

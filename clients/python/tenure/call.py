@@ -165,8 +165,8 @@ class Call:
             if not reply.done() and (link, frame) not in self._overdue:
                 link.forget(frame)
             if self.verb == "acquire":
-                # While an acquire is open, its member can claim for it, with a deadline of 5 s.
-                # That time starts now.
+                # The member may have just proposed a claim for this acquire. That claim can take
+                # effect for another 5 s.
                 attempt.not_after = (
                     self._clock.now() + int(DEADLINE_SECONDS * SECOND) + NOT_AFTER_MARGIN_MS * MS
                 )
@@ -188,8 +188,8 @@ class Call:
             body["timeout_ms"] = max(least, body["timeout_ms"] - (now - self._began) // MS)
         return body, now + (left_ms + NOT_AFTER_MARGIN_MS) * MS
 
-    # Drops attempts of an acquire that can have no effect any more: the next one is answered with
-    # whatever they won.
+    # Forgets the expired attempts of an acquire. If one of them has won a grant, the next attempt
+    # returns it.
     def _settle(self, now: int) -> None:
         if self.verb == "acquire":
             self.loose = max(

@@ -121,7 +121,7 @@ class Claimer:
         if own := self._own(request):
             own[-1]._is_borrowed = not own[-1]._blocks
             return own[-1]
-        # A new grant would hide from the inner code that the outer block has lost its lease.
+        # The inner code must learn of the outer block's loss. A new grant would hide it.
         for grant in blocks.enclosing_grants():
             matches = request.is_satisfied_by(grant.key.namespace, grant.key.name)
             lost = grant.lost() if matches and grant.channel is self.channel else None
@@ -129,7 +129,7 @@ class Claimer:
                 raise grant.error(lost)
         return None
 
-    # The guards that the caller runs under, and that satisfy the request.
+    # The caller's enclosing guards for the requested lease or pool.
     def _own(self, request: Request) -> list[Guard]:
         enclosing = blocks.enclosing_grants()
         if request.slots is None:

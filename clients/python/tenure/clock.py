@@ -18,8 +18,8 @@ from collections.abc import Callable
 MS = 1_000_000
 SECOND = 1_000 * MS
 
-# A new interval starts when the clocks differ by more than APART ns. An interval must last QUICK
-# times as long as it took to read both clocks, so that preemption adds less than 0.1%.
+# A new interval starts when the clocks differ by more than APART ns. Reading both clocks must take
+# less than 1/QUICK of the interval, so that preemption adds an error below 0.1%.
 APART = 100_000
 QUICK = 1_000
 

@@ -11,7 +11,7 @@ from typing import Any
 
 
 class ForeignCluster(Exception):
-    """An endpoint that belongs to another cluster than the session."""
+    """An endpoint that does not belong to the session's cluster."""
 
 
 class Belonging:

@@ -62,7 +62,8 @@ class Keys:
         """A key for a new claim, which must end with `leave`."""
         fresh = Key(namespace, name, self._channel.instance, holder)
         key = self._shared.setdefault((namespace, name), fresh)
-        # The cleanup searches by holder name, so another holder cannot take over its search.
+        # The cleanup finds stray grants by holder name, so a claim with another name needs another
+        # key.
         if key.busy or (key.loose and key.holder != holder):
             return Key(namespace, name, random_instance(), holder, busy=True)
         key.busy = True

@@ -238,7 +238,7 @@ class Links:
             for left in self._left:
                 left.lose("the session has moved to another cluster")
         if link.away_after is not None:
-            # Later: the task that moves the session must end before the next one starts.
+            # Defer this, because the current move must finish before the next one starts.
             asyncio.get_running_loop().call_soon(self._going, link, link.away_after)
 
     def _lost(self, link: Link) -> None:

@@ -1,8 +1,8 @@
 """One spelling for each name. Pure.
 
-Unicode can spell `ä` as one character, or as `a` and a combining mark. The cluster takes both for
-one name, in its composed form (NFC). A session that compared names as they were typed could hold
-one lease by two guards, and the release of one would not end the other's belief.
+Unicode can spell `ä` as one character, or as `a` and a combining mark. The cluster normalizes both
+to the composed form (NFC). The session must do the same. Otherwise two guards could share one
+lease, and releasing one would not end the other's belief.
 """
 
 from typing import Any

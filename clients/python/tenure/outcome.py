@@ -1,5 +1,4 @@
-"""The kinds of failure, and what an answer proves about its call if other attempts are unanswered.
-Pure."""
+"""The exceptions, and the classification of a response to a retried call. Pure."""
 
 import enum
 from typing import Any
@@ -65,7 +64,8 @@ class LeaseLost(TenureError):
         self.name, self.lost = name, lost
 
     def raise_or_note(self, error: BaseException | None) -> None:
-        """Raises this exception, or adds it as a note to the `error` that is already on its way."""
+        """Raises this exception, or adds it as a note to `error` if that is already being
+        raised."""
         if error is None:
             raise self
         if not (isinstance(error, LeaseLost) and error.lost.token == self.lost.token):
@@ -183,8 +183,7 @@ def judge(
 
 
 def fits(verb: str, body: dict[str, Any], reply: dict[str, Any]) -> tuple[Verdict, dict[str, Any]]:
-    """Whether the reply fits this call: a claim's grant must be for its lease, other answers for
-    its token."""
+    """Whether the reply matches this call: by lease name for a claim, and otherwise by token."""
     kind, answer = next(iter(reply.items()), ("", None))
     if "names" in body:
         is_whole = kind == "grants" and isinstance(answer, list) and _fits_all(body, answer)

@@ -1,8 +1,8 @@
-"""Files of certificates, keys and tokens as editors and secret stores save them: with a byte-order
-mark, with CRLF, or as one line.
+"""Reads certificates, keys and tokens. The files may have a byte-order mark, CRLF line ends, or no
+line breaks.
 
-OpenSSL reads PEM only in lines of at most 76 letters, and its errors do not say what is wrong. No
-error here quotes a file's text.
+OpenSSL reads PEM only in lines of at most 76 characters, and its errors do not say what is wrong.
+No error here quotes a file's text.
 """
 
 import codecs
@@ -33,8 +33,8 @@ def read_text(path: str) -> str:
 
 
 def repair(text: str, path: str) -> str:
-    """The PEM blocks in `text`, in the lines that OpenSSL reads. ValueError with the cause if there
-    is none, or one is damaged."""
+    """Rewraps the PEM blocks in `text` for OpenSSL. Raises ValueError if there is no block, or a
+    damaged one."""
     blocks = [_block(match, path) for match in _BLOCK.finditer(text)]
     if len(blocks) != text.count("-----BEGIN "):
         raise ValueError(f"{path!r} is cut off: a BEGIN line has no END line")

@@ -1,7 +1,8 @@
 """The rules of a job that runs once a period. Pure.
 
-A run counts for 0.9 periods from its start. With a whole period, the scheduler's next tick would
-often come a few milliseconds too early, and be skipped.
+After a success, the job is skipped for 90% of the period, counted from the start of that run. With
+a whole period, the scheduler's next tick would often come a few milliseconds too early, and be
+skipped.
 """
 
 from dataclasses import dataclass
@@ -20,7 +21,8 @@ class Period:
 
     @property
     def run_counts_ms(self) -> int:
-        """How long a run counts from its start. It is also the longest wait in the queue."""
+        """The time from a run's start to the end of its cooldown. It also limits the wait in the
+        queue."""
         return self.ms - self.ms // 10
 
     def cooldown_ms(self, run_ns: int) -> int:

@@ -76,7 +76,7 @@ class Queries:
         return [HistoryEntry(entry) for entry in history["ends"]]
 
     async def check(self, name: str, token: int, *, namespace: str = "default") -> TokenCheck:
-        """For a resource that fences. Refused as `stale_token`, `not_yours` or `lost` unless the
+        """Checks a fencing token. Refused as `stale_token`, `not_yours` or `lost` unless the
         token is the current grant's."""
         check = await self._channel.ask("check", namespace=namespace, name=name, token=str(token))
         return TokenCheck(check)

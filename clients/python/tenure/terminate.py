@@ -4,9 +4,9 @@
             ──▶ its `async with` blocks end: the work first, then the lease, then the session
             ──▶ the last session to close raises SystemExit(143)
 
-This happens only where the program leaves SIGTERM at its default, which would end it at once. A
-handler that a program or framework sets, before or after a session opens, is never replaced. A
-second SIGTERM ends the process at once. `sync/shutdown.py` does the same for threads.
+This happens only if the program has no SIGTERM handler. The client never replaces the handler of a
+program or framework, whether that is set before or after a session opens. A second SIGTERM ends the
+process at once. `sync/shutdown.py` does the same for threads.
 """
 
 import asyncio
@@ -26,8 +26,8 @@ stop_threads: Callable[[], None] | None = None
 
 
 class Termination:
-    """How SIGTERM ends one open session: by cancelling the task that opened it or, if that task has
-    ended, by `close`."""
+    """Ends one session on SIGTERM. It cancels the task that opened the session, or calls `close` if
+    that task has ended."""
 
     def __init__(self, close: Callable[[], Awaitable[None]]) -> None:
         self._close = close
@@ -51,7 +51,7 @@ class Termination:
         uninstall_if_unused()
 
     def is_last(self) -> bool:
-        """Whether SIGTERM closed this session, and no other is still to be closed."""
+        """Whether this is the last session to close after a SIGTERM."""
         return self._is_asked and not _open
 
     def is_running(self) -> bool:
@@ -114,8 +114,8 @@ def _retrieve(task: asyncio.Task[None]) -> None:
         task.exception()
 
 
-# A child ends by SIGTERM at once, as `multiprocessing.Process.terminate` expects. Python forgets the
-# signals that reach a child before its hooks have run, so they are held back until then.
+# SIGTERM must end a forked child at once, as `multiprocessing.Process.terminate` expects. Python
+# discards signals that arrive before the child's fork hooks have run, so block SIGTERM until then.
 def _before_fork() -> None:
     _mask.before = signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
 

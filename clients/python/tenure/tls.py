@@ -45,7 +45,7 @@ def context(
 
 
 class _FileContext(ssl.SSLContext):
-    """A context that was made from files, with what is needed to see that they have changed."""
+    """A context that remembers its files, to detect when they change."""
 
     last_error: str | None = None
     reloader: threading.Thread | None = None
@@ -54,10 +54,10 @@ class _FileContext(ssl.SSLContext):
 
 
 def renewed(tls: ssl.SSLContext | None) -> ssl.SSLContext | None:
-    """The context for the next connection: `tls` itself, or a new one if its files have changed. If
-    the new files are unusable, as between writing a certificate and its key, `tls` stays in use,
-    and the log says why, once. Changes that a program made to `tls`, such as a revocation list, are
-    not copied: a program that needs them must make its own contexts."""
+    """The context for the next connection: `tls` itself, or a new one if its files have changed.
+    The files can be unusable in the middle of a renewal. Then `tls` stays in use, and the cause is
+    logged once. Changes that a program made to `tls`, such as a revocation list, are not copied: a
+    program that needs them must make its own contexts."""
     if not isinstance(tls, _FileContext) or tls.stamps == _stamps(tls.files):
         return tls
     try:
@@ -116,7 +116,7 @@ def _stamps(files: tuple[str | None, ...]) -> list[tuple[int, int, int] | None]:
 def _load(files: tuple[str, str | None, str | None]) -> _FileContext:
     ca, cert, key = files
     made = _FileContext(ssl.PROTOCOL_TLS_CLIENT)
-    # Before reading: a change meanwhile is then seen the next time.
+    # Record the files' state before reading them, so that the next check sees a concurrent change.
     made.files, made.stamps = files, _stamps(files)
     made.minimum_version = ssl.TLSVersion.TLSv1_3
     try:
@@ -149,9 +149,9 @@ def is_guarded(address: str) -> bool:
 
 
 def token(given: str | None = None) -> str | None:
-    """The credential to connect with: the one that is given, TENURE_CREDENTIAL, that of the file
-    that TENURE_TOKEN_FILE names, or TENURE_TOKEN; None if there is none. ValueError if it is not a
-    credential; the error repeats nothing of it."""
+    """The bearer token, or None. The sources are, in order: the argument, TENURE_CREDENTIAL,
+    TENURE_TOKEN_FILE and TENURE_TOKEN. Raises ValueError for a malformed token, without quoting
+    it."""
     text, where = given, "the token"
     if text is None and os.environ.get(CREDENTIAL):
         text, where = os.environ[CREDENTIAL], f"the token in {CREDENTIAL}"
@@ -170,7 +170,7 @@ def token(given: str | None = None) -> str | None:
     text = text.removeprefix("\ufeff").strip()
     if not (text.startswith(TOKEN_START) and text.isascii() and text.replace("-", "").isalnum()):
         raise ValueError(
-            f"{where} is not a token: one begins with {TOKEN_START}; "
+            f"{where} is not a token: tokens begin with {TOKEN_START}; "
             "`tenure token create` makes one"
         )
     return text
@@ -190,7 +190,7 @@ def _no_password() -> str:
 #: How a member rejects our certificate, and what is wrong with it.
 _ALERTS = {
     "TLSV13_ALERT_CERTIFICATE_REQUIRED": f"it requires a client certificate: give cert and key, or {CERT} and {KEY}",
-    "TLSV1_ALERT_UNKNOWN_CA": "it does not know the CA that issued our certificate: give one of that cluster's client CA",
+    "TLSV1_ALERT_UNKNOWN_CA": "it does not know the CA that issued our certificate: use one from that cluster's client CA",
     "SSLV3_ALERT_CERTIFICATE_EXPIRED": "by the member's clock, our certificate has expired or is not yet valid: renew it",
     "SSLV3_ALERT_BAD_CERTIFICATE": "it refuses our certificate: its log says more",
     "WRONG_VERSION_NUMBER": "it does not speak TLS: if that is intended, use http:// instead of https://",

@@ -46,7 +46,7 @@ class Watcher:
         self._unread: list[Event] = []
 
     async def begin(self, ends: int | None) -> None:
-        """Starts the watch after the last revision that was read; `ends` as for a call."""
+        """Starts the watch after the last revision that was read. `ends` is the deadline."""
         call = self._channel.call("watch", self._body, ends=ends)
         watching, _ = await call.run()
         assert call.frame is not None

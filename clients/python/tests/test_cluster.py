@@ -1,4 +1,4 @@
-"""A session stays with its cluster, and follows only to one that names it as a predecessor."""
+"""A session stays with its cluster, and moves only to a cluster that was recovered from it."""
 
 import asyncio
 import contextlib

@@ -31,7 +31,7 @@ class Files(unittest.TestCase):
         }
 
     def saved(self, **changed: bytes) -> dict[str, str]:
-        """Paths of the three files, with other contents for some."""
+        """Returns the paths of the three files. The arguments replace their contents."""
         paths = {name: str(path) for name, path in self.files.items()}
         for name, data in changed.items():
             file = self.folder / f"changed.{name}"

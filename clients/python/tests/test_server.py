@@ -266,7 +266,7 @@ class RealServer(unittest.IsolatedAsyncioTestCase):
 
 
 class Resource:
-    """What a lease protects: it remembers the highest token that it has seen."""
+    """A fenced resource. It remembers the highest token that it has seen."""
 
     def __init__(self) -> None:
         self.token = 0

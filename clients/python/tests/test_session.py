@@ -216,7 +216,8 @@ class Rules(unittest.IsolatedAsyncioTestCase):
     async def test_it_extends_when_the_server_says_so(self) -> None:
         member = Member()
         async with session_with(member) as session:
-            # A schedule of its own would extend after 100 s, and `asked` waits for 10 s.
+            # A client that ignored the server's time would extend after 100 s, and `asked` waits
+            # for 10 s.
             began = session.clock.now()
             claim = asyncio.create_task(session.claim("a", holder="h", ttl=300))
             await (await member.asked("claim")).grant(extend_after_ms=100)

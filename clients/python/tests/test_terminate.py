@@ -40,7 +40,7 @@ class Stops(unittest.IsolatedAsyncioTestCase):
         return program.returncode, said, errors
 
     async def end(self) -> str | None:
-        """How the last grant ended; None while it stands."""
+        """How the last grant ended; None if it is still live."""
         async with session(self.server) as one:
             if "held" in await one.get("job"):
                 return None

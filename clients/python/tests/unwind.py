@@ -1,8 +1,8 @@
 """unwind.py ENDPOINT: holds `job`, and forks a child that leaves all of its parent's blocks.
 
 The child's exit runs through the guard's block, the session's, and the end of the event loop. The
-parent then prints, as JSON, how it fares: whether it holds the lease, whether its first connection
-still answers, and whether its event loop still hears of a thread that ends.
+parent then prints, as JSON, three facts: whether it holds the lease, whether its first connection
+still answers, and whether its event loop is still woken when a thread ends.
 """
 
 import asyncio
@@ -29,7 +29,7 @@ async def hold_and_fork(endpoint: str) -> None:
         lease = await session.get("job")
         is_awake = True
         try:
-            # The keeper wakes the loop within a second, whatever became of its wake-up socket.
+            # The keeper wakes the loop within a second, even if the wake-up socket is broken.
             guard._grant._keeper.cancel()
             async with asyncio.timeout(5):
                 await asyncio.to_thread(int)
@@ -41,7 +41,7 @@ async def hold_and_fork(endpoint: str) -> None:
             "is_awake": is_awake,
         }
         print(json.dumps(found), flush=True)
-        # A loop that hears of no thread would not end.
+        # With a broken wake-up socket, a normal exit would hang.
         os._exit(0)
 
 
