@@ -4,7 +4,7 @@
 //! Each function returns whether its input was accepted, and panics if accepted input violates a
 //! property.
 
-use api::ServerFrame;
+use api::wire::ServerFrame;
 use input::duration::GoDuration;
 use juju::snapshot::Snapshot;
 use lease::{Batch, Outcome, Table};
