@@ -22,7 +22,7 @@ const CRATES: &[(&str, &[&str])] = &[
     ("juju", &["api", "input", "lease", "replica"]),
     ("database", &["input", "lease", "replica"]),
     ("server", &["api", "clock", "database", "input", "juju", "lease", "replica"]),
-    ("loadtest", &["api", "client", "clock", "database", "input", "juju"]),
+    ("loadtest", &["api", "client", "clients/rust", "clock", "database", "input", "juju"]),
     ("cli", &["api", "clients/rust", "database", "input", "juju", "loadtest", "server"]),
     ("sim", &["api", "clients/rust", "lease", "replica"]),
     ("tests/torture", &["api", "client"]),
