@@ -37,7 +37,8 @@ pub(crate) fn tenure(words: &[&str], more: &[&str]) -> Command {
     tenure_as(Path::new(TENURE), words, more)
 }
 
-fn tenure_as(program: &Path, words: &[&str], more: &[&str]) -> Command {
+/// Like [`tenure`], with another binary.
+pub(crate) fn tenure_as(program: &Path, words: &[&str], more: &[&str]) -> Command {
     let mut command = Command::new(program);
     command.args(words).args(more).stdin(Stdio::null());
     command.env_remove("TENURE_CONFIG").env_remove("TENURE_ENDPOINTS");

@@ -11,7 +11,7 @@ use api::rules::CLUSTER_VERSION_KNOWN;
 use client::{Acquire, Session};
 
 use super::connect;
-use super::dev::{DevCluster, TENURE, tenure};
+use super::dev::{DevCluster, ServerProcess, TENURE, tenure, tenure_as};
 use crate::extends::wait_for_extends;
 use crate::support::until;
 
@@ -75,6 +75,32 @@ async fn upgrade_from(version: u32, old: &Path) {
     for guard in &guards {
         assert!(seen.contains(&format!("\t{}\t", guard.token())), "the same grants as before: {seen}");
     }
+    if is_older {
+        assert_late_rollback_is_harmless(old);
+    }
+}
+
+/// The old program must refuse a newer data folder and backup, and leave the folder usable.
+fn assert_late_rollback_is_harmless(old: &Path) {
+    let folder = tempfile::tempdir().unwrap();
+    let start = || ServerProcess::start(&folder.path().join("data"), &[]);
+    let exit_code = |program: &Path, line: &str| {
+        let words: Vec<_> = line.split(' ').collect();
+        tenure_as(program, &words, &[]).current_dir(&folder).status().unwrap().code()
+    };
+    let succeeds = |server: &ServerProcess, line: &str| {
+        let line = format!("{line} --patience 60s --endpoints {}", server.clients);
+        assert_eq!(exit_code(Path::new(TENURE), &line), Some(0), "{line}");
+    };
+    let server = start();
+    succeeds(&server, "claim a --ttl 1h");
+    succeeds(&server, "backup file");
+    drop(server);
+
+    assert_eq!(exit_code(old, "serve --dev --data data --listen 127.0.0.1:0 --until-stdin-ends"), Some(1));
+    assert_eq!(exit_code(old, "restore file --data restored"), Some(1));
+    assert!(!folder.path().join("restored").exists());
+    succeeds(&start(), "check a 1");
 }
 
 fn acquire(name: &str) -> Acquire {
