@@ -66,7 +66,7 @@ impl Sample {
     }
 }
 
-/// Adds up the time between samples. It reads no clock itself.
+/// Adds up the time between samples.
 #[derive(Debug)]
 pub struct Stopwatch {
     /// Chooses between the times that the two clocks measured for an interval.
@@ -93,14 +93,30 @@ impl Stopwatch {
     /// Returns the elapsed time at `sample`. Samples must arrive in order, so threads that share a
     /// stopwatch must take the sample while they hold its lock.
     pub fn advance(&mut self, sample: Sample) -> u64 {
-        let slewed = sample.slewed.saturating_sub(self.start.slewed);
-        let raw = sample.raw.saturating_sub(self.start.raw);
+        let (slewed, raw) = self.since_start(sample);
         let interval = (self.choose)(slewed, raw);
         self.elapsed = self.elapsed.max(self.completed.saturating_add(interval));
         if slewed.abs_diff(raw) > DRIFT_MAX && sample.spread <= interval / INTERVAL_PER_SPREAD {
             (self.completed, self.start) = (self.elapsed, sample);
         }
         self.elapsed
+    }
+
+    /// Like [`Stopwatch::advance`] with [`Sample::boottime`], but usually with two clock reads
+    /// instead of three. The third measures the spread, which matters only to end an interval.
+    ///
+    /// # Errors
+    /// A clock cannot be read.
+    pub fn advance_boottime(&mut self) -> nix::Result<u64> {
+        let raw = read(ClockId::CLOCK_MONOTONIC_RAW)?;
+        let sample = Sample { raw, slewed: boottime()?, spread: u64::MAX };
+        let (slewed, raw) = self.since_start(sample);
+        Ok(self.advance(if slewed.abs_diff(raw) > DRIFT_MAX { Sample::boottime()? } else { sample }))
+    }
+
+    /// The length of the current interval on the slewed clock and on the raw clock.
+    fn since_start(&self, sample: Sample) -> (u64, u64) {
+        (sample.slewed.saturating_sub(self.start.slewed), sample.raw.saturating_sub(self.start.raw))
     }
 
     /// The latest reading.

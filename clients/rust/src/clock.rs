@@ -85,8 +85,8 @@ impl Clock for HolderClock {
     fn now(&self) -> Instant {
         // Sample under the lock, so that samples are counted in order.
         let mut stopwatch = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        match Sample::boottime() {
-            Ok(sample) => Instant(stopwatch.advance(sample)),
+        match stopwatch.advance_boottime() {
+            Ok(elapsed) => Instant(elapsed),
             // A stopped clock would keep every belief alive. Jump to the maximum time instead,
             // which ends all beliefs.
             Err(_) => Instant(stopwatch.saturate()),

@@ -15,8 +15,8 @@ use crate::{Clock, Instant};
 /// claim of the lease while the grant is held.
 #[derive(Clone)]
 pub struct Grant {
-    namespace: Arc<str>,
-    name: Arc<str>,
+    /// The namespace and the name.
+    lease: Arc<(String, String)>,
     token: u64,
     session_instance: u64,
     /// Set only for a pool slot.
@@ -37,8 +37,7 @@ impl Grant {
         clock: Arc<dyn Clock>,
     ) -> Grant {
         Grant {
-            namespace: grant.namespace.into(),
-            name: grant.name.into(),
+            lease: Arc::new((grant.namespace, grant.name)),
             token: grant.token,
             session_instance,
             slot_instance,
@@ -52,12 +51,12 @@ impl Grant {
 
     /// The lease's namespace.
     pub fn namespace(&self) -> &str {
-        &self.namespace
+        &self.lease.0
     }
 
     /// The lease's name.
     pub fn name(&self) -> &str {
-        &self.name
+        &self.lease.1
     }
 
     /// The fencing token. Show it to every resource that the lease protects before the first read,
@@ -68,7 +67,7 @@ impl Grant {
 
     /// The slot's number, if the grant comes from [`Session::hold_slot`](crate::Session::hold_slot).
     pub fn slot(&self) -> Option<u32> {
-        self.slot_instance.and_then(|_| slot_number(&self.name))
+        self.slot_instance.and_then(|_| slot_number(self.name()))
     }
 
     /// The instance that holds the grant: the session's, or a separate one for a pool slot. Keep it
@@ -126,6 +125,6 @@ impl Grant {
 
 impl std::fmt::Debug for Grant {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "Grant({}:{} token {})", self.namespace, self.name, self.token)
+        write!(f, "Grant({}:{} token {})", self.namespace(), self.name(), self.token)
     }
 }

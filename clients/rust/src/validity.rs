@@ -57,7 +57,7 @@ impl Validity {
     pub(crate) fn hold(&self, safe_until: Option<Instant>) {
         let Some(until) = safe_until else { return };
         let before = self.until.fetch_update(Ordering::AcqRel, Ordering::Acquire, |old| {
-            (old != OVER).then(|| old.max(until.as_nanos()))
+            (old != OVER && old < until.as_nanos()).then_some(until.as_nanos())
         });
         if before == Ok(UNCONFIRMED) {
             // Waiting tasks now have a deadline to sleep until.

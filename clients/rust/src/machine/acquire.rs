@@ -100,7 +100,7 @@ impl Machine {
                 self.confirm(now, id, &grant);
             }
             Err(Error::Refused(problem)) if !is_too_late(problem) => {
-                op.last = Some(problem.clone());
+                op.last = Some(Box::new(problem.clone()));
                 self.finish(now, id, result.clone());
             }
             _ => {

@@ -13,6 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api::wire::{self, Call};
+use smallvec::SmallVec;
 
 use super::deadlines::{ACQUIRE_DEADLINE, not_after, with_deadline};
 use super::lease_name::Names;
@@ -70,9 +71,10 @@ impl Machine {
             began: now,
             ends,
             ttl,
-            attempts: Vec::new(),
+            attempts: SmallVec::new(),
             settled: 0,
             stage: Stage::Unsent,
+            timer: None,
             avoid: None,
             tries: 0,
             last: None,
@@ -125,7 +127,8 @@ impl Machine {
     }
 
     pub(super) fn op_due(&mut self, now: Instant, id: OpId) {
-        let Some(op) = self.ops.get(&id) else { return };
+        let Some(op) = self.ops.get_mut(&id) else { return };
+        op.timer = None;
         if op.timeout_at().is_some_and(|timeout_at| timeout_at <= now) {
             self.time_out(now, id);
             return;
@@ -138,8 +141,9 @@ impl Machine {
     }
 
     pub(super) fn arm_op(&mut self, id: OpId) {
-        let due = self.ops.get(&id).and_then(|op| op.due());
-        self.timers.set(Timer::Op(id), due);
+        let Some(op) = self.ops.get_mut(&id) else { return };
+        let due = op.due();
+        self.timers.reset(|| Timer::Op(id), &mut op.timer, due);
     }
 
     /// Moves long-running calls to the new connection without waiting for a response. This is safe
@@ -191,11 +195,10 @@ impl Machine {
             Call::Acquire(_) => NEVER,
             _ => not_after(now, deadline),
         };
-        if call.has_effect() {
-            op.attempts.push(Attempt { frame, sent_at: now, not_after });
-        } else {
-            op.attempts = vec![Attempt { frame, sent_at: now, not_after }];
+        if !call.has_effect() {
+            op.attempts.clear();
         }
+        op.attempts.push(Attempt { frame, sent_at: now, not_after });
         let give_up_at = op.attempt_timeout().map(|attempt_timeout| now.after(attempt_timeout));
         op.stage = Stage::InFlight { frame, link, give_up_at };
         self.frames.insert(frame, (id, link));
@@ -241,8 +244,9 @@ impl Machine {
             Some(_) => Ok(Response::Ready),
             None => Err(Error::Unavailable(Unavailable::Unreachable(self.tries()))),
         };
-        self.ops.remove(&id);
-        self.timers.set(Timer::Op(id), None);
+        if let Some(mut op) = self.ops.remove(&id) {
+            self.timers.reset(|| Timer::Op(id), &mut op.timer, None);
+        }
         self.out.push(Effect::Done { op: id, result });
     }
 
@@ -263,6 +267,9 @@ impl Machine {
         self.hold_alls.clear();
         self.frames.clear();
         self.timers = super::Timers::default();
+        for lease in self.leases.values_mut() {
+            lease.timer = None;
+        }
     }
 
     /// Reports the outcome if a caller is waiting for it.
@@ -291,7 +298,7 @@ impl Machine {
 
     fn why_unavailable(&self, now: Instant, op: &Op) -> Unavailable {
         // A member's error, such as `no_leader`, is more informative than a failure to connect.
-        match (op.releasing_token, &op.last) {
+        match (op.releasing_token, op.last.as_deref()) {
             (Some(token), _) => Unavailable::LetGo { token },
             (None, Some(problem)) => Unavailable::Answered(problem.clone()),
             // An unanswered read has no effect. Report the connection failure instead.

@@ -51,7 +51,7 @@ pub(super) struct HoldAll {
 
 impl HoldAll {
     fn lease(&self, name: &str) -> LeaseName {
-        LeaseName::new(self.claim.namespace.clone(), name.to_owned(), None)
+        LeaseName::new(&self.claim.namespace, name, None)
     }
 
     fn claim_call(&self) -> Call {

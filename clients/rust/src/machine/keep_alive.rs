@@ -15,7 +15,7 @@ use super::lease_name::LeaseName;
 use super::lease_state::Cleanup;
 use super::op::{Op, Purpose};
 use super::part::parts;
-use super::{Effect, End, Machine, OpId, Request, Response, Timer};
+use super::{Effect, End, Machine, OpId, Request, Response};
 use crate::belief::Belief;
 use crate::clock::millis;
 use crate::{Error, Instant};
@@ -79,20 +79,6 @@ impl Machine {
             _ => {}
         }
         self.settle(name);
-    }
-
-    /// Sets the timer of a lease to the next time at which [`Machine::lease_due`] has work.
-    pub(super) fn arm_lease(&mut self, name: &LeaseName) {
-        let Some(lease) = self.leases.get(name) else { return };
-        let at = match lease.belief() {
-            Some(belief) if lease.auto_extend && lease.extend_op.is_none() => {
-                lease.belief_ends_at().map(|end| end.min(belief.extend_at()))
-            }
-            Some(_) => lease.belief_ends_at(),
-            None if lease.can_check() => Some(lease.check_at.unwrap_or(Instant::ZERO)),
-            None => lease.late_release_until,
-        };
-        self.timers.set(Timer::Lease(name.clone()), at);
     }
 
     /// Updates the leases that a call names once the call has its outcome.
@@ -173,7 +159,7 @@ impl Machine {
         lease.auto_extend = false;
         let revoked = problem.code == Code::Ending;
         let why = if revoked { End::Revoked(None) } else { End::Lost(problem.clone()) };
-        lease.extend_refusal = Some(why.clone());
+        lease.extend_refusal = Some(Box::new(why.clone()));
         self.out.push(Effect::Doomed { token, why });
         if revoked {
             self.read_revocation_reason(now, name, token);
@@ -194,7 +180,7 @@ impl Machine {
         let is_current = lease.belief().is_some_and(|belief| belief.token() == token);
         if is_current && lease.extend_refusal.is_some() {
             let why = End::Revoked(Some(reason));
-            lease.extend_refusal = Some(why.clone());
+            lease.extend_refusal = Some(Box::new(why.clone()));
             self.out.push(Effect::Doomed { token, why });
         }
     }
@@ -256,12 +242,11 @@ impl Machine {
 
     /// Forgets a lease that is not used any more; otherwise sets its timer.
     pub(super) fn settle(&mut self, name: &LeaseName) {
-        let Some(lease) = self.leases.get(name) else { return };
+        let Some(lease) = self.leases.get_mut(name) else { return };
+        // An unused lease has no work, so this cancels its timer.
+        lease.arm(name, &mut self.timers);
         if lease.is_unused() {
             self.leases.remove(name);
-            self.timers.set(Timer::Lease(name.clone()), None);
-        } else {
-            self.arm_lease(name);
         }
     }
 }

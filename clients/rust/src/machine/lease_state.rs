@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use super::lease_name::LeaseName;
+use super::timers::{Timer, Timers};
 use super::{End, OpId};
 use crate::Instant;
 use crate::belief::Belief;
@@ -27,7 +29,7 @@ pub(super) struct LeaseState {
     /// Whether the session extends the grant without being asked.
     pub(super) auto_extend: bool,
     /// Why the cluster refused to extend the grant. Reported as the cause when the belief expires.
-    pub(super) extend_refusal: Option<End>,
+    pub(super) extend_refusal: Option<Box<End>>,
 
     /// The highest token of a grant that has ended or is being released or transferred; 0 if there
     /// is none. Never decreases. No response restores belief in this token or a lower one.
@@ -62,6 +64,8 @@ pub(super) struct LeaseState {
     pub(super) extend_op: Option<OpId>,
     /// The number of pending calls that name this lease, including the session's background calls.
     pub(super) pending_calls: u32,
+    /// The time of the lease's entry in `Timers`, if it has one.
+    pub(super) timer: Option<Instant>,
 }
 
 /// The progress of finding and releasing an unwanted grant.
@@ -95,6 +99,19 @@ impl LeaseState {
             Some(safe_until) => safe_until.after(belief.ttl()),
             None => belief.extend_at().after(belief.ttl()),
         })
+    }
+
+    /// Sets the lease's timer to the next time at which `Machine::lease_due` has work.
+    pub(super) fn arm(&mut self, name: &LeaseName, timers: &mut Timers) {
+        let at = match self.belief() {
+            Some(belief) if self.auto_extend && self.extend_op.is_none() => {
+                self.belief_ends_at().map(|end| end.min(belief.extend_at()))
+            }
+            Some(_) => self.belief_ends_at(),
+            None if self.can_check() => Some(self.check_at.unwrap_or(Instant::ZERO)),
+            None => self.late_release_until,
+        };
+        timers.reset(|| Timer::Lease(name.clone()), &mut self.timer, at);
     }
 
     /// Delays the next automatic extend after a failed one.

@@ -69,14 +69,18 @@ impl Machine {
         {
             *agent = self.config.agent.clone().unwrap_or_default();
         }
-        let names: Names = parts(call).map(|part| part.own_lease(self.instances)).collect();
+        let mut names: Names = parts(call).map(|part| part.own_lease(self.instances)).collect();
         // The confirmation of an acquire belongs to that acquire. It is not a second claim.
         let confirms = matches!(purpose, Purpose::Confirm { .. });
         if !confirms {
             self.validate(now, call, &names)?;
         }
-        for (part, name) in named_parts(call, &names) {
-            let lease = self.leases.entry(name.clone()).or_default();
+        for (part, name) in parts(call).zip(&mut names) {
+            let Some(name) = name else { continue };
+            let entry = self.leases.entry(name.clone());
+            // Share the map's key, so that later lookups recognize it by its address.
+            *name = entry.key().clone();
+            let lease = entry.or_default();
             lease.pending_calls += 1;
             if !matches!(part, Part::Extend(_)) {
                 lease.discard_check();
@@ -173,7 +177,7 @@ impl Machine {
         }
         let until = lease.belief().and_then(Belief::safe_until);
         self.out.push(Effect::Held { token: grant.token, until });
-        self.arm_lease(name);
+        lease.arm(name, &mut self.timers);
         true
     }
 
@@ -274,14 +278,14 @@ impl Machine {
             self.timers.set(Timer::HoldAll(request), Some(now));
         }
         let extend_refusal = lease.extend_refusal.take();
-        let why = if why == End::Expired { extend_refusal.unwrap_or(why) } else { why };
+        let why = if why == End::Expired { extend_refusal.map_or(why, |refusal| *refusal) } else { why };
         lease.auto_extend = false;
         // An unanswered claim could not win another grant while this grant was valid. If all such
         // claims timed out in that period, no check is needed.
         let stood_until = belief.safe_until().map_or(Instant::ZERO, |end| end.min(now));
         lease.check_at = lease.check_at.filter(|check_at| *check_at > stood_until);
         self.out.push(Effect::Over { token: belief.token(), why });
-        self.arm_lease(name);
+        lease.arm(name, &mut self.timers);
     }
 
     /// Adds an instance and a sequence number to each claim and acquire that has none.
@@ -334,13 +338,15 @@ impl Machine {
         let mut seen = BTreeSet::new();
         for (at, (part, name)) in parts(call).zip(names).enumerate() {
             let Some(name) = name else { continue };
-            if !seen.insert(name) {
+            if names.len() > 1 && !seen.insert(name) {
                 let message = format!(
                     "step {at} names lease {name:?}, and so does an earlier step. Nothing was done; use two frames"
                 );
                 return Err(Problem::new(Code::BadRequest, message).in_field(format!("bulk[{at}].name")));
             }
-            if let (Some(_), Some(lease)) = (part.claimant(), self.leases.get(name)) {
+            if part.claimant().is_some()
+                && let Some(lease) = self.leases.get(name)
+            {
                 validate_claim(now, name, lease)?;
             }
         }

@@ -128,16 +128,16 @@ impl Machine {
     /// Handles one input, and appends the resulting effects in order. `now` must never decrease.
     pub fn step(&mut self, now: Instant, input: Input, effects: &mut Vec<Effect>) {
         std::mem::swap(&mut self.out, effects);
-        let told = self.timers.first();
+        let wake_before = self.timers.first();
         self.connections.forget_closed();
         match input {
             Input::Ask { op, ask, ends } => self.ask(now, op, ask, ends),
             Input::Abandon { op } => self.abandon(now, op),
             Input::Disown { namespace, name, token, instance } => {
-                self.release_unwanted(now, &LeaseName::new(namespace, name, instance), token)
+                self.release_unwanted(now, &LeaseName::new(&namespace, &name, instance), token)
             }
             Input::Keep { namespace, name, token, instance } => {
-                self.keep(now, &LeaseName::new(namespace, name, instance), token)
+                self.keep(now, &LeaseName::new(&namespace, &name, instance), token)
             }
             Input::Opened { link } => self.opened(now, link),
             Input::Lost { link, cause } => self.lost(now, link, &cause),
@@ -149,7 +149,7 @@ impl Machine {
         self.run_due(now);
         std::mem::swap(&mut self.out, effects);
         match self.timers.first() {
-            Some(at) if Some(at) != told => effects.push(Effect::Wake(at)),
+            Some(at) if Some(at) != wake_before => effects.push(Effect::Wake(at)),
             _ => {}
         }
     }
@@ -161,7 +161,7 @@ impl Machine {
 
     /// Whether the session's caller may act as the holder of this lease at `now`.
     pub fn is_held(&self, namespace: &str, name: &str, now: Instant) -> bool {
-        let name = LeaseName::new(namespace.to_owned(), name.to_owned(), None);
+        let name = LeaseName::new(namespace, name, None);
         let leases = self.leases.range(&name..).take_while(|(key, _)| key.parts() == name.parts());
         leases.filter_map(|(_, lease)| lease.belief()).any(|belief| belief.is_held(now))
     }
@@ -179,7 +179,12 @@ impl Machine {
         while let Some(timer) = self.timers.pop_due(now) {
             match timer {
                 Timer::Op(op) => self.op_due(now, op),
-                Timer::Lease(name) => self.lease_due(now, &name),
+                Timer::Lease(name) => {
+                    if let Some(lease) = self.leases.get_mut(&name) {
+                        lease.timer = None;
+                    }
+                    self.lease_due(now, &name);
+                }
                 Timer::Connection(link) => self.link_due(now, link),
                 Timer::Connect => self.connect_due(now),
                 Timer::Home => self.home_due(now),

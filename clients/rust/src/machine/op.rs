@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api::wire::{self, Call};
+use smallvec::SmallVec;
 
 use super::deadlines::tries_pool_once;
 use super::lease_name::{LeaseName, Names};
@@ -32,18 +33,20 @@ pub(super) struct Op {
     /// The shortest ttl of the grants that the call concerns.
     pub(super) ttl: Option<Duration>,
     /// The attempts that were sent and have no definite response.
-    pub(super) attempts: Vec<Attempt>,
+    pub(super) attempts: SmallVec<[Attempt; 1]>,
     /// The number of unanswered attempts that were removed from `attempts` because they can no
     /// longer take effect. The next response about the lease shows any grant that they won.
     pub(super) settled: usize,
     /// What the call is waiting for. A frame that is `InFlight` is also in `attempts`.
     pub(super) stage: Stage,
+    /// The time of the call's entry in `Timers`, if it has one.
+    pub(super) timer: Option<Instant>,
     /// A connection that the next attempt must not use.
     pub(super) avoid: Option<LinkId>,
     /// The number of responses that caused a retry.
     pub(super) tries: u32,
     /// The latest error response.
-    pub(super) last: Option<api::Problem>,
+    pub(super) last: Option<Box<api::Problem>>,
     /// Set if a response returned a grant that the session is releasing.
     pub(super) releasing_token: Option<u64>,
     /// Whether the caller has stopped waiting. If so, the outcome is not reported.
@@ -171,7 +174,7 @@ pub(super) fn in_doubt(op: &Op) -> Option<Unknown> {
     let unanswered = op.attempts.len() + op.settled + usize::from(confirming);
     let unanswered = u32::try_from(unanswered).unwrap_or(u32::MAX);
     let doubtful = op.call().is_some_and(Call::has_effect) && unanswered > 0;
-    doubtful.then(|| Unknown { unanswered, last: op.last.clone() })
+    doubtful.then(|| Unknown { unanswered, last: op.last.as_deref().cloned() })
 }
 
 /// Whether the call must be cancelled at the member when it ends early.

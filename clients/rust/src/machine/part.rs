@@ -24,13 +24,16 @@ pub(super) enum Part<'a> {
 
 /// The steps of a bulk call, the names of a claim of several leases, or else the call itself.
 pub(super) fn parts(call: &Call) -> impl Iterator<Item = Part<'_>> {
-    let (whole, steps, claim) = match call {
-        Call::Bulk(steps) => (None, steps.as_slice(), None),
-        Call::ClaimAll(claim) => (None, &[][..], Some(claim)),
-        call => (Some(call), &[][..], None),
+    let count = match call {
+        Call::Bulk(steps) => steps.len(),
+        Call::ClaimAll(claim) => claim.names.len(),
+        _ => 1,
     };
-    let names = claim.into_iter().flat_map(|claim| claim.names.iter().map(|name| Part::OneOf(claim, name)));
-    whole.map(Part::from).into_iter().chain(steps.iter().map(Part::from)).chain(names)
+    (0..count).map(move |at| match call {
+        Call::Bulk(steps) => Part::from(&steps[at]),
+        Call::ClaimAll(claim) => Part::OneOf(claim, &claim.names[at]),
+        call => Part::from(call),
+    })
 }
 
 impl<'a> From<&'a Call> for Part<'a> {
@@ -81,7 +84,7 @@ impl<'a> Part<'a> {
             Part::Other(_) => return None,
         };
         let by = by.filter(|by| instances.contains(*by))?;
-        Some(LeaseName::new(namespace.clone(), name.clone(), instances.of_slot(by)))
+        Some(LeaseName::new(namespace, name, instances.of_slot(by)))
     }
 
     pub(super) fn has_effect(self) -> bool {

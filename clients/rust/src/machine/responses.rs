@@ -246,7 +246,7 @@ impl Machine {
 
     fn refused(&mut self, now: Instant, id: OpId, attempt: &Attempt, problem: Problem, failure: Error) {
         let Some(op) = self.ops.get_mut(&id) else { return };
-        op.last = Some(problem.clone());
+        op.last = Some(Box::new(problem.clone()));
         let (ask, name) = (Arc::clone(&op.ask), op.name().cloned());
         if let Request::Call(call) = &*ask {
             self.record_refusal(now, attempt, Part::from(call), name.as_ref(), &problem);
@@ -261,7 +261,7 @@ impl Machine {
         let Some(op) = self.ops.get_mut(&id) else { return };
         let present = matches!(op.stage, Stage::InFlight { frame: flying, .. } if flying == frame);
         let (code, retry_after_ms) = (problem.code, problem.retry_after_ms);
-        op.last = Some(problem);
+        op.last = Some(Box::new(problem));
         if !present {
             // A newer attempt is already in flight.
             self.arm_op(id);
@@ -313,7 +313,7 @@ impl Machine {
     /// Reports the outcome of a call, and updates the leases that it names.
     pub(super) fn finish(&mut self, now: Instant, id: OpId, result: Result<Response, Error>) {
         let Some(mut op) = self.ops.remove(&id) else { return };
-        self.timers.set(Timer::Op(id), None);
+        self.timers.reset(|| Timer::Op(id), &mut op.timer, None);
         self.cancel_attempts(now, &mut op);
         // The leases are updated first, because reporting consumes `result`. The effects of that
         // update must still come after the outcome, so they are collected separately.
