@@ -51,12 +51,6 @@ impl Endpoint {
         self.scheme == Scheme::Tls
     }
 
-    /// The URL of the session WebSocket.
-    pub(crate) fn session_url(&self) -> String {
-        let scheme = if self.is_tls() { "wss" } else { "ws" };
-        format!("{scheme}://{}/v1/session", self.authority())
-    }
-
     /// Host and port, as in the `Host` header.
     pub(crate) fn authority(&self) -> String {
         if self.host.contains(':') {

@@ -65,6 +65,7 @@
     reason = "moving a large error costs little compared with a network round trip"
 )]
 
+mod alarm;
 mod backoff;
 mod belief;
 mod call;

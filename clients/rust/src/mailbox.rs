@@ -1,16 +1,16 @@
 //! The state that callers share with the session's task: a message queue, and the validity of each
 //! grant.
 //!
-//! The queue uses no heap memory while it is empty, because a process may have thousands of
+//! The queue uses no heap memory for up to one message, because a process may have thousands of
 //! sessions.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::task::Waker;
 
 use api::wire;
-use futures_util::task::AtomicWaker;
+use smallvec::SmallVec;
 use tokio::sync::oneshot;
 
 use crate::feed::Feed;
@@ -73,7 +73,8 @@ impl NewGrants {
 #[derive(Default)]
 pub(crate) struct Mailbox {
     queue: Mutex<Queue>,
-    waker: AtomicWaker,
+    /// Wakes the session's task. A spawned task keeps its waker, so it is set only once.
+    waker: OnceLock<Waker>,
     ops: AtomicU64,
     validities: Mutex<Validities>,
     /// The id of the cluster that the session belongs to, once it is known.
@@ -99,9 +100,10 @@ const LAPSED_FEW: usize = 16;
 const ENDED_MAX: usize = 16;
 
 #[derive(Default)]
-struct Queue {
-    commands: VecDeque<Command>,
-    closed: bool,
+pub(crate) struct Queue {
+    pub(crate) commands: SmallVec<[Command; 1]>,
+    /// Whether the mailbox rejects further messages.
+    pub(crate) closed: bool,
 }
 
 impl Mailbox {
@@ -116,9 +118,9 @@ impl Mailbox {
         if queue.closed {
             return false;
         }
-        queue.commands.push_back(command);
+        queue.commands.push(command);
         drop(queue);
-        self.waker.wake();
+        self.wake();
         true
     }
 
@@ -141,22 +143,17 @@ impl Mailbox {
     /// Rejects further messages, because the last handle is gone or the task has ended.
     pub(crate) fn close(&self) {
         self.lock().closed = true;
-        self.waker.wake();
+        self.wake();
     }
 
     /// Drops the queued messages when the task ends. Confirmed grants stay valid until
     /// `safe_until`; unconfirmed grants end now.
     pub(crate) fn clear(&self) {
-        let commands = std::mem::take(&mut self.lock().commands);
-        drop(commands);
+        drop(self.take());
         let current = std::mem::take(&mut self.validities().current);
         for validity in current.values().filter(|validity| validity.safe_until().is_none()) {
             validity.end(LossReason::Expired);
         }
-    }
-
-    pub(crate) fn is_closed(&self) -> bool {
-        self.lock().closed
     }
 
     pub(crate) fn set_cluster(&self, cluster: &str) {
@@ -168,12 +165,20 @@ impl Mailbox {
     }
 
     /// Takes all messages together with their buffer, so that the memory of a burst is freed.
-    pub(crate) fn take(&self) -> VecDeque<Command> {
-        std::mem::take(&mut self.lock().commands)
+    pub(crate) fn take(&self) -> Queue {
+        let mut queue = self.lock();
+        Queue { commands: std::mem::take(&mut queue.commands), closed: queue.closed }
     }
 
+    /// The task must call this before its first [`Mailbox::take`].
     pub(crate) fn register(&self, waker: &Waker) {
-        self.waker.register(waker);
+        self.waker.get_or_init(|| waker.clone());
+    }
+
+    fn wake(&self) {
+        if let Some(waker) = self.waker.get() {
+            waker.wake_by_ref();
+        }
     }
 
     /// The validity of a current or recently ended grant.

@@ -4,20 +4,21 @@ use std::collections::{BTreeMap, VecDeque};
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use api::wire;
 use tokio::sync::oneshot;
 use tokio::time::Sleep;
 
+use crate::alarm::Alarm;
 use crate::error::ApiVersion;
 use crate::feed::Feed;
 use crate::machine::{Config, Effect, End, Input, LinkId, Machine, OpId, Request, Response};
-use crate::mailbox::{Command, Mailbox, NewGrants};
-use crate::transport::{Event, Transport};
+use crate::mailbox::{Command, Mailbox, NewGrants, Queue};
+use crate::transport::Transport;
 use crate::{
-    Bearer, Clock, ClusterBinding, ConnectionEvent, Endpoint, Error, OnForeign, OnLink, Options, Tls,
+    Bearer, Clock, ClusterBinding, ConnectionEvent, Endpoint, Error, Instant, OnForeign, OnLink, Options, Tls,
     Unavailable,
 };
 
@@ -27,6 +28,8 @@ const CLOSE_TIMEOUT: Duration = Duration::from_millis(500);
 pub(crate) struct Task {
     machine: Machine,
     clock: Arc<dyn Clock>,
+    /// The time of the latest step.
+    now: Instant,
     mailbox: Arc<Mailbox>,
     endpoints: Vec<Endpoint>,
     tls: Option<Tls>,
@@ -37,11 +40,13 @@ pub(crate) struct Task {
     api_version: ApiVersion,
     /// The endpoints at which the latest connection failed with HTTP 401.
     rejected: Vec<String>,
+    /// In the order of their ids.
     transports: Vec<Transport>,
     answers: BTreeMap<OpId, Caller>,
     feeds: BTreeMap<OpId, Arc<Feed>>,
+    /// Inputs that arose from an effect or a write. All others go to the state machine at once.
     inputs: VecDeque<Input>,
-    timer: Option<Pin<Box<Sleep>>>,
+    alarm: Alarm,
     shutdown: Option<Shutdown>,
 }
 
@@ -80,7 +85,8 @@ impl Task {
         }
         Task {
             machine,
-            clock,
+clock,
+now: Instant::ZERO,
             mailbox,
             endpoints: options.endpoints,
             tls: options.tls,
@@ -90,84 +96,59 @@ impl Task {
             on_foreign: binding.on_foreign,
             api_version,
             rejected: Vec::new(),
-            transports: Vec::new(),
+            transports: Vec::with_capacity(1),
             answers: BTreeMap::new(),
             feeds: BTreeMap::new(),
             inputs: VecDeque::new(),
-            timer: None,
+alarm: Alarm::default(),
             shutdown: None,
         }
     }
 
-    fn read_commands(&mut self) {
-        for command in self.mailbox.take() {
-            match command {
-                Command::Ask { op, ask, ends, answer } => {
-                    self.answers.insert(op, Caller { answer, new_grants: NewGrants::of(&ask) });
-                    self.inputs.push_back(Input::Ask { op, ask, ends });
-                }
-                Command::Watch { op, watch, ends, answer, feed } => {
-                    self.answers.insert(op, Caller { answer, new_grants: NewGrants::None });
-                    self.feeds.insert(op, feed);
-                    let ask = Request::Call(wire::Call::Watch(watch));
-                    self.inputs.push_back(Input::Ask { op, ask, ends });
-                }
-                Command::Abandon { op } => {
-                    self.answers.remove(&op);
-                    self.feeds.remove(&op);
-                    self.inputs.push_back(Input::Abandon { op });
-                }
-                Command::Keep { namespace, name, token, instance } => {
-                    self.inputs.push_back(Input::Keep { namespace, name, token, instance });
-                }
-                Command::Disown { namespace, name, token, instance } => {
-                    self.inputs.push_back(Input::Disown { namespace, name, token, instance });
-                }
-                Command::Close { done } => self.end(Some(done)),
-            }
+    fn read_commands(&mut self, cx: &mut Context<'_>) {
+        let Queue { commands, closed } = self.mailbox.take();
+        for command in commands {
+            let input = self.accept(command);
+            self.step(input, cx);
         }
-        if self.mailbox.is_closed() {
-            self.end(None);
+        if closed {
+            let input = self.end(None);
+            self.step(input, cx);
         }
     }
 
+    /// Records who waits for a command, and returns its input for the state machine.
+    fn accept(&mut self, command: Command) -> Input {
+        match command {
+            Command::Ask { op, ask, ends, answer } => {
+                self.answers.insert(op, Caller { answer, new_grants: NewGrants::of(&ask) });
+                Input::Ask { op, ask, ends }
+            }
+            Command::Watch { op, watch, ends, answer, feed } => {
+                self.answers.insert(op, Caller { answer, new_grants: NewGrants::None });
+                self.feeds.insert(op, feed);
+                Input::Ask { op, ask: Request::Call(wire::Call::Watch(watch)), ends }
+            }
+            Command::Abandon { op } => {
+                self.answers.remove(&op);
+                self.feeds.remove(&op);
+                Input::Abandon { op }
+            }
+            Command::Keep { namespace, name, token, instance } => Input::Keep { namespace, name, token, instance },
+            Command::Disown { namespace, name, token, instance } => Input::Disown { namespace, name, token, instance },
+            Command::Close { done } => self.end(Some(done)),
+        }
+    }
+
+    /// Reads each connection until it is pending. A step may add or remove connections, so the loop
+    /// advances by id.
     fn read_transports(&mut self, cx: &mut Context<'_>) {
-        for transport in &mut self.transports {
-            let link = transport.id;
-            while let Poll::Ready(event) = transport.poll(cx) {
-                let lost = matches!(event, Event::Lost(_));
-                self.inputs.push_back(match event {
-                    Event::Opened => Input::Opened { link },
-                    Event::Frame(frame) => Input::Answer { link, frame: *frame },
-                    Event::Heard => Input::Heard { link },
-                    Event::Lost(cause) => Input::Lost { link, cause },
-                });
-                if lost {
-                    break;
-                }
+        let mut finished = None;
+        while let Some(transport) = self.transports.iter_mut().find(|it| Some(it.id) > finished) {
+            match transport.poll_read(cx) {
+                Poll::Ready(input) => self.step(input, cx),
+                Poll::Pending => finished = Some(transport.id),
             }
-        }
-    }
-
-    fn read_timer(&mut self, cx: &mut Context<'_>) {
-        let Some(at) = self.machine.next_wake() else { return };
-        let now = self.clock.now();
-        if at <= now {
-            self.inputs.push_back(Input::Wake);
-            return;
-        }
-        // The runtime's clock differs from holder time: it may run slower, or stop during a
-        // suspend. Each wake-up is checked against holder time, and the timer is set again if it
-        // was early.
-        let wake = tokio::time::Instant::now() + now.until(at);
-        let timer = self.timer.get_or_insert_with(|| Box::pin(tokio::time::sleep_until(wake)));
-        // The timer is never postponed: one early wake-up is cheaper than a reset for every call.
-        if wake < timer.deadline() {
-            timer.as_mut().reset(wake);
-        }
-        if timer.as_mut().poll(cx).is_ready() {
-            self.timer = None;
-            cx.waker().wake_by_ref();
         }
     }
 
@@ -185,7 +166,8 @@ impl Task {
         let is_welcome = matches!(&input, Input::Answer { frame, .. } if is_welcome(frame));
         // One reading is a safe send time for all frames of this step, because they are sent after
         // it.
-        self.machine.step(self.clock.now(), input, &mut effects);
+        self.now = self.clock.now();
+        self.machine.step(self.now, input, &mut effects);
         for effect in effects {
             self.carry_out(effect, cx);
         }
@@ -227,8 +209,8 @@ impl Task {
             }
             Effect::Send { link, frame } => self.send(link, &frame),
             Effect::Ping { link } => {
-                if let Some(transport) = self.transport(link) {
-                    transport.ping();
+                if let Some(socket) = self.transport(link).and_then(Transport::socket) {
+                    socket.ping();
                 }
             }
             Effect::Close { link } => {
@@ -287,23 +269,8 @@ impl Task {
     }
 
     fn send(&mut self, link: LinkId, frame: &wire::ClientFrame) {
-        let limit = api::rules::FRAME_BYTES_MAX;
-        let problem = match serde_json::to_string(frame) {
-            Ok(text) if text.len() <= limit => {
-                if let Some(transport) = self.transport(link) {
-                    transport.send(text);
-                }
-                return;
-            }
-            Ok(text) => {
-                let message =
-                    format!("the frame has {} bytes, and the limit is {limit}: split it", text.len());
-                api::Problem::new(api::Code::TooLarge, message)
-            }
-            Err(error) => {
-                api::Problem::new(api::Code::BadRequest, format!("cannot serialize the call: {error}"))
-            }
-        };
+        let Some(socket) = self.transport(link).and_then(Transport::socket) else { return };
+        let Err(problem) = socket.send(frame) else { return };
         // The frame was not sent. Report the error as the server would.
         let frame = wire::ServerFrame::reply(frame.id, wire::Reply::Error(problem));
         self.inputs.push_back(Input::Answer { link, frame });
@@ -311,8 +278,8 @@ impl Task {
 
     fn write_transports(&mut self, cx: &mut Context<'_>) {
         for transport in &mut self.transports {
-            if let Poll::Ready(Err(cause)) = transport.poll_write(cx) {
-                self.inputs.push_back(Input::Lost { link: transport.id, cause });
+if let Some(lost) = transport.write(cx) {
+self.inputs.push_back(lost);
             }
         }
     }
@@ -321,14 +288,14 @@ impl Task {
         self.transports.iter_mut().find(|transport| transport.id == link)
     }
 
-    fn end(&mut self, done: Option<oneshot::Sender<()>>) {
+    fn end(&mut self, done: Option<oneshot::Sender<()>>) -> Input {
         self.mailbox.close();
-        self.inputs.push_back(Input::Close);
         let shutdown = self.shutdown.get_or_insert_with(|| Shutdown {
             done: Vec::new(),
             timeout: Box::pin(tokio::time::sleep(CLOSE_TIMEOUT)),
         });
         shutdown.done.extend(done);
+Input::Close
     }
 
     fn poll_end(&mut self, cx: &mut Context<'_>) -> Poll<()> {
@@ -355,19 +322,20 @@ impl Future for Task {
         let task = self.get_mut();
         task.mailbox.register(cx.waker());
         while task.shutdown.is_none() {
-            task.read_commands();
-            task.read_transports(cx);
-            // Every input also runs the timers that are due.
-            if task.inputs.is_empty() {
-                task.read_timer(cx);
-            }
-            if task.inputs.is_empty() {
-                return Poll::Pending;
-            }
+            task.read_commands(cx);
             while let Some(input) = task.inputs.pop_front() {
                 task.step(input, cx);
             }
+            // Write first, so that a flood of events cannot use up the runtime's budget for this
+            // poll and delay an extend.
             task.write_transports(cx);
+            task.read_transports(cx);
+            task.write_transports(cx);
+            if task.inputs.is_empty() && task.shutdown.is_none() {
+                let Some(at) = task.machine.next_wake() else { return Poll::Pending };
+                ready!(task.alarm.poll(cx, &*task.clock, task.now, at));
+                task.step(Input::Wake, cx);
+            }
         }
         task.poll_end(cx)
     }

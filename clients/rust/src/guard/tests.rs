@@ -52,7 +52,7 @@ fn held(until_ms: u64) -> (Arc<Mailbox>, Arc<Validity>, Guard) {
 /// Drains the mailbox. Returns the tokens to extend automatically and the tokens to release.
 fn commands(mailbox: &Mailbox) -> (Vec<u64>, Vec<u64>) {
     let (mut kept, mut disowned) = (Vec::new(), Vec::new());
-    for command in mailbox.take() {
+    for command in mailbox.take().commands {
         match command {
             Command::Keep { token, .. } => kept.push(token),
             Command::Disown { token, .. } => disowned.push(token),
@@ -171,7 +171,7 @@ async fn drop_ends_belief_and_releases() {
 fn cancel_after_response(mailbox: &Mailbox, call: impl Future, response: Response) {
     let mut call = Box::pin(call);
     assert!(call.as_mut().now_or_never().is_none());
-    let Some(Command::Ask { answer, .. }) = mailbox.take().pop_back() else { panic!("no call was made") };
+    let Some(Command::Ask { answer, .. }) = mailbox.take().commands.pop() else { panic!("no call was made") };
     assert!(answer.send(Ok(response)).is_ok());
 }
 

@@ -78,6 +78,12 @@ async fn other_protocols_are_recognised() {
 }
 
 #[tokio::test]
+async fn closed_connection_is_not_a_protocol_mismatch() {
+    let message = refused_with("HTTP/1.1 10").await;
+    assert!(message.contains("(closed by the server)"), "{message}");
+}
+
+#[tokio::test]
 async fn malformed_frame_causes_a_reconnect() {
     for bad in ["no json", "{}", "{\"id\":1}", "{\"id\":\"1\",\"reply\":\"cancelled\"}", "[]"] {
         let (member, mut peer, session) = connected().await;

@@ -11,6 +11,7 @@
 mod authentication;
 mod calls;
 mod connections;
+mod framing;
 mod guards;
 mod lapse;
 mod locks;

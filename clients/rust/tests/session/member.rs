@@ -40,7 +40,7 @@ pub(crate) async fn nowhere() -> Endpoint {
 }
 
 /// One session, seen from the member.
-pub(crate) struct Peer(WebSocketStream<TcpStream>);
+pub(crate) struct Peer(pub(crate) WebSocketStream<TcpStream>);
 
 impl Peer {
     /// The next frame, or `None` if the connection has closed.
