@@ -47,6 +47,7 @@
 //! * A failed call that may have taken effect returns [`Error::Unknown`], never a refusal.
 //! * If an unanswered claim may have won a lease, the session checks the lease and releases it.
 //! * A session stays with one cluster, even if its endpoints belong to several.
+//! * A forked child holds none of its parent's leases, and its inherited sessions refuse all calls.
 //! * A [`Watcher`] delivers each event once and in order across reconnects, or ends with an error.
 //!
 //! # Design
@@ -77,6 +78,7 @@ mod environment;
 mod error;
 mod feed;
 mod fetch;
+mod fork;
 mod grant;
 mod guard;
 mod lease_set;

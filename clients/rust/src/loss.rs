@@ -25,7 +25,8 @@ pub enum LossReason {
     /// This session released or transferred the lease.
     Released,
     /// The cluster reported that the grant has ended or cannot be extended. [`LossReason::end`] has
-    /// the details if the history still contains them.
+    /// the details if the history still contains them. In a forked child, an inherited grant also
+    /// ends this way, with the code `bad_request`.
     Ended(api::Problem),
     /// An operator revoked the grant, and its remaining time has passed.
     Revoked {

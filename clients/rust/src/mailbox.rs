@@ -14,6 +14,7 @@ use smallvec::SmallVec;
 use tokio::sync::oneshot;
 
 use crate::feed::Feed;
+use crate::fork::Origin;
 use crate::machine::{Instance, OpId, Request, Response};
 use crate::validity::Validity;
 use crate::{Error, Instant, LossReason};
@@ -72,6 +73,8 @@ impl NewGrants {
 
 #[derive(Default)]
 pub(crate) struct Mailbox {
+    /// In a forked child, the mailbox counts as closed.
+    pub(crate) origin: Origin,
     queue: Mutex<Queue>,
     /// Wakes the session's task. A spawned task keeps its waker, so it is set only once.
     waker: OnceLock<Waker>,
@@ -114,6 +117,7 @@ impl Mailbox {
 
     /// Queues a message. If the session has closed, drops the message and returns false.
     pub(crate) fn post(&self, command: Command) -> bool {
+if self.origin.is_inherited() { return false; }
         let mut queue = self.lock();
         if queue.closed {
             return false;
@@ -142,6 +146,7 @@ impl Mailbox {
 
     /// Rejects further messages, because the last handle is gone or the task has ended.
     pub(crate) fn close(&self) {
+if self.origin.is_inherited() { return; }
         self.lock().closed = true;
         self.wake();
     }

@@ -1,10 +1,16 @@
 //! The caller's handle to a session. Each call goes through the mailbox to the session's task.
 
 use std::fmt;
+use std::future::poll_fn;
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::Duration;
 
 use api::wire;
+use futures_util::FutureExt as _;
+use rand::Rng as _;
+use rand::rand_core::UnwrapErr;
+use rand::rngs::SysRng;
 use tokio::sync::oneshot;
 
 use crate::clock::millis;
@@ -95,10 +101,9 @@ impl Session {
             return Err(Error::Unavailable(Unavailable::Unreachable(Vec::new())));
         }
         let mailbox = Arc::new(Mailbox::default());
-        let instance = instance();
+        let (instance, seed) = instance_and_seed();
         let deadline = options.deadline;
-        let (seed, task_clock) = (rand::random(), clock.clone());
-        tokio::spawn(Task::new(options, binding, api_version, instance, seed, task_clock, mailbox.clone()));
+        tokio::spawn(Task::new(options, binding, api_version, instance, seed, clock.clone(), mailbox.clone()));
         Ok(Session { shared: Arc::new(SessionState { mailbox, clock, instance }), deadline })
     }
 
@@ -270,6 +275,8 @@ impl Session {
     }
 
     pub(crate) async fn ask(&self, ask: Request, within: Option<Duration>) -> Result<Response, Error> {
+let origin = &self.shared.mailbox.origin;
+origin.check()?;
         let ends = within.map(|within| self.shared.clock.now().after(within));
         let (answer, answered) = oneshot::channel();
         let op = self.shared.mailbox.next_op();
@@ -282,14 +289,17 @@ impl Session {
             Request::HoldAll { .. } => true,
         };
         let posted = self.shared.mailbox.post(Command::Ask { op, ask, ends, answer });
-        let result = (&mut waiting.answered).await;
+        let result = poll_fn(|cx| {
+            if origin.is_inherited() { Poll::Ready(None) } else { waiting.answered.poll_unpin(cx).map(Result::ok) }
+        })
+        .await;
         waiting.is_read = true;
         match result {
-            Ok(result) => result,
-            // The task ended without responding, for example because its runtime shut down. The
+            Some(result) => result,
+            // The task's runtime has shut down, or the task runs only in the parent process. The
             // call may have been sent.
-            Err(_) if posted && has_effect => Err(Error::Unknown(Unknown { unanswered: 1, last: None })),
-            Err(_) => Err(Error::Unavailable(Unavailable::Closed)),
+            None if posted && has_effect => Err(Error::Unknown(Unknown { unanswered: 1, last: None })),
+            None => origin.check().and(Err(Error::Unavailable(Unavailable::Closed))),
         }
     }
 }
@@ -330,14 +340,14 @@ impl Drop for PendingCall<'_> {
     }
 }
 
-// The cluster reserves instance 0 for the grant of a forced transfer.
-fn instance() -> u64 {
-    loop {
-        let instance = rand::random();
-        if instance != 0 {
-            return instance;
-        }
-    }
+// Asks the kernel, because a fork copies the thread's generator. Parent and child would then draw
+// the same instance, and share their grants.
+fn instance_and_seed() -> (u64, u64) {
+    let mut bytes = [[0; 8]; 2];
+    UnwrapErr(SysRng).fill_bytes(bytes.as_flattened_mut());
+    let [instance, seed] = bytes.map(u64::from_ne_bytes);
+    // The cluster reserves instance 0 for the grant of a forced transfer.
+    (instance.max(1), seed)
 }
 
 fn no_clock(error: &std::io::Error) -> Error {

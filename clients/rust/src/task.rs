@@ -320,6 +320,7 @@ impl Future for Task {
 
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
         let task = self.get_mut();
+if task.mailbox.origin.is_inherited() { return Poll::Ready(()); }
         task.mailbox.register(cx.waker());
         while task.shutdown.is_none() {
             task.read_commands(cx);
@@ -343,6 +344,12 @@ impl Future for Task {
 
 impl Drop for Task {
     fn drop(&mut self) {
+        if self.mailbox.origin.is_inherited() {
+            // A forked child shares its parent's epoll instance. Dropping a socket would deregister
+            // it for the parent too.
+            std::mem::forget(std::mem::take(&mut self.transports));
+            return;
+        }
         self.mailbox.close();
         self.mailbox.clear();
         for feed in self.feeds.values() {

@@ -8,12 +8,15 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use tokio::sync::Notify;
 
+use crate::fork::{self, Origin};
 use crate::{Clock, Instant, LossReason};
 
 #[derive(Debug)]
 pub(crate) struct Validity {
     /// `OVER`, `UNCONFIRMED`, or `safe_until` in nanoseconds.
     until: AtomicU64,
+    /// In a forked child, the belief counts as ended.
+    origin: Origin,
     /// When a caller first received the grant.
     since: OnceLock<Instant>,
     reasons: Mutex<Reasons>,
@@ -35,6 +38,7 @@ impl Validity {
     pub(crate) fn new() -> Arc<Validity> {
         Arc::new(Validity {
             until: AtomicU64::new(UNCONFIRMED),
+origin: Origin::default(),
             since: OnceLock::new(),
             reasons: Mutex::new(Reasons::default()),
             changed: Notify::new(),
@@ -73,6 +77,7 @@ impl Validity {
 
     /// Ends the belief permanently. Only the first reason is kept.
     pub(crate) fn end(&self, why: LossReason) {
+if self.origin.is_inherited() { return; }
         self.reasons().over.get_or_insert(why);
         self.until.store(OVER, Ordering::Release);
         self.changed.notify_waiters();
@@ -94,12 +99,13 @@ impl Validity {
 
     /// Why the belief has ended permanently, if it has.
     pub(crate) fn over(&self) -> Option<LossReason> {
+if self.origin.is_inherited() { return Some(LossReason::Ended(fork::problem())); }
         self.reasons().over.clone()
     }
 
     /// Why the grant can no longer be extended, if that is so.
     pub(crate) fn extend_refusal(&self) -> Option<LossReason> {
-        self.reasons().extend_refusal.clone()
+        if self.origin.is_inherited() { None } else { self.reasons().extend_refusal.clone() }
     }
 
     /// Notified when the grant is confirmed, can no longer be extended, or ends.
@@ -108,15 +114,19 @@ impl Validity {
     }
 
     pub(crate) fn is_over(&self) -> bool {
-        self.until.load(Ordering::Acquire) == OVER
+        self.until() == OVER
     }
 
     /// `None` while the grant is unconfirmed, and after the belief has ended permanently.
     pub(crate) fn safe_until(&self) -> Option<Instant> {
-        match self.until.load(Ordering::Acquire) {
+        match self.until() {
             OVER | UNCONFIRMED => None,
             nanos => Some(Instant::from_nanos(nanos)),
         }
+    }
+
+    fn until(&self) -> u64 {
+        if self.origin.is_inherited() { OVER } else { self.until.load(Ordering::Acquire) }
     }
 
     fn reasons(&self) -> MutexGuard<'_, Reasons> {

@@ -26,17 +26,20 @@ pub struct Watcher {
     op: OpId,
     feed: Arc<Feed>,
     revision: u64,
+    /// Whether `next` has returned the error that ends the watch.
+    ended: bool,
 }
 
 impl Session {
     /// Watches one lease, a name prefix or a namespace. Returns when the watch has started.
     pub async fn watch(&self, watch: api::Watch) -> Result<Watcher, Error> {
+self.shared.mailbox.origin.check()?;
         let after = watch.after;
         let ends = Some(self.now().after(self.deadline));
         let (answer, answered) = oneshot::channel();
         let (op, feed) = (self.shared.mailbox.next_op(), Arc::new(Feed::default()));
         // Create the watcher first, so that dropping this future cancels the watch.
-        let mut watcher = Watcher { session: self.clone(), op, feed: feed.clone(), revision: 0 };
+        let mut watcher = Watcher { session: self.clone(), op, feed: feed.clone(), revision: 0, ended: false };
         self.shared.mailbox.post(Command::Watch { op, watch, ends, answer, feed });
         let closed = Err(Error::Unavailable(Unavailable::Closed));
         let Response::Reply(wire::Reply::Watching(watching)) = answered.await.unwrap_or(closed)? else {
@@ -51,11 +54,18 @@ impl Watcher {
     /// Returns the next event. When the watch ends, returns the error once and `None` afterwards.
     /// Cancel safe.
     pub async fn next(&mut self) -> Option<Result<api::Event, Error>> {
-        let next = self.feed.next().await;
-        if let Some(Ok(event)) = &next {
-            self.revision = event.revision;
+        if self.ended {
+            return None;
         }
-        next
+        let next = match self.session.shared.mailbox.origin.check() {
+            Ok(()) => self.feed.next().await?,
+            Err(error) => Err(error),
+        };
+        match &next {
+            Ok(event) => self.revision = event.revision,
+            Err(_) => self.ended = true,
+        }
+        Some(next)
     }
 
     /// The revision up to which all events have been read. Pass it as `after` to resume in another
