@@ -91,6 +91,7 @@ mod options;
 mod period;
 mod pool;
 mod session;
+mod small_map;
 mod task;
 mod tls;
 mod token;

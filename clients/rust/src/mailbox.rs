@@ -16,6 +16,7 @@ use tokio::sync::oneshot;
 use crate::feed::Feed;
 use crate::fork::Origin;
 use crate::machine::{Instance, OpId, Request, Response};
+use crate::small_map::SmallMap;
 use crate::validity::Validity;
 use crate::{Error, Instant, LossReason};
 
@@ -87,7 +88,7 @@ pub(crate) struct Mailbox {
 /// The validity of each grant, by token.
 #[derive(Default)]
 struct Validities {
-    current: BTreeMap<u64, Arc<Validity>>,
+    current: SmallMap<u64, Arc<Validity>>,
     /// Grants that expired locally but may be restored. An entry is needed while a caller has the
     /// `Grant`.
     lapsed: BTreeMap<u64, Weak<Validity>>,
@@ -117,7 +118,9 @@ impl Mailbox {
 
     /// Queues a message. If the session has closed, drops the message and returns false.
     pub(crate) fn post(&self, command: Command) -> bool {
-if self.origin.is_inherited() { return false; }
+        if self.origin.is_inherited() {
+            return false;
+        }
         let mut queue = self.lock();
         if queue.closed {
             return false;
@@ -146,7 +149,9 @@ if self.origin.is_inherited() { return false; }
 
     /// Rejects further messages, because the last handle is gone or the task has ended.
     pub(crate) fn close(&self) {
-if self.origin.is_inherited() { return; }
+        if self.origin.is_inherited() {
+            return;
+        }
         self.lock().closed = true;
         self.wake();
     }
@@ -198,8 +203,13 @@ if self.origin.is_inherited() { return; }
     /// handles.
     pub(crate) fn hold(&self, token: u64, until: Option<Instant>) {
         let validities = &mut *self.validities();
+        if let Some(validity) = validities.current.get(&token) {
+            return validity.hold(until);
+        }
         let lapsed = validities.lapsed.remove(&token).and_then(|validity| validity.upgrade());
-        validities.current.entry(token).or_insert_with(|| lapsed.unwrap_or_else(Validity::new)).hold(until);
+        let validity = lapsed.unwrap_or_else(Validity::new);
+        validity.hold(until);
+        validities.current.insert(token, validity);
     }
 
     pub(crate) fn set_extend_refusal(&self, token: u64, why: LossReason) {

@@ -16,10 +16,11 @@ use crate::error::ApiVersion;
 use crate::feed::Feed;
 use crate::machine::{Config, Effect, End, Input, LinkId, Machine, OpId, Request, Response};
 use crate::mailbox::{Command, Mailbox, NewGrants, Queue};
+use crate::small_map::SmallMap;
 use crate::transport::Transport;
 use crate::{
-    Bearer, Clock, ClusterBinding, ConnectionEvent, Endpoint, Error, Instant, OnForeign, OnLink, Options, Tls,
-    Unavailable,
+    Bearer, Clock, ClusterBinding, ConnectionEvent, Endpoint, Error, Instant, OnForeign, OnLink, Options,
+    Tls, Unavailable,
 };
 
 /// The timeout for closing the WebSockets when the session ends.
@@ -42,7 +43,7 @@ pub(crate) struct Task {
     rejected: Vec<String>,
     /// In the order of their ids.
     transports: Vec<Transport>,
-    answers: BTreeMap<OpId, Caller>,
+    answers: SmallMap<OpId, Caller>,
     feeds: BTreeMap<OpId, Arc<Feed>>,
     /// Inputs that arose from an effect or a write. All others go to the state machine at once.
     inputs: VecDeque<Input>,
@@ -85,8 +86,8 @@ impl Task {
         }
         Task {
             machine,
-clock,
-now: Instant::ZERO,
+            clock,
+            now: Instant::ZERO,
             mailbox,
             endpoints: options.endpoints,
             tls: options.tls,
@@ -97,10 +98,10 @@ now: Instant::ZERO,
             api_version,
             rejected: Vec::new(),
             transports: Vec::with_capacity(1),
-            answers: BTreeMap::new(),
+            answers: SmallMap::default(),
             feeds: BTreeMap::new(),
             inputs: VecDeque::new(),
-alarm: Alarm::default(),
+            alarm: Alarm::default(),
             shutdown: None,
         }
     }
@@ -134,8 +135,12 @@ alarm: Alarm::default(),
                 self.feeds.remove(&op);
                 Input::Abandon { op }
             }
-            Command::Keep { namespace, name, token, instance } => Input::Keep { namespace, name, token, instance },
-            Command::Disown { namespace, name, token, instance } => Input::Disown { namespace, name, token, instance },
+            Command::Keep { namespace, name, token, instance } => {
+                Input::Keep { namespace, name, token, instance }
+            }
+            Command::Disown { namespace, name, token, instance } => {
+                Input::Disown { namespace, name, token, instance }
+            }
             Command::Close { done } => self.end(Some(done)),
         }
     }
@@ -278,8 +283,8 @@ alarm: Alarm::default(),
 
     fn write_transports(&mut self, cx: &mut Context<'_>) {
         for transport in &mut self.transports {
-if let Some(lost) = transport.write(cx) {
-self.inputs.push_back(lost);
+            if let Some(lost) = transport.write(cx) {
+                self.inputs.push_back(lost);
             }
         }
     }
@@ -295,7 +300,7 @@ self.inputs.push_back(lost);
             timeout: Box::pin(tokio::time::sleep(CLOSE_TIMEOUT)),
         });
         shutdown.done.extend(done);
-Input::Close
+        Input::Close
     }
 
     fn poll_end(&mut self, cx: &mut Context<'_>) -> Poll<()> {
@@ -320,7 +325,9 @@ impl Future for Task {
 
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
         let task = self.get_mut();
-if task.mailbox.origin.is_inherited() { return Poll::Ready(()); }
+        if task.mailbox.origin.is_inherited() {
+            return Poll::Ready(());
+        }
         task.mailbox.register(cx.waker());
         while task.shutdown.is_none() {
             task.read_commands(cx);

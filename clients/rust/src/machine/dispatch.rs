@@ -19,6 +19,7 @@ use super::deadlines::{ACQUIRE_DEADLINE, not_after, with_deadline};
 use super::lease_name::Names;
 use super::op::{ATTEMPT_TIMEOUT_MAX, Attempt, Op, Purpose, Stage, in_doubt, is_cancellable};
 use super::{Effect, LinkId, Machine, OpId, Request, Response, Timer};
+use crate::small_map::SmallMap;
 use crate::{Error, Instant, Unavailable};
 
 /// The `not_after` of a waiting acquire. It gets a real bound when it is cancelled.
@@ -26,7 +27,7 @@ const NEVER: Instant = Instant::from_nanos(u64::MAX);
 
 impl Machine {
     pub(super) fn ask(&mut self, now: Instant, id: OpId, ask: Request, ends: Option<Instant>) {
-        debug_assert!(!self.ops.contains_key(&id), "call id {} was used twice", id.0);
+        debug_assert!(self.ops.get(&id).is_none(), "call id {} was used twice", id.0);
         if ask == Request::Ready && self.connections.current().is_some() {
             self.out.push(Effect::Done { op: id, result: Ok(Response::Ready) });
             return;
@@ -252,8 +253,8 @@ impl Machine {
 
     /// Ends every call: as unknown if it may have taken effect, otherwise as unavailable.
     pub(super) fn close(&mut self) {
-        for (id, op) in std::mem::take(&mut self.ops) {
-            let failure = match in_doubt(&op) {
+        for (&id, op) in std::mem::take(&mut self.ops).iter() {
+            let failure = match in_doubt(op) {
                 Some(unknown) => Error::Unknown(unknown),
                 None => Error::Unavailable(Unavailable::Closed),
             };
@@ -261,11 +262,11 @@ impl Machine {
                 Purpose::HoldAll(request) if !op.abandoned => {
                     self.out.push(Effect::Done { op: request, result: Err(failure) })
                 }
-                _ => self.report(id, &op, Err(failure)),
+                _ => self.report(id, op, Err(failure)),
             }
         }
         self.hold_alls.clear();
-        self.frames.clear();
+        self.frames = SmallMap::default();
         self.timers = super::Timers::default();
         for lease in self.leases.values_mut() {
             lease.timer = None;

@@ -71,17 +71,17 @@ use timers::{Timer, Timers};
 
 use crate::Instant;
 use crate::backoff::Rng;
+use crate::small_map::SmallMap;
 
 /// One session, without its sockets.
 #[derive(Debug)]
 pub struct Machine {
     config: Config,
     rng: Rng,
-    // Boxed, because a B-tree node reserves space for eleven values. That would be most of the
-    // memory of a session with one call.
-    ops: BTreeMap<OpId, Box<Op>>,
+    /// The calls without an outcome. Boxed, because a B-tree node has space for eleven values.
+    ops: SmallMap<OpId, Box<Op>>,
     /// Which call and link each unanswered frame belongs to.
-    frames: BTreeMap<u64, (OpId, LinkId)>,
+    frames: SmallMap<u64, (OpId, LinkId)>,
     /// The leases that a call or a grant of this session names; `keep_alive` removes unused ones.
     leases: BTreeMap<LeaseName, Box<LeaseState>>,
     /// The pending [`Request::HoldAll`] requests. Between steps, each has one call in `ops`.
@@ -113,8 +113,8 @@ impl Machine {
             instances: Instances::new(config.instance),
             config,
             hold_alls: BTreeMap::new(),
-            ops: BTreeMap::new(),
-            frames: BTreeMap::new(),
+            ops: SmallMap::default(),
+            frames: SmallMap::default(),
             leases: BTreeMap::new(),
             clusters: Clusters::default(),
             timers: Timers::default(),

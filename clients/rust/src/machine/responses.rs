@@ -303,9 +303,9 @@ impl Machine {
     // The server could not parse a frame, so that frame had no effect. The call can be identified
     // only if it is the only one in flight on the connection.
     fn unreadable(&mut self, now: Instant, link: LinkId, problem: Problem) {
-        let mut frames = self.frames.iter().filter(|(_, (_, on))| *on == link).map(|(frame, _)| *frame);
-        match (frames.next(), frames.next()) {
-            (Some(frame), None) => self.reply(now, link, frame, Reply::Error(problem)),
+        let frames = self.frames.iter().filter(|(_, (_, on))| *on == link).map(|(frame, _)| *frame);
+        match frames.collect::<Vec<_>>()[..] {
+            [frame] => self.reply(now, link, frame, Reply::Error(problem)),
             _ => self.break_link(now, link, "a frame that the server could not read"),
         }
     }
