@@ -239,7 +239,7 @@ fn column(report: &Value, pointer: &str) -> Value {
 #[test]
 fn extends_are_compared_like_for_like() {
     let forms = ["tenure-leader-mux", "etcd-leader-pipeline", "redis-mux"];
-    let report = compared("extend --leases 300 --seconds 1", &forms);
+    let report = compared("extend --leases 300 --seconds 2", &forms);
     assert_eq!(column(&report, "/connections"), json!([8, 2, 2, 2]));
     assert_eq!(column(&report, "/copies/synced"), json!([2, 2, 0, 1]));
     assert_eq!(column(&report, "/ratios/baseline"), json!([null, null, "tenure-leader-mux", "tenure"]));
@@ -259,7 +259,7 @@ fn claims_are_compared_with_their_durability() {
 
 #[test]
 fn rate_counts_leases_even_if_a_request_extends_many() {
-    let report = compared("extend --leases 40 --rate 100 --seconds 1", &["tenure-bulk", "etcd-mux-session"]);
+    let report = compared("extend --leases 40 --rate 100 --seconds 2", &["tenure-bulk", "etcd-mux-session"]);
     for (form, leases_per_request) in [("tenure", 1.0), ("tenure-bulk", 5.0), ("etcd-mux-session", 5.0)] {
         let [leases, requests] = figures(&report, form, ["ops_per_s", "requests_per_s"]);
         assert_eq!((leases / requests).round(), leases_per_request, "{report}");
