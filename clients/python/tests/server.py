@@ -135,6 +135,19 @@ def wait_until(condition: Callable[[], object], seconds: float = 30.0) -> None:
         time.sleep(0.02)
 
 
+class FreshServerTest(unittest.IsolatedAsyncioTestCase):
+    """Tests that each get a new server."""
+
+    def setUp(self) -> None:
+        self.stack = contextlib.ExitStack()
+        self.addCleanup(self.stack.close)
+        self.server = Server(self.stack)
+
+    async def asyncSetUp(self) -> None:
+        # Debug mode would warn about the slow start of a server.
+        asyncio.get_running_loop().set_debug(False)
+
+
 class ServerTest(unittest.TestCase):
     """Tests that share a server. Each uses only leases that start with `self.name`."""
 

@@ -2,7 +2,6 @@
 
 import asyncio
 import concurrent.futures
-import contextlib
 import json
 import os
 import subprocess
@@ -10,20 +9,12 @@ import sys
 import unittest
 
 from forked import forked
-from server import HERE, Server, session
+from server import HERE, FreshServerTest, session
 
 import tenure
 
 
-class Forks(unittest.IsolatedAsyncioTestCase):
-    def setUp(self) -> None:
-        self.stack = contextlib.ExitStack()
-        self.addCleanup(self.stack.close)
-        self.server = Server(self.stack)
-
-    async def asyncSetUp(self) -> None:
-        asyncio.get_running_loop().set_debug(False)
-
+class Forks(FreshServerTest):
     async def test_child_holds_nothing(self) -> None:
         async with session(self.server) as one, await one.hold("a", holder="h") as guard:
 

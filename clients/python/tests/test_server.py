@@ -1,27 +1,17 @@
 """The client against a real server, with real processes, kill -9 and SIGSTOP."""
 
 import asyncio
-import contextlib
 import itertools
 import signal
 import time
 import unittest
 
-from server import Holder, Server, session, until
+from server import FreshServerTest, Holder, session, until
 
 import tenure
 
 
-class RealServer(unittest.IsolatedAsyncioTestCase):
-    def setUp(self) -> None:
-        self.stack = contextlib.ExitStack()
-        self.addCleanup(self.stack.close)
-        self.server = Server(self.stack)
-
-    async def asyncSetUp(self) -> None:
-        # Debug mode would warn about the slow start of a server.
-        asyncio.get_running_loop().set_debug(False)
-
+class RealServer(FreshServerTest):
     async def test_claim_extend_release(self) -> None:
         async with session(self.server) as one:
             guard = await one.claim("db/primary", holder="mysql/0", ttl=3, value="10.0.0.1:3306")

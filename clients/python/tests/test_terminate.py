@@ -1,25 +1,16 @@
 """SIGTERM releases leases, unless the program handles it itself."""
 
 import asyncio
-import contextlib
 import os
 import signal
 import subprocess
 import sys
 import unittest
 
-from server import HERE, Server, session, until
+from server import HERE, FreshServerTest, session, until
 
 
-class Stops(unittest.IsolatedAsyncioTestCase):
-    def setUp(self) -> None:
-        self.stack = contextlib.ExitStack()
-        self.addCleanup(self.stack.close)
-        self.server = Server(self.stack)
-
-    async def asyncSetUp(self) -> None:
-        asyncio.get_running_loop().set_debug(False)
-
+class Stops(FreshServerTest):
     def start(self, mode: str) -> subprocess.Popen[str]:
         command = [sys.executable, str(HERE / "stopped.py"), self.server.listen, mode]
         environment = os.environ | {"PYTHONPATH": str(HERE.parent)}
