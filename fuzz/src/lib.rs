@@ -4,6 +4,8 @@
 //! Each function returns whether its input was accepted, and panics if accepted input violates a
 //! property.
 
+use api::binary;
+use api::websocket::{Decoder, Message, Role};
 use api::wire::ServerFrame;
 use input::duration::GoDuration;
 use juju::snapshot::Snapshot;
@@ -75,4 +77,41 @@ pub fn juju_snapshot(text: &str) -> bool {
     let import = snapshot.import();
     assert!(import.wanted.len() + import.over <= snapshot.entries.len() + snapshot.pinned.len());
     true
+}
+
+/// Checks the decoders of binary calls and replies.
+pub fn binary_frame(bytes: &[u8]) -> bool {
+    let call = binary::decode_call(bytes).map(|frame| {
+        let mut again = Vec::new();
+        binary::encode_call(frame.id, &frame.call, &mut again);
+        assert!(again == bytes, "{bytes:?} was accepted as {frame:?}");
+    });
+    let reply = binary::decode_reply(bytes).map(|frame| {
+        let mut again = Vec::new();
+        if let (Some(id), Some(reply)) = (frame.id, &frame.reply) {
+            binary::encode_reply(id, reply, &mut again);
+        }
+        assert!(again == bytes, "{bytes:?} was accepted as {frame:?}");
+    });
+    call.is_ok() || reply.is_ok()
+}
+
+/// Checks the WebSocket decoder in both roles: each frame consumes input, and no message exceeds
+/// the limit.
+pub fn websocket(bytes: &[u8]) -> bool {
+    const BYTES_MAX: usize = 256;
+    let accepts = |role| {
+        let (mut decoder, mut input, mut offset) = (Decoder::new(role, BYTES_MAX), bytes.to_vec(), 0);
+        while let Ok(Some((length, message))) = decoder.decode(&mut input[offset..]) {
+            match message {
+                Message::Text(text) => assert!(text.len() <= BYTES_MAX),
+                Message::Binary(payload) => assert!(payload.len() <= BYTES_MAX),
+                _ => {}
+            }
+            assert!(length >= 2, "a frame has a header");
+            offset += length;
+        }
+        offset == bytes.len()
+    };
+    [Role::Client, Role::Server].map(accepts).contains(&true)
 }
