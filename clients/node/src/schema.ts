@@ -262,7 +262,7 @@ export interface components {
             confirmed: boolean;
             /**
              * Format: int64
-             * @description When to extend, in milliseconds after this response: about a third of the ttl, with jitter.
+             * @description When to extend, in milliseconds counted like `hold_ms`: a third of the ttl, with jitter.
              */
             extend_after_ms: number;
             /**
