@@ -72,10 +72,12 @@ pub(crate) fn resumed_handshakes(member: &Member) -> u64 {
 /// Each member is called by a different server name.
 fn get_metrics(member: &Member, args: &[&str], token: Option<&str>) -> String {
     let (address, name) = (format!("127.0.0.1:{}", member.port), format!("m{}.example", member.port));
-    let mut command = Command::new("openssl");
+    // Without line buffering, the response can appear in the middle of one of OpenSSL's own lines.
+    let mut command = Command::new("stdbuf");
+    command.args(["-oL", "openssl"]);
     command.args(["s_client", "-ign_eof", "-connect", &address, "-servername", &name]).args(args);
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-    let mut child = command.spawn().expect("openssl is installed");
+    let mut child = command.spawn().unwrap();
     let header = token.map_or(String::new(), |token| format!("Authorization: Bearer {}\r\n", token.trim()));
     let request = format!("GET /metrics HTTP/1.1\r\nHost: {name}\r\nConnection: close\r\n{header}\r\n");
     child.stdin.take().unwrap().write_all(request.as_bytes()).unwrap();

@@ -69,3 +69,21 @@ impl KeyExchange {
         (keys, members.iter().map(|member| member.id).filter(|id| *id != me).collect())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::service::fake::Fake;
+
+    #[test]
+    fn only_a_member_with_tls_receives_keys() {
+        // Member 2 is the only peer.
+        let fake = Arc::new(Fake::new());
+        let service = Arc::new(Service::new(fake, 7, 1));
+        for (peer, has_peer_tls, is_answered) in [(2, true, true), (3, true, false), (2, false, false)] {
+            let keys = Arc::new(TicketKeys::new(Duration::from_secs(100)));
+            let exchange = KeyExchange { service: Arc::clone(&service), keys, has_peer_tls };
+            assert_eq!(exchange.receive(peer, KeySet::default()).is_some(), is_answered, "{peer}");
+        }
+    }
+}
