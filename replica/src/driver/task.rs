@@ -16,8 +16,8 @@ pub(crate) struct DriverTask<R: AsyncRuntime> {
 }
 
 impl<R: AsyncRuntime> DriverTask<R> {
-    pub(crate) fn spawn<E: Engine>(driver: Driver<E>, defers_work: bool) -> DriverTask<R> {
-        DriverTask { shared: Arc::clone(&driver.shared), task: Some(R::spawn(driver.run::<R>(defers_work))) }
+    pub(crate) fn spawn<E: Engine>(driver: Driver<E>) -> DriverTask<R> {
+        DriverTask { shared: Arc::clone(&driver.shared), task: Some(R::spawn(driver.run::<R>())) }
     }
 
     /// Waits until the driver ends, and returns the fatal error if there was one. Cancel safe.

@@ -134,10 +134,7 @@ pub async fn start<W: World>(options: Options, parts: Parts<W>) -> Result<Member
     let engine = PostgresEngine { context: Arc::clone(&context), remotes };
     // The member id is new at each start, so it also serves as the incarnation.
     let me = MemberIdentity { member: id, incarnation: id };
-    let driver = DriverTask::spawn(
-        Driver::new(shared, engine, me, SnapshotTrigger::never()),
-        !W::replays_recorded_seed(),
-    );
+    let driver = DriverTask::spawn(Driver::new(shared, engine, me, SnapshotTrigger::never()));
     Ok(Member { context, driver })
 }
 

@@ -148,9 +148,6 @@ impl<W: World> Raft<W> {
         let links = Arc::new(Links::new(network));
         let removal = RemovalHandler::new(Arc::clone(&shared), cluster, member);
         let (read_rounds, demand) = (Arc::default(), Arc::clone(&shared.commit_demand));
-        if W::replays_recorded_seed() {
-            demand.raise(u64::MAX);
-        }
         let remotes =
             peers::Remotes::new(Arc::clone(&links), removal.clone(), Arc::clone(&read_rounds), demand);
         let raft = openraft::Raft::new(member, config::<W>(cluster)?, remotes, store, machine)
@@ -309,7 +306,7 @@ impl<W: World> Raft<W> {
             let metrics = self.raft.metrics();
             let metrics = metrics.borrow_watched();
             let voters = metrics.membership_config.membership().get_joint_config();
-            if self.read_rounds.is_confirmed(round, metrics.id, voters) || W::replays_recorded_seed() {
+            if self.read_rounds.is_confirmed(round, metrics.id, voters) {
                 return true;
             }
         }

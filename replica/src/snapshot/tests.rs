@@ -152,3 +152,12 @@ fn snapshot_with_a_wrong_name_is_rejected() {
     let error = snapshots.newest().map(drop).unwrap_err().to_string();
     assert!(error.contains(&name) && error.contains("snapshot-0000000000000003-0000000000000009"), "{error}");
 }
+
+#[test]
+fn late_snapshot_does_not_remove_a_newer_one() {
+    let snapshots = Snapshots { disk: Arc::new(MemoryDisk::new()), owner: OWNER };
+    for index in [9, 5] {
+        snapshots.write(&head(index), &table().freeze()).unwrap();
+    }
+    assert_eq!(snapshots.newest_file().unwrap().unwrap().0, head(9).meta);
+}

@@ -96,10 +96,6 @@ impl World for SimWorld {
         FIRST_VERSION.get()
     }
 
-    fn replays_recorded_seed() -> bool {
-        IS_RECORDED.get()
-    }
-
     fn entries_kept() -> u64 {
         ENTRIES_KEPT.get()
     }
@@ -107,7 +103,6 @@ impl World for SimWorld {
 
 thread_local! {
     static ENTRIES_KEPT: Cell<u64> = const { Cell::new(0) };
-    static IS_RECORDED: Cell<bool> = const { Cell::new(false) };
     static FIRST_VERSION: Cell<u32> = const { Cell::new(0) };
 }
 
@@ -124,22 +119,22 @@ enum Store {
 
 /// Runs one seed with Raft, on a new thread.
 pub fn run(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) {
-    on_a_thread(seed, || run_here(seed, trace, END, random_scenario(seed, Store::Raft, Workload::Basic)))
+    on_a_thread(seed, || run_here(seed, trace, END, random_scenario(Store::Raft, Workload::Basic)))
 }
 
 /// Runs one seed with the PostgreSQL store, on a new thread.
 pub fn run_postgres(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) {
-    on_a_thread(seed, || run_here(seed, trace, END, random_scenario(seed, Store::Postgres, Workload::Basic)))
+    on_a_thread(seed, || run_here(seed, trace, END, random_scenario(Store::Postgres, Workload::Basic)))
 }
 
 /// Like [`run`], with the requests of cluster version 3.
 pub fn run_locks(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) {
-    on_a_thread(seed, || run_here(seed, trace, END, random_scenario(seed, Store::Raft, Workload::Locks)))
+    on_a_thread(seed, || run_here(seed, trace, END, random_scenario(Store::Raft, Workload::Locks)))
 }
 
 /// Like [`run_postgres`], with the requests of cluster version 3.
 pub fn run_postgres_locks(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) {
-    on_a_thread(seed, || run_here(seed, trace, END, random_scenario(seed, Store::Postgres, Workload::Locks)))
+    on_a_thread(seed, || run_here(seed, trace, END, random_scenario(Store::Postgres, Workload::Locks)))
 }
 
 /// Runs one seed in which the only fault is a complete partition of three members for 75 s.
@@ -179,19 +174,7 @@ fn run_here(
     (summary, checked)
 }
 
-/// Whether `seed` is a regression seed that was found before members deferred messages and
-/// wake-ups. It reaches its failure only on that schedule.
-fn is_recorded(seed: u64, store: Store) -> bool {
-    let list = match store {
-        Store::Raft => include_str!("../../regressions/cluster_sim.txt"),
-        Store::Postgres => include_str!("../../regressions/cluster_sim_postgres.txt"),
-    };
-    let mut lines = list.lines().take_while(|line| !line.starts_with("# Current schedule"));
-    lines.any(|line| line.starts_with(&format!("{seed} ")))
-}
-
-async fn random_scenario(seed: u64, store: Store, workload: Workload) {
-    IS_RECORDED.set(workload == Workload::Basic && is_recorded(seed, store));
+async fn random_scenario(store: Store, workload: Workload) {
     ENTRIES_KEPT.set(executor::with_rng(|it| it.pick(&[0, 10, 100, 1_000])));
     let parameters = executor::with_rng(|it| Parameters {
         voters: it.pick(if store == Store::Raft { &[1, 3, 3, 3, 5] } else { &[1, 2, 2, 3, 4] }),

@@ -103,6 +103,15 @@ impl Rig {
         rig
     }
 
+    /// A leader that has granted [`claim`].
+    fn holding() -> Rig {
+        let mut rig = Rig::leading();
+        submit(&rig.shared, Command::Claim(claim()));
+        rig.step();
+        rig.commit();
+        rig
+    }
+
     fn apply(&mut self, batch: Option<&Batch>) -> EntryResult {
         self.index += 1;
         let id = LogId { term: TERM, index: self.index };
@@ -150,6 +159,11 @@ impl Rig {
     fn held_for(&self) -> Option<Ttl> {
         self.shared.state().table.get(&claim().key)?.grant.map(|grant| grant.ttl)
     }
+}
+
+fn submit(shared: &Shared, command: Command) {
+    let heir = TransferPolicy::Wait;
+    shared.submit([Proposal { command, named: None, heir, deadline: WANTED, reply: Box::new(drop) }]);
 }
 
 fn granted(answered: &mut oneshot::Receiver<Answer>) -> (Ttl, bool) {
@@ -254,12 +268,10 @@ fn new_leader_drops_its_sync_with_the_old_one() {
 #[test]
 fn commands_that_arrive_during_an_entry_share_the_next() {
     let mut rig = Rig::leading();
-    rig.driver.defers_work = true;
-    let handle = Handle { shared: Arc::clone(&rig.shared) };
+    let shared = Arc::clone(&rig.shared);
     let wakes = || {
-        let (command, heir) = (Command::Claim(claim()), TransferPolicy::Wait);
-        handle.propose(Proposal { command, named: None, heir, deadline: WANTED, reply: Box::new(drop) });
-        handle.shared.poll_poked(&Context::from_waker(std::task::Waker::noop()))
+        submit(&shared, Command::Claim(claim()));
+        shared.poll_poked(&Context::from_waker(std::task::Waker::noop()))
     };
     assert!(wakes());
     rig.step();
@@ -269,10 +281,46 @@ fn commands_that_arrive_during_an_entry_share_the_next() {
     assert!(!wakes());
     assert_eq!(rig.take_claims().len(), 1);
     rig.commit();
-    assert_eq!((rig.proposals.lock().unwrap().len(), rig.take_claims().len()), (1, 2));
+    assert_eq!(rig.proposals.lock().unwrap().len(), 1);
+    assert_eq!(rig.take_claims().len(), 2);
 
     rig.commit();
     assert!(!wakes(), "this claim arrives before the thresholds are lowered");
     rig.driver.set_wake_thresholds();
     assert!(rig.shared.poll_poked(&Context::from_waker(std::task::Waker::noop())));
+}
+
+#[test]
+fn acquire_after_a_release_in_its_batch_makes_a_short_claim() {
+    let mut rig = Rig::holding();
+    let token = rig.shared.state().table.get(&claim().key).unwrap().grant.unwrap().token;
+    submit(&rig.shared, Command::Release { token });
+    rig.shared.acquire(Claim { ttl: WANTED, seq: Seq(2), ..claim() }, None, Box::new(drop));
+    rig.step();
+    assert_eq!(rig.take_claims(), [lease::CONFIRM_MAX]);
+}
+
+/// The holder's grant can expire between the check of its claim and the entry.
+#[test]
+fn next_waiter_precedes_the_claim_of_the_holder() {
+    let mut rig = Rig::holding();
+    rig.shared.acquire(Claim { holder: Holder::parse("waiter").unwrap(), ..claim() }, None, Box::new(drop));
+    rig.step();
+    submit(&rig.shared, Command::Claim(Claim { seq: Seq(2), ..claim() }));
+    rig.step();
+    let (batch, _) = rig.proposals.lock().unwrap().remove(0);
+    let commands = Vec::from_iter(batch.requests.iter().map(|request| &request.command));
+    assert!(matches!(commands[..], [Command::GrantNext(_), Command::Claim(_)]), "{commands:?}");
+}
+
+#[test]
+fn deposed_leader_does_not_forward_the_claim_of_an_acquire() {
+    let mut rig = Rig::leading();
+    let _waiter = rig.acquire();
+    rig.step();
+    let (_, sender) = rig.proposals.lock().unwrap().remove(0);
+    sender.send(ProposeResult::NotAppended).unwrap();
+    (rig.driver.engine.leads, rig.driver.engine.follows) = (false, Some(2));
+    rig.step();
+    assert!(!rig.driver.forwarding.has_any() && rig.driver.batcher.len() == 0);
 }
