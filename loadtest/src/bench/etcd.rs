@@ -11,8 +11,8 @@ use crate::etcd::client::{Client, KeepAlive};
 
 /// The same ttl as for Tenure.
 const TTL_S: i64 = tenure::TTL.as_secs().cast_signed();
-/// Keys that a holder creates at once during setup. All holders together must stay below the 5,000
-/// unapplied entries at which etcd rejects requests.
+/// Keys that a holder creates at once during setup. At most `CONCURRENCY` holders do so together,
+/// which stays below the 5,000 unapplied entries at which etcd rejects requests.
 const SETUP_KEYS: usize = 32;
 
 /// The etcd members that holders connect to, and how holders use them.
