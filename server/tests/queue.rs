@@ -231,7 +231,12 @@ fn session_watch_streams_its_prefix_until_cancelled() {
 #[test]
 fn slow_watcher_gets_compacted_without_affecting_others() {
     // Enough for about 2,000 events.
-    let node = Node::start_with(|config| config.watch_bytes = 1 << 20);
+    let node = Node::start_with(|config| {
+        config.watch_bytes = 1 << 20;
+        // The slow watcher must stay connected, however slow the machine is.
+        config.stall_after *= 30;
+        config.dead_after *= 30;
+    });
     let mut holder = node.session();
     let begin = |session: &mut Session| ask(session, 1, "watch", json!({}))["watching"]["revision"].clone();
     let (mut slow, mut quick) = (node.session(), node.session());
@@ -318,7 +323,12 @@ fn http_watch_resumes_from_the_last_event_id() {
 
 #[test]
 fn watch_from_a_discarded_revision_is_compacted() {
-    let node = Node::start_with(|config| config.watch_bytes = 1 << 20);
+    let node = Node::start_with(|config| {
+        config.watch_bytes = 1 << 20;
+        // The slow watcher must stay connected, however slow the machine is.
+        config.stall_after *= 30;
+        config.dead_after *= 30;
+    });
     let mut holder = node.session();
     for round in 0..4u64 {
         let steps: Vec<Value> = (0..1_000)

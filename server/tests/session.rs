@@ -304,7 +304,8 @@ fn stalled_reader_is_closed_without_affecting_others() {
     let node = Node::start_with(|config| config.stall_after = Duration::from_millis(100));
     for number in 0..200 {
         let value = "v".repeat(1_000);
-        let body = json!({"name": format!("l{number}"), "holder": "h", "value": value}).to_string();
+        let body = json!({"name": format!("l{number}"), "holder": "h", "value": value, "ttl_ms": 600_000})
+            .to_string();
         assert_eq!(node.post("/v1/claim", &body).status, 200);
     }
     let mut slow = node.session();
