@@ -9,21 +9,29 @@ use tokio::runtime::{Builder, Runtime};
 /// The `nice` increment of a client thread. Each gets a third of the CPU share that the replica
 /// thread or the log thread gets.
 const NICE: i32 = 5;
+/// The increment of a sole client thread, which gets the share of two. With less, requests would
+/// wait in the sockets, where admission control cannot see them.
+const NICE_ALONE: i32 = 2;
 
 /// Starts the threads. There may be only one, so no task may block.
 pub(crate) fn runtime() -> io::Result<Runtime> {
-    let mut builder = Builder::new_multi_thread();
-    if std::env::var_os("TOKIO_WORKER_THREADS").is_none() {
-        // One processor is left for the replica. Surplus workers cost wake-ups and work stealing.
-        builder.worker_threads(available_parallelism().map_or(1, |count| count.get() - 1).max(1));
-    }
-    builder.thread_name("clients").on_thread_start(yield_to_the_replica).enable_all().build()
+    let configured = std::env::var("TOKIO_WORKER_THREADS").ok().and_then(|count| count.parse().ok());
+    // One processor is left for the replica. Surplus workers cost wake-ups and work stealing.
+    let workers: usize = configured.unwrap_or(available_parallelism().map_or(0, |count| count.get() - 1));
+    let increment = if workers > 1 { NICE } else { NICE_ALONE };
+    Builder::new_multi_thread()
+        .worker_threads(workers.max(1))
+        .thread_name("clients")
+        .on_thread_start(move || yield_to_the_replica(increment))
+        .enable_all()
+        .build()
 }
 
 /// Lowers this thread's priority, so that Raft runs first when the CPU is saturated.
-fn yield_to_the_replica() {
+fn yield_to_the_replica(increment: i32) {
     // On Linux, `None` means the calling thread.
-    if let Err(error) = getpriority_process(None).and_then(|nice| setpriority_process(None, nice + NICE)) {
+    if let Err(error) = getpriority_process(None).and_then(|nice| setpriority_process(None, nice + increment))
+    {
         tracing::debug!(%error, "could not lower the priority of a client thread");
     }
 }
