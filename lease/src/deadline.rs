@@ -93,9 +93,14 @@ impl Deadlines {
 
     /// The earliest entry by (deadline, token), unless it is after `horizon`. Later buckets stay
     /// closed. `due_of` returns a slot's current deadline.
-    pub(crate) fn first(&mut self, horizon: Time, due_of: impl Fn(Slot) -> Option<Expiry>) -> Option<(Expiry, Slot)> {
+    pub(crate) fn first(
+        &mut self,
+        horizon: Time,
+        due_of: impl Fn(Slot) -> Option<Expiry>,
+    ) -> Option<(Expiry, Slot)> {
         loop {
-            let (&at, bucket) = self.buckets.iter_mut().next().filter(|(at, _)| **at <= bucket_of(horizon))?;
+            let (&at, bucket) =
+                self.buckets.iter_mut().next().filter(|(at, _)| **at <= bucket_of(horizon))?;
             let Entries::Opened(set) = &mut bucket.entries else {
                 self.open(at, &due_of);
                 continue;

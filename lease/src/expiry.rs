@@ -26,7 +26,9 @@ impl Table {
     /// Ends at most `limit` grants and cooldowns that are over.
     pub(crate) fn sweep(&mut self, limit: u32, step: &mut BatchState) {
         for _ in 0..limit {
-            let Some((_, slot)) = self.first_due(self.horizon()).filter(|(due, _)| due.at < self.now) else { return };
+            let Some((_, slot)) = self.first_due(self.horizon()).filter(|(due, _)| due.at < self.now) else {
+                return;
+            };
             self.settle(slot, step);
             if let Some(slot) = step.maybe_unused.take() {
                 self.collect_garbage(slot);

@@ -133,7 +133,8 @@ fn texts(name: &str, holder: &str) -> (Arc<str>, Span) {
 
 /// Moves the names and holders of `leases` into one new buffer.
 pub(crate) fn pack_texts(leases: &mut [Option<Lease>]) {
-    let parts: Vec<&str> = leases.iter().map(|lease| lease.as_ref().map_or("", Lease::name_and_holder)).collect();
+    let parts: Vec<&str> =
+        leases.iter().map(|lease| lease.as_ref().map_or("", Lease::name_and_holder)).collect();
     let texts: Arc<str> = parts.concat().into();
     let mut start = 0;
     for lease in leases.iter_mut().flatten() {

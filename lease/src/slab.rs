@@ -118,8 +118,8 @@ impl Slab {
     pub(crate) fn remove(&mut self, slot: Slot) -> Option<Lease> {
         let at = slot as usize / PAGE;
         let page = Arc::make_mut(self.pages.get_mut(at)?);
-let lease = page.leases[slot as usize % PAGE].take()?;
-page.count_text_change();
+        let lease = page.leases[slot as usize % PAGE].take()?;
+        page.count_text_change();
         self.vacant.insert(at as u32);
         while self.pages.last().is_some_and(|page| page.leases.iter().all(Option::is_none)) {
             self.pages.pop();
@@ -181,7 +181,12 @@ mod tests {
         for step in 0..500 {
             // Some of these holders are prefixes of the previous holder.
             let (slot, holder) = (step * 7 % PAGE, ["ü", "0", "ü"][step % 3].repeat(1 + step % 11));
-            let to = Successor { holder: Holder::unchecked(&holder), instance: Instance(1), ttl: Ttl::ZERO, confirm: Ttl::ZERO };
+            let to = Successor {
+                holder: Holder::unchecked(&holder),
+                instance: Instance(1),
+                ttl: Ttl::ZERO,
+                confirm: Ttl::ZERO,
+            };
             slab.edit(slot as Slot, |lease| lease.grant_successor(Time::ZERO, Token::default(), &to));
             expected[slot].1 = holder;
             assert_eq!(texts(&slab.pages), expected);

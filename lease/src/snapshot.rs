@@ -105,7 +105,7 @@ impl Table {
             next_token: self.next_token,
             settings: self.settings.clone(),
             pages: self.slab.share(),
-records: used().map(|(_, space)| space.names.len() as u64).sum(),
+            records: used().map(|(_, space)| space.names.len() as u64).sum(),
             spaces: used().map(|(_, space)| (space.namespace.clone(), space.history.clone())).collect(),
             ranks,
         }

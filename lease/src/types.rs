@@ -115,8 +115,8 @@ fn check_name(text: &str, limit: usize) -> Result<(), InvalidName> {
         return Err(InvalidName::Surrounded { offset: text.trim_end().len() });
     }
     if !text.as_bytes().contains(&b'.') {
-return Ok(());
-}
+        return Ok(());
+    }
     let mut offset = 0;
     for segment in text.split('/') {
         if let Some(segment) = [".", ".."].into_iter().find(|dots| *dots == segment) {
@@ -130,7 +130,9 @@ return Ok(());
 fn check_text(text: &str, limit: usize) -> Result<(), InvalidName> {
     check_length(text, limit)?;
     // Most texts are printable ASCII, which needs no decoding.
-if text.bytes().all(|byte| matches!(byte, b' '..=b'~')) { return Ok(()); }
+    if text.bytes().all(|byte| matches!(byte, b' '..=b'~')) {
+        return Ok(());
+    }
     match text.char_indices().find(|(_, character)| is_hidden(*character)) {
         Some((offset, character)) => Err(InvalidName::Forbidden { offset, character }),
         None => Ok(()),

@@ -118,10 +118,13 @@ fn deadline_is_upcoming_for_its_last_two_seconds() {
     let mut table = Table::new(0);
     let token = table.next_token();
     apply(&mut table, claim(1, 3));
-    let Outcome::Extended(grant) = apply(&mut table, Command::Extend { token, ttl: Ttl::from_millis(9_000) }) else {
+    let Outcome::Extended(grant) = apply(&mut table, Command::Extend { token, ttl: Ttl::from_millis(9_000) })
+    else {
         panic!("the extend was refused")
     };
-    for (nanos_left, is_upcoming) in [(7_000_000_000, false), (2_000_000_001, false), (2_000_000_000, true), (0, true)] {
+    for (nanos_left, is_upcoming) in
+        [(7_000_000_000, false), (2_000_000_001, false), (2_000_000_000, true), (0, true)]
+    {
         let stamp = Time::from_nanos(grant.deadline.as_nanos() - nanos_left);
         table.apply(1, &Batch { term: 1, stamp, sweep: SWEEP_MAX, requests: Vec::new() });
         assert_eq!(table.upcoming_deadline(), is_upcoming.then_some(grant.deadline));

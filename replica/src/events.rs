@@ -145,7 +145,9 @@ impl Events {
     pub(crate) fn restart(&mut self, revision: Revision) -> Vec<Wake> {
         let first = self.first();
         if let Some(ledger) = &mut self.ledger {
-            (first.0..).zip(self.ring.iter_from(0)).for_each(|(at, stored)| ledger.lose(Revision(at), stored));
+            (first.0..)
+                .zip(self.ring.iter_from(0))
+                .for_each(|(at, stored)| ledger.lose(Revision(at), stored));
         }
         (self.ring, self.newest) = (Ring::default(), revision);
         let missed = self.watches.values_mut();
@@ -173,7 +175,7 @@ impl Events {
         for event in events {
             self.wake_for(event, &mut wakes);
             self.newest = event.revision;
-self.ring.push(event, now);
+            self.ring.push(event, now);
         }
         self.trim(now);
         wakes
@@ -298,7 +300,7 @@ self.ring.push(event, now);
             if !is_old && self.ring.bytes() <= bytes {
                 break;
             }
-let revision = self.first();
+            let revision = self.first();
             if let Some(ledger) = &mut self.ledger {
                 ledger.lose(revision, oldest);
             }

@@ -26,7 +26,13 @@ pub(crate) struct Alarm {
 
 impl Alarm {
     /// Ready once `clock` has reached `at`. `recent` is the task's last reading of `clock`.
-    pub(crate) fn poll(&mut self, cx: &mut Context<'_>, clock: &dyn Clock, recent: Instant, at: Instant) -> Poll<()> {
+    pub(crate) fn poll(
+        &mut self,
+        cx: &mut Context<'_>,
+        clock: &dyn Clock,
+        recent: Instant,
+        at: Instant,
+    ) -> Poll<()> {
         if let Some(timer) = &mut self.timer
             && self.set_for <= at
             && self.compared_at.until(recent) < COMPARE_INTERVAL

@@ -101,7 +101,7 @@ impl Guard {
     /// The call is refused with `lost` if the lease is no longer held. If the session had to retry,
     /// an earlier attempt can still set this value until shortly after the call's deadline.
     pub async fn set_value(&self, value: impl Into<String>) -> Result<(), Error> {
-self.session.shared.mailbox.origin.check()?;
+        self.session.shared.mailbox.origin.check()?;
         // An extend after `safe_until` could restore a grant that the program treats as lost.
         let within = self.remaining().min(self.session.deadline);
         if !self.is_held() {

@@ -103,7 +103,15 @@ impl Session {
         let mailbox = Arc::new(Mailbox::default());
         let (instance, seed) = instance_and_seed();
         let deadline = options.deadline;
-        tokio::spawn(Task::new(options, binding, api_version, instance, seed, clock.clone(), mailbox.clone()));
+        tokio::spawn(Task::new(
+            options,
+            binding,
+            api_version,
+            instance,
+            seed,
+            clock.clone(),
+            mailbox.clone(),
+        ));
         Ok(Session { shared: Arc::new(SessionState { mailbox, clock, instance }), deadline })
     }
 
@@ -275,8 +283,8 @@ impl Session {
     }
 
     pub(crate) async fn ask(&self, ask: Request, within: Option<Duration>) -> Result<Response, Error> {
-let origin = &self.shared.mailbox.origin;
-origin.check()?;
+        let origin = &self.shared.mailbox.origin;
+        origin.check()?;
         let ends = within.map(|within| self.shared.clock.now().after(within));
         let (answer, answered) = oneshot::channel();
         let op = self.shared.mailbox.next_op();
@@ -290,7 +298,11 @@ origin.check()?;
         };
         let posted = self.shared.mailbox.post(Command::Ask { op, ask, ends, answer });
         let result = poll_fn(|cx| {
-            if origin.is_inherited() { Poll::Ready(None) } else { waiting.answered.poll_unpin(cx).map(Result::ok) }
+            if origin.is_inherited() {
+                Poll::Ready(None)
+            } else {
+                waiting.answered.poll_unpin(cx).map(Result::ok)
+            }
         })
         .await;
         waiting.is_read = true;

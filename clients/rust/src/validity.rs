@@ -38,7 +38,7 @@ impl Validity {
     pub(crate) fn new() -> Arc<Validity> {
         Arc::new(Validity {
             until: AtomicU64::new(UNCONFIRMED),
-origin: Origin::default(),
+            origin: Origin::default(),
             since: OnceLock::new(),
             reasons: Mutex::new(Reasons::default()),
             changed: Notify::new(),
@@ -77,7 +77,9 @@ origin: Origin::default(),
 
     /// Ends the belief permanently. Only the first reason is kept.
     pub(crate) fn end(&self, why: LossReason) {
-if self.origin.is_inherited() { return; }
+        if self.origin.is_inherited() {
+            return;
+        }
         self.reasons().over.get_or_insert(why);
         self.until.store(OVER, Ordering::Release);
         self.changed.notify_waiters();
@@ -99,7 +101,9 @@ if self.origin.is_inherited() { return; }
 
     /// Why the belief has ended permanently, if it has.
     pub(crate) fn over(&self) -> Option<LossReason> {
-if self.origin.is_inherited() { return Some(LossReason::Ended(fork::problem())); }
+        if self.origin.is_inherited() {
+            return Some(LossReason::Ended(fork::problem()));
+        }
         self.reasons().over.clone()
     }
 

@@ -33,13 +33,14 @@ pub struct Watcher {
 impl Session {
     /// Watches one lease, a name prefix or a namespace. Returns when the watch has started.
     pub async fn watch(&self, watch: api::Watch) -> Result<Watcher, Error> {
-self.shared.mailbox.origin.check()?;
+        self.shared.mailbox.origin.check()?;
         let after = watch.after;
         let ends = Some(self.now().after(self.deadline));
         let (answer, answered) = oneshot::channel();
         let (op, feed) = (self.shared.mailbox.next_op(), Arc::new(Feed::default()));
         // Create the watcher first, so that dropping this future cancels the watch.
-        let mut watcher = Watcher { session: self.clone(), op, feed: feed.clone(), revision: 0, ended: false };
+        let mut watcher =
+            Watcher { session: self.clone(), op, feed: feed.clone(), revision: 0, ended: false };
         self.shared.mailbox.post(Command::Watch { op, watch, ends, answer, feed });
         let closed = Err(Error::Unavailable(Unavailable::Closed));
         let Response::Reply(wire::Reply::Watching(watching)) = answered.await.unwrap_or(closed)? else {

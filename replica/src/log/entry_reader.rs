@@ -34,7 +34,8 @@ impl EntryReader {
         let (mut decoded, mut buffer) = (Vec::with_capacity(entries.len()), Vec::new());
         for run in entries.chunk_by(|(_, a), (_, b)| a.segment == b.segment) {
             let segment = run[0].1.segment;
-            let file = self.disk.open(&segment_name(segment)).map_err(|error| self.unreadable(segment, error))?;
+            let file =
+                self.disk.open(&segment_name(segment)).map_err(|error| self.unreadable(segment, error))?;
             for (id, location) in run {
                 let payload = self.read_record(&*file, *id, *location, &mut buffer)?;
                 decoded.push(decode(*id, &buffer[payload])?);
@@ -44,13 +45,21 @@ impl EntryReader {
     }
 
     /// Reads the record of entry `wanted` into `buffer`, and returns the range of its payload.
-    fn read_record(&self, file: &dyn LogFile, wanted: LogId, location: Location, buffer: &mut Vec<u8>) -> io::Result<Range<usize>> {
+    fn read_record(
+        &self,
+        file: &dyn LogFile,
+        wanted: LogId,
+        location: Location,
+        buffer: &mut Vec<u8>,
+    ) -> io::Result<Range<usize>> {
         // The header precedes the payload, and the end mark follows it.
         let offset = u64::from(location.offset) - RECORD_HEADER_BYTES as u64;
         buffer.resize(RECORD_HEADER_BYTES + location.bytes() + 1, 0);
         file.read_at(offset, buffer).map_err(|error| self.unreadable(location.segment, error))?;
         let what = match parse(buffer, 0, buffer.len(), self.group) {
-            ParseResult::Complete(StoredRecord::Entry { id, payload }, _) if id == wanted => return Ok(payload),
+            ParseResult::Complete(StoredRecord::Entry { id, payload }, _) if id == wanted => {
+                return Ok(payload);
+            }
             ParseResult::Complete(..) | ParseResult::Incomplete => "another record has replaced the entry",
             ParseResult::Corrupt(what) => what,
         };
@@ -60,6 +69,9 @@ impl EntryReader {
     }
 
     fn unreadable(&self, segment: u64, error: io::Error) -> io::Error {
-        io::Error::new(error.kind(), OpenError::io(&self.disk, "reading an entry", &segment_name(segment), error))
+        io::Error::new(
+            error.kind(),
+            OpenError::io(&self.disk, "reading an entry", &segment_name(segment), error),
+        )
     }
 }

@@ -61,7 +61,7 @@ impl Replay {
                 self.state.apply_entry(id).map_err(|error| error.to_string())?;
                 self.index_max = self.index_max.max(Some(id.index));
                 let location = Location::new(self.segment, payload.clone());
-self.entries.push_back(Entry { id, payload: bytes.slice(payload), location });
+                self.entries.push_back(Entry { id, payload: bytes.slice(payload), location });
             }
             StoredRecord::Vote(vote) => self.state.apply_vote(vote).map_err(|error| error.to_string())?,
             StoredRecord::Committed(id) => self.state.committed = Some(id),

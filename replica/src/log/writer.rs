@@ -230,7 +230,10 @@ impl Writer {
         let records = written.flat_map(|job| &jobs[job].records);
         for (record, body) in records.zip(bodies(&self.buffer, BATCH_HEADER_BYTES)) {
             if let Record::Entry { payload, .. } = record {
-                payload.on_synced(Location::new(self.active.segment.number, offset + body.start..offset + body.end));
+                payload.on_synced(Location::new(
+                    self.active.segment.number,
+                    offset + body.start..offset + body.end,
+                ));
             }
         }
     }

@@ -72,7 +72,7 @@ impl<R> Store<R> {
     /// An entry has a valid checksum but cannot be decoded, because a newer version wrote it.
     pub(crate) fn new(
         log: Log,
-reader: EntryReader,
+        reader: EntryReader,
         recovered: LogContents,
         written: Arc<AtomicU64>,
     ) -> Result<Store<R>, lease::DecodeError> {
@@ -83,13 +83,15 @@ reader: EntryReader,
             }),
             committed: recovered.committed.map(log_id),
             committed_unwritten: false,
-is_starting: true,
+            is_starting: true,
             purged: recovered.purged.map(log_id),
-            entries: LogCache::new(recovered.entries.iter().map(|entry| (entry.id, entry.location)).collect()),
+            entries: LogCache::new(
+                recovered.entries.iter().map(|entry| (entry.id, entry.location)).collect(),
+            ),
         };
         for entry in recovered.entries {
             written.fetch_add(entry.payload.len() as u64, Ordering::Relaxed);
-decode_payload(&entry.payload)?;
+            decode_payload(&entry.payload)?;
         }
         let inner = Inner { log, reader, memory: Mutex::new(memory), written };
         Ok(Store { inner: Arc::new(inner), runtime: PhantomData })
@@ -140,12 +142,12 @@ impl<R: AsyncRuntime> Store<R> {
             let decode = |id, bytes: &[u8]| {
                 Ok(Entry { log_id: log_id(id), payload: decode_payload(bytes).map_err(io::Error::other)? })
             };
-let read = move || reader.read(&stored, decode);
-// The replay at startup makes thousands of small reads, from files that were just read
-// in full. A thread for each would cost more than the read.
-let is_starting = self.memory().is_starting;
-let result = if is_starting { read() } else { R::spawn_blocking(read).await? };
-match result {
+            let read = move || reader.read(&stored, decode);
+            // The replay at startup makes thousands of small reads, from files that were just read
+            // in full. A thread for each would cost more than the read.
+            let is_starting = self.memory().is_starting;
+            let result = if is_starting { read() } else { R::spawn_blocking(read).await? };
+            match result {
                 Ok(entries) => return Ok(entries.into_iter().chain(recent).collect()),
                 // A purge may have deleted the segment meanwhile.
                 Err(_) if oldest.index < self.memory().first() => {}
@@ -239,15 +241,15 @@ impl<R: AsyncRuntime> RaftLogStorage<Types<R>> for Store<R> {
     {
         let mut records = Vec::new();
         let mut memory = self.memory();
-memory.is_starting = false;
+        memory.is_starting = false;
         if let Some(committed) = memory.committed.filter(|_| memory.committed_unwritten) {
             records.push(Record::Committed(record_id(committed)));
             memory.committed_unwritten = false;
         }
         for entry in entries {
-let (id, written) = (record_id(entry.log_id), Arc::clone(&self.inner.written));
-let payload = memory.entries.push(id, LogPayload { payload: entry.payload, written });
-records.push(Record::Entry { id, payload });
+            let (id, written) = (record_id(entry.log_id), Arc::clone(&self.inner.written));
+            let payload = memory.entries.push(id, LogPayload { payload: entry.payload, written });
+            records.push(Record::Entry { id, payload });
         }
         lease::planted!(AckBeforeSync => self.inner.log.append(records, Box::new(drop)); callback.io_completed(Ok(())); return Ok(()));
         // Hold the lock, so that appends reach the writer in the same order as the cache.

@@ -43,14 +43,22 @@ struct Upgrade {
     binary: bool,
 }
 
-pub(super) async fn connect(endpoint: Endpoint, (tls, token): Credentials, within: Duration) -> Result<Socket, ConnectError> {
+pub(super) async fn connect(
+    endpoint: Endpoint,
+    (tls, token): Credentials,
+    within: Duration,
+) -> Result<Socket, ConnectError> {
     match tokio::time::timeout(within, handshake(&endpoint, tls.as_ref(), token.as_ref())).await {
         Ok(result) => result,
         Err(_) => Err(format!("timed out after {}", api::Span(within.as_millis() as u64)).into()),
     }
 }
 
-async fn handshake(endpoint: &Endpoint, tls: Option<&Tls>, token: Option<&Bearer>) -> Result<Socket, ConnectError> {
+async fn handshake(
+    endpoint: &Endpoint,
+    tls: Option<&Tls>,
+    token: Option<&Bearer>,
+) -> Result<Socket, ConnectError> {
     let cause = |error: std::io::Error| tls::cause(&error, tls);
     let tcp = TcpStream::connect((endpoint.host(), endpoint.port())).await.map_err(cause)?;
     // Calls are small, so Nagle's algorithm would delay them.
@@ -77,7 +85,8 @@ async fn handshake(endpoint: &Endpoint, tls: Option<&Tls>, token: Option<&Bearer
 /// Neither an [`Endpoint`] nor a [`Bearer`] can contain a line break.
 fn request(endpoint: &Endpoint, key: &str, token: Option<&Bearer>) -> String {
     let host = endpoint.authority();
-    let authorization = token.map(|token| format!("authorization: {}\r\n", token.header())).unwrap_or_default();
+    let authorization =
+        token.map(|token| format!("authorization: {}\r\n", token.header())).unwrap_or_default();
     format!(
         "GET /v1/session HTTP/1.1\r\nHost: {host}\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\
          Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: {key}\r\n{authorization}\r\n"
@@ -91,7 +100,9 @@ fn parse_response(received: &[u8], key: &str) -> Result<Option<Upgrade>, Connect
     let head_bytes = match response.parse(received).map_err(wrong_protocol)? {
         httparse::Status::Complete(head_bytes) => head_bytes,
         httparse::Status::Partial if received.len() <= HEAD_BYTES_MAX => return Ok(None),
-        httparse::Status::Partial => return Err(wrong_protocol(format!("its headers exceed {HEAD_BYTES_MAX} bytes"))),
+        httparse::Status::Partial => {
+            return Err(wrong_protocol(format!("its headers exceed {HEAD_BYTES_MAX} bytes")));
+        }
     };
     let status = StatusCode::from_u16(response.code.unwrap_or(0)).map_err(wrong_protocol)?;
     if status != StatusCode::SWITCHING_PROTOCOLS {

@@ -32,7 +32,12 @@ enum State {
 }
 
 impl Transport {
-    pub(crate) fn open(id: LinkId, endpoint: Endpoint, credentials: Credentials, within: Duration) -> Transport {
+    pub(crate) fn open(
+        id: LinkId,
+        endpoint: Endpoint,
+        credentials: Credentials,
+        within: Duration,
+    ) -> Transport {
         let state = State::Handshake(Box::pin(connect(endpoint.clone(), credentials, within)));
         Transport { id, endpoint, unauthenticated: false, state }
     }

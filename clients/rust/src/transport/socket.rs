@@ -58,14 +58,20 @@ impl Socket {
     /// The call is too large or cannot be encoded. Nothing was queued.
     pub(crate) fn send(&mut self, frame: &ClientFrame) -> Result<(), Problem> {
         let mut payload = Vec::with_capacity(CALL_BYTES);
-        let is_binary = self.binary && api::binary::encode_call(frame.id, &frame.call, &mut payload) && fits_as_json(&frame.call, payload.len());
+        let is_binary = self.binary
+            && api::binary::encode_call(frame.id, &frame.call, &mut payload)
+            && fits_as_json(&frame.call, payload.len());
         if !is_binary {
-payload.clear();
-            serde_json::to_writer(&mut payload, frame)
-                .map_err(|error| Problem::new(Code::BadRequest, format!("cannot serialize the call: {error}")))?;
+            payload.clear();
+            serde_json::to_writer(&mut payload, frame).map_err(|error| {
+                Problem::new(Code::BadRequest, format!("cannot serialize the call: {error}"))
+            })?;
         }
         if payload.len() > FRAME_BYTES_MAX {
-            let message = format!("the frame has {} bytes, and the limit is {FRAME_BYTES_MAX}: split it", payload.len());
+            let message = format!(
+                "the frame has {} bytes, and the limit is {FRAME_BYTES_MAX}: split it",
+                payload.len()
+            );
             return Err(Problem::new(Code::TooLarge, message));
         }
         self.queue(if is_binary { Opcode::Binary } else { Opcode::Text }, &payload);
@@ -121,13 +127,17 @@ payload.clear();
     /// Why the connection has ended.
     pub(super) fn poll_read(&mut self, cx: &mut Context<'_>) -> Poll<Result<Option<ServerFrame>, String>> {
         loop {
-            let Some((length, message)) = self.decoder.decode(self.input.unread()).map_err(unreadable)? else {
-                ready!(poll_append(&mut self.stream, cx, &mut self.input.bytes)).map_err(|error| tls::cause(&error, None))?;
+            let Some((length, message)) = self.decoder.decode(self.input.unread()).map_err(unreadable)?
+            else {
+                ready!(poll_append(&mut self.stream, cx, &mut self.input.bytes))
+                    .map_err(|error| tls::cause(&error, None))?;
                 continue;
             };
             let frame = match message {
                 Message::Text(text) => serde_json::from_str(&text).map(Some).map_err(unreadable),
-                Message::Binary(bytes) if self.binary => api::binary::decode_reply(&bytes).map(Some).map_err(unreadable),
+                Message::Binary(bytes) if self.binary => {
+                    api::binary::decode_reply(&bytes).map(Some).map_err(unreadable)
+                }
                 Message::Binary(_) => Err("an unexpected binary frame".to_owned()),
                 Message::Close(_, "") => Err("closed by the server".to_owned()),
                 Message::Close(_, reason) => Err(format!("closed by the server: {reason}")),
@@ -148,7 +158,11 @@ payload.clear();
 }
 
 /// Reads once, and appends the bytes. The end of the stream is an error.
-pub(super) fn poll_append(stream: &mut Stream, cx: &mut Context<'_>, bytes: &mut Vec<u8>) -> Poll<io::Result<()>> {
+pub(super) fn poll_append(
+    stream: &mut Stream,
+    cx: &mut Context<'_>,
+    bytes: &mut Vec<u8>,
+) -> Poll<io::Result<()>> {
     let mut space = [MaybeUninit::uninit(); READ_BYTES];
     let mut read = ReadBuf::uninit(&mut space);
     ready!(Pin::new(stream).poll_read(cx, &mut read))?;

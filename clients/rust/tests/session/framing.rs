@@ -103,7 +103,10 @@ async fn handshake_checks_the_key_and_keeps_an_early_frame() {
             let close_frame = [0x88, 0];
             tcp.write_all(&[head.as_bytes(), &close_frame].concat()).await.unwrap();
             // Shorter than the 30 s after which the client drops a silent connection.
-            tokio::time::timeout(Duration::from_secs(25), tcp.read_to_end(&mut Vec::new())).await.unwrap().unwrap();
+            tokio::time::timeout(Duration::from_secs(25), tcp.read_to_end(&mut Vec::new()))
+                .await
+                .unwrap()
+                .unwrap();
         };
         assert_eq!(tokio::join!(Session::connect(options), server).0.is_ok(), is_valid);
     }

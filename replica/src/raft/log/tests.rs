@@ -12,9 +12,9 @@ const IDENTITY: Identity = Identity { cluster: 1, node: 4, group: 0 };
 
 /// Opens the store on this disk, as a starting member does.
 fn begin(disk: &MemoryDisk) -> (Store<TokioRuntime>, Log) {
-let options = Options { segment_bytes: SEGMENT_BYTES_MIN, ..Options::default() };
-let (recovered, writer) = open(Arc::new(disk.clone()), IDENTITY, options).unwrap();
-let reader = writer.entry_reader();
+    let options = Options { segment_bytes: SEGMENT_BYTES_MIN, ..Options::default() };
+    let (recovered, writer) = open(Arc::new(disk.clone()), IDENTITY, options).unwrap();
+    let reader = writer.entry_reader();
     let log = Log::start(writer, Box::new(|fatal| panic!("{fatal:?}"))).unwrap();
     (Store::new(log.clone(), reader, recovered, Arc::default()).unwrap(), log)
 }
@@ -79,7 +79,8 @@ async fn log_without_a_conflict_is_kept() {
 /// Entries of equal size and different contents, with `commands` commands each.
 fn entries(term: u64, indexes: Range<u64>, commands: usize) -> Vec<Entry> {
     let entry = |index| {
-        let request = Request { not_after: None, command: Command::Release { token: Token::from_u64(index) } };
+        let request =
+            Request { not_after: None, command: Command::Release { token: Token::from_u64(index) } };
         let batch = Batch { term, stamp: Time::ZERO, sweep: 0, requests: vec![request; commands] };
         Entry { log_id: id(term, index), payload: EntryPayload::Normal(Data(Arc::new(batch))) }
     };
