@@ -67,8 +67,8 @@ debug_without_instance! {
 
 frozen_response! {
     Welcome {
-        version: u32, server: String, cluster: String, predecessors: Vec<String>, member: u64
-    } lacks cluster_version, cluster_version_max
+        version: u32, server: String, cluster: String, member: u64
+    } lacks predecessors, cluster_version, cluster_version_max
 }
 
 frozen_response! {

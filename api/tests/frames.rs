@@ -170,3 +170,10 @@ fn only_the_current_reply_keeps_the_name_of_a_refusal() {
     let blocked = api::wire::Blocked { name: "b".to_owned(), problem };
     assert_eq!(api::wire::Reply::Blocked(blocked), serde_json::from_str(text).unwrap());
 }
+
+#[test]
+fn frozen_welcome_has_only_the_fields_of_the_first_release() {
+    let text = r#"{"version":1,"server":"s","cluster":"c","predecessors":["b"],"member":"2"}"#;
+    let expected = api::Welcome { version: 1, server: "s".to_owned(), cluster: "c".to_owned(), member: 2 };
+    assert_eq!(serde_json::from_str::<api::Welcome>(text).unwrap(), expected);
+}

@@ -1,5 +1,8 @@
 //! The state machine with the inputs and effects of the first release. It converts them to and from
 //! those of [`tenure_client::machine`], which documents every variant and field.
+//!
+//! [`api::Welcome`] does not name a cluster's predecessors. This machine therefore treats a recovered
+//! cluster as another cluster; create a new machine after `tenure recover`.
 
 #![allow(missing_docs, reason = "the variants and fields are documented in tenure-client")]
 

@@ -49,7 +49,7 @@ macro_rules! frozen_struct {
 
         impl From<$name> for current::$name {
             fn from(it: $name) -> Self {
-                Self { $($field: $($convert)?(it.$field),)* $($($added: None,)+)? }
+                Self { $($field: $($convert)?(it.$field),)* $($($added: Default::default(),)+)? }
             }
         }
 
