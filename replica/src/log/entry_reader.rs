@@ -7,6 +7,8 @@ use std::io;
 use std::ops::Range;
 use std::sync::Arc;
 
+use nix::errno::Errno;
+
 use super::disk::{Disk, LogFile};
 use super::entry::{ParseResult, StoredRecord, parse};
 use super::error::OpenError;
@@ -25,7 +27,8 @@ impl EntryReader {
     /// Reads and verifies the entries, and converts each payload with `decode`. This call blocks.
     ///
     /// # Errors
-    /// A segment is unreadable or damaged, or `decode` failed.
+    /// A segment is unreadable or damaged, or `decode` failed. The kind `ResourceBusy` means that
+    /// the process or the system has no free descriptor, so a later attempt can succeed.
     pub(crate) fn read<T>(
         &self,
         entries: &[(LogId, Location)],
@@ -34,14 +37,22 @@ impl EntryReader {
         let (mut decoded, mut buffer) = (Vec::with_capacity(entries.len()), Vec::new());
         for run in entries.chunk_by(|(_, a), (_, b)| a.segment == b.segment) {
             let segment = run[0].1.segment;
-            let file =
-                self.disk.open(&segment_name(segment)).map_err(|error| self.unreadable(segment, error))?;
+            let file = self.open(segment)?;
             for (id, location) in run {
                 let payload = self.read_record(&*file, *id, *location, &mut buffer)?;
                 decoded.push(decode(*id, &buffer[payload])?);
             }
         }
         Ok(decoded)
+    }
+
+    fn open(&self, segment: u64) -> io::Result<Box<dyn LogFile>> {
+        self.disk.open_read_only(&segment_name(segment)).map_err(|error| {
+            let is_temporary =
+                matches!(error.raw_os_error().map(Errno::from_raw), Some(Errno::EMFILE | Errno::ENFILE));
+            let error = self.unreadable(segment, error);
+            if is_temporary { io::Error::new(io::ErrorKind::ResourceBusy, error) } else { error }
+        })
     }
 
     /// Reads the record of entry `wanted` into `buffer`, and returns the range of its payload.

@@ -51,6 +51,12 @@ impl Disk for Folder {
         Ok(Box::new(file))
     }
 
+    fn open_read_only(&self, name: &str) -> io::Result<Box<dyn LogFile>> {
+        let file = File::open(self.path.join(name))?;
+        protect(&file);
+        Ok(Box::new(file))
+    }
+
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
         fs::rename(self.path.join(from), self.path.join(to))
     }

@@ -26,6 +26,8 @@ pub const SECTOR_BYTES: usize = 512;
 pub enum DiskOperation<'a> {
     /// A file is created.
     Create,
+    /// A file is opened for reading only.
+    OpenReadOnly,
     /// Bytes are written.
     Write {
         /// The file's current name.
@@ -266,6 +268,11 @@ impl Disk for MemoryDisk {
     fn open(&self, name: &str) -> io::Result<Box<dyn LogFile>> {
         let file = self.state().file(name)?;
         Ok(Box::new(OpenFile { disk: self.clone(), file }))
+    }
+
+    fn open_read_only(&self, name: &str) -> io::Result<Box<dyn LogFile>> {
+        self.act(DiskOperation::OpenReadOnly)?;
+        self.open(name)
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {

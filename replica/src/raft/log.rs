@@ -10,6 +10,7 @@ use std::marker::PhantomData;
 use std::ops::{Bound, Range, RangeBounds};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use openraft::async_runtime::AsyncRuntime;
 use openraft::storage::{IOFlushed, RaftLogStorage};
@@ -23,6 +24,8 @@ use crate::raft_types::{Entry, LeaderId, LogId, Types, Vote, log_id, record_id};
 
 /// The most bytes read from disk for one append to a lagging member.
 const PIECE_BYTES: usize = 1 << 20;
+/// The pause after a read that found no free file descriptor.
+const READ_RETRY: Duration = Duration::from_millis(250);
 
 /// The log as openraft sees it.
 pub(crate) struct Store<R> {
@@ -151,6 +154,11 @@ impl<R: AsyncRuntime> Store<R> {
                 Ok(entries) => return Ok(entries.into_iter().chain(recent).collect()),
                 // A purge may have deleted the segment meanwhile.
                 Err(_) if oldest.index < self.memory().first() => {}
+                // openraft treats every error as fatal, although the data is intact.
+                Err(error) if error.kind() == io::ErrorKind::ResourceBusy && !is_starting => {
+                    tracing::warn!(%error, "the log could not be read, retrying: raise the limit on open files");
+                    R::sleep(READ_RETRY).await;
+                }
                 Err(error) => {
                     tracing::error!(%error, "the log could not be read");
                     return Err(error);

@@ -5,7 +5,7 @@ use openraft::storage::RaftLogStorageExt as _;
 use openraft_rt_tokio::TokioRuntime;
 
 use super::*;
-use crate::log::{Disk, Identity, MemoryDisk, Options, SEGMENT_BYTES_MIN, open};
+use crate::log::{Disk, DiskOperation, Identity, MemoryDisk, Options, SEGMENT_BYTES_MIN, open};
 use crate::raft_types::{CommittedLeaderId, Data};
 
 const IDENTITY: Identity = Identity { cluster: 1, node: 4, group: 0 };
@@ -178,5 +178,20 @@ async fn failed_read_of_purged_entries_returns_the_remaining_ones() {
     });
     store.clone().purge(id(1, 99)).await.unwrap();
     assert_eq!(read.await.unwrap(), all[100..]);
+    log.stop();
+}
+
+#[tokio::test]
+async fn read_is_retried_while_descriptors_are_exhausted() {
+    let disk = MemoryDisk::new();
+    let (mut store, log, all) = filled(&disk).await;
+    let opens = AtomicU64::new(0);
+    disk.set_hook(Arc::new(move |operation| {
+        if operation == DiskOperation::OpenReadOnly && opens.fetch_add(1, Ordering::Relaxed) < 2 {
+            return Err(nix::errno::Errno::EMFILE.into());
+        }
+        Ok(())
+    }));
+    assert_eq!(store.try_get_log_entries(..).await.unwrap(), all);
     log.stop();
 }
