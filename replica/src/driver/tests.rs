@@ -21,7 +21,7 @@ use crate::events::Window;
 use crate::handle::Handle;
 use crate::log::DiskFull;
 use crate::members::{MemberChange, MemberChangeError, MemberView};
-use crate::network::ResponseFuture;
+use crate::network::{ResponseFuture, SendError};
 use crate::peer_messages::{PeerRequest, decode_request};
 use crate::request::Proposal;
 
@@ -30,6 +30,8 @@ use crate::request::Proposal;
 struct SilentEngine {
     leadership: Leadership,
     asked: Arc<Mutex<Vec<Vec<u8>>>>,
+    /// Whether `forward_extends` fails at once, instead of acting like `ask`.
+    refuses_extends: bool,
 }
 
 impl Engine for SilentEngine {
@@ -60,6 +62,13 @@ impl Engine for SilentEngine {
     fn ask(&self, _: u64, frame: Vec<u8>, _: Duration) -> ResponseFuture {
         self.asked.lock().unwrap().push(frame);
         Box::pin(pending())
+    }
+
+    fn forward_extends(&self, leader: u64, frame: Vec<u8>, timeout: Duration) -> ResponseFuture {
+        if self.refuses_extends {
+            return Box::pin(ready(Err(SendError::never_left("refused"))));
+        }
+        self.ask(leader, frame, timeout)
     }
 
     fn drains(&self) -> bool {
@@ -213,6 +222,26 @@ fn extends_wake_the_driver_only_to_start_or_end_a_delay() {
     assert!(wakes(1, &Command::Claim(claim())), "claims have their own lane");
     assert!(!wakes(125, &extend));
     assert!(wakes(1, &extend), "128 extends end the delay");
+}
+
+#[test]
+fn resent_extends_let_the_engine_look_for_a_new_leader() {
+    let clock = Arc::new(ManualClock(Mutex::new(Mono(0))));
+    let shared = Arc::new(Shared::new(Arc::clone(&clock) as _, Table::new(0), Window::default()));
+    let leadership = Leadership { term: 1, leader: Some(2), leads: false };
+    let engine = SilentEngine { leadership, refuses_extends: true, ..SilentEngine::default() };
+    let asked = Arc::clone(&engine.asked);
+    let me = MemberIdentity { member: 1, incarnation: 1 };
+    let mut driver = Driver::new(Arc::clone(&shared), engine, me, SnapshotTrigger::never());
+    let flood = Flood { handle: Handle { shared }, overloaded: Arc::default() };
+    flood.ask(1, || Command::Extend { token: Token::from_u64(7), ttl: Ttl::from_millis(10_000) });
+    step(&mut driver);
+    assert_eq!(asked.lock().unwrap().len(), 0, "the first attempt uses `forward_extends`");
+    assert!(driver.poll_outcomes(&mut Context::from_waker(std::task::Waker::noop())));
+    let retry_at = step(&mut driver);
+    *clock.0.lock().unwrap() = retry_at;
+    step(&mut driver);
+    assert_eq!(asked.lock().unwrap().len(), 1);
 }
 
 /// Runs on a follower of a leader that never responds.

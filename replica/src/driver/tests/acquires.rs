@@ -50,7 +50,7 @@ impl Engine for ManualEngine {
     }
 
     fn ask(&self, _: u64, _: Vec<u8>, _: Duration) -> ResponseFuture {
-        Box::pin(ready(Err(crate::SendError::unanswered("the leader is dead"))))
+        Box::pin(ready(Err(SendError::unanswered("the leader is dead"))))
     }
 
     fn drains(&self) -> bool {
