@@ -126,3 +126,18 @@ async fn delayed_replies_do_not_confirm_a_later_read() {
     switch.release_replies(others[1]);
     assert_eq!(is_served.await, Ok(false), "no request has reached a follower since the read began");
 }
+
+/// Regression test for seed 104170 of the cluster simulation.
+#[tokio::test]
+async fn leadership_is_not_transferred_to_a_lagging_voter() {
+    let (cluster, leader, [lagging, _]) = in_touch().await;
+    let handle = cluster.handle(leader);
+    cluster.switch.hold_replies(lagging);
+    token(&ask(&handle, claim("a", "h", 1, TTL)).await);
+    let (sender, transferred) = oneshot::channel();
+    let reply = Box::new(move |result| _ = sender.send(result));
+    handle.change_members(MemberChange::Lead(Some(lagging)), Ttl::from_millis(30_000), reply);
+    let result = transferred.await.unwrap();
+    assert!(matches!(result, Err(MemberChangeError::Refused(_))), "{result:?}");
+    assert!(cluster.status(leader).leads);
+}
