@@ -146,6 +146,7 @@ impl Cluster {
             }
         }
         let handle = started.handle();
+        spawn_in(incarnation, started.handle().relay());
         let upto = handle.status().applied;
         handle.peek(|table, _| checker::restored(member, Some(upto), table));
         self.network.join(member, incarnation, PeerPort::Raft(started.peers()));

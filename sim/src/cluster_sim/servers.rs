@@ -62,6 +62,7 @@ impl Cluster {
         incarnation: Incarnation,
         mut server: Member<SimWorld>,
     ) -> Result<String, String> {
+        spawn_in(incarnation, server.handle().relay());
         let (stop, stop_requested) = oneshot::channel();
         self.network.join(host, incarnation, PeerPort::Postgres(server.peers()));
         self.host(host, |host| {
