@@ -13,7 +13,7 @@ use axum::body::{Body, Bytes};
 use axum::extract::{Query, Request, State};
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
-use futures_util::stream;
+use futures_util::{StreamExt as _, stream};
 use input::message::clean;
 use juju::introspection::{Engine, LeaseFilter, LeasesPage, RevokeForm};
 use lease::LEASES_APPS_MAX;
@@ -82,13 +82,19 @@ pub(super) async fn leases(context: RequestContext, uri: Uri) -> Response {
         Ok(lease_filter) => lease_filter,
         Err(error) => return problem(error),
     };
-    let page = LeasesPage::first(lease_filter);
-    // Stream one page at a time, at the speed at which the client reads.
-    let text = stream::unfold(page, move |mut page| {
-        let text = (!page.is_done()).then(|| context.service.leases_page(&mut page));
-        async move { text.map(|text| (Ok::<_, Infallible>(Bytes::from(text)), page)) }
-    });
-    ([(header::CONTENT_TYPE, TEXT)], Body::from_stream(text)).into_response()
+    let mut page = LeasesPage::first(lease_filter);
+    let pages = std::iter::from_fn(move || (!page.is_done()).then(|| context.service.leases_page(&mut page)));
+    ([(header::CONTENT_TYPE, TEXT)], paged_body(pages)).into_response()
+}
+
+/// Streams one page at a time, at the speed at which the client reads.
+fn paged_body(pages: impl Iterator<Item = String> + Send + 'static) -> Body {
+    Body::from_stream(stream::iter(pages).then(|text| async {
+        // hyper does not yield after an empty page, so a filter without matches would occupy a
+        // client thread for the whole scan.
+        tokio::task::yield_now().await;
+        Ok::<_, Infallible>(text)
+    }))
 }
 
 fn lease_filter(uri: &Uri) -> Result<LeaseFilter, Problem> {
@@ -213,5 +219,20 @@ async fn revoke_current(context: &RequestContext, lease: &RevokeForm) -> Result<
         Reply::Error(error) if error.code == Code::Lost => Ok(false),
         Reply::Error(error) => Err(error),
         _ => Ok(true),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt as _;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn empty_pages_yield_to_other_tasks() {
+        let mut body = paged_body([String::new(), "a".to_owned()].into_iter()).into_data_stream();
+        assert!(body.next().now_or_never().is_none());
+        let pages: Vec<_> = body.map(Result::unwrap).collect().await;
+        assert_eq!(pages.concat(), b"a");
     }
 }
