@@ -81,8 +81,11 @@ impl Grant {
     }
 
     /// The time since the program received the grant, on the session's clock. An extend does not
-    /// reset it.
+    /// reset it. Zero in a forked child.
     pub fn held_for(&self) -> Duration {
+        if self.validity.origin.is_inherited() {
+            return Duration::ZERO;
+        }
         self.since.until(self.clock.now())
     }
 

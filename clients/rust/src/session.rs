@@ -132,8 +132,12 @@ impl Session {
         self.shared.mailbox.cluster()
     }
 
-    /// The current time on the session's clock, for comparison with [`Grant::safe_until`].
+    /// The current time on the session's clock, for comparison with [`Grant::safe_until`]. In a
+    /// forked child it is the maximum time, at which every belief has ended.
     pub fn now(&self) -> Instant {
+        if self.shared.mailbox.origin.is_inherited() {
+            return Instant::from_nanos(u64::MAX);
+        }
         self.shared.clock.now()
     }
 

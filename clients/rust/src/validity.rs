@@ -16,7 +16,7 @@ pub(crate) struct Validity {
     /// `OVER`, `UNCONFIRMED`, or `safe_until` in nanoseconds.
     until: AtomicU64,
     /// In a forked child, the belief counts as ended.
-    origin: Origin,
+    pub(crate) origin: Origin,
     /// When a caller first received the grant.
     since: OnceLock<Instant>,
     reasons: Mutex<Reasons>,

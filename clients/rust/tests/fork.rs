@@ -40,6 +40,8 @@ fn assert_refused<T>(call: impl Future<Output = Result<T, Error>>) {
 fn use_in_child(session: Session, guard: Guard, mut watcher: Watcher) {
     assert!(!guard.is_held() && guard.safe_until().is_none() && guard.grant().is_over());
     assert!(matches!(guard.lost().now_or_never().unwrap().why, LossReason::Ended(_)));
+    // Neither reads the clock, whose lock a thread of the parent may have held.
+    assert_eq!((guard.held_for(), session.now().as_nanos()), (Duration::ZERO, u64::MAX));
     assert_refused(session.claim(claim("b")));
     assert_refused(session.extend(guard.grant(), TTL));
     assert_refused(session.release(guard.grant()));
