@@ -323,12 +323,7 @@ fn http_watch_resumes_from_the_last_event_id() {
 
 #[test]
 fn watch_from_a_discarded_revision_is_compacted() {
-    let node = Node::start_with(|config| {
-        config.watch_bytes = 1 << 20;
-        // The slow watcher must stay connected, however slow the machine is.
-        config.stall_after *= 30;
-        config.dead_after *= 30;
-    });
+    let node = Node::start_with(|config| config.watch_bytes = 1 << 20);
     let mut holder = node.session();
     for round in 0..4u64 {
         let steps: Vec<Value> = (0..1_000)

@@ -3,7 +3,7 @@
 //!
 //! ```text
 //! socket ──── frame ─────▶ Call ──▶ service ──▶ replica
-//!   ◀────── text frame ◀── Reply ◀── outbox ◀──────┘
+//!   ◀─────────── frame ◀── Reply ◀── outbox ◀──────┘
 //! ```
 //!
 //! Guarantees:
