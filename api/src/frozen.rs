@@ -1,4 +1,4 @@
-//! Messages that have grown since version 0.1.0, in the shape that they had then.
+//! The version 0.1.0 definitions of messages that have since gained fields or variants.
 //!
 //! Programs build these structs with literals and match these enums exhaustively, so a new field or
 //! variant would break them. Each type converts to and from its namesake in [`crate::wire`], which

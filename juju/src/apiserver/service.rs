@@ -8,7 +8,7 @@ use lease::Role;
 pub trait Service: Send + Sync + 'static {
     /// An authenticated client. Only [`Service::log_in`] creates one.
     type Caller: Send + Sync;
-    /// Counts a login as in progress until it is dropped.
+    /// A permit for one login. The login counts as in progress until the permit is dropped.
     type LoginPermit: Send;
 
     /// Applies the rate limit for agents' logins. Returns `None` if the agent must try again.

@@ -160,7 +160,10 @@ impl Reader {
         }
         let group = u16_at(&start, 10);
         if version == 0 || group != 0 {
-            return Err(self.damaged(format!("version {version} with group {group} is invalid")));
+            return Err(self.damaged(format!(
+                "the header has format version {version} and group {group}; the version must be at least 1, \
+             and the group must be 0"
+            )));
         }
         self.head(version, &rest)
     }

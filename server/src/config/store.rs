@@ -67,7 +67,11 @@ fn reject_raft_settings(config: &Config, raws: &RawSettings) {
         (("peer.join", set("peer.join").1.filter(|_| config.peer_join)), NO_BOOTSTRAP),
         (("--first-start", config.first_start.then_some(Origin::Flag("the command line"))), NO_BOOTSTRAP),
         (set(PEER_TLS[0]), "servers that use PostgreSQL make their own peer certificates: remove peer.tls"),
-        (set("mirror.postgres"), "the store already has the table leaseholders: remove mirror.postgres"),
+        (
+            set("mirror.postgres"),
+            "a cluster in PostgreSQL always writes the table leaseholders, so it needs no \
+                       mirror: remove mirror.postgres",
+        ),
     ];
     for ((key, origin), why) in conflicts {
         let Some(origin) = origin else { continue };
