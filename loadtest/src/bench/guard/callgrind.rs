@@ -8,13 +8,13 @@
 use std::cell::Cell;
 use std::time::{Duration, Instant};
 
+use client::{Options, Session};
 use tempfile::TempDir;
 use tokio::process::Command;
 
 use super::binary::{self, Binary};
 use crate::bench::ServerOptions;
 use crate::bench::cluster::{self, DevCluster, MemberProcess};
-use crate::connector::Connector;
 use crate::{RunError, broken};
 
 /// The timeout of a command to callgrind.
@@ -59,9 +59,12 @@ impl ProfiledMember {
         Ok(member)
     }
 
-    /// A new connector, which has no TLS session to resume.
-    pub(super) fn connector(&self) -> Result<Connector, RunError> {
-        cluster::connector(std::slice::from_ref(&self.process), Some(&self.cluster.data))
+    /// Opens a session with a full TLS handshake: each call has a new store of tickets.
+    pub(super) async fn connect(&self, deadline: Duration) -> Result<Session, RunError> {
+        let connector = cluster::connector(std::slice::from_ref(&self.process), Some(&self.cluster.data))?;
+        // Under callgrind, a handshake can take longer than the default timeout.
+        let options = Options { connect_timeout: deadline, ..connector.options(0, deadline) };
+        Session::connect(options).await.map_err(broken)
     }
 
     /// Runs `work`. Returns the instructions of all the member's threads meanwhile, and the elapsed

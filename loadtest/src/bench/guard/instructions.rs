@@ -108,7 +108,7 @@ struct Client<'a> {
 
 impl Client<'_> {
     async fn connect(member: &ProfiledMember) -> Result<Client<'_>, RunError> {
-        let session = member.connector()?.session(0, DEADLINE).await?;
+        let session = member.connect(DEADLINE).await?;
         let mut client = Client { member, session, grants: Vec::new(), claimed: 0 };
         client.grants = client.claim_frame().await?;
         Ok(client)
@@ -134,7 +134,7 @@ impl Client<'_> {
                     granted(&self.session, steps.collect()).await?;
                 }
                 Workload::BulkClaim => drop(self.claim_frame().await?),
-                Workload::Handshake => self.member.connector()?.session(0, DEADLINE).await?.close().await,
+                Workload::Handshake => self.member.connect(DEADLINE).await?.close().await,
             }
         }
         Ok(())
