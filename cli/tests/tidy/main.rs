@@ -50,7 +50,7 @@ const PURE: [(&str, &[&str], &[&str]); 4] = [
     (
         "replica/src",
         // These implement the traits of the log with real threads and files.
-        &["replica/src/log/log_thread.rs", "replica/src/log/folder.rs"],
+        &["replica/src/log/log_thread.rs", "replica/src/log/folder.rs", "replica/src/log/reclaim.rs"],
         &[
             "Instant::now",
             "SystemTime",
