@@ -162,7 +162,7 @@ impl Reader {
         if version == 0 || group != 0 {
             return Err(self.damaged(format!(
                 "the header has format version {version} and group {group}; the version must be at least 1, \
-             and the group must be 0"
+                 and the group must be 0"
             )));
         }
         self.head(version, &rest)

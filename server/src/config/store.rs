@@ -70,7 +70,7 @@ fn reject_raft_settings(config: &Config, raws: &RawSettings) {
         (
             set("mirror.postgres"),
             "a cluster in PostgreSQL always writes the table leaseholders, so it needs no \
-                       mirror: remove mirror.postgres",
+             mirror: remove mirror.postgres",
         ),
     ];
     for ((key, origin), why) in conflicts {
