@@ -3,6 +3,7 @@
 //! test upgrades from the current program, which amounts to rolling restarts.
 
 use std::path::Path;
+use std::process::Stdio;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -86,7 +87,11 @@ fn assert_late_rollback_is_harmless(old: &Path) {
     let start = || ServerProcess::start(&folder.path().join("data"), &[]);
     let exit_code = |program: &Path, line: &str| {
         let words: Vec<_> = line.split(' ').collect();
-        tenure_as(program, &words, &[]).current_dir(&folder).status().unwrap().code()
+        let mut command = tenure_as(program, &words, &[]);
+        let mut child = command.current_dir(&folder).stdin(Stdio::piped()).spawn().unwrap();
+        // `wait` would close stdin, and a server would then stop before it has read its data.
+        let _stdin = child.stdin.take();
+        child.wait().unwrap().code()
     };
     let succeeds = |server: &ServerProcess, line: &str| {
         let line = format!("{line} --patience 60s --endpoints {}", server.clients);
