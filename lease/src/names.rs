@@ -1,5 +1,4 @@
-//! A namespace's ordered index of names. It stores only slots, and reads the names from the
-//! records.
+//! A namespace's ordered index of names. It stores slots, and reads the names from the records.
 //!
 //! ```text
 //!     bound ""      [slot slot slot …]     up to 128 slots per chunk, sorted by name
@@ -7,21 +6,24 @@
 //!     bound "t/7"   [slot slot slot …]     and > every name in the previous chunk
 //! ```
 //!
-//! This takes a little over 4 bytes per name, compared with 35 for a tree of names. In exchange, a
-//! search reads about seven records. The bounds are few and stay in the CPU cache.
+//! This takes about 10 bytes per name, compared with 35 for a tree of names. The bounds are few and
+//! stay in the CPU cache.
+
+mod chunk;
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
 
+use self::chunk::{Chunk, name};
 use crate::error::broken;
-use crate::record::{Lease, Slot};
+use crate::record::Slot;
 use crate::slab::Slab;
 
 const CHUNK: usize = 128;
 
 #[derive(Debug, Default)]
 pub(crate) struct Names {
-    chunks: BTreeMap<Box<str>, Vec<Slot>>,
+    chunks: BTreeMap<Box<str>, Chunk>,
     len: usize,
 }
 
@@ -35,7 +37,8 @@ impl Names {
         // Leave room in each chunk for later inserts.
         let chunks = named.chunks(CHUNK * 3 / 4).enumerate().map(|(number, chunk)| {
             let bound = if number == 0 { "" } else { chunk[0].0 };
-            (bound.into(), chunk.iter().map(|(_, slot)| *slot).collect())
+            let slots: Vec<Slot> = chunk.iter().map(|(_, slot)| *slot).collect();
+            (bound.into(), Chunk::new(&slots, slab))
         });
         is_each_once.then(|| Names { chunks: chunks.collect(), len: named.len() })
     }
@@ -50,7 +53,7 @@ impl Names {
 
     pub(crate) fn get(&self, wanted: &str, slab: &Slab) -> Option<Slot> {
         let (_, chunk) = self.chunks.range::<str, _>(upto(wanted)).next_back()?;
-        find(chunk, wanted, slab).ok().map(|at| chunk[at])
+        chunk.find(wanted, slab).ok().map(|at| chunk.slot(at))
     }
 
     /// Adds the record at `slot`. Its name must be new.
@@ -59,27 +62,26 @@ impl Names {
         let is_last = self.chunks.last_key_value().is_none_or(|(bound, _)| **bound <= *new);
         let (bound, chunk) = match self.chunks.range_mut::<str, _>(upto(new)).next_back() {
             Some(found) => found,
-            None => return self.begin("", slot),
+            None => return self.begin("", slot, slab),
         };
-        let Err(at) = find(chunk, new, slab) else { broken("a name has two records") };
+        let Err(at) = chunk.find(new, slab) else { broken("a name has two records") };
         if chunk.len() < CHUNK {
-            chunk.insert(at, slot);
+            chunk.insert(at, slot, slab);
             self.len += 1;
         } else if at == CHUNK && is_last {
             // Start a new chunk instead of splitting, so that ascending inserts leave full chunks.
-            self.begin(new, slot);
+            self.begin(new, slot, slab);
         } else {
-            let upper = chunk.split_off(CHUNK / 2);
-            chunk.shrink_to_fit();
-            let middle = name(slab, upper[0]);
+            let upper = chunk.split(slab);
+            let middle = name(slab, upper.slot(0));
             debug_assert!(**bound < *middle, "a chunk begins below its bound");
             self.chunks.insert(middle.into(), upper);
             self.insert(slot, slab);
         }
     }
 
-    fn begin(&mut self, bound: &str, slot: Slot) {
-        self.chunks.insert(bound.into(), vec![slot]);
+    fn begin(&mut self, bound: &str, slot: Slot, slab: &Slab) {
+        self.chunks.insert(bound.into(), Chunk::new(&[slot], slab));
         self.len += 1;
     }
 
@@ -87,16 +89,14 @@ impl Names {
     pub(crate) fn remove(&mut self, slot: Slot, slab: &Slab) {
         let gone = name(slab, slot);
         let Some((bound, chunk)) = self.chunks.range_mut::<str, _>(upto(gone)).next_back() else { return };
-        let Ok(at) = find(chunk, gone, slab) else { return };
+        let Ok(at) = chunk.find(gone, slab) else { return };
         chunk.remove(at);
         self.len -= 1;
-        if chunk.is_empty() {
+        if chunk.len() == 0 {
             // The previous chunk takes over this range. `keep_least` handles the first chunk.
             let bound = bound.clone();
             self.chunks.remove(&bound);
             self.keep_least();
-        } else if chunk.len() < chunk.capacity() / 4 {
-            chunk.shrink_to(chunk.len() * 2);
         }
     }
 
@@ -129,12 +129,12 @@ impl Names {
             Bound::Excluded(start) => name(slab, *slot) <= start,
             Bound::Unbounded => false,
         };
-        chunks.flat_map(|(_, chunk)| chunk.iter().copied()).skip_while(is_before)
+        chunks.flat_map(|(_, chunk)| chunk.slots()).skip_while(is_before)
     }
 
     /// All slots, by name.
     pub(crate) fn slots(&self) -> impl Iterator<Item = Slot> + '_ {
-        self.chunks.values().flatten().copied()
+        self.chunks.values().flat_map(Chunk::slots)
     }
 }
 
@@ -142,19 +142,12 @@ fn upto(text: &str) -> (Bound<&str>, Bound<&str>) {
     (Bound::Unbounded, Bound::Included(text))
 }
 
-fn name(slab: &Slab, slot: Slot) -> &str {
-    slab.get(slot).map_or_else(|| broken("the name index points to an empty slot"), Lease::name)
-}
-
-fn find(chunk: &[Slot], wanted: &str, slab: &Slab) -> Result<usize, usize> {
-    chunk.binary_search_by(|slot| name(slab, *slot).cmp(wanted))
-}
-
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;
 
     use super::*;
+    use crate::record::Lease;
 
     /// The index, its records, and a `BTreeMap` as the reference model.
     #[derive(Default)]
@@ -217,6 +210,30 @@ mod tests {
         }
     }
 
+    /// These names have equal hints, are prefixes of each other, and differ within a character.
+    #[test]
+    fn similar_names_are_told_apart() {
+        let parts = ["a", "aaaaa", "ä", "ö", "/"];
+        let name = |mut number: usize| {
+            let mut name = String::new();
+            while number > 0 {
+                name += parts[number % parts.len()];
+                number /= parts.len();
+            }
+            name
+        };
+        let mut both = Fixture::default();
+        for name in (0..3_000).map(|n| name(1 + n * 377 % 3_000)) {
+            assert_eq!(both.names.get(&name, &both.slab), both.twin.get(&name).copied());
+            if both.twin.contains_key(&name) {
+                both.remove(&name);
+            } else {
+                both.insert(&name);
+            }
+        }
+        both.check();
+    }
+
     #[test]
     fn full_inner_chunk_is_split() {
         let mut both = Fixture::default();
@@ -244,8 +261,8 @@ mod tests {
         for order in [|n: usize| n, |n: usize| n * 377 % 1_000] {
             let mut both = Fixture::default();
             (0..1_000).for_each(|n| both.insert(&numbered(order(n))));
-            let room: usize = both.names.chunks.values().map(Vec::capacity).sum();
-            assert!(room <= 2_000, "capacity {room} for 1000 names");
+            let room: usize = both.names.chunks.values().map(Chunk::capacity).sum();
+            assert!(room <= 1_300, "capacity {room} for 1000 names");
         }
     }
 }
