@@ -9,6 +9,7 @@ mod log;
 mod member;
 mod projection;
 mod proxy;
+mod registry;
 mod released;
 mod setup;
 mod support;

@@ -62,6 +62,10 @@ impl RaftMember {
 
 /// Starts a server of the cluster in PostgreSQL, with its projection.
 pub(crate) async fn start_stored(url: &Url, id: u64) -> postgres::Member<Local> {
+    start_with_clock(url, id, Arc::new(Stopwatch(Instant::now()))).await
+}
+
+pub(crate) async fn start_with_clock(url: &Url, id: u64, clock: Arc<dyn Clock>) -> postgres::Member<Local> {
     let store = Postgres::open(url, None).await.unwrap();
     let cluster = store.cluster();
     let options = postgres::Options {
@@ -72,11 +76,7 @@ pub(crate) async fn start_stored(url: &Url, id: u64) -> postgres::Member<Local> 
         entries_kept: 4_096,
         commands: lease::QUEUE_MAX,
     };
-    let parts = postgres::Parts {
-        clock: Arc::new(Stopwatch(Instant::now())),
-        network: NoNetwork,
-        database: Arc::new(store),
-    };
+    let parts = postgres::Parts { clock, network: NoNetwork, database: Arc::new(store) };
     let member = postgres::start::<Local>(options, parts).await.unwrap();
     tokio::spawn(Projection::for_store(url.clone(), cluster, member.handle()).run());
     member

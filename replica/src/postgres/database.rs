@@ -195,7 +195,7 @@ pub struct Server {
     pub certificate: Option<Vec<u8>>,
     /// The program's version, for operators.
     pub version: String,
-    /// Whether it is draining.
+    /// Whether it leads only if no other server can: it is draining, or its clocks disagree.
     pub drains: bool,
 }
 

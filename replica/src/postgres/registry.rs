@@ -50,7 +50,9 @@ pub(super) async fn register<R: AsyncRuntime>(
     context: &Context,
     timeout: Duration,
 ) -> Result<(), DatabaseError> {
-    let server = Server { drains: context.control().drains, ..context.me.clone() };
+    // A server with disagreeing clocks is no successor either. Otherwise a draining leader would
+    // offer it the leadership again and again, and each offer costs two seconds without a leader.
+    let server = Server { drains: context.is_reluctant(), ..context.me.clone() };
     within::<R, _>(timeout, context.database.register(server)).await
 }
 
