@@ -1,9 +1,8 @@
-//! `tenure bench guard`: its verdict, exit codes and errors. Instruction counts need valgrind.
+//! `tenure bench guard`: its timed rounds, exit codes and errors. Instruction counts need a release
+//! build, so `tests/guard/run` tests them.
 
 #![allow(clippy::unwrap_used, reason = "tests panic on unexpected errors")]
 
-use std::fs;
-use std::os::unix::fs::PermissionsExt;
 use std::process::Command;
 
 use serde_json::Value;
@@ -22,29 +21,6 @@ fn run(command: &mut Command, code: i32) -> (String, Value) {
     let text = String::from_utf8(output.stderr).unwrap();
     assert_eq!(output.status.code(), Some(code), "{text}");
     (text, serde_json::from_slice(&output.stdout).unwrap_or_default())
-}
-
-#[test]
-fn binary_that_executes_more_instructions_fails() {
-    // The member of this script does more work: it replicates every entry to an observer.
-    let folder = tempfile::tempdir().unwrap();
-    let slower = folder.path().join("slower");
-    let script = r#"#!/bin/sh
-for argument; do
-    [ "$previous" = --observers ] && argument=1
-    previous=$argument
-    shift
-    set -- "$@" "$argument"
-done
-exec "$REAL_TENURE" "$@"
-"#;
-    fs::write(&slower, script).unwrap();
-    fs::set_permissions(&slower, fs::Permissions::from_mode(0o755)).unwrap();
-    let mut command = guard(TENURE, slower.to_str().unwrap(), "--only instructions --requests 20");
-    let (text, report) = run(command.env("REAL_TENURE", TENURE), 1);
-    let extend = &report["results"][0];
-    assert!(extend["workload"] == "extend" && extend["verdict"] == "slower", "{text}");
-    assert!(report["passed"] == false && text.contains("slower: extend instructions_per_op"), "{text}");
 }
 
 #[test]

@@ -86,11 +86,15 @@ async fn count_all(binary: &Binary, requests: usize) -> Result<Vec<f64>, RunErro
         };
         client.run(workload, requests.div_ceil(10)).await?;
         let (count, seconds) = member.count(client.run(workload, requests)).await?;
-        let count = count - idle_count * seconds / idle_seconds;
-        if count <= 0.0 {
-            return Err(broken(format!("the workload {name} is too short to measure; raise --requests")));
+        let timers = idle_count * seconds / idle_seconds;
+        // A saturated member skips timers, so a large correction would be wrong.
+        if timers > count / 2.0 {
+            return Err(broken(format!(
+                "timers take more than half of the instructions of the workload {name}: use a release \
+                 build, or a less busy machine"
+            )));
         }
-        counts.push(count / (requests * operations_each) as f64);
+        counts.push((count - timers) / (requests * operations_each) as f64);
     }
     client.check().await?;
     Ok(counts)
