@@ -18,6 +18,9 @@
 //! also serves the extends. A follower whose claims wait at the leader fills its own queue, and then
 //! rejects new claims itself.
 //!
+//! The measured rate is too high for a while after service slows down. Claims that were admitted
+//! then are *shed* by their age: see [`sheds`].
+//!
 //! This module reads no clock: the caller passes the time in.
 
 use lease::{
@@ -94,7 +97,7 @@ impl Admission {
     }
 
     /// The expected wait of a claim behind `claims` others.
-    pub(crate) fn wait_behind(&self, claims: usize) -> Ttl {
+    fn wait_behind(&self, claims: usize) -> Ttl {
         Ttl::from_nanos(self.claim_nanos.unwrap_or(0).saturating_mul(claims as u64))
     }
 
@@ -104,14 +107,6 @@ impl Admission {
     pub(crate) fn admits(&self, claims: usize, deadline: Ttl) -> bool {
         let in_time = claims < BATCH_COMMANDS_MAX || self.wait_behind(claims) < deadline;
         claims < (self.claim_capacity() + HEADROOM).min(self.limit) && in_time
-    }
-
-    /// Whether to reject a queued claim that waits behind `claims` others and has the time `left`.
-    /// If service slows down after a claim was admitted, its caller should learn that before the
-    /// deadline. The factor of two leaves time to forward and commit the claim.
-    pub(crate) fn sheds(&self, claims: usize, left: Ttl) -> bool {
-        claims >= self.claim_capacity().max(BATCH_COMMANDS_MAX)
-            && left < SHED_WITHIN.min(self.wait_behind(2 * claims))
     }
 
     /// How many of the `claims` waiting claims may join a batch that has `extends` extends.
@@ -137,6 +132,12 @@ impl Admission {
             _ => Load::Light,
         }
     }
+}
+
+/// Whether to reject a claim that has `waited` in a long queue, and has the time `left`. A claim that
+/// stays keeps 2 s, or half of its time, for the next step: the leader's queue, or its commit.
+pub(crate) fn sheds(waited: Ttl, left: Ttl) -> bool {
+    left < SHED_WITHIN.min(waited)
 }
 
 /// The load level of a member.

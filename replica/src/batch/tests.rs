@@ -7,6 +7,7 @@ fn pending(command: Command, due: u64) -> PendingCommand {
         request: Request { not_after: None, command },
         named: None,
         heir: TransferPolicy::Wait,
+        received: Mono(0),
         due: Mono(due),
         is_repeat: false,
         origin: Origin::Client(Box::new(|_| {})),
@@ -162,7 +163,7 @@ fn removing_overdue_commands_keeps_the_order() {
     for (token, due) in [(1, 10), (2, 30), (3, 20), (4, 40)] {
         assert!(batcher.push(pending(extend(token), due), Mono(0)).is_none());
     }
-    assert_eq!(batcher.take_overdue(Mono(20)).len(), 2);
+    assert_eq!(batcher.take_late(Mono(20), None).len(), 2);
     assert_eq!(commands(&seal(&mut batcher, 1, 0)), [extend(2), extend(4)]);
 }
 
@@ -179,17 +180,75 @@ fn batch_with_an_extend_takes_few_claims_under_pressure() {
     assert_eq!(sealed(4_000, extend(1)), 1_001, "no pressure");
 }
 
-#[test]
-fn excess_claims_are_shed_before_their_deadline() {
-    const SECOND: u64 = 1_000_000_000;
-    let mut batcher = Batcher::default();
-    for _ in 0..10_000 {
-        assert!(batcher.push(pending(claim("a"), 5 * SECOND), Mono(0)).is_none());
+const MS: u64 = 1_000_000;
+
+/// Enqueues `count` commands that arrive at `at_ms`.
+fn arrive(batcher: &mut Batcher, count: usize, command: &Command, at_ms: u64, timeout_ms: u64) {
+    let (received, due) = (Mono(at_ms * MS), (at_ms + timeout_ms) * MS);
+    for _ in 0..count {
+        assert!(
+            batcher.push(PendingCommand { received, ..pending(command.clone(), due) }, received).is_none()
+        );
     }
-    // The leader takes only one frame a second.
+}
+
+/// The commands that are late at `at_ms`, if there has always been a leader.
+fn late(batcher: &mut Batcher, at_ms: u64) -> Vec<Command> {
+    let late = batcher.take_late(Mono(at_ms * MS), Some(Mono(0)));
+    late.into_iter().map(|pending| pending.request.command).collect()
+}
+
+#[test]
+fn claims_are_shed_in_time_when_a_fast_leader_stalls() {
+    let mut batcher = Batcher::default();
+    arrive(&mut batcher, 10_000, &claim("a"), 0, 5_000);
+    // By the measured rate, the rest needs about 10 ms.
     batcher.take_frame(Lane::Others, Mono(0));
-    batcher.take_frame(Lane::Others, Mono(SECOND));
-    assert!(batcher.shed_claim(Mono(SECOND)).is_none(), "the rate may still recover");
-    while batcher.shed_claim(Mono(4 * SECOND)).is_some() {}
-    assert_eq!(batcher.len(), BATCH_COMMANDS_MAX);
+    batcher.take_frame(Lane::Others, Mono(MS));
+    let waiting = batcher.len();
+    assert_eq!(late(&mut batcher, 3_000).len(), 0, "the leader may still recover");
+    assert_eq!(late(&mut batcher, 3_010).len(), waiting);
+    // No frame leaves before the queue is long again.
+    arrive(&mut batcher, 2_000, &claim("a"), 3_010, 5_000);
+    assert_eq!(late(&mut batcher, 6_020).len(), 2_000);
+}
+
+#[test]
+fn only_claims_are_shed_and_each_by_its_own_deadline() {
+    let mut batcher = Batcher::default();
+    arrive(&mut batcher, 2_000, &claim("a"), 0, 5_000);
+    for command in [claim("b"), extend(1), release(2)] {
+        arrive(&mut batcher, 1, &command, 1_000, 1_000);
+    }
+    assert_eq!(late(&mut batcher, 1_500), []);
+    assert_eq!(late(&mut batcher, 1_510), [claim("b")]);
+    assert_eq!(batcher.len(), 2_002);
+}
+
+#[test]
+fn claims_in_a_short_queue_wait_until_their_deadline() {
+    let mut batcher = Batcher::default();
+    arrive(&mut batcher, BATCH_COMMANDS_MAX, &claim("a"), 0, 5_000);
+    assert_eq!([4_999, 5_000].map(|at| late(&mut batcher, at).len()), [0, BATCH_COMMANDS_MAX]);
+}
+
+#[test]
+fn time_without_a_leader_sheds_no_claim() {
+    let mut batcher = Batcher::default();
+    arrive(&mut batcher, 2_000, &claim("a"), 0, 5_000);
+    assert_eq!(batcher.take_late(Mono(4_000 * MS), None).len(), 0);
+    let shed = [4_500, 4_510].map(|at| batcher.take_late(Mono(at * MS), Some(Mono(4_000 * MS))).len());
+    assert_eq!(shed, [0, 2_000]);
+}
+
+#[test]
+fn old_claims_in_a_long_queue_share_no_frame_with_much_newer_ones() {
+    let first_frame = |newer| {
+        let mut batcher = Batcher::default();
+        for (count, at_ms) in [(1, 0), (1, 250), (newer, 251)] {
+            arrive(&mut batcher, count, &claim("a"), at_ms, 5_000);
+        }
+        batcher.take_frame(Lane::Others, Mono(3_000 * MS)).len()
+    };
+    assert_eq!([2_000, 10].map(first_frame), [2, 12]);
 }

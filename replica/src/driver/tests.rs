@@ -348,3 +348,25 @@ fn resent_extend_times_out_as_unknown() {
     assert_eq!(sent.try_recv(), Ok(Answer::Unknown));
     assert!(matches!(unsent.try_recv(), Ok(Answer::Unavailable(_))));
 }
+
+#[test]
+fn late_claims_are_rejected_instead_of_sent() {
+    let clock = Arc::new(ManualClock(Mutex::new(Mono(0))));
+    let shared = Arc::new(Shared::new(Arc::clone(&clock) as _, Table::new(0), Window::default()));
+    let leadership = Leadership { term: 1, leader: Some(2), leads: false };
+    let engine = SilentEngine { leadership, ..SilentEngine::default() };
+    let me = MemberIdentity { member: 1, incarnation: 1 };
+    let mut driver = Driver::new(Arc::clone(&shared), engine, me, SnapshotTrigger::never());
+    let flood = Flood { handle: Handle { shared }, overloaded: Arc::default() };
+    let mut rejected_at = |millis| {
+        *clock.0.lock().unwrap() = Mono(0).after(Ttl::from_millis(millis));
+        step(&mut driver);
+        flood.count()
+    };
+    flood.ask(1, || Command::Claim(claim()));
+    assert_eq!(rejected_at(5_000), 1, "the claim timed out while the driver was paused");
+
+    flood.ask(6 * BATCH_COMMANDS_MAX, || Command::Claim(claim()));
+    assert_eq!([5_000, 8_000].map(&mut rejected_at), [0, 0]);
+    assert_eq!(rejected_at(8_010), 2 * BATCH_COMMANDS_MAX, "all but four frames are shed");
+}

@@ -16,7 +16,7 @@ const OVERDUE_SCAN: Ttl = Ttl::from_millis(10);
 
 impl<E: Engine> Driver<E> {
     /// Answers requests that have timed out: *not done* if they were never sent, *unknown* if they
-    /// are in flight. Also rejects queued claims that are about to time out.
+    /// are in flight. Also sheds claims that have waited too long.
     pub(super) fn settle_overdue(&mut self, now: Mono) {
         if now < self.next_scan {
             return;
@@ -29,10 +29,15 @@ impl<E: Engine> Driver<E> {
             }
             Role::Leaderless => Unavailable::NoLeader,
         };
+        let has_leader = match self.role {
+            Role::Leader => self.clock.is_some(),
+            Role::Follower(leader) => !self.shared.is_silent(leader),
+            Role::Leaderless => false,
+        };
+        self.has_leader_since = has_leader.then(|| self.has_leader_since.unwrap_or(now));
         let mut late: Vec<PendingCommand> =
             self.unchecked.extract_if(.., |pending| pending.due <= now).collect();
-        late.extend(self.batcher.take_overdue(now));
-        late.extend(std::iter::from_fn(|| self.batcher.shed_claim(now)));
+        late.extend(self.batcher.take_late(now, self.has_leader_since));
         let barriers =
             self.barrier.iter_mut().map(|barrier| &mut barrier.waiters).chain([&mut self.awaiting_barrier]);
         let mut state = self.shared.state();
