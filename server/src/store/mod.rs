@@ -38,6 +38,8 @@ impl World for Process {
 
     // `TokioRuntime` starts a new thread for each blocking call, so no other work is affected.
     fn on_snapshot_thread() {
+        // Otherwise profiles count it as the replica's thread, whose name it inherits.
+        let _ = nix::sys::prctl::set_name(c"snapshot");
         if let Err(error) = rustix::process::nice(SNAPSHOT_THREAD_NICE) {
             tracing::debug!(%error, "could not lower the priority of the snapshot thread");
         }
