@@ -50,7 +50,6 @@ impl Session {
     /// | `still_held` | another run has outlasted the timeout, or 90 % of the period |
     /// | `cooldown` | the job is due within 10 % of the period, but after the timeout |
     pub async fn once(&self, acquire: Acquire, period: Period) -> Result<Once, Error> {
-        self.shared.mailbox.origin.check()?;
         // Otherwise an old cluster would refuse only the release, after the job has run.
         self.require_cluster_version(LOCKS_CLUSTER_VERSION).await?;
         let timeout_at = self.now().after(acquire.timeout.unwrap_or(Duration::MAX));

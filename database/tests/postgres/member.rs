@@ -18,11 +18,18 @@ impl World for Local {
     type Network = NoNetwork;
 }
 
-struct Stopwatch(Instant);
+struct Stopwatch {
+    started: Instant,
+    strays: bool,
+}
 
 impl Clock for Stopwatch {
     fn now(&self) -> Mono {
-        Mono(self.0.elapsed().as_nanos().try_into().unwrap())
+        Mono(self.started.elapsed().as_nanos().try_into().unwrap())
+    }
+
+    fn strays(&self) -> bool {
+        self.strays
     }
 }
 
@@ -49,7 +56,7 @@ impl RaftMember {
         };
         let parts = replica::Parts::<Local> {
             network: NoNetwork,
-            clock: Arc::new(Stopwatch(Instant::now())),
+            clock: Arc::new(Stopwatch { started: Instant::now(), strays: false }),
             log_disk: Arc::new(Folder::open(folders[0].path()).unwrap()),
             snapshot_disk: Arc::new(Folder::open(folders[1].path()).unwrap()),
             on_begun: Arc::new(|| Ok(())),
@@ -62,10 +69,15 @@ impl RaftMember {
 
 /// Starts a server of the cluster in PostgreSQL, with its projection.
 pub(crate) async fn start_stored(url: &Url, id: u64) -> postgres::Member<Local> {
-    start_with_clock(url, id, Arc::new(Stopwatch(Instant::now()))).await
+    start_with_clock(url, id, Arc::new(Stopwatch { started: Instant::now(), strays: false })).await
 }
 
-pub(crate) async fn start_with_clock(url: &Url, id: u64, clock: Arc<dyn Clock>) -> postgres::Member<Local> {
+/// Like [`start_stored`], on a machine whose two clocks disagree.
+pub(crate) async fn start_with_disagreeing_clocks(url: &Url, id: u64) -> postgres::Member<Local> {
+    start_with_clock(url, id, Arc::new(Stopwatch { started: Instant::now(), strays: true })).await
+}
+
+async fn start_with_clock(url: &Url, id: u64, clock: Arc<dyn Clock>) -> postgres::Member<Local> {
     let store = Postgres::open(url, None).await.unwrap();
     let cluster = store.cluster();
     let options = postgres::Options {
