@@ -120,8 +120,7 @@ fn concurrent_calls_are_each_answered_once() {
 fn bulk_call_is_answered_in_order_up_to_its_limit() {
     let node = Node::start();
     let mut session = node.session();
-    // With the default deadline, a debug build on a busy machine could shed the last claims.
-    let step = |number: u64| json!({"claim": {"name": format!("l{number}"), "holder": "h", "instance": "7", "seq": "1", "deadline_ms": 30_000}});
+    let step = |number: u64| json!({"claim": {"name": format!("l{number}"), "holder": "h", "instance": "7", "seq": "1"}});
     let bulk =
         |steps: u64| json!({"id": 1, "call": {"bulk": (0..steps).map(step).collect::<Vec<_>>()}}).to_string();
     let reply = session.ask(&bulk(10_000));

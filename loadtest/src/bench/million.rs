@@ -49,10 +49,9 @@ const PROBE_LEASES: usize = 256;
 const PROBE_PAUSE: Duration = Duration::from_millis(4);
 const PROBE_TTL: Duration = Duration::from_secs(3_600);
 /// The load that fills the log: claims per frame, bytes per value, and the interval between frames.
-/// The frames are small, or the probes would wait longer for them than for a snapshot.
-const FILLER_STEPS: usize = 50;
+const FILLER_STEPS: usize = 400;
 const FILLER_VALUE: usize = 1_000;
-const FILLER_EVERY: Duration = Duration::from_millis(4);
+const FILLER_EVERY: Duration = Duration::from_millis(50);
 const QUIET: Duration = Duration::from_secs(5);
 /// Timeouts for the snapshots and for the mass expiry.
 const SNAPSHOTS_WITHIN: Duration = Duration::from_secs(180);
