@@ -134,8 +134,8 @@ impl Admission {
     }
 }
 
-/// Whether to reject a claim that has `waited` in a long queue, and has the time `left`. A claim that
-/// stays keeps 2 s, or half of its time, for the next step: the leader's queue, or its commit.
+/// Whether to reject a claim in a long queue: its time `left` is under both 2 s and the time that
+/// it has `waited`. A claim that stays has time for the leader's queue, or for its commit.
 pub(crate) fn sheds(waited: Ttl, left: Ttl) -> bool {
     left < SHED_WITHIN.min(waited)
 }
