@@ -74,4 +74,4 @@ __all__ = [
     "connect",
     "sync",
 ]
-__version__ = "0.1.0"
+__version__ = "0.1.1"

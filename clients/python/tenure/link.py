@@ -16,7 +16,7 @@ from websockets.exceptions import WebSocketException
 from .fork import dial
 from .outcome import STANDING
 
-AGENT = "tenure-python 0.1.0"
+AGENT = "tenure-python 0.1.1"
 HELLO = {"version": 1, "agent": AGENT}
 #: The longest reply, in bytes, that a member may send.
 REPLY_BYTES_MAX = 16 * 1024 * 1024
