@@ -7,11 +7,24 @@ import json
 import os
 import pathlib
 import subprocess
+import time
 import urllib.error
 import urllib.request
+from collections.abc import Callable
 from typing import Any
 
 TENURE = os.environ["TENURE_BIN"]
+#: The environment without the user's settings for Tenure.
+ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("TENURE_")}
+#: In seconds, and long enough for an overloaded machine.
+PATIENCE = 60
+
+
+def wait_until(what: str, is_so: Callable[[], bool]) -> None:
+    deadline = time.monotonic() + PATIENCE
+    while not is_so():
+        assert time.monotonic() < deadline, f"not within {PATIENCE} s: {what}"
+        time.sleep(0.05)
 
 
 class Member:
@@ -29,7 +42,12 @@ class Member:
         command = [TENURE, "serve", "--listen", "127.0.0.1:0", "--allow-volatile-data", *flags]
         with open(self.log, "ab") as stderr:
             self.process = subprocess.Popen(
-                command, stdout=subprocess.PIPE, stderr=stderr, text=True, cwd=folder
+                command,
+                stdout=subprocess.PIPE,
+                stderr=stderr,
+                text=True,
+                cwd=folder,
+                env=ENVIRONMENT,
             )
         stack.callback(self.kill)
         assert self.process.stdout is not None
@@ -43,6 +61,9 @@ class Member:
         self.process.wait()
         if self.process.stdout is not None:
             self.process.stdout.close()
+
+    def wait_until_serving(self) -> None:
+        wait_until(f"{self.listen} serves", lambda: self.http("GET", "/v1/count")[0] == 200)
 
     def http(self, method: str, path: str, body: Any = None) -> tuple[int, Any]:
         """Makes an HTTP call. Returns the status and the body, parsed if it is JSON."""
@@ -62,9 +83,7 @@ class Member:
 
     def tenure(self, *words: str) -> subprocess.CompletedProcess[str]:
         """A command against this member."""
-        names = ("TENURE_HOLDER", "TENURE_NAMESPACE", "TENURE_TOKEN_FILE", "TENURE_CONFIG")
-        environment = {name: value for name, value in os.environ.items() if name not in names}
-        environment["TENURE_ENDPOINTS"] = self.listen
+        environment = ENVIRONMENT | {"TENURE_ENDPOINTS": self.listen}
         if self.token is not None:
             environment["TENURE_TOKEN"] = self.token
         return subprocess.run(

@@ -1,6 +1,6 @@
 """Checks that this version opens the data of earlier versions, and serves their clients.
 
-data/N holds the folders and the backup of format version N (see write_data.py). programs/ holds
+data/ holds the stored data of each format version and release (see write_data.py). programs/ holds
 recorded requests and responses. cli/tests/released.rs is a program in Rust.
 """
 
@@ -17,11 +17,18 @@ from typing import Any
 
 from exchanges import PROGRAMS, play
 from likeness import missing
-from member import TENURE, Member
-from write_data import reads, start_cluster
+from member import TENURE, Member, wait_until
+from postgres import Postgres
+from write_data import LEASEHOLDERS, reads, start_cluster, start_restored
 
 HERE = pathlib.Path(__file__).parent
 FORMATS = sorted((HERE / "data").iterdir())
+#: These have no dump of PostgreSQL, and no record of their restored backup.
+WITHOUT_DUMP = {"1", "2", "3"}
+
+
+def without_revision(fields: dict[str, Any]) -> dict[str, Any]:
+    return {name: value for name, value in fields.items() if name != "revision"}
 
 
 class Released(unittest.TestCase):
@@ -43,9 +50,9 @@ class Released(unittest.TestCase):
 
 
 class Data(Released):
-    def start(self, folder: pathlib.Path) -> Member:
+    def start(self, folder: pathlib.Path, *flags: str) -> Member:
         token = (folder / "admin.token").read_text().strip()
-        return Member(self.stack, folder, ["--config", str(folder / "tenure.toml")], token)
+        return Member(self.stack, folder, ["--config", str(folder / "tenure.toml"), *flags], token)
 
     def test_data_folders_open_completely(self) -> None:
         for version in FORMATS:
@@ -101,6 +108,34 @@ class Data(Released):
                 for member in start_cluster(stack, folder):
                     self.assert_says(expected, reads(member), member.listen)
 
+    def test_dumps_of_postgresql_open_completely(self) -> None:
+        database = Postgres(self.stack)
+        versions = [version for version in FORMATS if version.name not in WITHOUT_DUMP]
+        self.assertTrue(versions)
+        for version in versions:
+            with self.subTest(version=version.name):
+                self.assert_dump_opens(database, version)
+
+    def assert_dump_opens(self, database: Postgres, version: pathlib.Path) -> None:
+        text = (version / "expected.json").read_text()
+        # A server that finds its schema in another database raises the revision.
+        expected = json.loads(text, object_hook=without_revision)["postgresql"]
+        folder = self.unpack(version / "postgresql.tar.gz")
+        database.rows("DROP SCHEMA IF EXISTS tenure CASCADE")
+        database.run("pg_restore", "--exit-on-error", str(folder / "dump"))
+        member = self.start(folder, "--store", database.url)
+        member.wait_until_serving()
+        self.assert_says(expected["reads"], reads(member), "reads")
+        self.assert_goes_on(member, expected["reads"])
+        wait_until("the new grant has a row", lambda: "|new|" in database.rows(LEASEHOLDERS)[-1])
+        self.assertEqual(database.rows(LEASEHOLDERS)[:-1], expected["leaseholders"])
+        self.assertEqual(database.rows("TABLE tenure.fences"), ["counter|41"])
+        member.kill()
+        again = self.start(folder, "--store", database.url)
+        again.wait_until_serving()
+        self.assertEqual(again.http("GET", "/v1/leases/default/new")[1]["held"]["holder"], "h")
+        again.kill()
+
     def test_backups_are_restored(self) -> None:
         for version in FORMATS:
             with self.subTest(version=version.name):
@@ -109,16 +144,10 @@ class Data(Released):
                     [TENURE, "backup", "--check", backup], check=True, stdout=subprocess.DEVNULL
                 )
                 folder = self.folder / f"restored-{version.name}"
-                restore: list[str | pathlib.Path] = [
-                    TENURE,
-                    "restore",
-                    backup,
-                    "--data",
-                    folder,
-                    "--allow-volatile-data",
-                ]
-                subprocess.run(restore, check=True, capture_output=True)
-                member = Member(self.stack, self.folder, ["--dev", "--data", str(folder)])
+                member = start_restored(self.stack, backup, folder)
+                if version.name not in WITHOUT_DUMP:
+                    expected = json.loads((version / "expected.json").read_text())["restored"]
+                    self.assert_says(expected, reads(member), "reads")
                 status, lease = member.http("GET", "/v1/leases/default/db/primary")
                 self.assertEqual(status, 200, lease)
                 self.assertEqual(lease["last_end"]["why"], "restored")

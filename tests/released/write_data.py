@@ -1,15 +1,19 @@
-"""Creates data folders and a backup with one version of `tenure`, for later versions to open.
+"""Creates stored data with one version of `tenure`, for later versions to open.
 
-    TENURE_BIN=.../tenure python write_data.py data/1
+    TENURE_BIN=.../tenure python write_data.py data/NAME
 
-Build TENURE_BIN from the commit of that format version (see docs/format.md). The output is:
+NAME is a format version or a release. Build TENURE_BIN from its commit (see docs/format.md). The
+output is:
 
-    single.tar.gz    the data folder of a lone member, killed while it held leases
-    snapshot.tar.gz  the same with a snapshot, a purged log, and later entries
-    cluster.tar.gz   three members' data folders, all killed at once
-    backup           a backup of the second
-    expected.json    the state of each, as that version reported it
-    admin.token      the bearer token of the two lone members' operator
+    single.tar.gz      the data folder of a lone member, killed while it held leases
+    snapshot.tar.gz    the same with a snapshot, a purged log, and later entries
+    cluster.tar.gz     three members' data folders, all killed at once
+    postgresql.tar.gz  the configuration and the `pg_dump` of a store with a snapshot and a log
+    backup             a backup of the second
+    expected.json      the state of each, and of the restored backup, as that version reported it
+
+The archives of lone members also contain their bearer tokens. The data of format versions 1 to 3
+has no dump and no restored state.
 """
 
 from __future__ import annotations
@@ -22,9 +26,12 @@ import subprocess
 import sys
 import tempfile
 import time
+import tomllib
+from collections.abc import Callable
 from typing import Any
 
-from member import TENURE, Member
+from member import TENURE, Member, wait_until
+from postgres import Postgres
 
 CLUSTER = "5f3a0c1d2e4b69788796a5b4c3d2e1f0"
 # The data contains the peer addresses. Dedicated loopback addresses keep their ports free on any
@@ -37,12 +44,15 @@ READS = {
     "namespaces": "/v1/namespaces",
     "tokens": "/v1/tokens",
 }
+CONFIGURATION = ["tenure.toml", "admin.token", "unit.token"]
+LEASEHOLDERS = (
+    "SELECT namespace, name, holder, token, md5(value), ttl FROM tenure.leaseholders ORDER BY token"
+)
 
 
-def settings(first_token: str | None, snapshot: str = "64MiB") -> str:
+def settings(first_token: str, snapshot: str) -> str:
     """A single member's configuration, in the parent folder of its `data`."""
-    token = "" if first_token is None else f'auth.first_token = "{first_token}"\n'
-    return f'data = "data"\nsnapshot.log_bytes = "{snapshot}"\n{token}'
+    return f'data = "data"\nsnapshot.log_bytes = "{snapshot}"\nauth.first_token = "{first_token}"\n'
 
 
 def cluster_flags(folder: pathlib.Path, member: int) -> list[str]:
@@ -56,7 +66,7 @@ def cluster_flags(folder: pathlib.Path, member: int) -> list[str]:
     return ["--config", str(path)]
 
 
-def fill(member: Member, version: int) -> None:
+def fill(member: Member) -> None:
     """Leases in each state that a record can have."""
 
     def call(path: str, **body: Any) -> Any:
@@ -90,26 +100,25 @@ def fill(member: Member, version: int) -> None:
     call("transfer", name="transferred", token=token, instance="13", to="b", force=True)
     heir = member.http("GET", "/v1/leases/default/transferred")[1]["held"]["token"]
     call("extend", name="transferred", token=heir)
-    if version >= 3:
-        call("release", name="done", token=claim("done", "a"), cooldown_ms=DAY)
-        again = claim("done-and-revoked", "a")
-        call("release", name="done-and-revoked", token=again, cooldown_ms=DAY)
-        call("revoke", name="done-and-revoked", token=again, why="run it again", now=True)
-        call("extend", name="new-value", token=claim("new-value", "a", value="1"), value="2")
-        call("claim", names=["acct/1", "acct/2"], holder="a", ttl_ms=DAY)
-        slot = call("acquire", name="gpu", slots=2, holder="a", ttl_ms=DAY, instance="15", seq="1")
-        call("extend", name=slot["name"], token=slot["token"], instance="15")
+    call("release", name="done", token=claim("done", "a"), cooldown_ms=DAY)
+    again = claim("done-and-revoked", "a")
+    call("release", name="done-and-revoked", token=again, cooldown_ms=DAY)
+    call("revoke", name="done-and-revoked", token=again, why="run it again", now=True)
+    call("extend", name="new-value", token=claim("new-value", "a", value="1"), value="2")
+    call("claim", names=["acct/1", "acct/2"], holder="a", ttl_ms=DAY)
+    slot = call("acquire", name="gpu", slots=2, holder="a", ttl_ms=DAY, instance="15", seq="1")
+    call("extend", name=slot["name"], token=slot["token"], instance="15")
 
 
 def snapshot_taken(data: pathlib.Path) -> bool:
     return any(file.name.startswith("snapshot-") for file in (data / "snapshots").iterdir())
 
 
-def fill_until_snapshot(member: Member, data: pathlib.Path) -> None:
-    """Claims and releases with long values until the log triggers a snapshot."""
+def fill_until_snapshot(member: Member, has_snapshot: Callable[[], bool]) -> None:
+    """Claims and releases with long values until the log triggers a snapshot, and claims once more."""
     deadline = time.monotonic() + 120
     turn = 0
-    while not snapshot_taken(data):
+    while turn % 50 or not has_snapshot():
         assert time.monotonic() < deadline, "no snapshot within two minutes"
         turn += 1
         name, life = f"many/{turn % 50}", {"instance": "14", "seq": str(turn)}
@@ -120,6 +129,8 @@ def fill_until_snapshot(member: Member, data: pathlib.Path) -> None:
             member.http(
                 "POST", "/v1/release", {"name": name, "token": granted["token"], "instance": "14"}
             )
+    last = {"name": "behind-the-snapshot", "holder": "h", "ttl_ms": DAY}
+    assert member.http("POST", "/v1/claim", last)[0] == 200
 
 
 def reads(member: Member) -> dict[str, Any]:
@@ -137,47 +148,87 @@ def pack(folder: pathlib.Path, names: list[str], archive: pathlib.Path) -> None:
     )
 
 
+def init(folder: pathlib.Path, *flags: str) -> str:
+    """Runs `tenure init`, and returns the operator's token."""
+    subprocess.run([TENURE, "init", folder, *flags], check=True, capture_output=True)
+    return (folder / "operator" / "admin.token").read_text().strip()
+
+
+def create_tokens(member: Member, folder: pathlib.Path) -> None:
+    unit = member.tenure("token", "create", "mysql/0", "--role", "unit", "--namespace", "prod")
+    assert unit.returncode == 0, unit.stderr
+    role = member.tenure("token", "create", "nightly", "--role", "backup")
+    assert role.returncode == 0, role.stderr
+    (folder / "admin.token").write_text(f"{member.token}\n")
+    (folder / "unit.token").write_text(unit.stdout)
+
+
 def lone(out: pathlib.Path, name: str, snapshot: str) -> dict[str, Any]:
     with contextlib.ExitStack() as stack:
         folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
         made = folder / "made"
-        subprocess.run([TENURE, "init", made], check=True, capture_output=True)
-        found = re.search(
-            r'^first_token = "(.*)"$', (made / "tenure.toml").read_text(), re.MULTILINE
-        )
-        assert found is not None, "init makes an operator's token"
-        token = (made / "operator" / "admin.token").read_text().strip()
+        token = init(made)
+        first_token = tomllib.loads((made / "tenure.toml").read_text())["auth"]["first_token"]
         # Use the cluster identity of the token. Omit the certificates: they would expire, and do
         # not affect the stored data.
         (made / "data").rename(folder / "data")
-        (folder / "tenure.toml").write_text(settings(found[1], snapshot))
+        (folder / "tenure.toml").write_text(settings(first_token, snapshot))
         member = Member(stack, folder, ["--config", str(folder / "tenure.toml")], token)
-        unit = member.tenure("token", "create", "mysql/0", "--role", "unit", "--namespace", "prod")
-        assert unit.returncode == 0, unit.stderr
-        if int(out.name) >= 2:
-            role = member.tenure("token", "create", "nightly", "--role", "backup")
-            assert role.returncode == 0, role.stderr
-        fill(member, int(out.name))
+        create_tokens(member, folder)
+        fill(member)
         if name == "snapshot":
-            fill_until_snapshot(member, folder / "data")
-            member.http(
-                "POST", "/v1/claim", {"name": "behind-the-snapshot", "holder": "h", "ttl_ms": DAY}
-            )
+            fill_until_snapshot(member, lambda: snapshot_taken(folder / "data"))
             backup = member.tenure("backup", str(out / "backup"))
             assert backup.returncode == 0, backup.stderr
         answers = reads(member)
         member.kill()
-        (folder / "admin.token").write_text(token + "\n")
-        (folder / "unit.token").write_text(unit.stdout)
-        pack(folder, ["data", "tenure.toml", "admin.token", "unit.token"], out / f"{name}.tar.gz")
+        pack(folder, ["data", *CONFIGURATION], out / f"{name}.tar.gz")
         return answers
+
+
+def postgresql(out: pathlib.Path) -> dict[str, Any]:
+    with contextlib.ExitStack() as stack:
+        folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory())) / "made"
+        database = Postgres(stack)
+        token = init(folder, "--store", "postgres:///replaced-by-the-flag")
+        config = folder / "tenure.toml"
+        without_tls = re.sub(r"\[tls\]\n(.+\n)+", "", config.read_text())
+        config.write_text(f'{without_tls}\n[snapshot]\nlog_bytes = "1MiB"\n')
+        member = Member(stack, folder, ["--config", str(config), "--store", database.url], token)
+        member.wait_until_serving()
+        create_tokens(member, folder)
+        fill(member)
+        fill_until_snapshot(member, lambda: bool(database.rows("TABLE tenure.snapshots")))
+        database.rows("SELECT tenure.fence('counter', 41)")
+        answers = reads(member)
+        held = member.http("GET", "/v1/count")[1]["held"]
+        wait_until("all grants have rows", lambda: len(database.rows(LEASEHOLDERS)) == held)
+        member.kill()
+        database.run("pg_dump", "--format=custom", "--schema=tenure", f"--file={folder}/dump")
+        pack(folder, ["dump", *CONFIGURATION], out / "postgresql.tar.gz")
+        return {"reads": answers, "leaseholders": database.rows(LEASEHOLDERS)}
+
+
+def start_restored(
+    stack: contextlib.ExitStack, backup: pathlib.Path, folder: pathlib.Path
+) -> Member:
+    """Restores a backup into `folder`, and starts the new cluster's member."""
+    flags = ["--data", str(folder), "--keep-tokens", "--allow-volatile-data"]
+    subprocess.run([TENURE, "restore", backup, *flags], check=True, capture_output=True)
+    return Member(stack, folder.parent, ["--dev", "--data", str(folder)])
+
+
+def restored(out: pathlib.Path) -> dict[str, Any]:
+    with contextlib.ExitStack() as stack:
+        folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        return reads(start_restored(stack, out / "backup", folder / "data"))
 
 
 def cluster(out: pathlib.Path) -> dict[str, Any]:
     with contextlib.ExitStack() as stack:
         folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        members = start_cluster(stack, folder, *(["--first-start"] if int(out.name) >= 2 else []))
-        fill(members[0], int(out.name))
+        members = start_cluster(stack, folder, "--first-start")
+        fill(members[0])
         answers = reads(members[0])
         for member in members:
             member.process.kill()
@@ -188,10 +239,8 @@ def cluster(out: pathlib.Path) -> dict[str, Any]:
 def start_cluster(stack: contextlib.ExitStack, folder: pathlib.Path, *flags: str) -> list[Member]:
     """Starts all three, and returns once they serve."""
     members = [Member(stack, folder, [*cluster_flags(folder, member), *flags]) for member in PEERS]
-    deadline = time.monotonic() + 60
-    while any(member.http("GET", "/v1/count")[0] != 200 for member in members):
-        assert time.monotonic() < deadline, "the cluster does not serve within a minute"
-        time.sleep(0.05)
+    for member in members:
+        member.wait_until_serving()
     return members
 
 
@@ -200,7 +249,7 @@ def main(out: pathlib.Path) -> None:
     expected = {
         name: lone(out, name, size) for name, size in (("single", "64MiB"), ("snapshot", "1MiB"))
     }
-    expected["cluster"] = cluster(out)
+    expected |= {"cluster": cluster(out), "postgresql": postgresql(out), "restored": restored(out)}
     (out / "expected.json").write_text(json.dumps(expected, indent=1, ensure_ascii=False) + "\n")
 
 
