@@ -4,6 +4,7 @@
 mod support;
 
 use std::io::{BufRead, BufReader, Write};
+use std::net::TcpStream;
 
 use serde_json::{Value, json};
 use support::{Node, Session, ask, call, connect, token, until};
@@ -76,6 +77,50 @@ fn reconnecting_waiter_keeps_its_position() {
     until_waiting(&node, 2);
     ask(&mut holder, 2, "release", json!({"name": "a", "token": held, "instance": "10"}));
     assert!(first.next()["reply"]["granted"].is_object());
+}
+
+/// Sends an acquire over HTTP, and leaves the request open.
+fn open_request(node: &Node, acquire: &Value) -> TcpStream {
+    let (mut stream, body) = (connect(node.address()), acquire.to_string());
+    let head = "POST /v1/acquire HTTP/1.1\r\nhost: localhost\r\ncontent-type: application/json";
+    write!(stream, "{head}\r\ncontent-length: {}\r\n\r\n{body}", body.len()).unwrap();
+    stream
+}
+
+/// Lets `h0` hold the lease `a`, and queues `h1` over HTTP and then `h2` over a session. Closes the
+/// request of `h1`. Returns the token of `h0` and the session of `h2`.
+fn close_first_request(node: &Node) -> (String, Session) {
+    let held = claim(&mut node.session(), "a", "h0", 10);
+    let first = open_request(node, &acquire("a", "h1", 11));
+    until_waiting(node, 1);
+    let mut second = node.session();
+    call(&mut second, 8, "acquire", acquire("a", "h2", 12));
+    until_waiting(node, 2);
+    drop(first);
+    until_waiting(node, 1);
+    (held, second)
+}
+
+/// Releases a grant of the lease `a`, and returns the next holder.
+fn next_holder(node: &Node, token: &str) -> Value {
+    assert_eq!(node.post("/v1/release", &json!({"name": "a", "token": token}).to_string()).status, 200);
+    node.get("/v1/leases/default/a").json()["held"]["holder"].clone()
+}
+
+#[test]
+fn waiter_keeps_its_place_after_a_closed_request() {
+    let node = node();
+    let (held, _second) = close_first_request(&node);
+    let _first = open_request(&node, &acquire("a", "h1", 11));
+    until_waiting(&node, 2);
+    assert_eq!(next_holder(&node, &held), "h1");
+}
+
+#[test]
+fn waiter_with_a_closed_request_delays_no_other() {
+    let node = node();
+    let (held, _second) = close_first_request(&node);
+    assert_eq!(next_holder(&node, &held), "h2");
 }
 
 #[test]

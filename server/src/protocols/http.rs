@@ -203,8 +203,8 @@ async fn answer_when_due(
         Ok(begun) => begun,
         Err(error) => return problem(error),
     };
-    // If the client disconnects, this future is dropped. The guard then cancels the wait, which
-    // would otherwise leak.
+    // If the request is closed, this future is dropped. The guard then ends the call, which would
+    // otherwise leak.
     let waiting = CancelGuard(waiting);
     let mut stop = protocols.stop;
     let timeout = timeout.unwrap_or(Duration::from_nanos(WAIT_DEFAULT.as_nanos()));
@@ -233,12 +233,13 @@ async fn answer_when_due(
     }
 }
 
-/// Cancels a wait or an acquire when the future that awaits it is dropped.
+/// Ends a wait or an acquire when the future that awaits it is dropped. An acquire keeps its queue
+/// position for a while, because a proxy may have closed the request of a client that still waits.
 pub(super) struct CancelGuard(pub(super) PendingWait);
 
 impl Drop for CancelGuard {
     fn drop(&mut self) {
-        self.0.cancel();
+        self.0.leave();
     }
 }
 
