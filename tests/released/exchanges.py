@@ -1,6 +1,6 @@
 """Replays recorded HTTP calls or WebSocket frames against a member.
 
-Each file in programs/ has one request per line. The responses of the first release follow it,
+Each file programs/RELEASE/*.txt has one request per line. The responses of that release follow it,
 indented by four spaces. Pushed frames follow the request that caused them.
 """
 

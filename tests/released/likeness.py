@@ -1,6 +1,6 @@
 """Checks that a response contains everything that the recorded response contains.
 
-New fields are allowed. Times and messages can change, so only their types are compared.
+New fields are allowed. Times, versions and messages can change, so only their types are compared.
 """
 
 from __future__ import annotations
@@ -11,6 +11,8 @@ VARYING = {
     "ago_ms",
     "applied",
     "cluster",
+    "cluster_version",
+    "cluster_version_max",
     "controller-tag",
     "extend_after_ms",
     "heard_ago_ms",

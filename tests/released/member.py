@@ -38,7 +38,7 @@ class Member:
         token: str | None = None,
     ) -> None:
         self.log = folder / "stderr"
-        self.token = token
+        self.folder, self.token = folder, token
         command = [TENURE, "serve", "--listen", "127.0.0.1:0", "--allow-volatile-data", *flags]
         with open(self.log, "ab") as stderr:
             self.process = subprocess.Popen(
@@ -89,6 +89,7 @@ class Member:
         return subprocess.run(
             [TENURE, *words],
             env=environment,
+            cwd=self.folder,
             capture_output=True,
             text=True,
             timeout=60,

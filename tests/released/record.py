@@ -1,6 +1,8 @@
-"""Records the responses of TENURE_BIN in programs/*.txt.
+"""Records a release's flags, its names, and its responses to the requests in *.txt.
 
-Record only the released version, because later versions must match its responses.
+    TENURE_BIN=.../tenure python record.py programs/RELEASE
+
+Record only the released version, in its own checkout, because later versions must match it.
 """
 
 from __future__ import annotations
@@ -12,6 +14,7 @@ import pathlib
 import sys
 import tempfile
 
+import surface
 from exchanges import INDENT, play
 from member import Member
 
@@ -39,6 +42,12 @@ async def record(path: pathlib.Path) -> None:
     path.write_text("\n".join(written) + "\n")
 
 
+def main(release: pathlib.Path) -> None:
+    for path in release.glob("*.txt"):
+        asyncio.run(record(path))
+    for name, lists in (("flags", surface.all_flags()), ("names", surface.names())):
+        (release / f"{name}.json").write_text(json.dumps(lists, indent=1) + "\n")
+
+
 if __name__ == "__main__":
-    for name in sys.argv[1:]:
-        asyncio.run(record(pathlib.Path(name)))
+    main(pathlib.Path(sys.argv[1]))

@@ -1,7 +1,8 @@
 """Checks that this version opens the data of earlier versions, and serves their clients.
 
 data/ holds the stored data of each format version and release (see write_data.py). programs/ holds
-recorded requests and responses. cli/tests/released.rs is a program in Rust.
+each release's recorded requests, responses and names (see record.py). test_clients.py and
+test_rust.py check the programs that use the client libraries.
 """
 
 from __future__ import annotations
@@ -15,6 +16,7 @@ import tempfile
 import unittest
 from typing import Any
 
+import surface
 from exchanges import PROGRAMS, play
 from likeness import missing
 from member import TENURE, Member, wait_until
@@ -23,6 +25,7 @@ from write_data import LEASEHOLDERS, reads, start_cluster, start_restored
 
 HERE = pathlib.Path(__file__).parent
 FORMATS = sorted((HERE / "data").iterdir())
+RELEASES = sorted(PROGRAMS.iterdir())
 #: These have no dump of PostgreSQL, and no record of their restored backup.
 WITHOUT_DUMP = {"1", "2", "3"}
 
@@ -159,9 +162,9 @@ class Data(Released):
 
 class Programs(Released):
     def test_programs_get_the_answers_that_they_know(self) -> None:
-        for program in sorted(PROGRAMS.glob("*.txt")):
-            with self.subTest(program=program.name):
-                folder = self.folder / program.stem
+        for program in sorted(PROGRAMS.glob("*/*.txt")):
+            with self.subTest(release=program.parent.name, program=program.name):
+                folder = self.folder / f"{program.parent.name}-{program.stem}"
                 folder.mkdir()
                 member = Member(self.stack, folder, ["--dev", "--juju", "--data", "data"])
                 compared = asyncio.run(self.compare(member, program.read_text()))
@@ -175,37 +178,29 @@ class Programs(Released):
         return compared
 
     def test_commands_have_their_output_and_exit_codes(self) -> None:
-        member = Member(self.stack, self.folder, ["--dev", "--data", "data"])
-        commands = json.loads((HERE / "programs" / "commands.json").read_text())
-        for command in commands:
-            with self.subTest(command=command["words"]):
-                done = member.tenure(*command["words"])
-                self.assertEqual(done.returncode, command["exit"], done.stderr)
-                self.assertRegex(done.stdout, command["stdout"])
+        for release in RELEASES:
+            member = Member(self.stack, self.folder, ["--dev", "--data", release.name])
+            for command in json.loads((release / "commands.json").read_text()):
+                with self.subTest(release=release.name, command=command["words"]):
+                    done = member.tenure(*command["words"])
+                    self.assertEqual(done.returncode, command["exit"], done.stderr)
+                    self.assertRegex(done.stdout, command["stdout"])
 
-    def test_flags_are_accepted(self) -> None:
-        flags = json.loads((HERE / "programs" / "flags.json").read_text())
-        for command, names in flags.items():
-            for name in names:
-                tried = subprocess.run(
-                    [TENURE, *command.split(), f"{name}=", "--help"],
-                    capture_output=True,
-                    text=True,
-                    check=False,
-                )
-                self.assertNotIn(f"unexpected argument '{name}'", tried.stderr, command)
+    def test_commands_keep_their_flags_and_variables(self) -> None:
+        for release in RELEASES:
+            for command, names in json.loads((release / "flags.json").read_text()).items():
+                with self.subTest(release=release.name, command=command):
+                    unlisted = set(names) - set(surface.flags(command))
+                    gone = [name for name in unlisted if not surface.is_hidden_flag(command, name)]
+                    self.assertEqual(gone, [])
 
-    def test_settings_and_metrics_keep_their_names(self) -> None:
-        names = json.loads((HERE / "programs" / "names.json").read_text())
-        printed = subprocess.run(
-            [TENURE, "serve", "--print-config"], capture_output=True, text=True, check=True
-        ).stdout
-        for setting in names["settings"]:
-            self.assertRegex(printed, rf"(?m)^(# )?{setting} = ")
-        member = Member(self.stack, self.folder, ["--dev", "--data", "data"])
-        _, metrics = member.http("GET", "/metrics")
-        for metric in names["metrics"]:
-            self.assertRegex(metrics, rf"(?m)^{metric}[ {{]")
+    def test_settings_metrics_and_routes_keep_their_names(self) -> None:
+        current = surface.names()
+        for release in RELEASES:
+            for kind, names in json.loads((release / "names.json").read_text()).items():
+                with self.subTest(release=release.name, kind=kind):
+                    self.assertTrue(names)
+                    self.assertEqual(set(names) - set(current[kind]), set())
 
 
 if __name__ == "__main__":

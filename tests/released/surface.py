@@ -1,0 +1,91 @@
+"""The names of TENURE_BIN that scripts and dashboards depend on: flags, settings, metrics, routes."""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import pathlib
+import re
+import subprocess
+import tempfile
+from collections.abc import Iterator
+from typing import Any
+
+from checkout import ROOT, run
+from member import ENVIRONMENT, TENURE, Member
+
+
+@functools.cache
+def help_of(command: str) -> str:
+    return run(TENURE, *command.split(), "--help", env=ENVIRONMENT)
+
+
+def flags(command: str) -> list[str]:
+    """The long and short flags in a command's help, and their environment variables."""
+    text = help_of(command)
+    pairs = re.findall(r"(?m)^ {2,6}(?:(-\w), )?(--[\w-]+)", text)
+    found = {flag for pair in pairs for flag in pair} | set(re.findall(r"\[env:\s+(\w+)", text))
+    return sorted(found - {"", "-h", "--help"})
+
+
+def is_hidden_flag(command: str, flag: str) -> bool:
+    """Whether a command accepts a flag that its help does not list."""
+    if not flag.startswith("-"):
+        return False
+    words = [TENURE, *command.split(), f"{flag}=", "--help"]
+    tried = subprocess.run(words, env=ENVIRONMENT, capture_output=True, text=True, check=False)
+    return f"unexpected argument '{flag}'" not in tried.stderr
+
+
+def all_flags(command: str = "") -> dict[str, list[str]]:
+    """The flags of a command, and of all commands below it."""
+    found = {command: flags(command)}
+    listed = help_of(command).partition("\nCommands:\n")[2].partition("\n\n")[0]
+    for name in re.findall(r"(?m)^  (\S+)", listed):
+        if name != "help":
+            found |= all_flags(f"{command} {name}".strip())
+    return found
+
+
+def names() -> dict[str, list[str]]:
+    with contextlib.ExitStack() as stack:
+        folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        member = Member(stack, folder, ["--dev", "--juju", "--data", "data"])
+        metrics = member.http("GET", "/metrics")[1]
+        document = member.http("GET", "/v1/openapi.json")[1]
+    settings = run(TENURE, "serve", "--print-config", env=ENVIRONMENT)
+    # A lone member without TLS lacks some metrics. This page is generated from the complete list.
+    page = (ROOT / "docs/metrics.md").read_text()
+    rows = re.findall(r"(?m)^\| `(\w+)` \| (counter|gauge|histogram) \| ([^|]*)\|", page)
+    found = {
+        "settings": re.findall(r"(?m)^(?:# )?([a-z_.]+) = ", settings),
+        "metrics": re.findall(r"(?m)^(\w+)[ {]", metrics),
+        "metric types and labels": [" ".join(row).replace("`", "").strip() for row in rows],
+        "routes": list(routes(document["paths"])),
+        "schemas": [
+            f"{name} {word}".strip()
+            for name, schema in document["components"]["schemas"].items()
+            for word in ("", *fields(schema))
+        ],
+    }
+    return {kind: sorted(set(listed)) for kind, listed in found.items()}
+
+
+def routes(paths: dict[str, Any]) -> Iterator[str]:
+    """Each route, and each of its parameters."""
+    for path, methods in paths.items():
+        for method, operation in methods.items():
+            yield f"{method.upper()} {path}"
+            for parameter in operation.get("parameters", []):
+                name = parameter.get("name") or parameter["$ref"].rpartition("/")[2]
+                yield f"{method.upper()} {path} {name}"
+
+
+def fields(schema: dict[str, Any]) -> Iterator[str]:
+    """The properties and the enumerated values of a schema, and of the schemas inside it."""
+    yield from schema.get("enum", [])
+    for name, inner in schema.get("properties", {}).items():
+        yield name
+        yield from (f"{name}.{field}" for field in fields(inner))
+    for inner in schema.get("oneOf", []) + schema.get("allOf", []):
+        yield from fields(inner)
