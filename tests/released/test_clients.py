@@ -1,0 +1,105 @@
+"""Runs the Python, Go and Node.js programs of release 43a86c7 against this version's server.
+
+Each program runs with this version's client, which shows that its API is unchanged. It also runs
+with the release's own client, which shows that the server still serves deployed programs.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import pathlib
+import shutil
+import sys
+import tempfile
+import unittest
+
+from checkout import ROOT, extract, run
+from member import ENVIRONMENT, TENURE, Member
+from write_data import init
+
+RELEASE = "43a86c7"
+PROGRAMS = ROOT / "tests/released/programs" / RELEASE
+MODULES = ROOT / "clients/node/node_modules"
+# As in clients/go/run, so that the standard library is compiled only once.
+GO = ENVIRONMENT | {
+    "GOFLAGS": "-race -trimpath -buildvcs=false",
+    "CGO_ENABLED": "1",
+    "CC": os.environ.get("CC", "cc"),
+    "GOPROXY": "off",
+    "GOTOOLCHAIN": "local",
+    "GOWORK": "off",
+    "PATH": f"{ROOT}/target/go/toolchain/bin:{os.environ['PATH']}",
+}
+
+
+class CurrentClients(unittest.TestCase):
+    def setUp(self) -> None:
+        self.stack = contextlib.ExitStack()
+        self.addCleanup(self.stack.close)
+        self.folder = pathlib.Path(self.stack.enter_context(tempfile.TemporaryDirectory()))
+
+    def client(self, language: str) -> pathlib.Path:
+        return ROOT / "clients" / language
+
+    def assert_passes(self, *command: str | pathlib.Path, **variables: str) -> None:
+        """Runs a program against a new member that requires TLS and a credential."""
+        folder = self.folder / "member"
+        token = init(folder)
+        member = Member(self.stack, folder, ["--config", "tenure.toml"])
+        variables |= {
+            "TENURE_BIN": TENURE,
+            "TENURE_ENDPOINTS": f"https://{member.listen}",
+            "TENURE_CA": str(folder / "ca/client.crt"),
+            "TENURE_CREDENTIAL": token,
+        }
+        self.assertEqual(run("timeout", "300", *command, env=ENVIRONMENT | variables), "passed\n")
+
+    def test_python_async(self) -> None:
+        program = PROGRAMS / "python/async_program.py"
+        self.assert_passes(sys.executable, program, PYTHONPATH=str(self.client("python")))
+
+    def test_python_sync(self) -> None:
+        program = PROGRAMS / "python/sync_program.py"
+        self.assert_passes(sys.executable, program, PYTHONPATH=str(self.client("python")))
+
+    def test_go(self) -> None:
+        if not shutil.which("go", path=GO["PATH"]):
+            run(ROOT / "clients/go/run", "build")  # Installs Go.
+        project = shutil.copytree(PROGRAMS / "go", self.folder / "go")
+        run("go", "mod", "edit", f"-replace=tenure={self.client('go')}", cwd=project, env=GO)
+        run("go", "build", cwd=project, env=GO)
+        self.assert_passes(project / "program")
+
+    def test_node(self) -> None:
+        if not (MODULES / ".installed").exists():
+            run(ROOT / "clients/node/run", "build")  # Installs TypeScript.
+        client, project = self.client("node"), self.folder / "node"
+        shutil.copytree(PROGRAMS / "node", project)
+        package = project / "node_modules/tenure-client"
+        shutil.copytree(client / "src", package / "src")
+        for name in ("package.json", "tsconfig.json"):
+            shutil.copy(client / name, package)
+        (project / "node_modules/@types").symlink_to(MODULES / "@types")
+        run(MODULES / ".bin/tsc", "--noCheck", cwd=package)
+        flags = ["--strict", "--skipLibCheck", "--target", "es2022", "--module", "nodenext"]
+        run(
+            MODULES / ".bin/tsc",
+            *flags,
+            "--lib",
+            "es2023",
+            "--types",
+            "node",
+            "program.mts",
+            cwd=project,
+        )
+        self.assert_passes("node", project / "program.mjs")
+
+
+class ReleasedClients(CurrentClients):
+    def client(self, language: str) -> pathlib.Path:
+        return extract(RELEASE, f"clients/{language}", self.folder)
+
+
+if __name__ == "__main__":
+    unittest.main()
