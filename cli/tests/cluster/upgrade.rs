@@ -1,6 +1,7 @@
-//! Upgrades a loaded cluster from each earlier format version. `tests/released/upgrade` builds
-//! those programs, and passes them as `TENURE_PREVIOUS=1=PATH:2=PATH`. Without that variable, the
-//! test upgrades from the current program, which amounts to rolling restarts.
+//! Upgrades a loaded cluster from an earlier release or format version. `tests/released/upgrade`
+//! builds those programs, and passes them with their format versions, as in
+//! `TENURE_PREVIOUS=1=PATH:3=PATH`. Without that variable, the test upgrades from the current
+//! program, which amounts to rolling restarts.
 
 use std::path::Path;
 use std::process::Stdio;
@@ -8,7 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use api::rules::CLUSTER_VERSION_KNOWN;
+use api::rules::{CLUSTER_VERSION_KNOWN, LOCKS_SINCE};
 use client::{Acquire, Session};
 
 use super::connect;
@@ -19,8 +20,6 @@ use crate::support::until;
 /// The number of leases held throughout the test.
 const LEASES: usize = 50;
 const TTL: Duration = Duration::from_secs(10);
-/// The first cluster version with `run --once-per`.
-const ONCE_PER_SINCE: u32 = 3;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rolling_upgrade_and_rollback_lose_no_lease() {
@@ -52,16 +51,24 @@ async fn upgrade_from(version: u32, old: &Path) {
         until("the status shows mixed versions", || has_reason(&cluster, "mixed_versions"));
         assert_eq!(run(&cluster, &["members", "upgrade"], &[]).0, Some(1));
     }
+    let has_mixed_locks = old != new && version >= LOCKS_SINCE;
+    if has_mixed_locks {
+        assert_locks_work(&cluster, [old, new], "new-leader");
+    }
     restart(&mut cluster, &[2, 3], new);
     until("the status shows the next step", || has_reason(&cluster, "upgrade_pending") == is_older);
-    if version < ONCE_PER_SINCE {
+    if version < LOCKS_SINCE {
         let (code, stdout, stderr) = run_once(&cluster);
         assert!(code == Some(1) && stdout.is_empty() && stderr.contains("error[version]"), "{stderr}");
     }
     wait_for_extends(&guards).await;
 
     // The old program must read everything that the new one wrote, as leader and as follower.
-    restart(&mut cluster, &[3, 2, 1], old);
+    restart(&mut cluster, &[3], old);
+    if has_mixed_locks {
+        assert_locks_work(&cluster, [old, new], "old-leader");
+    }
+    restart(&mut cluster, &[2, 1], old);
     wait_for_extends(&guards).await;
 
     restart(&mut cluster, &[1, 2, 3], new);
@@ -78,6 +85,29 @@ async fn upgrade_from(version: u32, old: &Path) {
     }
     if is_older {
         assert_late_rollback_is_harmless(old);
+    }
+}
+
+/// Runs jobs with both command lines, at a member of each version. The jobs take a slot from the
+/// leader's queue, claim several leases, and release with a cooldown.
+fn assert_locks_work(cluster: &DevCluster, programs: [&Path; 2], phase: &str) {
+    for (index, program) in programs.into_iter().enumerate() {
+        for member in [1, 3] {
+            let name = format!("{phase}/{index}/{member}");
+            let endpoint = cluster.member(member).clients.to_string();
+            let jobs = [
+                (format!("{name}/pool --slots 2"), "ran\n"),
+                (format!("{name}/a {name}/b"), "ran\n"),
+                (format!("{name}/job --once-per 1h"), "ran\n"),
+                (format!("{name}/job --once-per 1h"), ""),
+            ];
+            for (job, expected) in jobs {
+                let line = format!("run {job} --ttl 1m --patience 60s --endpoints {endpoint} -- echo ran");
+                let output = tenure_as(program, &line.split(' ').collect::<Vec<_>>(), &[]).output().unwrap();
+                let is_expected = output.status.success() && output.stdout == expected.as_bytes();
+                assert!(is_expected, "{} {line}: {output:?}", program.display());
+            }
+        }
     }
 }
 
