@@ -1,19 +1,24 @@
 //! `tenure __child`: the setup between the fork and the exec of the command. It arranges to be
-//! killed if the reaper dies, unblocks all signals, and execs the command.
+//! killed if the reaper dies, unblocks all signals, waits until the reaper has left the session,
+//! and execs the command.
 
 use std::ffi::OsString;
 use std::os::unix::process::CommandExt;
 use std::process::Command;
+use std::time::Duration;
 
 use nix::sys::prctl;
 use nix::sys::signal::{SigSet, Signal};
-use nix::unistd::getppid;
+use nix::unistd::{getppid, getsid};
 
 use crate::exit::quoted;
 use crate::output::say;
 
 /// The shell's exit code for a command that exists but cannot be executed.
 pub(crate) const CANNOT_RUN: u8 = 126;
+
+/// The delay between checks of the reaper's session. The first check usually succeeds.
+const POLL_INTERVAL: Duration = Duration::from_millis(1);
 
 /// Builds the command line with which the reaper starts `program`.
 pub(crate) fn command(program: &[OsString]) -> Command {
@@ -35,6 +40,11 @@ pub(crate) fn run(args: &[OsString]) -> u8 {
     // The reaper may have died before the parent-death signal was set.
     if getppid().as_raw() != reaper {
         return CANNOT_RUN;
+    }
+    // Until the reaper has left, SIGKILL to the process group would kill it, and the command's
+    // descendants could survive.
+    while getsid(None).is_ok_and(|own| getsid(Some(getppid())) == Ok(own)) {
+        std::thread::sleep(POLL_INTERVAL);
     }
     let error = Command::new(program).args(&args[2..]).exec();
     say(format!("error[usage]: cannot execute {}: {error}", quoted(&program.to_string_lossy())));

@@ -5,8 +5,14 @@
 //! reaper is their nearest subreaper, so it adopts them. It sends the command's exit code to the
 //! guardian, and stays until the tree is empty. If the guardian dies, the reaper kills the tree.
 //!
-//! The reaper has its own process group, because `timeout -s KILL` and many supervisors signal the
-//! whole group of `tenure`.
+//! The reaper leaves the process group of `tenure`, because `timeout -s KILL` and many supervisors
+//! signal that whole group. The command stays in it, under the terminal's job control.
+//!
+//! The reaper leaves the session too. A process group is *orphaned* if no member has a parent in
+//! another group of the same session, and the group of a session's leader usually is. A reaper in
+//! the same session would end that state for as long as the command runs. At the command's exit,
+//! the kernel would then send SIGHUP to the whole group, including the caller of `tenure`, if any
+//! member is stopped (see [setpgid(2)](https://man7.org/linux/man-pages/man2/setpgid.2.html)).
 
 use std::ffi::OsString;
 use std::io::{self, ErrorKind, Read, Write};
@@ -18,7 +24,7 @@ use std::time::Duration;
 
 use nix::sys::prctl;
 use nix::sys::signal::{SigSet, Signal};
-use nix::unistd::{Pid, getpgid, getppid, setpgid};
+use nix::unistd::{Pid, getppid, setsid};
 use rustix::io::Errno;
 use rustix::process::{WaitOptions, wait};
 
@@ -123,34 +129,17 @@ fn reap(guardian: Pid, program: &[OsString], socket: &UnixStream) -> io::Result<
     }
 }
 
-/// Starts the program in the process group of `tenure`. The reaper leaves that group first, so that
-/// it survives a signal to the group.
+/// Starts the program in the process group of `tenure`, and then moves the reaper to a new session.
+/// The [child] waits for that move before it executes the program.
 fn start(program: &[OsString], socket: &UnixStream) -> io::Result<Pid> {
-    let mut command = child::command(program);
-    command.stdin(Stdio::from(receive_file(socket)?));
-    if let Some(group) = leave_group()? {
-        command.process_group(group);
-    }
-    Ok(pid_of(&command.spawn()?))
+    let command = child::command(program).stdin(Stdio::from(receive_file(socket)?)).spawn()?;
+    setsid()?;
+    Ok(pid_of(&command))
 }
 
 /// Sends the exit code to the guardian, if it is still alive.
 fn send(mut socket: &UnixStream, code: u8) {
     let _ = socket.write_all(&[code]);
-}
-
-/// Moves the reaper out of the process group of `tenure`, and returns that group's id. The command
-/// joins that group, to stay under the terminal's job control.
-///
-/// If the group is outside this PID namespace, does nothing and returns `None`. The command could
-/// not rejoin such a group, and the kernel cleans up the namespace anyway.
-fn leave_group() -> io::Result<Option<i32>> {
-    let group = getpgid(None)?.as_raw();
-    if group == 0 {
-        return Ok(None);
-    }
-    setpgid(Pid::from_raw(0), Pid::from_raw(0))?;
-    Ok(Some(group))
 }
 
 fn end_all(tree: &mut Tree) -> io::Result<()> {

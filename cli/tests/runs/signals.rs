@@ -78,3 +78,21 @@ fn closed_terminal_ends_the_command() {
     terminal.signal(Signal::SIGKILL);
     until("the lease is released", || node.done(&["get", "job"]).contains("\tfree\t"));
 }
+
+/// The caller leads a session, as under cron, systemd or `ssh`, and has a stopped child.
+#[test]
+fn exit_of_the_command_sends_no_sighup_to_the_caller() {
+    let node = Node::start();
+    let script = r#"
+        sleep 1000 & stopped=$!
+        trap 'kill -KILL $stopped' EXIT
+        trap 'echo hangup' HUP
+        kill -STOP $stopped
+        until grep -q '^State:.T' /proc/$stopped/status; do sleep 0.01; done
+        "$0" run job --ttl 1h -- true
+        echo "exit $?"
+        grep '^State:' /proc/$stopped/status"#;
+    let args = ["--wait", "sh", "-c", script, env!("CARGO_BIN_EXE_tenure")];
+    let ended = RunProcess::of(node.program("setsid").args(args)).end();
+    assert_eq!(ended.stdout, "exit 0\nState:\tT (stopped)\n", "{}", ended.stderr);
+}
