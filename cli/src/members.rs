@@ -10,8 +10,8 @@ use crate::connect::{AdminArgs, unexpected_reply};
 use crate::exit::{Exit, Failure};
 use crate::invite;
 use crate::output::{format_millis, print};
+use crate::pages::report_stale;
 use crate::parse;
-use crate::read_commands::report_stale;
 use crate::upgrade::upgrade;
 
 /// List and change the cluster's members.

@@ -128,7 +128,7 @@ pub(crate) fn text(
     json: &impl Serialize,
 ) -> io::Result<String> {
     Ok(match format {
-        Format::Table => table(titles, rows),
+        Format::Table => Table::new(titles).format(rows),
         Format::Plain => plain(rows),
         Format::Json => json_line(json)?,
     })
@@ -159,21 +159,39 @@ pub(crate) fn say(text: impl std::fmt::Display) {
 }
 
 /// Formats one line per row. Tabs and newlines in values are escaped, to keep the columns intact.
-fn plain(rows: &[Vec<String>]) -> String {
+pub(crate) fn plain(rows: &[Vec<String>]) -> String {
     rows.iter()
         .map(|row| row.iter().map(|cell| EscapedText(cell).to_string()).collect::<Vec<_>>().join("\t") + "\n")
         .collect()
 }
 
-fn table(titles: &[&str], rows: &[Vec<String>]) -> String {
-    let titles: Vec<String> = titles.iter().map(|title| (*title).to_owned()).collect();
-    let all: Vec<Vec<String>> = std::iter::once(&titles)
-        .chain(rows)
-        .map(|row| row.iter().map(|cell| EscapedText(cell).to_string()).collect())
-        .collect();
-    let widths: Vec<usize> =
-        (0..titles.len()).map(|n| all.iter().map(|row| row[n].chars().count()).max().unwrap_or(0)).collect();
-    all.iter().map(|row| line(row, &widths) + "\n").collect()
+/// Aligns the rows of a table, which may arrive in several parts.
+pub(crate) struct Table {
+    /// `None` once the header has been formatted.
+    titles: Option<Vec<String>>,
+    /// For each column, the width of its widest cell so far.
+    widths: Vec<usize>,
+}
+
+impl Table {
+    pub(crate) fn new(titles: &[&str]) -> Table {
+        Table {
+            titles: Some(titles.iter().map(ToString::to_string).collect()),
+            widths: vec![0; titles.len()],
+        }
+    }
+
+    /// Formats the next rows. The first call puts the header before them.
+    pub(crate) fn format(&mut self, rows: &[Vec<String>]) -> String {
+        let escape = |row: &Vec<String>| row.iter().map(|cell| EscapedText(cell).to_string()).collect();
+        let all: Vec<Vec<String>> = self.titles.take().iter().chain(rows).map(escape).collect();
+        for row in &all {
+            for (width, cell) in self.widths.iter_mut().zip(row) {
+                *width = (*width).max(cell.chars().count());
+            }
+        }
+        all.iter().map(|row| line(row, &self.widths) + "\n").collect()
+    }
 }
 
 fn line(row: &[String], widths: &[usize]) -> String {
@@ -193,7 +211,7 @@ pub(crate) fn format_seconds(millis: u64) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{plain, table};
+    use super::{Table, plain};
 
     fn rows() -> Vec<Vec<String>> {
         vec![vec!["db/primary".into(), "41".into()], vec!["q".into(), "a\tb\nc".into()]]
@@ -202,7 +220,7 @@ mod tests {
     #[test]
     fn table_columns_are_aligned() {
         assert_eq!(
-            table(&["NAME", "TOKEN"], &rows()),
+            Table::new(&["NAME", "TOKEN"]).format(&rows()),
             "NAME        TOKEN\ndb/primary  41\nq           a\\tb\\nc\n"
         );
     }

@@ -1,19 +1,15 @@
 //! `tenure get`, `list` and `count`.
 
-use api::wire::{
-    Call, Count as CountCall, Counted, Get as GetCall, Lease, List as ListCall, Page, Reply, Stale,
-};
+use api::wire::{Call, Count as CountCall, Counted, Get as GetCall, Lease, List as ListCall, Reply};
 use clap::Args;
-use tenure_client::Session;
 
-use crate::connect::{NamespaceArgs, runtime, unexpected_reply};
+use crate::connect::{NamespaceArgs, unexpected_reply};
 use crate::exit::{Exit, Failure};
-use crate::output::{Format, JsonFlag, format_millis, print, say};
+use crate::listing::Listing;
+use crate::output::{Format, JsonFlag, format_millis, print};
+use crate::pages::{for_each_page, report_stale};
 use crate::parse;
 use crate::usage::is_given;
-
-/// The largest page that the server allows, to minimise the number of calls.
-const PAGE: u64 = api::rules::PAGE_LEASES_MAX as u64;
 
 const TITLES: &[&str] = &["NAME", "TOKEN", "HOLDER", "REMAINING", "STATE", "VALUE", "HELD FOR"];
 
@@ -91,6 +87,8 @@ struct Filter {
 ///
 /// STATE is free, held, unconfirmed (the holder must extend it first), ending (revoked) or
 /// cooldown. For a pinned lease it names the owners of the pins.
+///
+/// Leases are printed as they are read. Unless the exit code is 0, the list may be incomplete.
 #[derive(Debug, Args)]
 pub(crate) struct List {
     #[command(flatten)]
@@ -133,45 +131,27 @@ pub(crate) fn get(args: &Get) -> Result<Exit, Failure> {
 
 pub(crate) fn list(args: &List) -> Result<Exit, Failure> {
     args.filter.check()?;
-    let mut leases = Vec::new();
-    runtime()?.block_on(async {
-        let session = args.cluster.connect().await?;
-        let mut after = None;
-        loop {
-            let page = page(&session, args, after.clone()).await?;
-            if after.is_none() {
-                report_stale(page.stale);
-            }
-            leases.extend(page.leases);
-            after = page.next;
-            if after.is_none() {
-                return Ok::<_, Failure>(());
-            }
-        }
-    })?;
-    let format = args.json.format();
-    let rows: Vec<Vec<String>> = leases
-        .iter()
-        .map(|lease| args.columns.complete(list_row(lease, args.filter.all_namespaces), lease, format))
-        .collect();
-    let mut titles = TITLES.to_vec();
-    if args.filter.all_namespaces {
-        titles.insert(0, "NAMESPACE");
-    }
-    print(format, &titles, &rows, &leases)?;
-    Ok(Exit::Done)
-}
-
-async fn page(session: &Session, args: &List, after: Option<String>) -> Result<Page, Failure> {
     let call = ListCall {
         namespace: args.filter.namespace(&args.cluster),
         prefix: args.filter.prefix.clone(),
         holder: args.filter.holder.clone(),
-        limit: Some(PAGE),
-        after,
         stale: args.consistency.stale,
+        ..ListCall::default()
     };
-    Ok(session.list(call).await?)
+    let mut titles = TITLES.to_vec();
+    if args.filter.all_namespaces {
+        titles.insert(0, "NAMESPACE");
+    }
+    let format = args.json.format();
+    let row =
+        |lease: &Lease| args.columns.complete(list_row(lease, args.filter.all_namespaces), lease, format);
+    let mut listing = Listing::new(format, &titles);
+    if let Err(failure) = for_each_page(&args.cluster, call, |leases| Ok(listing.print(leases, row)?)) {
+        listing.abort();
+        return Err(failure);
+    }
+    listing.finish()?;
+    Ok(Exit::Done)
 }
 
 pub(crate) fn count(args: &Count) -> Result<Exit, Failure> {
@@ -191,23 +171,6 @@ pub(crate) fn count(args: &Count) -> Result<Exit, Failure> {
     let format = if args.json.json { Format::Json } else { Format::Plain };
     print(format, &["HELD"], &[vec![held.to_string()]], &counted)?;
     Ok(Exit::Done)
-}
-
-/// Reports which member served a stale read, and how old its state may be.
-pub(crate) fn report_stale(stale: Option<Stale>) {
-    let Some(Stale { member, heard_ago_ms }) = stale else { return };
-    say(match heard_ago_ms {
-        Some(millis) => {
-            format!(
-                "stale read from member {member}, which last had contact with its cluster {} ago",
-                format_millis(millis)
-            )
-        }
-        None => format!(
-            "stale read of unknown age: member {member} has had no contact with its cluster since it \
-             started"
-        ),
-    });
 }
 
 impl Filter {

@@ -1,5 +1,7 @@
 //! `tenure juju export`: lists all leases and converts the Juju leases to a snapshot. Prints the
 //! snapshot, or writes it with a `meta.json` into a controller's snapshot folder.
+//!
+//! The snapshot is written page by page. Only the pins stay in memory, because they come last.
 
 #![allow(clippy::disallowed_types, reason = "Juju names a snapshot by the time at which it was made")]
 
@@ -9,16 +11,17 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use api::wire::{Lease, List};
-use juju::snapshot::{Meta, Snapshot};
+use juju::snapshot::{Meta, Snapshot, SnapshotStream, StateDigest};
 use serde::Serialize;
-use tenure_client::Session;
 
-use crate::connect::{AdminArgs, runtime};
+use crate::connect::{AdminArgs, ClusterArgs};
 use crate::exit::{Exit, Failure, quoted};
-use crate::output::{print, write_out};
+use crate::output::{PipeState, print, write_out, write_stream};
+use crate::pages::for_each_page;
 
-/// Leases per page, which is the server's limit.
-const PAGE: u64 = api::rules::PAGE_LEASES_MAX as u64;
+/// Ends the output of a failed export. It is invalid YAML, so that no reader takes the leases so
+/// far for a whole snapshot.
+const INCOMPLETE: &str = "[ the export failed here: this snapshot is incomplete\n";
 
 /// The output of `--snapshots`.
 #[derive(Debug, Serialize)]
@@ -27,33 +30,38 @@ struct ExportResult {
 }
 
 pub(super) fn export(snapshots: Option<&Path>, admin: &AdminArgs) -> Result<Exit, Failure> {
+    let Some(folder) = snapshots else { return print_state(&admin.cluster).map(|()| Exit::Done) };
     // Check the folder before contacting the cluster, to fail early.
-    let newest = snapshots.map(|folder| Ok::<_, Failure>((folder, newest(folder)?))).transpose()?;
-    let mut snapshot = Snapshot::empty();
-    runtime()?.block_on(async {
-        let session = admin.cluster.connect().await?;
-        let mut after = None;
-        loop {
-            let page = page(&session, after).await?;
-            page.leases.iter().for_each(|lease| take(&mut snapshot, lease));
-            after = page.next;
-            if after.is_none() {
-                return Ok::<_, Failure>(());
-            }
-        }
-    })?;
-    let state = snapshot.to_string();
-    match newest {
-        None => write_out(state.as_bytes())?,
-        Some((folder, newest)) => {
-            let written = write(folder, &newest, state.as_bytes()).map_err(|error| {
-                Failure::unavailable(format!("no snapshot was made in {}: {error}", shown(folder)))
-            })?;
-            let written = ExportResult { folder: written.display().to_string() };
-            print(admin.json.format(), &["FOLDER"], &[vec![written.folder.clone()]], &written)?;
-        }
-    }
+    let written = write(folder, &newest(folder)?, &admin.cluster)?;
+    let written = ExportResult { folder: written.display().to_string() };
+    print(admin.json.format(), &["FOLDER"], &[vec![written.folder.clone()]], &written)?;
     Ok(Exit::Done)
+}
+
+/// Reads the leases, and passes the snapshot's text to `write` in pieces.
+fn stream(
+    cluster: &ClusterArgs,
+    mut write: impl FnMut(&str) -> Result<PipeState, Failure>,
+) -> Result<(), Failure> {
+    let mut snapshot = SnapshotStream::new(Snapshot::empty());
+    for_each_page(cluster, List::default(), |leases| {
+        leases.iter().for_each(|lease| take(&mut snapshot.pending, lease));
+        write(&snapshot.take_entries())
+    })?;
+    write(&snapshot.finish()).map(|_| ())
+}
+
+fn print_state(cluster: &ClusterArgs) -> Result<(), Failure> {
+    let mut is_started = false;
+    let result = stream(cluster, |text| {
+        is_started |= !text.is_empty();
+        Ok(write_stream(text)?)
+    });
+    if result.is_err() && is_started {
+        // Ignore a write error: the first failure is reported.
+        let _ = write_out(INCOMPLETE.as_bytes());
+    }
+    result
 }
 
 fn shown(path: &Path) -> String {
@@ -82,20 +90,25 @@ fn newest(folder: &Path) -> Result<Meta, Failure> {
 }
 
 /// Writes a snapshot into a `.tmp` folder, which Juju ignores, and renames it when it is complete.
-fn write(folder: &Path, newest: &Meta, state: &[u8]) -> io::Result<PathBuf> {
+fn write(folder: &Path, newest: &Meta, cluster: &ClusterArgs) -> Result<PathBuf, Failure> {
+    let failed = |error: io::Error| {
+        Failure::unavailable(format!("no snapshot was made in {}: {error}", shown(folder)))
+    };
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    let meta = newest.after(state, u64::try_from(now.as_millis()).unwrap_or(u64::MAX));
-    let (whole, begun) = (folder.join(meta.id()), folder.join(format!("{}.tmp", meta.id())));
-    fs::create_dir(&begun)?;
-    let text = meta.to_string();
-    let written =
-        [("state.bin", state), ("meta.json", text.as_bytes())].into_iter().try_for_each(|(name, bytes)| {
-            let mut file = File::create_new(begun.join(name))?;
-            file.write_all(bytes)?;
-            file.sync_all()
-        });
-    let written =
-        written.and_then(|()| fs::rename(&begun, &whole)).and_then(|()| File::open(folder)?.sync_all());
+    let millis = u64::try_from(now.as_millis()).unwrap_or(u64::MAX);
+    let mut digest = StateDigest::default();
+    // The id does not depend on the state.
+    let id = newest.after(&digest, millis).id().to_owned();
+    let (whole, begun) = (folder.join(&id), folder.join(format!("{id}.tmp")));
+    fs::create_dir(&begun).map_err(failed)?;
+    let written = File::create_new(begun.join("state.bin")).map_err(failed).and_then(|mut state| {
+        stream(cluster, |text| {
+            digest.update(text.as_bytes());
+            state.write_all(text.as_bytes()).map(|()| PipeState::Open).map_err(failed)
+        })?;
+        state.sync_all().and_then(|()| complete(&begun, &newest.after(&digest, millis))).map_err(failed)?;
+        fs::rename(&begun, &whole).and_then(|()| File::open(folder)?.sync_all()).map_err(failed)
+    });
     if written.is_err() {
         // Leftovers are harmless, because Juju ignores them.
         let _ = fs::remove_dir_all(&begun);
@@ -103,9 +116,11 @@ fn write(folder: &Path, newest: &Meta, state: &[u8]) -> io::Result<PathBuf> {
     written.map(|()| whole)
 }
 
-async fn page(session: &Session, after: Option<String>) -> Result<api::wire::Page, Failure> {
-    let call = List { limit: Some(PAGE), after, ..List::default() };
-    Ok(session.list(call).await?)
+/// Adds the `meta.json` to a snapshot's folder.
+fn complete(snapshot: &Path, meta: &Meta) -> io::Result<()> {
+    let mut file = File::create_new(snapshot.join("meta.json"))?;
+    file.write_all(meta.to_string().as_bytes())?;
+    file.sync_all()
 }
 
 fn take(snapshot: &mut Snapshot, lease: &Lease) {

@@ -11,7 +11,7 @@
 
 use std::fmt;
 
-use crc::{CRC_64_XZ, Crc};
+use crc::{CRC_64_XZ, Crc, Digest};
 use data_encoding::BASE64;
 use serde_json::{Map, Value, json};
 
@@ -29,6 +29,35 @@ pub struct Meta(Map<String, Value>);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct InvalidMeta(&'static str);
+
+/// Go's crc64.ECMA. A `meta.json` has its most significant byte first.
+static CRC: Crc<u64> = Crc::<u64>::new(&CRC_64_XZ);
+
+/// The size and checksum of a `state.bin` that is written in pieces.
+pub struct StateDigest {
+    size: usize,
+    crc: Digest<'static, u64>,
+}
+
+impl StateDigest {
+    /// Adds the next piece.
+    pub fn update(&mut self, piece: &[u8]) {
+        self.size += piece.len();
+        self.crc.update(piece);
+    }
+}
+
+impl Default for StateDigest {
+    fn default() -> StateDigest {
+        StateDigest { size: 0, crc: CRC.digest() }
+    }
+}
+
+impl fmt::Debug for StateDigest {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("StateDigest").field("size", &self.size).finish_non_exhaustive()
+    }
+}
 
 impl Meta {
     /// Parses a `meta.json`.
@@ -62,15 +91,14 @@ impl Meta {
     /// The metadata for a newer snapshot with this `state.bin` and the same controllers. `millis`
     /// is the Unix time.
     #[must_use]
-    pub fn after(&self, state: &[u8], millis: u64) -> Meta {
+    pub fn after(&self, state: &StateDigest, millis: u64) -> Meta {
         let (term, index) = (self.number("Term"), self.number("Index").saturating_add(AHEAD));
         let mut fields = self.0.clone();
-        // Go's crc64.ECMA, the most significant byte first.
-        let checksum = Crc::<u64>::new(&CRC_64_XZ).checksum(state).to_be_bytes();
+        let checksum = state.crc.clone().finalize().to_be_bytes();
         let new = [
             ("ID", json!(format!("{term}-{index}-{millis}"))),
             ("Index", json!(index)),
-            ("Size", json!(state.len())),
+            ("Size", json!(state.size)),
             ("CRC", json!(BASE64.encode(&checksum))),
         ];
         fields.extend(new.map(|(name, value)| (name.to_owned(), value)));
@@ -105,7 +133,10 @@ mod tests {
     #[test]
     fn new_meta_has_the_states_checksum_and_the_same_servers() {
         let old = read(OLD);
-        let new = old.after(b"123456789", 1_700_000_000_000);
+        let mut state = StateDigest::default();
+        state.update(b"1234");
+        state.update(b"56789");
+        let new = old.after(&state, 1_700_000_000_000);
         assert_eq!(new.id(), "2-1008193-1700000000000");
         assert!(new.position() > old.position());
         let (before, after) = (&old.0, &new.0);

@@ -20,6 +20,7 @@
 mod meta;
 mod moment;
 mod plan;
+mod stream;
 mod yaml;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,9 +28,10 @@ use std::fmt;
 
 use api::{JujuNamespace, YamlText};
 
-pub use meta::{InvalidMeta, Meta};
+pub use meta::{InvalidMeta, Meta, StateDigest};
 pub use moment::Moment;
 pub use plan::{Import, LeaseImport};
+pub use stream::SnapshotStream;
 
 use input::duration::GoDuration;
 pub use yaml::InvalidYaml;
@@ -244,11 +246,13 @@ fn text_of(node: &Node) -> Result<&str, InvalidYaml> {
 impl fmt::Display for Snapshot {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "version: {VERSION}")?;
-        write_all(f, "entries", &self.entries, |entry, f| {
-            writeln!(f, "  : holder: {}", YamlText(&entry.holder))?;
-            writeln!(f, "    start: {}", entry.start)?;
-            writeln!(f, "    duration: {}", entry.duration)
-        })?;
+        write_all(f, "entries", &self.entries, write_entry)?;
+        self.write_pins_and_time(f)
+    }
+}
+
+impl Snapshot {
+    fn write_pins_and_time(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let pinned = self.pinned.iter().filter(|(_, entities)| !entities.is_empty());
         write_all(f, "pinned", pinned, |entities, f| {
             for (number, entity) in entities.iter().enumerate() {
@@ -273,12 +277,22 @@ fn write_all<'a, T: 'a>(
     }
     writeln!(f, "{title}:")?;
     for (key, value) in all {
-        writeln!(f, "  ? namespace: {}", YamlText(&key.namespace))?;
-        writeln!(f, "    model-uuid: {}", YamlText(&key.model))?;
-        writeln!(f, "    lease: {}", YamlText(&key.lease))?;
+        write_key(key, f)?;
         write(value, f)?;
     }
     Ok(())
+}
+
+fn write_key(key: &Key, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    writeln!(f, "  ? namespace: {}", YamlText(&key.namespace))?;
+    writeln!(f, "    model-uuid: {}", YamlText(&key.model))?;
+    writeln!(f, "    lease: {}", YamlText(&key.lease))
+}
+
+fn write_entry(entry: &Entry, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    writeln!(f, "  : holder: {}", YamlText(&entry.holder))?;
+    writeln!(f, "    start: {}", entry.start)?;
+    writeln!(f, "    duration: {}", entry.duration)
 }
 
 #[cfg(test)]
