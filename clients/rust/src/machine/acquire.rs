@@ -124,13 +124,15 @@ impl Machine {
         self.release_unwanted(now, &name, token);
     }
 
-    /// Forgets the open attempts of a finished call, and cancels them at the member if possible.
+    /// Cancels the open attempts of a finished call at the member, if possible. Their responses are
+    /// late from now on.
     pub(super) fn cancel_attempts(&mut self, now: Instant, op: &mut Op) {
         let cancelled = op.call().is_some_and(is_cancellable);
         let frames: Vec<u64> = op.attempts.iter().map(|attempt| attempt.frame).collect();
         for frame in frames {
             let Some((_, link)) = self.frames.remove(&frame) else { continue };
             op.cancelled(now, frame);
+            self.expect_late_response(op, frame, link);
             if cancelled {
                 let call = Call::Cancel(api::Cancel { id: frame });
                 let frame = wire::ClientFrame { id: self.next_frame(), call };

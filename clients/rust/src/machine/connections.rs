@@ -9,6 +9,9 @@
 //!     └──backoff──┴───────────────────────┘
 //! ```
 //!
+//! A draining connection stays open for up to 10 minutes if a late response can still report a
+//! grant on it (see `late`).
+//!
 //! The first connection is used as soon as it opens, because it determines the session's cluster
 //! (see `cluster_binding`).
 //!
@@ -30,6 +33,8 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(20);
 const PONG_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a replaced connection stays open for outstanding responses.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
+/// The same limit if a claim or acquire of an ended call is unanswered.
+const LATE_TIMEOUT: Duration = Duration::from_mins(10);
 /// How many times the delay before returning home can double.
 const AWAY_DOUBLINGS: u32 = 4;
 /// The jitter before a reconnect, for sessions that lose a member at the same time.
@@ -42,6 +47,8 @@ pub(super) struct Connections {
     current: Option<Connection>,
     candidate: Option<Connection>,
     draining: Option<Connection>,
+    /// When `draining` was replaced.
+    draining_since: Instant,
     /// The index of the next endpoint to try.
     cursor: usize,
     /// Whether the candidate is an attempt to return home.
@@ -75,6 +82,7 @@ impl Connections {
             current: None,
             candidate: None,
             draining: None,
+            draining_since: Instant::ZERO,
             cursor: 0,
             homing: false,
             home_since: None,
@@ -231,6 +239,7 @@ impl Machine {
             self.drop_link(now, before.id);
         }
         self.connections.draining = self.connections.current.replace(link);
+        self.connections.draining_since = now;
         self.timers.set(Timer::Connection(id), Some(now.after(IDLE_TIMEOUT)));
         let home_at = (!at_home).then(|| self.home_at(now));
         self.timers.set(Timer::Home, home_at);
@@ -287,8 +296,11 @@ impl Machine {
 
     pub(super) fn link_due(&mut self, now: Instant, id: LinkId) {
         if self.connections.draining.as_ref().is_some_and(|link| link.id == id) {
-            self.drop_link(now, id);
-            return;
+            let closes_at = self.connections.draining_since.after(LATE_TIMEOUT);
+            if now < closes_at && self.expects_late_response(id) {
+                return self.timers.set(Timer::Connection(id), Some(closes_at));
+            }
+            return self.drop_link(now, id);
         }
         if self.connections.is_candidate(id) {
             return self.break_link(now, id, "the member did not identify its cluster in time");
@@ -360,7 +372,7 @@ impl Machine {
     pub(super) fn close_drained(&mut self) {
         let Some(link) = &self.connections.draining else { return };
         let id = link.id;
-        if !self.frames.values().any(|(_, on)| *on == id) {
+        if !self.frames.values().any(|(_, on)| *on == id) && !self.expects_late_response(id) {
             self.connections.draining = None;
             self.timers.set(Timer::Connection(id), None);
             self.out.push(Effect::Close { link: id });
@@ -411,6 +423,7 @@ impl Machine {
                 self.arm_op(id);
             }
         }
+        self.lose_late_attempts(now, id);
     }
 
     /// Sends the hello and returns its frame id.

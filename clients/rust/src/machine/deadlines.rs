@@ -17,8 +17,8 @@ pub(super) const ACQUIRE_DEADLINE: Duration = Duration::from_nanos(api::rules::D
 /// The time after which an attempt that is sent at `now` can no longer take effect.
 ///
 /// This is an estimate. The member counts on the lease clock from the attempt's arrival, so a stuck
-/// network or a stalled cluster can exceed the margin. The session may then miss an unwanted grant,
-/// which expires after its ttl.
+/// network or a stalled cluster can exceed the margin. The session then learns of an unwanted grant
+/// only from the response (see `late`). If that is lost too, the grant expires after its ttl.
 pub(super) fn not_after(now: Instant, deadline: Duration) -> Instant {
     now.after(deadline).after(NOT_AFTER_MARGIN)
 }

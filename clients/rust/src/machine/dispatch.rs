@@ -267,6 +267,7 @@ impl Machine {
         }
         self.hold_alls.clear();
         self.frames = SmallMap::default();
+        self.late.clear();
         self.timers = super::Timers::default();
         for lease in self.leases.values_mut() {
             lease.timer = None;

@@ -86,15 +86,19 @@ impl Machine {
         let parts = op.call().into_iter().flat_map(parts).zip(&op.names);
         for (at, (part, name)) in parts.enumerate() {
             let Some(name) = name else { continue };
+            let mut ends_claim = false;
             if let Some(lease) = self.leases.get_mut(name) {
                 lease.pending_calls = lease.pending_calls.saturating_sub(1);
-                lease.claim_op = lease.claim_op.filter(|claim_op| *claim_op != id);
+                ends_claim = lease.claim_op.take_if(|claim_op| *claim_op == id).is_some();
             }
             for attempt in &op.attempts {
                 self.record_unanswered(part, name, attempt.not_after);
             }
             if let (Some(_), true, Some(token)) = (part.claimant(), op.abandoned, granted(result, at)) {
                 self.release_unwanted(now, name, token);
+            }
+            if ends_claim {
+                self.release_late_grant(now, name);
             }
             self.settle(name);
         }

@@ -53,6 +53,8 @@ pub(super) struct LeaseState {
     pub(super) check_at: Option<Instant>,
     /// The holders that unanswered claims named. A check releases a grant that one of them holds.
     pub(super) unanswered_holders: BTreeSet<String>,
+    /// The token in a late response, while `claim_op` may still return it (see `late`).
+    pub(super) late_token: Option<u64>,
     /// The search for an unwanted grant, and its release.
     pub(super) cleanup: Cleanup,
 
@@ -62,7 +64,8 @@ pub(super) struct LeaseState {
     pub(super) hold_all: Option<OpId>,
     /// The automatic extend that has no outcome yet.
     pub(super) extend_op: Option<OpId>,
-    /// The number of pending calls that name this lease, including the session's background calls.
+    /// The number of pending calls that name this lease, including the session's background calls
+    /// and late attempts.
     pub(super) pending_calls: u32,
     /// The time of the lease's entry in `Timers`, if it has one.
     pub(super) timer: Option<Instant>,

@@ -19,6 +19,7 @@
 //! * A write with an unanswered attempt never ends as refused or unavailable, unless a response
 //!   proves that no attempt had or will have an effect.
 //! * The session checks whether an unanswered attempt has won a grant, and releases that grant.
+//!   It also releases a grant that a response reports after its call has ended.
 //!
 //! | module | purpose |
 //! |---|---|
@@ -27,6 +28,7 @@
 //! | `acquire`, `watch` | what these two calls need in addition |
 //! | `hold_all` | waiting for several leases, in name order |
 //! | `responses`, `reply_classifier` | handling a reply; what it proves |
+//! | `late` | replies to calls that have ended |
 //! | `connections`, `cluster_binding` | which endpoint and cluster to use |
 //! | `lease_state`, `leases`, `keep_alive` | the state of each lease; how calls change it; automatic extends and cleanup |
 //! | `part`, `lease_name`, `spelling` | the leases that a call names |
@@ -42,6 +44,7 @@ mod hold_all;
 mod input;
 mod instance;
 mod keep_alive;
+mod late;
 mod lease_name;
 mod lease_state;
 mod leases;
@@ -63,6 +66,7 @@ use hold_all::HoldAll;
 pub use input::*;
 pub use instance::Instance;
 use instance::Instances;
+use late::LateAttempt;
 use lease_name::LeaseName;
 use lease_state::LeaseState;
 use op::Op;
@@ -82,6 +86,8 @@ pub struct Machine {
     ops: SmallMap<OpId, Box<Op>>,
     /// Which call and link each unanswered frame belongs to.
     frames: SmallMap<u64, (OpId, LinkId)>,
+    /// The unanswered claims and acquires of calls that have ended, by frame.
+    late: BTreeMap<u64, LateAttempt>,
     /// The leases that a call or a grant of this session names; `keep_alive` removes unused ones.
     leases: BTreeMap<LeaseName, Box<LeaseState>>,
     /// The pending [`Request::HoldAll`] requests. Between steps, each has one call in `ops`.
@@ -115,6 +121,7 @@ impl Machine {
             hold_alls: BTreeMap::new(),
             ops: SmallMap::default(),
             frames: SmallMap::default(),
+            late: BTreeMap::new(),
             leases: BTreeMap::new(),
             clusters: Clusters::default(),
             timers: Timers::default(),

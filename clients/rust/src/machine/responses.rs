@@ -6,7 +6,7 @@ use api::wire::{self, Call, Code, Kind, Problem, Reply, ServerFrame};
 
 use super::lease_name::{LeaseName, Names};
 use super::leases::named_parts;
-use super::op::{Attempt, Stage};
+use super::op::{Attempt, Stage, in_doubt};
 use super::part::{Part, parts};
 use super::reply_classifier::{ReplyClass, classify};
 use super::{LinkId, Machine, OpId, Request, Response, Timer};
@@ -31,8 +31,7 @@ impl Machine {
         if let Some(endpoint) = self.connections.take_hello(link, frame) {
             return self.welcomed(now, link, endpoint, reply);
         }
-        // Ignore a reply to a call that has already ended.
-        let Some((id, _)) = self.frames.remove(&frame) else { return };
+        let Some((id, _)) = self.frames.remove(&frame) else { return self.late_response(now, frame, &reply) };
         let Some(op) = self.ops.get_mut(&id) else { return };
         let Some(at) = op.attempts.iter().position(|attempt| attempt.frame == frame) else { return };
         if let Stage::Confirming { by, token } = op.stage {
@@ -124,7 +123,7 @@ impl Machine {
                 Call::Acquire(wire::Acquire { slots: Some(_), instance: Some(by), .. }),
                 Reply::Granted(grant),
             ) if self.instances.contains(*by) => NextStep::Unconfirmed(grant),
-            (_, Reply::Grants(grants)) => self.claimed_all(now, attempt, call, &names, grants),
+            (_, Reply::Grants(grants)) => self.claimed_all(now, attempt, call, &names, grants, others_since),
             (Call::Acquire(_), Reply::Granted(grant))
                 if of_call.is_some() && Self::must_confirm(now, attempt, &grant) =>
             {
@@ -145,13 +144,14 @@ impl Machine {
         drop(ask);
         match end {
             NextStep::LetGo(grants) => self.retry_after_release(now, id, &grants),
+            NextStep::Mixed(grants) => self.fail_mixed(now, id, &grants),
             NextStep::Unconfirmed(grant) => self.confirm(now, id, &grant),
             NextStep::Done(done) => self.finish(now, id, Ok(done)),
         }
     }
 
-    // Handles the grants of a claim of several leases. The session believes in all of them, or in
-    // none if it has already given up one of them.
+    // Handles the grants of a claim of several leases. The session believes in all of them, or
+    // releases all of them: a retry would otherwise mix the remaining ones with new grants.
     fn claimed_all(
         &mut self,
         now: Instant,
@@ -159,24 +159,24 @@ impl Machine {
         call: &Call,
         names: &Names,
         grants: Vec<wire::Grant>,
+        others_since: Option<Instant>,
     ) -> NextStep {
-        let ended: Vec<_> = named_parts(call, names)
-            .zip(&grants)
-            .filter(|((part, name), grant)| self.is_ended_grant(*part, Some(name), grant))
-            .map(|((_, name), grant)| (name.clone(), grant.token))
-            .collect();
-        if ended.is_empty() {
-            let results = names
-                .iter()
-                .zip(grants)
-                .map(|(name, grant)| Ok(self.believe(now, attempt, name.as_ref(), Reply::Granted(grant))));
-            return NextStep::Done(Response::Bulk(results.collect()));
+        let own = || named_parts(call, names).zip(&grants);
+        let tokens = || own().map(|((_, name), grant)| (name.clone(), grant.token)).collect();
+        if own().any(|((part, name), grant)| self.is_ended_grant(part, Some(name), grant)) {
+            return NextStep::LetGo(tokens());
         }
-        // If the retry fails, a check releases the other grants.
-        for (part, name) in named_parts(call, names) {
-            self.record_unanswered(part, name, now);
+        // One step issues consecutive tokens in the order of the names. Other tokens show that an
+        // earlier attempt won the leases, and that some of those grants have ended since.
+        let is_one_step = grants.windows(2).all(|pair| pair[0].token.checked_add(1) == Some(pair[1].token));
+        if others_since.is_some() && !is_one_step {
+            return NextStep::Mixed(tokens());
         }
-        NextStep::LetGo(ended)
+        let results = names
+            .iter()
+            .zip(grants)
+            .map(|(name, grant)| Ok(self.believe(now, attempt, name.as_ref(), Reply::Granted(grant))));
+        NextStep::Done(Response::Bulk(results.collect()))
     }
 
     // Handles one step of a bulk call. Steps are not retried individually; the caller sees which
@@ -333,13 +333,24 @@ impl Machine {
 /// How a call continues after a successful response.
 enum NextStep {
     Done(Response),
-    /// The response returned these grants, which the session has already given up.
+    /// The response returned these grants, and the session has already given up one of them.
     LetGo(Vec<(LeaseName, u64)>),
+    /// A repeated claim of several leases returned these grants, which began at different times.
+    Mixed(Vec<(LeaseName, u64)>),
     /// The grant needs a confirmation.
     Unconfirmed(wire::Grant),
 }
 
 impl Machine {
+    // The outcome is unknown, because the other attempts are still unanswered.
+    fn fail_mixed(&mut self, now: Instant, id: OpId, grants: &[(LeaseName, u64)]) {
+        for (name, token) in grants {
+            self.release_unwanted(now, name, *token);
+        }
+        let unknown = self.ops.get(&id).and_then(|op| in_doubt(op));
+        self.finish(now, id, Err(Error::Unknown(unknown.unwrap_or(Unknown { unanswered: 1, last: None }))));
+    }
+
     fn retry_after_release(&mut self, now: Instant, id: OpId, grants: &[(LeaseName, u64)]) {
         self.renumber(id);
         let Some(op) = self.ops.get_mut(&id) else { return };

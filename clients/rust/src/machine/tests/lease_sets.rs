@@ -8,16 +8,6 @@ use super::rig::*;
 use crate::Error;
 use crate::machine::{Input, OpId, Request, Response};
 
-fn claim_of(names: &[&str]) -> wire::ClaimAll {
-    wire::ClaimAll {
-        namespace: "default".to_owned(),
-        names: names.iter().map(ToString::to_string).collect(),
-        holder: "h".to_owned(),
-        ttl_ms: Some(12_000),
-        ..wire::ClaimAll::default()
-    }
-}
-
 fn hold_all(rig: &mut Rig, names: &[&str], timeout_ms: u64) -> OpId {
     let timeout = Some(Duration::from_millis(timeout_ms));
     rig.request(Request::HoldAll { claim: claim_of(names), timeout }, timeout_ms + 2_000)
@@ -183,7 +173,33 @@ fn no_grant_is_believed_if_one_is_being_released() {
     let op = rig.ask(Call::ClaimAll(claim_of(&["a", "b"])), 5_000);
     rig.respond(both(5, 6));
     assert!(rig.held().is_empty());
-    rig.respond(released(5));
+    for (link, frame, call) in rig.sent() {
+        let Call::Release(release) = call else { panic!("{call:?}") };
+        rig.answer(link, frame, released(release.token));
+    }
     rig.respond(both(7, 6));
-    assert_eq!(tokens(&rig, op), [7, 6]);
+    assert!(rig.held().is_empty(), "token 6 belongs to the earlier attempt");
+    for (link, frame, call) in rig.sent() {
+        let Call::Release(release) = call else { panic!("{call:?}") };
+        rig.answer(link, frame, released(release.token));
+    }
+    rig.respond(both(8, 9));
+    assert_eq!(tokens(&rig, op), [8, 9]);
+}
+
+/// The first attempt won 5 and 6. If one of them has ended since, the retry gets a new token for it.
+#[test]
+fn retry_is_accepted_only_with_the_tokens_of_one_step() {
+    for (a, b, is_accepted) in [(5, 6, true), (5, 9, false), (7, 6, false)] {
+        let mut rig = Rig::connected(1);
+        let op = rig.ask(Call::ClaimAll(claim_of(&["a", "b"])), 5_000);
+        rig.respond(no_after(Code::Unknown, 0));
+        rig.respond(both(a, b));
+        if is_accepted {
+            assert_eq!(tokens(&rig, op), [a, b]);
+        } else {
+            assert!(rig.is_unknown(op) && rig.held().is_empty());
+            assert_eq!(calls(&mut rig), ["release a", "release b"]);
+        }
+    }
 }

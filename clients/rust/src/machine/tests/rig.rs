@@ -265,6 +265,16 @@ pub(super) fn claim(ttl_ms: u64) -> Call {
     })
 }
 
+pub(super) fn claim_of(names: &[&str]) -> wire::ClaimAll {
+    wire::ClaimAll {
+        namespace: "default".to_owned(),
+        names: names.iter().map(ToString::to_string).collect(),
+        holder: "h".to_owned(),
+        ttl_ms: Some(12_000),
+        ..wire::ClaimAll::default()
+    }
+}
+
 pub(super) fn extend(token: u64) -> Call {
     Call::Extend(wire::Extend {
         namespace: "default".to_owned(),
