@@ -5,6 +5,12 @@ use std::time::Duration;
 const FIRST: Duration = Duration::from_millis(250);
 const LAST: Duration = Duration::from_secs(10);
 
+/// The longest pause of an acquire that was interrupted. The cluster keeps its place for 5 s, and
+/// may serve later waiters while it is absent.
+const REJOIN_MAX: Duration = Duration::from_millis(500);
+/// This many shortened pauses of a growing backoff last at least 5 s.
+pub(crate) const REJOIN_TRIES: u32 = 21;
+
 /// A seeded random number generator, so that a session can be replayed.
 #[derive(Clone, Debug)]
 pub(crate) struct Rng(u64);
@@ -40,6 +46,11 @@ pub(crate) fn pause(tries: u32, ttl: Option<Duration>, rng: &mut Rng) -> Duratio
     // Several retries must fit into half a ttl.
     let most = ttl.map_or(LAST, |ttl| LAST.min(ttl / 8)).min(doubled);
     most / 2 + rng.up_to(most / 2)
+}
+
+/// Shortens `pause` for an acquire, to a random time of at most 500 ms.
+pub(crate) fn rejoin_pause(pause: Duration, rng: &mut Rng) -> Duration {
+    pause.min(REJOIN_MAX / 2 + rng.up_to(REJOIN_MAX / 2))
 }
 
 #[cfg(test)]

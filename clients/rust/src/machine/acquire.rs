@@ -7,7 +7,8 @@
 //! ```
 //!
 //! * After a reconnect, the acquire is sent again with the same sequence number. The cluster keeps
-//!   the waiter's position for a while, and answers only the newest attempt.
+//!   the waiter's position for 5 s, and answers only the newest attempt. So the pauses before an
+//!   acquire's retries and reconnects stay short, and no attempt is cancelled until the call ends.
 //! * The client cannot know when the queue made a grant, so it cannot compute `safe_until`. It
 //!   confirms the grant with an extend, or with a claim if it has a value to set. Belief counts
 //!   from the send time of that call.
@@ -35,7 +36,7 @@ impl Op {
     /// Records that an attempt was cancelled, lost its connection, or got the response `unknown`.
     /// An acquire's attempt has no time limit while it waits, so its `not_after` is set now.
     pub(super) fn cancelled(&mut self, now: Instant, frame: u64) {
-        if !matches!(self.call(), Some(Call::Acquire(_))) {
+        if !self.is_acquire() {
             return;
         }
         if let Some(attempt) = self.attempts.iter_mut().find(|attempt| attempt.frame == frame) {
@@ -47,9 +48,8 @@ impl Op {
     /// older attempt can still take effect. The new attempt then returns any grant that an older
     /// one won.
     pub(super) fn may_ask_again(&self, now: Instant, problem: &Problem) -> bool {
-        let acquire = matches!(self.call(), Some(Call::Acquire(_)));
         let settled = self.attempts.iter().filter(|attempt| attempt.not_after <= now).count();
-        acquire && problem.code == Code::StillHeld && settled + 1 == self.attempts.len()
+        self.is_acquire() && problem.code == Code::StillHeld && settled + 1 == self.attempts.len()
     }
 }
 
@@ -146,7 +146,7 @@ impl Machine {
     /// the new attempt is refused for another reason.
     pub(super) fn settle_old_attempts(&mut self, now: Instant, id: OpId) {
         let Some(op) = self.ops.get_mut(&id) else { return };
-        if !matches!(op.call(), Some(Call::Acquire(_))) {
+        if !op.is_acquire() {
             return;
         }
         let before = op.attempts.len();

@@ -153,8 +153,10 @@ impl Machine {
         }
         let round = u32::try_from(self.endpoints()).unwrap_or(u32::MAX);
         let after = if self.connections.failures > 0 && self.connections.failures.is_multiple_of(round) {
-            let ttl = self.ttl_at_stake();
-            backoff::pause(self.connections.failures / round, ttl, &mut self.rng)
+            let (ttl, rounds) = (self.ttl_at_stake(), self.connections.failures / round);
+            let pause = backoff::pause(rounds, ttl, &mut self.rng);
+            let rejoins = rounds <= backoff::REJOIN_TRIES && self.has_acquire();
+            if rejoins { backoff::rejoin_pause(pause, &mut self.rng) } else { pause }
         } else {
             Duration::ZERO
         };
@@ -162,7 +164,8 @@ impl Machine {
     }
 
     /// Cancels the delay that a go-away notice asked for. That delay spreads the reconnects of
-    /// sessions that the member still serves, and must not hold up an extend that it has rejected.
+    /// sessions that the member still serves, and must not hold up an extend or acquire that it has
+    /// rejected.
     pub(super) fn cancel_go_away_delay(&mut self) {
         if self.connections.current.is_some() && self.connections.failures == 0 {
             self.timers.set(Timer::Connect, None);
@@ -269,7 +272,9 @@ impl Machine {
             self.connections.causes[link.endpoint] = Some(cause.to_owned());
             self.requeue_calls(now, id);
             // Add jitter, because thousands of sessions may have lost the same member.
-            if !self.timers.is_set(&Timer::Connect) && self.connections.candidate.is_none() {
+            // A waiter does not wait for the delay of a go-away notice.
+            let needs_timer = !self.timers.is_set(&Timer::Connect) || self.has_acquire();
+            if needs_timer && self.connections.candidate.is_none() {
                 let most = self.ttl_at_stake().map_or(RECONNECT_JITTER, |ttl| RECONNECT_JITTER.min(ttl / 8));
                 let after = self.rng.up_to(most);
                 self.timers.set(Timer::Connect, Some(now.after(after)));
@@ -398,6 +403,10 @@ impl Machine {
                 Some(EndpointError { endpoint: endpoint.clone(), cause: cause.clone()? })
             })
             .collect()
+    }
+
+    fn has_acquire(&self) -> bool {
+        self.ops.values().any(|op| op.is_acquire())
     }
 
     fn drop_silent(&mut self, now: Instant, id: LinkId) {

@@ -103,7 +103,7 @@ impl Machine {
             Some(link) => self.send(now, id, link),
             None => {
                 op.stage = Stage::Unsent;
-                if op.is_urgent() {
+                if op.is_urgent() || op.is_acquire() {
                     self.cancel_go_away_delay();
                 }
                 self.schedule_connect(now);

@@ -128,6 +128,11 @@ impl Op {
         matches!(self.call(), Some(Call::Extend(_))) || matches!(self.purpose, Purpose::Confirm { .. })
     }
 
+    /// Whether the call may have a place in a queue.
+    pub(super) fn is_acquire(&self) -> bool {
+        matches!(self.call(), Some(Call::Acquire(_)))
+    }
+
     pub(super) fn attempt_timeout(&self) -> Option<Duration> {
         match (self.call(), &self.purpose) {
             (Some(Call::Wait(_) | Call::Acquire(_)), _) => None,

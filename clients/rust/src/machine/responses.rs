@@ -270,6 +270,7 @@ impl Machine {
         op.tries = op.tries.saturating_add(1);
         op.avoid = (several && !matches!(code, Code::Overloaded | Code::Queued)).then_some(link);
         let (tries, ttl) = (op.tries, op.ttl);
+        let rejoins = op.is_acquire() && code != Code::Overloaded;
         if code == Code::Late {
             self.renumber(id);
         }
@@ -280,6 +281,7 @@ impl Machine {
             None if code == Code::Late && tries == 1 => std::time::Duration::ZERO,
             None => backoff::pause(tries, at_stake, &mut self.rng),
         };
+        let pause = if rejoins { backoff::rejoin_pause(pause, &mut self.rng) } else { pause };
         self.back_off(now, id, pause);
     }
 

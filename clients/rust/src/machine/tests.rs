@@ -11,6 +11,7 @@ mod late_responses;
 mod lease_sets;
 mod model;
 mod pools;
+mod rejoining;
 mod releases;
 mod retries;
 mod rig;
