@@ -7,14 +7,15 @@
 
 use std::time::Duration;
 
-use tenure_client::{Acquire, Options, Session};
+use tenure_client::{Acquire, Namespace, Options, Session};
 use tokio::time::sleep;
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let holder = std::env::args().nth(1).ok_or("usage: election HOLDER")?;
     let session = Session::connect(Options::from_env()?).await?;
-    let acquire = Acquire { ttl: Duration::from_secs(5), ..Acquire::new("leader", &holder) };
+    let namespace = Namespace::from_env()?;
+    let acquire = Acquire { ttl: Duration::from_secs(5), ..namespace.acquire("leader", &holder) };
     loop {
         let guard = session.hold(acquire.clone()).await?;
         // `biased` checks for a loss first, so the work does not continue after a long pause.

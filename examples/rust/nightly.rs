@@ -7,14 +7,15 @@
 
 use std::time::Duration;
 
-use tenure_client::{Acquire, Once, Options, Period, Session};
+use tenure_client::{Acquire, Namespace, Once, Options, Period, Session};
 use tokio::time::sleep;
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let holder = std::env::args().nth(1).ok_or("usage: nightly HOLDER")?;
     let session = Session::connect(Options::from_env()?).await?;
-    let acquire = Acquire { ttl: Duration::from_secs(5), ..Acquire::new("nightly", &holder) };
+    let namespace = Namespace::from_env()?;
+    let acquire = Acquire { ttl: Duration::from_secs(5), ..namespace.acquire("nightly", &holder) };
     let Once::Due(job) = session.once(acquire, Period::new(Duration::from_hours(24))?).await? else {
         println!("{holder} has nothing to do: the job is done");
         return Ok(());

@@ -7,7 +7,7 @@
 
 use std::time::Duration;
 
-use tenure_client::{Acquire, Error, Options, Session};
+use tenure_client::{Acquire, Error, Namespace, Options, Session};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
@@ -15,9 +15,11 @@ use tokio::time::sleep;
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let holder = std::env::args().nth(1).ok_or("usage: shards HOLDER")?;
     let session = Session::connect(Options::from_env()?).await?;
+    let namespace = Namespace::from_env()?;
+    let acquire = Acquire { ttl: Duration::from_secs(5), ..namespace.acquire("shards", &holder) };
     let mut tasks = JoinSet::new();
     for _ in 0..7 {
-        tasks.spawn(serve_shard(session.clone(), holder.clone()));
+        tasks.spawn(serve_shard(session.clone(), acquire.clone()));
         // With this delay, workers that start together get equal shares.
         sleep(Duration::from_millis(500)).await;
     }
@@ -27,8 +29,8 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     Ok(())
 }
 
-async fn serve_shard(session: Session, holder: String) -> Result<(), Error> {
-    let acquire = Acquire { ttl: Duration::from_secs(5), ..Acquire::new("shards", &holder) };
+async fn serve_shard(session: Session, acquire: Acquire) -> Result<(), Error> {
+    let holder = &acquire.holder;
     loop {
         let guard = session.hold_slot(acquire.clone(), 20).await?;
         while guard.is_held() {

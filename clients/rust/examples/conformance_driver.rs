@@ -9,7 +9,7 @@ use std::time::Duration;
 use futures_util::future::{BoxFuture, FutureExt, Shared};
 use serde_json::{Value, json};
 use tenure_client::{
-    Acquire, Error, Grant, Guard, Guards, Job, LeaseSet, Loss, Once, Options, Period, Session, Transfer,
+    Acquire, Error, Grant, Guard, Guards, Job, Loss, Namespace, Once, Options, Period, Session, Transfer,
 };
 
 /// The object that a release consumes.
@@ -29,6 +29,7 @@ struct Handle {
 /// Both maps use the id of the request that won the lock.
 struct Driver {
     session: Session,
+    namespace: Namespace,
     locks: Mutex<BTreeMap<u64, Lock>>,
     handles: Mutex<BTreeMap<u64, Handle>>,
 }
@@ -36,7 +37,8 @@ struct Driver {
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let session = Session::open(Options::from_env()?)?;
-    let driver = Arc::new(Driver { session, locks: Mutex::default(), handles: Mutex::default() });
+    let namespace = Namespace::from_env()?;
+    let driver = Arc::new(Driver { session, namespace, locks: Mutex::default(), handles: Mutex::default() });
     while let Some(line) = tokio::task::spawn_blocking(|| std::io::stdin().lines().next()).await? {
         let (driver, request): (_, Value) = (driver.clone(), serde_json::from_str(&line?)?);
         tokio::spawn(async move {
@@ -83,7 +85,7 @@ impl Driver {
         let (session, holder) = (&self.session, text(&request["holder"]));
         let (ttl, timeout) =
             (duration(&request["ttl_ms"]).unwrap_or_default(), duration(&request["timeout_ms"]));
-        let acquire = Acquire { ttl, timeout, ..Acquire::new(text(&request["name"]), holder) };
+        let acquire = Acquire { ttl, timeout, ..self.namespace.acquire(text(&request["name"]), holder) };
         Ok(Some(match text(&request["op"]) {
             "claim" => Lock::One(session.try_hold(acquire).await?),
             "acquire" => Lock::One(session.hold(acquire).await?),
@@ -97,7 +99,7 @@ impl Driver {
             }
             "all" => {
                 let names = request["names"].as_array().unwrap().iter().map(text);
-                let leases = LeaseSet::new(names, holder).ttl(ttl).timeout(timeout);
+                let leases = self.namespace.lease_set(names, holder).ttl(ttl).timeout(timeout);
                 Lock::All(session.hold_all(leases).await?)
             }
             _ => return Ok(None),

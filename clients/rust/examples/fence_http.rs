@@ -16,7 +16,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use tenure_client::{Error, Options, Session};
+use tenure_client::{Error, Namespace, Options, Session};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 
@@ -25,6 +25,7 @@ const LEASE: &str = "example/writer";
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let session = Session::connect(Options::from_env()?).await?;
+    let namespace = Namespace::from_env()?;
     let listener = TcpListener::bind("127.0.0.1:8080").await?;
     println!("listening on {}", listener.local_addr()?);
     let highest = AtomicU64::new(0);
@@ -33,7 +34,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         // One request a connection, one connection at a time: no request comes between check and
         // act.
         let (status, body) = match token(&mut stream).await {
-            Some(token) => admit(&session, &highest, token).await,
+            Some(token) => admit(&session, &namespace, &highest, token).await,
             None => ("400 Bad Request", "show your token: Fencing-Token: N\n".to_owned()),
         };
         let head =
@@ -43,12 +44,17 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     }
 }
 
-async fn admit(session: &Session, highest: &AtomicU64, token: u64) -> (&'static str, String) {
+async fn admit(
+    session: &Session,
+    namespace: &Namespace,
+    highest: &AtomicU64,
+    token: u64,
+) -> (&'static str, String) {
     let seen = highest.load(Ordering::Acquire);
     if token < seen {
         return ("409 Conflict", format!("token {token} is outdated: {seen} was seen\n"));
     }
-    match session.check("default", LEASE, token).await {
+    match session.check(namespace.as_str(), LEASE, token).await {
         Ok(checked) => {
             highest.fetch_max(token, Ordering::AcqRel);
             ("200 OK", format!("done for {} under token {token}\n", checked.holder))

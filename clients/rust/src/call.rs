@@ -26,7 +26,8 @@ pub struct Claim {
 }
 
 impl Claim {
-    /// A claim in the default namespace, for 15 s, without a value.
+    /// A claim in the namespace `default`, for 15 s, without a value. To follow
+    /// `TENURE_NAMESPACE`, use [`crate::Namespace::claim`].
     pub fn new(name: impl Into<String>, holder: impl Into<String>) -> Claim {
         Claim {
             namespace: api::NAMESPACE_DEFAULT.to_owned(),
@@ -69,7 +70,8 @@ pub struct Acquire {
 }
 
 impl Acquire {
-    /// An acquire in the default namespace, with a ttl of 15 s, no value and no timeout.
+    /// An acquire in the namespace `default`, with a ttl of 15 s, no value and no timeout. To follow
+    /// `TENURE_NAMESPACE`, use [`crate::Namespace::acquire`].
     pub fn new(name: impl Into<String>, holder: impl Into<String>) -> Acquire {
         let Claim { namespace, name, holder, ttl, value } = Claim::new(name, holder);
         Acquire { namespace, name, holder, ttl, value, timeout: None }

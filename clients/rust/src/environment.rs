@@ -4,12 +4,15 @@ use std::ffi::OsString;
 use std::fmt;
 use std::path::{Path, PathBuf};
 
-use crate::{BEARER_START, Bearer, ClientCertFiles, Endpoint, Options, Tls, TlsFiles};
+use crate::{
+    BEARER_START, Bearer, ClientCertFiles, Endpoint, Namespace, Options, Tls, TlsFiles, namespace_warning,
+};
 
 #[cfg(test)]
 mod tests;
 
 const ENDPOINTS: &str = "TENURE_ENDPOINTS";
+const NAMESPACE: &str = "TENURE_NAMESPACE";
 const CA: &str = "TENURE_CA";
 const CERT: &str = "TENURE_CERT";
 const KEY: &str = "TENURE_KEY";
@@ -29,14 +32,33 @@ impl Options {
     /// | `TENURE_TOKEN_FILE` | path of a file with a bearer token |
     /// | `TENURE_TOKEN` | a bearer token; any other value is ignored |
     ///
-    /// The first bearer token in this order is used. `TENURE_NAMESPACE` is not read, because the
-    /// namespace is an argument of each call.
+    /// The first bearer token in this order is used.
+    ///
+    /// `TENURE_NAMESPACE` changes no call: use [`Namespace::from_env`] for that. If the variable is
+    /// set and the process then takes a lease in another namespace, the client warns once, through
+    /// `tracing` or, without a subscriber, on stderr.
     ///
     /// # Errors
     /// A variable or its file is invalid, other users can read a secret file, or certificates are
     /// set although no endpoint uses TLS.
     pub fn from_env() -> Result<Options, EnvError> {
-        Environment(&|name| std::env::var_os(name)).options()
+        let environment = Environment(&|name| std::env::var_os(name));
+        // With an invalid value, the `tenure` command fails and holds nothing.
+        if let Ok(Some(namespace)) = environment.namespace() {
+            namespace_warning::set_expected(namespace.as_str());
+        }
+        environment.options()
+    }
+}
+
+impl Namespace {
+    /// Reads `TENURE_NAMESPACE` as the `tenure` command does. The default is `default`.
+    ///
+    /// # Errors
+    /// The variable is empty, or is not a valid namespace.
+    pub fn from_env() -> Result<Namespace, EnvError> {
+        let namespace = Environment(&|name| std::env::var_os(name)).namespace()?;
+        Ok(namespace.unwrap_or_else(|| Namespace(api::NAMESPACE_DEFAULT.to_owned())))
     }
 }
 
@@ -67,6 +89,14 @@ impl Environment<'_> {
         let endpoints = Endpoint::parse_list(self.text(ENDPOINTS).as_deref().unwrap_or(api::ADDRESS_DEFAULT))
             .map_err(|error| invalid(ENDPOINTS, error))?;
         Ok(Options { tls: self.tls(&endpoints)?, token: self.token()?, ..Options::new(endpoints) })
+    }
+
+    fn namespace(&self) -> Result<Option<Namespace>, EnvError> {
+        let Some(value) = (self.0)(NAMESPACE) else { return Ok(None) };
+        let name = value.into_string().map_err(|_| invalid(NAMESPACE, "is not UTF-8: encode it as UTF-8"))?;
+        api::rules::Namespace::parse(&name)
+            .map_err(|error| invalid(NAMESPACE, format!("{error}; correct it, or unset it")))?;
+        Ok(Some(Namespace(name)))
     }
 
     fn tls(&self, endpoints: &[Endpoint]) -> Result<Option<Tls>, EnvError> {

@@ -20,8 +20,8 @@ pub struct LeaseSet {
 }
 
 impl LeaseSet {
-    /// From 1 to 16 different leases in the default namespace, with a ttl of 15 s, no value and no
-    /// timeout.
+    /// From 1 to 16 different leases in the namespace `default`, with a ttl of 15 s, no value and
+    /// no timeout. To follow `TENURE_NAMESPACE`, use [`crate::Namespace::lease_set`].
     pub fn new(names: impl IntoIterator<Item: Into<String>>, holder: impl Into<String>) -> LeaseSet {
         let claim = wire::ClaimAll {
             namespace: api::NAMESPACE_DEFAULT.to_owned(),

@@ -6,15 +6,16 @@
 //! process leads. If it dies, the other takes over within the ttl, which is 15 s by default.
 //!
 //! ```no_run
-//! use tenure_client::{Acquire, Options, Session};
+//! use tenure_client::{Namespace, Options, Session};
 //!
 //! #[tokio::main(flavor = "current_thread")]
 //! async fn main() -> Result<(), Box<dyn std::error::Error>> {
 //!     let name = std::env::args().nth(1).ok_or("usage: elect NAME")?;
 //!     let session = Session::connect(Options::from_env()?).await?;
+//!     let namespace = Namespace::from_env()?;
 //!     loop {
 //!         // Waits for the lease. The guard then extends it in the background.
-//!         let guard = session.hold(Acquire::new("app/leader", &name)).await?;
+//!         let guard = session.hold(namespace.acquire("app/leader", &name)).await?;
 //!         println!("{name} leads with fencing token {}", guard.token());
 //!         // Resolves when this process must stop leading.
 //!         let loss = guard.lost().await;
@@ -31,6 +32,7 @@
 //! | type | purpose |
 //! |---|---|
 //! | [`Options`] | endpoints, credentials and timeouts; see [`Options::from_env`] |
+//! | [`Namespace`] | builds claims in the namespace that `TENURE_NAMESPACE` names |
 //! | [`Session`] | one connection for many leases and concurrent calls, with retries and failover |
 //! | [`Guard`] | a lease that is extended automatically, and released on drop |
 //! | [`Grant`] | a lease that the program extends and releases itself |
@@ -85,6 +87,8 @@ mod lease_set;
 mod loss;
 pub mod machine;
 mod mailbox;
+mod namespace;
+mod namespace_warning;
 mod once;
 mod operations;
 mod options;
@@ -121,6 +125,7 @@ pub use guard::Guard;
 pub use lease_set::{Guards, LeaseSet};
 pub use loss::{Loss, LossReason};
 pub use machine::{ForeignEndpoint, normalized};
+pub use namespace::Namespace;
 pub use once::{Job, Once};
 pub use options::*;
 pub use period::{InvalidPeriod, Period};

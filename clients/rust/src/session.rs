@@ -17,6 +17,7 @@ use crate::clock::millis;
 use crate::error::ApiVersion;
 use crate::machine::{OpId, Request, Response};
 use crate::mailbox::{Command, Mailbox, NewGrants};
+use crate::namespace_warning::warn_if_unexpected;
 use crate::task::Task;
 use crate::validity::Validity;
 use crate::{
@@ -289,6 +290,7 @@ impl Session {
     pub(crate) async fn ask(&self, ask: Request, within: Option<Duration>) -> Result<Response, Error> {
         let origin = &self.shared.mailbox.origin;
         origin.check()?;
+        warn_if_unexpected(&ask);
         let ends = within.map(|within| self.shared.clock.now().after(within));
         let (answer, answered) = oneshot::channel();
         let op = self.shared.mailbox.next_op();

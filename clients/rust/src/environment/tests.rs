@@ -29,6 +29,16 @@ fn endpoints_default_to_the_development_server() {
 }
 
 #[test]
+fn invalid_namespace_is_an_error_and_not_the_default() {
+    let namespace = |value: &str| Environment(&|_| Some(value.into())).namespace();
+    assert_eq!(namespace("prod").unwrap().unwrap().as_str(), "prod");
+    for value in ["", "prod\n", &"n".repeat(65)] {
+        assert_eq!(namespace(value).unwrap_err().variable(), NAMESPACE, "{value:?}");
+    }
+    assert_eq!(Environment(&|_| None).namespace(), Ok(None));
+}
+
+#[test]
 fn credential_precedes_token_file_and_token() {
     let folder = TempDir::new().unwrap();
     let file = write(&folder, "token", "\u{feff}tenure-token-1\r\n", 0o600);

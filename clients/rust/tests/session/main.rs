@@ -16,4 +16,5 @@ mod guards;
 mod lapse;
 mod locks;
 mod member;
+mod namespaces;
 mod watches;

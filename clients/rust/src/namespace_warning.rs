@@ -1,0 +1,57 @@
+//! A warning for programs that ignore `TENURE_NAMESPACE`.
+//!
+//! Leases of one name in two namespaces do not exclude each other. A program that ignores the
+//! variable can therefore hold `migrate` at the same time as `tenure run migrate`.
+
+use std::io::Write as _;
+use std::sync::{Once, OnceLock};
+
+use api::wire::{Call, Step};
+use tracing::subscriber::NoSubscriber;
+
+use crate::machine::Request;
+use crate::normalized;
+
+/// The variable's namespace, once [`crate::Options::from_env`] has seen it. It is static, because
+/// programs build `Options` by literal, so a new field would break them.
+static EXPECTED: OnceLock<String> = OnceLock::new();
+static WARNING: Once = Once::new();
+
+/// Sets the namespace in which the program is expected to take its leases.
+pub(crate) fn set_expected(namespace: &str) {
+    EXPECTED.get_or_init(|| namespace.to_owned());
+}
+
+/// Warns, once in a process, if a request takes a lease outside the expected namespace.
+pub(crate) fn warn_if_unexpected(request: &Request) {
+    let Some(expected) = EXPECTED.get().filter(|_| !WARNING.is_completed()) else { return };
+    let differs = |used: &&String| *used != expected && normalized(used) != normalized(expected);
+    let used = match request {
+        Request::Call(Call::Claim(claim)) => Some(&claim.namespace),
+        Request::Call(Call::Acquire(acquire)) => Some(&acquire.namespace),
+        Request::Call(Call::ClaimAll(claim)) | Request::HoldAll { claim, .. } => Some(&claim.namespace),
+        Request::Call(Call::Bulk(steps)) => steps
+            .iter()
+            .filter_map(|step| if let Step::Claim(claim) = step { Some(&claim.namespace) } else { None })
+            .find(differs),
+        _ => None,
+    };
+    if let Some(used) = used.filter(differs) {
+        WARNING.call_once(|| warn(expected, used));
+    }
+}
+
+fn warn(expected: &str, used: &str) {
+    let message = format!(
+        "TENURE_NAMESPACE is {expected:?}, but this program takes a lease in namespace {used:?}. The tenure \
+         command and other clients can hold the same name in {expected:?} at the same time; use \
+         Namespace::from_env, or unset the variable"
+    );
+    let message = input::secret::hidden(&message);
+    // Many programs install no subscriber, and would never show the warning.
+    if tracing::dispatcher::get_default(tracing::Dispatch::is::<NoSubscriber>) {
+        let _ = writeln!(std::io::stderr(), "tenure-client: warning: {message}");
+    } else {
+        tracing::warn!("{message}");
+    }
+}
