@@ -33,6 +33,10 @@ func Connect(ctx context.Context, config Config) (*Client, error) {
 	if config.RequestTimeout != 0 && config.RequestTimeout < time.Millisecond {
 		return nil, invalid("bad_request", "RequestTimeout %v is below the minimum of 1ms", config.RequestTimeout)
 	}
+	namespace, err := config.namespace()
+	if err != nil {
+		return nil, err
+	}
 	config.Logger = cmp.Or(config.Logger, slog.Default())
 	cluster, err := newCluster(config)
 	if err != nil {
@@ -40,7 +44,7 @@ func Connect(ctx context.Context, config Config) (*Client, error) {
 	}
 	c := &Client{
 		cluster:   cluster,
-		namespace: cmp.Or(config.Namespace, "default"),
+		namespace: namespace,
 		holder:    cmp.Or(config.Holder, defaultHolder()),
 		timeout:   min(cmp.Or(config.RequestTimeout, requestTimeoutDefault), waitMax),
 		log:       config.Logger,

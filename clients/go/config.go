@@ -10,10 +10,12 @@ import (
 	"net"
 	"net/url"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"tenure/internal/credentials"
 )
@@ -23,7 +25,8 @@ type Config struct {
 	// Endpoints are members of one cluster: HOST:PORT, or https://HOST:PORT for TLS. The default is
 	// TENURE_ENDPOINTS, or else 127.0.0.1:7400.
 	Endpoints []string
-	// Namespace contains all leases of this client. The default is "default".
+	// Namespace contains all leases of this client. The default is TENURE_NAMESPACE, or else
+	// "default".
 	Namespace string
 	// Holder is the name that readers of a lease see. The default is HOST:PID:RANDOM.
 	Holder string
@@ -39,6 +42,28 @@ type Config struct {
 	RequestTimeout time.Duration
 	// Logger receives warnings. The default is slog.Default().
 	Logger *slog.Logger
+}
+
+// badNamespace matches white space at either end, a path segment "." or "..", or an invisible
+// character.
+var badNamespace = regexp.MustCompile(`^\pZ|\pZ$|(^|/)\.\.?(/|$)|` +
+	`[\p{Cc}\x{61c}\x{200b}-\x{200f}\x{2028}-\x{202e}\x{2060}-\x{206f}\x{feff}]`)
+
+func (c Config) namespace() (string, error) {
+	value, isSet := os.LookupEnv("TENURE_NAMESPACE")
+	if c.Namespace != "" || !isSet {
+		return cmp.Or(c.Namespace, "default"), nil
+	}
+	// An empty value is often a failed substitution. With "default" instead, this program could run
+	// beside the holder in the intended namespace.
+	shown := strconv.Quote(value)
+	if len(value) > namespaceMax {
+		shown = fmt.Sprint(len(value), " bytes long") // It may be a misplaced secret.
+	} else if value != "" && utf8.ValidString(value) && !badNamespace.MatchString(value) {
+		return value, nil
+	}
+	return "", invalid("bad_name", "TENURE_NAMESPACE is %s: give 1 to %d bytes of UTF-8 without surrounding "+
+		`white space, invisible characters or the segments "." and "..", or unset it`, shown, namespaceMax)
 }
 
 func (c Config) endpoints() ([]*url.URL, error) {

@@ -89,3 +89,23 @@ func TestBadConfigIsRejectedWithoutItsSecrets(t *testing.T) {
 		equal(t, strings.Contains(err.Error(), "s3cret"), false)
 	}
 }
+
+func TestNamespaceComesFromTheEnvironment(t *testing.T) {
+	f := shared.connect(t)
+	implicit := f.config
+	implicit.Namespace = ""
+	t.Setenv("TENURE_NAMESPACE", f.config.Namespace)
+	must(connect(t, implicit).Lock(ctx, "a", longTTL))
+	is(t, failure(f.TryLock(ctx, "a")), tenure.ErrLocked)
+
+	for _, value := range []string{"a b", "a.b/..c", strings.Repeat("é", 32)} {
+		t.Setenv("TENURE_NAMESPACE", value)
+		equal(t, must(connect(t, implicit).Get(ctx, "a")).Held, nil)
+		is(t, failure(connect(t, f.config).TryLock(ctx, "a")), tenure.ErrLocked)
+	}
+	for _, value := range []string{"", " a", "a\u00a0", "a\nb", "a\u200bb", "a/..", strings.Repeat("é", 33), "\xff"} {
+		t.Setenv("TENURE_NAMESPACE", value)
+		is(t, failure(tenure.Connect(ctx, implicit)), tenure.ErrInvalid)
+		connect(t, f.config)
+	}
+}

@@ -14,6 +14,8 @@ const (
 	groupMax    = 16
 	responseMax = 16 << 20
 
+	namespaceMax = 64 // bytes
+
 	confirmationMin = 500 * time.Millisecond
 	confirmationMax = 2 * time.Second
 	// How long after its deadline an attempt can still take effect.

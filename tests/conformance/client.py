@@ -96,7 +96,7 @@ def success(response: Json) -> Json:
 
 @contextlib.asynccontextmanager
 async def start_client(
-    command: list[str], endpoints: list[str], log: Callable[[str], None]
+    command: list[str], endpoints: list[str], log: Callable[[str], None], **variables: str
 ) -> AsyncIterator[Client]:
     """Starts a driver, and waits until it responds."""
     with tempfile.NamedTemporaryFile() as clocks:
@@ -105,6 +105,7 @@ async def start_client(
             "TENURE_ENDPOINTS": ",".join(endpoints),
             "LD_PRELOAD": os.environ["CONFORMANCE_PRELOAD"],
             "CONFORMANCE_CLOCKS": clocks.name,
+            **variables,
         }
         pipe = asyncio.subprocess.PIPE
         process = await asyncio.create_subprocess_exec(

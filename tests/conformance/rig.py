@@ -35,10 +35,11 @@ class Rig:
             self._stack.push_async_callback(member.stop)
         self.client = await self.new_client()
 
-    async def new_client(self) -> Client:
+    async def new_client(self, **variables: str) -> Client:
+        """Starts another driver, with these environment variables."""
         endpoints = [member.address for member in self.members]
         return await self._stack.enter_async_context(
-            start_client(self._command, endpoints, self.log)
+            start_client(self._command, endpoints, self.log, **variables)
         )
 
     async def call(self, verb: str, number: int = 1) -> Call:

@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { hostname } from "node:os";
 import { Call } from "./call.js";
 import { Cluster } from "./cluster.js";
-import { CONNECT_OPTIONS, type ConnectOptions, configureMembers } from "./config.js";
+import { CONNECT_OPTIONS, type ConnectOptions, configureMembers, defaultNamespace } from "./config.js";
 import { Election } from "./election.js";
 import { RefusedError, isLocked } from "./errors.js";
 import { type LeaseGroup, lockAll } from "./group.js";
@@ -29,7 +29,7 @@ import { type LeaseEvent, type LeaseState, type Schemas, withQuery } from "./wir
 export async function connect(options: ConnectOptions = {}): Promise<Client> {
   checkKeys(options, CONNECT_OPTIONS);
   const {
-    namespace = "default",
+    namespace = defaultNamespace(),
     holder = `${hostname().slice(0, 64)}:${process.pid}:${randomBytes(4).toString("hex")}`,
     requestTimeoutMs = REQUEST_TIMEOUT_DEFAULT,
   } = options;

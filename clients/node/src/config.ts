@@ -2,6 +2,7 @@ import { isIPv4 } from "node:net";
 import type { SecureContext } from "node:tls";
 import { type TlsFiles, type TlsSource, isSecret, loadToken, reloadingTls } from "./credentials.js";
 import { messageOf, usageError } from "./errors.js";
+import { NAMESPACE_MAX } from "./limits.js";
 import { type Endpoint, Member } from "./member.js";
 
 /** Without options, the client uses the same environment as the `tenure` command. */
@@ -11,7 +12,7 @@ export interface ConnectOptions extends TlsFiles {
    * `TENURE_ENDPOINTS`, or else `127.0.0.1:7400`.
    */
   endpoints?: string | readonly string[];
-  /** The namespace of all leases of this client. Default: `default`. */
+  /** The namespace of all leases of this client. Default: `TENURE_NAMESPACE`, or else `default`. */
   namespace?: string;
   /** The name that readers of a lease see. Default: `HOST:PID:RANDOM`. */
   holder?: string;
@@ -36,6 +37,28 @@ export const CONNECT_OPTIONS: (keyof ConnectOptions)[] = [
 ];
 
 const ENDPOINT = /^(?:(?:http|ws)(s)?:\/\/)?(?:\[([\da-f:.]+)\]|([\w.-]+))(?::(\d+))?\/?$/i;
+
+/**
+ * White space at either end, a path segment `.` or `..`, an invisible character, or U+FFFD, which
+ * Node.js substitutes for bytes that are not UTF-8.
+ */
+const BAD_NAMESPACE =
+  /^\s|\s$|(^|\/)\.\.?(\/|$)|[\p{Cc}\u061c\u200b-\u200f\u2028-\u202e\u2060-\u206f\ufeff\ufffd]/u;
+
+export function defaultNamespace(): string {
+  const value = process.env.TENURE_NAMESPACE ?? "default";
+  const size = Buffer.byteLength(value);
+  // An empty value is often a failed substitution. With `default` instead, this program could run
+  // beside the holder in the intended namespace.
+  if (value && size <= NAMESPACE_MAX && !BAD_NAMESPACE.test(value)) return value;
+  // A long value may be a misplaced secret.
+  const shown = size <= NAMESPACE_MAX ? JSON.stringify(value) : `${size} bytes long`;
+  throw usageError(
+    `TENURE_NAMESPACE is ${shown}: give 1 to ${NAMESPACE_MAX} bytes of UTF-8 without ` +
+      'surrounding white space, invisible characters or the segments "." and "..", or unset it',
+    "bad_name",
+  );
+}
 
 export async function configureMembers(options: ConnectOptions): Promise<Member[]> {
   try {

@@ -7,6 +7,8 @@ export const WAIT_MAX = 86_400_000;
 export const PERIOD_MAX = 366 * 86_400_000;
 export const SLOTS_MAX = 1024;
 export const GROUP_MAX = 16;
+/** In bytes. */
+export const NAMESPACE_MAX = 64;
 export const RESPONSE_MAX = 16 * 1024 * 1024;
 export const CONFIRMATION_MIN = 500;
 export const CONFIRMATION_MAX = 2_000;

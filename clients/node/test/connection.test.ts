@@ -78,6 +78,27 @@ describe("connections", { timeout: 3 * PATIENCE }, () => {
     }
   });
 
+  it("the namespace comes from the environment", async (context) => {
+    context.after(() => delete process.env.TENURE_NAMESPACE);
+    const explicit = new Namespace(shared).options;
+    const implicit = { ...explicit, namespace: undefined };
+    const namespaceOf = async (options: ConnectOptions): Promise<string> => {
+      await using client = await connect(options);
+      return (await client.get("a")).namespace;
+    };
+    assert.equal(await namespaceOf(implicit), "default");
+    for (const value of ["a b", "a.b/..c", "é".repeat(32)]) {
+      process.env.TENURE_NAMESPACE = value;
+      assert.equal(await namespaceOf(implicit), value);
+      assert.equal(await namespaceOf(explicit), explicit.namespace);
+    }
+    for (const value of ["", " a", "a\u00a0", "a\nb", "a\u200bb", "a/..", "é".repeat(33), "\ufffd"]) {
+      process.env.TENURE_NAMESPACE = value;
+      await assert.rejects(connect(implicit), UsageError);
+      assert.equal(await namespaceOf(explicit), explicit.namespace);
+    }
+  });
+
   it("credentials work over TLS", async (context) => {
     await using servers = await startSecured();
     const file = (name: string): string => `${servers.folder}/${name}`;

@@ -23,6 +23,7 @@ Modules:
     clock      elapsed time, as a holder must count it
     call       retries and timeouts of one call
     outcome    the exceptions, and what a response proves (pure)
+    namespace  reads TENURE_NAMESPACE
     link       one WebSocket connection
     links      endpoint selection and reconnects
     cluster    binds a session to one cluster (pure)

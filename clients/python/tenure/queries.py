@@ -1,9 +1,12 @@
 """The calls of a session that need no guard: reads, waits, watches and revokes."""
 
+from types import EllipsisType
+
 from .arguments import seconds
 from .call import DEADLINE_SECONDS
 from .channel import Channel
 from .claimer import WAIT_SLACK
+from .namespace import DEFAULT, from_environment
 from .results import Fields, HistoryEntry, Lease, Revocation, TokenCheck
 from .watch import Watcher
 
@@ -15,8 +18,10 @@ History = list[HistoryEntry]
 class Queries:
     """A base class of `Session`."""
 
-    def __init__(self, channel: Channel) -> None:
+    def __init__(self, channel: Channel, namespace: str | None) -> None:
         self._channel = channel
+        #: The namespace of each call that names none.
+        self.namespace = from_environment() if namespace is None else namespace
 
     async def wait(
         self,
@@ -24,14 +29,14 @@ class Queries:
         *,
         after: int | None = None,
         timeout: float | None = None,
-        namespace: str = "default",
+        namespace: str | None = None,
     ) -> int:
         """Waits until the lease is free, and returns that revision. Refused as `still_held`
         after the timeout. Pass the revision of a refused claim as `after` to ignore older
         states.
         """
         body: Fields = {
-            "namespace": namespace,
+            "namespace": self._namespace(namespace),
             "name": name,
             "after": None if after is None else str(after),
         }
@@ -42,14 +47,19 @@ class Queries:
         free, _ = await self._channel.call("wait", body, ends=ends).run()
         return int(free["revision"])
 
-    async def get(self, name: str, *, namespace: str = "default") -> Lease:
+    async def get(self, name: str, *, namespace: str | None = None) -> Lease:
         """Reads one lease. A lease that was never claimed reads as free."""
+        namespace = self._namespace(namespace)
         return Lease(await self._channel.ask("get", namespace=namespace, name=name))
 
     async def list(
-        self, *, namespace: str | None = None, prefix: str | None = None, holder: str | None = None
+        self, *, namespace: str | EllipsisType | None = ..., prefix: str | None = None, holder: str | None = None
     ) -> Leases:
-        """All matching leases. They are read in pages, and may change between two of them."""
+        """All matching leases. They are read in pages, and may change between two of them.
+
+        `namespace=None` covers all namespaces. Without the argument, the call covers the session's
+        namespace, or all if that is `default`."""
+        namespace = self._filter(namespace)
         leases: Leases = []
         after = None
         while True:
@@ -62,33 +72,36 @@ class Queries:
                 return leases
 
     async def count(
-        self, *, namespace: str | None = None, prefix: str | None = None, holder: str | None = None
+        self, *, namespace: str | EllipsisType | None = ..., prefix: str | None = None, holder: str | None = None
     ) -> int:
-        """The number of matching leases that are held."""
+        """The number of matching leases that are held. `namespace` is as in `list`."""
+        namespace = self._filter(namespace)
         count = await self._channel.ask("count", namespace=namespace, prefix=prefix, holder=holder)
         return int(count["held"])
 
     async def history(
-        self, name: str | None = None, *, namespace: str = "default", limit: int | None = None
+        self, name: str | None = None, *, namespace: str | None = None, limit: int | None = None
     ) -> History:
         """How grants ended, newest first."""
+        namespace = self._namespace(namespace)
         history = await self._channel.ask("history", namespace=namespace, name=name, limit=limit)
         return [HistoryEntry(entry) for entry in history["ends"]]
 
-    async def check(self, name: str, token: int, *, namespace: str = "default") -> TokenCheck:
+    async def check(self, name: str, token: int, *, namespace: str | None = None) -> TokenCheck:
         """Checks a fencing token. Refused as `stale_token`, `not_yours` or `lost` unless the
         token is the current grant's."""
+        namespace = self._namespace(namespace)
         check = await self._channel.ask("check", namespace=namespace, name=name, token=str(token))
         return TokenCheck(check)
 
     async def revoke(
-        self, name: str, token: int, *, why: str = "", now: bool = False, namespace: str = "default"
+        self, name: str, token: int, *, why: str = "", now: bool = False, namespace: str | None = None
     ) -> Revocation:
         """Revokes a grant, as an operator. It ends at its deadline. With `now`, it ends
         immediately, although its holder may still be acting on it. `now` also ends the cooldown
         that followed the grant, for example to run a job of `once` again.
         """
-        grant = {"namespace": namespace, "name": name, "token": str(token)}
+        grant = {"namespace": self._namespace(namespace), "name": name, "token": str(token)}
         return Revocation(await self._channel.ask("revoke", **grant, why=why, now=now))
 
     async def watch(
@@ -97,13 +110,13 @@ class Queries:
         name: str | None = None,
         prefix: str | None = None,
         after: int | None = None,
-        namespace: str = "default",
+        namespace: str | None = None,
     ) -> Watcher:
         """Watches one lease, a name prefix or a whole namespace. Starts after the revision
         `after`, or else now. Returns when the watch has started.
         """
         body = {
-            "namespace": namespace,
+            "namespace": self._namespace(namespace),
             "name": name,
             "prefix": prefix,
             "after": None if after is None else str(after),
@@ -113,3 +126,12 @@ class Queries:
         )
         await watcher.begin(self._channel.after(DEADLINE_SECONDS))
         return watcher
+
+    def _namespace(self, given: str | None) -> str:
+        return self.namespace if given is None else given
+
+    # Programs that configure no namespace rely on `list` and `count` to cover all of them.
+    def _filter(self, given: str | EllipsisType | None) -> str | None:
+        if given is not ...:
+            return given
+        return None if self.namespace == DEFAULT else self.namespace

@@ -32,12 +32,13 @@ Result = TypeVar("Result")
 TTL_SECONDS = 15.0
 
 
-def connect(*endpoints: str, tls: SSLContext | None = None, token: str | None = None) -> "Session":
+def connect(*endpoints: str, tls: SSLContext | None = None, token: str | None = None, namespace: str | None = None) -> "Session":
     """A session over these members of one cluster (`HOST:PORT`, several separated by commas), for
     `async with`. Entering the block connects, and raises Unavailable if no member can be reached.
     Leaving it releases what is still held. For an `https://HOST:PORT` endpoint, it uses `tls` or
     the files in TENURE_CA, TENURE_CERT and TENURE_KEY. Its credential is `token`, or the one in
-    TENURE_CREDENTIAL, TENURE_TOKEN_FILE or TENURE_TOKEN."""
+    TENURE_CREDENTIAL, TENURE_TOKEN_FILE or TENURE_TOKEN. Calls without a namespace use `namespace`,
+    or else TENURE_NAMESPACE, or else `default`."""
     form = 'write connect("a:7400", "b:7400"), or connect("a:7400,b:7400")'
     if wrong := [one for one in endpoints if not isinstance(one, str)]:
         raise TypeError(f"an endpoint must be a string, not {wrong[0]!r}: {form}")
@@ -51,7 +52,7 @@ def connect(*endpoints: str, tls: SSLContext | None = None, token: str | None = 
         raise ValueError(
             f"sending a token to another machine requires TLS: write https://{open_to_all[0]}"
         )
-    return Session(found, tls=tls, token=known_by)
+    return Session(found, tls=tls, token=known_by, namespace=namespace)
 
 
 class Session(Queries):
@@ -64,11 +65,12 @@ class Session(Queries):
         clock: Clock | None = None,
         tls: SSLContext | None = None,
         token: str | None = None,
+        namespace: str | None = None,
     ) -> None:
         #: Holder time, in ns.
         self.clock = clock or Clock()
         self._links = Links(endpoints, tls, token, self._ttl_at_stake)
-        super().__init__(Channel(self._links, self.clock))
+        super().__init__(Channel(self._links, self.clock), namespace)
         self._claimer = Claimer(self._channel)
         #: The calls that are taking leases, each with an event that is set when it has ended.
         self._takes: dict[CancelScope, asyncio.Event] = {}
@@ -88,7 +90,7 @@ class Session(Queries):
         holder: str,
         ttl: float = TTL_SECONDS,
         value: str | None = None,
-        namespace: str = "default",
+        namespace: str | None = None,
         timeout: float | None = None,
         slots: int | None = None,
         reuse: bool = False,
@@ -101,7 +103,7 @@ class Session(Queries):
         Other tasks of this session queue like any client. A caller that already runs under the
         lease gets NestedHold or, with `reuse`, the same guard, which only the outer block releases.
         """
-        request = Request.of(namespace, name, holder, ttl, value)
+        request = self._request(namespace, name, holder, ttl, value)
         if slots is not None:
             request = replace(request, slots=pool_size(slots))
         return await self._take(lambda: self._claimer.hold(request, self._timeout(timeout), reuse))
@@ -113,12 +115,12 @@ class Session(Queries):
         holder: str,
         ttl: float = TTL_SECONDS,
         value: str | None = None,
-        namespace: str = "default",
+        namespace: str | None = None,
         within: float = DEADLINE_SECONDS,
     ) -> Guard:
         """Takes the lease if it is free, and keeps it. Refused as `held` otherwise. `within` limits
         the time for the response."""
-        request = Request.of(namespace, name, holder, ttl, value)
+        request = self._request(namespace, name, holder, ttl, value)
         return await self._take(lambda: self._claimer.claim(request, self._deadline(within)))
 
     async def once(
@@ -129,7 +131,7 @@ class Session(Queries):
         holder: str,
         ttl: float = TTL_SECONDS,
         value: str | None = None,
-        namespace: str = "default",
+        namespace: str | None = None,
         timeout: float | None = None,
         count_failures: bool = False,
     ) -> Guard:
@@ -142,7 +144,7 @@ class Session(Queries):
         period = Period(cooldown_ms("per", per), count_failures)
         if not period.ms:
             raise ValueError(f"per is {per!r}: give the interval in seconds, such as per=86_400")
-        request = replace(Request.of(namespace, name, holder, ttl, value), period=period)
+        request = replace(self._request(namespace, name, holder, ttl, value), period=period)
         return await self._take(lambda: once(self._claimer, request, self._timeout(timeout)))
 
     async def hold_all(
@@ -152,12 +154,12 @@ class Session(Queries):
         holder: str,
         ttl: float = TTL_SECONDS,
         value: str | None = None,
-        namespace: str = "default",
+        namespace: str | None = None,
         timeout: float | None = None,
     ) -> Guards:
         """Waits until it holds all of up to 16 leases. Callers cannot deadlock, whatever the order
         of their names. After `timeout`, it is refused as `still_held`, and holds none."""
-        requests = [Request.of(namespace, name, holder, ttl, value) for name in sorted_names(names)]
+        requests = [self._request(namespace, name, holder, ttl, value) for name in sorted_names(names)]
         return await self._take(
             lambda: several.hold_all(self._claimer, requests, self._timeout(timeout))
         )
@@ -169,12 +171,12 @@ class Session(Queries):
         holder: str,
         ttl: float = TTL_SECONDS,
         value: str | None = None,
-        namespace: str = "default",
+        namespace: str | None = None,
         within: float = DEADLINE_SECONDS,
     ) -> Guards:
         """Takes all of up to 16 leases if they are free, or none. In a refusal, `problem["name"]`
         is the first lease that prevents the claim."""
-        requests = [Request.of(namespace, name, holder, ttl, value) for name in sorted_names(names)]
+        requests = [self._request(namespace, name, holder, ttl, value) for name in sorted_names(names)]
         return await self._take(
             lambda: several.claim_all(self._claimer, requests, self._deadline(within))
         )
@@ -256,6 +258,11 @@ class Session(Queries):
             await asyncio.wait(self._channel.tasks)
         for key in tuple(self._claimer.keys.cleanups.values()):
             await key.released.wait()
+
+    def _request(
+        self, namespace: str | None, name: str, holder: str, ttl: float, value: str | None
+    ) -> Request:
+        return Request.of(self._namespace(namespace), name, holder, ttl, value)
 
     def _deadline(self, within: float) -> int:
         return self._channel.after(seconds("within", within))

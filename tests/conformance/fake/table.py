@@ -1,6 +1,7 @@
 """The leases of the fake cluster: just enough rules to answer a client correctly.
 
-The table has no clock. A grant expires only when a test says so, however slow the machine is.
+The table has no clock. A grant expires only when a test says so, however slow the machine is. It
+repeats the namespace of a call, but does not keep namespaces apart.
 """
 
 import itertools
@@ -56,7 +57,7 @@ class Table:
             case "transfer":
                 return error("not_waiting")
             case "get":
-                return self._get(composed(body["name"]))
+                return self._get(body.get("namespace", "default"), composed(body["name"]))
             case _:
                 return error("not_found")
 
@@ -89,7 +90,7 @@ class Table:
         grant = self.grants[composed(name)]
         return {
             "granted": {
-                "namespace": "default",
+                "namespace": body.get("namespace", "default"),
                 "name": name,
                 "token": grant.token,
                 "ttl_ms": grant.ttl_ms,
@@ -128,8 +129,8 @@ class Table:
         self.end(body["name"], "released")
         return {"released": {"token": grant.token}}
 
-    def _get(self, name: str) -> Json:
-        lease: Json = {"namespace": "default", "name": name, "revision": "1"}
+    def _get(self, namespace: str, name: str) -> Json:
+        lease: Json = {"namespace": namespace, "name": name, "revision": "1"}
         if grant := self.grants.get(name):
             lease["held"] = {"holder": grant.holder, "token": grant.token, "confirmed": True}
             lease["held"] |= {"ttl_ms": grant.ttl_ms, "remaining_ms": grant.ttl_ms}

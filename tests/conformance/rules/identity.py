@@ -1,5 +1,6 @@
-"""Rules 1, 2, 17 and 19: who holds a grant, under which name, and by which clock."""
+"""Rules 1, 2, 17, 19 and 23: who holds a grant, under which name, and by which clock."""
 
+import contextlib
 import time
 
 from fake.cluster import stall
@@ -75,3 +76,36 @@ async def only_the_parent_believes_after_a_fork(rig: Rig) -> None:
 async def two_spellings_never_share_a_grant(rig: Rig) -> None:
     await rig.client.take(name="bu\u0308ro")
     assert "error" in await rig.client.ask(name="b\u00fcro"), "both spellings got the same grant"
+
+
+def namespaces(rig: Rig) -> set[str]:
+    """The namespaces of all calls on leases."""
+    verbs = ("claim", "acquire", "extend", "release", "get")
+    calls = [call for verb in verbs for call in rig.cluster.calls(verb)]
+    return {call.body.get("namespace", "default") for call in calls}
+
+
+@rule(23)
+async def calls_use_the_namespace_of_the_environment(rig: Rig) -> None:
+    rig.cluster.grant_fields = {"extend_after_ms": 200}
+    client = await rig.new_client(TENURE_NAMESPACE="prod")
+    guard = await client.take()
+    await rig.call("extend")
+    await client.release(guard)
+    await client.take("acquire")
+    for response in (
+        await client.ask("slot", name="pool", slots=1),
+        await client.ask("once", name="nightly", period_ms=60_000),
+        await client.ask("all", names=["a", "b"]),
+    ):
+        assert response.get("error") in (None, "unsupported")
+    assert namespaces(rig) == {"prod"}
+
+
+@rule(23)
+async def invalid_namespace_is_not_replaced(rig: Rig) -> None:
+    for value in (" prod", ""):
+        # The driver may exit, answer with an error, or leave the check to the cluster.
+        with contextlib.suppress(EOFError):
+            await (await rig.new_client(TENURE_NAMESPACE=value)).ask()
+        assert namespaces(rig) <= {" prod", ""}, f"{value!r} became another namespace"

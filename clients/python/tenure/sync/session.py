@@ -19,12 +19,12 @@ Inner = TypeVar("Inner")
 Result = TypeVar("Result")
 
 
-def connect(*endpoints: str, tls: SSLContext | None = None, token: str | None = None) -> "Session":
+def connect(*endpoints: str, tls: SSLContext | None = None, token: str | None = None, namespace: str | None = None) -> "Session":
     """A session that all threads can share. The arguments are those of `tenure.connect`.
 
     It connects at its first call or `with` block, and raises Unavailable there if no member can be
     reached. It closes at the end of that block, at `close`, or when the program exits."""
-    return Session(session.connect(*endpoints, tls=tls, token=token))
+    return Session(session.connect(*endpoints, tls=tls, token=token, namespace=namespace))
 
 
 def _wrapped(
@@ -68,6 +68,8 @@ class Session:
 
     def __init__(self, inner: session.Session) -> None:
         self._runner = Runner(inner)
+        #: The namespace of each call that names none.
+        self.namespace = inner.namespace
         #: Lets `reuse` return the same wrapper.
         self._guards: weakref.WeakValueDictionary[guard.Guard, Guard]
         self._guards = weakref.WeakValueDictionary()

@@ -1,0 +1,31 @@
+"""Chooses a session's namespace as the `tenure` command does, so that both mean the same lease."""
+
+import os
+import re
+
+DEFAULT = "default"
+VARIABLE = "TENURE_NAMESPACE"
+BYTES_MAX = 64
+
+#: White space at either end, a path segment `.` or `..`, an invisible character, or a byte that is
+#: not UTF-8.
+_FORBIDDEN = re.compile(
+    r"^\s|\s\Z|(^|/)\.\.?(/|\Z)"
+    r"|[\x00-\x1f\x7f-\x9f\u061c\u200b-\u200f\u2028-\u202e\u2060-\u206f\ufeff\ud800-\udfff]"
+)
+
+
+def from_environment() -> str:
+    """The value of TENURE_NAMESPACE, or `default` if it is unset."""
+    value = os.environ.get(VARIABLE, DEFAULT)
+    size = len(value.encode(errors="replace"))
+    # An empty value is often a failed substitution. With `default` instead, this program could run
+    # beside the holder in the intended namespace.
+    if not 0 < size <= BYTES_MAX or _FORBIDDEN.search(value):
+        # A long value may be a misplaced secret.
+        shown = repr(value) if size <= BYTES_MAX else f"{size} bytes long"
+        raise ValueError(
+            f"{VARIABLE} is {shown}: give 1 to {BYTES_MAX} bytes of UTF-8 without surrounding "
+            'white space, invisible characters or the segments "." and "..", or unset it'
+        )
+    return value
