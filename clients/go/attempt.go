@@ -20,14 +20,22 @@ type request struct {
 	patience time.Duration // when to try another member too; 0 means patienceMax
 	pauseMax time.Duration // the longest pause between attempts; 0 means no limit
 	nextSeq  func() uint64 // set for claims and acquires
+
+	// abandon receives each attempt of a claim or acquire whose response the call has not used. It
+	// must cancel the attempt in the end.
+	abandon func(*attempt)
 }
 
-// attempt is one HTTP request. Its goroutine owns the fields until run returns.
+// attempt is one HTTP request. Its goroutine owns the fields until done is closed. sentAt and
+// the notAfter of a claim do not change once sent is set.
 type attempt struct {
 	member   *member
+	cancel   context.CancelFunc // closes the request
+	done     chan struct{}
 	sent     atomic.Bool   // the request got a connection, so the member may have received it
 	sentAt   clock.Instant // read before sending; belief counts from here
 	notAfter clock.Instant // the attempt can have no effect after this
+	lifetime time.Duration // how long after its arrival a command can take effect; 0 for an acquire
 	data     json.RawMessage
 	reply    reply // data, decoded, if the request is a command
 	err      error
@@ -51,7 +59,8 @@ func (a *attempt) run(ctx context.Context, cluster *cluster, r request) error {
 	} else if r.body != nil {
 		left := min(max(r.deadline-a.sentAt, time.Millisecond), deadlineMax)
 		r.body.Deadline = left.Milliseconds()
-		a.notAfter = a.sentAt + left + effectMargin
+		a.lifetime = left + effectMargin
+		a.notAfter = a.sentAt + a.lifetime
 	}
 	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { a.sent.Store(true) }}
 	err = a.member.exchange(httptrace.WithClientTrace(ctx, trace), id, r.path, r.body, &a.data)

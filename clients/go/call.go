@@ -17,7 +17,8 @@ type call struct {
 	cluster *cluster
 
 	finished   chan *attempt
-	inFlight   int
+	ended      chan struct{} // closed when the call no longer reads finished
+	inFlight   []*attempt
 	newest     *attempt      // the last attempt, while it is in flight
 	nextAt     clock.Instant // when to start another attempt
 	failures   int           // consecutive failures, for the backoff
@@ -31,35 +32,34 @@ type call struct {
 // send makes a call, and returns its successful attempt. Other attempts can take effect until
 // doubtUntil, which is 0 if all were answered.
 func (c *cluster) send(ctx context.Context, r request) (_ *attempt, doubtUntil clock.Instant, _ error) {
-	call := call{request: r, cluster: c, finished: make(chan *attempt), faults: map[*member]error{}}
-	attempts, cancel := context.WithCancel(context.Background())
-	success := call.run(ctx, attempts)
-	cancel()
-	for ; call.inFlight > 0; call.inFlight-- {
-		call.noteDoubt(<-call.finished)
+	call := call{
+		request: r, cluster: c, faults: map[*member]error{},
+		finished: make(chan *attempt), ended: make(chan struct{}),
 	}
+	success := call.run(ctx)
+	call.abandonAttempts()
 	if success != nil {
 		return success, call.doubtUntil, nil
 	}
 	return nil, call.doubtUntil, call.outcome(ctx)
 }
 
-func (c *call) run(ctx, attempts context.Context) *attempt {
+func (c *call) run(ctx context.Context) *attempt {
 	for ctx.Err() == nil && clock.Now() < c.deadline {
 		if clock.Now() >= c.nextAt {
-			c.start(attempts, deadlineOf(ctx))
+			c.start(deadlineOf(ctx))
 		}
 		select {
 		case <-ctx.Done():
 		case <-clock.Wake(min(c.nextAt, c.deadline)):
 		case a := <-c.finished:
-			c.inFlight--
+			c.inFlight = slices.DeleteFunc(c.inFlight, func(other *attempt) bool { return other == a })
 			if a.err == nil {
 				return a
 			}
 			c.onFailure(a)
 			// The end of a grant must reach its holder at once.
-			if c.refusal != nil && (c.inFlight == 0 || c.path == pathExtend || c.isConclusive()) {
+			if c.refusal != nil && (len(c.inFlight) == 0 || c.path == pathExtend || c.isConclusive()) {
 				return nil
 			}
 		}
@@ -67,7 +67,26 @@ func (c *call) run(ctx, attempts context.Context) *attempt {
 	return nil
 }
 
-func (c *call) start(ctx context.Context, callerDeadline clock.Instant) {
+// abandonAttempts closes the attempts in flight, except for claims that were sent. Closing a
+// connection does not recall a claim, and its response is the only sign of a late grant. An acquire
+// must be closed, because that takes it out of the queue.
+func (c *call) abandonAttempts() {
+	close(c.ended)
+	for _, a := range c.inFlight {
+		if c.path == pathClaim && a.sent.Load() {
+			c.addUnanswered(a)
+		} else {
+			a.cancel()
+			<-a.done
+			c.noteDoubt(a)
+		}
+		if c.abandon != nil && a.sent.Load() {
+			c.abandon(a)
+		}
+	}
+}
+
+func (c *call) start(callerDeadline clock.Instant) {
 	if c.newest != nil {
 		c.faults[c.newest.member] = errors.New("no response in time")
 		c.cluster.avoid(c.newest.member)
@@ -78,25 +97,35 @@ func (c *call) start(ctx context.Context, callerDeadline clock.Instant) {
 		// Forget the expired attempts. If one of them has won a grant, the new attempt returns it.
 		c.unanswered = slices.DeleteFunc(c.unanswered, func(a *attempt) bool { return a.notAfter <= clock.Now() })
 	}
-	a, r := &attempt{member: c.cluster.pick()}, c.request
+	ctx, cancel := context.WithCancel(context.Background())
+	a, r := &attempt{member: c.cluster.pick(), cancel: cancel, done: make(chan struct{})}, c.request
 	r.deadline = min(r.deadline, callerDeadline)
 	if r.body != nil {
 		body := *r.body
 		r.body = &body
 	}
 	c.newest = a
-	c.inFlight++
+	c.inFlight = append(c.inFlight, a)
 	go func() {
 		a.err = a.run(ctx, c.cluster, r)
-		c.finished <- a
+		cancel()
+		close(a.done)
+		select {
+		case c.finished <- a:
+		case <-c.ended:
+		}
 	}()
 }
 
 func (c *call) noteDoubt(a *attempt) {
 	if c.body != nil && a.mayHaveEffect() {
-		c.unanswered = append(c.unanswered, a)
-		c.doubtUntil = max(c.doubtUntil, a.notAfter)
+		c.addUnanswered(a)
 	}
+}
+
+func (c *call) addUnanswered(a *attempt) {
+	c.unanswered = append(c.unanswered, a)
+	c.doubtUntil = max(c.doubtUntil, a.notAfter)
 }
 
 func (c *call) onFailure(a *attempt) {

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"encoding/binary"
 	"errors"
+	"slices"
 
 	"tenure/internal/clock"
 )
@@ -24,6 +25,8 @@ type claimant struct {
 	seq        uint64
 	grant      reply         // the latest grant; its token is 0 if there was none
 	doubtUntil clock.Instant // until when an unanswered claim can win a grant; 0 if there is none
+	abandoned  []*attempt    // attempts that can report a grant after their call has ended
+	index      int           // the position of name in a claim of several
 }
 
 func (c *Client) newClaimant(name string, o options) *claimant {
@@ -86,9 +89,14 @@ func (c *claimant) confirm(ctx context.Context, sentAt, deadline clock.Instant) 
 }
 
 func (c *claimant) send(ctx context.Context, r request) (*attempt, error) {
-	a, doubtUntil, err := c.client.cluster.send(ctx, r)
 	// A stray slot needs no cleanup: its grant is unconfirmed, and ends within 2 s.
-	if r.nextSeq != nil && c.slots == nil {
+	needsCleanup := r.nextSeq != nil && c.slots == nil
+	if needsCleanup {
+		// Clip, because the claimants of a group start with copies of one slice.
+		r.abandon = func(a *attempt) { c.abandoned = append(slices.Clip(c.abandoned), a) }
+	}
+	a, doubtUntil, err := c.client.cluster.send(ctx, r)
+	if needsCleanup {
 		c.doubtUntil = max(c.doubtUntil, doubtUntil)
 	}
 	return a, err
@@ -126,35 +134,3 @@ func (c *claimant) release(cooldownEnd clock.Instant) error {
 	_, err := c.send(c.client.cleanup, r)
 	return err
 }
-
-// abandon releases whatever a failed lock call has won.
-func (c *claimant) abandon() {
-	if c.grant.Token != 0 {
-		c.insist(func() error { return c.release(0) })
-	}
-	c.releaseStrayGrant()
-}
-
-// releaseStrayGrant looks for a grant that an unanswered attempt has won, and releases it.
-func (c *claimant) releaseStrayGrant() {
-	if c.doubtUntil == 0 {
-		return
-	}
-	clock.SleepUntil(c.client.open, c.doubtUntil) // A closing client cannot wait, and looks at once.
-	var state State
-	c.insist(func() error { return c.client.fetch(c.client.cleanup, c.client.leasePath(c.name), &state) })
-	if state.Held != nil && mayEqual(c.holder, state.Held.Holder) {
-		// The cluster refuses this release if the grant belongs to another instance.
-		stray := *c
-		stray.grant = reply{Name: c.name, Token: state.Held.Token}
-		c.insist(func() error { return stray.release(0) })
-	}
-}
-
-// insist repeats a call until the cluster has decided it, or the client has closed.
-func (c *claimant) insist(call func() error) {
-	for isUndecided(call()) && clock.SleepUntil(c.client.cleanup, clock.Now()+backoffMin) {
-	}
-}
-
-func isUndecided(err error) bool { return err != nil && !problemOf(err).isRefusal() }

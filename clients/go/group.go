@@ -9,6 +9,9 @@ import (
 	"tenure/internal/clock"
 )
 
+var errMixedGrants = &Error{Kind: ErrUnknown, cause: errors.New(
+	"one grant ended while the claim was repeated; the client releases all of them: try again")}
+
 // Group is several leases that were all held at one instant.
 type Group struct {
 	leases map[string]*Lease // by the caller's spelling
@@ -127,10 +130,13 @@ func (c *Client) claimAll(ctx context.Context, names []string, o options) ([]*Le
 	}
 	r.body.Names = names
 	a, err := joint.send(ctx, r)
+	if err == nil && joint.doubtUntil != 0 && !a.reply.isOneStep() {
+		err = errMixedGrants
+	}
 	var leases []*Lease
 	for i, name := range names {
 		single := *joint
-		single.name = name
+		single.name, single.index = name, i
 		if a != nil {
 			single.grant = a.reply.Grants[i]
 		}
@@ -138,6 +144,7 @@ func (c *Client) claimAll(ctx context.Context, names []string, o options) ([]*Le
 		if err == nil {
 			b, err = single.confirm(ctx, a.sentAt, r.deadline)
 		}
+		single.awaitLateResponses()
 		if err == nil {
 			leases = append(leases, startLease(ctx, &single, b))
 		} else {

@@ -20,7 +20,7 @@ func startLease(ctx context.Context, c *claimant, b belief) *Lease {
 		mayHaveStray := c.doubtUntil > min(clock.Now(), l.belief.safeUntil)
 		l.handOver()
 		if mayHaveStray {
-			c.releaseStrayGrant()
+			c.releaseStrayGrant(c.doubtUntil)
 		}
 	})
 	return l

@@ -35,6 +35,8 @@ const (
 	pingTimeout  = 10 * time.Second
 	backoffMin   = 250 * time.Millisecond
 	backoffMax   = 10 * time.Second
+	// How long the request of a claim stays open after its call has ended.
+	listenMax = 10 * time.Minute
 	// How long after its timeout the response to an acquire may arrive.
 	waitSlack = 2 * time.Second
 )

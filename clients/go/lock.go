@@ -72,6 +72,7 @@ func (c *Client) lock(ctx context.Context, name string, o options) (*Lease, erro
 	defer leave()
 	claimant := c.newClaimant(name, o)
 	b, err := claimant.win(ctx)
+	claimant.awaitLateResponses()
 	if err != nil {
 		c.spawn(claimant.abandon)
 		return nil, err

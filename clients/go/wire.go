@@ -64,6 +64,17 @@ func (r reply) grants(name string) bool {
 	return r.Token != 0 && r.TTL > 0 && mayEqual(name, r.Name)
 }
 
+// isOneStep reports whether the grants have consecutive tokens, as those of one step do. A gap
+// means that a retry has taken a lease again whose first grant had ended.
+func (r reply) isOneStep() bool {
+	for i, grant := range r.Grants {
+		if grant.Token != r.Grants[0].Token+uint64(i) {
+			return false
+		}
+	}
+	return true
+}
+
 func slotName(pool string, slot int) string { return fmt.Sprintf("%s/%d", pool, slot) }
 
 // mayEqual reports whether the name in a response may be the normalized form of the name that we

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from rig import Rig, Test
 
-#: The longest test takes about 8 s.
+#: The longest test takes about 16 s.
 TIME_LIMIT_SECONDS = 45
 #: Tests mostly wait, so many can run at once. Only the start of a driver needs much CPU time.
 RUNNING_MAX = 32

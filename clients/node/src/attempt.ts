@@ -1,3 +1,4 @@
+import type { Socket } from "node:net";
 import { now } from "./clock.js";
 import type { Cluster } from "./cluster.js";
 import { TenureError, UnknownOutcomeError } from "./errors.js";
@@ -34,12 +35,21 @@ export class Attempt {
   error: unknown;
   /** When the attempt succeeded or failed. */
   endedAt: number | undefined;
-  #deadline = 0;
+  /** How long after its arrival a command can take effect. Undefined for an acquire. */
+  lifetime: number | undefined;
+  /** Resolves when `response` or `error` is set. */
+  readonly ended: Promise<void>;
+  readonly #scope = new Scope();
+  #socket: Socket | undefined;
 
+  /** Sends the request. */
   constructor(
+    cluster: Cluster,
     readonly member: Member,
     private readonly request: Request,
-  ) {}
+  ) {
+    this.ended = this.#run(cluster);
+  }
 
   /** Whether the attempt may have had an effect that no response has reported. */
   get isUnanswered(): boolean {
@@ -52,26 +62,43 @@ export class Attempt {
   get notAfter(): number {
     return this.request.command?.path === "/v1/acquire"
       ? (this.endedAt ?? now()) + limits.ACQUIRE_MARGIN
-      : this.#deadline + limits.EFFECT_MARGIN;
+      : this.sentAt + (this.lifetime ?? 0);
   }
 
-  /** Sets `response` or `error`. */
-  async run(cluster: Cluster, signal: AbortSignal): Promise<void> {
+  close(): void {
+    this.#scope[Symbol.dispose]();
+  }
+
+  /**
+   * Closes the request after its call has ended, unless it is a claim that was sent. Closing a
+   * connection does not recall a claim, and its response is the only sign of a late grant. An
+   * acquire must be closed, because that takes it out of the queue.
+   */
+  abandon(): void {
+    if (this.request.command?.path !== "/v1/claim" || !this.wasSent) this.close();
+    // The wait must not keep the process alive.
+    else if (this.endedAt === undefined) this.#socket?.unref();
+  }
+
+  async #run(cluster: Cluster): Promise<void> {
     try {
-      this.response = await this.#send(cluster, signal);
+      this.response = await this.#send(cluster);
     } catch (error) {
       this.error = error;
     }
     this.endedAt = now();
   }
 
-  async #send(cluster: Cluster, signal: AbortSignal): Promise<object> {
+  async #send(cluster: Cluster): Promise<object> {
+    const { signal } = this.#scope;
     const { command, read, deadline } = this.request;
     const clusterId = await cluster.verify(this.member, signal);
     const path = command?.path ?? read;
     if (!path) return {};
     using scope = new Scope(signal);
-    using pings = setInterval(() => this.#ping(scope), limits.PING_INTERVAL);
+    // A failed ping closes the request, but a claim must stay open for its response.
+    using pings =
+      path === "/v1/claim" ? undefined : setInterval(() => this.#ping(scope), limits.PING_INTERVAL);
     this.sentAt = now();
     if (this.sentAt >= deadline) throw new Error("no connection before the deadline");
     const body = command && this.#withTimeLeft(command);
@@ -81,7 +108,10 @@ export class Attempt {
         body,
         clusterId,
         signal: scope.signal,
-        onConnection: () => (this.wasSent = true),
+        onConnection: (socket) => {
+          this.wasSent = true;
+          this.#socket = socket;
+        },
       })
       .finally(() => cluster.throwIfSuperseded(clusterId));
     if (!response || (command && !fits(command, response)))
@@ -100,7 +130,7 @@ export class Attempt {
       };
     }
     const left = limits.clamp(Math.floor(deadline - this.sentAt), 1, limits.DEADLINE_MAX);
-    this.#deadline = this.sentAt + left;
+    this.lifetime = left + limits.EFFECT_MARGIN;
     return { ...body, deadline_ms: left };
   }
 

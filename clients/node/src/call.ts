@@ -29,8 +29,8 @@ export interface Success<T> {
 export class Call {
   /** Until when an unanswered attempt can take effect, or -Infinity. Final once `run` has ended. */
   doubtUntil = -Infinity;
-  /** Attempts whose result has not been processed. */
-  readonly #open = new Set<Attempt>();
+  /** Attempts whose result has not been processed. After `run`, the claims among them stay open. */
+  readonly open = new Set<Attempt>();
   #newest: Attempt | undefined;
   /** Closed attempts that may have had an effect. */
   #unanswered: Attempt[] = [];
@@ -53,7 +53,10 @@ export class Call {
 
   async run<T>(signal: AbortSignal): Promise<Success<T>> {
     const success = await this.#repeat(signal);
-    for (const attempt of this.#open) this.#noteDoubt(attempt);
+    for (const attempt of this.open) {
+      this.#noteDoubt(attempt);
+      attempt.abandon();
+    }
     if (success) return { response: success.response as T, sentAt: success.sentAt };
     if (!this.#refusal) {
       signal.throwIfAborted();
@@ -68,14 +71,13 @@ export class Call {
   }
 
   async #repeat(signal: AbortSignal): Promise<Attempt | undefined> {
-    using attempts = new Scope();
     while (!signal.aborted && now() < this.#deadline && !this.#isDecided()) {
-      if (now() >= this.#nextAt) this.#start(attempts.signal);
+      if (now() >= this.#nextAt) this.#start();
       using wake = (this.#wake = new Scope(signal));
       await sleepUntil(Math.min(this.#nextAt, this.#deadline), wake.signal);
-      for (const attempt of this.#open) {
+      for (const attempt of this.open) {
         if (attempt.endedAt === undefined) continue;
-        this.#open.delete(attempt);
+        this.open.delete(attempt);
         if (attempt.response) return attempt;
         this.#onFailure(attempt);
       }
@@ -88,10 +90,10 @@ export class Call {
     if (!this.#refusal) return false;
     // The end of a grant must reach its holder at once.
     if (!command || command.path === "/v1/extend") return true;
-    return this.#open.size === 0 || isConclusive(command, this.#refusal);
+    return this.open.size === 0 || isConclusive(command, this.#refusal);
   }
 
-  #start(signal: AbortSignal): void {
+  #start(): void {
     if (this.#newest) {
       this.#faults.set(this.#newest.member, "no response in time");
       this.cluster.avoid(this.#newest.member);
@@ -102,9 +104,9 @@ export class Call {
       // Forget the expired attempts. If one of them has won a grant, the new attempt returns it.
       this.#unanswered = this.#unanswered.filter((attempt) => attempt.notAfter > now());
     }
-    this.#newest = new Attempt(this.cluster.current, this.request);
-    this.#open.add(this.#newest);
-    void this.#newest.run(this.cluster, signal).then(() => this.#wake?.[Symbol.dispose]());
+    this.#newest = new Attempt(this.cluster, this.cluster.current, this.request);
+    this.open.add(this.#newest);
+    void this.#newest.ended.then(() => this.#wake?.[Symbol.dispose]());
   }
 
   #noteDoubt(attempt: Attempt): void {

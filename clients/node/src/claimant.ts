@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import type { Request } from "./attempt.js";
+import type { Attempt, Request } from "./attempt.js";
 import { type Belief, beliefOf } from "./belief.js";
 import { Call, type Success } from "./call.js";
 import { now, sleepUntil } from "./clock.js";
@@ -11,7 +11,14 @@ import {
   problemOf,
   refusalOf,
 } from "./errors.js";
-import { BACKOFF_MIN, CONFIRMATION_MAX, CONFIRMATION_MIN, WAIT_SLACK, clamp } from "./limits.js";
+import {
+  BACKOFF_MIN,
+  CONFIRMATION_MAX,
+  CONFIRMATION_MIN,
+  LISTEN_MAX,
+  WAIT_SLACK,
+  clamp,
+} from "./limits.js";
 import type { Terms } from "./options.js";
 import type { Session } from "./session.js";
 import type { Command, Grant, Schemas } from "./wire.js";
@@ -36,6 +43,8 @@ export class Claimant {
   #seq = 0n;
   /** The latest token that this claimant has won for each lease. */
   readonly #tokens = new Map<string, bigint>();
+  /** Attempts that can report a grant after their call has ended. */
+  readonly #abandoned: { attempt: Attempt; names: string[] }[] = [];
 
   constructor(
     readonly session: Session,
@@ -67,10 +76,14 @@ export class Claimant {
     );
     const command: Command = { path: "/v1/claim", body: { ...this.#claimFields(), names } };
     const { response, sentAt } = await this.#send<Schemas["Grants"]>(command, { deadline }, signal);
-    const confirmed = [];
-    for (const belief of response.grants.map((grant) => this.#note({ response: grant, sentAt }))) {
-      confirmed.push(await this.#confirm(belief, deadline, signal));
+    const beliefs = response.grants.map((grant) => this.#note({ response: grant, sentAt }));
+    if (this.doubtUntil !== -Infinity && !isOneStep(response.grants)) {
+      throw new UnknownOutcomeError(
+        "one grant ended while the claim was repeated; the client releases all of them: try again",
+      );
     }
+    const confirmed = [];
+    for (const belief of beliefs) confirmed.push(await this.#confirm(belief, deadline, signal));
     return confirmed.map(requireValid);
   }
 
@@ -103,16 +116,41 @@ export class Claimant {
     await Promise.all(names.map((name) => this.releaseStrayGrant(name)));
   }
 
+  /**
+   * Releases the grants that abandoned attempts report. The lock call must have ended: before that,
+   * it may return such a grant itself.
+   */
+  async releaseLateGrants(): Promise<void> {
+    await Promise.all(
+      this.#abandoned.map(async ({ attempt, names }) => {
+        using scope = this.session.scope();
+        void sleepUntil(now() + LISTEN_MAX, scope.signal, { ref: false }).then(() =>
+          attempt.close(),
+        );
+        await attempt.ended;
+        const response = attempt.response as Grant | Schemas["Grants"] | undefined;
+        if (response) {
+          const grants = "grants" in response ? response.grants : [response];
+          await Promise.all(grants.map((grant) => this.#releaseIfNewer(grant)));
+        } else if (attempt.lifetime && attempt.isUnanswered && !scope.signal.aborted) {
+          // The claim may have arrived only now, after the search for its grant.
+          const doubtUntil = now() + attempt.lifetime;
+          await Promise.all(names.map((name) => this.releaseStrayGrant(name, doubtUntil)));
+        }
+      }),
+    );
+  }
+
   /** Looks for a grant that an unanswered attempt has won, and releases it. */
-  async releaseStrayGrant(name: string): Promise<void> {
-    if (this.doubtUntil === -Infinity) return;
+  async releaseStrayGrant(name: string, doubtUntil = this.doubtUntil): Promise<void> {
+    if (doubtUntil === -Infinity) return;
     // A closing client cannot wait, and looks at once.
-    await sleepUntil(this.doubtUntil, this.session.open.signal, { ref: false });
+    await sleepUntil(doubtUntil, this.session.open.signal, { ref: false });
     const held = (await this.insist(() => this.session.get(name, this.session.cleanup.signal)))
       ?.held;
     if (held?.holder.normalize() === this.terms.holder) {
       // The cluster refuses this release if the grant belongs to another instance.
-      await this.insist(() => this.release({ name, token: held.token }));
+      await this.#releaseIfNewer({ name, token: held.token });
     }
   }
 
@@ -126,6 +164,12 @@ export class Claimant {
       }
     } while (await sleepUntil(now() + BACKOFF_MIN, this.session.cleanup.signal, { ref: false }));
     return undefined;
+  }
+
+  /** The program may still hold the latest grant of the lock call, and earlier ones have ended. */
+  async #releaseIfNewer(grant: GrantId): Promise<void> {
+    if (grant.token > (this.#tokens.get(grant.name.normalize()) ?? 0n))
+      await this.insist(() => this.release(grant));
   }
 
   /** Extends a grant if it came from the queue, or if its response took too long. */
@@ -150,7 +194,7 @@ export class Claimant {
   }
 
   #note(success: Success<Grant>): Belief {
-    this.#tokens.set(success.response.name, success.response.token);
+    this.#tokens.set(success.response.name.normalize(), success.response.token);
     return beliefOf(success);
   }
 
@@ -176,8 +220,12 @@ export class Claimant {
       return await call.run(signal);
     } finally {
       // A stray slot needs no cleanup: its grant is unconfirmed, and ends within 2 s.
-      if ("seq" in command.body && !this.terms.slots)
+      const { body } = command;
+      if ("seq" in body && !this.terms.slots) {
         this.doubtUntil = Math.max(this.doubtUntil, call.doubtUntil);
+        const names = "names" in body ? body.names : [body.name];
+        for (const attempt of call.open) this.#abandoned.push({ attempt, names });
+      }
     }
   }
 
@@ -197,6 +245,14 @@ export class Claimant {
       body: { ...this.#grantFields(grant), ttl_ms: this.terms.ttlMs, value },
     };
   }
+}
+
+/**
+ * Whether the tokens are consecutive, as those of one step are. A gap means that a retry has taken
+ * a lease again whose first grant had ended.
+ */
+function isOneStep(grants: Grant[]): boolean {
+  return new Set(grants.map(({ token }, i) => token - BigInt(i))).size === 1;
 }
 
 function requireValid(belief: Belief): Belief {

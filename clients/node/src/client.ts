@@ -2,7 +2,12 @@ import { randomBytes } from "node:crypto";
 import { hostname } from "node:os";
 import { Call } from "./call.js";
 import { Cluster } from "./cluster.js";
-import { CONNECT_OPTIONS, type ConnectOptions, configureMembers, defaultNamespace } from "./config.js";
+import {
+  CONNECT_OPTIONS,
+  type ConnectOptions,
+  configureMembers,
+  defaultNamespace,
+} from "./config.js";
 import { Election } from "./election.js";
 import { RefusedError, isLocked } from "./errors.js";
 import { type LeaseGroup, lockAll } from "./group.js";

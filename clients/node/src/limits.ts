@@ -27,6 +27,8 @@ export const PING_INTERVAL = 20_000;
 export const PING_TIMEOUT = 10_000;
 export const BACKOFF_MIN = 250;
 export const BACKOFF_MAX = 10_000;
+/** How long the request of a claim stays open after its call has ended. */
+export const LISTEN_MAX = 600_000;
 /** How long after its timeout the response to an acquire may arrive. */
 export const WAIT_SLACK = 2_000;
 

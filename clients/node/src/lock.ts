@@ -20,7 +20,7 @@ export async function lock(session: Session, name: string, terms: Terms): Promis
   });
 }
 
-/** Runs a lock call. If the call fails, releases whatever it may have won. */
+/** Runs a lock call. Releases whatever it has won, except for the leases that it returns. */
 export async function withClaimant<T>(
   session: Session,
   names: string[],
@@ -31,6 +31,7 @@ export async function withClaimant<T>(
   const claimant = new Claimant(session, terms);
   const result = win(claimant, scope.signal);
   void session.track(result.catch(() => claimant.abandon(names)));
+  void session.track(Promise.allSettled([result]).then(() => claimant.releaseLateGrants()));
   return await result;
 }
 

@@ -22,7 +22,7 @@ interface HttpRequest {
   clusterId?: string;
   signal: AbortSignal;
   /** Called before the first byte is sent. */
-  onConnection?: () => void;
+  onConnection?: (socket: net.Socket) => void;
 }
 
 export type ClusterIdentity = Pick<Schemas["Welcome"], "cluster" | "predecessors">;
@@ -78,7 +78,7 @@ export class Member {
       };
       signal.addEventListener("abort", abort);
       request.on("close", () => signal.removeEventListener("abort", abort));
-      request.on("socket", () => onConnection?.());
+      request.on("socket", (socket) => onConnection?.(socket));
       request.on("response", (message) => resolve((incoming = message)));
       request.on("error", reject).end(body && encode(body));
     });

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
 import { once } from "node:events";
 import { chmod, readFile, writeFile } from "node:fs/promises";
 import { after, describe, it } from "node:test";
-import { inspect } from "node:util";
+import { inspect, promisify } from "node:util";
 import {
   type ConnectOptions,
   LeaseLostError,
@@ -59,6 +60,24 @@ describe("connections", { timeout: 3 * PATIENCE }, () => {
     }
   });
 
+  it("an unanswered claim does not keep the process alive", async () => {
+    await using servers = await start(1);
+    const { clients, pid } = servers.members[0];
+    const program = `
+      import { connect } from "tenure-client";
+      const client = await connect({ endpoints: "${clients}" });
+      process.kill(${pid}, "SIGSTOP");
+      await client.tryLock("a").catch((error) => console.log(error.name));`;
+    try {
+      const args = ["--input-type=module", "--eval", program];
+      const options = { cwd: new URL(".", import.meta.url), timeout: PATIENCE };
+      const { stdout } = await promisify(execFile)(process.execPath, args, options);
+      assert.equal(stdout, "UnknownOutcomeError\n");
+    } finally {
+      process.kill(pid, "SIGCONT");
+    }
+  });
+
   it("bad options are rejected without their secrets", async () => {
     for (const options of [
       { endpoints: `ftp://${own}` },
@@ -92,7 +111,16 @@ describe("connections", { timeout: 3 * PATIENCE }, () => {
       assert.equal(await namespaceOf(implicit), value);
       assert.equal(await namespaceOf(explicit), explicit.namespace);
     }
-    for (const value of ["", " a", "a\u00a0", "a\nb", "a\u200bb", "a/..", "é".repeat(33), "\ufffd"]) {
+    for (const value of [
+      "",
+      " a",
+      "a\u00a0",
+      "a\nb",
+      "a\u200bb",
+      "a/..",
+      "é".repeat(33),
+      "\ufffd",
+    ]) {
       process.env.TENURE_NAMESPACE = value;
       await assert.rejects(connect(implicit), UsageError);
       assert.equal(await namespaceOf(explicit), explicit.namespace);

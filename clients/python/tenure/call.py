@@ -43,6 +43,15 @@ class Attempt:
     not_after: int
 
 
+@dataclass(frozen=True)
+class Abandoned:
+    """An attempt of a claim or acquire whose reply the call has not used."""
+
+    reply: asyncio.Future[Reply]
+    #: How long after its arrival at a member it can take effect, in ns.
+    lifetime: int
+
+
 class Call:
     """A call and its attempts.
 
@@ -73,6 +82,8 @@ class Call:
         #: The frames of overdue attempts on earlier links. Their success still counts.
         self._overdue: list[tuple[Link, int]] = []
         self._late_success: tuple[dict[str, Any], int] | None = None
+        #: The attempts of a claim or acquire whose replies have not been judged.
+        self._unjudged: dict[Attempt, Abandoned] = {}
         self._tries = 0
         self._last: dict[str, Any] | None = None
         #: Until when an unanswered attempt can still take effect.
@@ -93,6 +104,11 @@ class Call:
             for link, frame in self._overdue:
                 link.forget(frame)
             self.loose = max([self.loose, *(one.not_after for one in self._unanswered)])
+
+    def abandoned(self) -> list[Abandoned]:
+        """The attempts that can still report a grant, once `run` has ended."""
+        attempts = self._unjudged.values()
+        return [one for one in attempts if not one.reply.done() or one.reply.result() is not None]
 
     async def _retry(
         self, scope: CancelScope, next_seq: Callable[[], int] | None
@@ -145,6 +161,8 @@ class Call:
         self._unanswered.append(attempt)
         frame, reply = link.send(self.verb, body)
         self.frame = (link, frame)
+        if "seq" in body:
+            self._unjudged[attempt] = Abandoned(link.listen(frame), not_after - sent_at)
         overdue = (
             NEVER if self.verb in ("acquire", "wait") else sent_at + int(self._patience * SECOND)
         )
@@ -196,12 +214,16 @@ class Call:
                 [self.loose, *(one.not_after for one in self._unanswered if one.not_after <= now)]
             )
             self._unanswered = [one for one in self._unanswered if one.not_after > now]
+            self._unjudged = {
+                key: one for key, one in self._unjudged.items() if not one.reply.done()
+            }
 
     # What the reply means for the call. Raises if the call ends with it.
     def _judge(
         self, link: Link, attempt: Attempt, reply: dict[str, Any]
     ) -> tuple[Verdict, dict[str, Any]]:
         now = self._clock.now()
+        self._unjudged.pop(attempt, None)
         others = [one for one in self._unanswered if one is not attempt]
         since = min((one.sent_at for one in others), default=None)
         verdict, answer = judge(self.verb, self.body, reply, since, now)

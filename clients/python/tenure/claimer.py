@@ -78,6 +78,7 @@ class Claimer:
 
     def adopt(self, key: Key, belief: Belief, request: Request, slot: int | None = None) -> Guard:
         """Creates the guard of a confirmed grant."""
+        key.token = belief.token
         grant = Grant(self.channel, self.keys, key, belief)
         grant.owner = blocks.caller()
         guard, lease = Guard(grant, slot, request.period), (key.namespace, key.name)
@@ -107,8 +108,10 @@ class Claimer:
                 raise
         finally:
             # A slot is never granted confirmed, so an unanswered attempt needs no cleanup.
-            for key in keys if body.get("slots") is None else ():
-                key.loose = max(key.loose, call.loose)
+            if body.get("slots") is None:
+                self.keys.listen(keys, call)
+                for key in keys:
+                    key.loose = max(key.loose, call.loose)
         # The caller's timeout is longer than the server's limit.
         return await self.send(keys, verb, body, ends, **timing)
 

@@ -9,15 +9,21 @@ so the cluster treats it as another client. Two guards therefore never share a g
 
 The cleanup releases a grant that may still exist. If a claim got no response, the cleanup also
 checks whether the claim won, and releases that grant.
+
+A late reply can report a grant after its call has ended. Only the cleanup releases that grant, and
+the cleanup never runs while the key is busy: a claim in flight may return the same grant.
 """
 
 import asyncio
+import functools
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 from .arguments import random_instance
+from .call import Abandoned, Call
 from .channel import Channel
 from .names import composed
-from .outcome import Refused, TenureError, Unavailable
+from .outcome import Refused, TenureError, Unavailable, Verdict, judge
 from .results import Fields
 
 #: The pause between attempts to release a lease that may still be held, in seconds.
@@ -38,6 +44,12 @@ class Key:
     loose: int = 0
     #: Until when the session held a grant, so that no attempt could win another.
     stood_until: int = 0
+    #: The token of the latest guard. Its own end releases it, and lower tokens have ended.
+    token: int = 0
+    #: The highest token that a late reply has reported, until the cleanup releases it.
+    late_token: int = 0
+    #: The number of abandoned attempts that can still get a reply.
+    abandoned: int = 0
     #: Set while the cleanup has no token to release.
     released: asyncio.Event = field(default_factory=asyncio.Event)
     cleanup: asyncio.Task[None] | None = None
@@ -53,7 +65,8 @@ class Keys:
 
     def __init__(self, channel: Channel) -> None:
         self._channel = channel
-        #: Keys with the session's instance that are busy or in cleanup, by namespace and name.
+        #: Keys with the session's instance that are busy, in cleanup or await a late reply, by
+        #: namespace and name.
         self._shared: dict[tuple[str, str], Key] = {}
         #: The running cleanups.
         self.cleanups: dict[asyncio.Task[None], Key] = {}
@@ -64,13 +77,14 @@ class Keys:
         key = self._shared.setdefault((namespace, name), fresh)
         # The cleanup finds stray grants by holder name, so a claim with another name needs another
         # key.
-        if key.busy or (key.loose and key.holder != holder):
+        if key.busy or ((key.loose or key.abandoned) and key.holder != holder):
             return Key(namespace, name, random_instance(), holder, busy=True)
         key.busy = True
         try:
             await self._stop_cleanup(key, ends)
         except BaseException:
             key.busy = False
+            self._restart_cleanup(key)
             raise
         key.holder, key.stood_until = holder, 0
         return key
@@ -86,6 +100,32 @@ class Keys:
         key.cleanup = asyncio.create_task(self._clean_up(key, release))
         self.cleanups[key.cleanup] = key
         key.cleanup.add_done_callback(self.cleanups.pop)
+
+    def listen(self, keys: Sequence[Key], call: Call) -> None:
+        """Releases the grants that the abandoned attempts of a claim or acquire report later."""
+        for attempt in call.abandoned():
+            for key in keys:
+                key.abandoned += 1
+            attempt.reply.add_done_callback(functools.partial(self._on_late, keys, call, attempt))
+
+    def _on_late(self, keys: Sequence[Key], call: Call, attempt: Abandoned, _: object) -> None:
+        now = self._channel.clock.now()
+        verdict, answer = judge(call.verb, call.body, attempt.reply.result() or {}, None, now)
+        for index, key in enumerate(keys):
+            key.abandoned -= 1
+            if verdict is Verdict.DONE:
+                grant = answer["grants"][index] if "names" in call.body else answer
+                key.late_token = max(key.late_token, grant["token"])
+            elif call.verb == "claim" and verdict in (Verdict.DOUBT, Verdict.NONSENSE):
+                # The claim may have arrived only now, after the search for its grant.
+                key.loose = max(key.loose, now + attempt.lifetime)
+            self._restart_cleanup(key)
+
+    # A cleanup that is still releasing continues by itself, and must not lose its cooldown.
+    def _restart_cleanup(self, key: Key) -> None:
+        if key.cleanup is not None and key.released.is_set() and not key.busy:
+            key.cleanup.cancel()
+            self.leave(key, None)
 
     # An earlier grant of this instance must be gone before the instance claims the lease again.
     async def _stop_cleanup(self, key: Key, ends: int | None) -> None:
@@ -106,6 +146,10 @@ class Keys:
             if release is not None:
                 key.released.clear()
                 await self._insist("release", release)
+            token, key.late_token = key.late_token, 0
+            if token > key.token:
+                release = key.body(token)
+                continue
             key.released.set()
             if not key.loose:
                 break
@@ -116,7 +160,8 @@ class Keys:
             # the release, which names our instance.
             held = composed((lease or {}).get("held", {}))
             release = key.body(held["token"]) if held.get("holder") == key.holder else None
-        if not key.busy and self._shared.get((key.namespace, key.name)) is key:
+        is_idle = not key.busy and not key.abandoned
+        if is_idle and self._shared.get((key.namespace, key.name)) is key:
             del self._shared[key.namespace, key.name]
 
     async def _insist(self, verb: str, body: Fields) -> Fields | None:

@@ -1,6 +1,9 @@
 """A link is a WebSocket connection to one member. It sends calls and matches their replies.
 
 A reply of None means that the connection was lost, so the call may have taken effect.
+
+A stalled connection can recover and deliver a claim long after its deadline. The reply is then the
+only sign of the grant, so a link stays open while a claim on it is unanswered.
 """
 
 import asyncio
@@ -22,6 +25,9 @@ HELLO = {"version": 1, "agent": AGENT}
 REPLY_BYTES_MAX = 16 * 1024 * 1024
 #: How long a replaced connection stays open for outstanding responses, in seconds.
 DRAIN_SECONDS = 10.0
+#: How long it stays open for the response to a claim, in seconds.
+LISTEN_SECONDS_MAX = 600.0
+PING_INTERVAL_SECONDS, PING_TIMEOUT_SECONDS = 20.0, 10.0
 #: The most unread events of one watch.
 UNREAD_MAX = 10_000
 
@@ -63,8 +69,16 @@ class Link:
         self._pending: dict[int, asyncio.Future[Reply]] = {}
         self._standing: set[int] = set()
         self._streams: dict[int, Stream] = {}
+        #: The futures of `listen`, by frame.
+        self._listeners: dict[int, asyncio.Future[Reply]] = {}
+        #: The frames of unanswered claims.
+        self._claims: set[int] = set()
+        #: The frame that each unanswered `cancel` names, by the frame of the `cancel`.
+        self._cancels: dict[int, int] = {}
         self._outbox: asyncio.Queue[str] = asyncio.Queue()
-        self._tasks = [asyncio.create_task(self._read()), asyncio.create_task(self._write())]
+        self._tasks = [
+            asyncio.create_task(run()) for run in (self._read, self._write, self._keep_alive)
+        ]
         self._probe: asyncio.Task[None] | None = None
         self._closing: asyncio.Task[None] | None = None
         #: The delay in seconds after which the session should use another member, if this one asked
@@ -96,8 +110,7 @@ class Link:
                     ssl=tls if secured else None,
                     open_timeout=None,
                     close_timeout=0.5,
-                    ping_interval=20,
-                    ping_timeout=10,
+                    ping_interval=None,
                     max_size=REPLY_BYTES_MAX,
                     compression=None,
                     proxy=None,
@@ -133,7 +146,15 @@ class Link:
             self._standing.add(frame)
         if verb == "watch":
             self._streams[frame] = Stream()
+        if verb == "claim":
+            self._claims.add(frame)
         return frame, future
+
+    def listen(self, frame: int) -> asyncio.Future[Reply]:
+        """The reply to a call that was just sent, even if it comes after `forget` or `leave`. None
+        means that no reply can come any more."""
+        self._listeners[frame] = asyncio.get_running_loop().create_future()
+        return self._listeners[frame]
 
     def forget(self, frame: int) -> None:
         """Drops a reply that is no longer needed, and cancels the call if the member keeps it
@@ -143,7 +164,7 @@ class Link:
             stream.queue.put_nowait(None)  # Wakes its reader.
         if frame in self._standing:
             self._standing.discard(frame)
-            self._post({"cancel": {"id": frame}})
+            self._cancels[self._post({"cancel": {"id": frame}})] = frame
 
     def stream(self, frame: int) -> Stream:
         """The events of the watch with this number. If the watch has ended, they end at once."""
@@ -163,7 +184,9 @@ class Link:
             self._lost(self)
             for frame in list(self._standing):
                 self._answer(frame, None)
-            asyncio.get_running_loop().call_later(DRAIN_SECONDS if self._pending else 0, self._drop)
+            loop = asyncio.get_running_loop()
+            latest = loop.time() + LISTEN_SECONDS_MAX
+            loop.call_later(DRAIN_SECONDS if self._pending else 0, self._drop_after_claims, latest)
 
     def lose(self, cause: str) -> None:
         """Closes the link at once."""
@@ -171,7 +194,7 @@ class Link:
         self._drop()
 
     def probe(self, within: float) -> None:
-        """Pings the member, and closes the connection if it does not respond `within` seconds."""
+        """Pings the member, and gives up the link if it does not respond `within` seconds."""
         if self._probe is None or self._probe.done():
             self._probe = asyncio.create_task(self._ping(within))
 
@@ -181,8 +204,17 @@ class Link:
         if self._closing is not None:
             await self._closing
 
+    def _drop_after_claims(self, latest: float) -> None:
+        loop = asyncio.get_running_loop()
+        if self._claims and loop.time() < latest:
+            loop.call_later(DRAIN_SECONDS, self._drop_after_claims, latest)
+        else:
+            self._drop()
+
     def _drop(self) -> None:
         if self._closing is None:
+            for frame in [*self._listeners, *self._claims]:
+                self._notify_listener(frame, None)
             for frame in [*self._pending, *self._streams]:
                 self._answer(frame, None)
             for task in self._tasks:
@@ -216,7 +248,17 @@ class Link:
             async with asyncio.timeout(within):
                 await (await self._socket.ping())
         except (OSError, WebSocketException):
-            self.lose("no response to a ping")
+            self.leave("no response to a ping")
+            for frame in list(self._pending):
+                self._answer(frame, None)
+            if not self._claims:
+                self._drop()
+
+    # The library's own pings would close a link that must stay open for a claim.
+    async def _keep_alive(self) -> None:
+        while self.cause is None:
+            await asyncio.sleep(PING_INTERVAL_SECONDS)
+            await self._ping(PING_TIMEOUT_SECONDS)
 
     def _take(self, frame: dict[str, Any]) -> None:
         push = frame.get("push", {})
@@ -233,7 +275,17 @@ class Link:
             self.away_after = push["going"]["reconnect_after_ms"] / 1_000
             self._going(self, self.away_after)
 
+    def _notify_listener(self, frame: int, reply: Reply) -> None:
+        self._claims.discard(frame)
+        if (listener := self._listeners.pop(frame, None)) is not None:
+            listener.set_result(reply)
+
     def _answer(self, frame: int, reply: Reply) -> None:
+        if reply is not None:
+            self._notify_listener(frame, reply)
+            cancelled = self._cancels.pop(frame, None)
+            if cancelled is not None and "cancelled" in reply:
+                self._notify_listener(cancelled, None)
         future, stream = self._pending.pop(frame, None), self._streams.get(frame)
         if future is not None and not future.done():
             future.set_result(reply)

@@ -53,7 +53,11 @@ class Queries:
         return Lease(await self._channel.ask("get", namespace=namespace, name=name))
 
     async def list(
-        self, *, namespace: str | EllipsisType | None = ..., prefix: str | None = None, holder: str | None = None
+        self,
+        *,
+        namespace: str | EllipsisType | None = ...,
+        prefix: str | None = None,
+        holder: str | None = None,
     ) -> Leases:
         """All matching leases. They are read in pages, and may change between two of them.
 
@@ -72,7 +76,11 @@ class Queries:
                 return leases
 
     async def count(
-        self, *, namespace: str | EllipsisType | None = ..., prefix: str | None = None, holder: str | None = None
+        self,
+        *,
+        namespace: str | EllipsisType | None = ...,
+        prefix: str | None = None,
+        holder: str | None = None,
     ) -> int:
         """The number of matching leases that are held. `namespace` is as in `list`."""
         namespace = self._filter(namespace)
@@ -95,7 +103,13 @@ class Queries:
         return TokenCheck(check)
 
     async def revoke(
-        self, name: str, token: int, *, why: str = "", now: bool = False, namespace: str | None = None
+        self,
+        name: str,
+        token: int,
+        *,
+        why: str = "",
+        now: bool = False,
+        namespace: str | None = None,
     ) -> Revocation:
         """Revokes a grant, as an operator. It ends at its deadline. With `now`, it ends
         immediately, although its holder may still be acting on it. `now` also ends the cooldown

@@ -32,7 +32,12 @@ Result = TypeVar("Result")
 TTL_SECONDS = 15.0
 
 
-def connect(*endpoints: str, tls: SSLContext | None = None, token: str | None = None, namespace: str | None = None) -> "Session":
+def connect(
+    *endpoints: str,
+    tls: SSLContext | None = None,
+    token: str | None = None,
+    namespace: str | None = None,
+) -> "Session":
     """A session over these members of one cluster (`HOST:PORT`, several separated by commas), for
     `async with`. Entering the block connects, and raises Unavailable if no member can be reached.
     Leaving it releases what is still held. For an `https://HOST:PORT` endpoint, it uses `tls` or
@@ -159,7 +164,9 @@ class Session(Queries):
     ) -> Guards:
         """Waits until it holds all of up to 16 leases. Callers cannot deadlock, whatever the order
         of their names. After `timeout`, it is refused as `still_held`, and holds none."""
-        requests = [self._request(namespace, name, holder, ttl, value) for name in sorted_names(names)]
+        requests = [
+            self._request(namespace, name, holder, ttl, value) for name in sorted_names(names)
+        ]
         return await self._take(
             lambda: several.hold_all(self._claimer, requests, self._timeout(timeout))
         )
@@ -176,7 +183,9 @@ class Session(Queries):
     ) -> Guards:
         """Takes all of up to 16 leases if they are free, or none. In a refusal, `problem["name"]`
         is the first lease that prevents the claim."""
-        requests = [self._request(namespace, name, holder, ttl, value) for name in sorted_names(names)]
+        requests = [
+            self._request(namespace, name, holder, ttl, value) for name in sorted_names(names)
+        ]
         return await self._take(
             lambda: several.claim_all(self._claimer, requests, self._deadline(within))
         )

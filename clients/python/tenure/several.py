@@ -29,7 +29,7 @@ async def claim_all(claimer: Claimer, requests: list[Request], ends: int) -> Gua
         return Guards([await claimer.claim(first, ends)])
     # With the session's instance, the claim could return the grant of another guard.
     instance = random_instance()
-    keys = [Key(first.namespace, one.name, instance, first.holder) for one in requests]
+    keys = [Key(first.namespace, one.name, instance, first.holder, busy=True) for one in requests]
     body = first.body() | {"name": None, "names": [key.name for key in keys]}
     try:
         response, sent_at = await claimer.send(keys, "claim", body, ends)
@@ -39,10 +39,16 @@ async def claim_all(claimer: Claimer, requests: list[Request], ends: int) -> Gua
         raise
     beliefs = [Belief(sent_at, clock.now(), grant) for grant in response["grants"]]
     pairs = list(zip(keys, beliefs, strict=True))
-    if all(belief.is_held(clock.now()) for belief in beliefs):
+    # One step issues consecutive tokens. A gap means that a retry has taken a lease again whose
+    # first grant had ended.
+    tokens = [belief.token - index for index, belief in enumerate(beliefs)]
+    is_mixed = keys[0].loose > 0 and len(set(tokens)) > 1
+    if not is_mixed and all(belief.is_held(clock.now()) for belief in beliefs):
         return Guards([claimer.adopt(key, belief, first) for key, belief in pairs])
     for key, belief in pairs:
         claimer.keys.leave(key, key.body(belief.token))
+    if is_mixed:
+        raise Unknown(1, None)
     raise Unavailable("the grants arrived after their ttl, and were released; try again")
 
 

@@ -23,6 +23,7 @@ class Call:
     body: Json
     #: The index of the member that received it.
     member: int
+    is_http: bool
     #: On `time.monotonic()`. The client's `sent_at` cannot be later.
     arrived_at: float = field(default_factory=time.monotonic)
 

@@ -52,7 +52,8 @@ class Member:
         if request.headers.get(CLUSTER_HEADER, self.cluster.id) != self.cluster.id:
             return web.json_response(error("bad_request", field=CLUSTER_HEADER), status=421)
         try:
-            reply = await self.cluster.receive(Call(body.pop("verb", "get"), body, self.index))
+            call = Call(body.pop("verb", "get"), body, self.index, is_http=True)
+            reply = await self.cluster.receive(call)
         except Disconnect:
             abort(request)
             return web.Response()
@@ -72,7 +73,9 @@ class Member:
             try:
                 if call.verb == "cancel":
                     task = tasks.get(call.body["id"])
-                    reply = "cancelled" if task and task.cancel() else error("not_found")
+                    if task and task.cancel():
+                        await asyncio.wait([task])  # A handler can answer instead.
+                    reply = "cancelled" if task and task.cancelled() else error("not_found")
                 else:
                     reply = await cluster.receive(call)
             except Disconnect:
@@ -85,7 +88,7 @@ class Member:
                 if message.type is WSMsgType.TEXT:
                     frame = message.json()
                     [(verb, body)] = frame["call"].items()
-                    call = Call(verb, body, self.index)
+                    call = Call(verb, body, self.index, is_http=False)
                     tasks[frame["id"]] = asyncio.create_task(serve(frame["id"], call))
         finally:
             for task in tasks.values():

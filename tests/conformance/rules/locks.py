@@ -3,7 +3,8 @@
 import asyncio
 import time
 
-from fake.cluster import Handler, disconnect, fail
+from fake.cluster import Call, Disconnect, Handler, disconnect, fail
+from fake.table import Json
 from rig import Rig, rule, sleep_after, until
 
 from client import success
@@ -95,3 +96,32 @@ async def timeout_releases_every_lease(rig: Rig) -> None:
     rig.cluster.table.occupy("b")
     assert "error" in await rig.client.ask("all", names=["a", "b"], timeout_ms=2_000)
     await until(lambda: "a" not in rig.cluster.table.grants)
+
+
+async def expect_no_mixed_grants(rig: Rig, retry: Handler) -> None:
+    """The answer to a claim of two leases is lost, and one of its grants ends before the retry."""
+    table, first_tokens = rig.cluster.table, set[str]()
+
+    async def half_ended(call: Call) -> Json:
+        first_tokens.update(grant["token"] for grant in (await rig.cluster.answer(call))["grants"])
+        table.end("a", "revoked")
+        raise Disconnect
+
+    rig.cluster.on("claim", half_ended, retry)
+    tokens = success(await rig.client.ask("all", names=["a", "b"]))["tokens"]
+    assert first_tokens and not first_tokens & set(tokens.values()), "one token is old, one new"
+    assert tokens == {name: grant.token for name, grant in table.grants.items()}
+
+
+@rule(22, needs="all")
+async def claim_that_is_late_mixes_no_grants(rig: Rig) -> None:
+    async def late_unless_new(call: Call) -> Json:
+        is_new = call.follows(rig.cluster.calls("claim")[0])
+        return await (rig.cluster.answer if is_new else fail("late"))(call)
+
+    await expect_no_mixed_grants(rig, late_unless_new)
+
+
+@rule(22, needs="all")
+async def claim_whose_end_is_forgotten_mixes_no_grants(rig: Rig) -> None:
+    await expect_no_mixed_grants(rig, rig.cluster.answer)

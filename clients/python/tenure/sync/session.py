@@ -19,7 +19,12 @@ Inner = TypeVar("Inner")
 Result = TypeVar("Result")
 
 
-def connect(*endpoints: str, tls: SSLContext | None = None, token: str | None = None, namespace: str | None = None) -> "Session":
+def connect(
+    *endpoints: str,
+    tls: SSLContext | None = None,
+    token: str | None = None,
+    namespace: str | None = None,
+) -> "Session":
     """A session that all threads can share. The arguments are those of `tenure.connect`.
 
     It connects at its first call or `with` block, and raises Unavailable there if no member can be
