@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 
 	"tenure/internal/clock"
@@ -22,6 +23,7 @@ type call struct {
 	newest     *attempt      // the last attempt, while it is in flight
 	nextAt     clock.Instant // when to start another attempt
 	failures   int           // consecutive failures, for the backoff
+	placeUntil clock.Instant // until when the cluster keeps the place of an acquire in the queue
 	unanswered []*attempt    // finished attempts of a command that may have had an effect
 	doubtUntil clock.Instant // the latest notAfter of all attempts that were ever unanswered
 	refusal    *Problem      // once set, no further attempt starts
@@ -171,6 +173,12 @@ func (c *call) scheduleRetry(a *attempt, problem Problem) {
 	}
 	c.failures++
 	pause := cmp.Or(problem.RetryAfter.Duration(), c.cluster.backoff(c.failures, a.sent.Load()))
+	if c.path == pathAcquire && a.sent.Load() {
+		c.placeUntil = clock.Now() + placeKept
+	}
+	if clock.Now() < c.placeUntil && (problem.RetryAfter == 0 || problem.is("stopping", "draining")) {
+		pause = min(pause, returnMax-rand.N(returnMax/2))
+	}
 	c.newest, c.nextAt = nil, clock.Now()+min(pause, cmp.Or(c.pauseMax, pause))
 }
 

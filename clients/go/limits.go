@@ -22,6 +22,8 @@ const (
 	effectMargin = 1500 * time.Millisecond
 	// How long after its connection has closed an acquire can still take effect.
 	acquireMargin = 6500 * time.Millisecond
+	// How long the cluster keeps the place of a waiter whose request has ended.
+	placeKept = 5 * time.Second
 )
 
 // Timeouts of the client; see docs/writing-a-client.md.
@@ -35,6 +37,8 @@ const (
 	pingTimeout  = 10 * time.Second
 	backoffMin   = 250 * time.Millisecond
 	backoffMax   = 10 * time.Second
+	// The longest pause of a waiter while the cluster keeps its place.
+	returnMax = 500 * time.Millisecond
 	// How long the request of a claim stays open after its call has ended.
 	listenMax = 10 * time.Minute
 	// How long after its timeout the response to an acquire may arrive.

@@ -10,7 +10,7 @@ import {
   problemOf,
   refusalOf,
 } from "./errors.js";
-import { PATIENCE_MAX, WAIT_SLACK } from "./limits.js";
+import { PATIENCE_MAX, PLACE_KEPT, RETURN_MAX, WAIT_SLACK } from "./limits.js";
 import type { Member } from "./member.js";
 import { isConclusive, judgeRetry } from "./outcome.js";
 import { Scope } from "./scope.js";
@@ -38,6 +38,8 @@ export class Call {
   #deadline: number;
   /** Consecutive failures, for the backoff. */
   #failures = 0;
+  /** Until when the cluster keeps the place of an acquire in the queue. */
+  #placeUntil = -Infinity;
   /** Once set, no further attempt starts. */
   #refusal: Problem | undefined;
   #lastProblem: Problem | undefined;
@@ -151,7 +153,11 @@ export class Call {
     // The member has served a waiting call for a while.
     if (attempt.wasSent && now() - attempt.sentAt > PATIENCE_MAX) this.#failures = 0;
     this.#failures += 1;
-    const pause = problem?.retry_after_ms || this.cluster.backoff(this.#failures, attempt.wasSent);
+    let pause = problem?.retry_after_ms || this.cluster.backoff(this.#failures, attempt.wasSent);
+    if (command?.path === "/v1/acquire" && attempt.wasSent) this.#placeUntil = now() + PLACE_KEPT;
+    const mayHurry = !problem?.retry_after_ms || hasCode(problem, "stopping", "draining");
+    if (mayHurry && now() < this.#placeUntil)
+      pause = Math.min(pause, RETURN_MAX * (1 - Math.random() / 2));
     this.#newest = undefined;
     this.#nextAt = now() + Math.min(pause, pauseMax);
   }

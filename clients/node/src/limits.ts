@@ -16,6 +16,8 @@ export const CONFIRMATION_MAX = 2_000;
 export const EFFECT_MARGIN = 1_500;
 /** How long after its connection has closed an acquire can still take effect. */
 export const ACQUIRE_MARGIN = 6_500;
+/** How long the cluster keeps the place of a waiter whose request has ended. */
+export const PLACE_KEPT = 5_000;
 
 // Timeouts of the client; see docs/writing-a-client.md.
 export const REQUEST_TIMEOUT_DEFAULT = 5_000;
@@ -27,6 +29,8 @@ export const PING_INTERVAL = 20_000;
 export const PING_TIMEOUT = 10_000;
 export const BACKOFF_MIN = 250;
 export const BACKOFF_MAX = 10_000;
+/** The longest pause of a waiter while the cluster keeps its place. */
+export const RETURN_MAX = 500;
 /** How long the request of a claim stays open after its call has ended. */
 export const LISTEN_MAX = 600_000;
 /** How long after its timeout the response to an acquire may arrive. */

@@ -18,7 +18,7 @@ from typing import Any
 from .cancel import CancelScope
 from .clock import MS, SECOND, Clock
 from .link import Link, Reply
-from .links import Links, pause
+from .links import Links, pause, waiter_pause
 from .outcome import EFFECTS, TenureError, Unavailable, Unknown, Verdict, fits, judge, refusal
 
 #: The longest time to wait for an answer before the call is sent through the next endpoint, in
@@ -118,11 +118,11 @@ class Call:
             if self.verb == "extend":
                 self._check_time()  # Belief may have ended while the link was opened.
             attempt, reply = await self._attempt(link, scope)
-            if reply is None:
-                continue
-            verdict, answer = self._judge(link, attempt, reply)
+            verdict, answer = (None, {}) if reply is None else self._judge(link, attempt, reply)
             if verdict is Verdict.DONE:
                 return answer, attempt.sent_at
+            if self.verb == "acquire":
+                self._links.hurry()
             if verdict in (Verdict.AGAIN, Verdict.DOUBT):
                 if answer["code"] == "late" and next_seq is not None:
                     if "names" in self.body and self._unanswered:
@@ -254,6 +254,8 @@ class Call:
             return
         seconds = pause(self._tries, self._at_stake) if said is None else said / 1_000
         seconds = seconds if self._at_stake is None else min(seconds, self._at_stake / 8)
+        if self.verb == "acquire" and (said is None or problem["code"] in ("stopping", "draining")):
+            seconds = waiter_pause(seconds)
         if (
             self._ends is not None
             and self._clock.now() + seconds * SECOND >= self._ends

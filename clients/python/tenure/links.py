@@ -8,6 +8,7 @@ connect ──▶ opening ──▶ current
 import asyncio
 import logging
 import random
+import time
 from collections.abc import Callable
 from ssl import SSLContext
 
@@ -20,6 +21,10 @@ from .outcome import Unavailable
 CONNECT_SECONDS_MAX = 2.0
 #: Sessions that lose a member at the same time reconnect over this period, in seconds.
 SPREAD_SECONDS = 0.25
+#: How long the cluster keeps the place of a waiter whose acquire was cut, in seconds.
+PLACE_SECONDS = 5.0
+#: The longest pause during that time, in seconds.
+RETURN_SECONDS_MAX = 0.5
 PORT_DEFAULT = 7400
 CLOSED = "this session is closed; open another"
 
@@ -63,6 +68,11 @@ def pause(tries: int, ttl: float | None) -> float:
     return most * random.uniform(0.5, 1.0)
 
 
+def waiter_pause(seconds: float) -> float:
+    """Shortens a pause so that a waiter keeps its place in the queue."""
+    return min(seconds, RETURN_SECONDS_MAX * random.uniform(0.5, 1.0))
+
+
 def inherited(opener: Process) -> Unavailable:
     """The error for a call on a session that another process opened."""
     return Unavailable(
@@ -86,6 +96,8 @@ class Links:
         #: Each endpoint's latest failure since the last successful connection.
         self.causes: dict[str, str] = {}
         self._at_stake = at_stake
+        #: Until when the cluster keeps the place of an absent waiter, on `time.monotonic()`.
+        self._place_until = 0.0
         self._next = 0
         self._current: Link | None = None
         self._left: list[Link] = []
@@ -130,6 +142,10 @@ class Links:
             # Cancelling this caller must not cancel the reconnect, which other calls need.
             await asyncio.wait([self._seek_soon()])
 
+    def hurry(self) -> None:
+        """Shortens the pauses between reconnects while an absent waiter can keep its place."""
+        self._place_until = time.monotonic() + PLACE_SECONDS
+
     def unreachable(self) -> str:
         """An error message with each failed endpoint and its cause."""
         causes = ", ".join(f"{endpoint} ({cause})" for endpoint, cause in self.causes.items())
@@ -160,7 +176,9 @@ class Links:
         tries = 0
         while not self.closed and not await self._round():
             tries += 1
-            await asyncio.sleep(pause(tries, self._at_stake()))
+            seconds = pause(tries, self._at_stake())
+            is_urgent = time.monotonic() < self._place_until
+            await asyncio.sleep(waiter_pause(seconds) if is_urgent else seconds)
 
     # Tries each endpoint once, starting after the last one.
     async def _round(self) -> bool:

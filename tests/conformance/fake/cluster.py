@@ -15,6 +15,10 @@ class Disconnect(Exception):
     """A handler raises this to close the connection without an answer."""
 
 
+class ProxyTimeout(Disconnect):
+    """Like Disconnect, but an HTTP request gets the error page of a proxy."""
+
+
 @dataclass
 class Call:
     """One attempt of a call, over either protocol."""
@@ -104,6 +108,11 @@ async def stall(_: Call) -> Json:
 async def disconnect(_: Call) -> Json:
     """A handler that closes the connection without executing the call."""
     raise Disconnect
+
+
+async def proxy_timeout(_: Call) -> Json:
+    """A handler that ends the call as a proxy does when a member is silent for too long."""
+    raise ProxyTimeout
 
 
 def fail(code: str, **details: object) -> Handler:

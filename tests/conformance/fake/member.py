@@ -5,7 +5,7 @@ import contextlib
 
 from aiohttp import WSMsgType, web
 
-from .cluster import Call, Cluster, Disconnect
+from .cluster import Call, Cluster, Disconnect, ProxyTimeout
 from .table import Json, error
 
 CLUSTER_HEADER = "Tenure-Cluster"
@@ -16,6 +16,7 @@ STATUSES = {
     "late": 503,
     "no_leader": 503,
     "overloaded": 503,
+    "stopping": 503,
     "unknown": 504,
 }
 
@@ -54,6 +55,10 @@ class Member:
         try:
             call = Call(body.pop("verb", "get"), body, self.index, is_http=True)
             reply = await self.cluster.receive(call)
+        except ProxyTimeout:
+            return web.Response(
+                status=504, text="<h1>Gateway Time-out</h1>", content_type="text/html"
+            )
         except Disconnect:
             abort(request)
             return web.Response()

@@ -1,6 +1,9 @@
 """Rules 14, 15, 16 and 18: lost connections, other clusters, waiting, and large answers."""
 
-from fake.cluster import Call, Cluster, disconnect, fail
+import itertools
+import time
+
+from fake.cluster import Call, Cluster, disconnect, fail, proxy_timeout
 from fake.table import Json
 from rig import Rig, rule, sleep_after, until
 
@@ -75,6 +78,40 @@ async def waiter_keeps_its_identity_on_a_new_link(rig: Rig) -> None:
     assert retry.repeats(first), "the waiter returned with another instance or seq"
     rig.cluster.table.end("job", "released")
     success(await response)
+
+
+@rule(16)
+async def waiter_returns_promptly_after_each_cut(rig: Rig) -> None:
+    cuts = [disconnect, proxy_timeout, fail("stopping"), fail("stopping", retry_after_ms=4_000)]
+    rig.cluster.on("acquire", *cuts * 5, rig.cluster.answer)
+    await rig.client.take("acquire")
+    calls = rig.cluster.calls("acquire")
+    assert all(call.repeats(calls[0]) for call in calls), "the waiter has another instance or seq"
+    pauses = [after.arrived_at - call.arrived_at for call, after in itertools.pairwise(calls)]
+    for kind in range(len(cuts)):
+        # A busy machine can prolong one pause, but hardly three that lie seconds apart.
+        assert min(pauses[kind :: len(cuts)][-3:]) < 1.9, f"the pauses are {pauses}"
+
+
+@rule(16)
+async def waiter_reconnects_promptly_while_its_place_is_kept(rig: Rig) -> None:
+    pauses = []
+
+    async def start_outage(call: Call) -> Json:
+        rig.cluster.on("hello", *[disconnect] * 5, end_outage, rig.cluster.answer)
+        return await disconnect(call)
+
+    async def end_outage(call: Call) -> Json:
+        pauses.append(time.monotonic() - rig.cluster.calls("hello")[-2].arrived_at)
+        # A growing backoff pauses for at least 2 s here. After a stall of the machine, try again.
+        is_settled = pauses[-1] < 1.9 or len(pauses) == 3
+        rig.cluster.on("acquire", rig.cluster.answer if is_settled else start_outage)
+        return await rig.cluster.answer(call)
+
+    await rig.client.take(name="connects")
+    rig.cluster.on("acquire", start_outage)
+    await rig.client.take("acquire")
+    assert min(pauses) < 1.9, f"the pauses are {pauses}"
 
 
 @rule(18)
