@@ -30,11 +30,14 @@ def flags(command: str) -> list[str]:
 
 def is_hidden_flag(command: str, flag: str) -> bool:
     """Whether a command accepts a flag that its help does not list."""
-    if not flag.startswith("-"):
-        return False
-    words = [TENURE, *command.split(), f"{flag}=", "--help"]
-    tried = subprocess.run(words, env=ENVIRONMENT, capture_output=True, text=True, check=False)
-    return f"unexpected argument '{flag}'" not in tried.stderr
+
+    def complaint(name: str) -> str:
+        words = [TENURE, *command.split(), f"{name}=", "--help"]
+        tried = subprocess.run(words, env=ENVIRONMENT, capture_output=True, text=True, check=False)
+        return tried.stderr.partition("\n")[0].replace(name, "FLAG")
+
+    # The wording of the error may change, so an invented flag supplies it.
+    return flag.startswith("-") and complaint(flag) != complaint("--no-such-flag")
 
 
 def all_flags(command: str = "") -> dict[str, list[str]]:
