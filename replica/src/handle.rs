@@ -20,7 +20,7 @@ use crate::inbox::{OutboundFrame, Stage};
 use crate::members::{MemberChange, MemberChangeError, MemberView};
 use crate::metrics::{GrantAge, Metrics};
 use crate::network::{ResponseFuture, SendError};
-use crate::queue::WaiterView;
+use crate::queue::{Absence, WaiterView};
 use crate::request::{PoolRequest, Proposal, Read, WaitId};
 use crate::response::{Answer, Reading, ReplyFn, WaitOutcome};
 use crate::shared::Shared;
@@ -96,6 +96,12 @@ impl Handle {
     /// [`crate::TICKET_RETENTION`], so that the same holder and instance can resume it.
     pub fn leave(&self, acquire: WaitId) {
         self.shared.leave(acquire);
+    }
+
+    /// Keeps an acquire's position for [`crate::TICKET_RETENTION`], however the acquire ends. Call
+    /// it directly before [`Handle::give_up`] or [`Handle::leave`].
+    pub fn keep_place(&self, acquire: WaitId, absence: Absence) {
+        self.shared.keep_place(acquire, absence);
     }
 
     /// Watches the events after revision `after`, by default the newest. `reply` receives the

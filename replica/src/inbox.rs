@@ -12,7 +12,7 @@ use crate::frame_answers::AnswerSlots;
 use crate::members::{ChangeResult, MemberChange, MemberChangeError};
 use crate::network::ResponseFuture;
 use crate::peer_messages::{ForwardedCommand, SyncRequest, SyncResponse};
-use crate::queue::RemoteAcquire;
+use crate::queue::{Place, RemoteAcquire};
 use crate::request::Read;
 use crate::response::{Answer, ReplyFn, Unavailable};
 use crate::waiter_sessions::Registration;
@@ -101,6 +101,8 @@ pub(crate) enum InboundRequest {
     ReadIndex(ReplyFn<Option<u64>>),
     /// Changes to the member's waiters.
     Sync(SyncRequest, ReplyFn<SyncResponse>),
+    /// The places of an earlier leader's waiters, and when they arrived.
+    Handover(Vec<Place>, Mono, ReplyFn<SyncResponse>),
     /// A membership change.
     Members(MemberChange, Ttl, ReplyFn<ChangeResult>),
 }
@@ -111,7 +113,9 @@ impl InboundRequest {
         match self {
             InboundRequest::Commands(_, slots) => slots.reject(Unavailable::NoLeader),
             InboundRequest::ReadIndex(reply) => reply(None),
-            InboundRequest::Sync(_, reply) => reply(SyncResponse::default()),
+            InboundRequest::Sync(_, reply) | InboundRequest::Handover(_, _, reply) => {
+                reply(SyncResponse::default())
+            }
             InboundRequest::Members(_, _, reply) => reply(Err(MemberChangeError::NoLeader)),
         }
     }

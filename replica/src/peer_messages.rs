@@ -36,11 +36,13 @@
 //! ```
 //!
 //! A field marked `?` is optional, and preceded by a presence byte. Integers are little-endian.
-//! Change 4 and answers 9 and 10 are sent only from cluster version 3 on.
+//! Change 4 and answers 9 and 10 are sent only from cluster version 3 on. `places.rs` fits two
+//! more messages into the sync request.
 
 mod answers;
 mod grant_identity;
 mod members;
+mod places;
 
 use lease::{Claim, Command, DecodeError, Key, Name, POOL_SLOTS_MAX, Request, Ttl};
 
@@ -54,7 +56,7 @@ use crate::frame::{
     read_header, sized, text,
 };
 use crate::members::{MemberChange, MemberChangeError, MemberView};
-use crate::queue::Ticket;
+use crate::queue::{Absence, Place, Ticket};
 use crate::request::{GrantIdentity, PoolRequest, TransferPolicy};
 use crate::response::Answer;
 
@@ -67,6 +69,9 @@ pub(crate) enum PeerRequest {
     ReadIndex,
     /// Syncs the sender's waiters.
     Sync(SyncRequest),
+    /// Passes on the places of an earlier leader's waiters. The response is a sync response, which
+    /// is `known` if the receiver leads.
+    Handover(Vec<Place>),
     /// Forwards a membership change, with its timeout.
     Members(MemberChange, Ttl),
     /// Requests the bootstrap stage.
@@ -115,6 +120,8 @@ pub(crate) enum WaiterChange {
     GivenUp(u64),
     /// The acquire's connection is gone.
     Left(u64),
+    /// The acquire's place outlasts its end, which the next change reports.
+    KeepsPlace(u64, Absence),
 }
 
 /// The response to a [`PeerRequest`].
@@ -187,6 +194,7 @@ impl PeerRequest {
                 put_u32(request.changes.len(), to);
                 request.changes.iter().for_each(|change| put_change(change, to));
             }
+            PeerRequest::Handover(places) => PeerRequest::Sync(places::as_sync(places)).put(to),
             PeerRequest::Members(change, deadline) => {
                 to.push(MEMBERS);
                 put_u64(deadline.as_nanos(), to);
@@ -206,7 +214,7 @@ impl PeerRequest {
         Ok(Some(match kind {
             COMMANDS => PeerRequest::Commands(many(from, forwarded)?),
             INDEX => PeerRequest::ReadIndex,
-            SYNC => PeerRequest::Sync(SyncRequest {
+            SYNC => places::sync_or_handover(SyncRequest {
                 member: from.u64()?,
                 incarnation: from.u64()?,
                 registration: from.u32()?,
@@ -377,6 +385,7 @@ fn put_change(change: &WaiterChange, to: &mut Vec<u8>) {
             to.push(2);
             put_u64(*id, to);
         }
+        WaiterChange::KeepsPlace(id, absence) => put_change(&places::as_left(*id, *absence), to),
         WaiterChange::Left(id) => {
             to.push(3);
             put_u64(*id, to);
@@ -399,7 +408,7 @@ fn change(from: &mut Reader<'_>) -> Result<WaiterChange, DecodeError> {
             }
         }
         2 => WaiterChange::GivenUp(id),
-        3 => WaiterChange::Left(id),
+        3 => places::left(id),
         _ => return Err(from.damaged()),
     })
 }

@@ -36,6 +36,12 @@ impl Shared {
                 let request = |reply| InboundRequest::Sync(request, reply);
                 self.ask_driver(request, PeerResponse::Sync, SyncResponse::default())
             }
+            PeerRequest::Handover(places) => {
+                // The retention counts from the arrival, even if the driver is late.
+                let arrived = self.clock.now();
+                let request = |reply| InboundRequest::Handover(places, arrived, reply);
+                self.ask_driver(request, PeerResponse::Sync, SyncResponse::default())
+            }
             PeerRequest::Members(change, deadline) => {
                 let request = |reply| InboundRequest::Members(change, deadline, reply);
                 self.ask_driver(request, PeerResponse::Members, Err(MemberChangeError::Unknown))

@@ -9,7 +9,7 @@
 //!                    ▲  │  ▲                                        │
 //!   returns with the │  │  └─────────────── refused ────────────────┘
 //!   same ticket      │  ▼
-//!                   absent: its connection is gone; skipped, and dropped after a timeout
+//!                   absent: its request has ended; skipped or awaited, and dropped after a timeout
 //!                   silent: its follower is silent; skipped until the follower is heard again
 //! ```
 //!
@@ -21,31 +21,36 @@
 //! Guarantees:
 //! * Each acquire is answered at most once. A cancelled acquire gets `NotItsTurn` only if it can no
 //!   longer be granted.
-//! * Within one term, waiters that stay connected are granted in ticket order.
-//! * A free key with a live waiter is `ready`, or has a `GrantNext` in flight.
+//! * Waiters that are connected or awaited are granted in ticket order. A ticket outlasts its
+//!   acquire and its leader for a while (`places`).
+//! * A free key with a live waiter is `ready`, has a `GrantNext` in flight, or is delayed for an
+//!   awaited waiter.
 //! * A pool's waiter has at most one `GrantNext` in flight.
 //! * No acquire waits for a key that was released with a cooldown. A pool skips such a slot.
 //!
-//! Only the leader keeps queues. A follower sends its acquires to the leader (`waiter_sync`), and
+//! Only the leader serves queues. A follower sends its acquires to the leader (`waiter_sync`), and
 //! the leader tracks them by follower (`waiter_sessions`).
 
 mod cancellation;
 mod grants;
 mod lease_queue;
+mod places;
 mod pools;
 mod queues;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 
 use lease::{Claim, GrantInfo, Holder, Instance, Key, Refusal, Ttl};
 
 use crate::clock::Mono;
 use crate::request::PoolRequest;
 use crate::response::{Answer, Reading, ReplyFn, Unavailable};
-pub use lease_queue::WaiterView;
+pub use lease_queue::{Absence, WaiterView};
 
-use lease_queue::{LeaseQueue, Presence, Waiter};
+use lease_queue::{LeaseQueue, Presence, Retention, Waiter};
 pub(crate) use lease_queue::{Ticket, confirm};
+use places::HandoverWindow;
+pub(crate) use places::Place;
 use queues::{QueueId, Queues};
 
 /// How long a disconnected waiter keeps its position: long enough to reconnect.
@@ -64,18 +69,21 @@ pub(crate) enum AcquireChange {
     Added(u64),
     GivenUp(u64),
     Left(u64),
+    KeepsPlace(u64, Absence),
 }
 
 /// All acquires of one member and, on the leader, the queue of each lease.
 pub(crate) struct Queue {
     /// The unanswered acquires, by id.
     acquires: BTreeMap<u64, Acquire>,
-    /// The queues of leases and pools. Empty on a follower.
+    /// The queues of leases and pools. A follower has only absent waiters, from a handover.
     queues: Queues,
     /// The queued acquires that do not want to wait for a slot. Some may have been answered since.
     single_attempts: Vec<u64>,
     /// When each absent waiter expires, in order of time.
-    absent: VecDeque<(Mono, QueueId, Ticket)>,
+    absent: BTreeSet<(Mono, QueueId, Ticket)>,
+    /// `Some` only at the start of a term that this member leads.
+    handover_window: Option<HandoverWindow>,
     /// The number of the last ticket that this member issued.
     last_ticket: u64,
     /// The changes not yet sent to the leader; `None` while this member leads.
@@ -95,6 +103,8 @@ struct Acquire {
     reply: ReplyFn<Answer>,
     /// The position in this member's queue, or in the leader's.
     place: Option<Ticket>,
+    /// Set if the position outlasts the acquire.
+    retention: Option<Retention>,
     via: Option<RemoteAcquire>,
     /// The caller has cancelled. It gets `NotItsTurn` once no grant is possible.
     given_up: bool,
@@ -106,8 +116,7 @@ struct Acquire {
 
 impl Acquire {
     fn queue_id(&self) -> QueueId {
-        let key = self.claim.key.clone();
-        if self.pool.is_some() { QueueId::Pool(key) } else { QueueId::Lease(key) }
+        QueueId::new(&self.claim.key, self.pool)
     }
 
     /// Whether the acquire may take effect.
@@ -126,7 +135,8 @@ impl Default for Queue {
             acquires: BTreeMap::new(),
             queues: Queues::default(),
             single_attempts: Vec::new(),
-            absent: VecDeque::new(),
+            absent: BTreeSet::new(),
+            handover_window: None,
             last_ticket: 0,
             changed: Some(Vec::new()),
             given_up: Vec::new(),
@@ -155,10 +165,12 @@ impl Queue {
         place: Option<Ticket>,
         reply: ReplyFn<Answer>,
     ) {
-        let (given_up, is_begun, won) = (false, false, None);
+        let (given_up, is_begun, won, retention) = (false, false, None, None);
         let is_held_back = pool.is_some() && via.is_none();
-        self.acquires
-            .insert(id, Acquire { claim, pool, is_held_back, reply, place, via, given_up, is_begun, won });
+        self.acquires.insert(
+            id,
+            Acquire { claim, pool, is_held_back, reply, place, retention, via, given_up, is_begun, won },
+        );
         if !is_held_back {
             self.note(AcquireChange::Added(id));
         }
@@ -170,17 +182,22 @@ impl Queue {
         }
     }
 
-    /// Drops the queues after a loss of leadership. Local acquires will be sent to the next leader.
+    /// Ends the queues after a loss of leadership. Local acquires will be sent to the next leader.
     /// Followers resend their own.
-    pub(crate) fn follow(&mut self) -> Vec<DueAnswer> {
-        self.queues = Queues::default();
+    ///
+    /// All waiters count as absent since `led_at`, the last time at which this member certainly led.
+    /// So a leader that was deposed long ago has no outdated places to hand over.
+    pub(crate) fn follow(&mut self, led_at: Mono) -> Vec<DueAnswer> {
+        let places = self.places(led_at);
+        self.forget_places();
         self.single_attempts.clear();
-        self.absent.clear();
         self.acquires.retain(|_, acquire| acquire.via.is_none());
-        self.resend_all()
+        let due = self.resend_all();
+        self.restore_places(places, led_at);
+        due
     }
 
-    /// Whether this member keeps the queues, as the leader.
+    /// Whether this member serves the queues, as the leader.
     pub(crate) fn leads(&self) -> bool {
         self.changed.is_none()
     }
@@ -222,6 +239,11 @@ impl Queue {
     /// Takes the changes that have not been sent to the leader.
     pub(crate) fn take_changed(&mut self) -> Vec<AcquireChange> {
         self.changed.as_mut().map(std::mem::take).unwrap_or_default()
+    }
+
+    /// Whether any change has yet to be sent to the leader.
+    pub(crate) fn has_changed(&self) -> bool {
+        self.changed.as_ref().is_some_and(|changed| !changed.is_empty())
     }
 
     /// The ticket of acquire `id`, from the last leader that issued one.
@@ -345,7 +367,8 @@ impl Queue {
 
     /// The instance and requested ttl of the first live waiter of `holder` for `key`.
     pub(crate) fn waiter(&self, key: &Key, holder: &Holder) -> Option<(Instance, Ttl)> {
-        let (_, waiter) = self.queues.first(key, |waiter| waiter.identity.0 == *holder)?;
+        let (_, waiter) =
+            self.queues.first(key, |waiter| waiter.is_live() && waiter.identity.0 == *holder)?;
         Some((waiter.identity.1, waiter.ttl))
     }
 
@@ -382,14 +405,7 @@ impl Queue {
 
     fn remove(&mut self, id: u64) -> Option<Acquire> {
         let acquire = self.acquires.remove(&id)?;
-        // A later acquire of the same holder and instance may have taken over the position.
-        let queue = self.queues.get_mut(&acquire.queue_id()).zip(acquire.place);
-        if let Some((queue, ticket)) = queue
-            && queue.waiters.get(&ticket).is_some_and(|waiter| waiter.acquire_id() == Some(id))
-        {
-            queue.remove(ticket);
-            self.queues.remove_if_unused(&acquire.queue_id());
-        }
+        self.vacate(id, &acquire);
         Some(acquire)
     }
 }

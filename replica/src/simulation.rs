@@ -17,7 +17,7 @@ pub use crate::queue::WaiterView;
 pub use crate::raft::asks_for_vote;
 use crate::response::Reading;
 use crate::shared::Shared;
-use crate::{Clock, Handle, Mono, Window};
+use crate::{Clock, Handle, Mono, Peer, Window};
 
 /// A manually stepped member, in any role.
 pub struct Leader<E: Engine> {
@@ -64,6 +64,25 @@ impl<E: Engine> Leader<E> {
             Poll::Ready(wake_at) => wake_at,
             Poll::Pending => panic!("a simulated engine answers at once"),
         }
+    }
+
+    /// Sets the ids of the cluster's members.
+    pub fn set_members(&self, members: impl Iterator<Item = u64>) {
+        self.shared.state().roster.peers = members.map(|id| (id, Peer::default())).collect();
+    }
+
+    /// Starts a clean stop. Later steps carry it out.
+    pub fn begin_stop(&self) {
+        self.shared.begin_stop();
+    }
+
+    /// If the stop has nothing left to wait for, answers the remaining requests and returns true.
+    pub fn finish_stop(&mut self) -> bool {
+        let is_finished = self.driver.is_finished();
+        if is_finished {
+            self.driver.finish();
+        }
+        is_finished
     }
 
     /// Applies a committed entry, as the state machine does: a batch, or none for a new leader's

@@ -22,7 +22,7 @@ use lease::{Claim, Ttl};
 
 use crate::clock::Mono;
 use crate::peer_messages::{SyncRequest, SyncResponse, WaiterChange, WaiterUpdate};
-use crate::queue::{RemoteAcquire, TICKET_RETENTION, Ticket};
+use crate::queue::{Absence, RemoteAcquire, TICKET_RETENTION, Ticket};
 use crate::request::PoolRequest;
 use crate::response::{Answer, ReplyFn};
 
@@ -81,6 +81,7 @@ pub(crate) enum QueueCommand {
     },
     GiveUp(u64),
     Leave(u64),
+    KeepPlace(u64, Absence),
     /// Starts or stops skipping the waiters of this member.
     Silent(u64, bool),
 }
@@ -237,6 +238,9 @@ impl Session {
             // Keep the id: the acquire will still be answered.
             WaiterChange::GivenUp(id) => self.acquires.get(&id).copied().map(QueueCommand::GiveUp),
             WaiterChange::Left(id) => self.acquires.remove(&id).map(QueueCommand::Leave),
+            WaiterChange::KeepsPlace(id, absence) => {
+                self.acquires.get(&id).map(|id| QueueCommand::KeepPlace(*id, absence))
+            }
         }
     }
 

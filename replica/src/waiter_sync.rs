@@ -145,6 +145,11 @@ impl WaiterSync {
         (answers, Vec::new())
     }
 
+    /// Whether the leader has acknowledged every change of `queue`.
+    pub(crate) fn is_acknowledged(&self, queue: &Queue) -> bool {
+        self.unacknowledged.is_empty() && !queue.has_changed()
+    }
+
     /// The number of the current registration.
     pub(crate) fn registration(&self) -> u32 {
         self.registration
@@ -160,6 +165,7 @@ fn change(changed: AcquireChange, queue: &Queue) -> Option<WaiterChange> {
         }
         AcquireChange::GivenUp(id) => WaiterChange::GivenUp(id),
         AcquireChange::Left(id) => WaiterChange::Left(id),
+        AcquireChange::KeepsPlace(id, absence) => WaiterChange::KeepsPlace(id, absence),
     })
 }
 

@@ -124,6 +124,23 @@ fn waiter_with_a_closed_request_delays_no_other() {
 }
 
 #[test]
+fn long_poll_keeps_its_place_when_it_is_repeated() {
+    let node = node();
+    let held = claim(&mut node.session(), "a", "h0", 10);
+    let (mut poll, mut second) = (acquire("a", "h1", 11), node.session());
+    // The poll takes over the place of this request, which is ahead of the second waiter.
+    let _first = open_request(&node, &poll);
+    until_waiting(&node, 1);
+    call(&mut second, 8, "acquire", acquire("a", "h2", 12));
+    until_waiting(&node, 2);
+    poll["timeout_ms"] = json!(50);
+    assert_eq!(node.post("/v1/acquire", &poll.to_string()).problem().1, "still_held");
+    let _repeated = open_request(&node, &acquire("a", "h1", 11));
+    until("h1 waits again", || node.get("/v1/queue?name=a").text.matches(r#""connected":true"#).count() == 2);
+    assert_eq!(next_holder(&node, &held), "h1");
+}
+
+#[test]
 fn timed_out_acquire_names_the_holder() {
     let node = node();
     let mut holder = node.session();

@@ -6,7 +6,7 @@ use super::{Driver, claim_of_acquire};
 use crate::batch::{Origin, PendingCommand};
 use crate::clock::LeaseClock;
 use crate::engine::Engine;
-use crate::queue::{DueAnswer, is_transient};
+use crate::queue::{Absence, DueAnswer, is_transient};
 use crate::response::{Answer, Reading, Unavailable, send_all};
 use crate::shared::State;
 
@@ -36,6 +36,10 @@ impl<E: Engine> Driver<E> {
                 _ => {
                     let mut state = self.shared.state();
                     let at = state.reading();
+                    // A waiter that has just returned will retry, for example after an overload.
+                    if matches!(answer, Answer::Unavailable(_) | Answer::Unknown) {
+                        state.queue.keep_place(id, Absence::Skipped, self.shared.clock.now());
+                    }
                     state.queue.answer(id, answer, at)
                 }
             },

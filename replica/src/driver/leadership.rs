@@ -45,6 +45,7 @@ impl<E: Engine> Driver<E> {
         let before = self.leadership;
         let leadership = self.engine.leadership();
         if leadership != before {
+            let led_at = self.quorum_contact_at;
             if leadership.leads {
                 // Winning the election counts as contact with a quorum.
                 self.quorum_contact_at = now;
@@ -58,7 +59,7 @@ impl<E: Engine> Driver<E> {
                 self.batcher.put_back(again);
             }
             if before.leads && (!leadership.leads || leadership.term != before.term) {
-                self.stop_leading();
+                self.stop_leading(led_at);
             }
             // A follower can become the leader between two steps. Its sync requests must end then
             // too, because only a follower handles their responses.
@@ -87,19 +88,23 @@ impl<E: Engine> Driver<E> {
     }
 
     fn begin_leading(&mut self, now: Mono) {
-        let acquires = self.shared.state().queue.lead();
+        let mut state = self.shared.state();
+        let acquires = state.queue.lead();
+        state.queue.expect_handover(now);
+        drop(state);
         self.unchecked.extend(self.batcher.drain());
         self.start_acquires(acquires, now);
     }
 
     /// Re-routes requests after a loss of leadership. Local commands go to the new leader, acquires
-    /// wait to be registered there, and forwarded requests are rejected.
-    fn stop_leading(&mut self) {
+    /// wait to be registered there, and forwarded requests are rejected. `led_at` is the last
+    /// contact with a quorum as leader.
+    fn stop_leading(&mut self, led_at: Mono) {
         if let Some(clock) = self.clock.take() {
             self.skipped_before = super::sum(self.skipped_before, clock.skipped());
         }
         self.waiters.close_sessions();
-        let due = self.shared.state().queue.follow();
+        let due = self.shared.state().queue.follow(led_at);
         send_all(due);
         self.unchecked.extend(self.batcher.drain());
         let waiters = std::mem::take(&mut self.awaiting_barrier);
@@ -137,7 +142,7 @@ impl<E: Engine> Driver<E> {
             tracing::warn!(
                 "no contact with the store (Raft quorum or database): sending waiting clients to other members"
             );
-            self.reject_as_behind();
+            self.reject_as_behind(now);
         }
     }
 
@@ -198,10 +203,11 @@ impl<E: Engine> Driver<E> {
     }
 
     /// Ends all waits, acquires, watches and reads, because this member may never see further
-    /// entries.
-    fn reject_as_behind(&mut self) {
+    /// entries. The waiters keep their places, so that they can continue at another member.
+    fn reject_as_behind(&mut self, now: Mono) {
         let mut state = self.shared.state();
         self.waiters.mark_announced(&mut state.queue);
+        state.queue.keep_all_places(now);
         let (waits, acquires, watches) =
             (state.waits.drain(), state.queue.drain(Unavailable::Behind), state.events.fall_behind());
         drop(state);

@@ -36,7 +36,8 @@ impl<E: Engine> Driver<E> {
         let [append_at, barrier_at] =
             [self.append_not_before, self.barrier_not_before].map(|at| (now < at).then_some(at));
         let idle = now.after(Ttl::from_millis(1_000));
-        let timers = [self.waiters_at(now), self.behind_at(now), self.changes_at(now)];
+        let timers =
+            [self.waiters_at(now), self.handovers.retry_at(now), self.behind_at(now), self.changes_at(now)];
         let others = [turn_at, absent_at, tick_at, self.stop_by].into_iter().chain(timers);
         let forward_at = self.forward_at(now);
         let all = [scan_at, append_at, barrier_at, forward_at].into_iter().chain(others);
@@ -85,7 +86,7 @@ impl<E: Engine> Driver<E> {
     pub(crate) fn poll_outcomes(&mut self, cx: &mut Context<'_>) -> bool {
         let batches = self.poll_in_flight(cx);
         let forwarded = self.forwarding.poll(cx);
-        let syncs = self.waiters.poll(cx);
+        let syncs = self.waiters.poll(cx) | self.handovers.poll(cx);
         let changes = self.changes.poll(cx);
         self.poll_barrier(cx) || batches || forwarded || syncs || changes
     }

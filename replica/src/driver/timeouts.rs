@@ -63,14 +63,14 @@ impl<E: Engine> Driver<E> {
         self.answer_all(unknown, &Answer::Unknown);
     }
 
-    pub(super) fn is_finished(&self) -> bool {
+    pub(crate) fn is_finished(&self) -> bool {
         let drained = self.in_flight.is_empty() && self.completed.is_empty() && !self.forwarding.has_any();
         let late = self.stop_by.is_some_and(|by| self.shared.clock.now() >= by);
-        self.ended || (self.stop_by.is_some() && drained) || late
+        self.ended || (self.stop_by.is_some() && drained && self.has_reported_waiters()) || late
     }
 
     /// Closes the inbox and answers all remaining requests.
-    pub(super) fn finish(&mut self) {
+    pub(crate) fn finish(&mut self) {
         let mut inbox = self.shared.inbox();
         inbox.stage = Stage::Stopped;
         drop(inbox);

@@ -127,6 +127,13 @@ impl<E: Engine> Driver<E> {
         self.waiters.sessions.has_silent()
     }
 
+    /// Whether the other members know all that a stopping member must tell them about its waiters.
+    pub(super) fn has_reported_waiters(&self) -> bool {
+        let has_leader = matches!(self.role, Role::Follower(leader) if !self.shared.is_silent(leader));
+        self.handovers.is_idle()
+            && (!has_leader || self.waiters.sync.is_acknowledged(&self.shared.state().queue))
+    }
+
     /// Advances waiter sync, as the leader or as a follower.
     pub(super) fn sync_waiters(&mut self, now: Mono) {
         let follower_answers = std::mem::take(&mut self.shared.inbox().follower_answers);
@@ -211,6 +218,7 @@ impl<E: Engine> Driver<E> {
                     send_all(due);
                 }
                 QueueCommand::Leave(id) => state.queue.leave(id, now),
+                QueueCommand::KeepPlace(id, absence) => state.queue.keep_place(id, absence, now),
                 QueueCommand::Silent(member, silent) => {
                     state.queue.set_silent(member, silent);
                     drop(state);
@@ -278,6 +286,6 @@ impl<E: Engine> Driver<E> {
 fn joins(change: &WaiterChange) -> Option<u64> {
     match change {
         WaiterChange::Joins { id, .. } => Some(*id),
-        WaiterChange::GivenUp(_) | WaiterChange::Left(_) => None,
+        WaiterChange::GivenUp(_) | WaiterChange::Left(_) | WaiterChange::KeepsPlace(..) => None,
     }
 }

@@ -21,6 +21,10 @@ fn claim() -> Claim {
     }
 }
 
+fn place(pool: Option<PoolRequest>, absence: Absence) -> Place {
+    Place { claim: claim(), pool, ticket: TICKET, absence, remaining: Ttl::from_millis(5_000) }
+}
+
 pub(crate) fn requests() -> Vec<PeerRequest> {
     let extend = Command::Extend { token: Token::from_u64(9), ttl: Ttl::from_millis(1) };
     let forwarded = |command, named, heir| ForwardedCommand {
@@ -44,6 +48,8 @@ pub(crate) fn requests() -> Vec<PeerRequest> {
         WaiterChange::Joins { id: 1, claim: claim(), pool: None, ticket: Some(TICKET) },
         WaiterChange::Joins { id: 2, claim: claim(), pool: None, ticket: None },
         WaiterChange::GivenUp(3),
+        WaiterChange::KeepsPlace(4, Absence::Skipped),
+        WaiterChange::KeepsPlace(4, Absence::Awaited),
         WaiterChange::Left(4),
         WaiterChange::Joins {
             id: 5,
@@ -67,6 +73,10 @@ pub(crate) fn requests() -> Vec<PeerRequest> {
         PeerRequest::Commands(commands),
         PeerRequest::ReadIndex,
         PeerRequest::Sync(request),
+        PeerRequest::Handover(vec![
+            place(None, Absence::Skipped),
+            place(Some(PoolRequest { slots: 2, waits: true }), Absence::Awaited),
+        ]),
         PeerRequest::BootstrapStage,
         PeerRequest::Version,
         PeerRequest::Members(MemberChange::Knows(3), Ttl::from_millis(5)),

@@ -12,14 +12,14 @@
 
 use lease::{GrantInfo, Outcome};
 
-use super::lease_queue::{Presence, Waiter};
-use super::{Acquire, AcquireChange, DueAnswer, Queue, TICKET_RETENTION};
+use super::lease_queue::{Absence, Presence, Retention};
+use super::{Acquire, AcquireChange, DueAnswer, Queue};
 use crate::clock::Mono;
 use crate::response::{Answer, Reading, Unavailable};
 
 impl Queue {
-    /// Cancels acquire `id` and frees its position. It is answered now, or once its outcome is
-    /// known: see [`Queue::end_given_up`].
+    /// Cancels acquire `id` and frees its position, unless [`Queue::keep_place`] was called. It is
+    /// answered now, or once its outcome is known: see [`Queue::end_given_up`].
     pub(crate) fn give_up(&mut self, id: u64, at: Reading) -> Option<DueAnswer> {
         self.note(AcquireChange::GivenUp(id));
         let acquire = self.acquires.get_mut(&id)?;
@@ -98,37 +98,11 @@ impl Queue {
 
     /// Removes an acquire after its connection was lost. Its position is kept for a while.
     pub(crate) fn leave(&mut self, id: u64, now: Mono) {
-        if self.is_given_up(id) {
-            return drop(self.remove(id));
+        if let Some(acquire) = self.acquires.get_mut(&id).filter(|acquire| !acquire.given_up) {
+            acquire.retention.get_or_insert(Retention::new(Absence::Skipped, now));
+            self.note(AcquireChange::Left(id));
         }
-        let Some(acquire) = self.acquires.remove(&id) else { return };
-        self.note(AcquireChange::Left(id));
-        let Some(ticket) = acquire.place else { return };
-        let queue = self.queues.get_mut(&acquire.queue_id());
-        if let Some(waiter) = queue.and_then(|queue| queue.waiters.get_mut(&ticket)) {
-            let until = now.after(TICKET_RETENTION);
-            waiter.presence = Presence::Absent { until };
-            self.absent.push_back((until, acquire.queue_id(), ticket));
-        }
-    }
-
-    /// Drops the absent waiters that have expired.
-    pub(crate) fn forget_absent(&mut self, now: Mono) {
-        while let Some((_, id, ticket)) = self.absent.pop_front_if(|(at, ..)| *at <= now) {
-            let Some(queue) = self.queues.get_mut(&id) else { continue };
-            // The waiter may have returned and left again, with a later expiry.
-            let is_over =
-                |waiter: &Waiter| matches!(waiter.presence, Presence::Absent { until } if until <= now);
-            if queue.waiters.get(&ticket).is_some_and(is_over) {
-                queue.remove(ticket);
-            }
-            self.queues.remove_if_unused(&id);
-        }
-    }
-
-    /// When the next absent waiter expires.
-    pub(crate) fn next_absent(&self) -> Option<Mono> {
-        self.absent.front().map(|(at, ..)| *at)
+        self.remove(id);
     }
 
     /// Removes all acquires and answers them with `why`, or as unknown if a claim may be in flight.

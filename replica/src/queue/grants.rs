@@ -28,6 +28,9 @@ impl Queue {
 
     /// The grants that must precede `claims` in their batch, so that they overtake no waiter.
     /// `None` if the claims must first wait for the outcome of a grant in flight.
+    ///
+    /// These grants go to awaited waiters too. The claim usually extends its holder's grant, so it
+    /// cannot wait for their return.
     pub(crate) fn grants_before(&mut self, claims: &[Claim]) -> Option<Vec<GrantNext>> {
         lease::planted!(ClaimAllPastQueue if claims.len() > 1 => return Some(Vec::new()));
         let contested: Vec<&Key> =
@@ -35,7 +38,7 @@ impl Queue {
         if contested.iter().any(|key| self.queues.offering(key).is_some()) {
             return None;
         }
-        Some(contested.into_iter().filter_map(|key| self.grant_next(key)).collect())
+        Some(contested.into_iter().filter_map(|key| self.queues.grant_without_delay(key)).collect())
     }
 
     /// Updates the queues after an applied batch. Returns the answers for the waiters that were
@@ -77,25 +80,24 @@ impl Queue {
     ) -> Option<DueAnswer> {
         let (_, view) = table.grant(token)?;
         let grant = unconfirmed(&view);
-        let waiter = self.queues.get(queue)?.waiter(&(view.holder, view.instance));
-        let id = waiter.filter(|waiter| waiter.accepts(slot))?.acquire_id()?;
+        let identity = (view.holder, view.instance);
+        let id =
+            self.queues.get(queue)?.waiter(&identity).filter(|waiter| waiter.accepts(slot))?.acquire_id();
+        let reply = id.and_then(|id| self.take(id));
+        self.stop_awaiting(queue, &identity);
         let answer = match queue {
             QueueId::Pool(_) => Answer::Slot { slot, grant, at },
             QueueId::Lease(_) => Answer::Decided { outcome: Outcome::Granted(grant), at },
         };
-        Some((self.take(id)?, answer))
+        Some((reply?, answer))
     }
 
-    /// Drops an absent waiter once its grant is confirmed. Until then it might return to confirm.
+    /// Ends the retention of a waiter's place once its grant is confirmed. Until then it might
+    /// return to confirm.
     fn on_confirmed(&mut self, key: &Key, token: Token, table: &Table) {
         for (id, _) in self.queues.of(key) {
-            if let Some((_, GrantView { holder, instance, .. })) = table.grant(token)
-                && let Some(queue) = self.queues.get_mut(&id)
-                && let Some(&ticket) = queue.tickets.get(&(holder, instance))
-                && queue.waiters.get(&ticket).is_some_and(|waiter| waiter.acquire_id().is_none())
-            {
-                queue.remove(ticket);
-                self.queues.remove_if_unused(&id);
+            if let Some((_, GrantView { holder, instance, .. })) = table.grant(token) {
+                self.drop_place(id, (holder, instance));
             }
         }
     }

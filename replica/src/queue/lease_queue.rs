@@ -1,6 +1,6 @@
 //! The leader's queue of waiters for one lease or one pool.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use lease::{CONFIRM_MAX, CONFIRM_MIN, GrantNext, Holder, Instance, Key, Seq, Successor, Ttl};
 
@@ -23,6 +23,9 @@ pub(super) struct LeaseQueue {
     /// The waiters that have a `GrantNext` in flight, by slot. A lease has only slot 0. An entry
     /// stays if its waiter leaves.
     pub(super) offers: Vec<(u32, WaiterId)>,
+    /// The leases that were not granted because an awaited waiter of this queue is first. Empty
+    /// unless the queue has such a waiter.
+    pub(super) delayed: BTreeSet<Key>,
 }
 
 pub(super) struct Waiter {
@@ -44,15 +47,31 @@ pub(super) enum Presence {
     Silent(u64),
     /// It has cancelled while a `GrantNext` is in flight for it.
     GivenUp(u64),
-    /// Its connection is gone.
-    Absent { until: Mono },
+    /// It has no acquire, but may return.
+    Absent(Retention),
+}
+
+/// How the queue treats a waiter while it is absent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Absence {
+    /// Later waiters pass it. Its client ended the request, and may be gone for good.
+    Skipped,
+    /// A free lease waits for it. A stopping member ended the request, so its client will return.
+    Awaited,
+}
+
+/// How long, and how, the place of an absent waiter is kept.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Retention {
+    pub(super) until: Mono,
+    pub(super) absence: Absence,
 }
 
 impl Waiter {
     pub(super) fn acquire_id(&self) -> Option<u64> {
         match self.presence {
             Presence::Connected(id) | Presence::Silent(id) | Presence::GivenUp(id) => Some(id),
-            Presence::Absent { .. } => None,
+            Presence::Absent(_) => None,
         }
     }
 
@@ -63,6 +82,15 @@ impl Waiter {
 
     pub(super) fn is_live(&self) -> bool {
         matches!(self.presence, Presence::Connected(_))
+    }
+
+    pub(super) fn is_awaited(&self) -> bool {
+        matches!(self.presence, Presence::Absent(Retention { absence: Absence::Awaited, .. }))
+    }
+
+    /// Whether later waiters and claims must stay behind it.
+    pub(super) fn is_in_line(&self) -> bool {
+        self.is_live() || self.is_awaited()
     }
 }
 
@@ -102,10 +130,10 @@ impl LeaseQueue {
         Some(waiter)
     }
 
-    pub(super) fn remove(&mut self, ticket: Ticket) {
-        if let Some(waiter) = self.waiters.remove(&ticket) {
-            self.tickets.remove(&waiter.identity);
-        }
+    pub(super) fn remove(&mut self, ticket: Ticket) -> Option<Waiter> {
+        let waiter = self.waiters.remove(&ticket)?;
+        self.tickets.remove(&waiter.identity);
+        Some(waiter)
     }
 }
 

@@ -5,8 +5,9 @@
 //! served first. A pool's waiter is eligible if the slot is within its size, and no other slot is
 //! in flight for it.
 //!
-//! Each pool tracks its *candidates*, the slots that may be free. Every free slot is a candidate or
-//! has a `GrantNext` in flight, so a pool never has to scan its slots again.
+//! Each pool tracks its *candidates*, the slots that may be free. Every free slot is a candidate,
+//! has a `GrantNext` in flight, or is delayed for an awaited waiter. So a pool never has to scan
+//! its slots again.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,6 +23,12 @@ pub(super) enum QueueId {
     // although a lower slot is free.
     Pool(Key),
     Lease(Key),
+}
+
+impl QueueId {
+    pub(super) fn new(key: &Key, pool: Option<PoolRequest>) -> QueueId {
+        if pool.is_some() { QueueId::Pool(key.clone()) } else { QueueId::Lease(key.clone()) }
+    }
 }
 
 /// The queues that have waiters or a `GrantNext` in flight.
@@ -61,6 +68,13 @@ impl Queues {
         }
     }
 
+    /// The waiters of all queues, each with the key of its lease or pool.
+    pub(super) fn all(&self) -> impl Iterator<Item = (Ticket, &Key, &Waiter)> {
+        let queues = self.leases.iter().chain(self.pools.iter().map(|(key, pool)| (key, &pool.queue)));
+        queues
+            .flat_map(|(key, queue)| queue.waiters.iter().map(move |(ticket, waiter)| (*ticket, key, waiter)))
+    }
+
     /// Returns the queue for a new waiter, and creates it if necessary.
     pub(super) fn open(&mut self, key: &Key, request: Option<PoolRequest>) -> &mut LeaseQueue {
         let Some(PoolRequest { slots, .. }) = request else {
@@ -70,6 +84,14 @@ impl Queues {
         pool.candidates.extend(pool.size..slots);
         pool.size = pool.size.max(slots);
         &mut pool.queue
+    }
+
+    /// Removes a waiter, and its queue if that is then unused.
+    pub(super) fn remove_waiter(&mut self, id: &QueueId, ticket: Ticket) {
+        if self.get_mut(id).and_then(|queue| queue.remove(ticket)).is_some_and(|waiter| waiter.is_awaited()) {
+            self.mark_ready(id.clone());
+        }
+        self.remove_if_unused(id);
     }
 
     pub(super) fn remove_if_unused(&mut self, id: &QueueId) {
@@ -101,10 +123,10 @@ impl Queues {
         waiters.filter(move |(_, waiter)| waiter.accepts(slot)).map(|(ticket, waiter)| (*ticket, waiter))
     }
 
-    /// The first live waiter for the lease `key` that `is_wanted`.
+    /// The first live or awaited waiter for the lease `key` that `is_wanted`.
     pub(super) fn first(&self, key: &Key, is_wanted: impl Fn(&Waiter) -> bool) -> Option<(Ticket, &Waiter)> {
         let mut firsts = self.of(key).filter_map(|(id, slot)| {
-            self.waiters(&id, slot).find(|(_, waiter)| waiter.is_live() && is_wanted(waiter))
+            self.waiters(&id, slot).find(|(_, waiter)| waiter.is_in_line() && is_wanted(waiter))
         });
         lease::planted!(PoolServedLast => return firsts.next());
         firsts.min_by_key(|(ticket, _)| *ticket)
@@ -115,19 +137,39 @@ impl Queues {
         self.of(key).find(|(id, slot)| self.get(id).is_some_and(|queue| queue.is_offered(*slot)))
     }
 
-    /// Returns the grant of `key` to its first eligible waiter, unless one is already in flight.
+    /// Returns the grant of `key` to its first eligible waiter, unless one is already in flight. If
+    /// that waiter is awaited, the lease is delayed until the waiter returns or expires.
     pub(super) fn grant_next(&mut self, key: &Key) -> Option<GrantNext> {
+        let (queue, slot, ticket) = self.next_turn(key)?;
+        if queue.waiters.get(&ticket)?.is_awaited() {
+            queue.delayed.insert(key.clone());
+            return None;
+        }
+        queue.offer(ticket, slot, key)
+    }
+
+    /// Like [`Queues::grant_next`], but also grants to an awaited waiter.
+    pub(super) fn grant_without_delay(&mut self, key: &Key) -> Option<GrantNext> {
+        let (queue, slot, ticket) = self.next_turn(key)?;
+        queue.offer(ticket, slot, key)
+    }
+
+    /// The queue, slot and ticket of the first eligible waiter of `key`. `None` while a grant of
+    /// `key` is in flight.
+    fn next_turn(&mut self, key: &Key) -> Option<(&mut LeaseQueue, u32, Ticket)> {
         if self.offering(key).is_some() {
             return None;
         }
         let (ticket, waiter) = self.first(key, |waiter| !waiter.has_offer)?;
         let (id, slot) =
             self.of(key).find(|(id, _)| matches!(id, QueueId::Pool(_)) == waiter.pool.is_some())?;
-        self.get_mut(&id)?.offer(ticket, slot, key)
+        Some((self.get_mut(&id)?, slot, ticket))
     }
 
-    /// Schedules a queue to be checked for a grant.
+    /// Schedules a queue to be checked for a grant, and the leases that it has delayed.
     pub(super) fn mark_ready(&mut self, id: QueueId) {
+        let delayed = self.get_mut(&id).map(|queue| std::mem::take(&mut queue.delayed));
+        delayed.iter().flatten().for_each(|key| self.mark_freed(key));
         self.ready.insert(id);
     }
 

@@ -1,4 +1,5 @@
 mod done;
+mod places;
 mod pool_model;
 mod pools;
 
@@ -363,7 +364,7 @@ fn drain_reports_whether_an_acquire_may_take_effect() {
     // A claim made as leader may still take effect after the loss of leadership.
     rig.acquire(5, claim("h5", 5, 1));
     rig.queue.begin(5);
-    rig.queue.follow();
+    rig.queue.follow(Mono(0));
     assert_eq!(drained(&mut rig), [(5, Answer::Unknown)]);
 }
 
@@ -405,8 +406,8 @@ fn deposed_leader_keeps_local_acquires_and_tickets() {
     rig.queue.add(2, claim("h2", 1, 1), None, None, None, Box::new(|_| {}));
     let via = RemoteAcquire { member: 2, id: 9 };
     rig.queue.add(3, claim("h3", 1, 1), None, Some(via), None, Box::new(|_| {}));
-    rig.queue.follow();
-    assert!(!rig.queue.has_queues() && !rig.queue.has_ready(), "a follower keeps no queues");
+    rig.queue.follow(Mono(0));
+    assert!(rig.queue.waiters(&key("a"), 9).iter().all(|waiter| !waiter.live), "a follower serves no waiter");
     assert_eq!(
         rig.queue.take_changed(),
         [AcquireChange::Added(1), AcquireChange::Added(2)],

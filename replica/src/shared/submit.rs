@@ -11,7 +11,7 @@ use crate::batch::PendingCommand;
 use crate::events::{Wake, WatchError, WatchTarget};
 use crate::inbox::{PendingChange, PendingWatch, Stage};
 use crate::members::{ChangeResult, MemberChange, MemberChangeError};
-use crate::queue::RemoteAcquire;
+use crate::queue::{Absence, RemoteAcquire};
 use crate::request::{PoolRequest, Proposal, Read, WaitId};
 use crate::response::{Answer, ReplyFn, Unavailable, WaitOutcome, send_all};
 use crate::waiter_sessions::Registration;
@@ -164,6 +164,11 @@ impl Shared {
 
     pub(crate) fn unwatch(&self, watch: WaitId) {
         self.state().events.unwatch(watch.0);
+    }
+
+    pub(crate) fn keep_place(&self, acquire: WaitId, absence: Absence) {
+        let now = self.clock.now();
+        self.state().queue.keep_place(acquire.0, absence, now);
     }
 
     pub(crate) fn leave(&self, acquire: WaitId) {

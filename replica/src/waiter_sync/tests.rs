@@ -116,7 +116,7 @@ impl Rig {
                     }
                 }
                 QueueCommand::Leave(id) => drop(acquires.remove(&id)),
-                QueueCommand::Silent(..) => {}
+                QueueCommand::Silent(..) | QueueCommand::KeepPlace(..) => {}
             }
         }
     }

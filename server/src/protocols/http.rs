@@ -15,6 +15,7 @@ use axum::middleware::Next;
 use axum::response::Response;
 use input::message::clean;
 use lease::WAIT_DEFAULT;
+use replica::Absence;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use tokio::sync::oneshot;
@@ -213,8 +214,15 @@ async fn answer_when_due(
         biased;
         done = &mut receiver => return reply(to_reply(done, false)),
         () = protocols.service.access_control.credential_ended(caller) => Some(unauthenticated()),
-        () = stopped(&mut stop) => Some(stopping()),
-        () = tokio::time::sleep(timeout) => None,
+        () = stopped(&mut stop) => {
+            waiting.0.keep_place(Absence::Awaited);
+            Some(stopping())
+        }
+        // A client can wait for longer than its proxy allows only by repeating the request.
+        () = tokio::time::sleep(timeout) => {
+            waiting.0.keep_place(Absence::Skipped);
+            None
+        }
     };
     if let Some(error) = waiting.0.time_out() {
         return problem(why.unwrap_or(error));

@@ -5,9 +5,9 @@ use std::time::Duration;
 use lease::{Claim, Key, Revision, Table, Token, Ttl};
 use replica::metrics::{GrantAge, Metrics};
 use replica::{
-    Age, Answer, EventPage, FrozenState, Handle, MemberChange, MemberChangeError, MemberView, PoolRequest,
-    Proposal, Read, Reading, ReplyFn, ResponseFuture, Status, Unavailable, WaitId, WaitOutcome, WaiterView,
-    Wake, WatchError, WatchTarget,
+    Absence, Age, Answer, EventPage, FrozenState, Handle, MemberChange, MemberChangeError, MemberView,
+    PoolRequest, Proposal, Read, Reading, ReplyFn, ResponseFuture, Status, Unavailable, WaitId, WaitOutcome,
+    WaiterView, Wake, WatchError, WatchTarget,
 };
 
 /// A replica as the service sees it.
@@ -30,6 +30,8 @@ pub(crate) trait Backend: Send + Sync + 'static {
     fn give_up(&self, ticket: Ticket);
     /// As [`Handle::leave`].
     fn leave(&self, ticket: Ticket);
+    /// As [`Handle::keep_place`].
+    fn keep_place(&self, ticket: Ticket, absence: Absence);
     /// As [`Handle::watch`].
     fn watch(
         &self,
@@ -142,6 +144,14 @@ impl Backend for Handle {
     fn give_up(&self, ticket: Ticket) {
         match ticket {
             Ticket::Replica(acquire) => Handle::give_up(self, acquire),
+            #[cfg(test)]
+            Ticket::Fake(_) => {}
+        }
+    }
+
+    fn keep_place(&self, ticket: Ticket, absence: Absence) {
+        match ticket {
+            Ticket::Replica(acquire) => Handle::keep_place(self, acquire, absence),
             #[cfg(test)]
             Ticket::Fake(_) => {}
         }

@@ -215,6 +215,8 @@ impl Backend for Fake {
 
     fn give_up(&self, _: Ticket) {}
 
+    fn keep_place(&self, _: Ticket, _: replica::Absence) {}
+
     fn leave(&self, ticket: Ticket) {
         self.cancel(ticket);
     }

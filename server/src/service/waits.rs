@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use api::Problem;
 use lease::{Claim, DEADLINE_DEFAULT, Key, Revision};
-use replica::{Answer, PoolRequest};
+use replica::{Absence, Answer, PoolRequest};
 
 use super::deferred::{EndReason, Registration};
 use super::responder::AuditedResponder;
@@ -24,8 +24,9 @@ pub(crate) struct PendingWait {
 enum WaitKind {
     /// Completes when the lease is free. If `after` is set, the revision must be at least `after`.
     Wait { after: Option<Revision> },
-    /// Completes when the lease is granted to the caller.
-    Acquire,
+    /// Completes when the lease is granted to the caller. A caller without an instance of its own
+    /// cannot return to its queue position.
+    Acquire { can_return: bool },
 }
 
 /// A validated acquire.
@@ -94,6 +95,7 @@ impl Service {
         let api::wire::Acquire { namespace, name, holder, .. } = &acquire;
         let scope = Scope::Lease { namespace, name, holder: Some(holder) };
         let permit = self.permit(caller, identity::Operation::Claim, scope)?;
+        let what = WaitKind::Acquire { can_return: acquire.instance.is_some() };
         let PreparedAcquire { request, claim, pool, timeout } = match PreparedAcquire::of(acquire) {
             Ok(prepared) => prepared,
             Err(problem) => {
@@ -114,7 +116,7 @@ impl Service {
             Some(pool) => self.acquire_slot_for(claim, pool, Box::new(reply)),
             None => self.acquire_for(claim, Box::new(reply)),
         };
-        Ok((PendingWait { service: Arc::clone(self), registration, key, what: WaitKind::Acquire }, timeout))
+        Ok((PendingWait { service: Arc::clone(self), registration, key, what }, timeout))
     }
 
     fn look(
@@ -129,8 +131,18 @@ impl Service {
 }
 
 impl PendingWait {
-    /// Cancels the call. An acquire loses its queue position, and its responder still gets a
-    /// result.
+    /// Lets an acquire keep its queue position for a while, however it ends. Call it directly before
+    /// ending the call.
+    pub(crate) fn keep_place(&self, absence: Absence) {
+        if let (WaitKind::Acquire { can_return: true }, Registration::Begun(ticket)) =
+            (self.what, &self.registration)
+        {
+            self.service.backend.keep_place(*ticket, absence);
+        }
+    }
+
+    /// Cancels the call. An acquire loses its queue position unless that is kept, and its responder
+    /// still gets a result.
     pub(crate) fn cancel(&self) {
         let how = if self.is_acquire() { EndReason::GivenUp } else { EndReason::Cancelled };
         self.registration.end(&*self.service.backend, how);
@@ -156,6 +168,6 @@ impl PendingWait {
 
     /// Whether this is an acquire rather than a wait.
     pub(crate) fn is_acquire(&self) -> bool {
-        matches!(self.what, WaitKind::Acquire)
+        matches!(self.what, WaitKind::Acquire { .. })
     }
 }

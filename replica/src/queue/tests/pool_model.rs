@@ -1,5 +1,7 @@
 //! Compares the queue of a pool with a naive model: one list of waiters, and a scan of all slots.
 
+use std::collections::VecDeque;
+
 use proptest::prelude::*;
 
 use super::*;

@@ -9,6 +9,7 @@ use api::websocket::{FrameError, Message, Opcode};
 use api::wire::{ClientFrame, Code, Events, Problem, Push, Reply, ServerFrame};
 use axum::extract::ws::close_code;
 use lease::Ttl;
+use replica::Absence;
 
 use super::SessionTimeouts;
 use super::outbox::{GoAway, Outbox, OverdueState};
@@ -58,8 +59,8 @@ pub(super) struct Session {
 
 /// Where a client can resume its waits after the session ends.
 enum Resumption {
-    /// At another member.
-    OtherMember,
+    /// At another member. Until then, the queue treats its acquires in this way.
+    OtherMember(Absence),
     /// In a new session at any member.
     NewSession,
     /// Nowhere, because the client's bearer token is no longer valid.
@@ -75,7 +76,7 @@ impl Resumption {
             Problem::new(Code::Stopping, ended).retry_after_ms(after)
         };
         match self {
-            Resumption::OtherMember => again(ended + "; wait at another member"),
+            Resumption::OtherMember(_) => again(ended + "; wait at another member"),
             Resumption::NewSession => again(ended),
             Resumption::Never => Problem::new(Code::Unauthenticated, ended),
         }
@@ -159,6 +160,9 @@ impl Session {
         for (id, waiting) in self.outbox.cancel_all() {
             // An acquire keeps its queue position, and any grant in flight, so that the client can
             // resume it at another member.
+            if let Resumption::OtherMember(absence) = resumption {
+                waiting.keep_place(*absence);
+            }
             waiting.leave();
             self.send(&ServerFrame::reply(id, Reply::Error(resumption.error(why))));
         }
@@ -273,10 +277,10 @@ impl Protocol for Session {
     fn update(&mut self, cx: &mut Context<'_>, now: Instant) {
         match self.outbox.register(cx.waker()) {
             Some(GoAway::Graceful(why)) => {
-                self.go(&why, &Resumption::OtherMember, RECONNECT_DELAY, now);
+                self.go(&why, &Resumption::OtherMember(Absence::Awaited), RECONNECT_DELAY, now);
             }
             Some(GoAway::Now(why)) => {
-                self.go(&why, &Resumption::OtherMember, RECONNECT_DELAY_SHORT, now);
+                self.go(&why, &Resumption::OtherMember(Absence::Skipped), RECONNECT_DELAY_SHORT, now);
                 if let Phase::Draining { until } = &mut self.socket.phase {
                     *until = (*until).min(now + PARTITION_DRAIN);
                 }
