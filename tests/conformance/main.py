@@ -7,6 +7,7 @@ import re
 import shlex
 import subprocess
 import sys
+from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -39,6 +40,11 @@ def own_drivers() -> dict[str, Driver]:
             ["node", f"{ROOT}/clients/node/build/driver.js"], ["fork", "libc-boot-clock"]
         ),
     }
+
+
+def build(names: Iterable[str]) -> None:
+    for name in {"go", "node"}.intersection(names):
+        subprocess.run([ROOT / "clients" / name / "run", "build"], check=True)
 
 
 def check_coverage() -> None:
@@ -86,8 +92,7 @@ def main() -> None:
     if not tests:
         parser.error(f"there is no rule {options.rule[0]}")
     check_coverage()
-    for name in drivers.keys() & {"go", "node"}:
-        subprocess.run([ROOT / "clients" / name / "run", "build"], check=True)
+    build(drivers)
     tests.sort(key=lambda test: test.rule)
     sys.exit(0 if asyncio.run(run_all(drivers, tests)) else 1)
 
