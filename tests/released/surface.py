@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from checkout import ROOT, run
-from member import ENVIRONMENT, TENURE, Member
+from member import ENVIRONMENT, TENURE, Member, wait_until
 
 
 @functools.cache
@@ -50,11 +50,18 @@ def all_flags(command: str = "") -> dict[str, list[str]]:
     return found
 
 
+def metrics(member: Member) -> list[str]:
+    return re.findall(r"(?m)^(\w+)[ {]", member.http("GET", "/metrics")[1])
+
+
 def names() -> dict[str, list[str]]:
     with contextlib.ExitStack() as stack:
         folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
         member = Member(stack, folder, ["--dev", "--juju", "--data", "data"])
-        metrics = member.http("GET", "/metrics")[1]
+        # Only a leader reports this, and not from its first moment.
+        late = "tenure_member_lag_entries"
+        wait_until(f"the member reports {late}", lambda: late in metrics(member))
+        served = metrics(member)
         document = member.http("GET", "/v1/openapi.json")[1]
     settings = run(TENURE, "serve", "--print-config", env=ENVIRONMENT)
     # A lone member without TLS lacks some metrics. This page is generated from the complete list.
@@ -62,7 +69,7 @@ def names() -> dict[str, list[str]]:
     rows = re.findall(r"(?m)^\| `(\w+)` \| (counter|gauge|histogram) \| ([^|]*)\|", page)
     found = {
         "settings": re.findall(r"(?m)^(?:# )?([a-z_.]+) = ", settings),
-        "metrics": re.findall(r"(?m)^(\w+)[ {]", metrics),
+        "metrics": served,
         "metric types and labels": [" ".join(row).replace("`", "").strip() for row in rows],
         "routes": list(routes(document["paths"])),
         "schemas": [
