@@ -5,6 +5,7 @@ use tokio_postgres::Row;
 
 use crate::connection::Connection;
 use crate::error::{Error, ErrorKind};
+use crate::keys::{self, Keys};
 use crate::schema::qualify;
 
 /// What a cluster uses a schema for.
@@ -26,6 +27,11 @@ impl Purpose {
             Purpose::Restore => "restore",
         }
     }
+
+    /// The primary keys without which the schema must not be used.
+    pub(crate) fn keys(self) -> Keys {
+        if self == Purpose::Mirror { Keys::PROJECTION } else { Keys::STORE }
+    }
 }
 
 /// The cluster that a schema is expected to belong to.
@@ -44,17 +50,32 @@ pub(crate) struct AboutRow {
 }
 
 impl AboutRow {
-    /// Fails as [`ErrorKind::NoSchema`] if the table or its row is missing.
-    pub(crate) async fn read(connection: &Connection, schema: &str) -> Result<AboutRow, Error> {
+    /// Fails as [`ErrorKind::NoSchema`] if the table or its row is missing, and as
+    /// [`ErrorKind::IncompleteSchema`] if a key that `purpose` needs is missing.
+    pub(crate) async fn read(
+        connection: &Connection,
+        schema: &str,
+        purpose: Purpose,
+    ) -> Result<AboutRow, Error> {
         let query = qualify(
-            "SELECT uuid_send(cluster), version, schema_version_min, purpose FROM tenure.about",
+            "SELECT uuid_send(cluster), version, schema_version_min, purpose FROM tenure.about ORDER BY ctid",
             schema,
         );
-        let row = connection.query_typed_opt(&query, &[]).await?;
-        let row =
-            row.ok_or_else(|| Error::new(ErrorKind::NoSchema, format!("schema {schema} has no cluster")))?;
+        let rows = connection.query_typed(&query, &[]).await?;
+        let mut rows = rows.iter().map(|row| AboutRow::parse(row, schema)).collect::<Result<Vec<_>, _>>()?;
+        if rows.len() > 1 {
+            return Err(several_rows(&rows, schema));
+        }
+        // A newer schema may have other keys, and its version is the better reason for a refusal.
+        if rows.iter().all(|row| row.check_version().is_ok()) {
+            keys::check(connection, schema, purpose.keys()).await?;
+        }
+        rows.pop().ok_or_else(|| Error::new(ErrorKind::NoSchema, format!("schema {schema} has no cluster")))
+    }
+
+    fn parse(row: &Row, schema: &str) -> Result<AboutRow, Error> {
         let version = |column| row.try_get::<usize, i32>(column).map(i32::cast_unsigned);
-        let about = About { cluster: uuid(&row, 0)?, version: version(1)?, schema_version_min: version(2)? };
+        let about = About { cluster: uuid(row, 0)?, version: version(1)?, schema_version_min: version(2)? };
         Ok(AboutRow { about, purpose: row.try_get(3)?, schema: schema.to_owned() })
     }
 
@@ -98,6 +119,23 @@ impl AboutRow {
             Purpose::Store | Purpose::Restore => error,
         })
     }
+}
+
+/// An earlier version inserts a row if it starts while `pg_restore` has not yet filled the table. The
+/// dump's row is therefore the last one.
+fn several_rows(rows: &[AboutRow], schema: &str) -> Error {
+    let clusters = Vec::from_iter(rows.iter().map(|row| format!("{:032x}", row.about.cluster))).join(", ");
+    let repair = "DELETE FROM tenure.about WHERE ctid <> (SELECT ctid FROM tenure.about ORDER BY ctid DESC LIMIT 1); \
+        ALTER TABLE tenure.about ADD PRIMARY KEY (one)";
+    let cause = format!(
+        "the table {schema}.about has {} rows instead of one (clusters {clusters}), probably because a server \
+         started during pg_restore",
+        rows.len()
+    );
+    Error::new(ErrorKind::OtherCluster, cause).with_remedy(format!(
+        "stop all servers, and restore the dump again. Or, to keep only the last row, run: {}",
+        qualify(repair, schema)
+    ))
 }
 
 /// Reads a column that was selected with `uuid_send`.

@@ -33,6 +33,8 @@ pub enum ErrorKind {
     NewerSchema,
     /// The schema or one of its tables does not exist.
     NoSchema,
+    /// A table lacks its primary key, as during `pg_restore`.
+    IncompleteSchema,
     /// The server is a standby, or its transactions are read-only.
     ReadOnly,
     /// The TLS handshake failed.
@@ -61,6 +63,10 @@ impl ErrorKind {
             }
             ErrorKind::NewerSchema => "upgrade Tenure on this machine",
             ErrorKind::NoSchema => "check the URL's database and its ?schema= parameter",
+            ErrorKind::IncompleteSchema => {
+                "nothing is written while a primary key is missing. Wait until pg_restore has finished. If it \
+                 has failed, stop all servers and restore the dump again"
+            }
             ErrorKind::ReadOnly => {
                 "connect to the primary, or list all servers in the URL (postgres://host1,host2/database)"
             }
@@ -78,6 +84,8 @@ impl ErrorKind {
         match error.code().code() {
             "28000" | "28P01" => ErrorKind::Authentication,
             "3D000" => ErrorKind::NoDatabase,
+            // The statement names a primary key: see the module `keys`.
+            "42P01" if error.message().contains("_pkey") => ErrorKind::IncompleteSchema,
             "3F000" | "42P01" => ErrorKind::NoSchema,
             "42501" => ErrorKind::Permission,
             "25006" => ErrorKind::ReadOnly,

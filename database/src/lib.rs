@@ -21,6 +21,7 @@ mod connect;
 mod connection;
 mod durability;
 mod error;
+mod keys;
 mod parameters;
 mod projection;
 pub mod schema;

@@ -100,7 +100,7 @@ impl Session {
     /// Reads `about`, even if it shows another cluster or a newer version.
     pub(crate) async fn about(&self) -> Result<AboutRow, Error> {
         let call = self.begin().await?;
-        let result = AboutRow::read(&call.link.connection, self.url.schema()).await;
+        let result = AboutRow::read(&call.link.connection, self.url.schema(), self.owner.purpose).await;
         call.finish(result)
     }
 
@@ -142,7 +142,11 @@ impl Link {
                 let _ = connection.batch_execute(DETECT_CLOSE).await;
             }
             let server = connection.query_typed_one(START_TIME, &[]).await?.try_get(0)?;
-            Ok((is_direct, server, AboutRow::read(&connection, url.schema()).await?.check(owner)))
+            Ok((
+                is_direct,
+                server,
+                AboutRow::read(&connection, url.schema(), owner.purpose).await?.check(owner),
+            ))
         };
         let (is_direct, server, schema_check) = within(GREETING_TIME_MAX, greeting).await?;
         let turn = (!is_direct).then(Arc::default);

@@ -58,7 +58,7 @@ async fn prepare_on(
     cluster: Option<u128>,
 ) -> Result<Owner, Error> {
     let new = Owner { cluster: cluster.unwrap_or_else(rand::random), purpose };
-    let row = match AboutRow::read(connection, schema).await {
+    let row = match AboutRow::read(connection, schema, purpose).await {
         Err(error) if error.kind() == ErrorKind::NoSchema => create(connection, schema, new).await?,
         Ok(row) if purpose == Purpose::Restore => {
             row.check_version()?;
@@ -85,9 +85,10 @@ async fn create(connection: &Connection, schema: &str, owner: Owner) -> Result<A
     let claim = format!(
         "{reset} SET LOCAL synchronous_commit = on;
          INSERT INTO tenure.about (cluster, version, schema_version_min, purpose)
-         VALUES ('{:032x}', {SCHEMA_VERSION}, {SCHEMA_VERSION}, '{}') ON CONFLICT DO NOTHING;",
+         SELECT '{:032x}', {SCHEMA_VERSION}, {SCHEMA_VERSION}, '{}' WHERE {} ON CONFLICT DO NOTHING;",
         owner.cluster,
-        owner.purpose.as_str()
+        owner.purpose.as_str(),
+        owner.purpose.keys().condition
     );
     let created = connection.batch_execute(&sql_with(schema, &claim)).await;
     created.map_err(|error| {
@@ -99,7 +100,7 @@ async fn create(connection: &Connection, schema: &str, owner: Owner) -> Result<A
             _ => error,
         }
     })?;
-    AboutRow::read(connection, schema).await
+    AboutRow::read(connection, schema, owner.purpose).await
 }
 
 /// Without this check, a missing privilege might first show at a failover or a clean-up.

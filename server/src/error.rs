@@ -123,9 +123,12 @@ impl DatabaseError {
     fn exit_kind(&self) -> ExitKind {
         match self {
             DatabaseError::Open(error) => match error.kind() {
-                // These errors can be temporary: a standby may be promoted, or disk space may be
-                // freed.
-                ErrorKind::Unreachable | ErrorKind::ReadOnly | ErrorKind::Statement => ExitKind::Unavailable,
+                // These errors can be temporary: a standby may be promoted, disk space may be
+                // freed, or a schema may be restored.
+                ErrorKind::Unreachable
+                | ErrorKind::ReadOnly
+                | ErrorKind::Statement
+                | ErrorKind::IncompleteSchema => ExitKind::Unavailable,
                 ErrorKind::Authentication
                 | ErrorKind::NoDatabase
                 | ErrorKind::Permission

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test stops at its first failure")]
 
 mod connecting;
+mod dumps;
 mod failover;
 mod leaseholders;
 mod locks;

@@ -14,6 +14,7 @@ use super::changes::{Changes, Charset, RowKey, to_json};
 use crate::about::{Owner, Purpose};
 use crate::connect::within;
 use crate::error::{Error, ErrorKind};
+use crate::keys::Keys;
 use crate::schema::qualify;
 use crate::session::Session;
 use crate::setup::prepare;
@@ -134,11 +135,14 @@ impl Target {
         rows.iter().map(|row| Ok(((column(row, 0)?, column(row, 1)?), token(row)?))).collect()
     }
 
-    /// A schema can get another owner while a connection stays open.
+    /// A schema can get another owner, or lose its keys, while a connection stays open.
     fn owner_condition(&self) -> String {
         let (cluster, purpose) = (self.owner.cluster, self.owner.purpose.as_str());
         format!(
-            "EXISTS (SELECT FROM tenure.about WHERE cluster = '{cluster:032x}' AND purpose = '{purpose}')"
+            "EXISTS (SELECT FROM tenure.about WHERE cluster = '{cluster:032x}' AND purpose = '{purpose}')
+             AND {} AND {}",
+            Keys::PROJECTION.condition,
+            self.owner.purpose.keys().condition
         )
     }
 

@@ -7,7 +7,7 @@ mod statements;
 mod values;
 
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use replica::postgres::{
     About, Append, AppendOutcome, DELETE_ENTRIES_MAX, Database, DatabaseFuture, DatabaseStatus, Entry,
@@ -24,7 +24,7 @@ use crate::schema::qualify;
 use crate::session::Session;
 use crate::setup::{SETUP_TIME_MAX, prepare};
 use crate::url::Url;
-use values::{Parameter, bigint, bytea, text, uuid};
+use values::{LogInstance, Parameter, bigint, bytea, text, uuid};
 
 /// One cluster's schema. It opens up to three connections, on the runtime that first needs them.
 /// Clones share the connections.
@@ -38,6 +38,8 @@ pub struct Postgres {
     bulk: Arc<Session>,
     /// For polls and all other short statements.
     polls: Arc<Session>,
+    /// The log that [`Database::look`] last found on a primary. Appends to any other are rejected.
+    log: Arc<Mutex<Option<LogInstance>>>,
 }
 
 /// The result of a statement.
@@ -70,7 +72,7 @@ impl Postgres {
     fn new(url: &Url, owner: Owner) -> Postgres {
         let appends = Session::new(url, owner);
         let (bulk, polls) = (Arc::new(appends.sibling()), Arc::new(appends.sibling()));
-        Postgres { url: url.clone(), owner, appends: Arc::new(appends), bulk, polls }
+        Postgres { url: url.clone(), owner, appends: Arc::new(appends), bulk, polls, log: Arc::default() }
     }
 
     /// The cluster's id.
@@ -122,6 +124,7 @@ impl Database for Postgres {
         let Append { after, term, leader, timeline, body } = append;
         let numbers = [after.index, after.term, after.leader, term, leader].map(bigint);
         let parameters = numbers.into_iter().chain([bytea(body.to_vec()), text(format!("{timeline:08X}"))]);
+        let parameters = parameters.chain(values::log_parameters(*lock(&self.log)));
         let sql = if timeline == 0 { statements::APPEND_ON_ANY_TIMELINE } else { statements::APPEND };
         self.call(&self.appends, sql, parameters.collect(), |response| {
             Ok(match (response.rows.len(), response.has_warning) {
@@ -141,12 +144,18 @@ impl Database for Postgres {
 
     fn look(&self) -> DatabaseFuture<DatabaseStatus> {
         let (session, schema) = (Arc::clone(&self.polls), self.url.schema().to_owned());
+        let log = Arc::clone(&self.log);
         Box::pin(async move {
             let status = session.run(|connection| async move {
                 // Managed services may forbid the functions that identify the server.
                 let allowed = connection.query_typed_one(statements::MAY_LOOK, &[]).await?;
                 let sql = qualify(&statements::look(allowed.try_get(0)?, allowed.try_get(1)?), &schema);
-                values::status(&connection.query_typed_one(&sql, &[]).await?)
+                let row = connection.query_typed_one(&sql, &[]).await?;
+                let status = values::status(&row)?;
+                if !status.in_recovery {
+                    *lock(&log) = Some(values::log_instance(&row)?);
+                }
+                Ok(status)
             });
             Ok(status.await?)
         })
@@ -218,6 +227,11 @@ impl Database for Postgres {
         parameters.push(uuid(self.cluster()));
         self.call(&self.bulk, statements::RESTORE, parameters, |response| Ok(!response.rows.is_empty()))
     }
+}
+
+// Poisoning is harmless: each update is one assignment.
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl fmt::Debug for Postgres {

@@ -1,15 +1,21 @@
 //! The SQL of the engine's calls. `replica::postgres::Database` documents what each must do.
 //!
 //! Each statement is one transaction, so it changes its settings with `set_config` in a condition.
+//! Both kinds of commit also require the primary keys, so no write can omit that check.
+
+use crate::keys::require_keys;
 
 /// The commit waits for the disk and the synchronous standby, whatever the role's settings are. A
 /// cancelled wait shows only as a warning, which `client_min_messages` could hide.
 macro_rules! durable {
     () => {
-        " set_config('synchronous_commit', CASE current_setting('synchronous_commit')
+        concat!(
+            require_keys!(),
+            "AND set_config('synchronous_commit', CASE current_setting('synchronous_commit')
               WHEN 'remote_apply' THEN 'remote_apply' ELSE 'on' END, true) IS NOT NULL
           AND set_config('client_min_messages', 'warning', true) IS NOT NULL
           AND set_config('lock_timeout', '500ms', true) IS NOT NULL "
+        )
     };
 }
 
@@ -17,8 +23,11 @@ macro_rules! durable {
 /// the WAL, so if it loses a snapshot, it also loses the clean-up that followed.
 macro_rules! relaxed {
     () => {
-        " set_config('synchronous_commit', 'off', true) IS NOT NULL
+        concat!(
+            require_keys!(),
+            "AND set_config('synchronous_commit', 'off', true) IS NOT NULL
           AND set_config('lock_timeout', '500ms', true) IS NOT NULL "
+        )
     };
 }
 
@@ -31,11 +40,15 @@ macro_rules! timeline {
 
 /// Without the row lock, a deposed leader could see its last entry during an uncommitted clean-up,
 /// wait for the clean-up to commit, and then reuse the index of a deleted entry.
+///
+/// `$8` and `$9` identify the log that this server looked at last. A restored dump has the same
+/// timeline and the same entries, but may lack a newer term.
 macro_rules! append {
     ($($condition:expr),*) => {
         concat!(
             "INSERT INTO tenure.log (index, term, leader, body) SELECT p.index + 1, $4, $5, $6 FROM tenure.log p
-             WHERE p.index = $1 AND p.term = $2 AND p.leader = $3 AND",
+             WHERE p.index = $1 AND p.term = $2 AND p.leader = $3
+               AND coalesce($8 = 'tenure.log'::regclass::oid AND $9 = pg_postmaster_start_time(), true) AND",
             durable!(),
             $($condition,)*
             " FOR KEY SHARE OF p RETURNING index"
@@ -48,8 +61,11 @@ pub(super) const APPEND: &str = append!("AND $7 = ", timeline!());
 /// For a role that may not read the timeline.
 pub(super) const APPEND_ON_ANY_TIMELINE: &str = append!();
 
-pub(super) const FOLLOW: &str =
-    "SELECT index, term, leader, body FROM tenure.log WHERE index >= $1 ORDER BY index LIMIT $2";
+pub(super) const FOLLOW: &str = concat!(
+    "SELECT index, term, leader, body FROM tenure.log WHERE index >= $1 AND",
+    require_keys!(),
+    "ORDER BY index LIMIT $2"
+);
 
 /// These are worth preparing: parsing and planning cost more than running them.
 pub(super) const FREQUENT: [&str; 3] = [APPEND, APPEND_ON_ANY_TIMELINE, FOLLOW];
@@ -66,7 +82,7 @@ pub(super) fn look(reads_system: bool, reads_timeline: bool) -> String {
     format!(
         "SELECT pg_is_in_recovery(), greatest(floor(extract(epoch FROM clock_timestamp()))::bigint - 1577836800, 0),
             ({system})::bigint, CASE WHEN pg_is_in_recovery() THEN 0 ELSE ('x' || {timeline})::bit(32)::int END,
-            'tenure.log'::regclass::oid"
+            'tenure.log'::regclass::oid, pg_postmaster_start_time()"
     )
 }
 
@@ -95,7 +111,7 @@ pub(super) const WRITE_PART: &str = concat!(
 );
 
 pub(super) const READ_PART: &str =
-    "SELECT bytes FROM tenure.snapshot_parts WHERE id = $1::uuid AND part = $2";
+    concat!("SELECT bytes FROM tenure.snapshot_parts WHERE id = $1::uuid AND part = $2 AND", require_keys!());
 
 pub(super) const PUBLISH_SNAPSHOT: &str = concat!(
     "INSERT INTO tenure.snapshots (index, term, leader, id, parts) SELECT $1, $2, $3, $4::uuid, $5 FROM tenure.log
@@ -105,8 +121,11 @@ pub(super) const PUBLISH_SNAPSHOT: &str = concat!(
     "ON CONFLICT DO NOTHING RETURNING index"
 );
 
-pub(super) const NEWEST_SNAPSHOT: &str =
-    "SELECT index, term, leader, uuid_send(id), parts FROM tenure.snapshots ORDER BY index DESC LIMIT 1";
+pub(super) const NEWEST_SNAPSHOT: &str = concat!(
+    "SELECT index, term, leader, uuid_send(id), parts FROM tenure.snapshots WHERE",
+    require_keys!(),
+    "ORDER BY index DESC LIMIT 1"
+);
 
 pub(super) const DELETE_OLD_SNAPSHOTS: &str = concat!(
     "WITH kept AS (SELECT index, id FROM tenure.snapshots WHERE",

@@ -1,6 +1,6 @@
 //! Converts the engine's types to statement parameters, and rows and errors back.
 
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use replica::postgres::{
     DatabaseError, DatabaseErrorKind, DatabaseIdentity, DatabaseStatus, Entry, EntryId, Registration, Server,
@@ -35,6 +35,23 @@ pub(super) fn bytea(bytes: impl Into<Option<Vec<u8>>>) -> Parameter {
 /// The statement casts this text to `uuid`.
 pub(super) fn uuid(id: u128) -> Parameter {
     text(format!("{id:032x}"))
+}
+
+/// Tells the table `log` from a restored copy. The object id alone may repeat in another server,
+/// and the system identifier would cost each append a read of the control file.
+#[derive(Clone, Copy)]
+pub(super) struct LogInstance {
+    table: u32,
+    server_start: SystemTime,
+}
+
+pub(super) fn log_instance(row: &Row) -> Result<LogInstance, Error> {
+    Ok(LogInstance { table: row.try_get(4)?, server_start: row.try_get(5)? })
+}
+
+pub(super) fn log_parameters(log: Option<LogInstance>) -> [Parameter; 2] {
+    let (table, server_start) = log.map(|log| (log.table, log.server_start)).unzip();
+    [(Box::new(table), Type::OID), (Box::new(server_start), Type::TIMESTAMPTZ)]
 }
 
 pub(super) fn snapshot_parameters(Snapshot { last, id, parts }: Snapshot) -> Vec<Parameter> {

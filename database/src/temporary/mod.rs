@@ -95,7 +95,13 @@ impl Server {
 
     /// Runs SQL as the superuser. Returns a line for each row, with `|` between the columns.
     pub fn psql(&self, sql: &str) -> io::Result<String> {
-        self.0.run("psql", &["-XAtq", "--dbname", &self.url(), "--command", sql])
+        self.run("psql", &["-XAtq", "--dbname", &self.url(), "--command", sql])
+    }
+
+    /// Runs one of PostgreSQL's programs, such as `pg_dump`, in the server's folder. Returns its
+    /// output.
+    pub fn run(&self, program: &str, arguments: &[&str]) -> io::Result<String> {
+        self.0.run(program, arguments)
     }
 
     /// Starts a standby of this server, and waits until it streams.

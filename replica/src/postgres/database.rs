@@ -5,6 +5,7 @@
 //! * Each call runs one statement as its own transaction, at most once. The engine does the
 //!   retries.
 //! * A call connects if necessary.
+//! * No call reads or writes the log or a snapshot while the schema is only partly restored.
 //! * The engine gives up on a call by dropping its future. The statement may still take effect.
 //!   Later calls must not wait behind it, so the implementation closes that connection. It sends no
 //!   cancel request.
@@ -31,6 +32,10 @@ pub type DatabaseFuture<T> = Pin<Box<dyn Future<Output = Result<T, DatabaseError
 pub trait Database: Send + Sync + 'static {
     /// Appends an entry directly after `append.after`, if the log has that entry and the database
     /// is on `append.timeline`. The statement locks that entry against a concurrent clean-up.
+    ///
+    /// The append must be rejected if a dump was restored since the last [`Database::look`], and may
+    /// be rejected after a restart of the database. The engine then looks again, and ends its term
+    /// if the identity has changed.
     ///
     /// Two appends may be in flight. The engine first polls them in the order of the calls, and
     /// they should run in that order. Another order is safe, but costs a retry.
