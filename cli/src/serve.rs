@@ -52,9 +52,9 @@ pub(crate) struct Serve {
     /// Wait until an operator adds this member to a cluster with `tenure members add`.
     #[arg(long)]
     peer_join: bool,
-    /// Let the first member bootstrap a cluster in a data folder that `tenure init` did not create.
-    /// Omit this flag from later starts, or a member that has lost its disk would bootstrap the
-    /// cluster again.
+    /// Let the first member bootstrap a cluster in a data folder that `tenure init` did not create,
+    /// or in an empty schema of --store. Omit this flag from later starts, or a member that has lost
+    /// its disk or its database would bootstrap the cluster again.
     #[arg(long)]
     first_start: bool,
     /// The cluster that the data folder or the store belongs to: 32 hexadecimal digits.

@@ -62,7 +62,9 @@ impl ErrorKind {
                 "connect as the role that owns the schema, or GRANT the missing privilege"
             }
             ErrorKind::NewerSchema => "upgrade Tenure on this machine",
-            ErrorKind::NoSchema => "check the URL's database and its ?schema= parameter",
+            ErrorKind::NoSchema => {
+                "check the URL's database and its ?schema= parameter. If the schema was lost, restore it"
+            }
             ErrorKind::IncompleteSchema => {
                 "nothing is written while a primary key is missing. Wait until pg_restore has finished. If it \
                  has failed, stop all servers and restore the dump again"

@@ -147,6 +147,11 @@ impl Parameters {
         self.0.iter().map(|(name, value)| (*name, value.as_str()))
     }
 
+    /// A copy with only the parameters in `names`.
+    pub(crate) fn only(&self, names: &[&str]) -> Parameters {
+        Parameters(self.0.clone().into_iter().filter(|(name, _)| names.contains(name)).collect())
+    }
+
     /// Takes the missing parameters from the environment.
     pub(crate) fn with_defaults(mut self, environment: &Environment) -> Result<Parameters, InvalidUrl> {
         for (name, variable, format) in PARAMETERS {

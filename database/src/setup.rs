@@ -31,20 +31,34 @@ const MISSING_PRIVILEGES: &str = "SELECT string_agg(privilege, ', ') || ' on ' |
     FROM unnest($1) name, unnest('{SELECT,INSERT,UPDATE,DELETE}'::text[]) privilege
     WHERE NOT has_table_privilege('tenure.' || name, privilege) GROUP BY name ORDER BY name LIMIT 1";
 
+/// What to do if the schema is missing or has no cluster.
+#[derive(Clone, Copy)]
+pub(crate) enum IfEmpty<'a> {
+    Create,
+    /// Fail as [`ErrorKind::NoSchema`], with this remedy.
+    Refuse(&'a str),
+}
+
 /// Prepares the URL's schema, and returns its owner. Without `cluster`, any cluster is accepted,
 /// and a new one gets a random id.
-pub(crate) async fn prepare(url: &Url, purpose: Purpose, cluster: Option<u128>) -> Result<Owner, Error> {
+pub(crate) async fn prepare(
+    url: &Url,
+    purpose: Purpose,
+    cluster: Option<u128>,
+    if_empty: IfEmpty<'_>,
+) -> Result<Owner, Error> {
     let (connection, schema) = (connect(url).await?, url.schema());
     within(SETUP_TIME_MAX, async {
         let names = "SELECT quote_ident(current_user), quote_ident(current_database())";
         let names = connection.query_typed_one(names, &[]).await?;
         let (role, database): (&str, &str) = (names.try_get(0)?, names.try_get(1)?);
-        prepare_on(&connection, schema, purpose, cluster).await.map_err(|error| match error.kind() {
+        prepare_on(&connection, schema, purpose, cluster, if_empty).await.map_err(|error| match error.kind() {
             ErrorKind::Permission => error.with_remedy(format!(
                 "the role should own the schema. For a new schema, run in database {database}: \
                  CREATE SCHEMA {schema} AUTHORIZATION {role}. For an existing one, connect as its owner, or run: \
                  GRANT ALL ON SCHEMA {schema} TO {role}; GRANT ALL ON ALL TABLES IN SCHEMA {schema} TO {role}"
             )),
+            ErrorKind::NoSchema => error.context(format!("database {database}")),
             _ => error,
         })
     })
@@ -56,10 +70,18 @@ async fn prepare_on(
     schema: &str,
     purpose: Purpose,
     cluster: Option<u128>,
+    if_empty: IfEmpty<'_>,
 ) -> Result<Owner, Error> {
     let new = Owner { cluster: cluster.unwrap_or_else(rand::random), purpose };
     let row = match AboutRow::read(connection, schema, purpose).await {
-        Err(error) if error.kind() == ErrorKind::NoSchema => create(connection, schema, new).await?,
+        Err(error) if error.kind() == ErrorKind::NoSchema => match if_empty {
+            IfEmpty::Create => create(connection, schema, new).await?,
+            IfEmpty::Refuse(remedy) => {
+                let cause =
+                    format!("schema {schema} is missing or empty, so it lacks cluster {:032x}", new.cluster);
+                return Err(Error::new(ErrorKind::NoSchema, cause).with_remedy(remedy));
+            }
+        },
         Ok(row) if purpose == Purpose::Restore => {
             row.check_version()?;
             create(connection, schema, new).await?

@@ -66,6 +66,14 @@ impl Url {
         self.parameters.get("schema").unwrap_or(SCHEMA_DEFAULT)
     }
 
+    /// The URL with only the parts that select the schema: hosts, ports, database and the schema's
+    /// name. The user is among them only if it stands for the database.
+    pub fn location(&self) -> String {
+        let database = if self.parameters.get("dbname").is_some() { "dbname" } else { "user" };
+        let url = Url { parameters: self.parameters.only(&["host", "port", database]) };
+        format!("{url}?schema={}", self.schema())
+    }
+
     /// The same URL with another schema.
     ///
     /// # Errors

@@ -128,6 +128,7 @@ impl DatabaseError {
                 ErrorKind::Unreachable
                 | ErrorKind::ReadOnly
                 | ErrorKind::Statement
+                | ErrorKind::NoSchema
                 | ErrorKind::IncompleteSchema => ExitKind::Unavailable,
                 ErrorKind::Authentication
                 | ErrorKind::NoDatabase

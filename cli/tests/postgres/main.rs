@@ -5,6 +5,7 @@
 mod connecting;
 mod dumps;
 mod failover;
+mod first_start;
 mod leaseholders;
 mod locks;
 mod moving;

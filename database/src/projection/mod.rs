@@ -25,7 +25,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::about::{Owner, Purpose};
 use crate::error::{Error, ErrorKind};
-use crate::setup::prepare;
+use crate::setup::{IfEmpty, prepare};
 use crate::url::Url;
 use changes::{Changes, Charset, RowKey};
 use source::{PAGE, Source};
@@ -47,7 +47,7 @@ const FOLLOWER_PAUSE: Duration = Duration::from_millis(100);
 /// # Errors
 /// As for `Postgres::open`.
 pub async fn check_mirror(url: &Url, cluster: u128) -> Result<(), Error> {
-    prepare(url, Purpose::Mirror, Some(cluster)).await.map(drop)
+    prepare(url, Purpose::Mirror, Some(cluster), IfEmpty::Create).await.map(drop)
 }
 
 /// Keeps `leaseholders` up to date while its replica leads. Every server runs one.

@@ -17,7 +17,7 @@ use crate::error::{Error, ErrorKind};
 use crate::keys::Keys;
 use crate::schema::qualify;
 use crate::session::Session;
-use crate::setup::prepare;
+use crate::setup::{IfEmpty, prepare};
 use crate::url::Url;
 
 /// A connection that is silent for this long is replaced.
@@ -73,7 +73,7 @@ impl Target {
         // A new term may follow a failover of the database.
         self.session.reconnect();
         if self.owner.purpose == Purpose::Mirror {
-            prepare(&self.url, Purpose::Mirror, Some(self.owner.cluster)).await?;
+            prepare(&self.url, Purpose::Mirror, Some(self.owner.cluster), IfEmpty::Create).await?;
         }
         let sql = format!(
             "INSERT INTO tenure.leaseholders_at (revision, term) SELECT {}, {} WHERE {}

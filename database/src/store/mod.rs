@@ -22,7 +22,7 @@ use crate::durability::{self, DurabilityWarning};
 use crate::error::Error;
 use crate::schema::qualify;
 use crate::session::Session;
-use crate::setup::{SETUP_TIME_MAX, prepare};
+use crate::setup::{IfEmpty, SETUP_TIME_MAX, prepare};
 use crate::url::Url;
 use values::{LogInstance, Parameter, bigint, bytea, text, uuid};
 
@@ -56,7 +56,15 @@ impl Postgres {
     /// # Errors
     /// Connecting failed, the role lacks a privilege, or the schema is newer or has another use.
     pub async fn open(url: &Url, cluster: Option<u128>) -> Result<Postgres, Error> {
-        Ok(Postgres::new(url, prepare(url, Purpose::Store, cluster).await?))
+        Ok(Postgres::new(url, prepare(url, Purpose::Store, cluster, IfEmpty::Create).await?))
+    }
+
+    /// Like [`Postgres::open`], but creates nothing.
+    ///
+    /// # Errors
+    /// As for [`Postgres::open`]. If the schema is missing or empty, the error has `remedy`.
+    pub async fn open_existing(url: &Url, cluster: Option<u128>, remedy: &str) -> Result<Postgres, Error> {
+        Ok(Postgres::new(url, prepare(url, Purpose::Store, cluster, IfEmpty::Refuse(remedy)).await?))
     }
 
     /// Prepares the URL's schema for a restore as `cluster`. [`Postgres::open`] refuses the schema
@@ -66,7 +74,7 @@ impl Postgres {
     /// # Errors
     /// As for [`Postgres::open`], or a server has led on this schema.
     pub async fn open_for_restore(url: &Url, cluster: u128) -> Result<Postgres, Error> {
-        Ok(Postgres::new(url, prepare(url, Purpose::Restore, Some(cluster)).await?))
+        Ok(Postgres::new(url, prepare(url, Purpose::Restore, Some(cluster), IfEmpty::Create).await?))
     }
 
     fn new(url: &Url, owner: Owner) -> Postgres {

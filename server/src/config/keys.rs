@@ -93,7 +93,8 @@ keys! {
     "accept_torn_tail" = Varies(r#"false"#): "If true, a single voter may truncate a damaged end of its log even if it may have acknowledged \
          those entries. Default false, or true with --dev if there are no other voters.";
     "cluster" = Varies(r#""000102030405060708090a0b0c0d0e0f""#): "The id of the cluster that the data folder, or the schema of store.url, must belong to: 32 \
-         hexadecimal digits. Default: the id that is stored there.";
+         hexadecimal digits. With this setting, a server creates its cluster in an empty schema only at a first \
+         start. Default: the id that is stored there.";
     "member" = Varies(r#"1"#): "The id of the member that the data folder must belong to, from 1. Default: the id in the data \
          folder, or 1 for a new folder.";
     "log.level" = Fixed(r#""info""#): "The log level: error, warn, info, debug or trace. Reloaded on SIGHUP. Default info.";

@@ -53,6 +53,8 @@ pub(crate) const PEER_LISTEN_DEFAULT: SocketAddr = SocketAddr::new(IpAddr::V4(Ip
 /// The settings that name a port's certificate, its key and its CAs.
 const CLIENT_TLS: [&str; 3] = ["tls.cert", "tls.key", "tls.client_ca"];
 const PEER_TLS: [&str; 3] = ["peer.tls.cert", "peer.tls.key", "peer.tls.ca"];
+/// The file that lets a server create its cluster in PostgreSQL.
+pub(crate) const PERMIT_FILE: &str = "first-start.toml";
 /// The default data folder with `--dev`.
 const DEV_DATA: &str = "tenure-data";
 
@@ -104,6 +106,8 @@ pub struct Config {
     pub peer_join: bool,
     /// This is the member's first start, so it may bootstrap the configured cluster.
     pub first_start: bool,
+    /// Where `tenure init --store` may have left its permit for the first start.
+    pub(crate) permit: Option<PathBuf>,
     /// The data folder may be on a file system that is volatile or has weak sync guarantees.
     pub allow_volatile_data: bool,
     /// A single voter may truncate a damaged log tail that it may have acknowledged.
@@ -264,6 +268,7 @@ impl Config {
         let is_single = peer_voters.len() <= 1 && !peer_join;
         Config {
             dev,
+            permit: store.as_ref().and_then(|_| store::permit(raws)),
             store,
             mirror: store::url(raws, "mirror.postgres"),
             listen,

@@ -1,14 +1,14 @@
 //! The settings of the PostgreSQL store and of the mirror, and their conflicts with those of Raft.
 
 use std::net::SocketAddr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use database::Url;
 
 use super::error::{ConfigError, Origin};
 use super::raw::RawSettings;
 use super::value::RawValue;
-use super::{Config, PEER_TLS};
+use super::{Config, PEER_TLS, PERMIT_FILE};
 
 /// The number of further ports that a development server tries.
 const SPARE_PORTS: u16 = 15;
@@ -26,6 +26,14 @@ pub(super) fn url(raws: &RawSettings, key: &'static str) -> Option<Url> {
         _ => Path::new("."),
     };
     Some(url.relative_to(&std::path::absolute(folder).unwrap_or_else(|_| folder.to_owned())))
+}
+
+/// The place of the permit for a first start: next to the file that names the cluster.
+pub(super) fn permit(raws: &RawSettings) -> Option<PathBuf> {
+    match raws.effective("cluster") {
+        Some((_, Origin::File { path, .. })) => Some(path.with_file_name(PERMIT_FILE)),
+        _ => None,
+    }
 }
 
 /// Parses `peer.advertise`.
@@ -65,7 +73,6 @@ fn reject_raft_settings(config: &Config, raws: &RawSettings) {
         (set("member"), "a server that uses PostgreSQL gets a new id at each start: remove `member`"),
         (set("peer.voters"), NO_BOOTSTRAP),
         (("peer.join", set("peer.join").1.filter(|_| config.peer_join)), NO_BOOTSTRAP),
-        (("--first-start", config.first_start.then_some(Origin::Flag("the command line"))), NO_BOOTSTRAP),
         (set(PEER_TLS[0]), "servers that use PostgreSQL make their own peer certificates: remove peer.tls"),
         (
             set("mirror.postgres"),

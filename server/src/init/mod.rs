@@ -11,6 +11,7 @@
 //!   operator/NAME.token       the operator's token, valid once the cluster has bootstrapped
 //!   operator.env              shell variables with the endpoint and the credentials
 //!   data/                     initial voters only: the identity that permits the first start
+//!   first-start.toml          PostgreSQL only: permits the first start, which deletes it
 //! ```
 //!
 //! The folder of an additional member has its own `node/` and the CA certificates, but no CA or
@@ -50,9 +51,10 @@ pub use rotation::{add_authorities, retire_authorities, switch_authorities};
 pub use system::{SYSTEM_FOLDER, SystemInstaller};
 pub use templates::shell_quoted;
 
-use crate::config::{PEER_LISTEN_DEFAULT, parse_voters};
+use crate::config::{PEER_LISTEN_DEFAULT, PERMIT_FILE, parse_voters};
 use crate::data::founder;
 use crate::identity::Secret;
+use crate::store::first_start;
 use crate::tls::{Name, Role, operator};
 use authority::{Authority, PemPair, Side};
 use templates::{ConfigTemplate, StartMode};
@@ -107,7 +109,7 @@ impl Init {
     /// The options are invalid, or the file system failed. Nothing is left behind.
     pub fn cluster(&self, operator: &str, voters: BTreeMap<u64, String>) -> Result<MemberFolder, InitError> {
         check_voter(1, &voters)?;
-        self.first_folder(operator, StartMode::With(voters))
+        self.first_folder(operator, StartMode::With(voters), None)
     }
 
     /// Like [`Init::cluster`], for servers that keep their log in the database at `store`. The
@@ -116,10 +118,15 @@ impl Init {
     /// # Errors
     /// As [`Init::cluster`].
     pub fn cluster_in_database(&self, operator: &str, store: &Url) -> Result<MemberFolder, InitError> {
-        self.first_folder(operator, StartMode::Database(store.expose()))
+        self.first_folder(operator, StartMode::Database(store.expose()), Some(store))
     }
 
-    fn first_folder(&self, operator: &str, mode: StartMode) -> Result<MemberFolder, InitError> {
+    fn first_folder(
+        &self,
+        operator: &str,
+        mode: StartMode,
+        store: Option<&Url>,
+    ) -> Result<MemberFolder, InitError> {
         let operator = operator_name(operator)?;
         let cluster: u128 = rand::random();
         let (clients, peers) =
@@ -127,6 +134,9 @@ impl Init {
         let folder = StagedFolder::begin(&self.folder)?;
         for (authority, name) in [(&clients, "ca/client"), (&peers, "ca/peer")] {
             folder.write_pair(name, &authority.issued())?;
+        }
+        if let Some(url) = store {
+            folder.write(PERMIT_FILE, &first_start::permit(cluster, url))?;
         }
         let secret = Secret::draw();
         let first = format!("{}-{}-{operator}", secret.id(), secret.hash_hex());
@@ -163,6 +173,10 @@ impl Init {
         let folder = StagedFolder::begin(&self.folder)?;
         folder.write("ca/client.crt", clients.trusted())?;
         folder.write("ca/peer.crt", peers.trusted())?;
+        // The first server often starts from this folder, because `from` has the CA keys.
+        if let Ok(permit) = fs::read_to_string(from.join(PERMIT_FILE)) {
+            folder.write(PERMIT_FILE, &permit)?;
+        }
         let first = match (store, further) {
             (Some(url), _) => StartMode::Database(url),
             (None, MemberKind::Joiner) => StartMode::Joiner,

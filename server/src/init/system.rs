@@ -4,6 +4,7 @@
 //! /etc/tenure/
 //!   tenure.toml, node/*, ca/*.crt         root:tenure 0640   the service can only read them
 //!   ca/*.key, operator/*, operator.env    root:root   0600   the service cannot read them
+//!   first-start.toml                      a link into /var/lib/tenure, where the service can delete it
 //! /var/lib/tenure/                        tenure      0700   the data folder
 //! /var/log/tenure/                        tenure      0700   the audit log
 //! ```
@@ -13,11 +14,12 @@
 
 use std::fs::{self, Permissions};
 use std::io;
-use std::os::unix::fs::{PermissionsExt, chown, lchown};
+use std::os::unix::fs::{PermissionsExt, chown, lchown, symlink};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use super::{FOUNDER, InitError, config_in, templates};
+use crate::config::PERMIT_FILE;
 use crate::data::{identity_of, names_in};
 use crate::files;
 
@@ -54,8 +56,8 @@ impl SystemInstaller {
         Ok(SystemInstaller { user, group, created: Vec::new() })
     }
 
-    /// Installs the member's folder `source`. An initial voter's identity is moved, not copied, so
-    /// that it cannot bootstrap the cluster twice.
+    /// Installs the member's folder `source`. An initial voter's identity and a permit for the first
+    /// start are moved, not copied, so that they cannot bootstrap the cluster twice.
     ///
     /// # Errors
     /// `source` is not a member's folder or contains a log, a target exists, or the file system
@@ -83,10 +85,18 @@ impl SystemInstaller {
         if let Some(text) = &identity {
             self.create(&Path::new(DATA).join("identity.toml"), text, (self.user, self.group))?;
         }
+        if source.join(PERMIT_FILE).exists() {
+            let (permit, link) = (Path::new(DATA).join(PERMIT_FILE), target.join(PERMIT_FILE));
+            self.create(&permit, &read(&source.join(PERMIT_FILE))?, (self.user, self.group))?;
+            files::remove(&link).and_then(|()| symlink(&permit, &link)).map_err(failure_at(&link))?;
+            self.created.push(link);
+        }
         let (staged, file) = (target.join("tenure.toml.new"), target.join("tenure.toml"));
         self.create(&staged, &config, (0, self.group))?;
         fs::set_permissions(&staged, Permissions::from_mode(0o640)).map_err(failure_at(&staged))?;
-        files::remove(&source.join(FOUNDER)).map_err(|error| invalid(&source.join(FOUNDER), error))?;
+        for moved in [FOUNDER, PERMIT_FILE].map(|name| source.join(name)) {
+            files::remove(&moved).map_err(|error| invalid(&moved, error))?;
+        }
         self.created.clear();
         files::rename(&staged, &file).and_then(|()| files::sync_folder(target)).map_err(failure_at(&file))
     }

@@ -8,6 +8,7 @@
 //! | peer certificates | optional, from a CA | self-signed, pinned through the database |
 
 mod advertise;
+pub(crate) mod first_start;
 mod postgres;
 mod raft;
 

@@ -1,7 +1,7 @@
 //! Starts a stateless server on a PostgreSQL database.
 //!
 //! ```text
-//! peer port ─▶ connect, create the schema ─▶ draw an id, make a certificate ─▶ register ─▶ follow
+//! peer port ─▶ connect, open the schema ─▶ draw an id, make a certificate ─▶ register ─▶ follow
 //! ```
 //!
 //! The database connections run on the replica's thread, so that clients cannot delay an append.
@@ -13,7 +13,7 @@ use database::{Postgres, Url};
 use replica::Handle;
 use replica::postgres::{self, Database, ENTRIES_KEPT, Member, Options, Parts};
 
-use super::{Process, Store, advertise, bind_peer_port, start_clock};
+use super::{Process, Store, advertise, bind_peer_port, first_start, start_clock};
 use crate::config::Config;
 use crate::error::{DatabaseError, ServeError};
 use crate::peers::{PeerIdentity, Pinning, Security, TcpNetwork};
@@ -37,7 +37,7 @@ pub(super) fn open(config: &Config, url: &Url) -> Result<Store, ServeError> {
 }
 
 async fn start(config: &Config, url: &Url, address: String) -> Result<Startup<Member<Process>>, ServeError> {
-    let database = Postgres::open(url, config.cluster).await.map_err(DatabaseError::from)?;
+    let database = open_schema(config, url).await.map_err(DatabaseError::from)?;
     for warning in database.durability_warnings().await.map_err(DatabaseError::from)? {
         tracing::warn!("{warning}");
     }
@@ -64,6 +64,29 @@ async fn start(config: &Config, url: &Url, address: String) -> Result<Startup<Me
         Parts { clock: start_clock()?, network: TcpNetwork::new(identity, security.clone()), database };
     let replica = postgres::start(options, parts).await.map_err(DatabaseError::from)?;
     Ok(Startup { replica, identity, security })
+}
+
+/// Opens the cluster's schema, and creates it only at a first start.
+async fn open_schema(config: &Config, url: &Url) -> Result<Postgres, database::Error> {
+    let database = match first_start::check(config, url) {
+        Ok(()) => Postgres::open(url, config.cluster).await?,
+        Err(reason) => {
+            let remedy = format!(
+                "nothing was created, because an empty cluster would grant leases that may still be held. Check \
+                 store.url, or restore the database. If the cluster has never run, start one server once with \
+                 --first-start ({reason})"
+            );
+            Postgres::open_existing(url, config.cluster, &remedy).await?
+        }
+    };
+    first_start::finish(config);
+    if config.first_start {
+        tracing::warn!(
+            "the cluster exists now: omit --first-start from later starts, or a wrong URL or a lost database \
+             would start an empty cluster with the same id"
+        );
+    }
+    Ok(database)
 }
 
 impl Replica for Member<Process> {

@@ -36,7 +36,6 @@ fn settings_of_the_other_store_are_rejected() {
         ("peer.join", load(stored(), &[("TENURE_PEER_JOIN", "true")])),
         ("peer.tls.cert", load(stored(), &peer_tls)),
         ("mirror.postgres", load(stored(), &[("TENURE_MIRROR_POSTGRES", URL)])),
-        ("--first-start", load(Flags { first_start: true, ..stored() }, &[])),
         ("peer.advertise", load(dev(), &[("TENURE_PEER_ADVERTISE", "a:1")])),
     ];
     for (key, loaded) in cases {
