@@ -14,6 +14,7 @@ use tokio_postgres::types::{ToSql, Type};
 use tokio_postgres::{AsyncMessage, Client, Config, Row, Socket, Statement};
 
 use crate::error::Error;
+use crate::fallback::Fallback;
 
 /// Plans each prepared statement once, and with an index. A plan that is made while the log is
 /// short would otherwise scan the whole log later. JIT is off because the planner gives disabled
@@ -28,6 +29,8 @@ pub struct Connection {
     /// The task that owns the socket.
     task: AbortHandle,
     warnings: Arc<AtomicU64>,
+    /// Keeps a fallback to plain text on record while the connection is open.
+    pub(crate) fallback: Option<Fallback>,
     application_name: String,
     /// The prepared statements by their SQL; `None` if the connection may lead to a pooler. The
     /// lock is fair, so pipelined statements keep their order while one is being prepared.
@@ -53,7 +56,14 @@ impl Connection {
             }
         });
         let application_name = config.get_application_name().unwrap_or_default().to_owned();
-        Ok(Connection { client, task: task.abort_handle(), warnings, application_name, prepared: None })
+        Ok(Connection {
+            client,
+            task: task.abort_handle(),
+            warnings,
+            fallback: None,
+            application_name,
+            prepared: None,
+        })
     }
 
     /// Whether the backend received this connection's own startup message. A pooler starts backends

@@ -73,7 +73,7 @@ impl ErrorKind {
                 "connect to the primary, or list all servers in the URL (postgres://host1,host2/database)"
             }
             ErrorKind::Tls => {
-                "check sslmode, sslrootcert, sslcert and sslkey. The server needs ssl = on and TLS 1.3, \
+                "check sslmode, sslrootcert, sslcert and sslkey. The server needs ssl = on and TLS 1.2 or 1.3, \
                  and for verify-full the host among its certificate's subject alternative names"
             }
             ErrorKind::Configuration => "correct the URL, the PG* environment variables or the file",
@@ -147,6 +147,11 @@ impl Error {
     /// The class of the error.
     pub fn kind(&self) -> ErrorKind {
         self.kind
+    }
+
+    /// What happened, without the remedy.
+    pub fn description(&self) -> &str {
+        &self.cause
     }
 
     /// Whether a later attempt may succeed without a change of the configuration.

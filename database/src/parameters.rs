@@ -1,5 +1,8 @@
 //! libpq's [connection parameters]: their names, environment variables and valid values.
 //!
+//! Every variable that restricts or redirects a connection of libpq is listed here, and is either
+//! honoured or refused. An unlisted parameter in a URL is refused too.
+//!
 //! [connection parameters]: https://www.postgresql.org/docs/current/libpq-connect.html
 
 use std::collections::BTreeMap;
@@ -40,10 +43,16 @@ enum Format {
     Ports,
     Identifier,
     Choice(&'static [&'static str]),
+    TlsVersion,
+    /// No value can be honoured. The text has the reason and the remedy.
+    Unsupported(&'static str),
 }
 
+/// The TLS versions that libpq knows, in ascending order. Their case does not matter.
+const TLS_VERSIONS: [&str; 4] = ["TLSv1", "TLSv1.1", "TLSv1.2", "TLSv1.3"];
+
 /// Each parameter, with the environment variable that provides its default.
-const PARAMETERS: [(&str, Option<&str>, Format); 21] = [
+const PARAMETERS: [(&str, Option<&str>, Format); 34] = [
     ("host", Some("PGHOST"), Format::Text),
     ("port", Some("PGPORT"), Format::Ports),
     ("dbname", Some("PGDATABASE"), Format::Text),
@@ -59,6 +68,36 @@ const PARAMETERS: [(&str, Option<&str>, Format); 21] = [
     ("sslrootcert", Some("PGSSLROOTCERT"), Format::Text),
     ("sslcert", Some("PGSSLCERT"), Format::Text),
     ("sslkey", Some("PGSSLKEY"), Format::Text),
+    ("sslcrl", Some("PGSSLCRL"), Format::Text),
+    ("sslcrldir", Some("PGSSLCRLDIR"), Format::Text),
+    ("ssl_min_protocol_version", Some("PGSSLMINPROTOCOLVERSION"), Format::TlsVersion),
+    ("ssl_max_protocol_version", Some("PGSSLMAXPROTOCOLVERSION"), Format::TlsVersion),
+    ("sslsni", Some("PGSSLSNI"), Format::Choice(&["0", "1"])),
+    // The next four lack the values that the driver cannot enforce.
+    ("sslcertmode", Some("PGSSLCERTMODE"), Format::Choice(&["disable", "allow"])),
+    ("sslnegotiation", Some("PGSSLNEGOTIATION"), Format::Choice(&["postgres"])),
+    ("gssencmode", Some("PGGSSENCMODE"), Format::Choice(&["disable", "prefer"])),
+    ("min_protocol_version", Some("PGMINPROTOCOLVERSION"), Format::Choice(&["3.0"])),
+    // It restricts only Unix sockets, and is refused for those.
+    ("requirepeer", Some("PGREQUIREPEER"), Format::Text),
+    (
+        "require_auth",
+        Some("PGREQUIREAUTH"),
+        Format::Unsupported(
+            "cannot restrict the authentication method. channel_binding=require enforces SCRAM",
+        ),
+    ),
+    // If these two were honoured, an upgrade could move a server to another database.
+    (
+        "service",
+        Some("PGSERVICE"),
+        Format::Unsupported("reads no service file. Copy the service's parameters into the URL"),
+    ),
+    (
+        "hostaddr",
+        Some("PGHOSTADDR"),
+        Format::Unsupported("connects only to the host. Name the address as the host"),
+    ),
     ("channel_binding", Some("PGCHANNELBINDING"), Format::Choice(&["disable", "prefer", "require"])),
     // Tenure needs to write, so all three values select a server that accepts writes.
     ("target_session_attrs", Some("PGTARGETSESSIONATTRS"), Format::Choice(&["read-write", "primary", "any"])),
@@ -77,7 +116,8 @@ const PORT_DEFAULT: u16 = 5432;
 const IDENTIFIER_BYTES_MAX: usize = 63;
 
 fn names() -> String {
-    PARAMETERS.map(|(name, ..)| name).join(", ")
+    let supported = PARAMETERS.into_iter().filter(|(.., format)| !matches!(format, Format::Unsupported(_)));
+    Vec::from_iter(supported.map(|(name, ..)| name)).join(", ")
 }
 
 impl Format {
@@ -90,10 +130,19 @@ impl Format {
                 "1 to {IDENTIFIER_BYTES_MAX} characters of a-z, 0-9 and _, and not start with a digit or pg_"
             ),
             Format::Choice(choices) if !choices.contains(&value) => format!("one of {}", choices.join(", ")),
+            Format::TlsVersion if minor_tls_version(value).is_none() => {
+                format!("one of {}", TLS_VERSIONS.join(", "))
+            }
+            Format::Unsupported(reason) => format!("unset, because Tenure {reason}"),
             _ => return Ok(()),
         };
         Err(InvalidUrl::Value { name, expected })
     }
+}
+
+/// The `N` of TLS 1.N.
+pub(crate) fn minor_tls_version(text: &str) -> Option<usize> {
+    TLS_VERSIONS.iter().position(|version| version.eq_ignore_ascii_case(text))
 }
 
 fn is_port(text: &str) -> bool {
@@ -110,8 +159,9 @@ fn is_identifier(text: &str) -> bool {
 /// Looks up an environment variable.
 pub type Environment = dyn Fn(&str) -> Option<String> + Send + Sync;
 
+/// A value that is not UTF-8 still counts as set, so that its restriction is not dropped.
 pub(crate) fn process_environment(name: &str) -> Option<String> {
-    std::env::var(name).ok()
+    Some(std::env::var_os(name)?.to_string_lossy().into_owned())
 }
 
 /// Valid, non-empty parameters by name. There is no `Debug`, because one is the password.
@@ -161,6 +211,10 @@ impl Parameters {
                 format.check(variable, &value)?;
                 self.0.insert(name, value);
             }
+        }
+        // The predecessor of `PGSSLMODE`, which libpq still reads.
+        if environment("PGREQUIRESSL").is_some_and(|value| value.starts_with('1')) {
+            self.0.entry("sslmode").or_insert_with(|| "require".to_owned());
         }
         Ok(self)
     }

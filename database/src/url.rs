@@ -94,7 +94,7 @@ impl Url {
     /// The same URL with its relative file names resolved against `folder`.
     pub fn relative_to(&self, folder: &Path) -> Url {
         let mut url = self.clone();
-        for name in ["passfile", "sslrootcert", "sslcert", "sslkey"] {
+        for name in ["passfile", "sslrootcert", "sslcert", "sslkey", "sslcrl", "sslcrldir"] {
             if let Some(path) =
                 self.parameters.get(name).filter(|path| (name, *path) != ("sslrootcert", "system"))
             {

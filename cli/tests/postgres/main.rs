@@ -13,4 +13,5 @@ mod security;
 #[path = "../steps/mod.rs"]
 mod steps;
 mod support;
+mod tls;
 mod usage;

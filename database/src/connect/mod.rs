@@ -8,20 +8,26 @@
 
 mod files;
 mod passfile;
+mod revocation;
 mod settings;
 mod tls;
+mod verifier;
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 use tokio::time::timeout;
+use tokio_postgres::config::SslMode;
 use tokio_postgres::{Config, NoTls};
 
 use crate::connection::Connection;
 use crate::error::{Error, ErrorKind};
+use crate::fallback::{Fallback, HandshakeProbe};
 use crate::parameters::{Environment, Host, process_environment};
 use crate::url::Url;
 use settings::Settings;
@@ -103,23 +109,38 @@ async fn connect_host(settings: &Settings, (host, config): &(Host, Config)) -> R
             tokio::net::lookup_host((host.name.as_str(), host.port)).await.map_err(unreachable)?;
         let addresses = Vec::from_iter(addresses);
         let attempt =
-            |index: usize| connect_tcp(config.clone(), addresses[index].ip(), settings.tls.as_ref());
+            |index: usize| connect_tcp(host, config.clone(), addresses[index].ip(), settings.tls.as_ref());
         first_success(addresses.len(), attempt).await
     };
     within(settings.timeout, attempt).await.map_err(|error| error.context(format!("PostgreSQL at {host}")))
 }
 
-async fn connect_tcp(mut config: Config, address: IpAddr, tls: Option<&Tls>) -> Result<Connection, Error> {
+async fn connect_tcp(
+    host: &Host,
+    mut config: Config,
+    address: IpAddr,
+    tls: Option<&Tls>,
+) -> Result<Connection, Error> {
     config.hostaddr(address);
     let Some(tls) = tls else { return require_writable(Connection::open(&config, NoTls).await?).await };
-    let first = Connection::open(config.ssl_mode(tls.mode), tls.connector.clone()).await;
-    let connection = match (first, tls.fallback) {
+    let has_begun = Arc::new(AtomicBool::new(false));
+    let probe = HandshakeProbe { connector: tls.connector.clone(), has_begun: Arc::clone(&has_begun) };
+    let first = Connection::open(config.ssl_mode(tls.mode), probe).await;
+    let mut tls_failure = (!has_begun.load(Ordering::Relaxed)).then(|| "the server offers no TLS".to_owned());
+    let mut connection = match (first, tls.fallback) {
         (Err(first), Some(mode)) if matches!(first.kind(), ErrorKind::Tls | ErrorKind::Authentication) => {
+            tls_failure
+                .get_or_insert_with(|| format!("the attempt with TLS failed: {}", first.description()));
             let second = Connection::open(config.ssl_mode(mode), tls.connector.clone()).await;
             second.map_err(|second| first.merge(second))?
         }
         (first, _) => first?,
     };
+    if let Some(cause) = tls_failure.filter(|_| tls.mode == SslMode::Prefer) {
+        let description =
+            format!("the connection to PostgreSQL at {host} fell back to plain text, because {cause}");
+        connection.fallback = Some(Fallback::report(description));
+    }
     require_writable(connection).await
 }
 

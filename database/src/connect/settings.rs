@@ -54,6 +54,13 @@ impl Settings {
             }
             hosts.push((host, config));
         }
+        let uses_socket = hosts.iter().any(|(host, _)| host.socket_folder().is_some());
+        if uses_socket && parameters.get("requirepeer").is_some() {
+            let cause =
+                "requirepeer or PGREQUIREPEER is set, and Tenure cannot check who serves a Unix socket";
+            return Err(Error::new(ErrorKind::Configuration, cause)
+                .with_remedy("unset it, and use a socket folder that only PostgreSQL can write"));
+        }
         // PostgreSQL has no TLS on Unix sockets, and libpq ignores `sslmode` there.
         let uses_tcp = hosts.iter().any(|(host, _)| host.socket_folder().is_none());
         let tls = if uses_tcp { Tls::load(&parameters, home.as_deref(), environment)? } else { None };

@@ -12,21 +12,18 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
-use rustls::crypto::{WebPkiSupportedAlgorithms, ring, verify_tls13_signature_with_raw_key};
-use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-use rustls::server::ParsedCertificate;
-use rustls::{
-    CertificateError, ClientConfig, DigitallySignedStruct, PeerIncompatible, RootCertStore, SignatureScheme,
-};
+use rustls::crypto::ring;
+use rustls::pki_types::CertificateDer;
+use rustls::version::{TLS12, TLS13};
+use rustls::{ClientConfig, SupportedProtocolVersion};
 use tokio_postgres::config::SslMode;
 use tokio_postgres_rustls::MakeRustlsConnect;
-use x509_parser::certificate::X509Certificate;
 
 use super::files::File;
+use super::revocation;
+use super::verifier::{Trust, Verifier};
 use crate::error::{Error, ErrorKind};
-use crate::parameters::{Environment, Parameters};
+use crate::parameters::{Environment, Parameters, minor_tls_version};
 
 /// The CA bundles of Debian, Red Hat, SUSE, and Alpine or macOS.
 const SYSTEM_BUNDLES: [&str; 4] = [
@@ -53,9 +50,8 @@ impl Tls {
         environment: &Environment,
     ) -> Result<Option<Tls>, Error> {
         let invalid = |cause: &str| Error::new(ErrorKind::Configuration, cause);
-        let find = |name, default| {
-            File::find(name, parameters, home.map(|home| home.join(".postgresql").join(default)))
-        };
+        let in_home = |name: &str| home.map(|home| home.join(".postgresql").join(name));
+        let find = |name, default| File::find(name, parameters, in_home(default));
         let uses_system = parameters.get("sslrootcert") == Some("system");
         let sslmode = parameters.get("sslmode").unwrap_or(if uses_system { "verify-full" } else { "prefer" });
         let checks_name = sslmode == "verify-full";
@@ -75,16 +71,33 @@ impl Tls {
                 .with_remedy("set sslrootcert to the CA's file, or to `system` for a public CA"));
         }
 
-        let provider = ring::default_provider();
-        let roots = roots.as_ref().map(certificates).transpose()?;
-        let verifier =
-            Verifier { roots, checks_name, algorithms: provider.signature_verification_algorithms };
-        let builder = ClientConfig::builder_with_provider(Arc::new(provider))
-            .with_protocol_versions(&[&rustls::version::TLS13])
+        if roots.is_none() && parameters.get("sslcrl").or(parameters.get("sslcrldir")).is_some() {
+            return Err(invalid("a revocation list (sslcrl or sslcrldir) needs a root certificate")
+                .with_remedy("set sslrootcert to the CA's file"));
+        }
+
+        let provider = Arc::new(ring::default_provider());
+        let trust = roots.map(|file| {
+            let lists = revocation::lists(parameters, in_home("root.crl"))?;
+            Trust::new(certificates(&file)?, lists, Arc::clone(&provider)).map_err(|error| {
+                file.invalid(error).with_remedy(
+                    "check this file, and that each revocation list (sslcrl, sslcrldir or root.crl) has version 2",
+                )
+            })
+        });
+        let verifier = Verifier {
+            trust: trust.transpose()?,
+            checks_name,
+            algorithms: provider.signature_verification_algorithms,
+        };
+        let builder = ClientConfig::builder_with_provider(provider)
+            .with_protocol_versions(&versions(parameters)?)
             .map_err(|error| Error::new(ErrorKind::Tls, error))?
             .dangerous()
             .with_custom_certificate_verifier(Arc::new(verifier));
-        let config = match (find("sslcert", "postgresql.crt"), find("sslkey", "postgresql.key")) {
+        let chain =
+            find("sslcert", "postgresql.crt").filter(|_| parameters.get("sslcertmode") != Some("disable"));
+        let mut config = match (chain, find("sslkey", "postgresql.key")) {
             (None, _) => builder.with_no_client_auth(),
             (Some(chain), None) => {
                 return Err(chain.invalid("its private key is missing").with_remedy("set sslkey"));
@@ -97,8 +110,23 @@ impl Tls {
                     .map_err(|error| chain.invalid(error))?
             }
         };
+        config.enable_sni = parameters.get("sslsni") != Some("0");
         Ok(Some(Tls { connector: MakeRustlsConnect::new(config), mode, fallback }))
     }
+}
+
+/// The TLS versions that the parameters allow.
+fn versions(parameters: &Parameters) -> Result<Vec<&'static SupportedProtocolVersion>, Error> {
+    let bound = |name| parameters.get(name).and_then(minor_tls_version);
+    let range =
+        bound("ssl_min_protocol_version").unwrap_or(2)..=bound("ssl_max_protocol_version").unwrap_or(3);
+    let allowed = [(3, &TLS13), (2, &TLS12)].into_iter().filter(|(minor, _)| range.contains(minor));
+    let versions = Vec::from_iter(allowed.map(|(_, version)| version));
+    if versions.is_empty() {
+        let cause = "ssl_min_protocol_version and ssl_max_protocol_version allow neither TLS 1.2 nor TLS 1.3";
+        return Err(Error::new(ErrorKind::Configuration, cause));
+    }
+    Ok(versions)
 }
 
 fn system_bundle(environment: &Environment) -> Option<File> {
@@ -109,78 +137,4 @@ fn system_bundle(environment: &Environment) -> Option<File> {
 
 fn certificates(file: &File) -> Result<Vec<CertificateDer<'static>>, Error> {
     input::pem::certificates(&file.read()?).map_err(|error| file.invalid(error))
-}
-
-/// Checks as much of the server's certificate as `sslmode` asks for.
-#[derive(Debug)]
-struct Verifier {
-    /// The trusted certificates. `None` accepts any issuer.
-    roots: Option<Vec<CertificateDer<'static>>>,
-    checks_name: bool,
-    algorithms: WebPkiSupportedAlgorithms,
-}
-
-impl ServerCertVerifier for Verifier {
-    fn verify_server_cert(
-        &self,
-        certificate: &CertificateDer<'_>,
-        intermediates: &[CertificateDer<'_>],
-        name: &ServerName<'_>,
-        _ocsp: &[u8],
-        now: UnixTime,
-    ) -> Result<ServerCertVerified, rustls::Error> {
-        let Some(roots) = &self.roots else { return Ok(ServerCertVerified::assertion()) };
-        let parsed = ParsedCertificate::try_from(certificate)?;
-        // A self-signed certificate is often its own root. `openssl req -x509` marks it as a CA,
-        // which rustls would not accept from a server.
-        if roots.iter().any(|root| root.as_ref() == certificate.as_ref()) {
-            if !parse(certificate)?.validity().is_valid() {
-                return Err(CertificateError::Expired.into());
-            }
-        } else {
-            let mut store = RootCertStore::empty();
-            store.add_parsable_certificates(roots.iter().cloned());
-            verify_server_cert_signed_by_trust_anchor(
-                &parsed,
-                &store,
-                intermediates,
-                now,
-                self.algorithms.all,
-            )?;
-        }
-        if self.checks_name {
-            verify_server_name(&parsed, name)?;
-        }
-        Ok(ServerCertVerified::assertion())
-    }
-
-    /// Uses only the public key, so that `sslmode=require` also accepts X.509 version 1.
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        let key = parse(certificate)?.tbs_certificate.subject_pki.raw;
-        verify_tls13_signature_with_raw_key(message, &key.into(), signature, &self.algorithms)
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        _: &[u8],
-        _: &CertificateDer<'_>,
-        _: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        Err(PeerIncompatible::Tls12NotOfferedOrEnabled.into())
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.algorithms.supported_schemes()
-    }
-}
-
-fn parse(certificate: &[u8]) -> Result<X509Certificate<'_>, CertificateError> {
-    let (_, parsed) =
-        x509_parser::parse_x509_certificate(certificate).map_err(|_| CertificateError::BadEncoding)?;
-    Ok(parsed)
 }

@@ -88,3 +88,31 @@ async fn failures_to_connect_have_their_kind() {
     server.stop().unwrap();
     assert_eq!(connect(&server.url(), &[]).await.unwrap_err().kind(), ErrorKind::Unreachable);
 }
+
+#[tokio::test]
+async fn variable_that_cannot_be_honoured_is_refused() {
+    let server = Server::start().unwrap();
+    let socket = format!("{}?host={}", server.url(), server.folder().display());
+    for variable in [
+        ("PGSERVICE", "app"),
+        ("PGHOSTADDR", "127.0.0.1"),
+        ("PGREQUIREAUTH", "scram-sha-256"),
+        ("PGREQUIREPEER", "postgres"),
+        ("PGGSSENCMODE", "require"),
+        ("PGSSLCERTMODE", "require"),
+        ("PGSSLNEGOTIATION", "direct"),
+        ("PGMINPROTOCOLVERSION", "3.2"),
+        ("PGTARGETSESSIONATTRS", "standby"),
+    ] {
+        let error = connect(&socket, &[variable]).await.expect_err(variable.0);
+        assert_eq!(error.kind(), ErrorKind::Configuration, "{error}");
+        assert!(error.to_string().contains(variable.0), "{error}");
+    }
+    let harmless = [
+        ("PGREQUIREPEER", "postgres"),
+        ("PGGSSENCMODE", "prefer"),
+        ("PGSSLNEGOTIATION", "postgres"),
+        ("PGSERVICEFILE", "/nonexistent"),
+    ];
+    connect(&server.url(), &harmless).await.expect("none restricts a TCP connection");
+}
