@@ -122,6 +122,16 @@ bugs! {
     VersionNotChecked = "new request forwarded before the upgrade" in 1_000,
     ;
 
+    /// The bugs that reorder a queue at a clean stop or a closed request.
+    STOPS:
+    /// A leader that stops or transfers its leadership passes no places to the next one.
+    PlacesNotHandedOver = "places lost at a clean stop of the leader" in 1_000,
+    /// A closed request ends its waiter's place at once.
+    ClosedRequestLosesPlace = "place lost at a closed request" in 1_000,
+    /// A free lease does not wait for a waiter that a stopping member has sent away.
+    AwaitedWaiterSkipped = "waiter of a stopped member skipped" in 1_000,
+    ;
+
     /// The bugs that need the cluster simulation and its disks.
     CLUSTER_SIM:
     /// A wait checks the table on arrival but is registered only later, so it can miss a release.

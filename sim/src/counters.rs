@@ -40,7 +40,7 @@ define_counters! {
     NetworkCut = "network partitions",
     ConnectionBroken = "connections broken",
     ClockStrayed = "clocks outside rho",
-    ServerStopped = "postgres: servers stopped gracefully",
+    ServerStopped = "members stopped gracefully",
     DatabaseCut = "postgres: servers cut off from the database",
     DatabaseCrashed = "postgres: crashes of the database",
     ConnectionsUnreliable = "postgres: periods of unreliable connections",

@@ -9,8 +9,8 @@ use lease::{
     Token, Ttl, Value,
 };
 use replica::{
-    Answer, GrantIdentity, Handle, PoolRequest, Reading, ReplyFn, TransferPolicy, Unavailable, WaitId,
-    WaitOutcome,
+    Absence, Answer, GrantIdentity, Handle, PoolRequest, Reading, ReplyFn, TransferPolicy, Unavailable,
+    WaitId, WaitOutcome,
 };
 
 use crate::workload::{NAMES, index};
@@ -169,6 +169,14 @@ pub(crate) fn acquire(
         Some(pool) => handle.acquire_slot(claim, pool, reply),
         None => handle.acquire(claim, reply),
     }
+}
+
+/// Ends an acquire as the server does: at a closed connection, or for an awaited waiter at a stop.
+pub(crate) fn leave(handle: &Handle, acquire: WaitId, absence: Absence) {
+    if absence == Absence::Awaited {
+        handle.keep_place(acquire, absence);
+    }
+    handle.leave(acquire);
 }
 
 pub(crate) fn holder(text: &str) -> Holder {

@@ -1,6 +1,8 @@
 //! Runs sample and regression seeds of the cluster simulation, and checks that it is deterministic.
 
-use sim::cluster_sim::{run, run_locks, run_outage, run_postgres, run_postgres_locks};
+use sim::cluster_sim::{
+    run, run_locks, run_outage, run_postgres, run_postgres_locks, run_postgres_stops, run_stops,
+};
 use sim::counters::Counter;
 use sim::{RunSummary, Trace, Violation};
 
@@ -45,6 +47,14 @@ fn both_stores_run_every_request_of_cluster_version_3() {
     for run in [run_locks, run_postgres_locks] {
         check_coverage(run, 40, &[Initialized, Upgraded, SlotGranted, GrantedAll, ValueSet, CooldownStarted]);
         check_determinism(run);
+    }
+}
+
+#[test]
+fn both_stores_keep_the_order_through_stops_and_closed_requests() {
+    use Counter::*;
+    for run in [run_stops, run_postgres_stops] {
+        check_coverage(run, 5, &[ServerStopped, LeadershipTransferred, ConnectionBroken, GrantedNext]);
     }
 }
 

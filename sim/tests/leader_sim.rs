@@ -2,13 +2,22 @@
 
 use sim::{
     RunSummary, Trace, Violation,
-    leader_sim::{run, run_locks},
+    leader_sim::{run, run_locks, run_stops},
 };
 
 #[test]
 fn a_few_hundred_seeds_are_clean() {
     for seed in 1_000_000..1_000_300 {
         if let Err(violation) = run(seed, Trace::Off).1.and(run_locks(seed, Trace::Off).1) {
+            panic!("{violation}");
+        }
+    }
+}
+
+#[test]
+fn waiters_keep_their_order_through_stops_and_closed_requests() {
+    for seed in 1_000_000..1_000_100 {
+        if let Err(violation) = run_stops(seed, Trace::Off).1 {
             panic!("{violation}");
         }
     }

@@ -101,6 +101,7 @@ impl<E: Engine> Driver<E> {
     }
 
     fn send_places(&mut self, members: &[u64], now: Mono) {
+        lease::planted!(PlacesNotHandedOver => return);
         let places = self.shared.state().queue.places(now);
         if places.is_empty() {
             return;

@@ -100,6 +100,7 @@ impl Queue {
     pub(crate) fn leave(&mut self, id: u64, now: Mono) {
         if let Some(acquire) = self.acquires.get_mut(&id).filter(|acquire| !acquire.given_up) {
             acquire.retention.get_or_insert(Retention::new(Absence::Skipped, now));
+            lease::planted!(ClosedRequestLosesPlace => acquire.retention.take_if(|it| it.absence == Absence::Skipped));
             self.note(AcquireChange::Left(id));
         }
         self.remove(id);

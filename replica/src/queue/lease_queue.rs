@@ -85,6 +85,7 @@ impl Waiter {
     }
 
     pub(super) fn is_awaited(&self) -> bool {
+        lease::planted!(AwaitedWaiterSkipped => return false);
         matches!(self.presence, Presence::Absent(Retention { absence: Absence::Awaited, .. }))
     }
 

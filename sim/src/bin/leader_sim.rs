@@ -12,6 +12,7 @@ fn main() -> ExitCode {
         stores: &[
             Store { name: "ideal", run: sim::leader_sim::run, bugs: Bug::LEADER_SIM },
             Store { name: "ideal+locks", run: sim::leader_sim::run_locks, bugs: Bug::LOCKS },
+            Store { name: "ideal+stops", run: sim::leader_sim::run_stops, bugs: Bug::STOPS },
         ],
     })
 }

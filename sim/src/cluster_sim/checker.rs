@@ -18,8 +18,8 @@ use crate::counters::Counter;
 use crate::disruption::Disruption;
 use crate::front_end::Leases;
 use crate::invariants::{
-    Belief, CheckResult, CommittedEntry, Invariants, Liveness, Model, MonotonicClock, OneLeader,
-    ReplicaAgreement, Responses, SERVED_WITHIN, WaiterKind,
+    AWAITED_FOR, Belief, CheckResult, CommittedEntry, Invariants, Liveness, Model, MonotonicClock, OneLeader,
+    ReplicaAgreement, Responses, SERVED_WITHIN, TicketOrder, WaiterKind,
 };
 use crate::rng::MILLI;
 use crate::{RunSummary, Trace, Violation};
@@ -43,6 +43,8 @@ struct Checker {
     /// Keyed by member. Key 0 is the leader's queue.
     liveness: BTreeMap<u64, Liveness>,
     disruption: Disruption,
+    /// A free lease may wait for an absent waiter until then, because of a clean stop.
+    awaited_until: u64,
     /// The pending waits.
     waits: Waiters,
     keys: Vec<Key>,
@@ -142,6 +144,26 @@ pub(crate) fn record_check(invariant: &'static str, checked: CheckResult) {
 pub(crate) fn record_disruption(until: u64) {
     let at = now();
     CHECKER.with_borrow_mut(|it| it.disruption.lasts(at, until));
+}
+
+/// Records that a member sends its waiters away, and stops.
+pub(crate) fn record_clean_stop() {
+    let at = now();
+    record_disruption(at);
+    CHECKER.with_borrow_mut(|it| {
+        it.awaited_until = at + AWAITED_FOR;
+        it.invariants.ticket_order.unsettle(at);
+    });
+}
+
+/// Whether a free lease may still wait for a waiter that a stopping member has sent away.
+pub(crate) fn may_await() -> bool {
+    CHECKER.with_borrow(|it| now() < it.awaited_until)
+}
+
+/// Calls `act` on the check of the order of waiters.
+pub(crate) fn with_order<T>(act: impl FnOnce(&mut TicketOrder) -> T) -> T {
+    CHECKER.with_borrow_mut(|it| act(&mut it.invariants.ticket_order))
 }
 
 /// Records that a member's clock drifts by more than rho.

@@ -15,7 +15,8 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use super::checker;
 use super::cluster::Cluster;
 use super::executor::{Incarnation, now, sleep, sleep_until, spawn_in, with_rng};
-use super::requests::{self, ReplyAddress};
+use super::requests;
+use super::responder::ReplyAddress;
 use super::runtime::SimRuntime;
 use crate::caller::{Caller, QueueUse, TimedCall};
 use crate::clock::Rate;
@@ -106,6 +107,8 @@ impl Client {
     }
 
     fn input(&mut self, input: Input) {
+        let checked = checker::with_order(|order| order.input(self.number, &input));
+        checker::record_check("waiters are served in order", checked);
         let (mut inputs, mut effects) = (vec![input], Vec::new());
         while let Some(input) = inputs.pop() {
             self.machine.step(self.local(), input, &mut effects);
@@ -127,6 +130,7 @@ impl Client {
         if !matches!(effect, Effect::Wake(_)) {
             checker::trace_event(|| format!("c{c}: {effect}"));
         }
+        checker::with_order(|order| order.effect(c, &effect, now()));
         if self.lock_user.is_some() {
             checker::lock_effect(c, &effect);
         }
@@ -202,14 +206,21 @@ impl Client {
     fn send(&self, link: LinkId, frame: ClientFrame) {
         let Some((member, incarnation)) = self.links.get(&link).copied() else { return };
         let (cluster, leases) = (self.cluster.clone(), self.leases.clone());
-        let (inbox, sent) = (self.inbox.clone(), now());
+        let (client, inbox, sent) = (self.number, self.inbox.clone(), now());
         spawn_in(0, async move {
             sleep(cluster.network.latency()).await;
             if let Some((up, handle)) = cluster.handle_of(member)
                 && up == incarnation
             {
-                let to = ReplyAddress { inbox, link, frame: frame.id, sent, cluster };
-                requests::submit(&leases, frame, &handle, incarnation, to);
+                let to = ReplyAddress {
+                    client,
+                    inbox,
+                    link,
+                    frame: frame.id,
+                    sent,
+                    network: cluster.network.clone(),
+                };
+                requests::submit(&leases, &cluster, frame, &handle, incarnation, to);
             }
         });
     }

@@ -17,6 +17,7 @@ use super::database::SimDatabase;
 use super::disk::{Disks, Trap};
 use super::executor::{self, Incarnation, with_rng};
 use super::network::SimNetwork;
+use super::sessions::Sessions;
 use super::waiters::Waiters;
 use crate::caller::QueueUse;
 use crate::clock::Rate;
@@ -33,7 +34,7 @@ pub(crate) struct Host {
     pub(crate) trap: Trap,
     pub(crate) incarnation: Incarnation,
     pub(crate) handle: Option<Handle>,
-    /// Asks the current incarnation to stop gracefully. Only the PostgreSQL store uses it.
+    /// Asks the current incarnation to stop gracefully.
     pub(crate) stop: Option<tokio::sync::oneshot::Sender<()>>,
     /// When the current incarnation finished starting.
     pub(crate) up_at: u64,
@@ -77,6 +78,7 @@ pub(crate) struct Cluster {
     pub(crate) waits: Waiters,
     /// Pending acquires of the pool, under each slot that they accept.
     pub(crate) pool_acquires: Waiters,
+    pub(crate) sessions: Sessions,
     pub(crate) parameters: Parameters,
     hosts: Arc<Mutex<BTreeMap<u64, Host>>>,
     ids_last: Arc<Mutex<u64>>,
@@ -96,6 +98,7 @@ impl Cluster {
             acquires: Waiters::default(),
             waits: Waiters::default(),
             pool_acquires: Waiters::default(),
+            sessions: Sessions::default(),
             parameters,
             hosts: Arc::default(),
             ids_last: Arc::default(),
@@ -156,6 +159,7 @@ impl Cluster {
         self.hosts().values().for_each(|host| host.disks.clear_hooks());
         let hosts = std::mem::take(&mut *self.hosts());
         drop(hosts);
+        self.sessions.end();
         self.network.end();
     }
 

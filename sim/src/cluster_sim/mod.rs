@@ -15,7 +15,8 @@
 //!
 //! * Environment: `executor`, its adapter for openraft in `runtime`, `network` and `disk`.
 //! * Members: `cluster` and `restarts`.
-//! * Load: `clients`, `requests`, `operator`, `membership_operator`, `faults` and `catch_up`.
+//! * Load: `clients`, `requests`, `sessions`, `operator`, `membership_operator`, `faults` and
+//!   `catch_up`. `stops` and `outage` are scenarios of their own.
 //! * Checks: `monitor` polls the members, and `checker` evaluates the invariants.
 //!
 //! With the PostgreSQL store, `servers` run the real engine over a simulated `database`.
@@ -37,9 +38,12 @@ mod network;
 mod operator;
 mod outage;
 mod requests;
+mod responder;
 mod restarts;
 mod runtime;
 mod servers;
+mod sessions;
+mod stops;
 mod waiters;
 
 use std::cell::Cell;
@@ -135,6 +139,16 @@ pub fn run_locks(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>)
 /// Like [`run_postgres`], with the requests of cluster version 3.
 pub fn run_postgres_locks(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) {
     on_a_thread(seed, || run_here(seed, trace, END, random_scenario(Store::Postgres, Workload::Locks)))
+}
+
+/// Runs one seed with Raft, in which members only stop cleanly and requests are only closed.
+pub fn run_stops(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) {
+    on_a_thread(seed, || run_here(seed, trace, stops::END, stops::run(Store::Raft)))
+}
+
+/// Like [`run_stops`], with the PostgreSQL store.
+pub fn run_postgres_stops(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) {
+    on_a_thread(seed, || run_here(seed, trace, stops::END, stops::run(Store::Postgres)))
 }
 
 /// Runs one seed in which the only fault is a complete partition of three members for 75 s.

@@ -2,6 +2,7 @@
 //! free leases to the checker.
 
 use lease::Table;
+use replica::Handle;
 
 use super::checker;
 use super::cluster::{Cluster, RECOVERY_TIMEOUT};
@@ -55,7 +56,10 @@ pub(crate) async fn run(cluster: Cluster) {
         for (key, of) in leases.keys[cluster.parameters.keys()].iter().enumerate() {
             let own = cluster.acquires.oldest(&incarnations, key);
             let any = own.into_iter().chain(cluster.pool_acquires.oldest(&incarnations, key)).min();
-            let of_free = any.filter(|_| at_leader(&|table| table.is_free(of)));
+            let has_absent =
+                |leader: &Handle| leader.waiters(of, usize::MAX).0.iter().any(|waiter| !waiter.live);
+            let may_be_delayed = checker::may_await() && leader.as_ref().is_some_and(has_absent);
+            let of_free = any.filter(|_| !may_be_delayed && at_leader(&|table| table.is_free(of)));
             checker::check_waiters(0, key, WaiterKind::Acquire, of_free, slow);
             let of_done = own.filter(|_| at_leader(&|table| table.done(of).is_some()));
             checker::check_waiters(0, key, WaiterKind::AcquireOfDone, of_done, slow);

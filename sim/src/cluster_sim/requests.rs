@@ -4,103 +4,42 @@
 //! request.
 
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
-use api::wire::{Call, ClientFrame, Code, Reply, ServerFrame};
+use api::wire::{Call, ClientFrame, Code, Reply};
 use lease::{Command, Ttl};
 use replica::{Answer, Handle, Proposal, Read, TransferPolicy, WaitOutcome};
-use tenure_client::machine::{Input, LinkId};
-use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
+use tenure_client::machine::LinkId;
+use tokio::sync::mpsc::unbounded_channel;
 
 use super::checker;
 use super::cluster::Cluster;
 use super::executor::{Incarnation, now, sleep, spawn_in, with_rng};
+use super::responder::{ReplyAddress, Responder, taken};
+use super::sessions::OpenAcquire;
 use crate::counters::Counter;
 use crate::front_end::{self, Leases, ReplicaRequest, ReplicaResponse, Subject};
 use crate::rng::MILLI;
 use crate::workload::{self, NAMES, SLOTS};
 
-/// The destination of a response.
-#[derive(Clone)]
-pub(crate) struct ReplyAddress {
-    pub(crate) inbox: UnboundedSender<Input>,
-    pub(crate) link: LinkId,
-    pub(crate) frame: u64,
-    /// When the request was sent.
-    pub(crate) sent: u64,
-    pub(crate) cluster: Cluster,
-}
-
-impl ReplyAddress {
-    fn reply(&self, reply: Reply) {
-        for grant in front_end::confirmed_grants(&reply) {
-            checker::granted(grant.token, self.sent, grant.ttl_ms * MILLI);
-        }
-        if let Reply::Error(problem) = &reply
-            && problem.code == Code::Unknown
-        {
-            checker::count(Counter::Unknown);
-        }
-        let to = self.clone();
-        spawn_in(0, async move {
-            sleep(to.cluster.network.latency()).await;
-            let frame = ServerFrame::reply(to.frame, reply);
-            let _ = to.inbox.send(Input::Answer { link: to.link, frame });
-        });
-    }
-}
-
-/// Sends the one response to a request. Reports to the checker if it is dropped unused.
-struct Responder {
-    request_id: u64,
-    subject: Subject,
-    to: ReplyAddress,
-    responded: bool,
-}
-
-impl Responder {
-    fn respond(self, response: ReplicaResponse) {
-        if let ReplicaResponse::Answer(answer) = &response {
-            checker::postgres::answered(answer);
-        }
-        let reply = front_end::reply(&self.subject, response);
-        self.send_reply(reply);
-    }
-
-    fn send_reply(mut self, reply: Reply) {
-        self.responded = true;
-        checker::record_response(self.request_id);
-        self.to.reply(reply);
-    }
-}
-
-impl Drop for Responder {
-    fn drop(&mut self) {
-        if !self.responded {
-            checker::dropped(self.request_id);
-        }
-    }
-}
-
 /// Submits a frame to a member.
 pub(crate) fn submit(
     leases: &Leases,
+    cluster: &Cluster,
     frame: ClientFrame,
     handle: &Handle,
     incarnation: Incarnation,
     to: ReplyAddress,
 ) {
+    if cluster.sessions.is_stopping(incarnation) {
+        return to.reply(front_end::error_reply(Code::Stopping, Some(200)));
+    }
     let subject = Subject::of(&frame.call);
     let key = subject.keys[0];
     let what = frame.call.clone();
     let responder = |by: Option<Ttl>| {
         let by = by.map(|by| now() + by.as_nanos());
-        Responder {
-            request_id: checker::record_request(incarnation, what.clone(), by),
-            subject: subject.clone(),
-            to: to.clone(),
-            responded: false,
-        }
+        Responder::new(checker::record_request(incarnation, what.clone(), by), subject.clone(), to.clone())
     };
     match leases.request(frame.call) {
         ReplicaRequest::Immediate(reply) => to.reply(reply),
@@ -116,10 +55,11 @@ pub(crate) fn submit(
             handle.propose(Proposal { command, named, heir, deadline, reply });
         }
         ReplicaRequest::Acquire(claim, pool, timeout_ms) => {
-            let responder = responder(None);
+            let responder = Arc::new(Mutex::new(Some(responder(None))));
+            let answer = Arc::clone(&responder);
             let (waiters, keys) = match pool {
-                Some(pool) => (&to.cluster.pool_acquires, SLOTS.start..SLOTS.start + pool.slots as usize),
-                None => (&to.cluster.acquires, key..key + 1),
+                Some(pool) => (&cluster.pool_acquires, SLOTS.start..SLOTS.start + pool.slots as usize),
+                None => (&cluster.acquires, key..key + 1),
             };
             let guards: Vec<_> = keys.map(|key| waiters.insert(incarnation, key)).collect();
             let reply = Box::new(move |response| {
@@ -127,18 +67,24 @@ pub(crate) fn submit(
                 if !matches!(response, Answer::Decided { .. } | Answer::Slot { .. }) {
                     checker::count(Counter::AcquireEnded);
                 }
-                responder.respond(ReplicaResponse::Answer(response));
+                if let Some(responder) = taken(&answer) {
+                    responder.respond(ReplicaResponse::Answer(response));
+                }
             });
             let wait = front_end::acquire(handle, claim, pool, reply);
-            let handle = handle.clone();
+            let (handle, sessions) = (handle.clone(), cluster.sessions.clone());
+            let (connection, responder) = ((to.client, to.link), Arc::downgrade(&responder));
+            sessions
+                .insert((incarnation, wait), OpenAcquire { handle: handle.clone(), connection, responder });
             spawn_in(incarnation, async move {
                 sleep(timeout_ms.unwrap_or(1_000) * MILLI).await;
+                sessions.remove((incarnation, wait));
                 handle.give_up(wait);
             });
         }
         ReplicaRequest::Wait(of, after, timeout_ms) => {
             let responder = Arc::new(Mutex::new(Some(responder(None))));
-            let guard = to.cluster.waits.insert(incarnation, key);
+            let guard = cluster.waits.insert(incarnation, key);
             let answer = Arc::clone(&responder);
             let reply = Box::new(move |response| {
                 drop(guard);
@@ -189,10 +135,6 @@ pub(crate) fn propose(
     async move { response.await.ok() }
 }
 
-fn taken(responder: &Mutex<Option<Responder>>) -> Option<Responder> {
-    responder.lock().unwrap_or_else(PoisonError::into_inner).take()
-}
-
 /// Keeps a long wait pending for every lease at every member. On a partitioned member, such a wait
 /// may have to be answered from a snapshot instead of an entry.
 pub(crate) async fn keep_waits_pending(cluster: Cluster) {
@@ -216,12 +158,19 @@ pub(crate) async fn keep_waits_pending(cluster: Cluster) {
 fn wait_long(cluster: &Cluster, leases: &Leases, name: &str, handle: &Handle, incarnation: Incarnation) {
     // The response is discarded. The checker sees it when it is sent.
     let (inbox, _) = unbounded_channel();
-    let to = ReplyAddress { inbox, link: LinkId(0), frame: 0, sent: now(), cluster: cluster.clone() };
+    let to = ReplyAddress {
+        client: usize::MAX,
+        inbox,
+        link: LinkId(0),
+        frame: 0,
+        sent: now(),
+        network: cluster.network.clone(),
+    };
     let timeout_ms = Some(with_rng(|it| it.pick(&[2_000, 10_000, 30_000])));
     let key = workload::index(name);
     let (namespace, name) = (api::NAMESPACE_DEFAULT.to_owned(), name.to_owned());
     let call = Call::Wait(api::Wait { namespace, name, after: None, timeout_ms });
-    submit(leases, ClientFrame { id: 0, call }, handle, incarnation, to);
+    submit(leases, cluster, ClientFrame { id: 0, call }, handle, incarnation, to);
     let registered = cluster.waits.newest(incarnation, key);
     let reply = Box::new(move |read: Result<(&lease::Table, replica::Reading), _>| {
         if let (Ok(_), Some(wait)) = (read, registered) {

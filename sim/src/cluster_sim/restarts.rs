@@ -3,13 +3,16 @@
 
 use std::sync::Arc;
 
+use openraft_rt::{AsyncRuntime as _, Select2};
 use replica::log::{CutKind, UnprovableTail};
 use replica::{BootstrapMode, Clock, Member, Mono, Options, Parts, Window};
+use tokio::sync::oneshot;
 
 use super::cluster::Cluster;
 use super::disk::CrashPoint;
 use super::executor::{self, Incarnation, now, sleep, spawn_in, with_rng};
 use super::network::PeerPort;
+use super::runtime::SimRuntime;
 use super::{SimWorld, checker};
 use crate::clock::Rate;
 use crate::counters::Counter;
@@ -150,12 +153,21 @@ impl Cluster {
         let upto = handle.status().applied;
         handle.peek(|table, _| checker::restored(member, Some(upto), table));
         self.network.join(member, incarnation, PeerPort::Raft(started.peers()));
+        let (stop, stop_requested) = oneshot::channel();
         self.host(member, |host| {
             host.corrupted = false;
-            (host.handle, host.up_at) = (Some(handle), now());
+            (host.handle, host.up_at, host.stop) = (Some(handle), now(), Some(stop));
         });
         checker::trace_event(|| format!("m{member} is up"));
-        let why = started.ended().await.unwrap_or_default();
+        let ended = SimRuntime::select2(Box::pin(started.ended()), stop_requested).await;
+        let why = match ended {
+            Select2::First(why) => why.unwrap_or_default(),
+            Select2::Second(_) => {
+                checker::count(Counter::ServerStopped);
+                started.stop().await;
+                "it was asked to stop".to_owned()
+            }
+        };
         let cluster = self.clone();
         spawn_in(0, async move { cluster.die(member, incarnation, &why) });
     }

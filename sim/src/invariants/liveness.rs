@@ -9,6 +9,9 @@ use crate::rng::MILLI;
 
 /// Time allowed on a fast network: a few batches and read barriers.
 pub(crate) const BOUND: u64 = 250 * MILLI;
+/// How long a free lease may wait for a waiter that a stopping member has sent away: the 5 s of the
+/// contract, plus clock drift and the way to the next leader.
+pub(crate) const AWAITED_FOR: u64 = 5_200 * MILLI;
 
 /// For each key, the time since which it has been continuously free with a waiter.
 #[derive(Default)]

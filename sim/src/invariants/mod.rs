@@ -22,6 +22,7 @@ mod on_time;
 mod one_believer;
 mod one_leader;
 mod pool_slots;
+mod queue_head;
 mod replicas_agree;
 mod responses;
 mod stable_grants;
@@ -39,7 +40,7 @@ pub(crate) use at_most_once::AtMostOnce;
 pub(crate) use call_completion::CallCompletion;
 pub(crate) use durability::same_bytes;
 pub(crate) use ledger::Ledger;
-pub(crate) use liveness::{BOUND as SERVED_WITHIN, Liveness, WaiterKind};
+pub(crate) use liveness::{AWAITED_FOR, BOUND as SERVED_WITHIN, Liveness, WaiterKind};
 pub(crate) use log_history::LogHistory;
 pub(crate) use log_order::LogOrder;
 pub(crate) use model::Model;
@@ -48,6 +49,7 @@ pub(crate) use never_early::EarlyEndCheck;
 pub(crate) use on_time::LateExpiryCheck;
 pub(crate) use one_believer::{Belief, OneBeliever};
 pub(crate) use one_leader::OneLeader;
+pub(crate) use queue_head::QueueHead;
 pub(crate) use replicas_agree::ReplicaAgreement;
 pub(crate) use responses::Responses;
 pub(crate) use ticket_order::TicketOrder;
@@ -103,6 +105,7 @@ pub(crate) struct Invariants {
     pub(crate) on_time: LateExpiryCheck,
     pub(crate) tokens_rise: tokens_rise::TokenOrder,
     pub(crate) call_completion: CallCompletion,
+    pub(crate) queue_head: QueueHead,
     pub(crate) ticket_order: TicketOrder,
     pub(crate) liveness: Liveness,
     pub(crate) timely_extend: TimelyExtend,
@@ -132,6 +135,7 @@ impl Invariants {
         self.stable_grants.committed(entry).map_err(named("a grant keeps its token and start time"))?;
         all_or_none::committed(entry).map_err(named("a claim grants all its names or none"))?;
         self.pool_slots.committed(&self.ledger, entry).map_err(named("one slot for each waiter"))?;
+        self.ticket_order.committed(entry);
         dead_waiter::committed(&self.ledger, entry).map_err(named("unconfirmed grants end"))
     }
 

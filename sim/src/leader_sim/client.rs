@@ -87,6 +87,8 @@ impl World {
         if self.now < self.clients[c].paused_until {
             return self.clients[c].deferred.push(input);
         }
+        let checked = self.invariants.ticket_order.input(c, &input);
+        self.record_check("waiters are served in order", checked);
         self.clients[c].todo.push(input);
         let now = self.local(c);
         let mut effects = std::mem::take(&mut self.effects);
@@ -163,6 +165,7 @@ impl World {
                 effect => self.trace_event(format!("c{c}: {effect}")),
             }
         }
+        self.invariants.ticket_order.effect(c, &effect, self.now);
         if self.workload == Workload::Locks {
             let checked = self.invariants.lock_effect(c, false, &effect, self.now);
             self.record_check("no deadlock", checked);

@@ -6,7 +6,7 @@ use replica::engine::{EntryResult, Leadership, ProposeResult};
 
 use super::log::{Log, Promise};
 use super::{Event, World};
-use crate::invariants::{CommittedEntry, TicketOrder, same_bytes};
+use crate::invariants::{CommittedEntry, QueueHead, same_bytes};
 use crate::rng::{MICRO, MILLI};
 
 impl World {
@@ -57,10 +57,10 @@ impl World {
             let line = format!("entry {index} of m{by}: now {now}, {:?}, {events:?}", applied.outcomes);
             self.trace_event(line);
         }
-        for (claim, _) in TicketOrder::claims(&batch, &applied) {
+        for (claim, _) in QueueHead::claims(&batch, &applied) {
             if let Some(leader) = &self.members[by].leader {
                 let line = leader.line(&claim.key);
-                let checked = self.invariants.ticket_order.granted(by, term, claim, &line);
+                let checked = self.invariants.queue_head.granted(by, term, claim, &line);
                 self.record_check("no claim overtakes the queue", checked);
             }
         }
@@ -161,7 +161,9 @@ impl World {
         };
         if old != to && self.members[old].leader.is_some() {
             self.members[old].apply_limit = self.log.get().committed;
-            let after = if self.rng.one_in(3) { 0 } else { self.rng.millis(0, 1_500) };
+            // A member that misses the grace would register its waiters too late.
+            let is_prompt = self.fault_mix.keeps_order() || self.rng.one_in(3);
+            let after = if is_prompt { 0 } else { self.rng.millis(0, 1_500) };
             self.record_disruption(self.now + after);
             self.after(after, Event::StepDown { m: old });
         }
@@ -208,6 +210,7 @@ impl World {
         self.after(after, Event::Up { m });
         self.record_disruption(self.now + after);
         self.members[m].requests.clear();
+        self.members[m].is_stopping = false;
         self.fail_peer_requests(m);
         self.members[m].apply_limit = usize::MAX;
         let was_leader = {

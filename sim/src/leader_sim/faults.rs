@@ -11,6 +11,14 @@ impl World {
         if self.now >= self.faults_end {
             return;
         }
+        if !self.gentle_fault() {
+            self.harsh_fault();
+        }
+        let next = self.rng.millis(100, self.fault_interval_ms);
+        self.after(next, Event::Fault);
+    }
+
+    fn harsh_fault(&mut self) {
         match self.rng.below(10) {
             0 => self.stall_leader(),
             1 => self.stall_log(),
@@ -26,8 +34,6 @@ impl World {
                 self.after(self.log_stalled_until - self.now, Event::Elect { m: None });
             }
         }
-        let next = self.rng.millis(100, self.fault_interval_ms);
-        self.after(next, Event::Fault);
     }
 
     fn length(&mut self) -> u64 {

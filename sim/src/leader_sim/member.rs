@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use api::wire::{Call, ClientFrame, Code, Reply, ServerFrame};
 use lease::{Claim, Command, Instance, Token};
 use replica::simulation::Leader;
-use replica::{Mono, Proposal, Read, WaitId};
+use replica::{Absence, Mono, Proposal, Read, WaitId};
 use tenure_client::machine::LinkId;
 
 use super::log::IdealEngine;
@@ -33,12 +33,16 @@ pub(crate) struct Member {
     pub(crate) takes_out: bool,
     /// Limits the entries that a deposed leader can apply until it steps down.
     pub(crate) apply_limit: usize,
+    /// It has sent its clients away, and rejects their requests.
+    pub(crate) is_stopping: bool,
 }
+
+/// The client, connection and frame id of a request. `None` for the operator.
+pub(crate) type Sender = Option<(usize, LinkId, u64)>;
 
 /// A request that the replica has not answered.
 pub(crate) struct PendingRequest {
-    /// The client, connection and frame id. `None` for the operator.
-    from: Option<(usize, LinkId, u64)>,
+    from: Sender,
     sent: u64,
     subject: Subject,
     wait: Option<(WaitId, Kind)>,
@@ -60,6 +64,7 @@ impl World {
         let incarnation = self.rng.below(u64::MAX);
         let leader =
             Leader::new(clock, table, IdealEngine { log: self.log.clone(), me: m }, m as u64, incarnation);
+        leader.set_members(0..self.log.get().views.len() as u64);
         let member = &mut self.members[m];
         member.leader = Some(leader);
         member.rate = rate;
@@ -103,7 +108,7 @@ impl World {
         let Some(leader) = &mut member.leader else { return };
         let wake_at = leader.step();
         if std::mem::take(&mut member.takes_out) || leader.passes_over() {
-            self.invariants.ticket_order.left(m, self.now);
+            self.invariants.queue_head.left(m, self.now);
         }
         let at = member.rate.when(wake_at.0).max(self.now + 10 * MICRO);
         member.wake.1 = 0;
@@ -111,6 +116,7 @@ impl World {
         self.take_proposed(m);
         self.send_peer_requests(m);
         self.drain(m);
+        self.exit_if_stopped(m);
     }
 
     /// Schedules the commits and read barriers that the last step requested.
@@ -164,12 +170,19 @@ impl World {
             for claim in request.command.claims() {
                 // The claim may have been forwarded, and a direct retry must not count as its first
                 // arrival.
-                self.invariants.ticket_order.record_arrival(m, self.now, batch.term, claim, &[]);
+                self.invariants.queue_head.record_arrival(m, self.now, batch.term, claim, &[]);
             }
             let Command::GrantNext(succeed) = &request.command else { continue };
             let Some(leader) = &self.members[m].leader else { continue };
-            let line = leader.line(&succeed.key);
-            let checked = self.invariants.ticket_order.proposed(
+            let mut line = leader.line(&succeed.key);
+            // A claim in the batch cannot wait for an awaited waiter, so that waiter is granted too.
+            let mut claims = batch.requests.iter().flat_map(|request| request.command.claims());
+            if claims.any(|claim| claim.key == succeed.key)
+                && let Some(waiter) = line.iter_mut().find(|waiter| waiter.instance == succeed.to.instance)
+            {
+                waiter.live |= self.now < self.awaited_until;
+            }
+            let checked = self.invariants.queue_head.proposed(
                 &succeed.key,
                 (&succeed.to.holder, succeed.to.instance),
                 &line,
@@ -193,6 +206,9 @@ impl World {
             return;
         }
         let from = Some((c, link, frame.id));
+        if self.members[m].is_stopping {
+            return self.answer(m, from, front_end::error_reply(Code::Stopping, Some(200)));
+        }
         let leads = self.log.get().views[m].leadership.leads;
         // A follower usually forwards the request. Sometimes it rejects it, as a lagging member
         // would.
@@ -207,7 +223,7 @@ impl World {
     pub(crate) fn submit(
         &mut self,
         m: usize,
-        from: Option<(usize, LinkId, u64)>,
+        from: Sender,
         sent: u64,
         subject: Subject,
         request: ReplicaRequest,
@@ -295,7 +311,7 @@ impl World {
         let line = if held.is_some_and(own) || !leads { Vec::new() } else { leader.line(key) };
         // The queues belong to the term that this member knows, which may be stale.
         let term = leader.handle().status().term;
-        self.invariants.ticket_order.record_arrival(m, self.now, term, claim, &line);
+        self.invariants.queue_head.record_arrival(m, self.now, term, claim, &line);
     }
 
     /// Sends the replica's responses.
@@ -314,7 +330,7 @@ impl World {
         }
     }
 
-    fn answer(&mut self, m: usize, to: Option<(usize, LinkId, u64)>, reply: Reply) {
+    pub(crate) fn answer(&mut self, m: usize, to: Sender, reply: Reply) {
         let Some((c, link, frame)) = to else { return };
         if self.tracing() {
             self.trace_event(format!("m{m} answers c{c} {frame}: {}", shown(&reply)));
@@ -342,7 +358,7 @@ impl World {
     fn give_up(&mut self, m: usize, wait: WaitId, kind: Kind) -> bool {
         let Some(leader) = &self.members[m].leader else { return false };
         let handle = leader.handle();
-        self.invariants.ticket_order.left(m, self.now);
+        self.invariants.queue_head.left(m, self.now);
         self.step_soon(m);
         match kind {
             Kind::Acquire => {
@@ -353,7 +369,7 @@ impl World {
         }
     }
 
-    fn cancel(&mut self, m: usize, from: Option<(usize, LinkId, u64)>, frame: u64) {
+    fn cancel(&mut self, m: usize, from: Sender, frame: u64) {
         let Some((c, link, _)) = from else { return };
         let of = |pending: &PendingRequest| pending.from == Some((c, link, frame));
         let found = self.members[m].requests.iter().find(|(_, pending)| of(pending));
@@ -368,25 +384,31 @@ impl World {
     /// Handles a closed connection. Its waits end, and its acquires keep their queue positions for
     /// a while.
     pub(crate) fn on_disconnect(&mut self, c: usize, link: LinkId, m: usize) {
-        let of =
-            |pending: &PendingRequest| pending.from.is_some_and(|(client, on, _)| (client, on) == (c, link));
-        let gone: Vec<u64> =
-            self.members[m].requests.iter().filter(|(_, it)| of(it)).map(|(id, _)| *id).collect();
-        for id in gone {
-            let Some(PendingRequest { wait: Some((wait, kind)), .. }) = self.members[m].requests.get(&id)
-            else {
-                continue;
-            };
-            let (wait, kind) = (*wait, *kind);
-            self.members[m].requests.remove(&id);
-            let Some(leader) = &self.members[m].leader else { continue };
+        let is_on_link = |from: Sender| from.is_some_and(|(client, on, _)| (client, on) == (c, link));
+        self.end_waits(m, is_on_link, Absence::Skipped);
+    }
+
+    /// Ends the waits and acquires of the senders that match `is_gone`, and returns those senders.
+    pub(crate) fn end_waits(
+        &mut self,
+        m: usize,
+        is_gone: impl Fn(Sender) -> bool,
+        absence: Absence,
+    ) -> Vec<Sender> {
+        let Member { requests, leader, .. } = &mut self.members[m];
+        let mut senders = Vec::new();
+        for (_, pending) in requests.extract_if(.., |_, it| it.wait.is_some() && is_gone(it.from)) {
+            let (Some((wait, kind)), Some(leader)) = (pending.wait, &leader) else { continue };
+            let handle = leader.handle();
             match kind {
-                Kind::Wait => drop(leader.handle().cancel(wait)),
-                Kind::Acquire => leader.handle().leave(wait),
+                Kind::Wait => drop(handle.cancel(wait)),
+                Kind::Acquire => front_end::leave(&handle, wait, absence),
             }
-            self.invariants.ticket_order.left(m, self.now);
+            self.invariants.queue_head.left(m, self.now);
+            senders.push(pending.from);
         }
         self.step_soon(m);
+        senders
     }
 
     /// Whether member `m` has a pending wait for `key`.

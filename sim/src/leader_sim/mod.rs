@@ -22,6 +22,7 @@ mod log;
 mod member;
 mod operator;
 mod peers;
+mod stops;
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -37,6 +38,7 @@ use tenure_client::machine::{Effect, Input, LinkId};
 use self::client::Client;
 use self::log::Promise;
 use self::member::Member;
+use self::stops::FaultMix;
 use crate::clock::{Rate, Seconds};
 use crate::disruption::Disruption;
 use crate::front_end::Leases;
@@ -47,17 +49,30 @@ use crate::{RunSummary, Trace, Violation};
 
 /// Runs one seed.
 pub fn run(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) {
-    run_workload(Workload::Basic, seed, trace)
+    run_workload(Workload::Basic, FaultMix::Harsh, seed, trace)
 }
 
 /// Runs one seed with the requests of cluster version 3.
 pub fn run_locks(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) {
-    run_workload(Workload::Locks, seed, trace)
+    run_workload(Workload::Locks, FaultMix::Harsh, seed, trace)
 }
 
-fn run_workload(workload: Workload, seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) {
+/// Runs one seed with clean stops or closed requests.
+pub fn run_stops(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) {
+    use FaultMix::{ClosedRequests, Gentle, HarshAndStops};
+    let workload = if seed.is_multiple_of(2) { Workload::Basic } else { Workload::Locks };
+    let fault_mix = [Gentle, Gentle, Gentle, ClosedRequests, HarshAndStops][(seed % 5) as usize];
+    run_workload(workload, fault_mix, seed, trace)
+}
+
+fn run_workload(
+    workload: Workload,
+    fault_mix: FaultMix,
+    seed: u64,
+    trace: Trace,
+) -> (RunSummary, Result<(), Violation>) {
     let began = crate::thread_cpu_time();
-    let (mut summary, checked) = World::new(workload, seed, trace).run();
+    let (mut summary, checked) = World::new(workload, fault_mix, seed, trace).run();
     summary.took = crate::thread_cpu_time() - began;
     (summary, checked)
 }
@@ -84,6 +99,8 @@ pub(crate) enum Event {
     Stall { m: usize, length: u64 },
     Elect { m: Option<usize> },
     StepDown { m: usize },
+    StopReplica { m: usize },
+    Transfer { m: usize },
     Up { m: usize },
     PeerRequest { m: usize, from: usize, frame: Vec<u8>, answer: peers::Answer },
     PeerResponse { m: usize, result: Box<Result<Vec<u8>, SendError>>, answer: peers::Answer },
@@ -117,6 +134,7 @@ impl Ord for Item {
 }
 
 /// Network fault rates. `lost` and `twice` are per thousand messages, and `late` is per hundred.
+#[derive(Default)]
 pub(crate) struct Network {
     pub(crate) lost: u64,
     pub(crate) twice: u64,
@@ -139,6 +157,11 @@ pub(crate) struct World {
     pub(crate) interval_ms: u64,
     pub(crate) fault_interval_ms: u64,
     pub(crate) workload: Workload,
+    fault_mix: FaultMix,
+    /// A free lease may wait for an absent waiter until then, because of a clean stop.
+    awaited_until: u64,
+    /// Clients may still have connections to a stopped member until then.
+    unsettled_until: u64,
     first_version: u32,
     pub(crate) keys: Range<usize>,
     pub(crate) leases: Leases,
@@ -162,9 +185,9 @@ pub(crate) struct World {
 }
 
 impl World {
-    pub(crate) fn new(workload: Workload, seed: u64, trace: Trace) -> World {
+    pub(crate) fn new(workload: Workload, fault_mix: FaultMix, seed: u64, trace: Trace) -> World {
         let mut rng = Rng::new(seed);
-        let members = rng.pick(&[1, 1, 2, 3]);
+        let members = rng.pick(if fault_mix == FaultMix::Harsh { &[1, 1, 2, 3] } else { &[2, 2, 3, 3] });
         let faults_end = rng.millis(800, 3_000);
         let faulty = rng.one_in(2);
         let mut world = World {
@@ -178,6 +201,9 @@ impl World {
             interval_ms: rng.pick(&[200, 500, 900]),
             fault_interval_ms: rng.pick(&[400, 1_200, 2_500]),
             workload,
+            fault_mix,
+            awaited_until: 0,
+            unsettled_until: 0,
             first_version: 0,
             keys: 0..rng.pick(&[1, 1, 2, 3]),
             leases: Leases::new(),
@@ -213,6 +239,13 @@ impl World {
             world.faults_end += 2 * SECOND;
             world.end += 7 * SECOND;
         }
+        if fault_mix != FaultMix::Harsh {
+            world.faults_end += 4 * SECOND;
+            world.end = world.faults_end + 7 * SECOND;
+        }
+        if fault_mix.keeps_order() {
+            world.network = Network::default();
+        }
         world.table = world.first_table();
         world.begin(members);
         world
@@ -232,13 +265,16 @@ impl World {
                 serving: Vec::new(),
                 takes_out: false,
                 apply_limit: usize::MAX,
+                is_stopping: false,
             };
             self.members.push(member);
             let table = self.first_table();
             self.begin_member(m, table);
         }
         let most = if self.workload == Workload::Locks { 7 } else { 4 };
-        for c in 0..self.rng.between(2, most) as usize {
+        // An order needs a holder and several waiters.
+        let (least, most) = if self.fault_mix.keeps_order() { (5, 8) } else { (2, most) };
+        for c in 0..self.rng.between(least, most) as usize {
             let client = self.new_client(c);
             self.clients.push(client);
             let after = self.rng.millis(0, 300);
@@ -313,6 +349,8 @@ impl World {
             Event::Stall { m, length } => self.stall(m, length),
             Event::Elect { m } => self.elect(m),
             Event::StepDown { m } => self.step_down(m),
+            Event::StopReplica { m } => self.stop_replica(m),
+            Event::Transfer { m } => self.transfer_from(m),
             Event::Up { m } => self.restart(m),
             Event::PeerRequest { m, from, frame, answer } => self.on_peer_request(m, from, &frame, answer),
             Event::PeerResponse { m, result, answer } => self.on_peer_response(m, *result, &answer),
@@ -357,6 +395,7 @@ impl World {
 
     fn check_overdue(&mut self) {
         self.after(50 * MILLI, Event::Check);
+        self.poll_order();
         let leader = self.log.get().leader;
         let healthy = self.now > self.disruption.until();
         for key in self.keys.clone() {
@@ -366,7 +405,8 @@ impl World {
                 Some(leader) if free => leader.line(&self.leases.keys[key]),
                 _ => Vec::new(),
             };
-            let in_line = line.iter().any(|waiter| waiter.live);
+            let may_be_delayed = self.now < self.awaited_until && line.iter().any(|waiter| !waiter.live);
+            let in_line = !may_be_delayed && line.iter().any(|waiter| waiter.live);
             let waiting = free && self.is_waited_for(leader, key);
             for (invariant, checked) in
                 self.invariants.check_overdue(key, [in_line, waiting], self.now, self.disruption.until())
@@ -380,7 +420,7 @@ impl World {
         let pauses = self.clients.iter().map(|client| client.paused_until);
         let calm_since = pauses
             .fold(lost_until.max(self.network.slow_until + SECOND), u64::max)
-            .max(self.disruption.until());
+            .max(self.disruption.until().max(self.awaited_until));
         let checked =
             self.invariants.no_deadlock.check_overdue(&self.table, &self.leases.keys, self.now, calm_since);
         self.record_check("no deadlock", checked);
