@@ -1,4 +1,4 @@
-//! Reads the JSON body of a request, checking its content type, size, arrival time and syntax.
+//! Reads the body of a request, checking its size and arrival time, and the type and syntax of JSON.
 
 use std::time::Duration;
 
@@ -26,16 +26,27 @@ impl<T: DeserializeOwned, S: Send + Sync> FromRequest<S> for Body<T> {
 
     async fn from_request(request: Request, state: &S) -> Result<Body<T>, Response> {
         check_type(request.headers())?;
+        let RawBody(bytes) = RawBody::from_request(request, state).await?;
+        json::read(&bytes).map(Body).map_err(problem)
+    }
+}
+
+/// Extractor for a body of any type, within the limits of size and time.
+pub(super) struct RawBody(pub(super) Bytes);
+
+impl<S: Send + Sync> FromRequest<S> for RawBody {
+    type Rejection = Response;
+
+    async fn from_request(request: Request, state: &S) -> Result<RawBody, Response> {
         check_length(request.headers()).map_err(problem)?;
-        let bytes = match tokio::time::timeout(ARRIVES_WITHIN, Bytes::from_request(request, state)).await {
-            Ok(read) => read.map_err(|rejection| problem(unread(&rejection)))?,
+        match tokio::time::timeout(ARRIVES_WITHIN, Bytes::from_request(request, state)).await {
+            Ok(read) => read.map(RawBody).map_err(|rejection| problem(unread(&rejection))),
             Err(_) => {
                 let message =
                     format!("the body did not arrive within {} s: send it at once", ARRIVES_WITHIN.as_secs());
-                return Err(problem_as(StatusCode::REQUEST_TIMEOUT, Problem::new(Code::BadRequest, message)));
+                Err(problem_as(StatusCode::REQUEST_TIMEOUT, Problem::new(Code::BadRequest, message)))
             }
-        };
-        json::read(&bytes).map(Body).map_err(problem)
+        }
     }
 }
 

@@ -20,6 +20,7 @@ use lease::LEASES_APPS_MAX;
 
 use super::RouterState;
 use super::authentication::RequestContext;
+use super::body::RawBody;
 use super::http::execute;
 use super::reply::problem;
 use crate::identity::{Operation, Scope};
@@ -141,7 +142,12 @@ fn pairs(uri: &Uri) -> Result<Vec<(String, String)>, Problem> {
         (status = 405, description = "The method is not POST", content_type = "text/plain"),
     )
 )]
-pub(super) async fn revoke(context: RequestContext, uri: Uri, headers: HeaderMap, body: Bytes) -> Response {
+pub(super) async fn revoke(
+    context: RequestContext,
+    uri: Uri,
+    headers: HeaderMap,
+    RawBody(body): RawBody,
+) -> Response {
     let form = match form(&uri, &headers, &body) {
         Ok(form) => form,
         Err(error) => return problem(error),

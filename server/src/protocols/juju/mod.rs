@@ -19,6 +19,7 @@ mod tests;
 mod throttle;
 
 use std::sync::Arc;
+use std::time::Instant;
 
 use axum::extract::ws::rejection::WebSocketUpgradeRejection;
 use axum::extract::{Path, State};
@@ -104,6 +105,7 @@ async fn open(
             connection,
             calls: Default::default(),
             drain_for: protocols.times.going_for,
+            first_request_by: Some(Instant::now() + task::FIRST_REQUEST_WITHIN),
             _permit: permit.map(|Extension(permit)| permit),
         }
     })

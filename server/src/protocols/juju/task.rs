@@ -14,6 +14,9 @@ use super::service::JujuService;
 use crate::protocols::listen::Permit;
 use crate::protocols::websocket::{Phase, Protocol, Socket};
 
+/// How long a new connection may send no request. After the first one, the ping timeout applies.
+pub(super) const FIRST_REQUEST_WITHIN: Duration = Duration::from_secs(10);
+
 /// The task of one Juju connection.
 pub(super) struct Task {
     pub(super) socket: Socket,
@@ -22,6 +25,8 @@ pub(super) struct Task {
     pub(super) calls: FuturesUnordered<PendingResponse>,
     /// How long calls may take to complete after the close signal.
     pub(super) drain_for: Duration,
+    /// The deadline for the first request; `None` once that has arrived.
+    pub(super) first_request_by: Option<Instant>,
     pub(super) _permit: Option<Arc<Permit>>,
 }
 
@@ -49,7 +54,7 @@ impl Protocol for Task {
     }
 
     fn silence_deadline(&self) -> Option<Instant> {
-        self.connection.deadline()
+        self.connection.deadline().into_iter().chain(self.first_request_by).min()
     }
 
     fn is_idle(&self) -> bool {
@@ -59,6 +64,9 @@ impl Protocol for Task {
     fn on_message(&mut self, message: Message<'_>, cx: &mut Context<'_>, now: Instant) {
         if self.socket.phase != Phase::Open {
             return;
+        }
+        if matches!(message, Message::Text(_)) {
+            self.first_request_by = None;
         }
         match message {
             Message::Text(text) => match respond(&self.connection, &text, self.calls.len()) {
