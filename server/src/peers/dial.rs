@@ -22,6 +22,7 @@ use super::hello::{self, HelloError};
 use super::log_dedup::LogDedup;
 use super::query::{self, QUERY_MARK};
 use super::request::{QueuedRequest, ResponseSender};
+use super::secure::Proof;
 use super::socket;
 use super::stream::Stream;
 use super::{HELLO_WITHIN, PeerIdentity, Security, UNANSWERED_MAX};
@@ -74,10 +75,10 @@ impl Dialer {
         let mut pause = Duration::ZERO;
         while let Some(first) = self.requests.recv().await {
             let (why, worked) = match self.connect().await {
-                Ok((stream, version)) => {
+                Ok((stream, version, proof)) => {
                     self.log_connected();
                     let began = Instant::now();
-                    let why = self.exchange(first, stream, version).await;
+                    let why = self.exchange(first, stream, version, proof).await;
                     (why, began.elapsed() >= STABLE_AFTER)
                 }
                 Err(why) => {
@@ -95,28 +96,28 @@ impl Dialer {
         }
     }
 
-    /// Returns the connection and its protocol version.
-    async fn connect(&self) -> Result<(Stream, u8), HelloError> {
+    /// Returns the connection, its protocol version, and the proof of the member's identity.
+    async fn connect(&self) -> Result<(Stream, u8, Proof), HelloError> {
         let connected = socket::connect(&self.address, &self.security).await;
-        let (mut stream, proven) = connected.map_err(HelloError::Unconnected)?;
+        let (mut stream, proof) = connected.map_err(HelloError::Unconnected)?;
         let target = PeerIdentity { member: self.member, ..self.me };
-        if let Some(found) = proven.filter(|found| *found != target) {
+        if let Some(found) = proof.identity.filter(|found| *found != target) {
             return Err(HelloError::Certificate { found, wanted: target });
         }
         let hello = timeout(HELLO_WITHIN, hello::call(&mut stream, self.me, self.member)).await;
-        Ok((stream, hello.unwrap_or(Err(HelloError::Timeout))?))
+        Ok((stream, hello.unwrap_or(Err(HelloError::Timeout))?, proof))
     }
 
     /// Exchanges frames until the connection fails. Then fails its pending requests, and returns
     /// the reason.
-    async fn exchange(&mut self, first: QueuedRequest, stream: Stream, version: u8) -> String {
+    async fn exchange(&mut self, first: QueuedRequest, stream: Stream, version: u8, proof: Proof) -> String {
         let (read, write) = tokio::io::split(stream);
         let (unanswered, silence) = (PendingRequests::default(), self.silence());
         let why = tokio::select! {
-            why = send(first, &mut self.requests, write, &unanswered, version) => why,
-            why = receive(read, &unanswered, silence) => why,
+            why = send(first, &mut self.requests, write, &unanswered, version) => why.to_string(),
+            why = receive(read, &unanswered, silence) => why.to_string(),
+            why = proof.void() => why,
         };
-        let why = why.to_string();
         unanswered.fail(&SendError::unanswered(self.describe(&why)));
         why
     }

@@ -7,7 +7,6 @@ use std::io;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use super::secure::VerifiedIdentity;
 use super::stream::Stream;
 use super::{HELLO_WITHIN, INBOUND_MAX, PeerIdentity};
 use crate::tls;
@@ -171,7 +170,7 @@ pub(super) async fn call(stream: &mut Stream, caller: PeerIdentity, target: u64)
 pub(super) async fn answer(
     stream: &mut Stream,
     listener: PeerIdentity,
-    proven: VerifiedIdentity,
+    proven: Option<PeerIdentity>,
     room: bool,
 ) -> Result<HelloOutcome, HelloError> {
     let mut bytes = [0; CALL_BYTES];
@@ -193,7 +192,7 @@ pub(super) struct HelloOutcome {
 fn check_caller(
     call: CallerHello,
     listener: PeerIdentity,
-    proven: VerifiedIdentity,
+    proven: Option<PeerIdentity>,
     room: bool,
 ) -> Result<(), HelloError> {
     let CallerHello { versions, caller, target } = call;

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use replica::{Connection, Peers, ReplyFuture, WireError, World, postgres};
-use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, BufReader, BufWriter};
+use tokio::io::{AsyncBufReadExt as _, AsyncRead, AsyncWrite, AsyncWriteExt, BufReader, BufWriter};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
@@ -20,7 +20,7 @@ use super::frame::{self, FrameError};
 use super::hello::{self, HelloError, HelloOutcome};
 use super::log_dedup::LogDedup;
 use super::socket;
-use super::stream::Stream;
+use super::stream::{StallTimeout, Stream};
 use super::{HELLO_WITHIN, INBOUND_MAX, PeerIdentity, Security, UNANSWERED_MAX};
 
 /// The delay after a failed accept, for example when file descriptors run out.
@@ -29,6 +29,9 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// rejection is sent.
 const REJECTIONS_MAX: usize = 32;
 const BUFFER_BYTES: usize = 64 * 1024;
+/// How long a caller may be silent before its first request, or within a request. A caller connects
+/// only to send a request. Between requests, it may be silent for any time.
+const SILENT_MAX: Duration = Duration::from_secs(10);
 
 /// Creates a request handler for each inbound connection.
 pub(crate) trait HandlerFactory: Send + Sync + 'static {
@@ -137,12 +140,12 @@ impl<A: HandlerFactory> ListenerState<A> {
 
     async fn serve(&self, tcp: TcpStream, from: IpAddr, room: Option<OwnedSemaphorePermit>) {
         let hello = async {
-            let (mut stream, proven) = socket::inbound(tcp, &self.security).await?;
-            let called = hello::answer(&mut stream, self.me, proven, room.is_some()).await?;
-            Ok((stream, called))
+            let (mut stream, proof) = socket::inbound(tcp, &self.security).await?;
+            let called = hello::answer(&mut stream, self.me, proof.identity, room.is_some()).await?;
+            Ok((stream, called, proof))
         };
         let greeted = timeout(HELLO_WITHIN, hello).await.unwrap_or(Err(HelloError::Timeout));
-        let (stream, HelloOutcome { caller, result }) = match greeted {
+        let (stream, HelloOutcome { caller, result }, proof) = match greeted {
             Ok(greeted) => greeted,
             // The caller was stopped or gave up.
             Err(HelloError::Io(error)) if is_gone(&error) => {
@@ -155,6 +158,8 @@ impl<A: HandlerFactory> ListenerState<A> {
         }
         tracing::debug!(member = caller, %from, "a member has connected");
         let why = tokio::select! {
+            biased;
+            why = proof.void() => Some(why),
             why = exchange(stream, self.answers.connection(caller)) => why,
             () = self.newer(caller) => Some("it opened a newer connection".to_owned()),
         };
@@ -205,7 +210,7 @@ async fn take(
     taken: &UnboundedSender<PendingResponse>,
     room: &Arc<Semaphore>,
 ) -> Option<String> {
-    let mut from = BufReader::with_capacity(BUFFER_BYTES, from);
+    let mut from = StallTimeout::new(BufReader::with_capacity(BUFFER_BYTES, from), SILENT_MAX);
     let mut bytes = Vec::new();
     loop {
         // Backpressure: stop reading while too many requests are in flight.
@@ -218,6 +223,10 @@ async fn take(
         match connection.take(&bytes) {
             Ok(answering) => drop(taken.send((number, answering, permit))),
             Err(error) => return Some(error.to_string()),
+        }
+        // Wait for the start of the next request without a timeout.
+        if let Err(error) = from.inner.fill_buf().await {
+            return Some(FrameError::Io(error).to_string());
         }
     }
 }

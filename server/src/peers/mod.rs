@@ -25,11 +25,12 @@
 //!   the connection was stable, there is a backoff of at most 250 ms, during which requests fail at
 //!   once. A member that is down therefore causes no delay.
 //! * Queued bytes, pending requests, frame size, inbound connections, and the time for connecting
-//!   and for the hellos are all bounded.
+//!   and for the hellos are all bounded. So is a caller's silence, except between its requests.
 //! * Repeated connection errors are logged once.
 //! * Everything runs on the replica's thread, so clients cannot delay it.
 //! * [`socket`] opens all connections, and [`secure`] adds TLS. With TLS, a hello must match the
 //!   sender's certificate. With the PostgreSQL store, [`pinning`] takes the place of a CA.
+//! * Each side ends a connection once it no longer trusts the CA of the other side's certificate.
 
 mod dial;
 mod frame;

@@ -98,7 +98,7 @@ mod tests {
         let outbound = TcpStream::connect(port.local_addr().unwrap()).await.unwrap();
         let (inbound, _) = port.accept().await.unwrap();
         let (outbound, inbound) = tokio::join!(caller.outbound(outbound), listener.inbound(inbound));
-        [outbound, inbound].map(|secured| Some(secured.ok()?.1?.member))
+        [outbound, inbound].map(|secured| Some(secured.ok()?.1.identity?.member))
     }
 
     #[tokio::test]

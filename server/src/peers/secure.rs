@@ -19,7 +19,7 @@ use tokio_rustls::{TlsAcceptor, TlsConnector};
 use super::PeerIdentity;
 use super::pinning::Pinning;
 use super::stream::{LenientEof, Stream};
-use crate::tls::{PeerConfigs, ReloadingCert, member_of};
+use crate::tls::{Issuer, PEER_CA, PeerConfigs, ReloadingCert, member_of};
 
 /// How long a rejected caller has to read the TLS alert.
 const LINGER: Duration = Duration::from_millis(500);
@@ -35,26 +35,43 @@ pub(crate) enum Security {
     Pinned(Arc<Pinning>),
 }
 
-/// The identity in the peer's certificate, or `None` without TLS.
-pub(super) type VerifiedIdentity = Option<PeerIdentity>;
+/// What a handshake has proven about the peer.
+#[derive(Default)]
+pub(super) struct Proof {
+    /// The identity in its certificate; `None` without TLS.
+    pub(super) identity: Option<PeerIdentity>,
+    /// The CA of its certificate; `None` without TLS, or if the certificate is pinned.
+    issuer: Option<Issuer>,
+}
+
+impl Proof {
+    /// Completes with a reason once the proof no longer holds, and the connection must end.
+    pub(super) async fn void(self) -> String {
+        match self.issuer {
+            Some(issuer) => issuer.retired().await,
+            None => std::future::pending().await,
+        }
+        format!("the CA of its certificate is no longer in {PEER_CA}")
+    }
+}
 
 impl Security {
     /// Secures a connection that we opened.
-    pub(super) async fn outbound(&self, tcp: TcpStream) -> io::Result<(Stream, VerifiedIdentity)> {
-        let Some(configs) = self.configs() else { return Ok((Box::new(tcp), None)) };
-        let stream = TlsConnector::from(configs.outbound).connect(no_host(), tcp).await;
+    pub(super) async fn outbound(&self, tcp: TcpStream) -> io::Result<(Stream, Proof)> {
+        let Some(configs) = self.configs() else { return Ok((Box::new(tcp), Proof::default())) };
+        let stream = TlsConnector::from(Arc::clone(&configs.outbound)).connect(no_host(), tcp).await;
         let stream = if matches!(self, Security::Mutual(_)) { stream.map_err(cut_short)? } else { stream? };
-        let who = self.identify(stream.get_ref().1.peer_certificates()).await?;
-        Ok((Box::new(LenientEof(stream)), Some(who)))
+        let who = self.identify(stream.get_ref().1.peer_certificates(), &configs).await?;
+        Ok((Box::new(LenientEof(stream)), who))
     }
 
     /// Secures a connection that we accepted.
-    pub(super) async fn inbound(&self, tcp: TcpStream) -> io::Result<(Stream, VerifiedIdentity)> {
-        let Some(configs) = self.configs() else { return Ok((Box::new(tcp), None)) };
-        match TlsAcceptor::from(configs.inbound).accept(tcp).into_fallible().await {
+    pub(super) async fn inbound(&self, tcp: TcpStream) -> io::Result<(Stream, Proof)> {
+        let Some(configs) = self.configs() else { return Ok((Box::new(tcp), Proof::default())) };
+        match TlsAcceptor::from(Arc::clone(&configs.inbound)).accept(tcp).into_fallible().await {
             Ok(stream) => {
-                let who = self.identify(stream.get_ref().1.peer_certificates()).await?;
-                Ok((Box::new(LenientEof(stream)), Some(who)))
+                let who = self.identify(stream.get_ref().1.peer_certificates(), &configs).await?;
+                Ok((Box::new(LenientEof(stream)), who))
             }
             Err((error, mut tcp)) => {
                 // Drain the input. Closing with unread data would reset the connection before the
@@ -78,14 +95,22 @@ impl Security {
         }
     }
 
-    /// The identity in the certificate that the peer presented in a completed handshake.
-    async fn identify(&self, presented: Option<&[CertificateDer<'_>]>) -> io::Result<PeerIdentity> {
+    /// Checks the certificate that the peer presented in a completed handshake with `configs`.
+    async fn identify(
+        &self,
+        presented: Option<&[CertificateDer<'_>]>,
+        configs: &PeerConfigs,
+    ) -> io::Result<Proof> {
         let (cluster, member) = member_of(presented).map_err(io::Error::other)?;
         let identity = PeerIdentity { cluster, member };
-        if let Security::Pinned(pinning) = self {
-            pinning.check(identity, presented.unwrap_or_default()).await?;
-        }
-        Ok(identity)
+        let chain = presented.unwrap_or_default();
+        let issuer = if let Security::Pinned(pinning) = self {
+            pinning.check(identity, chain).await?;
+            None
+        } else {
+            Some(configs.issuers.issuer_of(chain))
+        };
+        Ok(Proof { identity: Some(identity), issuer })
     }
 }
 

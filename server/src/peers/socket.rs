@@ -9,7 +9,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use super::CONNECT_WITHIN;
-use super::secure::{Security, VerifiedIdentity};
+use super::secure::{Proof, Security};
 use super::stream::Stream;
 
 /// `TCP_USER_TIMEOUT`: a connection is dropped if sent data stays unacknowledged for this long.
@@ -35,7 +35,7 @@ pub(crate) fn bind(address: SocketAddr) -> io::Result<std::net::TcpListener> {
 ///
 /// # Errors
 /// The error of the last address, or a timeout after [`CONNECT_WITHIN`].
-pub(super) async fn connect(address: &str, security: &Security) -> io::Result<(Stream, VerifiedIdentity)> {
+pub(super) async fn connect(address: &str, security: &Security) -> io::Result<(Stream, Proof)> {
     let whole = async {
         let addresses: Vec<SocketAddr> = tokio::net::lookup_host(address).await?.collect();
         let within = CONNECT_WITHIN / u32::try_from(addresses.len().max(1)).unwrap_or(1);
@@ -57,7 +57,7 @@ fn late(what: &str) -> io::Error {
 }
 
 /// Prepares an outbound connection for the hello exchange.
-async fn outbound(tcp: TcpStream, security: &Security) -> io::Result<(Stream, VerifiedIdentity)> {
+async fn outbound(tcp: TcpStream, security: &Security) -> io::Result<(Stream, Proof)> {
     tune(&tcp)?;
     security.outbound(tcp).await
 }
@@ -67,7 +67,7 @@ async fn outbound(tcp: TcpStream, security: &Security) -> io::Result<(Stream, Ve
 ///
 /// # Errors
 /// An I/O error, or the reason why the caller's certificate was rejected.
-pub(super) async fn inbound(tcp: TcpStream, security: &Security) -> io::Result<(Stream, VerifiedIdentity)> {
+pub(super) async fn inbound(tcp: TcpStream, security: &Security) -> io::Result<(Stream, Proof)> {
     tune(&tcp)?;
     security.inbound(tcp).await
 }

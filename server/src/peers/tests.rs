@@ -19,7 +19,7 @@ const ME: PeerIdentity = PeerIdentity { cluster: CLUSTER, member: 1 };
 const OTHER: PeerIdentity = PeerIdentity { cluster: CLUSTER, member: 2 };
 const V1: Versions = Versions { oldest: 1, newest: 1 };
 /// The timeout for anything that a test expects to happen.
-const PATIENCE: Duration = Duration::from_secs(20);
+pub(super) const PATIENCE: Duration = Duration::from_secs(20);
 
 /// Echoes each frame, followed by its connection's number. Responds to `wait` only once the gate is
 /// open, and never to `no`.
@@ -335,6 +335,32 @@ async fn silent_listener_times_out() {
     let why = ask(&link, b"a").await.unwrap_err();
     assert!(why.contains("identify itself within 1s"), "{why}");
     drop(listener);
+}
+
+#[tokio::test]
+async fn silent_caller_is_closed_unless_it_is_between_requests() {
+    let member = Member::start();
+    let idle = member.link();
+    assert_eq!(ask(&idle, b"a").await.unwrap(), b"a\x01");
+    let hello =
+        |member| CallerHello { versions: OURS, caller: PeerIdentity { member, ..ME }, target: 2 }.encode();
+    let mut request = Vec::new();
+    frame::write(&mut request, 1, b"abc").await.unwrap();
+    let mut silent = Vec::new();
+    for bytes in [
+        Vec::new(),
+        hello(3).to_vec(),
+        [&hello(4)[..], &request[..5]].concat(),
+        [&hello(5)[..], &request, &request[..13]].concat(),
+    ] {
+        let mut stream = member.raw().await;
+        stream.write_all(&bytes).await.unwrap();
+        silent.push(stream);
+    }
+    for stream in &mut silent {
+        rest(stream).await;
+    }
+    assert_eq!(ask(&idle, b"b").await.unwrap(), b"b\x01", "it is still the first connection");
 }
 
 #[tokio::test]

@@ -13,6 +13,7 @@
 //! * Only the client port resumes sessions, and only while their certificates are valid and its CAs
 //!   are unchanged ([`resumption`]).
 //! * A new certificate applies to new connections. Open ones are unaffected.
+//! * A connection ends once the CA of the other side's certificate is retired ([`issuer`]).
 //!
 //! This module also provides the wall clock for the expiry of certificates, client tokens and join
 //! tokens, and for the audit log. That clock has no effect on leases.
@@ -21,6 +22,7 @@ mod counters;
 mod error;
 mod files;
 mod fingerprint;
+mod issuer;
 mod leaf;
 mod logging_verifier;
 mod name;
@@ -45,6 +47,7 @@ pub use error::TlsError;
 pub(crate) use error::instant_now;
 pub(crate) use files::fingerprints;
 pub(crate) use fingerprint::Fingerprint;
+pub(crate) use issuer::Issuer;
 pub(crate) use leaf::Leaf;
 pub(crate) use name::{Name, Role, operator};
 pub(crate) use peers::{PeerConfigs, member_of, peer_port};

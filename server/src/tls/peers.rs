@@ -17,6 +17,7 @@ use rustls::server::ParsedCertificate;
 use rustls::{ClientConfig, Error, RootCertStore, ServerConfig, version};
 
 use super::files::PemFiles;
+use super::issuer::{Authorities, TrustedIds};
 use super::logging_verifier::ClientAuth;
 use super::port::{client_verifier, mismatch, server_config, unusable};
 use super::{Leaf, Name, PEER_CA, ReloadingCert, Role, TlsError, TlsFiles, provider, rejection};
@@ -28,6 +29,8 @@ pub(crate) struct PeerConfigs {
     pub(crate) inbound: Arc<ServerConfig>,
     /// For outbound connections.
     pub(crate) outbound: Arc<ClientConfig>,
+    /// The CAs of `peer.tls.ca`. Empty if certificates are pinned.
+    pub(crate) issuers: Arc<Authorities>,
     /// The cluster and member in the certificate.
     pub(crate) identity: (u128, u64),
 }
@@ -57,6 +60,7 @@ pub(crate) fn peer_port(
     cluster: Option<u128>,
     member: Option<u64>,
 ) -> Result<ReloadingCert<PeerConfigs>, TlsError> {
+    let trusted = TrustedIds::default();
     ReloadingCert::read("peer", files, move |files, texts| {
         let identity = own_identity(files, texts, cluster, member)?;
         Ok(PeerConfigs {
@@ -66,6 +70,7 @@ pub(crate) fn peer_port(
                 client_verifier(files, texts, PEER_CA, ClientAuth::Required)?,
             )?),
             outbound: Arc::new(client_config(files, texts)?),
+            issuers: Arc::new(Authorities::install(texts.roots(files)?, &trusted)),
             identity,
         })
     })

@@ -9,6 +9,7 @@ use rustls::server::{NoClientAuth, NoServerSessionStorage};
 use rustls::{Error, ServerConfig, version};
 
 use super::files::PemFiles;
+use super::issuer::{Authorities, TrustedIds};
 use super::logging_verifier::{ClientAuth, LoggingVerifier};
 use super::{Fingerprint, ReloadingCert, TlsError, TlsFiles, provider};
 
@@ -23,6 +24,8 @@ pub(crate) struct ClientPort {
     pub(super) verifier: Arc<dyn ClientCertVerifier>,
     /// Identifies the CAs of `tls.client_ca`. A ticket is valid only under the same CAs.
     pub(super) authorities: Fingerprint,
+    /// The CAs of `tls.client_ca`.
+    pub(crate) issuers: Authorities,
     /// The earliest expiry in the chain of `tls.cert`, in Unix seconds.
     pub(super) until: u64,
 }
@@ -32,13 +35,15 @@ pub(crate) struct ClientPort {
 /// # Errors
 /// The files are unreadable or invalid.
 pub(crate) fn client_port(files: TlsFiles) -> Result<ReloadingCert<Arc<ClientPort>>, TlsError> {
-    ReloadingCert::read("client", files, |files, texts| {
+    let trusted = TrustedIds::default();
+    ReloadingCert::read("client", files, move |files, texts| {
         let until = first_expiry(&texts.pair(files)?.chain);
         let verifier = client_verifier(files, texts, "tls.client_ca", ClientAuth::Optional)?;
         let mut config = server_config(files, texts, Arc::clone(&verifier))?;
         config.alpn_protocols = PROTOCOLS.map(<[u8]>::to_vec).into();
         let authorities = texts.ca_fingerprint(files)?;
-        Ok(Arc::new(ClientPort { config: Arc::new(config), verifier, authorities, until }))
+        let issuers = Authorities::install(texts.roots(files)?, &trusted);
+        Ok(Arc::new(ClientPort { config: Arc::new(config), verifier, authorities, issuers, until }))
     })
 }
 

@@ -128,7 +128,7 @@ impl<T: Clone + Send> Reload for ReloadingCert<T> {
             ReloadOutcome::Reloaded => {
                 tracing::info!(
                     port,
-                    "loaded new certificates for new connections; open connections are unaffected"
+                    "loaded new certificates; an open connection ends only if its CA was removed"
                 )
             }
             ReloadOutcome::Unchanged if asked => tracing::info!(port, "the certificates are unchanged"),

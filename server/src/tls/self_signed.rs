@@ -50,7 +50,12 @@ fn configs(
         .with_custom_certificate_verifier(Arc::new(AnyIssuer))
         .with_client_auth_cert(vec![cert], key)?;
     outbound.resumption = Resumption::disabled();
-    Ok(PeerConfigs { inbound: Arc::new(inbound), outbound: Arc::new(outbound), identity })
+    Ok(PeerConfigs {
+        inbound: Arc::new(inbound),
+        outbound: Arc::new(outbound),
+        issuers: Arc::default(),
+        identity,
+    })
 }
 
 /// Requires a certificate and its key, and ignores its issuer.

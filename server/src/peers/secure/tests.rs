@@ -2,14 +2,14 @@
 
 use std::path::Path;
 
-use replica::Network;
+use replica::{Link, Network};
 
 use super::super::TcpNetwork;
 use super::super::link::TcpLink;
-use super::super::tests::{Member, ask};
+use super::super::tests::{Member, PATIENCE, ask};
 use super::*;
-use crate::init::{Init, MemberKind};
-use crate::tls::{TlsFiles, peer_port};
+use crate::init::{Init, MemberKind, Renew, add_authorities, switch_authorities};
+use crate::tls::{Reload, TlsFiles, peer_port};
 
 /// The folders of a cluster's three members, and its id.
 struct Cluster {
@@ -129,6 +129,49 @@ async fn client_certificate_is_rejected_on_the_peer_port() {
     let security = Security::Mutual(Arc::new(peer_port(files, None, None).unwrap()));
     let said = why(cluster.who(1), security, &two).await;
     assert!(said.contains("not a peer certificate"), "{said}");
+}
+
+/// Each side ends the connection by itself, because the other side may be the intruder.
+#[tokio::test]
+async fn retiring_a_ca_ends_only_the_connections_of_its_certificates() {
+    for listener_retires in [true, false] {
+        let cluster = Cluster::new();
+        let folder = |name: &str| cluster.parent.path().join(name);
+        add_authorities(&folder("1")).unwrap();
+        switch_authorities(&folder("1")).unwrap();
+        let renewed = |member: u64, name: &str| {
+            let hosts = vec!["localhost".parse().unwrap()];
+            Renew { folder: folder(name), member, hosts, old: None }.make(&folder("1")).unwrap();
+            let file = |file| folder(name).join(file);
+            TlsFiles {
+                cert: file("node/peer.crt"),
+                key: file("node/peer.key"),
+                ca: Some(file("ca/peer.crt")),
+            }
+        };
+        let port = |files: TlsFiles| Arc::new(peer_port(files, None, None).unwrap());
+        let (own, other) = if listener_retires { (2, 1) } else { (1, 2) };
+        let (retiring, safe) = (port(renewed(own, "retiring")), renewed(other, "safe"));
+        let leaked = TlsFiles { ca: safe.ca.clone(), ..cluster.files(other, "node/peer", "peer") };
+        let [safe, leaked] = [safe, leaked].map(|files| {
+            let (ours, theirs) = (Security::Mutual(Arc::clone(&retiring)), Security::Mutual(port(files)));
+            let (listener, caller) = if listener_retires { (ours, theirs) } else { (theirs, ours) };
+            let two = cluster.listening(listener);
+            (link(cluster.who(1), caller, &two), two)
+        });
+        let unanswered = leaked.0.ask(b"no".to_vec());
+        for (link, _) in [&safe, &leaked] {
+            assert_eq!(ask(link, b"a").await.unwrap(), b"a\x01");
+        }
+
+        let file = folder("retiring").join("ca/peer.crt");
+        let both = input::pem::certificate_texts(&std::fs::read(&file).unwrap()).unwrap();
+        std::fs::write(&file, &both[1]).unwrap();
+        retiring.reload_and_log(true);
+        assert!(timeout(PATIENCE, unanswered).await.expect("the connection ends").is_err());
+        assert!(ask(&leaked.0, b"b").await.is_err());
+        assert_eq!(ask(&safe.0, b"b").await.unwrap(), b"b\x01", "it is still the first connection");
+    }
 }
 
 #[tokio::test]
