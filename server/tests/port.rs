@@ -1,6 +1,7 @@
-//! The client port: invalid input, the connection limit and bind errors.
+//! The client port: invalid input, the connection limit, the end of connections, and bind errors.
 #![allow(clippy::unwrap_used, reason = "tests may panic")]
 
+mod connections;
 mod support;
 
 use std::io::{Read, Write};

@@ -34,7 +34,7 @@ use tokio::time::timeout;
 
 use super::reply::raw_problem;
 use crate::log::LogLimiter;
-use crate::tls::{ClientPort, HandshakeCounters, ReloadingCert, Stream, TicketKeys, resumable};
+use crate::tls::{ClientPort, HandshakeCounters, Issuer, ReloadingCert, Stream, TicketKeys, resumable};
 use sources::Sources;
 
 /// Timeout from accept to the end of the handshake.
@@ -53,6 +53,8 @@ static SLOW: LogLimiter = LogLimiter::new(Duration::from_secs(1));
 
 /// A TLS connection. It is boxed because it is large and would be copied into each future.
 pub(super) type TlsConnection = Box<Stream<TcpStream>>;
+/// A connection after its handshake, and the CA of the client's certificate, if it presented one.
+type Secured = (TlsConnection, Option<Issuer>);
 
 /// The TLS configuration and handshake limits of the port.
 pub(crate) struct Handshakes {
@@ -86,17 +88,16 @@ impl Handshakes {
     }
 
     /// The configuration for one handshake.
-    fn config(&self) -> Result<Arc<ServerConfig>, rustls::Error> {
-        let port = self.port.get();
+    fn config(&self, port: &Arc<ClientPort>) -> Result<Arc<ServerConfig>, rustls::Error> {
         match &self.ticket_keys {
-            Some(keys) => resumable(port, Arc::clone(keys)).map(Arc::new),
+            Some(keys) => resumable(Arc::clone(port), Arc::clone(keys)).map(Arc::new),
             None => Ok(Arc::clone(&port.config)),
         }
     }
 
     /// Performs the TLS handshake. On failure, sends the client an error if possible and closes the
     /// connection.
-    pub(super) async fn shake(&self, stream: TcpStream, peer: SocketAddr) -> Option<TlsConnection> {
+    pub(super) async fn shake(&self, stream: TcpStream, peer: SocketAddr) -> Option<Secured> {
         let mut stage = Stage::Hello;
         match timeout(self.within, self.steps(stream, peer, &mut stage)).await {
             Ok(secured) => secured,
@@ -132,7 +133,7 @@ impl Handshakes {
         }
     }
 
-    async fn steps(&self, stream: TcpStream, peer: SocketAddr, stage: &mut Stage) -> Option<TlsConnection> {
+    async fn steps(&self, stream: TcpStream, peer: SocketAddr, stage: &mut Stage) -> Option<Secured> {
         let mut first = [0];
         match stream.peek(&mut first).await {
             Ok(1..) if first[0] == RECORD_HANDSHAKE => {}
@@ -149,7 +150,8 @@ impl Handshakes {
             }
             Ok(0) | Err(_) => return None,
         }
-        let mut secured = match self.config().and_then(|config| Stream::new(stream, config)) {
+        let port = self.port.get();
+        let mut secured = match self.config(&port).and_then(|config| Stream::new(stream, config)) {
             Ok(stream) => Box::new(stream),
             Err(error) => {
                 log_failure(peer, &std::io::Error::other(error));
@@ -183,7 +185,8 @@ impl Handshakes {
         match done {
             Ok(()) => {
                 self.counters.count(secured.is_resumed());
-                Some(secured)
+                let issuer = secured.presented().map(|chain| port.issuers.issuer_of(chain));
+                Some((secured, issuer))
             }
             Err(error) => {
                 log_failure(peer, &error);

@@ -1,24 +1,19 @@
-//! The client port: accepts connections and serves HTTP on each until it closes or is upgraded.
+//! The client port: accepts connections, and starts a task for each.
 
-use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use axum::Router;
-use axum::response::Response;
-use hyper::body::Incoming;
-use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
-use hyper_util::server::conn::auto::Builder;
-use hyper_util::service::{TowerToHyperService, TowerToHyperServiceFuture};
-use tokio::io::{AsyncRead, AsyncWrite};
+use hyper_util::service::TowerToHyperService;
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::watch;
 
 use super::authentication::{ClientCertificate, ConnectionInfo};
+use super::connection::{Connection, http};
 use super::connection_admission::ConnectionAdmission;
 use super::handshake::{TlsConnection, send_and_close};
-use super::overflow::{self, OVERFLOW_MAX, full, log_rejection};
+use super::overflow::{OVERFLOW_MAX, full, log_rejection};
 use super::reply::raw_problem;
 use crate::admission::ConcurrencyLimit;
 pub(crate) use crate::admission::Permit;
@@ -27,10 +22,6 @@ use crate::tls::Leaf;
 
 /// The listen backlog. A backlog of 128 overflows when 15,000 clients connect at once.
 pub const LISTEN_BACKLOG: u32 = 4_096;
-/// Timeout for a request head, which also limits the idle time between requests.
-const HEAD_WITHIN: Duration = Duration::from_secs(10);
-/// The largest request head.
-const HEAD_BYTES_MAX: usize = 16 * 1024;
 /// Pause after a failed accept, for example when file descriptors run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
@@ -38,7 +29,6 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 const REJECTIONS_MAX: usize = 128;
 
 static REJECTIONS: OnceLock<Arc<ConcurrencyLimit>> = OnceLock::new();
-static NO_HTTP: LogLimiter = LogLimiter::new(Duration::from_secs(1));
 static NOT_ACCEPTED: LogLimiter = LogLimiter::new(Duration::from_secs(1));
 
 /// Binds the client port.
@@ -84,17 +74,17 @@ pub(crate) async fn accept(
                     continue;
                 };
                 connection_admission.tune(&stream);
-                let connection = ConnectionInfo { peer, presented: None };
-                let mut service = Connection { router: router.clone(), permit, connection };
-                let (http, stop) = (Arc::clone(&http), stop.clone());
+                let (http, info) = (Arc::clone(&http), ConnectionInfo { peer, presented: None });
+                let mut connection =
+                    Connection { http, router: router.clone(), permit, info, stop: stop.clone() };
                 match connection_admission.handshakes.clone() {
-                    None => drop(tokio::spawn(serve(http, stream, peer, service, stop))),
+                    None => drop(tokio::spawn(connection.serve(stream, None))),
                     // The handshake's future is large. It runs in a task of its own, so that its
                     // memory is freed once the connection is being served.
                     Some(handshakes) => drop(tokio::spawn(async move {
-                        if let Some(stream) = handshakes.shake(stream, peer).await {
-                            service.connection.presented = presented(&stream);
-                            tokio::spawn(serve(http, stream, peer, service, stop));
+                        if let Some((stream, issuer)) = handshakes.shake(stream, peer).await {
+                            connection.info.presented = presented(&stream);
+                            tokio::spawn(connection.serve(stream, issuer));
                         }
                     })),
                 }
@@ -116,76 +106,11 @@ pub(crate) async fn stopped(stop: &mut watch::Receiver<bool>) {
     drop(stop.wait_for(|stop| *stop).await);
 }
 
-fn http() -> Builder<TokioExecutor> {
-    let mut http = Builder::new(TokioExecutor::new());
-    http.http1().timer(TokioTimer::new()).header_read_timeout(HEAD_WITHIN).max_buf_size(HEAD_BYTES_MAX);
-    http.http2()
-        .timer(TokioTimer::new())
-        .max_concurrent_streams(128)
-        .max_header_list_size(HEAD_BYTES_MAX as u32)
-        .keep_alive_interval(Duration::from_secs(20))
-        .keep_alive_timeout(Duration::from_secs(20));
-    http
-}
-
-/// The HTTP service of one connection. It attaches the connection's permit to each request, so that
-/// a session can keep it.
-struct Connection {
-    router: TowerToHyperService<Router>,
-    permit: Arc<Permit>,
-    connection: ConnectionInfo,
-}
-
 /// Parses the client certificate, if there is one.
 fn presented(stream: &TlsConnection) -> Option<Arc<ClientCertificate>> {
-    let leaf = Leaf::read(stream.presented()?).ok();
+    let leaf = Leaf::read(stream.presented()?.first()?).ok();
     let until = leaf.as_ref().and_then(|leaf| u64::try_from(leaf.until).ok()).unwrap_or_default();
     Some(Arc::new(ClientCertificate { name: leaf.and_then(|leaf| leaf.name()), until }))
-}
-
-impl hyper::service::Service<hyper::Request<Incoming>> for Connection {
-    type Response = Response;
-    type Error = Infallible;
-    type Future = TowerToHyperServiceFuture<Router, hyper::Request<Incoming>>;
-
-    fn call(&self, mut request: hyper::Request<Incoming>) -> Self::Future {
-        request.extensions_mut().insert(Arc::clone(&self.permit));
-        request.extensions_mut().insert(self.connection.clone());
-        self.router.call(request)
-    }
-}
-
-async fn serve<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
-    http: Arc<Builder<TokioExecutor>>,
-    stream: S,
-    peer: SocketAddr,
-    service: Connection,
-    mut stop: watch::Receiver<bool>,
-) {
-    let is_overflow = service.permit.beyond().is_some();
-    let mut connection = Box::pin(http.serve_connection_with_upgrades(TokioIo::new(stream), service));
-    let ended = tokio::select! {
-        ended = connection.as_mut() => ended,
-        // Pending requests are still answered.
-        () = tokio::time::sleep(overflow::WITHIN), if is_overflow => {
-            connection.as_mut().graceful_shutdown();
-            connection.await
-        }
-        () = stopped(&mut stop) => {
-            connection.as_mut().graceful_shutdown();
-            connection.await
-        }
-    };
-    let Err(error) = ended else { return };
-    let is_no_http = error.downcast_ref::<hyper::Error>().is_some_and(hyper::Error::is_parse);
-    if is_no_http {
-        // Rate-limited, so that unauthenticated clients cannot flood the log.
-        if let Some(held_back) = NO_HTTP.pass(Instant::now()) {
-            tracing::warn!(%peer, %error, held_back, "closed a connection that does not use HTTP");
-        }
-    } else {
-        tracing::debug!(%peer, %error, "connection ended");
-    }
 }
 
 /// Rejects a connection when the overflow permits are used up too. A plain connection gets a 503

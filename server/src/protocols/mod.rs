@@ -1,12 +1,15 @@
 //! The front ends of the client port: HTTP, sessions and Juju. They share one router, and translate
 //! requests into calls of the service.
 
+mod activity;
 pub(crate) mod authentication;
 mod backup;
 mod body;
+mod connection;
 pub(crate) mod connection_admission;
 mod dashboard;
 pub(crate) mod handshake;
+mod head;
 pub(crate) mod health;
 mod hello;
 mod http;
@@ -25,6 +28,7 @@ pub(crate) mod status;
 #[cfg(test)]
 mod tests;
 mod tokens;
+mod transport;
 mod watch;
 mod websocket;
 

@@ -69,7 +69,11 @@ fn error_response(status: StatusCode, error: &Problem, fields: &impl serde::Seri
 
 /// The HTTP/1.1 response for a problem, as text, for a connection that never reaches the router.
 pub(super) fn raw_problem(error: Problem) -> String {
-    let status = status_of(&error);
+    raw_problem_as(status_of(&error), error)
+}
+
+/// Like [`raw_problem`], with a more specific status than the problem's code has.
+pub(super) fn raw_problem_as(status: StatusCode, error: Problem) -> String {
     let retry = error.retry_after_ms.map(|millis| format!("retry-after: {}\r\n", millis.div_ceil(1_000)));
     let body = serde_json::to_string(&ErrorBody { error }).unwrap_or_default();
     let headers = format!("{}content-length: {}", retry.unwrap_or_default(), body.len());

@@ -119,9 +119,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Stream<S> {
         &self.inner
     }
 
-    /// The peer's own certificate, if it presented one.
-    pub(crate) fn presented(&self) -> Option<&CertificateDer<'static>> {
-        self.tls.peer_certificates()?.first()
+    /// The peer's certificate and its chain, if it presented one.
+    pub(crate) fn presented(&self) -> Option<&[CertificateDer<'static>]> {
+        self.tls.peer_certificates().filter(|chain| !chain.is_empty())
     }
 
     /// Whether the handshake resumed an earlier session.

@@ -1,0 +1,77 @@
+//! Tells whether an HTTP connection is idle. It is not while a request is being answered, or while
+//! the client is reading a response, however slowly. Pings and incomplete requests do not count.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep_until};
+
+/// The activity of one connection.
+pub(super) struct Activity(Mutex<State>);
+
+struct State {
+    /// The requests in progress.
+    requests: usize,
+    /// Whether the socket is full. `TCP_USER_TIMEOUT` closes it if the client stops reading.
+    is_blocked: bool,
+    /// When the connection was last active.
+    last: Instant,
+}
+
+/// A request in progress. It ends on drop.
+pub(super) struct RequestGuard(Arc<Activity>);
+
+impl Activity {
+    pub(super) fn new() -> Arc<Activity> {
+        Arc::new(Activity(Mutex::new(State { requests: 0, is_blocked: false, last: Instant::now() })))
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn begin_request(self: &Arc<Self>) -> RequestGuard {
+        self.state().requests += 1;
+        RequestGuard(Arc::clone(self))
+    }
+
+    pub(super) fn has_requests(&self) -> bool {
+        self.state().requests > 0
+    }
+
+    /// Records that the socket has accepted a part of a response, or is full.
+    pub(super) fn record_write(&self, is_blocked: bool) {
+        let mut state = self.state();
+        (state.is_blocked, state.last) = (is_blocked, Instant::now());
+    }
+
+    /// Completes once the connection has been idle for `period`, counted from this call at the
+    /// earliest.
+    pub(super) async fn idle_for(&self, period: Duration) {
+        let mut due = Instant::now() + period;
+        loop {
+            sleep_until(due).await;
+            let (state, now) = (self.state(), Instant::now());
+            let since = if state.requests > 0 || state.is_blocked { now } else { state.last };
+            due = since + period;
+            if due <= now {
+                return;
+            }
+        }
+    }
+}
+
+impl RequestGuard {
+    /// Makes the request last as long as the connection, which now belongs to another protocol.
+    pub(super) fn upgrade(self) {
+        self.0.state().requests += 1;
+    }
+}
+
+impl Drop for RequestGuard {
+    fn drop(&mut self) {
+        let mut state = self.0.state();
+        state.requests -= 1;
+        state.last = Instant::now();
+    }
+}
