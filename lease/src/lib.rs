@@ -29,7 +29,7 @@
 //! | `expiry` | ends grants and cooldowns |
 //! | `record`, `namespace`, `history`, `settings`, `access` | the state |
 //! | `slab`, `span`, `names`, `tokens`, `deadline`, `retention` | storage and indexes |
-//! | `views`, `pool` | reads |
+//! | `views`, `scan`, `pool`, `non_ascii` | reads |
 //! | `codec`, `snapshot` | binary formats |
 //! | `recover`, `lineage` | restore from a backup, and recovery from a lost quorum |
 //! | `check`, [`mutants`] | invariants, and planted bugs that test the simulations |
@@ -50,12 +50,14 @@ mod lineage;
 pub mod mutants;
 mod names;
 mod namespace;
+mod non_ascii;
 mod outcome;
 mod pool;
 mod record;
 mod recover;
 mod retention;
 mod rules;
+mod scan;
 mod settings;
 mod slab;
 mod snapshot;
@@ -74,8 +76,10 @@ pub use deprecated::*;
 pub use error::*;
 pub use event::*;
 pub use limits::*;
+pub use non_ascii::{JournalCursor, StoredTexts};
 pub use outcome::*;
 pub use recover::Recovery;
+pub use scan::Records;
 pub use settings::*;
 pub use snapshot::FrozenTable;
 pub use table::Table;

@@ -46,10 +46,14 @@ impl Table {
 
     /// Changes a record, and updates the counters and the deadline index.
     pub(crate) fn edit<R>(&mut self, slot: Slot, change: impl FnOnce(&mut Lease) -> R) -> R {
-        let edited = self.slab.edit(slot, |lease| (Usage::of(lease), change(lease)));
-        let Some((before, result)) = edited else { broken("a slot is empty") };
+        let token = |lease: &Lease| lease.grant.as_ref().map(|grant| grant.token);
+        let edited = self.slab.edit(slot, |lease| (Usage::of(lease), token(lease), change(lease)));
+        let Some((before, old_token, result)) = edited else { broken("a slot is empty") };
         let lease = self.lease(slot);
         let (after, due, space) = (Usage::of(lease), lease.due(), lease.space);
+        if token(lease) != old_token && !lease.holder().is_ascii() {
+            self.non_ascii.push(slot);
+        }
         self.update_counters(space, &before, &after);
         if let Some(due) = due {
             self.deadlines.place(slot, due);
@@ -80,6 +84,9 @@ impl Table {
         let space = self.spaces.get_or_create(&key.namespace, settings);
         let slot = self.slab.insert(Lease::new(space, key.name.as_str(), holder));
         self.spaces.get_mut(space).names.insert(slot, &self.slab);
+        if !(key.namespace.as_str().is_ascii() && key.name.as_str().is_ascii()) {
+            self.non_ascii.push(slot);
+        }
         slot
     }
 

@@ -34,6 +34,7 @@ use std::hint::black_box;
 use crate::deadline::Deadlines;
 use crate::error::broken;
 use crate::namespace::Namespaces;
+use crate::non_ascii::Journal;
 use crate::record::{Lease, Revocation, Slot, StartTime};
 use crate::slab::Slab;
 use crate::tokens::{TokenState, Tokens};
@@ -69,6 +70,8 @@ pub struct Table {
     pub(crate) held: u64,
     /// The number of records in a cooldown.
     pub(crate) cooling: u64,
+    /// The latest records with a text outside ASCII.
+    pub(crate) non_ascii: Journal,
 }
 
 /// The state of a batch while it is applied.

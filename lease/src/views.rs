@@ -3,6 +3,7 @@
 //! Reads never expire anything. An overdue grant is shown as held, with no time remaining, until a
 //! batch ends it. That batch also frees the key and wakes its waiters.
 
+use std::cell::Cell;
 use std::ops::Bound::{Excluded, Included, Unbounded};
 
 use crate::namespace::NamespaceState;
@@ -11,6 +12,9 @@ use crate::{
     End, EndReason, Entity, Holder, Instance, Key, Name, Namespace, Reason, Revision, Seq, Settings, Table,
     Time, Token, Ttl, Value,
 };
+
+/// About how many records the search for the start of a prefix visits.
+const SEEK_VISITS: usize = 64;
 
 /// A lease as readers see it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -141,15 +145,6 @@ impl Table {
         Some(self.slab.get(slot)?.view(&key.namespace))
     }
 
-    /// The keys with a namespace or name that satisfies `is_wanted`, unordered. Scans the whole
-    /// table.
-    pub fn keys(&self, is_wanted: impl Fn(&str) -> bool) -> Vec<Key> {
-        let wanted = self.slab.iter().filter(|(_, lease)| {
-            is_wanted(lease.name()) || is_wanted(self.spaces.get(lease.space).namespace.as_str())
-        });
-        wanted.map(|(slot, _)| self.key(slot)).collect()
-    }
-
     /// Whether `key` is neither held nor in a cooldown. An overdue grant counts as held until a
     /// batch ends it.
     pub fn is_free(&self, key: &Key) -> bool {
@@ -178,24 +173,44 @@ impl Table {
     /// At most `limit` matching leases after `after`, in key order. Unheld keys are listed only if
     /// pinned or in a cooldown. Filtering by holder may scan every lease.
     pub fn list(&self, filter: &Filter, after: Option<&Key>, limit: usize) -> Vec<LeaseView> {
+        self.list_within(filter, after, limit, usize::MAX).unwrap_or_default()
+    }
+
+    /// Like [`Table::list`], but returns `None` after `visits` records without a full result.
+    pub fn list_within(
+        &self,
+        filter: &Filter,
+        after: Option<&Key>,
+        limit: usize,
+        visits: usize,
+    ) -> Option<Vec<LeaseView>> {
+        let visits = Cell::new(visits);
         let first = filter.namespace.as_ref().max(after.map(|key| &key.namespace));
-        let spaces = self.spaces.range(first).take_while(|space| is_wanted(space, filter));
+        let spaces =
+            self.spaces.range(first).take_while(|space| is_wanted(space, filter) && visits.get() > 0);
         let leases = spaces.flat_map(|space| {
             let after = after.filter(|key| key.namespace == space.namespace);
-            self.matching(space, filter, after).map(|lease| lease.view(&space.namespace))
+            self.matching(space, filter, after, &visits).map(|lease| lease.view(&space.namespace))
         });
-        leases.take(limit).collect()
+        Some(leases.take(limit).collect()).filter(|_| visits.get() > 0)
     }
 
     /// The number of held leases that match.
     pub fn count(&self, filter: &Filter) -> u64 {
-        let spaces =
-            self.spaces.range(filter.namespace.as_ref()).take_while(|space| is_wanted(space, filter));
+        self.count_within(filter, usize::MAX).unwrap_or_default()
+    }
+
+    /// Like [`Table::count`], but returns `None` after `visits` records without a result.
+    pub fn count_within(&self, filter: &Filter, visits: usize) -> Option<u64> {
+        let visits = Cell::new(visits);
+        let spaces = self.spaces.range(filter.namespace.as_ref());
+        let spaces = spaces.take_while(|space| is_wanted(space, filter) && visits.get() > 0);
         let held = |space: &NamespaceState| match (&filter.prefix, &filter.holder) {
             (None, None) => space.held,
-            _ => self.matching(space, filter, None).filter(|lease| lease.grant.is_some()).count() as u64,
+            _ => self.matching(space, filter, None, &visits).filter(|lease| lease.grant.is_some()).count()
+                as u64,
         };
-        spaces.map(held).sum()
+        Some(spaces.map(held).sum()).filter(|_| visits.get() > 0)
     }
 
     /// The namespaces that have leases or history, in order, each with its number of held leases.
@@ -222,18 +237,24 @@ impl Table {
         ends
     }
 
-    /// The namespace's leases that match, in order, after `after`.
+    /// The namespace's leases that match, in order, after `after`. Ends early once it has used up
+    /// `visits`.
     fn matching<'a>(
         &'a self,
         space: &'a NamespaceState,
         filter: &'a Filter,
         after: Option<&'a Key>,
+        visits: &'a Cell<usize>,
     ) -> impl Iterator<Item = &'a Lease> {
         let prefix = filter.prefix.as_deref().unwrap_or("");
         let after = after.map(|key| key.name.as_str()).filter(|after| *after >= prefix);
         let start = after.map_or(if prefix.is_empty() { Unbounded } else { Included(prefix) }, Excluded);
+        let spend = move |count: usize| visits.replace(visits.get().saturating_sub(count)) > count;
+        if start != Unbounded {
+            spend(SEEK_VISITS.min(space.names.len()));
+        }
         let leases = space.names.from(start, &self.slab).filter_map(|slot| self.slab.get(slot));
-        let named = leases.take_while(move |lease| lease.name().starts_with(prefix));
+        let named = leases.take_while(move |lease| spend(1) && lease.name().starts_with(prefix));
         named.filter(|lease| lease.counts() && is_held_by(lease, filter))
     }
 }

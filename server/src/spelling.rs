@@ -4,32 +4,101 @@
 //! combining mark on macOS. Names are compared as bytes, so each name is converted to the composed
 //! form (NFC, [UAX 15]) before it is looked up, compared or stored.
 //!
-//! Versions before 0.2 did not normalize names. [`others`] lists the spellings under which a name
-//! may still be stored, and `service::legacy_keys` searches them.
+//! Versions before 0.2 did not normalize names. `service::legacy_keys` finds the names that they
+//! stored under other spellings.
 //!
 //! [UAX 15]: https://www.unicode.org/reports/tr15/
 
 use std::borrow::Cow;
+use std::iter::once;
+use std::sync::OnceLock;
 
-use unicode_normalization::UnicodeNormalization;
-use unicode_normalization::char::canonical_combining_class;
+use lease::NAME_BYTES_MAX;
+use unicode_normalization::char::{canonical_combining_class, compose};
+use unicode_normalization::{IsNormalized, UnicodeNormalization, is_nfc_quick};
 
-/// The maximum number of spellings that are enumerated exhaustively.
-const TRIED_MAX: usize = 32;
+/// A longer text cannot be a name, because composing shrinks no text to less than a quarter.
+const SPELLING_BYTES_MAX: usize = 4 * NAME_BYTES_MAX;
+/// The characters in one block of [`PROPERTIES`].
+const BLOCK: usize = 64;
+const BLOCKS: usize = 0x1_0000 / BLOCK;
 
-/// `text` in its composed form.
+/// The properties of each character in the Basic Multilingual Plane. A block is filled at its first
+/// use. This is several times faster than the library's tables.
+static PROPERTIES: [OnceLock<[Properties; BLOCK]>; BLOCKS] = [const { OnceLock::new() }; BLOCKS];
+
+/// What normalization can do to a character.
+struct Properties {
+    /// Its canonical combining class, which orders the marks on one letter. Letters have 0.
+    class: u8,
+    /// Whether it can occur in a composed text. `Maybe` if it combines with some predecessors.
+    quick_check: IsNormalized,
+}
+
+/// `text` in its composed form. A text that is too long for a name in any spelling is returned as it
+/// is, because normalizing a megabyte would stall other clients.
 pub(crate) fn composed(text: &str) -> Cow<'_, str> {
-    if text.is_ascii() || unicode_normalization::is_nfc(text) {
-        Cow::Borrowed(text)
-    } else {
-        Cow::Owned(text.nfc().collect())
+    if text.len() > SPELLING_BYTES_MAX || text.is_ascii() || is_surely_composed(text) {
+        return Cow::Borrowed(text);
+    }
+    let mut normalized = String::with_capacity(text.len());
+    normalized.extend(text.nfc());
+    if normalized == text { Cow::Borrowed(text) } else { Cow::Owned(normalized) }
+}
+
+/// `text` in its decomposed form, the most common other spelling.
+pub(crate) fn decomposed(text: &str) -> String {
+    text.nfd().collect()
+}
+
+/// The quick check of UAX 15. It also decides the vowel signs of Indic scripts, which the standard
+/// one leaves open.
+fn is_surely_composed(text: &str) -> bool {
+    let (mut previous, mut previous_class) = (' ', 0);
+    for character in text.chars() {
+        let index = character as usize;
+        let block = PROPERTIES.get(index / BLOCK).map(|block| block.get_or_init(|| block_of(index)));
+        let Properties { class, quick_check } = match block {
+            Some(block) => &block[index % BLOCK],
+            None => &Properties::of(character),
+        };
+        let is_so = match quick_check {
+            IsNormalized::Yes => *class == 0 || previous_class <= *class,
+            // Outside the basic plane, such a character can itself be a composition.
+            IsNormalized::Maybe => *class == 0 && block.is_some() && compose(previous, character).is_none(),
+            IsNormalized::No => false,
+        };
+        if !is_so {
+            return false;
+        }
+        (previous, previous_class) = (character, *class);
+    }
+    true
+}
+
+impl Properties {
+    fn of(character: char) -> Properties {
+        Properties { class: canonical_combining_class(character), quick_check: is_nfc_quick(once(character)) }
     }
 }
 
-/// Whether `text` contains an ASCII character that has a non-ASCII spelling: K (U+212A), `;`
-/// (U+037E) or the backtick (U+1FEF).
-pub(crate) fn is_odd_ascii(text: &str) -> bool {
-    text.bytes().any(|byte| matches!(byte, b'K' | b';' | b'`'))
+/// The block with the character of this number.
+fn block_of(index: usize) -> [Properties; BLOCK] {
+    let character =
+        |offset: usize| char::from_u32((index - index % BLOCK + offset) as u32).unwrap_or_default();
+    std::array::from_fn(|offset| Properties::of(character(offset)))
+}
+
+/// The start of composed `text` that is the same in every spelling. It is ASCII, without the three
+/// characters that have another spelling: K (U+212A), `;` (U+037E) and the backtick (U+1FEF).
+pub(crate) fn invariant_prefix(text: &str) -> &str {
+    let end = text.bytes().position(|byte| !byte.is_ascii() || matches!(byte, b'K' | b';' | b'`'));
+    &text[..end.unwrap_or(text.len())]
+}
+
+/// Whether composed `text` has no other spelling.
+pub(crate) fn is_invariant(text: &str) -> bool {
+    invariant_prefix(text).len() == text.len()
 }
 
 /// Whether both are spellings of one text.
@@ -37,72 +106,10 @@ pub(crate) fn is_same(one: &str, other: &str) -> bool {
     one == other || (!(one.is_ascii() && other.is_ascii()) && composed(one) == composed(other))
 }
 
-/// The other common spellings of composed `text`, with each letter composed, decomposed or partly
-/// composed.
-///
-/// If there are more than [`TRIED_MAX`], returns only those that switch between composed and
-/// decomposed at most once. These arise when two texts are concatenated.
-pub(crate) fn others(text: &str) -> Vec<String> {
-    if text.is_ascii() {
-        return Vec::new();
-    }
-    let letters: Vec<Vec<String>> = letters(text).into_iter().map(spellings).collect();
-    let count = letters.iter().try_fold(1_usize, |count, letter| count.checked_mul(letter.len()));
-    let all = match count {
-        Some(1) => return Vec::new(),
-        Some(count) if count <= TRIED_MAX => each_its_own(&letters),
-        _ => changing_once(&letters),
-    };
-    all.into_iter().filter(|other| other != text).collect()
-}
-
-/// Splits a text into letters, each with its combining marks.
-fn letters(text: &str) -> Vec<&str> {
-    let starts = text.char_indices().filter(|(_, character)| canonical_combining_class(*character) == 0);
-    let mut bounds: Vec<usize> = starts.map(|(at, _)| at).filter(|at| *at > 0).collect();
-    bounds.push(text.len());
-    let mut start = 0;
-    bounds.into_iter().map(|end| &text[std::mem::replace(&mut start, end)..end]).collect()
-}
-
-/// The spellings of one letter, from composed to fully decomposed.
-fn spellings(letter: &str) -> Vec<String> {
-    let marks: Vec<char> = letter.nfd().collect();
-    let mut spellings: Vec<String> = (1..=marks.len())
-        .rev()
-        .map(|composed| {
-            let (start, rest) = marks.split_at(composed);
-            start.iter().copied().nfc().chain(rest.iter().copied()).collect()
-        })
-        .collect();
-    spellings.dedup();
-    spellings
-}
-
-fn each_its_own(letters: &[Vec<String>]) -> Vec<String> {
-    letters.iter().fold(vec![String::new()], |texts, letter| {
-        texts.iter().flat_map(|text| letter.iter().map(move |spelt| format!("{text}{spelt}"))).collect()
-    })
-}
-
-fn changing_once(letters: &[Vec<String>]) -> Vec<String> {
-    let spelt = |range: &[Vec<String>], decomposed: bool| -> String {
-        let one =
-            |letter: &Vec<String>| if decomposed { letter.last().cloned() } else { letter.first().cloned() };
-        range.iter().filter_map(one).collect()
-    };
-    let at_each = (0..=letters.len()).flat_map(|at| {
-        let (start, rest) = letters.split_at(at);
-        [true, false].map(|decomposed| spelt(start, decomposed) + &spelt(rest, !decomposed))
-    });
-    let mut texts: Vec<String> = at_each.collect();
-    texts.sort_unstable();
-    texts.dedup();
-    texts
-}
-
 #[cfg(test)]
 mod tests {
+    use proptest::prelude::*;
+
     use super::*;
 
     #[test]
@@ -114,24 +121,46 @@ mod tests {
     }
 
     #[test]
-    fn others_lists_the_equivalent_spellings() {
-        assert_eq!(others("db/primary"), [""; 0]);
-        assert_eq!(others("\u{4e2d}"), [""; 0], "a character with one spelling");
-        assert_eq!(others("x\u{e4}"), ["xa\u{308}"]);
-        let mixed = others("\u{fc}/\u{e4}");
-        assert_eq!(mixed, ["\u{fc}/a\u{308}", "u\u{308}/\u{e4}", "u\u{308}/a\u{308}"]);
-        // A letter with two marks can be partly composed.
-        assert_eq!(others("\u{1ebf}"), ["\u{ea}\u{301}", "e\u{302}\u{301}"]);
-        // Hangul: a syllable of three letters.
-        assert!(others("\u{d55c}").contains(&"\u{1112}\u{1161}\u{11ab}".to_owned()));
+    fn longest_spelling_of_a_name_is_still_composed() {
+        for (spelling, letter) in [("\u{212a}", "K"), ("\u{1fbe}\u{308}\u{301}", "\u{390}")] {
+            let count = NAME_BYTES_MAX / letter.len();
+            assert_eq!(composed(&spelling.repeat(count)), letter.repeat(count));
+        }
     }
 
     #[test]
-    fn spellings_of_long_names_are_bounded() {
-        let name = "\u{e4}".repeat(100);
-        let (decomposed, tried) = ("a\u{308}".repeat(100), others(&name));
-        assert!(tried.contains(&decomposed) && tried.len() <= 2 * 101, "{}", tried.len());
-        assert!(tried.contains(&format!("{}{}", "a\u{308}".repeat(40), "\u{e4}".repeat(60))));
-        assert!(tried.iter().all(|text| is_same(text, &name) && *text != name));
+    fn no_other_character_composes_to_invariant_ascii() {
+        for character in '\u{80}'..='\u{ffff}' {
+            let text = character.to_string();
+            assert_eq!(invariant_prefix(&composed(&text)), "", "{character:?}");
+        }
+    }
+
+    #[test]
+    fn every_decomposition_is_composed_again() {
+        for character in '\u{80}'..='\u{1ffff}' {
+            let parts: Vec<char> = once(character).nfd().collect();
+            for split in 1..parts.len() {
+                let text: String =
+                    parts[..split].iter().copied().nfc().chain(parts[split..].iter().copied()).collect();
+                assert_eq!(composed(&text), text.nfc().collect::<String>(), "{character:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn common_scripts_need_no_normalization() {
+        let names = ["données", "작업", "dữ-liệu", "ジョブ", "காப்பு", "बैकअप्स", "ব্যাকআপ", "ข้อมูล", "\u{1f600}"];
+        assert!(names.into_iter().all(is_surely_composed));
+    }
+
+    proptest! {
+        #[test]
+        fn composed_agrees_with_the_library(
+            text in "[a-eK\u{e0}-\u{ff}\u{300}-\u{345}\u{930}-\u{95f}\u{b92}-\u{bd7}\u{1100}-\u{11c2}\u{1ea0}-\u{1ef9}\
+                     \u{2126}-\u{212b}\u{3099}-\u{30c0}\u{ac00}-\u{ac40}\u{f900}\u{1d15e}\u{1f600}]{0,4}"
+        ) {
+            prop_assert_eq!(composed(&text), text.nfc().collect::<String>());
+        }
     }
 }

@@ -9,12 +9,16 @@
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use lease::{Claim, Command, DEADLINE_DEFAULT, Key, Outcome, RETRY_AFTER_MIN, Refusal, Revision};
+use lease::{
+    Claim, Command, DEADLINE_DEFAULT, Key, Name, Namespace, Outcome, RETRY_AFTER_MIN, Refusal, Revision,
+    Table,
+};
 use replica::{Answer, PoolRequest, Proposal, Reading, ReplyFn, TransferPolicy, Unavailable, WaitOutcome};
 
 use super::legacy_keys::{self, LegacyKeys};
 use super::respell::move_pins;
 use super::{Backend, Service, Ticket};
+use crate::spelling::decomposed;
 
 /// Nothing was done, and the client should retry shortly.
 const RETRY: Answer = Answer::NotBegun(Unavailable::Overloaded { retry_after: RETRY_AFTER_MIN });
@@ -29,14 +33,41 @@ pub(super) enum Registration {
     Answered,
 }
 
-/// Before an acquire, moves the pins of free legacy keys to the normalized key.
-fn take_over(backend: &Arc<dyn Backend>, known: &LegacyKeys, key: &Key) {
-    let mut stored = Vec::new();
-    backend.look(&mut |table, _| stored = known.in_force(table, key));
-    let pins = move_pins(backend, key, &stored);
+/// The normalized keys that an acquire may be granted, and that are in force under legacy keys.
+/// `slots` is the size of the pool, if `key` names one.
+fn contested(known: &LegacyKeys, table: &Table, key: &Key, slots: Option<u32>) -> Vec<Key> {
+    match slots {
+        Some(slots) => known.slots_in_force(table, key, slots),
+        None if known.in_force(table, key).is_empty() => Vec::new(),
+        None => vec![key.clone()],
+    }
+}
+
+/// The legacy keys of `key` that are held or in cooldown.
+fn held_elsewhere(known: &LegacyKeys, table: &Table, key: &Key) -> Vec<Key> {
+    let mut others = known.other_keys(table, key);
+    others.retain(|key| !table.is_free(key));
+    others
+}
+
+/// Before an acquire, moves the pins of free legacy keys to the normalized keys.
+fn take_over(backend: &Arc<dyn Backend>, known: &LegacyKeys, key: &Key, slots: Option<u32>) {
+    let mut pins = Vec::new();
+    backend.look(&mut |table, _| {
+        for key in contested(known, table, key, slots) {
+            pins.extend(move_pins(backend, &key, &known.in_force(table, &key)));
+        }
+    });
     if !pins.is_empty() {
         backend.propose_all(pins);
     }
+}
+
+/// The most common legacy key of `key`, if it can have one.
+fn decomposed_key(key: &Key) -> Option<Key> {
+    let namespace = Namespace::parse(&decomposed(key.namespace.as_str())).ok()?;
+    let name = Name::parse(&decomposed(key.name.as_str())).ok()?;
+    Some(Key { namespace, name }).filter(|other| other != key)
 }
 
 /// Converts the result of a claim that was proposed in place of an acquire. If the caller's own
@@ -66,6 +97,7 @@ pub(super) enum EndReason {
 /// A wait or an acquire that is deferred until the legacy keys are free.
 pub(super) struct DeferredWait {
     backend: Arc<dyn Backend>,
+    known: Arc<LegacyKeys>,
     stage: Mutex<Stage>,
 }
 
@@ -73,6 +105,10 @@ enum Stage {
     /// Waiting for one legacy key; `left` holds the remaining ones.
     Before {
         left: Vec<Key>,
+        /// The normalized key, if its legacy keys must be looked up again once `left` is empty.
+        unchecked: Option<Key>,
+        /// Numbers the waits, so that the ticket of a completed one is not kept.
+        round: usize,
         waits: Option<Ticket>,
         begin: StartFn,
     },
@@ -93,13 +129,22 @@ impl Service {
         after: Option<Revision>,
         reply: ReplyFn<WaitOutcome>,
     ) -> Registration {
-        let old = self.held_elsewhere(&key);
+        let (mut old, mut unchecked) = (Vec::new(), None);
+        if !self.legacy_keys.is_plain_key(&key) {
+            self.backend.look(&mut |table, _| old = held_elsewhere(&self.legacy_keys, table, &key));
+            if !self.legacy_keys.is_loaded() {
+                // The table may still be behind. It has caught up once any wait has completed.
+                old.extend(decomposed_key(&key));
+                unchecked = Some(key.clone());
+            }
+        }
         let backend = Arc::clone(&self.backend);
         if old.is_empty() {
             return Registration::Begun(backend.wait(key, after, reply));
         }
         self.deferred(
             old,
+            unchecked,
             Box::new(move |go| match go {
                 Ok(()) => Some(backend.wait(key, after, reply)),
                 Err(why) => {
@@ -118,12 +163,13 @@ impl Service {
             reply(RETRY);
             return Registration::Answered;
         }
-        let old = self.held_elsewhere(&claim.key);
-        let is_spelt = !self.legacy_keys.other_keys(&claim.key).is_empty();
-        if is_spelt || !claim.holder.as_str().is_ascii() {
+        let (mut old, mut is_spelt) = (Vec::new(), false);
+        if !self.legacy_keys.is_plain_key(&claim.key) || !claim.holder.as_str().is_ascii() {
             let mut is_own = false;
             self.backend.look(&mut |table, _| {
-                is_own = self.legacy_keys.in_force(table, &claim.key).iter().any(|lease| {
+                let stored = self.legacy_keys.in_force(table, &claim.key);
+                (old, is_spelt) = (held_elsewhere(&self.legacy_keys, table, &claim.key), !stored.is_empty());
+                is_own = stored.iter().any(|lease| {
                     let holder = legacy_keys::holder(Some(lease), &claim.holder);
                     let is_kept_for_it =
                         || lease.cooldown.as_ref().is_some_and(|it| it.admitted.as_ref() == Some(&holder));
@@ -132,7 +178,7 @@ impl Service {
                         None => is_kept_for_it(),
                     }
                 });
-                claim.holder = legacy_keys::holder(table.get(&claim.key).as_ref(), &claim.holder);
+                legacy_keys::respell_holder(table, &mut claim);
             });
             if is_own {
                 // The caller holds the lease, or the lease is in a cooldown that admits the caller.
@@ -150,7 +196,7 @@ impl Service {
         let (backend, known) = (Arc::clone(&self.backend), Arc::clone(&self.legacy_keys));
         self.acquire_after(old, reply, move |reply| {
             if is_spelt {
-                take_over(&backend, &known, &claim.key);
+                take_over(&backend, &known, &claim.key, None);
             }
             backend.acquire(claim, reply)
         })
@@ -168,12 +214,19 @@ impl Service {
             reply(RETRY);
             return Registration::Answered;
         }
-        let spelt = self.legacy_keys.slots_of(&claim.key, pool.slots);
-        let old = spelt.iter().flat_map(|slot| self.held_elsewhere(slot)).collect();
+        let (mut old, mut is_spelt) = (Vec::new(), false);
+        if !self.legacy_keys.is_plain_key(&claim.key) {
+            self.backend.look(&mut |table, _| {
+                for slot in self.legacy_keys.slots_in_force(table, &claim.key, pool.slots) {
+                    old.extend(held_elsewhere(&self.legacy_keys, table, &slot));
+                    is_spelt = true;
+                }
+            });
+        }
         let (backend, known) = (Arc::clone(&self.backend), Arc::clone(&self.legacy_keys));
         self.acquire_after(old, reply, move |reply| {
-            for slot in &spelt {
-                take_over(&backend, &known, slot);
+            if is_spelt {
+                take_over(&backend, &known, &claim.key, Some(pool.slots));
             }
             backend.acquire_slot(claim, pool, reply)
         })
@@ -200,6 +253,7 @@ impl Service {
         }
         self.deferred(
             old,
+            None,
             Box::new(move |go| match go {
                 Ok(()) => Some(begin(reply)),
                 Err(why) => {
@@ -211,20 +265,10 @@ impl Service {
         )
     }
 
-    /// The legacy keys of this lease that may be held or in cooldown.
-    fn held_elsewhere(&self, key: &Key) -> Vec<Key> {
-        let mut others = self.legacy_keys.other_keys(key);
-        if !others.is_empty() && self.legacy_keys.is_loaded() {
-            self.backend.look(&mut |table, _| {
-                others.retain(|key| !table.is_free(key));
-            });
-        }
-        others
-    }
-
-    fn deferred(&self, left: Vec<Key>, begin: StartFn) -> Registration {
-        let stage = Mutex::new(Stage::Before { left, waits: None, begin });
-        let deferred = Arc::new(DeferredWait { backend: Arc::clone(&self.backend), stage });
+    fn deferred(&self, left: Vec<Key>, unchecked: Option<Key>, begin: StartFn) -> Registration {
+        let stage = Mutex::new(Stage::Before { left, unchecked, round: 0, waits: None, begin });
+        let known = Arc::clone(&self.legacy_keys);
+        let deferred = Arc::new(DeferredWait { backend: Arc::clone(&self.backend), known, stage });
         deferred.advance();
         Registration::Deferred(deferred)
     }
@@ -259,13 +303,22 @@ impl DeferredWait {
     /// replica, which may respond synchronously.
     fn advance(self: &Arc<DeferredWait>) {
         let mut stage = self.stage();
-        let Stage::Before { left, waits, .. } = &mut *stage else { return };
-        *waits = None;
+        let Stage::Before { left, unchecked, round, waits, .. } = &mut *stage else { return };
+        (*waits, *round) = (None, *round + 1);
+        if let Some(key) = unchecked.take_if(|_| left.is_empty()) {
+            drop(stage);
+            let mut held = Vec::new();
+            self.backend.look(&mut |table, _| held = held_elsewhere(&self.known, table, &key));
+            if let Stage::Before { left, .. } = &mut *self.stage() {
+                *left = held;
+            }
+            return self.advance();
+        }
         let Some(key) = left.pop() else {
             drop(stage);
             return self.begin(Ok(()));
         };
-        let still = left.len();
+        let this_round = *round;
         drop(stage);
         let next = Arc::clone(self);
         let reply = move |waited| match waited {
@@ -274,7 +327,7 @@ impl DeferredWait {
         };
         let ticket = self.backend.wait(key, None, Box::new(reply));
         match &mut *self.stage() {
-            Stage::Before { left, waits, .. } if left.len() == still => *waits = Some(ticket),
+            Stage::Before { round, waits, .. } if *round == this_round => *waits = Some(ticket),
             Stage::Before { .. } | Stage::Beginning(_) | Stage::Begun(_) => {}
             Stage::Over => drop(self.backend.cancel(ticket)),
         }

@@ -45,10 +45,11 @@ impl Service {
         }
     }
 
-    /// Periodic upkeep: loads the index of legacy keys, copies namespace settings to their
+    /// Periodic upkeep: maintains the index of legacy keys, copies namespace settings to their
     /// normalized names, and records leadership changes.
     pub(crate) fn look_at_lead(&self, status: &Status) {
         self.load_legacy_keys();
+        self.backend.look(&mut |table, _| self.legacy_keys.maintain(table));
         self.copy_namespaces();
         self.workers.observe(status.leads);
     }

@@ -2,60 +2,71 @@
 //! ([`crate::spelling`]).
 //!
 //! A token never changes its key, so a grant keeps its legacy key until it ends. The functions here
-//! take normalized names and also search the other spellings. For a name with only one spelling,
-//! that costs nothing.
+//! take normalized names and also find the other spellings. An index has exactly those that the
+//! table has stored, so a name costs one more lookup however many spellings it could have.
 //!
 //! A lease is *in force* while it is held, pinned or in cooldown.
 
-use std::collections::BTreeMap;
-use std::sync::OnceLock;
+mod index;
 
-use lease::{End, Entity, Filter, Holder, Key, LeaseView, Name, Namespace, Table, Token};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use lease::{Claim, End, Entity, Holder, Key, LeaseView, Name, Namespace, Table, Token};
 use replica::GrantIdentity;
 
-use super::parse;
-use crate::spelling::{composed, is_odd_ascii, is_same, others};
+use crate::spelling::{composed, is_invariant, is_same};
+use index::Index;
 
-/// An index of the legacy keys. It is built once, after this member has caught up with the leader.
-/// Only a member of an earlier version can add a legacy key later. To find such keys, lookups
-/// always try the common spellings too.
+/// The search for a pool's slots visits at most this many names for each slot.
+const VISITS_PER_SLOT: usize = 4;
+
+/// The legacy keys in this member's table. A member of an earlier version can add one at any
+/// moment, so each lookup first updates the index.
 #[derive(Debug, Default)]
-pub(super) struct LegacyKeys(OnceLock<KeyIndex>);
-
-#[derive(Debug)]
-struct KeyIndex {
-    /// The legacy keys of each normalized key.
-    keys: BTreeMap<Key, Vec<Key>>,
-    /// Whether any of the normalized keys is ASCII.
-    has_ascii: bool,
+pub(super) struct LegacyKeys {
+    /// Locked only under the table's lock.
+    index: Mutex<Index>,
+    is_loaded: AtomicBool,
+    /// [`Index::has_ascii`], for use without the table.
+    has_ascii: AtomicBool,
 }
 
 impl LegacyKeys {
-    /// Whether the index is built.
+    /// Whether this member has caught up with the leader once. Until then, its table may lack legacy
+    /// keys of any age.
     pub(super) fn is_loaded(&self) -> bool {
-        self.0.get().is_some()
+        self.is_loaded.load(Ordering::Acquire)
     }
 
     /// Builds the index, once. `table` must come from a linearizable read.
     pub(super) fn load(&self, table: &Table) {
-        self.0.get_or_init(|| {
-            let mut keys: BTreeMap<Key, Vec<Key>> = BTreeMap::new();
-            for key in table.keys(|text| !text.is_ascii()) {
-                let (namespace, name) = (key.namespace.as_str(), key.name.as_str());
-                // Skip keys that are too long once normalized, because no call can name them.
-                if let Some(composed) = parse::key(namespace, name).ok().filter(|composed| *composed != key) {
-                    keys.entry(composed).or_default().push(key);
-                }
-            }
-            let has_ascii =
-                keys.keys().any(|key| key.namespace.as_str().is_ascii() && key.name.as_str().is_ascii());
-            KeyIndex { keys, has_ascii }
-        });
+        if !self.is_loaded() {
+            drop(self.index(table));
+            self.is_loaded.store(true, Ordering::Release);
+        }
+    }
+
+    /// Periodic upkeep. It keeps each update of the index short, and forgets dropped keys.
+    pub(super) fn maintain(&self, table: &Table) {
+        if self.is_loaded() {
+            self.index(table).prune(table);
+        }
+    }
+
+    fn index(&self, table: &Table) -> MutexGuard<'_, Index> {
+        let mut index = self.index.lock().unwrap_or_else(PoisonError::into_inner);
+        index.update(table);
+        if index.has_ascii {
+            self.has_ascii.store(true, Ordering::Release);
+        }
+        index
     }
 
     /// Whether `text` cannot be stored under any other spelling.
     pub(super) fn is_plain(&self, text: &str) -> bool {
-        text.is_ascii() && (self.0.get().is_some_and(|known| !known.has_ascii) || !is_odd_ascii(text))
+        text.is_ascii()
+            && ((self.is_loaded() && !self.has_ascii.load(Ordering::Acquire)) || is_invariant(text))
     }
 
     /// Whether the lease of `key` cannot be stored under any other key.
@@ -63,26 +74,58 @@ impl LegacyKeys {
         self.is_plain(key.namespace.as_str()) && self.is_plain(key.name.as_str())
     }
 
-    /// The slots of a pool that may have legacy keys: all or none.
-    pub(super) fn slots_of(&self, pool: &Key, slots: u32) -> Vec<Key> {
-        if self.is_plain_key(pool) {
-            return Vec::new();
+    /// The first `slots` slots of a pool that are in force under legacy keys, by normalized key.
+    pub(super) fn slots_in_force(&self, table: &Table, pool: &Key, slots: u32) -> Vec<Key> {
+        let (index, prefix) = (self.index(table), format!("{}/", pool.name));
+        let mut names = index.with_prefix(Some(&pool.namespace), &prefix).fuse();
+        let numbers = names.by_ref().take(VISITS_PER_SLOT * slots as usize);
+        let mut numbers: Vec<u32> =
+            numbers.filter_map(|(name, _)| name[prefix.len()..].parse().ok()).collect();
+        // Any number of other leases can share the prefix.
+        if names.next().is_some() {
+            numbers = (0..slots).collect();
         }
-        (0..slots).filter_map(|slot| pool.pool_slot(slot)).collect()
+        numbers.sort_unstable();
+        numbers.dedup();
+        let is_so = |key: &Key| table.get(key).as_ref().is_some_and(is_in_force);
+        let keys = numbers.into_iter().filter(|slot| *slot < slots).filter_map(|slot| pool.pool_slot(slot));
+        keys.filter(|slot| index.keys(slot).iter().any(is_so)).collect()
     }
 
     /// The other keys under which the lease of `key` may be stored.
-    pub(super) fn other_keys(&self, key: &Key) -> Vec<Key> {
-        let known = self.0.get().and_then(|known| known.keys.get(key)).into_iter().flatten();
-        let mut others: Vec<Key> = known.cloned().chain(usual_keys(key)).collect();
-        others.sort_unstable();
-        others.dedup();
-        others
+    pub(super) fn other_keys(&self, table: &Table, key: &Key) -> Vec<Key> {
+        if self.is_plain_key(key) { Vec::new() } else { self.index(table).keys(key).to_vec() }
+    }
+
+    /// The other spellings under which `holder` may be stored.
+    pub(super) fn other_holders(&self, table: &Table, holder: &Holder) -> Vec<Holder> {
+        if self.is_plain(holder.as_str()) {
+            Vec::new()
+        } else {
+            self.index(table).holders(holder).cloned().collect()
+        }
+    }
+
+    /// The legacy keys that may have this namespace and prefix only once they are normalized.
+    /// Returns `None` if there are more than `limit`.
+    pub(super) fn with_prefix(
+        &self,
+        table: &Table,
+        namespace: Option<&Namespace>,
+        prefix: &str,
+        limit: usize,
+    ) -> Option<Vec<Key>> {
+        if self.is_plain(prefix) && namespace.is_none_or(|namespace| self.is_plain(namespace.as_str())) {
+            return Some(Vec::new());
+        }
+        let index = self.index(table);
+        let keys = index.with_prefix(namespace, prefix).flat_map(|(_, keys)| keys);
+        Some(keys.take(limit + 1).cloned().collect::<Vec<_>>()).filter(|keys| keys.len() <= limit)
     }
 
     /// The leases that are in force under legacy keys of `key`. Held leases come first.
     pub(super) fn in_force(&self, table: &Table, key: &Key) -> Vec<LeaseView> {
-        let stored = self.other_keys(key).into_iter().filter_map(|key| table.get(&key));
+        let stored = self.other_keys(table, key).into_iter().filter_map(|key| table.get(&key));
         let mut stored: Vec<_> = stored.filter(is_in_force).collect();
         stored.sort_by_key(|lease| lease.grant.is_none());
         stored
@@ -96,7 +139,7 @@ impl LegacyKeys {
             return own;
         }
         let mut stored =
-            self.other_keys(key).into_iter().filter_map(|key| table.get(&key)).collect::<Vec<_>>();
+            self.other_keys(table, key).into_iter().filter_map(|key| table.get(&key)).collect::<Vec<_>>();
         stored.sort_by_key(|lease| !is_in_force(lease));
         let other = stored.into_iter().next();
         // If neither is in force, prefer the more recent grant.
@@ -110,112 +153,34 @@ impl LegacyKeys {
         }
     }
 
-    /// Matching leases under uncommon spellings, which [`filters`] misses.
-    fn unusual(&self, table: &Table, filter: &Filter, filters: &[Filter]) -> Vec<LeaseView> {
-        let is_wanted = |key: &Key, filter: &Filter| {
-            filter.namespace.as_ref().is_none_or(|namespace| *namespace == key.namespace)
-                && filter.prefix.as_ref().is_none_or(|prefix| key.name.as_str().starts_with(prefix.as_str()))
-        };
-        let known = self.0.get().into_iter().flat_map(|known| &known.keys);
-        let keys = known.filter(|(composed, _)| is_wanted(composed, filter)).flat_map(|(_, stored)| stored);
-        let unusual = keys.filter(|key| !filters.iter().any(|filter| is_wanted(key, filter)));
-        let is_by = |lease: &LeaseView| {
-            filter.holder.as_ref().is_none_or(|holder| {
-                lease.grant.as_ref().is_some_and(|grant| is_same(grant.holder.as_str(), holder.as_str()))
-            })
-        };
-        unusual.filter_map(|key| table.get(key)).filter(|lease| is_in_force(lease) && is_by(lease)).collect()
-    }
-
-    /// At most `limit` matching leases after `after`, in key order.
-    pub(super) fn list(
+    /// The last `limit` ended grants of a namespace or of one name, newest first.
+    pub(super) fn history(
         &self,
         table: &Table,
-        filter: &Filter,
-        after: Option<&Key>,
+        namespace: &Namespace,
+        name: Option<&Name>,
         limit: usize,
-    ) -> Vec<LeaseView> {
-        let filters = filters(filter);
-        let mut leases: Vec<_> = filters.iter().flat_map(|filter| table.list(filter, after, limit)).collect();
-        let unusual = self.unusual(table, filter, &filters);
-        if filters.len() > 1 || !unusual.is_empty() {
-            leases.extend(unusual.into_iter().filter(|lease| after.is_none_or(|after| lease.key > *after)));
-            leases.sort_by(|one, other| one.key.cmp(&other.key));
-            leases.truncate(limit);
+    ) -> Vec<(Key, End)> {
+        let others: Vec<_> = match name {
+            Some(name) => {
+                let keys = self.other_keys(table, &Key { namespace: namespace.clone(), name: name.clone() });
+                keys.into_iter().map(|key| (key.namespace, Some(key.name))).collect()
+            }
+            None => self.index(table).namespaces(namespace).map(|other| (other.clone(), None)).collect(),
+        };
+        let mut ends = table.history(namespace, name, limit);
+        for (namespace, name) in others {
+            ends.extend(table.history(&namespace, name.as_ref(), limit));
+            ends.sort_by_key(|(_, end)| std::cmp::Reverse((end.at, end.token)));
+            ends.truncate(limit);
         }
-        leases
-    }
-
-    /// The number of matching leases that are held.
-    pub(super) fn count(&self, table: &Table, filter: &Filter) -> u64 {
-        let filters = filters(filter);
-        let unusual = self.unusual(table, filter, &filters);
-        let held = unusual.iter().filter(|lease| lease.grant.is_some()).count() as u64;
-        filters.iter().map(|filter| table.count(filter)).sum::<u64>() + held
+        ends
     }
 }
 
-/// The keys for the other common spellings.
-fn usual_keys(key: &Key) -> Vec<Key> {
-    let (namespace, name) = (key.namespace.as_str(), key.name.as_str());
-    if namespace.is_ascii() && name.is_ascii() {
-        return Vec::new();
-    }
-    let names: Vec<Name> = spelt(name, Name::parse);
-    let keys = spelt(namespace, Namespace::parse).into_iter().flat_map(|namespace| {
-        names.iter().map(move |name| Key { namespace: namespace.clone(), name: name.clone() })
-    });
-    keys.filter(|other| other != key).collect()
-}
-
-/// `text` and its other spellings, omitting invalid names.
-fn spelt<T, E>(text: &str, parse: fn(&str) -> Result<T, E>) -> Vec<T> {
-    std::iter::once(text.to_owned()).chain(others(text)).filter_map(|text| parse(&text).ok()).collect()
-}
-
-fn is_in_force(lease: &LeaseView) -> bool {
+/// Whether the lease is held, pinned or in cooldown.
+pub(super) fn is_in_force(lease: &LeaseView) -> bool {
     lease.grant.is_some() || lease.cooldown.is_some() || !lease.pins.is_empty()
-}
-
-/// One filter for each spelling of the namespace and prefix.
-fn filters(filter: &Filter) -> Vec<Filter> {
-    let holders = filter.holder.iter().flat_map(|holder| spelt(holder.as_str(), Holder::parse));
-    let one = Filter { other_holders: holders.skip(1).collect(), ..filter.clone() };
-    let namespaces = match &filter.namespace {
-        Some(namespace) => spelt(namespace.as_str(), Namespace::parse).into_iter().map(Some).collect(),
-        None => vec![None],
-    };
-    let prefixes = match &filter.prefix {
-        Some(prefix) => std::iter::once(prefix.clone()).chain(others(prefix)).map(Some).collect(),
-        None => vec![None],
-    };
-    let each = namespaces
-        .iter()
-        .flat_map(|namespace| prefixes.iter().map(|prefix| (namespace.clone(), prefix.clone())));
-    each.map(|(namespace, prefix)| Filter { namespace, prefix, ..one.clone() }).collect()
-}
-
-/// The last `limit` ended grants of a namespace or of one name, newest first.
-pub(super) fn history(
-    table: &Table,
-    namespace: &Namespace,
-    name: Option<&Name>,
-    limit: usize,
-) -> Vec<(Key, End)> {
-    let names: Vec<Option<Name>> = match name {
-        Some(name) => spelt(name.as_str(), Name::parse).into_iter().map(Some).collect(),
-        None => vec![None],
-    };
-    let namespaces = spelt(namespace.as_str(), Namespace::parse);
-    let is_one = names.len() * namespaces.len() == 1;
-    let each = namespaces.iter().flat_map(|namespace| names.iter().map(move |name| (namespace, name)));
-    let ends = each.flat_map(|(namespace, name)| table.history(namespace, name.as_ref(), limit));
-    let mut ends: Vec<_> = ends.collect();
-    if !is_one {
-        ends.sort_by_key(|(_, end)| std::cmp::Reverse((end.at, end.token)));
-        ends.truncate(limit);
-    }
-    ends
 }
 
 /// The stored key of the grant of `token`, if it is another spelling of `key`.
@@ -233,7 +198,8 @@ pub(super) fn respell(table: &Table, named: &mut GrantIdentity, token: Token) {
     if let Some(key) = key_of(table, &named.key, token) {
         named.key = key;
     }
-    if let (Some(holder), Some((_, grant))) = (&mut named.holder, table.grant(token))
+    if let Some(holder) = &mut named.holder
+        && let Some((_, grant)) = table.grant(token)
         && is_same(grant.holder.as_str(), holder.as_str())
     {
         *holder = grant.holder;
@@ -246,6 +212,13 @@ pub(super) fn holder(lease: Option<&LeaseView>, holder: &Holder) -> Holder {
     let admitted = lease.and_then(|lease| lease.cooldown.as_ref()?.admitted.as_ref());
     let mut stored = granted.into_iter().chain(admitted);
     stored.find(|stored| is_same(stored.as_str(), holder.as_str())).unwrap_or(holder).clone()
+}
+
+/// Gives a claim's holder the spelling that its lease has stored.
+pub(super) fn respell_holder(table: &Table, claim: &mut Claim) {
+    if !is_invariant(claim.holder.as_str()) {
+        claim.holder = holder(table.get(&claim.key).as_ref(), &claim.holder);
+    }
 }
 
 /// The spelling of `entity` in the lease's pins, or else `entity` itself.

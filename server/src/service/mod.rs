@@ -45,6 +45,7 @@ mod respell;
 mod responder;
 mod responses;
 mod rights;
+mod search;
 mod settings;
 mod status;
 #[cfg(test)]
@@ -105,6 +106,7 @@ pub(crate) struct Service {
     first_token: AtomicBool,
     /// Keys stored in a legacy spelling. Loaded once this member has caught up with the leader.
     legacy_keys: Arc<LegacyKeys>,
+    scans: search::ScanThread,
     cluster: u128,
     /// Whether this member joins, or has joined, an existing cluster.
     joins: bool,
@@ -143,6 +145,7 @@ impl Service {
             stopping,
             first_token,
             legacy_keys: Arc::default(),
+            scans: search::ScanThread::default(),
             cluster,
             joins: false,
             former: BTreeSet::new(),

@@ -3,10 +3,11 @@
 use std::sync::Arc;
 
 use api::Stale;
-use lease::{DEADLINE_DEFAULT, Ttl};
-use replica::Read;
+use lease::{DEADLINE_DEFAULT, RETRY_AFTER_MIN, Table, Ttl};
+use replica::{Read, Reading, Unavailable};
 
-use super::{CallResult, Responder, Service, legacy_keys, page, parse};
+use super::search::{Found, Search};
+use super::{CallResult, Responder, Service, page, parse};
 
 /// The `stale` argument of a linearizable read.
 pub(super) const LINEARIZABLE: bool = false;
@@ -32,10 +33,13 @@ impl Service {
         };
         let stored = Arc::clone(&self.legacy_keys);
         match request() {
-            Ok((filter, after, limit)) => self.read(list.stale, responder, move |table, at| {
+            Ok((filter, after, limit)) => self.search(
+                list.stale,
+                responder,
                 // One extra lease shows whether there is a next page.
-                CallResult::Page { views: stored.list(table, &filter, after.as_ref(), limit + 1), limit, at }
-            }),
+                move |table| Search::new(&stored, table, filter).list(table, after, limit + 1),
+                move |views, at| CallResult::Page { views, limit, at },
+            ),
             Err(problem) => responder.reject(problem),
         }
     }
@@ -43,10 +47,12 @@ impl Service {
     pub(super) fn count(&self, count: &api::Count, responder: impl Responder) {
         let stored = Arc::clone(&self.legacy_keys);
         match parse::filter(count.namespace.as_deref(), count.prefix.as_deref(), count.holder.as_deref()) {
-            Ok(filter) => self.read(count.stale, responder, move |table, at| CallResult::Counted {
-                held: stored.count(table, &filter),
-                at,
-            }),
+            Ok(filter) => self.search(
+                count.stale,
+                responder,
+                move |table| Search::new(&stored, table, filter).count(table),
+                |held, at| CallResult::Counted { held, at },
+            ),
             Err(problem) => responder.reject(problem),
         }
     }
@@ -57,9 +63,10 @@ impl Service {
             let name = history.name.as_deref().map(parse::name).transpose()?;
             Ok((namespace, name, page::newest(history.limit)?))
         };
+        let stored = Arc::clone(&self.legacy_keys);
         match request() {
             Ok((namespace, name, limit)) => self.read(LINEARIZABLE, responder, move |table, at| {
-                CallResult::Ends { ends: legacy_keys::history(table, &namespace, name.as_ref(), limit), at }
+                CallResult::Ends { ends: stored.history(table, &namespace, name.as_ref(), limit), at }
             }),
             Err(problem) => responder.reject(problem),
         }
@@ -71,19 +78,47 @@ impl Service {
         Stale { member: age.member, heard_ago_ms: age.heard_ago.map(Ttl::as_millis) }
     }
 
+    /// Responds with the result of `look`, which runs under the table's lock and must be quick.
     pub(super) fn read(
         &self,
         stale: bool,
         responder: impl Responder,
-        look: impl FnOnce(&lease::Table, replica::Reading) -> CallResult + Send + 'static,
+        look: impl FnOnce(&Table, Reading) -> CallResult + Send + 'static,
+    ) {
+        self.with_table(stale, responder, |table, at, responder| responder.respond(look(table, at)));
+    }
+
+    /// Like [`Service::read`], for a search that may continue on the scan thread.
+    fn search<T: 'static>(
+        &self,
+        stale: bool,
+        responder: impl Responder,
+        look: impl FnOnce(&Table) -> Found<T> + Send + 'static,
+        result: impl FnOnce(T, Reading) -> CallResult + Send + 'static,
+    ) {
+        let scans = self.scans.queue();
+        self.with_table(stale, responder, move |table, at, responder| match look(table) {
+            Found::Now(found) => responder.respond(result(found, at)),
+            Found::Later(scan) => scans.submit(move |is_admitted| {
+                if is_admitted {
+                    responder.respond(result(scan(), at));
+                } else {
+                    let why = Unavailable::Overloaded { retry_after: RETRY_AFTER_MIN };
+                    responder.inner.respond(CallResult::Unavailable(why));
+                }
+            }),
+        });
+    }
+
+    fn with_table<R: Responder>(
+        &self,
+        stale: bool,
+        responder: R,
+        look: impl FnOnce(&Table, Reading, ReadResponder<R>) + Send + 'static,
     ) {
         // Take the age before reading, so that the state is never older than reported.
         let from = stale.then(|| self.stale());
         let known = Arc::clone(&self.legacy_keys);
-        let look = move |table: &lease::Table, at| match from {
-            Some(from) => CallResult::Stale(from, Box::new(look(table, at))),
-            None => look(table, at),
-        };
         self.backend.read(Read {
             stale,
             deadline: DEADLINE_DEFAULT,
@@ -92,10 +127,26 @@ impl Service {
                     if !stale {
                         known.load(table);
                     }
-                    responder.respond(look(table, at));
+                    look(table, at, ReadResponder { from, inner: responder });
                 }
                 Err(why) => responder.respond(CallResult::Unavailable(why)),
             }),
+        });
+    }
+}
+
+/// Marks the result of a stale read with its age, then passes it on.
+struct ReadResponder<R> {
+    /// `None` for a linearizable read.
+    from: Option<Stale>,
+    inner: R,
+}
+
+impl<R: Responder> Responder for ReadResponder<R> {
+    fn respond(self, result: CallResult) {
+        self.inner.respond(match self.from {
+            Some(from) => CallResult::Stale(from, Box::new(result)),
+            None => result,
         });
     }
 }

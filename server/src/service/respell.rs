@@ -19,6 +19,8 @@
 //! This requires all members to normalize names. The first release of version 0.1.0 does not.
 
 #[cfg(test)]
+mod cost;
+#[cfg(test)]
 mod tests;
 
 use std::sync::Arc;
@@ -149,7 +151,7 @@ fn respell(known: &LegacyKeys, table: &Table, proposal: &mut Proposal) -> bool {
             return all.claims().iter().all(|claim| known.in_force(table, &claim.key).is_empty());
         }
         Command::Claim(claim) => {
-            claim.holder = legacy_keys::holder(table.get(&claim.key).as_ref(), &claim.holder);
+            legacy_keys::respell_holder(table, claim);
             return known.in_force(table, &claim.key).is_empty();
         }
         Command::Pin { key, entity, .. } | Command::Unpin { key, entity } => {

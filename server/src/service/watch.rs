@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use api::Problem;
-use lease::{Event, Filter, Key, Name, Revision};
+use lease::{Event, Key, Revision};
 use replica::WatchTarget;
 
 use super::{CallResult, Responder, Service, Ticket, convert, prepare, responses, rights, stopping};
 use crate::identity::{self, Caller};
-use crate::spelling::{composed, is_same, others};
+use crate::spelling::{composed, decomposed, invariant_prefix, is_same};
 
 /// A handle to a watch. Dropping it ends the watch.
 pub(crate) struct WatchHandle {
@@ -53,26 +53,30 @@ impl Service {
             WatchTarget::Lease(key) => (&key.namespace, key.name.as_str()),
             WatchTarget::Prefix(namespace, prefix) => (namespace, prefix.as_str()),
         };
-        let mut stored = others(start);
-        if !stored.is_empty() && self.legacy_keys.is_loaded() {
-            self.backend.look(&mut |table, _| {
-                stored.retain(|other| match &watched {
-                    WatchTarget::Lease(key) => Name::parse(other).is_ok_and(|name| {
-                        table.get(&Key { namespace: key.namespace.clone(), name }).is_some()
-                    }),
-                    WatchTarget::Prefix(namespace, _) => {
-                        let (namespace, prefix) = (Some(namespace.clone()), Some(other.clone()));
-                        let filter = Filter { namespace, prefix, ..Filter::default() };
-                        !table.list(&filter, None, 1).is_empty()
-                    }
-                });
-            });
-        }
-        if stored.is_empty() {
+        if self.legacy_keys.is_plain(start) {
             return (watched, None);
         }
-        let common = stored.iter().fold(start, |common, other| common_prefix(common, other)).to_owned();
-        (WatchTarget::Prefix(namespace.clone(), common), Some(watched))
+        let mut is_stored = false;
+        self.backend.look(&mut |table, _| {
+            is_stored = match &watched {
+                WatchTarget::Lease(key) => !self.legacy_keys.other_keys(table, key).is_empty(),
+                WatchTarget::Prefix(..) => {
+                    self.legacy_keys.with_prefix(table, Some(namespace), start, 0).is_none()
+                }
+            };
+        });
+        let common = if is_stored {
+            invariant_prefix(start)
+        } else if self.legacy_keys.is_loaded() {
+            start
+        } else {
+            // The table may still be behind.
+            common_prefix(start, &decomposed(start))
+        };
+        if common == start {
+            return (watched, None);
+        }
+        (WatchTarget::Prefix(namespace.clone(), common.to_owned()), Some(watched))
     }
 }
 
