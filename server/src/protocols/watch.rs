@@ -135,7 +135,11 @@ impl EventStream {
             }
             // Stop here, or the final error event would repeat endlessly.
             self.watching.as_ref()?;
-            if !self.more {
+            if self.more {
+                // A pull may find no match among its events, so this loop could otherwise go
+                // through the whole ring without a pause.
+                tokio::task::yield_now().await;
+            } else {
                 tokio::select! {
                     () = self.woken.notified() => {}
                     () = stopped(&mut self.stop) => {
