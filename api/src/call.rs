@@ -94,8 +94,9 @@ pub struct Release {
     #[serde(default, with = "decimal::option", skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "openapi", schema(value_type = Option<String>))]
     pub instance: Option<u64>,
-    /// Marks the work as done: for this many milliseconds, up to 366 days, every claim and acquire
-    /// is refused with `cooldown`. Default 0. Any other value needs cluster version 3.
+    /// Marks the work as done: for this many milliseconds, every claim and acquire is refused with
+    /// `cooldown`. At most 366 days, unless the namespace has a lower limit. Default 0. Any other
+    /// value needs cluster version 3.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cooldown_ms: Option<u64>,
     /// The request timeout in milliseconds: 1 to 60,000. Default 5,000.

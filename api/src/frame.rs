@@ -6,10 +6,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::call::{Acquire, Claim, Extend, Pin, Release, Revoke, Transfer, Unpin};
 use crate::claim_all::{AnyClaim, Blocked, ClaimAll};
+use crate::namespaces::{ChangeNamespaces, Namespaces};
 use crate::read::{Check, Count, Get, History, List, Wait, Watch};
 use crate::reply::{Checked, Counted, Ending, Ends, Free, Grant, Lease, Page, Released, Watching, Welcome};
 use crate::upgrade::{Upgrade, Upgraded};
-use crate::{ChangeMembers, ChangeNamespaces, ChangeTokens, Events, Members, Namespaces, Problem, Tokens};
+use crate::{ChangeMembers, ChangeTokens, Events, Members, Problem, Tokens};
 
 /// A frame from the client: a call and its id.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -11,13 +11,13 @@ use std::convert::Infallible;
 
 use crate::debug::debug_without_instance;
 use crate::{
-    Cancel, ChangeMembers, ChangeNamespaces, ChangeTokens, Check, Checked, Claim, Cooldown, Count, Counted,
-    End, Ending, Ends, Free, Get, History, List, Members, Namespaces, Pin, Pinned, Problem, Push, Released,
-    Revoke, Stale, Tokens, Transfer, Unpin, Wait, Watch, Watching,
+    Cancel, ChangeMembers, ChangeTokens, Check, Checked, Claim, Cooldown, Count, Counted, End, Ending, Ends,
+    Free, Get, History, List, Members, Pin, Pinned, Problem, Push, Released, Revoke, Stale, Tokens, Transfer,
+    Unpin, Wait, Watch, Watching,
 };
 
 mod current {
-    pub(super) use crate::{call::*, frame::*, reply::*};
+    pub(super) use crate::{call::*, frame::*, namespaces::*, reply::*};
 }
 
 /// A message uses a field or variant that its type at the crate's root lacks.
@@ -89,7 +89,40 @@ frozen_response! {
     Lease {
         namespace: String, name: String, held: Option<Held> => optional, cooldown: Option<Cooldown>,
         pins: Vec<Pinned>, last_end: Option<End>, revision: u64, stale: Option<Stale>
+    } lacks release_cooldown_ms_max
+}
+
+frozen_request! {
+    #[derive(Debug, Default)]
+    NamespaceChange {
+        namespace: String, from_defaults: bool, ttl_ms_min: Option<u64>, ttl_ms_max: Option<u64>,
+        cooldown_ms: Option<u64>, leases_max: Option<u64>, history_max: Option<u32>
+    } lacks release_cooldown_ms_max
+}
+
+frozen_struct! {
+    #[derive(Debug, Default)]
+    ChangeNamespaces { change: Option<NamespaceChange> => optional, deadline_ms: Option<u64> }
+}
+
+impl TryFrom<current::ChangeNamespaces> for ChangeNamespaces {
+    type Error = NewerMessage;
+
+    fn try_from(call: current::ChangeNamespaces) -> Result<ChangeNamespaces, NewerMessage> {
+        let change = call.change.map(NamespaceChange::try_from).transpose()?;
+        Ok(ChangeNamespaces { change, deadline_ms: call.deadline_ms })
     }
+}
+
+frozen_response! {
+    NamespaceView {
+        namespace: String, ttl_ms_min: u64, ttl_ms_max: u64, cooldown_ms: u64, leases_max: u64,
+        history_max: u32
+    } lacks release_cooldown_ms_max
+}
+
+frozen_response! {
+    Namespaces { namespaces: Vec<NamespaceView> => each }
 }
 
 frozen_response! {

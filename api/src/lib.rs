@@ -56,14 +56,13 @@ pub use call::{Claim, Pin, Revoke, Transfer, Unpin};
 pub use event::*;
 pub use frame::{Cancel, Going, Push};
 pub use frozen::{
-    Acquire, Call, ClientFrame, Extend, Grant, Held, Hello, Lease, Page, Release, Reply, ServerFrame, Step,
-    Welcome,
+    Acquire, Call, ChangeNamespaces, ClientFrame, Extend, Grant, Held, Hello, Lease, NamespaceChange,
+    NamespaceView, Namespaces, Page, Release, Reply, ServerFrame, Step, Welcome,
 };
 pub use inspect::*;
 pub use juju::*;
 pub use lease as rules;
 pub use members::*;
-pub use namespaces::*;
 pub use problem::*;
 pub use read::*;
 pub use reply::{

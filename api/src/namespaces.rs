@@ -44,6 +44,10 @@ pub struct NamespaceChange {
     /// How many ended grants the history keeps: at most 10,000.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub history_max: Option<u32>,
+    /// The longest cooldown that a release may start, in milliseconds: 0 to 366 days, which is the
+    /// default. A lower limit needs cluster version 4.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub release_cooldown_ms_max: Option<u64>,
 }
 
 /// The namespaces with settings other than the defaults.
@@ -55,7 +59,7 @@ pub struct Namespaces {
 }
 
 /// The settings of one namespace.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct NamespaceView {
     /// The namespace.
@@ -72,4 +76,8 @@ pub struct NamespaceView {
     pub leases_max: u64,
     /// How many ended grants the history keeps.
     pub history_max: u32,
+    /// The longest cooldown that a release may start, in milliseconds. Absent if it is the default
+    /// of 366 days.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub release_cooldown_ms_max: Option<u64>,
 }

@@ -83,6 +83,10 @@ pub struct Lease {
     /// How its last grant ended, if the history still contains it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_end: Option<End>,
+    /// The longest cooldown that a release of it may start, in milliseconds. Present only in the
+    /// response to get, if its namespace allows less than 366 days.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub release_cooldown_ms_max: Option<u64>,
     /// The revision of this read.
     #[serde(with = "decimal")]
     #[cfg_attr(feature = "openapi", schema(value_type = String))]

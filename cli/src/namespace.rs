@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use api::rules::RELEASE_COOLDOWN_MAX;
 use api::wire::{Call, ChangeNamespaces, NamespaceChange, Namespaces, Reply};
 use clap::{Args, Subcommand};
 
@@ -39,6 +40,10 @@ enum Command {
         /// How long an expired lease stays reserved for its last holder, up to 1h.
         #[arg(long, value_name = "TIME", value_parser = parse::cooldown())]
         cooldown: Option<Duration>,
+        /// The longest cooldown that a release may start, as `run --once-per` does. From 0 to the
+        /// default, 8784h (366 days).
+        #[arg(long, value_name = "TIME", value_parser = parse::release_cooldown_max())]
+        release_cooldown_max: Option<Duration>,
         /// The maximum number of leases, including free leases with a pin or cooldown.
         #[arg(long, value_name = "N")]
         leases_max: Option<u64>,
@@ -57,7 +62,17 @@ pub(crate) fn namespace(args: &Namespace) -> Result<Exit, Failure> {
     let millis = |time: &Option<Duration>| time.map(|time| time.as_millis() as u64);
     let (admin, change) = match &args.command {
         Command::List { admin } => (admin, None),
-        Command::Set { namespace, ttl_min, ttl_max, cooldown, leases_max, history_max, defaults, admin } => {
+        Command::Set {
+            namespace,
+            ttl_min,
+            ttl_max,
+            cooldown,
+            release_cooldown_max,
+            leases_max,
+            history_max,
+            defaults,
+            admin,
+        } => {
             let change = NamespaceChange {
                 namespace: namespace.clone(),
                 from_defaults: *defaults,
@@ -66,6 +81,7 @@ pub(crate) fn namespace(args: &Namespace) -> Result<Exit, Failure> {
                 cooldown_ms: millis(cooldown),
                 leases_max: *leases_max,
                 history_max: *history_max,
+                release_cooldown_ms_max: millis(release_cooldown_max),
             };
             (admin, Some(change))
         }
@@ -77,21 +93,27 @@ pub(crate) fn namespace(args: &Namespace) -> Result<Exit, Failure> {
 }
 
 fn show(namespaces: &Namespaces, json: JsonFlag) -> Result<Exit, Failure> {
+    let mut titles = vec!["NAMESPACE", "TTL MIN", "TTL MAX", "COOLDOWN", "LEASES MAX", "HISTORY MAX"];
+    // Scripts read six columns, so the seventh appears only where an operator uses it.
+    if namespaces.namespaces.iter().any(|it| it.release_cooldown_ms_max.is_some()) {
+        titles.push("RELEASE COOLDOWN MAX");
+    }
     let rows: Vec<Vec<String>> = namespaces
         .namespaces
         .iter()
         .map(|it| {
-            vec![
+            [
                 it.namespace.clone(),
                 format_millis(it.ttl_ms_min),
                 format_millis(it.ttl_ms_max),
                 format_millis(it.cooldown_ms),
                 it.leases_max.to_string(),
                 it.history_max.to_string(),
-            ]
+                format_millis(it.release_cooldown_ms_max.unwrap_or(RELEASE_COOLDOWN_MAX.as_millis())),
+            ][..titles.len()]
+                .to_vec()
         })
         .collect();
-    let titles = ["NAMESPACE", "TTL MIN", "TTL MAX", "COOLDOWN", "LEASES MAX", "HISTORY MAX"];
     print(json.format(), &titles, &rows, namespaces)?;
     Ok(Exit::Done)
 }

@@ -129,6 +129,11 @@ pub(crate) fn cooldown() -> impl TypedValueParser<Value = Duration> {
     between("bad_duration", Duration::ZERO, Duration::from_nanos(api::rules::COOLDOWN_MAX.as_nanos()))
 }
 
+/// A namespace's limit for the cooldown of a release.
+pub(crate) fn release_cooldown_max() -> impl TypedValueParser<Value = Duration> {
+    between("bad_duration", Duration::ZERO, Duration::from_nanos(RELEASE_COOLDOWN_MAX.as_nanos()))
+}
+
 /// Explains the minimum ttl.
 fn ttl_note(min: Duration) -> String {
     format!(

@@ -254,7 +254,7 @@ mod tests {
             pins: Vec::new(),
             last_end: None,
             revision: 1,
-            stale: None,
+            ..Default::default()
         }
     }
 

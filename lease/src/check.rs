@@ -135,6 +135,8 @@ impl Table {
             holds!(space.history.len() <= most, "{name} keeps more than {most} ends");
             let tokens: BTreeSet<_> = space.history.iter().map(|item| item.end.token).collect();
             holds!(tokens.len() == space.history.len(), "{name} has a token's end twice");
+            let ends = space.history.iter().map(|item| (item.slot, &*item.end));
+            holds!(space.ended_claims.matches(ends), "{name} has a stale index of ended claims");
             held += space.held;
             cooling += leases().filter(|lease| lease.cooldown().is_some()).count() as u64;
         }

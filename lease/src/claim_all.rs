@@ -3,9 +3,14 @@
 //! Each name follows the rules of a single claim, except that the names count towards the
 //! namespace's limit together. Overdue grants and cooldowns end for all names, even if the first
 //! name is refused.
+//!
+//! A retry finds all its grants or none. From cluster version 4 on, this holds even if the history
+//! has forgotten the grant that ended.
 
+use crate::overtaken::granted_seq;
+use crate::record::Lease;
 use crate::table::BatchState;
-use crate::{ClaimAll, Outcome, Refusal, Table, Time, planted};
+use crate::{Claim, ClaimAll, LATE_CLAIMS_SINCE, Outcome, Refusal, Table, Time, planted};
 
 impl Table {
     /// Settles, validates and executes the claims.
@@ -45,9 +50,14 @@ impl Table {
         let namespace = &claims[0].key.namespace;
         let mut used = self.leases_except(namespace, claims.iter().map(|claim| &claim.key))
             + leases.iter().flatten().filter(|lease| lease.counts()).count() as u64;
+        let is_retry = self.settings.cluster_version >= LATE_CLAIMS_SINCE
+            && claims.iter().zip(&leases).any(|(claim, lease)| is_granted(lease.as_deref(), claim));
         for (claim, lease) in claims.iter().zip(&leases) {
             let named = |refusal| Refusal::OneOf { name: claim.key.name.clone(), refusal: Box::new(refusal) };
             self.validate_claimant(now, lease.as_deref(), claim).map_err(named)?;
+            if is_retry && !is_granted(lease.as_deref(), claim) {
+                return Err(named(Refusal::Late));
+            }
             if !lease.as_ref().is_some_and(|lease| lease.counts()) {
                 self.validate_one_more(namespace, used).map_err(named)?;
                 used += 1;
@@ -55,4 +65,9 @@ impl Table {
         }
         Ok(())
     }
+}
+
+/// Whether an attempt of `claim` has won the live grant.
+fn is_granted(lease: Option<&Lease>, claim: &Claim) -> bool {
+    lease.and_then(|lease| granted_seq(lease, claim)) == Some(claim.seq)
 }

@@ -26,20 +26,23 @@
 //!     11  extend with value      token u64, ttl u64 ns, value text
 //!     12  release with cooldown  token u64, cooldown u64 ns
 //!     13  initialize  cluster version u32
+//!     14  grant next with seq    key, successor, seq u64 (not 0)
 //!
 //! key        namespace text, name text
 //! successor  holder text, instance u64, ttl u64 ns, confirm u64 ns
 //! change     u8 = 1: cluster version u32
 //!            u8 = 2: namespace text, option limits
 //!            u8 = 3: id u64, option credential
+//!            u8 = 4: namespace text, longest cooldown of a release u64 ns
 //! limits     ttl_min u64 ns, ttl_max u64 ns, cooldown u64 ns, leases_max u64, history_max u32
 //! credential hash 32 bytes, principal text, role, namespace: option text, lease: option text,
 //!            audience 16 bytes, expires: option u64 s, revoked u8, claims per second: option u32
 //! role       u8: 0 unit, 1 app-admin, 2 reader, 3 operator, 4 auditor, 5 backup
 //! ```
 //!
-//! Kinds 10 to 12 need cluster version 3. A batch has version 2 if it sets the cluster version to 3
-//! or higher, and version 1 otherwise. Older programs therefore stop at exactly that batch.
+//! Kinds 10 to 12 need cluster version 3. Kind 14 and change 4 need cluster version 4. A batch has
+//! version 2 if it sets the cluster version to 3, version 3 if it sets a higher one, and version 1
+//! otherwise. Older programs therefore stop at exactly that batch.
 //!
 //! The decoder never panics, and checks every length against the remaining bytes before it
 //! allocates. Its errors name the structure and the byte offset. It rejects:

@@ -1,8 +1,8 @@
 //! The table's input: batches of commands.
 
 use crate::{
-    CLAIM_NAMES_MAX, Credential, CredentialId, Entity, Holder, Instance, Key, LOCKS_SINCE, Namespace,
-    NamespaceSettings, Reason, Seq, Time, Token, Ttl, Value,
+    CLAIM_NAMES_MAX, Credential, CredentialId, Entity, Holder, Instance, Key, LATE_CLAIMS_SINCE, LOCKS_SINCE,
+    Namespace, NamespaceSettings, Reason, Seq, Time, Token, Ttl, Value,
 };
 
 /// The payload of one log entry, and the input of [`crate::Table::apply`].
@@ -150,6 +150,7 @@ impl Command {
             Command::ClaimAll(_) | Command::ExtendWithValue { .. } | Command::ReleaseWithCooldown { .. } => {
                 LOCKS_SINCE
             }
+            Command::GrantNext(grant) if grant.seq > Seq(0) => LATE_CLAIMS_SINCE,
             _ => 0,
         }
     }
@@ -201,6 +202,9 @@ pub struct GrantNext {
     pub key: Key,
     /// The waiter.
     pub to: Successor,
+    /// The seq of the waiter's acquire, so that a delayed attempt of it is refused after this grant.
+    /// Must be zero below [`LATE_CLAIMS_SINCE`].
+    pub seq: Seq,
 }
 
 /// The recipient of an unconfirmed grant. It cannot know when the grant starts, so it must confirm
@@ -238,14 +242,16 @@ pub enum Change {
     Namespace(Namespace, Option<NamespaceSettings>),
     /// Stores a credential. `None` deletes it.
     Credential(CredentialId, Option<Credential>),
+    /// Sets the longest cooldown that a release in a namespace may start.
+    ReleaseCooldownMax(Namespace, Ttl),
 }
 
 impl Change {
-    /// The namespace that this change affects, if any.
+    /// The namespace whose [`NamespaceSettings`] this change sets, if any.
     pub(crate) fn namespace(&self) -> Option<&Namespace> {
         match self {
             Change::Namespace(namespace, _) => Some(namespace),
-            Change::ClusterVersion(_) | Change::Credential(..) => None,
+            Change::ClusterVersion(_) | Change::Credential(..) | Change::ReleaseCooldownMax(..) => None,
         }
     }
 }

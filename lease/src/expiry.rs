@@ -107,7 +107,7 @@ impl Table {
             self.tokens.remove(before);
         }
         self.tokens.set(end.token, slot, TokenState::InHistory);
-        self.spaces.get_mut(space).history.push(slot, end.clone());
+        self.spaces.get_mut(space).push_end(slot, end.clone());
         step.maybe_unused = Some(slot);
         // If this batch made the grant, its key was free before the batch or is already in `freed`.
         if end.token < step.first {

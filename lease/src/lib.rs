@@ -25,10 +25,10 @@
 //! | `types`, `time`, `text`, `limits`, `command`, `outcome`, `event` | inputs and outputs |
 //! | `versions` | which features a cluster may use |
 //! | `table`, `claim_all` | apply a batch |
-//! | `rules` | decides which commands are refused |
+//! | `rules`, `overtaken` | decide which commands are refused |
 //! | `expiry` | ends grants and cooldowns |
 //! | `record`, `namespace`, `history`, `settings`, `access` | the state |
-//! | `slab`, `span`, `names`, `tokens`, `deadline`, `retention` | storage and indexes |
+//! | `slab`, `span`, `names`, `tokens`, `deadline`, `ended_claims`, `retention` | storage and indexes |
 //! | `views`, `scan`, `pool`, `non_ascii` | reads |
 //! | `codec`, `snapshot` | binary formats |
 //! | `recover`, `lineage` | restore from a backup, and recovery from a lost quorum |
@@ -41,6 +41,7 @@ mod codec;
 mod command;
 mod deadline;
 mod deprecated;
+mod ended_claims;
 mod error;
 mod event;
 mod expiry;
@@ -52,6 +53,7 @@ mod names;
 mod namespace;
 mod non_ascii;
 mod outcome;
+mod overtaken;
 mod pool;
 mod record;
 mod recover;

@@ -86,7 +86,7 @@ bugs! {
     GraceOfWholeTtl = "a whole ttl more at a change of leader" in 500,
     ;
 
-    /// The bugs in the features of cluster version 3.
+    /// The bugs in the features of cluster versions 3 and 4.
     LOCKS:
     /// A claim is granted during the cooldown that a release started.
     DoneKeyClaimed = "claim granted during a release's cooldown" in 1_000,
@@ -120,6 +120,10 @@ bugs! {
     PoolServedLast = "pool's waiter overtaken by a later ticket" in 1_000,
     /// A follower forwards requests that the cluster version does not support.
     VersionNotChecked = "new request forwarded before the upgrade" in 1_000,
+    /// A delayed claim is compared only with the last end of its lease.
+    OnlyLastEndKnown = "delayed claim granted after another holder's grant" in 1_000,
+    /// A grant from the queue does not record the seq of the waiter's acquire.
+    WaiterSeqDropped = "delayed acquire granted after its grant from the queue" in 1_000,
     ;
 
     /// The bugs that reorder a queue at a clean stop or a closed request.

@@ -4,12 +4,14 @@
 //! or snapshot depends on it.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
+use crate::ended_claims::EndedClaims;
 use crate::error::broken;
-use crate::history::History;
+use crate::history::{History, Item};
 use crate::names::Names;
-use crate::record::{Lease, NamespaceId};
-use crate::{Key, NAMESPACES_MAX, Name, Namespace, NamespaceSettings};
+use crate::record::{Lease, NamespaceId, Slot};
+use crate::{End, Key, NAMESPACES_MAX, Name, Namespace, NamespaceSettings};
 
 #[derive(Debug)]
 pub(crate) struct NamespaceState {
@@ -17,6 +19,8 @@ pub(crate) struct NamespaceState {
     pub(crate) settings: NamespaceSettings,
     pub(crate) names: Names,
     pub(crate) history: History,
+    /// Has exactly the ends of `history`.
+    pub(crate) ended_claims: EndedClaims,
     /// The number of held keys.
     pub(crate) held: u64,
     /// The number of keys that are held, pinned or in a cooldown. `leases_max` limits it.
@@ -27,6 +31,17 @@ impl NamespaceState {
     /// The key of `lease`, which is in this namespace.
     pub(crate) fn key(&self, lease: &Lease) -> Key {
         Key { namespace: self.namespace.clone(), name: Name::unchecked(lease.name()) }
+    }
+
+    /// Adds an end to the history.
+    pub(crate) fn push_end(&mut self, slot: Slot, end: Arc<End>) {
+        self.ended_claims.insert(slot, &end);
+        self.history.push(slot, end);
+    }
+
+    /// Removes the oldest end from the history.
+    pub(crate) fn pop_end(&mut self) -> Option<Item> {
+        self.history.pop().inspect(|item| self.ended_claims.remove(item.slot, &item.end))
     }
 }
 
@@ -87,6 +102,7 @@ impl Namespaces {
             settings,
             names: Names::default(),
             history: History::default(),
+            ended_claims: EndedClaims::default(),
             held: 0,
             leases: 0,
         });

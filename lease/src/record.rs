@@ -239,11 +239,14 @@ impl Lease {
         self.confirmed = false;
         let holder = Holder::unchecked(self.holder());
         self.set_holder("");
+        // The waiter may never have learned of an unconfirmed grant, so its retry must stay valid.
+        let is_unused = why == EndReason::Unconfirmed;
+        let seq = if is_unused { self.inherited_seq(&holder, grant.instance) } else { grant.seq };
         let end = Arc::new(End {
             token: grant.token,
             holder,
             instance: grant.instance,
-            seq: grant.seq,
+            seq,
             why,
             at: now,
             remained: grant.remained,
@@ -267,7 +270,7 @@ impl Lease {
     ) -> Option<Arc<End>> {
         let (end, kept) = self.end(now, why)?;
         match heir.or(kept) {
-            Some(heir) => self.grant_successor(now, next, &heir),
+            Some(heir) => self.grant_successor(now, next, &heir, Seq(0)),
             None if end.why == EndReason::Expired && cooldown > Ttl::ZERO => {
                 self.cool_down(now.after(cooldown), &end)
             }
@@ -316,13 +319,13 @@ impl Lease {
         }
     }
 
-    /// Gives `heir` an unconfirmed grant.
-    pub(crate) fn grant_successor(&mut self, now: Time, token: Token, heir: &Successor) {
+    /// Gives `heir` an unconfirmed grant. `seq` is that of its acquire, or zero if unknown.
+    pub(crate) fn grant_successor(&mut self, now: Time, token: Token, heir: &Successor, seq: Seq) {
         self.end_cooldown();
         self.confirmed = false;
         let grant = Grant {
             instance: heir.instance,
-            seq: self.successor_seq(heir),
+            seq: seq.max(self.inherited_seq(&heir.holder, heir.instance)),
             token,
             ttl: heir.ttl,
             deadline: now.after(heir.confirm),
@@ -335,9 +338,9 @@ impl Lease {
     /// A successor's grant has no claim, so it inherits the last seq of the same holder and
     /// instance. Otherwise an old claim that is still in flight would look new after this grant
     /// ends.
-    fn successor_seq(&self, heir: &Successor) -> Seq {
+    fn inherited_seq(&self, holder: &Holder, instance: Instance) -> Seq {
         match self.last_end() {
-            Some(end) if end.holder == heir.holder && end.instance == heir.instance => end.seq,
+            Some(end) if end.holder == *holder && end.instance == instance => end.seq,
             _ => Seq::default(),
         }
     }

@@ -115,7 +115,7 @@ impl Table {
             if space.history.len() <= space.settings.history_max as usize {
                 break;
             }
-            let Some(item) = space.history.pop() else { break };
+            let Some(item) = space.pop_end() else { break };
             let lease = self.lease(item.slot);
             let is_last = lease.last_end().is_some_and(|end| end.token == item.token);
             match (is_last, lease.counts()) {

@@ -103,9 +103,10 @@ impl Table {
             Command::ReleaseWithCooldown { cooldown, .. } if *cooldown > RELEASE_COOLDOWN_MAX => {
                 Err(Refusal::Ttl { ttl: *cooldown, min: Ttl::ZERO, max: RELEASE_COOLDOWN_MAX })
             }
-            Command::Release { token } | Command::ReleaseWithCooldown { token, .. } => {
-                self.live_grant(lease, *token).map(|_| ())
+            Command::ReleaseWithCooldown { token, cooldown } => {
+                self.validate_cooldown(lease, *token, *cooldown)
             }
+            Command::Release { token } => self.live_grant(lease, *token).map(|_| ()),
             Command::Transfer { token, to } => self.validate_transfer(lease, *token, to),
             Command::Revoke { token, when: RevokeWhen::Now, heir: None, .. }
                 if self.has_revocable_cooldown(lease, *token) =>
@@ -130,7 +131,7 @@ impl Table {
         lease: Option<&Lease>,
         claim: &Claim,
     ) -> Result<(), Refusal> {
-        if lease.is_some_and(|lease| is_overtaken(lease, claim)) {
+        if lease.is_some_and(|lease| self.is_overtaken(lease, claim)) {
             return Err(Refusal::Late);
         }
         self.settings_of(&claim.key.namespace).check_ttl(claim.ttl)?;
@@ -165,6 +166,12 @@ impl Table {
         let lease = self.live_grant(lease, token).map_err(|lost| newer_of(lease, lost))?;
         not_ending(lease)?;
         self.spaces.get(lease.space).settings.check_ttl(ttl)
+    }
+
+    fn validate_cooldown(&self, lease: Option<&Lease>, token: Token, cooldown: Ttl) -> Result<(), Refusal> {
+        let lease = self.live_grant(lease, token)?;
+        let max = self.settings.release_cooldown_max(&self.spaces.get(lease.space).namespace);
+        if cooldown > max { Err(Refusal::Ttl { ttl: cooldown, min: Ttl::ZERO, max }) } else { Ok(()) }
     }
 
     fn validate_transfer(&self, lease: Option<&Lease>, token: Token, to: &Successor) -> Result<(), Refusal> {
@@ -282,15 +289,6 @@ impl Table {
             _ => self.spaces.get(lease.space).history.find(token),
         }
     }
-}
-
-/// Whether `claim` came after a later claim of the same instance, or after the end of its own
-/// grant.
-fn is_overtaken(lease: &Lease, claim: &Claim) -> bool {
-    let of = |holder: &str, instance: Instance| (holder, instance) == (claim.holder.as_str(), claim.instance);
-    let by_grant = |grant: &Grant| of(lease.holder(), grant.instance) && claim.seq < grant.seq;
-    let by_end = |end: &Arc<End>| of(end.holder.as_str(), end.instance) && claim.seq <= end.seq;
-    lease.grant.as_ref().is_some_and(by_grant) || lease.last_end().is_some_and(by_end)
 }
 
 /// Whether the grant is the claimant's own, or a forced grant that awaits this holder's first

@@ -1,15 +1,17 @@
 //! The replicated settings. [`Command::Set`](crate::Command::Set) changes them atomically, with a
 //! compare-and-set on their version.
 //!
-//! A change never ends a grant. A lower limit applies from the next claim on. A shorter history is
-//! trimmed immediately.
+//! A change never ends a grant or a cooldown. A lower limit applies from the next command on. A
+//! shorter history is trimmed immediately.
 
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::{
-    COOLDOWN_MAX, CREDENTIALS_MAX, CREDENTIALS_SINCE, Change, Credential, CredentialId, HISTORY_MAX,
-    LEASES_MAX_DEFAULT, Namespace, Refusal, TTL_MAX, TTL_MIN, TTL_MIN_DEFAULT, Ttl,
+    COOLDOWN_LIMIT_SINCE, COOLDOWN_MAX, CREDENTIALS_MAX, CREDENTIALS_SINCE, Change, Credential, CredentialId,
+    HISTORY_MAX, LEASES_MAX_DEFAULT, NAMESPACES_MAX, Namespace, RELEASE_COOLDOWN_MAX, Refusal, Resource,
+    TTL_MAX, TTL_MIN, TTL_MIN_DEFAULT, Ttl,
 };
 
 /// The replicated settings.
@@ -21,6 +23,9 @@ pub struct Settings {
     pub cluster_version: u32,
     /// The namespaces with non-default limits.
     pub namespaces: BTreeMap<Namespace, NamespaceSettings>,
+    /// The longest cooldown of a release, for the namespaces that allow less than
+    /// [`RELEASE_COOLDOWN_MAX`].
+    pub release_cooldown_limits: BTreeMap<Namespace, Ttl>,
     /// The credentials. There may be many, so readers share the map instead of copying it.
     pub credentials: Arc<BTreeMap<CredentialId, Credential>>,
 }
@@ -90,6 +95,11 @@ impl Settings {
         self.namespaces.get(namespace).copied().unwrap_or_default()
     }
 
+    /// The longest cooldown that a release in `namespace` may start.
+    pub fn release_cooldown_max(&self, namespace: &Namespace) -> Ttl {
+        self.release_cooldown_limits.get(namespace).copied().unwrap_or(RELEASE_COOLDOWN_MAX)
+    }
+
     /// Checks that the cluster version is at least `needed`.
     ///
     /// # Errors
@@ -122,6 +132,7 @@ impl Settings {
             }
             Change::ClusterVersion(version) => self.cluster_version = *version,
             Change::Credential(id, credential) => self.change_credential(*id, credential.as_ref())?,
+            Change::ReleaseCooldownMax(namespace, max) => self.limit_cooldown(namespace, *max)?,
             Change::Namespace(namespace, None) => {
                 self.namespaces.remove(namespace);
             }
@@ -134,6 +145,23 @@ impl Settings {
                     self.namespaces.insert(namespace.clone(), *settings)
                 };
             }
+        }
+        Ok(())
+    }
+
+    fn limit_cooldown(&mut self, namespace: &Namespace, max: Ttl) -> Result<(), Refusal> {
+        self.require(COOLDOWN_LIMIT_SINCE)?;
+        let limits = &mut self.release_cooldown_limits;
+        match max.cmp(&RELEASE_COOLDOWN_MAX) {
+            Ordering::Less => limits.insert(namespace.clone(), max),
+            Ordering::Equal => limits.remove(namespace),
+            Ordering::Greater => {
+                let why = format!("release_cooldown_max is {max}, but the maximum is {RELEASE_COOLDOWN_MAX}");
+                return Err(Refusal::Settings(why));
+            }
+        };
+        if limits.len() > NAMESPACES_MAX {
+            return Err(Refusal::Full { what: Resource::Namespaces, limit: NAMESPACES_MAX as u64 });
         }
         Ok(())
     }

@@ -187,7 +187,9 @@ mod tests {
                 ttl: Ttl::ZERO,
                 confirm: Ttl::ZERO,
             };
-            slab.edit(slot as Slot, |lease| lease.grant_successor(Time::ZERO, Token::default(), &to));
+            slab.edit(slot as Slot, |lease| {
+                lease.grant_successor(Time::ZERO, Token::default(), &to, crate::Seq(0))
+            });
             expected[slot].1 = holder;
             assert_eq!(texts(&slab.pages), expected);
             assert!(buffers(&slab) <= usize::from(PACK_AFTER));

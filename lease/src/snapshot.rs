@@ -13,7 +13,8 @@
 //!
 //! tag 1  head        now u64 ns, revision u64, next token u64
 //!     2  settings    version u64, cluster version u32, count u32,
-//!                    count x (namespace text, limits)
+//!                    count x (namespace text, limits). From cluster version 4 on also: count u32,
+//!                    count x (namespace text, longest cooldown of a release u64 ns)
 //!     7* credentials count u32, count x (id u64, credential), sorted by id
 //!     3  namespaces  count u32, count x text: those with records, sorted, numbered from 0
 //!     4* leases      count u32, count x lease, sorted by slot
@@ -41,8 +42,8 @@
 //!
 //! Texts, options, successors, limits and credentials use the batch [codec](crate::codec). A table
 //! without credentials has no section 7, so versions that predate credentials can read it.
-//! The settings section has version 2 from cluster version 3 on, so that older programs refuse the
-//! snapshot. In all other cases, a section has version 1.
+//! The settings section has version 2 at cluster version 3, and version 3 above it, so that older
+//! programs refuse the snapshot. In all other cases, a section has version 1.
 //!
 //! A member that loaded an invalid snapshot would diverge permanently. The decoder therefore
 //! rejects the whole snapshot if:
@@ -61,7 +62,7 @@ use crate::history::History;
 use crate::record::{Lease, NamespaceId};
 use crate::slab::{Page, walk};
 use crate::versions::format_for;
-use crate::{Namespace, Revision, Settings, Table, Time, Token};
+use crate::{COOLDOWN_LIMIT_SINCE, Namespace, Revision, Settings, Table, Time, Token};
 
 const VERSION: u8 = 1;
 const HEAD: u8 = 1;
@@ -156,6 +157,13 @@ impl FrozenTable {
             for (namespace, limits) in &self.settings.namespaces {
                 writer.text(namespace.as_str());
                 writer.limits(limits);
+            }
+            if self.settings.cluster_version >= COOLDOWN_LIMIT_SINCE {
+                writer.u32(self.settings.release_cooldown_limits.len() as u32);
+                for (namespace, max) in &self.settings.release_cooldown_limits {
+                    writer.text(namespace.as_str());
+                    writer.ttl(*max);
+                }
             }
         });
         bytes[1] = format_for(self.settings.cluster_version);

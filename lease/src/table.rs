@@ -254,7 +254,7 @@ impl Table {
         let slot =
             slot.unwrap_or_else(|| self.create_record(&grant_next.key, Some(grant_next.to.holder.as_str())));
         let (now, token) = (self.now, self.mint(slot));
-        self.edit(slot, |lease| lease.grant_successor(now, token, &grant_next.to));
+        self.edit(slot, |lease| lease.grant_successor(now, token, &grant_next.to, grant_next.seq));
         Outcome::Granted(self.begin_grant(slot, grant_next.key.clone(), grant_next.to.holder.clone(), step))
     }
 

@@ -8,13 +8,22 @@ pub const BACKUP_ROLE_SINCE: u32 = 2;
 /// The first `cluster_version` that supports pools, claims of several names, releases with a
 /// cooldown, revokes of cooldowns, extends with a value, and the start time of grants.
 pub const LOCKS_SINCE: u32 = 3;
+/// The first `cluster_version` that checks a claim against the whole history of its key, and
+/// records a waiter's seq in its grant.
+pub const LATE_CLAIMS_SINCE: u32 = 4;
+/// The first `cluster_version` in which a namespace can limit the cooldown of a release.
+pub const COOLDOWN_LIMIT_SINCE: u32 = 4;
 /// The newest `cluster_version` that this program supports.
-pub const CLUSTER_VERSION_KNOWN: u32 = LOCKS_SINCE;
+pub const CLUSTER_VERSION_KNOWN: u32 = LATE_CLAIMS_SINCE;
 
 /// The format version of a batch or snapshot section that sets `cluster_version`.
 ///
 /// Older programs accept any cluster version, and would then apply claims and revokes differently.
 /// The higher format version makes them stop instead.
 pub(crate) const fn format_for(cluster_version: u32) -> u8 {
-    if cluster_version >= LOCKS_SINCE { 2 } else { 1 }
+    match cluster_version {
+        LATE_CLAIMS_SINCE.. => 3,
+        LOCKS_SINCE.. => 2,
+        _ => 1,
+    }
 }

@@ -76,6 +76,8 @@ fn change() -> BoxedStrategy<Change> {
     prop_oneof![
         any::<u32>().prop_map(Change::ClusterVersion),
         namespace.prop_map(|(namespace, limits)| Change::Namespace(namespace, limits)),
+        (key(), any::<u64>())
+            .prop_map(|(key, max)| Change::ReleaseCooldownMax(key.namespace, Ttl::from_nanos(max))),
         (any::<u64>(), option::of(credential()))
             .prop_map(|(id, it)| Change::Credential(CredentialId(id), it)),
     ]
@@ -113,7 +115,11 @@ fn command() -> BoxedStrategy<Command> {
         }),
         (token(), ttl()).prop_map(|(token, cooldown)| Command::ReleaseWithCooldown { token, cooldown }),
         (0..5_u32).prop_map(|cluster_version| Command::Initialize { cluster_version }),
-        (key(), heir()).prop_map(|(key, to)| Command::GrantNext(GrantNext { key, to })),
+        (key(), heir(), 0..3u64).prop_map(|(key, to, seq)| Command::GrantNext(GrantNext {
+            key,
+            to,
+            seq: Seq(seq)
+        })),
         (token(), ttl()).prop_map(|(token, ttl)| Command::Extend { token, ttl }),
         token().prop_map(|token| Command::Release { token }),
         (token(), heir()).prop_map(|(token, to)| Command::Transfer { token, to }),
@@ -272,7 +278,7 @@ fn unknown_version_or_command_is_rejected_with_its_offset() {
     assert_eq!(refused(0, 2), 0, "version 2 without a new cluster version");
     assert_eq!(refused(0, 3), 0, "version 3");
     assert_eq!(refused(0, 0), 0, "version 0");
-    assert_eq!(refused(25, 14), 25, "an unknown command");
+    assert_eq!(refused(25, 15), 25, "an unknown command");
     assert_eq!(refused(24, 0xff), 21, "four billion requests");
 }
 
@@ -345,7 +351,11 @@ fn rich() -> Table {
     );
     apply(&mut table, 11, vec![]);
     let done = Command::ReleaseWithCooldown { token: table.next_token(), cooldown: Ttl::from_millis(9) };
-    apply(&mut table, 11, vec![upgrade(1, LOCKS_SINCE), claimed("b3", 10), done, claimed("b4", 10)]);
+    apply(
+        &mut table,
+        11,
+        vec![upgrade(1, CLUSTER_VERSION_KNOWN), claimed("b3", 10), done, claimed("b4", 10)],
+    );
     table
 }
 
@@ -444,8 +454,8 @@ fn encoded_alone(command: Command) -> Vec<u8> {
 }
 
 #[test]
-fn format_version_rises_only_with_cluster_version_3() {
-    for (cluster_version, format) in [(2, 1), (3, 2)] {
+fn format_version_rises_with_cluster_versions_3_and_4() {
+    for (cluster_version, format) in [(2, 1), (3, 2), (4, 3)] {
         for command in [upgrade(0, cluster_version), Command::Initialize { cluster_version }] {
             assert_eq!(encoded_alone(command.clone())[0], format);
             let mut table = Table::new(0);

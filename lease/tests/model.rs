@@ -87,8 +87,13 @@ fn command(twin: &Twin) -> BoxedStrategy<Command> {
     let when = select(vec![RevokeWhen::AtDeadline, RevokeWhen::Now]);
     let version = twin.settings.version;
     let cooldown = select(vec![0, 1, SECOND, 60 * SECOND, u64::MAX]).prop_map(Ttl::from_nanos);
-    let upgrade = Command::Set { version, changes: vec![Change::ClusterVersion(LOCKS_SINCE)] };
-    let upgrade = select(vec![upgrade, Command::Initialize { cluster_version: LOCKS_SINCE }]);
+    let upgrades = [LOCKS_SINCE, CLUSTER_VERSION_KNOWN].map(|to| {
+        let set = Command::Set { version, changes: vec![Change::ClusterVersion(to)] };
+        [set, Command::Initialize { cluster_version: to }]
+    });
+    let upgrade = select(upgrades.concat());
+    let cooldown_max = select(vec![Ttl::ZERO, Ttl::from_nanos(SECOND), RELEASE_COOLDOWN_MAX]);
+    let limit = (key(), cooldown_max).prop_map(|(key, max)| Change::ReleaseCooldownMax(key.namespace, max));
     prop_oneof![
         8 => claim().prop_map(Command::Claim),
         4 => claim_all().prop_map(Command::ClaimAll),
@@ -97,7 +102,9 @@ fn command(twin: &Twin) -> BoxedStrategy<Command> {
             .prop_map(|(token, ttl, value)| Command::ExtendWithValue { token, ttl, value }),
         3 => (token.clone(), cooldown)
             .prop_map(|(token, cooldown)| Command::ReleaseWithCooldown { token, cooldown }),
-        2 => (key(), heir()).prop_map(|(key, to)| Command::GrantNext(GrantNext { key, to })),
+        3 => (key(), heir(), select(vec![0, 0, 1, 3]))
+            .prop_map(|(key, to, seq)| Command::GrantNext(GrantNext { key, to, seq: Seq(seq) })),
+        1 => limit.prop_map(move |limit| Command::Set { version, changes: vec![limit] }),
         5 => (token.clone(), ttl()).prop_map(|(token, ttl)| Command::Extend { token, ttl }),
         2 => token.clone().prop_map(|token| Command::Release { token }),
         2 => (token.clone(), heir()).prop_map(|(token, to)| Command::Transfer { token, to }),

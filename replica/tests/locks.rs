@@ -65,10 +65,10 @@ async fn first_request_sees_the_newest_cluster_version() {
 }
 
 #[tokio::test]
-async fn older_first_voter_keeps_the_cluster_at_version_0() {
+async fn new_cluster_gets_the_version_of_its_oldest_voter() {
     FIRST_VERSION.set(CLUSTER_VERSION_KNOWN + 1);
     let (cluster, leader, _) = start().await;
-    assert_eq!(version(&cluster.handle(leader)).await, (0, 0));
+    assert_eq!(version(&cluster.handle(leader)).await, (CLUSTER_VERSION_KNOWN, 0));
 }
 
 #[tokio::test]

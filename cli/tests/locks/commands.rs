@@ -77,5 +77,8 @@ fn zero_timeout_tries_once() {
 
 #[test]
 fn new_cluster_needs_no_upgrade() {
-    assert_eq!(json(&Node::start(), "members upgrade", 0)["cluster_version"], 3);
+    assert_eq!(
+        json(&Node::start(), "members upgrade", 0)["cluster_version"],
+        api::rules::CLUSTER_VERSION_KNOWN
+    );
 }

@@ -27,10 +27,12 @@ const CLAIM_ALL: u8 = 10;
 const EXTEND_WITH_VALUE: u8 = 11;
 const RELEASE_WITH_COOLDOWN: u8 = 12;
 const INITIALIZE: u8 = 13;
+const GRANT_NEXT_WITH_SEQ: u8 = 14;
 
 const CLUSTER_VERSION: u8 = 1;
 const NAMESPACE: u8 = 2;
 const CREDENTIAL: u8 = 3;
+const RELEASE_COOLDOWN_MAX: u8 = 4;
 
 impl Batch {
     /// Appends the encoded batch. See docs/format.md.
@@ -109,6 +111,9 @@ impl Writer<'_> {
             Command::GrantNext(grant_next) => {
                 self.key(&grant_next.key);
                 self.successor(&grant_next.to);
+                if grant_next.seq > Seq(0) {
+                    self.u64(grant_next.seq.0);
+                }
             }
             Command::Extend { token, ttl } | Command::ReleaseWithCooldown { token, cooldown: ttl } => {
                 self.u64(token.as_u64());
@@ -173,6 +178,11 @@ impl Writer<'_> {
                 self.u64(id.0);
                 self.option(credential.as_ref(), Writer::credential);
             }
+            Change::ReleaseCooldownMax(namespace, max) => {
+                self.u8(RELEASE_COOLDOWN_MAX);
+                self.text(namespace.as_str());
+                self.ttl(*max);
+            }
         }
     }
 }
@@ -180,6 +190,7 @@ impl Writer<'_> {
 fn kind_of(command: &Command) -> u8 {
     match command {
         Command::Claim(_) => CLAIM,
+        Command::GrantNext(grant_next) if grant_next.seq > Seq(0) => GRANT_NEXT_WITH_SEQ,
         Command::GrantNext(_) => GRANT_NEXT,
         Command::Extend { .. } => EXTEND,
         Command::Release { .. } => RELEASE,
@@ -199,7 +210,7 @@ impl Reader<'_> {
     fn request(&mut self) -> Result<Request, DecodeError> {
         let kind = self.u8()?;
         // Check the kind now, so that the error points at the first invalid byte.
-        if !(CLAIM..=INITIALIZE).contains(&kind) {
+        if !(CLAIM..=GRANT_NEXT_WITH_SEQ).contains(&kind) {
             return self.damaged_before(1);
         }
         let not_after = self.option(Reader::time)?;
@@ -209,7 +220,11 @@ impl Reader<'_> {
     fn command(&mut self, kind: u8) -> Result<Command, DecodeError> {
         Ok(match kind {
             CLAIM => Command::Claim(self.claim()?),
-            GRANT_NEXT => Command::GrantNext(GrantNext { key: self.key()?, to: self.successor()? }),
+            GRANT_NEXT => Command::GrantNext(self.grant_next()?),
+            GRANT_NEXT_WITH_SEQ => match (self.grant_next()?, Seq(self.u64()?)) {
+                (_, Seq(0)) => return self.damaged_before(8),
+                (grant_next, seq) => Command::GrantNext(GrantNext { seq, ..grant_next }),
+            },
             EXTEND => Command::Extend { token: self.token()?, ttl: self.ttl()? },
             RELEASE => Command::Release { token: self.token()? },
             TRANSFER => Command::Transfer { token: self.token()?, to: self.successor()? },
@@ -251,6 +266,10 @@ impl Reader<'_> {
         })
     }
 
+    fn grant_next(&mut self) -> Result<GrantNext, DecodeError> {
+        Ok(GrantNext { key: self.key()?, to: self.successor()?, seq: Seq(0) })
+    }
+
     fn claim_all(&mut self) -> Result<ClaimAll, DecodeError> {
         let count = self.count(CLAIM_BYTES_MIN)?;
         let claims = (0..count).map(|_| self.claim()).collect::<Result<_, _>>()?;
@@ -269,6 +288,9 @@ impl Reader<'_> {
             CLUSTER_VERSION => Ok(Change::ClusterVersion(self.u32()?)),
             NAMESPACE => Ok(Change::Namespace(self.text(Namespace::stored)?, self.option(Reader::limits)?)),
             CREDENTIAL => Ok(Change::Credential(CredentialId(self.u64()?), self.option(Reader::credential)?)),
+            RELEASE_COOLDOWN_MAX => {
+                Ok(Change::ReleaseCooldownMax(self.text(Namespace::stored)?, self.ttl()?))
+            }
             _ => self.damaged_before(1),
         }
     }

@@ -10,8 +10,9 @@ use crate::snapshot::{CREDENTIALS, ENDS, HEAD, LEASES, NAMESPACES, SETTINGS, TAI
 use crate::tokens::TokenState;
 use crate::versions::format_for;
 use crate::{
-    CLUSTER_VERSION_KNOWN, CREDENTIALS_MAX, CREDENTIALS_SINCE, CredentialId, DecodeError, LOCKS_SINCE,
-    NAMESPACES_MAX, Namespace, Revision, SLOTS_MAX, Table, Time, Token,
+    CLUSTER_VERSION_KNOWN, COOLDOWN_LIMIT_SINCE, CREDENTIALS_MAX, CREDENTIALS_SINCE, CredentialId,
+    DecodeError, LOCKS_SINCE, NAMESPACES_MAX, Namespace, RELEASE_COOLDOWN_MAX, Revision, SLOTS_MAX, Table,
+    Time, Token,
 };
 
 /// The minimum size of an encoded credential with its id.
@@ -103,6 +104,22 @@ impl Decoder {
                 return reader.damaged();
             }
             self.table.spaces.get_or_create(&namespace, limits);
+        }
+        if settings.cluster_version >= COOLDOWN_LIMIT_SINCE {
+            self.cooldown_limits(reader)?;
+        }
+        Ok(())
+    }
+
+    fn cooldown_limits(&mut self, reader: &mut Reader<'_>) -> Result<(), DecodeError> {
+        let limits = &mut self.table.settings.release_cooldown_limits;
+        for _ in 0..reader.count(2 + 8)? {
+            let (namespace, max) = (reader.text(Namespace::stored)?, reader.ttl()?);
+            let follows = limits.last_key_value().is_none_or(|(last, _)| *last < namespace);
+            if !follows || max >= RELEASE_COOLDOWN_MAX || limits.len() >= NAMESPACES_MAX {
+                return reader.damaged();
+            }
+            limits.insert(namespace, max);
         }
         Ok(())
     }
@@ -217,7 +234,7 @@ impl Decoder {
             }
             table.tokens.set(end.token, slot, TokenState::InHistory);
             let space = table.spaces.get_mut(*space);
-            space.history.push(slot, end);
+            space.push_end(slot, end);
             if space.history.len() > space.settings.history_max as usize {
                 return reader.damaged();
             }

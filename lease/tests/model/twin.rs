@@ -164,11 +164,15 @@ impl Twin {
         let lease = self.leases.get_mut(key).unwrap();
         let grant = lease.grant.take().unwrap();
         lease.heir = None;
+        let before = lease.last_end.as_ref();
+        let before = before.filter(|end| end.holder == grant.holder && end.instance == grant.instance);
+        let seq =
+            if why == EndReason::Unconfirmed { before.map_or(Seq(0), |end| end.seq) } else { grant.seq };
         let end = End {
             token: grant.token,
             holder: grant.holder.clone(),
             instance: grant.instance,
-            seq: grant.seq,
+            seq,
             why: why.clone(),
             at: now,
             remained: lease.remained,
@@ -182,17 +186,17 @@ impl Twin {
         self.note_freed(key);
         self.event(EventKind::Ended { key: key.clone(), end });
         if let Some(heir) = heir {
-            self.grant_unconfirmed(key, &heir);
+            self.grant_unconfirmed(key, &heir, Seq(0));
         }
     }
 
-    fn grant_unconfirmed(&mut self, key: &Key, heir: &Successor) -> Outcome {
+    fn grant_unconfirmed(&mut self, key: &Key, heir: &Successor, seq: Seq) -> Outcome {
         let last = self.leases.entry(key.clone()).or_default().last_end.clone();
         let same = last.filter(|end| end.holder == heir.holder && end.instance == heir.instance);
         let grant = GrantView {
             holder: heir.holder.clone(),
             instance: heir.instance,
-            seq: same.map_or(Seq(0), |end| end.seq),
+            seq: same.map_or(seq, |end| end.seq.max(seq)),
             token: Token::from_u64(self.next_token),
             ttl: heir.ttl,
             deadline: self.now.after(heir.confirm),
@@ -225,7 +229,7 @@ impl Twin {
     fn command(&mut self, command: &Command) -> Result<Outcome, Refusal> {
         match command {
             Command::Claim(claim) => self.claim(claim),
-            Command::GrantNext(GrantNext { key, to }) => self.grant_next(key, to),
+            Command::GrantNext(GrantNext { key, to, seq }) => self.grant_next(key, to, *seq),
             Command::Extend { token, ttl } => self.extend(*token, *ttl),
             Command::Release { token } => {
                 let key = self.live_grant(*token)?;
@@ -265,8 +269,10 @@ impl Twin {
         let lease = self.leases.get(key).cloned().unwrap_or_default();
         let kept =
             lease.grant.as_ref().filter(|grant| grant.holder == *holder && grant.instance == *instance);
-        let ended = lease.last_end.as_ref().filter(|end| end.holder == *holder && end.instance == *instance);
-        if kept.is_some_and(|grant| *seq < grant.seq) || ended.is_some_and(|end| *seq <= end.seq) {
+        let history = self.history.iter().filter(|(of, _)| of == key && self.require(4).is_ok());
+        let mut ends = history.map(|(_, end)| end).chain(&lease.last_end);
+        let has_ended = ends.any(|end| end.holder == *holder && end.instance == *instance && *seq <= end.seq);
+        if kept.is_some_and(|grant| *seq < grant.seq) || has_ended {
             return Err(Refusal::Late);
         }
         self.check_ttl(key, *ttl)?;
@@ -308,7 +314,10 @@ impl Twin {
         Ok(self.grant(key, grant, *ttl))
     }
 
-    fn grant_next(&mut self, key: &Key, to: &Successor) -> Result<Outcome, Refusal> {
+    fn grant_next(&mut self, key: &Key, to: &Successor, seq: Seq) -> Result<Outcome, Refusal> {
+        if seq != Seq(0) {
+            self.require(4)?;
+        }
         self.touch(key);
         self.check_heir(key, to)?;
         let lease = self.leases.get(key).cloned().unwrap_or_default();
@@ -319,7 +328,7 @@ impl Twin {
             return Err(self.cooling(&lease, cooldown));
         }
         self.room(key)?;
-        Ok(self.grant_unconfirmed(key, to))
+        Ok(self.grant_unconfirmed(key, to, seq))
     }
 
     fn extend(&mut self, token: Token, ttl: Ttl) -> Result<Outcome, Refusal> {
@@ -400,7 +409,17 @@ impl Twin {
         }
         for change in changes {
             match change {
+                Change::ClusterVersion(3) if self.require(4).is_ok() => {
+                    return Err(Refusal::Settings(
+                        "cluster_version is 4 and cannot be lowered to 3".to_owned(),
+                    ));
+                }
                 Change::ClusterVersion(version) => self.settings.cluster_version = *version,
+                Change::ReleaseCooldownMax(namespace, max) => {
+                    self.require(4)?;
+                    self.settings.release_cooldown_limits.insert(namespace.clone(), *max);
+                    self.settings.release_cooldown_limits.retain(|_, max| *max < RELEASE_COOLDOWN_MAX);
+                }
                 Change::Credential(..) => return Err(Refusal::Settings("the model has none".to_owned())),
                 Change::Namespace(namespace, limits) => {
                     self.settings.namespaces.remove(namespace);

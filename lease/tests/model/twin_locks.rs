@@ -1,19 +1,17 @@
-//! The reference model's rules of cluster version 3, expressed through the older commands.
+//! The reference model's rules of cluster versions 3 and 4, expressed through the older commands.
 
 use lease::*;
 
 use super::Twin;
 
 impl Twin {
-    fn require_version(&self) -> Result<(), Refusal> {
-        match self.settings.cluster_version {
-            current @ ..3 => Err(Refusal::ClusterVersion { needed: 3, current }),
-            _ => Ok(()),
-        }
+    pub(super) fn require(&self, needed: u32) -> Result<(), Refusal> {
+        let current = self.settings.cluster_version;
+        if current < needed { Err(Refusal::ClusterVersion { needed, current }) } else { Ok(()) }
     }
 
     pub(super) fn since(&self) -> Option<Time> {
-        self.require_version().is_ok().then_some(self.now)
+        self.require(3).is_ok().then_some(self.now)
     }
 
     pub(super) fn initialize(&mut self, version: u32) -> Result<Outcome, Refusal> {
@@ -26,12 +24,24 @@ impl Twin {
 
     /// Makes the claims one by one on a copy, and keeps the copy only if all succeed.
     pub(super) fn claim_all(&mut self, claims: &[Claim]) -> Result<Outcome, Refusal> {
-        self.require_version()?;
+        self.require(3)?;
         claims.iter().for_each(|claim| self.touch(&claim.key));
         let (mut copy, mut grants) = (self.clone(), Vec::new());
+        let has_won = |claim: &Claim| {
+            let grant = self.leases.get(&claim.key).and_then(|lease| lease.grant.as_ref());
+            grant.is_some_and(|it| {
+                (&it.holder, it.instance, it.seq) == (&claim.holder, claim.instance, claim.seq)
+            })
+        };
+        let is_retry = self.require(4).is_ok() && claims.iter().any(has_won);
         for claim in claims {
             let named = |refusal| Refusal::OneOf { name: claim.key.name.clone(), refusal: Box::new(refusal) };
-            let Outcome::Granted(grant) = copy.claim(claim).map_err(named)? else { unreachable!() };
+            let outcome = copy.claim(claim);
+            // A missing grant is reported before the namespace's limit.
+            if is_retry && !has_won(claim) && matches!(outcome, Ok(_) | Err(Refusal::Full { .. })) {
+                return Err(named(Refusal::Late));
+            }
+            let Outcome::Granted(grant) = outcome.map_err(named)? else { unreachable!() };
             grants.push(grant);
         }
         *self = copy;
@@ -44,7 +54,7 @@ impl Twin {
         ttl: Ttl,
         value: &Value,
     ) -> Result<Outcome, Refusal> {
-        self.require_version()?;
+        self.require(3)?;
         let outcome = self.extend(token, ttl)?;
         let key = self.key_of(token).unwrap();
         let grant = self.leases.get_mut(&key).unwrap().grant.as_mut().unwrap();
@@ -55,13 +65,19 @@ impl Twin {
     }
 
     pub(super) fn release_with_cooldown(&mut self, token: Token, cooldown: Ttl) -> Result<Outcome, Refusal> {
-        self.require_version()?;
+        self.require(3)?;
         let key = self.live_grant(token);
         if cooldown > RELEASE_COOLDOWN_MAX {
             return Err(Refusal::Ttl { ttl: cooldown, min: Ttl::ZERO, max: RELEASE_COOLDOWN_MAX });
         }
+        let key = key?;
+        if let Some(&max) = self.settings.release_cooldown_limits.get(&key.namespace)
+            && cooldown > max
+        {
+            return Err(Refusal::Ttl { ttl: cooldown, min: Ttl::ZERO, max });
+        }
         let outcome = self.command(&Command::Release { token })?;
-        let lease = self.leases.get_mut(&key?).unwrap();
+        let lease = self.leases.get_mut(&key).unwrap();
         if lease.grant.is_none() && cooldown > Ttl::ZERO {
             let view =
                 CooldownView { until: self.now.after(cooldown), admitted: None, why: EndReason::Released };
@@ -72,7 +88,7 @@ impl Twin {
 
     /// Ends the cooldown that followed `token`, and returns whether there was one.
     pub(super) fn revoke_cooldown(&mut self, token: Token) -> bool {
-        let Some(key) = self.key_of(token).filter(|_| self.require_version().is_ok()) else { return false };
+        let Some(key) = self.key_of(token).filter(|_| self.require(3).is_ok()) else { return false };
         self.touch(&key);
         let ended = self.leases.get_mut(&key).unwrap().cooldown.take_if(|(_, after)| *after == token);
         if ended.is_some() {

@@ -98,7 +98,8 @@ pub(crate) fn command(name: &str, args: &mut Args<'_>, seq: &mut u64) -> Result<
     Ok(match name {
         "claim" => claim(args, seq)?,
         "grant_next" => {
-            Command::GrantNext(GrantNext { key: args.lease()?, to: args.heir()?.ok_or("to= is missing")? })
+            let (key, to) = (args.lease()?, args.heir()?.ok_or("to= is missing")?);
+            Command::GrantNext(GrantNext { key, to, seq: Seq(args.number("seq")?.unwrap_or(0)) })
         }
         "extend" => {
             let (token, ttl) = (args.token()?, args.ttl("ttl")?.ok_or("ttl= is missing")?);
@@ -163,6 +164,9 @@ fn set(args: &mut Args<'_>) -> Result<Command> {
             history_max: args.number("history")?.map_or(default.history_max, |most| most as u32),
         };
         changes.push(Change::Namespace(Namespace::parse(namespace)?, (!is_default).then_some(limits)));
+        if let Some(max) = args.ttl("release_cooldown_max")? {
+            changes.push(Change::ReleaseCooldownMax(Namespace::parse(namespace)?, max));
+        }
     }
     Ok(Command::Set { version, changes })
 }

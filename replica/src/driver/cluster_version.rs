@@ -1,6 +1,6 @@
-//! Sets the cluster version of a new cluster, and keeps newer commands away from older leaders.
+//! Sets the cluster version of a new cluster, and keeps newer commands away from older members.
 
-use lease::{Command, DEADLINE_DEFAULT, Outcome};
+use lease::{Batch, Command, DEADLINE_DEFAULT, LATE_CLAIMS_SINCE, Outcome, Seq};
 
 use super::Driver;
 use crate::batch::PendingCommand;
@@ -27,6 +27,18 @@ impl<E: Engine> Driver<E> {
             let (heir, deadline) = (TransferPolicy::Wait, DEADLINE_DEFAULT);
             let proposal = Proposal { command, named: None, heir, deadline, reply: Box::new(drop) };
             self.enqueue(PendingCommand::new(proposal, now), now);
+        }
+    }
+
+    /// Removes the waiters' seqs from the grants in `batch`, unless every member can decode them.
+    pub(super) fn drop_unsupported_seqs(&self, batch: &mut Batch) {
+        for request in &mut batch.requests {
+            if let Command::GrantNext(grant) = &mut request.command
+                && (self.shared.state().table.settings().cluster_version < LATE_CLAIMS_SINCE
+                    || lease::planted!(WaiterSeqDropped))
+            {
+                grant.seq = Seq(0);
+            }
         }
     }
 

@@ -117,7 +117,8 @@ impl LeaseQueue {
         lease::planted!(SlotOfferNotMarked => waiter.has_offer = waiter.pool.is_none());
         self.offers.push((slot, waiter.identity.clone()));
         let ((holder, instance), ttl) = (waiter.identity.clone(), waiter.ttl);
-        Some(GrantNext { key: key.clone(), to: Successor { holder, instance, ttl, confirm: confirm(ttl) } })
+        let to = Successor { holder, instance, ttl, confirm: confirm(ttl) };
+        Some(GrantNext { key: key.clone(), to, seq: waiter.seq })
     }
 
     /// Records that the grant of `slot` is no longer in flight. Returns its waiter, if still

@@ -39,6 +39,7 @@ fn claim(holder: &str, instance: u64, seq: u64) -> Claim {
 impl Rig {
     fn held() -> (Rig, Token) {
         let mut rig = Rig { table: Table::new(0), ..Rig::default() };
+        rig.apply(vec![Command::Initialize { cluster_version: lease::CLUSTER_VERSION_KNOWN }]);
         let token = match &rig.apply(vec![Command::Claim(claim("h0", 9, 1))])[0] {
             Outcome::Granted(granted) => granted.token,
             other => panic!("{other:?}"),
@@ -63,7 +64,7 @@ impl Rig {
     fn upgraded() -> Rig {
         let mut rig = Rig { table: Table::new(0), ..Rig::default() };
         rig.queue.lead();
-        rig.apply(vec![Command::Initialize { cluster_version: lease::LOCKS_SINCE }]);
+        rig.apply(vec![Command::Initialize { cluster_version: lease::CLUSTER_VERSION_KNOWN }]);
         rig
     }
 

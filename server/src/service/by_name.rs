@@ -11,7 +11,7 @@
 //! `late`. Neither has an effect, so the caller can select again after a read barrier.
 
 use api::wire::{Call, Claim, Extend};
-use lease::{Holder, LeaseView};
+use lease::{Holder, Instance, LeaseView, Table};
 
 use super::{Service, parse};
 use crate::identity::{Caller, Operation, Scope, authorize};
@@ -62,7 +62,7 @@ impl Service {
         let holder = parse::holder(holder).ok()?;
         let mut seen = None;
         self.backend.look(&mut |table, _| {
-            seen = self.legacy_keys.get(table, &key).and_then(|lease| OwnGrant::of(&lease, &holder))
+            seen = self.legacy_keys.get(table, &key).and_then(|lease| OwnGrant::of(table, &lease, &holder))
         });
         seen
     }
@@ -87,22 +87,20 @@ impl NamedClaim {
 enum OwnGrant {
     /// The holder has the lease.
     Held { token: u64 },
-    /// The holder had the most recently ended grant.
+    /// The holder had a grant, and the table still knows its end. `seq` is the highest known.
     Ended { seq: u64 },
 }
 
 impl OwnGrant {
-    fn of(lease: &LeaseView, holder: &Holder) -> Option<OwnGrant> {
+    fn of(table: &Table, lease: &LeaseView, holder: &Holder) -> Option<OwnGrant> {
         let is_it = |other: &Holder| is_same(other.as_str(), holder.as_str());
-        match (&lease.grant, &lease.last_end) {
-            (Some(grant), _) if is_it(&grant.holder) && grant.instance.0 == BY_NAME => {
-                Some(OwnGrant::Held { token: grant.token.as_u64() })
-            }
-            (_, Some(end)) if is_it(&end.holder) && end.instance.0 == BY_NAME => {
-                Some(OwnGrant::Ended { seq: end.seq.0 })
-            }
-            _ => None,
+        if let Some(grant) = lease.grant.as_ref().filter(|it| is_it(&it.holder) && it.instance.0 == BY_NAME) {
+            return Some(OwnGrant::Held { token: grant.token.as_u64() });
         }
+        // The last end may have another spelling of the holder.
+        let last = lease.last_end.as_ref().filter(|end| is_it(&end.holder) && end.instance.0 == BY_NAME);
+        let seq = table.ended_seq(&lease.key, holder, Instance(BY_NAME)).max(last.map(|end| end.seq))?;
+        Some(OwnGrant::Ended { seq: seq.0 })
     }
 }
 
@@ -178,6 +176,17 @@ mod tests {
             let Reply::Granted(grant) = bench.ask(call) else { panic!("the lease is free") };
             assert!(grant.token > newest);
             newest = grant.token;
+        }
+    }
+
+    #[test]
+    fn holders_can_take_turns() {
+        let bench = Bench::new();
+        bench.fake.upgrade();
+        for holder in ["mysql/0", "mysql/1"].repeat(3) {
+            let reply = bench.ask(bench.call(holder));
+            assert!(matches!(reply, Reply::Granted(_)), "{holder}: {reply:?}");
+            bench.fake.pass(Ttl::from_millis(5_001));
         }
     }
 

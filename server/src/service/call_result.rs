@@ -4,10 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use api::wire::{Problem, Reply, Stale};
-use lease::{
-    Credential, CredentialId, End, GrantView, Key, LeaseView, Namespace, NamespaceSettings, Refusal,
-    Revision, Token,
-};
+use lease::{Credential, CredentialId, End, GrantView, Key, LeaseView, Refusal, Revision, Token, Ttl};
 use replica::{Answer, Reading, Unavailable, WaitOutcome, WatchError};
 
 use super::backend::MembershipResult;
@@ -39,6 +36,8 @@ pub(crate) enum CallResult {
         key: Key,
         /// The lease; `None` if it is in neither the table nor the history.
         view: Option<Box<LeaseView>>,
+        /// The longest cooldown of a release in its namespace.
+        release_cooldown_max: Ttl,
         /// The state that was read.
         at: Reading,
     },
@@ -81,8 +80,6 @@ pub(crate) enum CallResult {
     Members(MembershipResult, ClusterInfo),
     /// The credentials were listed or changed.
     Tokens(Arc<BTreeMap<CredentialId, Credential>>),
-    /// The namespace settings were listed or changed.
-    Namespaces(BTreeMap<Namespace, NamespaceSettings>),
     /// A watch started or failed to start.
     Watching(Result<Revision, WatchError>),
     /// A wait ended.

@@ -1,13 +1,14 @@
 //! Converts leases, pages, history, events and settings to their API types.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use api::wire::{
     Checked, Cooldown, End, EndOf, Ends, Event, EventEnding, EventGrant, EventPin, EventToken, EventValue,
     Held, Lease, Member, NamespaceView, Namespaces, Page, Pinned, TokenView, Tokens, What,
 };
 use lease::{
-    Credential, CredentialId, EndReason, Key, LeaseView, Namespace, NamespaceSettings, PAGE_BYTES_MAX,
+    Credential, CredentialId, EndReason, Key, LeaseView, Namespace, PAGE_BYTES_MAX, RELEASE_COOLDOWN_MAX,
+    Settings, Ttl,
 };
 use replica::{MemberView, Reading};
 
@@ -69,6 +70,7 @@ pub(super) fn free_lease(key: &Key, at: Reading) -> Lease {
         cooldown: None,
         pins: Vec::new(),
         last_end: None,
+        release_cooldown_ms_max: None,
         revision: at.revision.0,
         stale: None,
     }
@@ -185,7 +187,7 @@ pub(super) fn member_of(member: MemberView) -> Member {
         leads,
         draining: drains,
         lacks,
-        heard_ago_ms: heard_ago.map(lease::Ttl::as_millis),
+        heard_ago_ms: heard_ago.map(Ttl::as_millis),
     }
 }
 
@@ -204,21 +206,31 @@ pub(super) fn tokens_of(credentials: &BTreeMap<CredentialId, Credential>, now: u
     Tokens { tokens: credentials.iter().map(view).collect() }
 }
 
-/// Converts namespace settings to their API form.
-pub(super) fn namespaces_of(namespaces: &BTreeMap<Namespace, NamespaceSettings>) -> Namespaces {
-    let view = |(namespace, it): (&Namespace, &NamespaceSettings)| NamespaceView {
-        namespace: namespace.to_string(),
-        ttl_ms_min: it.ttl_min.as_millis(),
-        ttl_ms_max: it.ttl_max.as_millis(),
-        cooldown_ms: it.cooldown.as_millis(),
-        leases_max: it.leases_max,
-        history_max: it.history_max,
+/// Converts the namespaces' settings to their API form.
+pub(super) fn namespaces_of(settings: &Settings) -> Namespaces {
+    let names: BTreeSet<&Namespace> =
+        settings.namespaces.keys().chain(settings.release_cooldown_limits.keys()).collect();
+    let view = |namespace: &&Namespace| {
+        let it = settings.of(namespace);
+        NamespaceView {
+            namespace: namespace.to_string(),
+            ttl_ms_min: it.ttl_min.as_millis(),
+            ttl_ms_max: it.ttl_max.as_millis(),
+            cooldown_ms: it.cooldown.as_millis(),
+            leases_max: it.leases_max,
+            history_max: it.history_max,
+            release_cooldown_ms_max: lowered_cooldown_ms(settings.release_cooldown_max(namespace)),
+        }
     };
     // Hide a legacy spelling if its normalized copy exists.
-    let is_shown = |(namespace, _): &(&Namespace, _)| {
-        let namespace = namespace.as_str();
-        let composed = composed(namespace);
-        composed == namespace || !namespaces.contains_key(&*composed)
+    let is_shown = |namespace: &&&Namespace| {
+        let composed = composed(namespace.as_str());
+        composed == namespace.as_str() || !settings.namespaces.contains_key(&*composed)
     };
-    Namespaces { namespaces: namespaces.iter().filter(is_shown).map(view).collect() }
+    Namespaces { namespaces: names.iter().filter(is_shown).map(view).collect() }
+}
+
+/// A namespace's limit for the cooldown of a release, if it is below the default.
+pub(super) fn lowered_cooldown_ms(max: Ttl) -> Option<u64> {
+    (max < RELEASE_COOLDOWN_MAX).then(|| max.as_millis())
 }

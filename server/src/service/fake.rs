@@ -44,6 +44,16 @@ struct State {
 }
 
 impl Fake {
+    /// Raises the cluster version to the newest.
+    pub(crate) fn upgrade(&self) {
+        let mut version = 0;
+        self.look(&mut |table, _| version = table.settings().version);
+        let changes = vec![lease::Change::ClusterVersion(lease::CLUSTER_VERSION_KNOWN)];
+        let command = Command::Set { version, changes };
+        let (heir, deadline) = (replica::TransferPolicy::Wait, lease::DEADLINE_DEFAULT);
+        self.propose(Proposal { command, named: None, heir, deadline, reply: Box::new(drop) });
+    }
+
     pub(crate) fn new() -> Fake {
         let state = State {
             table: Table::new(0),

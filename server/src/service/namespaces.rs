@@ -7,15 +7,21 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use api::{ChangeNamespaces, NamespaceChange, Problem};
-use lease::{Change, DEADLINE_DEFAULT, Namespace, NamespaceSettings, Settings, Ttl};
+use api::wire::{ChangeNamespaces, NamespaceChange, Problem, Reply};
+use lease::{
+    COOLDOWN_LIMIT_SINCE, Change, DEADLINE_DEFAULT, Namespace, NamespaceSettings, RELEASE_COOLDOWN_MAX,
+    Settings, Ttl,
+};
 
+use super::convert::namespaces_of;
+use super::refusals::version_too_low;
 use super::responder::NoResponder;
 use super::settings::{SettingsUpdate, show};
 use super::{CallResult, Responder, Service, parse};
 use crate::spelling::is_same;
 
-/// Every cluster version supports namespace settings.
+/// Every cluster version supports namespace settings. A limit for cooldowns needs a higher version,
+/// but does not raise it: an upgrade rules out a rollback, so the operator must ask for it.
 const SINCE: u32 = 0;
 
 impl Service {
@@ -24,12 +30,11 @@ impl Service {
             let change = request.change.map(|change| Ok((parse::namespace(&change.namespace)?, change)));
             Ok((parse::deadline(request.deadline_ms)?, change.transpose()?))
         };
-        let view = |settings: &Settings| CallResult::Namespaces(settings.namespaces.clone());
         match parsed() {
             Ok((deadline, None)) => show(&self.backend, view, deadline, responder),
             Ok((deadline, Some((namespace, change)))) => SettingsUpdate {
                 backend: Arc::clone(&self.backend),
-                changes: Box::new(move |settings| Ok(changes(settings, &namespace, &change))),
+                changes: Box::new(move |settings| changes(settings, &namespace, &change)),
                 since: SINCE,
                 view,
                 deadline,
@@ -53,13 +58,17 @@ impl Service {
                     Ok(Some(missing(settings)).filter(|missing| !missing.is_empty()))
                 }),
                 since: SINCE,
-                view: |settings| CallResult::Namespaces(settings.namespaces.clone()),
+                view,
                 deadline: DEADLINE_DEFAULT,
                 responder: NoResponder,
             };
             update.begin();
         }
     }
+}
+
+fn view(settings: &Settings) -> CallResult {
+    CallResult::Reply(Reply::Namespaces(namespaces_of(settings)))
 }
 
 /// The changes that add the missing copies under normalized names.
@@ -72,7 +81,11 @@ fn missing(settings: &Settings) -> Vec<Change> {
 }
 
 /// The changes needed for each stored spelling; `None` if nothing would change.
-fn changes(settings: &Settings, namespace: &Namespace, change: &NamespaceChange) -> Option<Vec<Change>> {
+fn changes(
+    settings: &Settings,
+    namespace: &Namespace,
+    change: &NamespaceChange,
+) -> Result<Option<Vec<Change>>, Problem> {
     let stored = |other: &&Namespace| is_same(other.as_str(), namespace.as_str());
     let mut spellings: BTreeSet<&Namespace> = settings.namespaces.keys().filter(stored).collect();
     let before = if settings.namespaces.contains_key(namespace) {
@@ -82,9 +95,23 @@ fn changes(settings: &Settings, namespace: &Namespace, change: &NamespaceChange)
     };
     let after = changed(before, change);
     spellings.insert(namespace);
-    let differs = spellings.into_iter().filter(|spelling| settings.of(spelling) != after);
-    let changes: Vec<_> = differs.map(|spelling| Change::Namespace(spelling.clone(), Some(after))).collect();
-    Some(changes).filter(|changes| !changes.is_empty())
+    spellings.extend(settings.release_cooldown_limits.keys().filter(stored));
+    let kept =
+        if change.from_defaults { RELEASE_COOLDOWN_MAX } else { settings.release_cooldown_max(namespace) };
+    let cooldown_max = change.release_cooldown_ms_max.map_or(kept, Ttl::from_millis);
+    if cooldown_max != RELEASE_COOLDOWN_MAX && settings.cluster_version < COOLDOWN_LIMIT_SINCE {
+        return Err(version_too_low(COOLDOWN_LIMIT_SINCE, settings.cluster_version));
+    }
+    let mut changes = Vec::new();
+    for spelling in spellings {
+        if settings.of(spelling) != after {
+            changes.push(Change::Namespace(spelling.clone(), Some(after)));
+        }
+        if settings.release_cooldown_max(spelling) != cooldown_max {
+            changes.push(Change::ReleaseCooldownMax(spelling.clone(), cooldown_max));
+        }
+    }
+    Ok(Some(changes).filter(|changes| !changes.is_empty()))
 }
 
 /// Applies a change without validating it. The table checks the bounds.

@@ -18,7 +18,8 @@ impl Service {
         match parse::key(&get.namespace, &get.name) {
             Ok(key) => self.read(get.stale, responder, move |table, at| {
                 let view = stored.get(table, &key).map(Box::new);
-                CallResult::Lease { key, view, at }
+                let release_cooldown_max = table.settings().release_cooldown_max(&key.namespace);
+                CallResult::Lease { key, view, release_cooldown_max, at }
             }),
             Err(problem) => responder.reject(problem),
         }

@@ -84,6 +84,9 @@ pub(super) fn refused(
         Refusal::OneOf { refusal, .. } => refused(request, *refusal, at, random),
         Refusal::Late => late(),
         Refusal::Retry => overloaded(Ttl::from_millis(50), random()),
+        Refusal::Ttl { ttl, max, .. } if matches!(request.action, LeaseAction::Release(_)) => {
+            cooldown_too_long(request, ttl, max)
+        }
         Refusal::Ttl { ttl, min, max } => {
             let message = format!(
                 "ttl_ms {} is out of bounds: namespace {} allows {} to {} milliseconds ({} to {})",
@@ -111,6 +114,17 @@ pub(super) fn refused(
         ),
         Refusal::Settings(why) => Problem::new(Code::BadRequest, why),
     }
+}
+
+fn cooldown_too_long(request: &LeaseRequest, cooldown: Ttl, max: Ttl) -> Problem {
+    let message = format!(
+        "a cooldown of {} exceeds the limit of {} in namespace {}. The lease was not released; use a \
+         shorter cooldown, or raise the limit with `tenure namespace set --release-cooldown-max`",
+        Span(cooldown.as_millis()),
+        Span(max.as_millis()),
+        Quoted(&request.namespace),
+    );
+    Problem::new(Code::BadTtl, message).in_field("cooldown_ms")
 }
 
 /// The error for a lease that was released with a cooldown.

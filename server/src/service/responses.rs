@@ -9,7 +9,9 @@ use replica::{
 };
 
 use super::call_result::ClusterInfo;
-use super::convert::{checked, ends_of, free_lease, lease_of, member_of, namespaces_of, page_of, tokens_of};
+use super::convert::{
+    checked, ends_of, free_lease, lease_of, lowered_cooldown_ms, member_of, page_of, tokens_of,
+};
 use super::refusals::{foreign_token, hidden_token, not_waiting, not_yours, queued, refused, replaced};
 use super::time::{extend_after_ms, hold_ms};
 use super::unavailable::{stopping, unavailable, unknown};
@@ -25,10 +27,11 @@ impl CallResult {
             CallResult::ClaimedAll { namespace, names, answer } => {
                 claim_all_reply(&namespace, names, answer, random)
             }
-            CallResult::Lease { key, view, at } => Reply::Lease(Box::new(match view {
-                Some(view) => lease_of(*view, at),
-                None => free_lease(&key, at),
-            })),
+            CallResult::Lease { key, view, release_cooldown_max, at } => {
+                let mut lease = view.map_or_else(|| free_lease(&key, at), |view| lease_of(*view, at));
+                lease.release_cooldown_ms_max = lowered_cooldown_ms(release_cooldown_max);
+                Reply::Lease(Box::new(lease))
+            }
             CallResult::Page { views, limit, at } => Reply::Page(page_of(views, limit, at)),
             CallResult::Counted { held, at } => {
                 Reply::Counted(Counted { held, revision: at.revision.0, stale: None })
@@ -51,7 +54,6 @@ impl CallResult {
                 let now = u64::try_from(crate::tls::wall_seconds()).unwrap_or_default();
                 Reply::Tokens(tokens_of(&credentials, now))
             }
-            CallResult::Namespaces(namespaces) => Reply::Namespaces(namespaces_of(&namespaces)),
             CallResult::Watching(Ok(revision)) => Reply::Watching(Watching { revision: revision.0 }),
             CallResult::Watching(Err(why)) => Reply::Error(unwatchable(why, random())),
             CallResult::Waited(WaitOutcome::Free(at)) => Reply::Free(Free { revision: at.revision.0 }),

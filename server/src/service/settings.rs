@@ -98,6 +98,11 @@ impl<R: Responder> SettingsUpdate<R> {
             Answer::Decided { outcome: Outcome::Refused(Refusal::Settings(why)), .. } => {
                 self.responder.reject(Problem::new(Code::BadRequest, why));
             }
+            Answer::Decided { outcome: Outcome::Refused(Refusal::Full { limit, .. }), .. } => {
+                let message =
+                    format!("the limit of {limit} namespaces is reached: reset the settings of some");
+                self.responder.reject(Problem::new(Code::Full, message));
+            }
             Answer::Unavailable(why) | Answer::NotBegun(why) => {
                 self.responder.respond(CallResult::Unavailable(why))
             }

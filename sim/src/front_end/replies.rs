@@ -186,7 +186,7 @@ fn lease_info(key: usize, view: Option<Box<lease::LeaseView>>, at: Reading) -> a
         pins: Vec::new(),
         last_end: view.and_then(|view| view.last_end).map(|end| ended(end, at)),
         revision: at.revision.0,
-        stale: None,
+        ..Default::default()
     }
 }
 

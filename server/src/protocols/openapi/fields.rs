@@ -47,7 +47,7 @@ fn limits(owner: &str, field: &str) -> Value {
         (_, "ttl_ms" | "heir_ttl_ms" | "ttl_ms_min" | "ttl_ms_max") => {
             range(TTL_MIN.as_millis(), TTL_MAX.as_millis())
         }
-        (_, "cooldown_ms") => range(0, RELEASE_COOLDOWN_MAX.as_millis()),
+        (_, "cooldown_ms" | "release_cooldown_ms_max") => range(0, RELEASE_COOLDOWN_MAX.as_millis()),
         (_, "deadline_ms") => range(1, DEADLINE_MAX.as_millis()),
         (_, "timeout_ms") => range(1, WAIT_MAX.as_millis()),
         (_, "valid_for_ms") => range(0, u64::MAX),

@@ -250,7 +250,7 @@ impl Cluster {
             pins: Vec::new(),
             last_end: None,
             revision: 1,
-            stale: None,
+            ..Default::default()
         }))
     }
 }

@@ -407,6 +407,6 @@ pub(super) fn lease(held: Option<(u64, &str)>) -> Reply {
         pins: Vec::new(),
         last_end: None,
         revision: 9,
-        stale: None,
+        ..Default::default()
     }))
 }
