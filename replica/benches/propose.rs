@@ -102,6 +102,7 @@ async fn ask(handle: &Handle, command: Command) -> Answer {
     handle.propose(Proposal {
         command,
         named: None,
+        credential: None,
         heir: TransferPolicy::Wait,
         deadline: Ttl::from_millis(10_000),
         reply,
@@ -201,6 +202,7 @@ async fn bulk(handle: &Handle, tokens: &[Token]) {
         Proposal {
             command: extend(token),
             named: None,
+            credential: None,
             heir: TransferPolicy::Wait,
             deadline: Ttl::from_millis(10_000),
             reply,

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_channel::oneshot;
-use lease::{Claim, Event, Key, Revision, Table, Token, Ttl};
+use lease::{Claim, CredentialId, Event, Key, Revision, Table, Token, Ttl};
 
 use crate::events::{EventPage, LedgerPage, Wake, WatchError, WatchTarget};
 use crate::inbox::{OutboundFrame, Stage};
@@ -76,14 +76,26 @@ impl Handle {
     /// none. There is no deadline: the caller ends the wait with [`Handle::give_up`] or
     /// [`Handle::leave`].
     pub fn acquire(&self, claim: Claim, reply: ReplyFn<Answer>) -> WaitId {
-        self.shared.acquire(claim, None, reply)
+        self.acquire_as(None, claim, None, reply)
     }
 
     /// Like [`Handle::acquire`], for the lowest free slot of the pool `claim.key`. The grant
     /// arrives as [`Answer::Slot`]. A holder and instance that already have a slot get that one.
     pub fn acquire_slot(&self, claim: Claim, pool: PoolRequest, reply: ReplyFn<Answer>) -> WaitId {
-        let pool = PoolRequest { slots: pool.slots.clamp(1, lease::POOL_SLOTS_MAX), ..pool };
-        self.shared.acquire(claim, Some(pool), reply)
+        self.acquire_as(None, claim, Some(pool), reply)
+    }
+
+    /// An acquire of a lease or of a slot, which ends as [`Answer::Unauthenticated`] once
+    /// `credential` is revoked.
+    pub fn acquire_as(
+        &self,
+        credential: Option<CredentialId>,
+        claim: Claim,
+        pool: Option<PoolRequest>,
+        reply: ReplyFn<Answer>,
+    ) -> WaitId {
+        let pool = pool.map(|pool| PoolRequest { slots: pool.slots.clamp(1, lease::POOL_SLOTS_MAX), ..pool });
+        self.shared.acquire(claim, pool, credential, reply)
     }
 
     /// Cancels an acquire and frees its position. The acquire is still answered. If a grant is in
@@ -156,7 +168,18 @@ impl Handle {
         deadline: Ttl,
         reply: ReplyFn<Result<Vec<MemberView>, MemberChangeError>>,
     ) {
-        self.shared.change_members(change, deadline, reply);
+        self.change_members_as(None, change, deadline, reply);
+    }
+
+    /// Like [`Handle::change_members`]. The leader begins no change if `credential` is revoked.
+    pub fn change_members_as(
+        &self,
+        credential: Option<CredentialId>,
+        change: MemberChange,
+        deadline: Ttl,
+        reply: ReplyFn<Result<Vec<MemberView>, MemberChangeError>>,
+    ) {
+        self.shared.change_members(change, credential, deadline, reply);
     }
 
     /// The members according to the locally applied entries, without their replication progress.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures_channel::oneshot;
-use lease::{Command, Revision, Ttl};
+use lease::{Command, CredentialId, Revision, Ttl};
 
 use crate::batch::PendingCommand;
 use crate::clock::Mono;
@@ -87,6 +87,7 @@ pub(crate) struct PendingWatch {
 /// A membership change that has not been answered yet.
 pub(crate) struct PendingChange {
     pub(crate) change: MemberChange,
+    pub(crate) credential: Option<CredentialId>,
     pub(crate) due: Mono,
     /// Another member forwarded the change. It is never forwarded again.
     pub(crate) is_forwarded: bool,
@@ -104,7 +105,7 @@ pub(crate) enum InboundRequest {
     /// The places of an earlier leader's waiters, and when they arrived.
     Handover(Vec<Place>, Mono, ReplyFn<SyncResponse>),
     /// A membership change.
-    Members(MemberChange, Ttl, ReplyFn<ChangeResult>),
+    Members(MemberChange, Option<CredentialId>, Ttl, ReplyFn<ChangeResult>),
 }
 
 impl InboundRequest {
@@ -116,7 +117,7 @@ impl InboundRequest {
             InboundRequest::Sync(_, reply) | InboundRequest::Handover(_, _, reply) => {
                 reply(SyncResponse::default())
             }
-            InboundRequest::Members(_, _, reply) => reply(Err(MemberChangeError::NoLeader)),
+            InboundRequest::Members(.., reply) => reply(Err(MemberChangeError::NoLeader)),
         }
     }
 }

@@ -35,7 +35,7 @@ pub async fn ask_to_join(
         JoinAttempt::First => MemberChange::Join { id, address },
         JoinAttempt::Again => MemberChange::Add { id, address },
     };
-    let bytes = link.ask(encode_request(&PeerRequest::Members(change, within))).await?;
+    let bytes = link.ask(encode_request(&PeerRequest::Members(change, None, within))).await?;
     match decode_response(&bytes) {
         Ok(PeerResponse::Members(done)) => Ok(done.map(drop)),
         _ => Err(SendError::unanswered("this version cannot decode the member's response")),

@@ -117,6 +117,9 @@ pub enum MemberChangeError {
     /// The change may have been made, or may still be. List the members to find out.
     #[error("the request timed out: the change may have been made, or may still be made")]
     Unknown,
+    /// The request's credential was revoked. Nothing was changed.
+    #[error("the credential was revoked; nothing was changed")]
+    Unauthenticated,
     /// The change would break a rule. The message names the rule and the remedy.
     #[error("{0}")]
     Refused(String),

@@ -2,7 +2,7 @@
 //! to the leader.
 //!
 //! ```text
-//! request  16 commands   count u32, each: deadline u64 ns │ transfer policy u8 │ grant │ length u32 │ lease::Request
+//! request  16 commands   count u32, each: deadline u64 ns │ flags │ grant │ length u32 │ lease::Request
 //!          17 read index no body
 //!          18 sync       member, incarnation u64 │ registration u32 │ term, session, next update, first change u64
 //!                        │ count u32, each a change
@@ -10,6 +10,7 @@
 //!          20 stage      no body: requests the bootstrap stage
 //!          21 data lost  index u64: the receiver lacks entries it acknowledged up to here; answered like 20
 //!          23 version    no body: requests the highest supported cluster version
+//!          24 members    credential u64 │ as 19
 //! response 16 answers    count u32, each: length u32 │ answer
 //!          17 read index index u64? : absent if the member does not lead
 //!          18 sync       known u8 │ session, next change, first update u64 │ count u32, each an update
@@ -18,11 +19,13 @@
 //!          22 removed    no body: an applied entry has removed the caller; may answer any request
 //!          23 version    version u32
 //!
+//! flags    u8: 1 the successor need not be waiting, 2 a credential u64 follows
 //! grant    u8: 0 nothing │ 1 key │ 2 key, instance u64 │ 3 key, holder text │ 4 key, instance u64, holder text
 //! key      text namespace, text name; a text is its length as u16, then UTF-8
 //! change   1 joins     id u64 │ ticket? │ length u32 │ lease::Request with its claim
 //!          2 given up  id u64        3 left  id u64
 //!          4 joins a pool  as 1 │ slots u32 │ waits u8
+//!          65, 68      id u64 │ credential u64 │ the rest of 1 or 4
 //! update   1 ticket    id u64 │ ticket
 //!          2 answer    id u64 │ length u32 │ answer
 //! ticket   term u64 │ number u64
@@ -31,23 +34,26 @@
 //!          3 queued        reading                       4 not waiting  reading        5 replaced  reading
 //!          6 unavailable   why u8 │ retry after u64 ns   7 unknown      8 not its turn  reading
 //!          9 slot          reading │ slot u32 │ lease::Outcome: granted
-//!         10 one queued    reading │ name text
+//!         10 one queued    reading │ name text                 11 unauthenticated
 //! reading  revision u64 │ lease clock u64 ns
 //! ```
 //!
 //! A field marked `?` is optional, and preceded by a presence byte. Integers are little-endian.
-//! Change 4 and answers 9 and 10 are sent only from cluster version 3 on. `places.rs` fits two
-//! more messages into the sync request.
+//! Change 4 and answers 9 and 10 are sent only from cluster version 3 on. Credentials are sent
+//! only to a leader that supports cluster version 4. `places.rs` fits two more messages into the
+//! sync request.
 
 mod answers;
 mod grant_identity;
 mod members;
 mod places;
+mod waiters;
 
-use lease::{Claim, Command, DecodeError, Key, Name, POOL_SLOTS_MAX, Request, Ttl};
+use lease::{Claim, CredentialId, DecodeError, Key, Name, Request, Ttl};
 
 use answers::{answer, put_answer};
 use grant_identity::{named, put_named};
+use waiters::{change, put_change, put_update, update};
 
 use crate::bootstrap::BootstrapStage;
 use crate::codec::Reader;
@@ -72,8 +78,8 @@ pub(crate) enum PeerRequest {
     /// Passes on the places of an earlier leader's waiters. The response is a sync response, which
     /// is `known` if the receiver leads.
     Handover(Vec<Place>),
-    /// Forwards a membership change, with its timeout.
-    Members(MemberChange, Ttl),
+    /// Forwards a membership change, with its credential and timeout.
+    Members(MemberChange, Option<CredentialId>, Ttl),
     /// Requests the bootstrap stage.
     BootstrapStage,
     /// Requests the highest supported cluster version. Also serves as the failure detector's probe.
@@ -89,6 +95,7 @@ pub(crate) struct ForwardedCommand {
     pub(crate) request: Request,
     pub(crate) named: Option<GrantIdentity>,
     pub(crate) heir: TransferPolicy,
+    pub(crate) credential: Option<CredentialId>,
     /// The caller's remaining timeout.
     pub(crate) deadline: Ttl,
 }
@@ -112,10 +119,27 @@ pub(crate) struct SyncRequest {
     pub(crate) changes: Vec<WaiterChange>,
 }
 
+impl SyncRequest {
+    /// Prepares the request for a leader that cannot decode credentials.
+    pub(crate) fn drop_credentials(&mut self) {
+        for change in &mut self.changes {
+            if let WaiterChange::Joins { credential, .. } = change {
+                *credential = None;
+            }
+        }
+    }
+}
+
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum WaiterChange {
     /// A new acquire, with its ticket from an earlier leader if it has one.
-    Joins { id: u64, claim: Claim, pool: Option<PoolRequest>, ticket: Option<Ticket> },
+    Joins {
+        id: u64,
+        claim: Claim,
+        pool: Option<PoolRequest>,
+        ticket: Option<Ticket>,
+        credential: Option<CredentialId>,
+    },
     /// The acquire was cancelled.
     GivenUp(u64),
     /// The acquire's connection is gone.
@@ -171,6 +195,7 @@ const BOOTSTRAP_STAGE: u8 = 20;
 const LOST: u8 = 21;
 const REMOVED: u8 = 22;
 const VERSION: u8 = 23;
+const MEMBERS_WITH_CREDENTIAL: u8 = 24;
 
 impl PeerRequest {
     pub(crate) fn put(&self, to: &mut Vec<u8>) {
@@ -178,8 +203,8 @@ impl PeerRequest {
             PeerRequest::Commands(commands) => {
                 to.push(COMMANDS);
                 put_u32(commands.len(), to);
-                for ForwardedCommand { request, named, heir, deadline } in commands {
-                    put_forwarded(request, named.as_ref(), *heir, *deadline, to);
+                for ForwardedCommand { request, named, heir, credential, deadline } in commands {
+                    put_forwarded(request, named.as_ref(), *heir, *credential, *deadline, to);
                 }
             }
             PeerRequest::ReadIndex => to.push(INDEX),
@@ -195,8 +220,9 @@ impl PeerRequest {
                 request.changes.iter().for_each(|change| put_change(change, to));
             }
             PeerRequest::Handover(places) => PeerRequest::Sync(places::as_sync(places)).put(to),
-            PeerRequest::Members(change, deadline) => {
-                to.push(MEMBERS);
+            PeerRequest::Members(change, credential, deadline) => {
+                to.push(if credential.is_some() { MEMBERS_WITH_CREDENTIAL } else { MEMBERS });
+                put_credential(*credential, to);
                 put_u64(deadline.as_nanos(), to);
                 members::put_change(change, to);
             }
@@ -224,9 +250,10 @@ impl PeerRequest {
                 from: from.u64()?,
                 changes: many(from, change)?,
             }),
-            MEMBERS => {
+            MEMBERS | MEMBERS_WITH_CREDENTIAL => {
+                let credential = credential(from, kind == MEMBERS_WITH_CREDENTIAL)?;
                 let deadline = Ttl::from_nanos(from.u64()?);
-                PeerRequest::Members(members::change(from)?, deadline)
+                PeerRequest::Members(members::change(from)?, credential, deadline)
             }
             BOOTSTRAP_STAGE => PeerRequest::BootstrapStage,
             VERSION => PeerRequest::Version,
@@ -351,104 +378,37 @@ pub(crate) fn put_forwarded(
     request: &Request,
     named: Option<&GrantIdentity>,
     heir: TransferPolicy,
+    credential: Option<CredentialId>,
     deadline: Ttl,
     to: &mut Vec<u8>,
 ) {
     put_u64(deadline.as_nanos(), to);
-    to.push(u8::from(heir == TransferPolicy::Claim));
+    to.push(u8::from(heir == TransferPolicy::Claim) | u8::from(credential.is_some()) << 1);
+    put_credential(credential, to);
     put_named(named, to);
     put_sized(to, |to| request.encode(to));
 }
 
 fn forwarded(from: &mut Reader<'_>) -> Result<ForwardedCommand, DecodeError> {
     let deadline = Ttl::from_nanos(from.u64()?);
-    let heir = if from.flag()? { TransferPolicy::Claim } else { TransferPolicy::Wait };
+    let flags @ 0..=3 = from.u8()? else { return Err(from.damaged()) };
+    let heir = if flags & 1 != 0 { TransferPolicy::Claim } else { TransferPolicy::Wait };
+    let credential = credential(from, flags & 2 != 0)?;
     let named = named(from)?;
     let length = from.u32()? as usize;
-    Ok(ForwardedCommand { request: Request::decode(from.take(length)?)?, named, heir, deadline })
+    Ok(ForwardedCommand { request: Request::decode(from.take(length)?)?, named, heir, credential, deadline })
 }
 
-fn put_change(change: &WaiterChange, to: &mut Vec<u8>) {
-    match change {
-        WaiterChange::Joins { id, claim, pool, ticket } => {
-            to.push(if pool.is_some() { 4 } else { 1 });
-            put_u64(*id, to);
-            put_option(ticket.as_ref(), to, put_ticket);
-            let request = Request { not_after: None, command: Command::Claim(claim.clone()) };
-            put_sized(to, |to| request.encode(to));
-            if let Some(pool) = pool {
-                put_u32(pool.slots as usize, to);
-                to.push(u8::from(pool.waits));
-            }
-        }
-        WaiterChange::GivenUp(id) => {
-            to.push(2);
-            put_u64(*id, to);
-        }
-        WaiterChange::KeepsPlace(id, absence) => put_change(&places::as_left(*id, *absence), to),
-        WaiterChange::Left(id) => {
-            to.push(3);
-            put_u64(*id, to);
-        }
+/// An earlier field says whether a credential follows, so that a message without one is the same as
+/// in older versions.
+fn put_credential(credential: Option<CredentialId>, to: &mut Vec<u8>) {
+    if let Some(credential) = credential {
+        put_u64(credential.0, to);
     }
 }
 
-fn change(from: &mut Reader<'_>) -> Result<WaiterChange, DecodeError> {
-    let (kind, id) = (from.u8()?, from.u64()?);
-    Ok(match kind {
-        1 | 4 => {
-            let ticket = option(from, ticket)?;
-            let length = from.u32()? as usize;
-            match Request::decode(from.take(length)?)? {
-                Request { not_after: None, command: Command::Claim(claim) } => {
-                    let pool = (kind == 4).then(|| pool_request(from)).transpose()?;
-                    WaiterChange::Joins { id, claim, pool, ticket }
-                }
-                _ => return Err(from.damaged()),
-            }
-        }
-        2 => WaiterChange::GivenUp(id),
-        3 => places::left(id),
-        _ => return Err(from.damaged()),
-    })
-}
-
-fn pool_request(from: &mut Reader<'_>) -> Result<PoolRequest, DecodeError> {
-    let pool = PoolRequest { slots: from.u32()?, waits: from.flag()? };
-    if (1..=POOL_SLOTS_MAX).contains(&pool.slots) { Ok(pool) } else { Err(from.damaged()) }
-}
-
-fn put_update(update: &WaiterUpdate, to: &mut Vec<u8>) {
-    match update {
-        WaiterUpdate::Ticket(id, ticket) => {
-            to.push(1);
-            put_u64(*id, to);
-            put_ticket(ticket, to);
-        }
-        WaiterUpdate::Answer(id, answer) => {
-            to.push(2);
-            put_u64(*id, to);
-            put_sized(to, |to| put_answer(answer, to));
-        }
-    }
-}
-
-fn update(from: &mut Reader<'_>) -> Result<WaiterUpdate, DecodeError> {
-    let (kind, id) = (from.u8()?, from.u64()?);
-    Ok(match kind {
-        1 => WaiterUpdate::Ticket(id, ticket(from)?),
-        2 => WaiterUpdate::Answer(id, sized(from, answer)?),
-        _ => return Err(from.damaged()),
-    })
-}
-
-fn put_ticket(ticket: &Ticket, to: &mut Vec<u8>) {
-    put_u64(ticket.term, to);
-    put_u64(ticket.number, to);
-}
-
-fn ticket(from: &mut Reader<'_>) -> Result<Ticket, DecodeError> {
-    Ok(Ticket { term: from.u64()?, number: from.u64()? })
+fn credential(from: &mut Reader<'_>, is_present: bool) -> Result<Option<CredentialId>, DecodeError> {
+    is_present.then(|| from.u64().map(CredentialId)).transpose()
 }
 
 fn put_key(key: &Key, to: &mut Vec<u8>) {

@@ -42,8 +42,8 @@ impl Shared {
                 let request = |reply| InboundRequest::Handover(places, arrived, reply);
                 self.ask_driver(request, PeerResponse::Sync, SyncResponse::default())
             }
-            PeerRequest::Members(change, deadline) => {
-                let request = |reply| InboundRequest::Members(change, deadline, reply);
+            PeerRequest::Members(change, credential, deadline) => {
+                let request = |reply| InboundRequest::Members(change, credential, deadline, reply);
                 self.ask_driver(request, PeerResponse::Members, Err(MemberChangeError::Unknown))
             }
             PeerRequest::DataLost(had) => {

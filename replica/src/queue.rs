@@ -32,6 +32,7 @@
 //! the leader tracks them by follower (`waiter_sessions`).
 
 mod cancellation;
+mod credentials;
 mod grants;
 mod lease_queue;
 mod places;
@@ -40,7 +41,7 @@ mod queues;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use lease::{Claim, GrantInfo, Holder, Instance, Key, Refusal, Ttl};
+use lease::{Claim, CredentialId, GrantInfo, Holder, Instance, Key, Refusal, Ttl};
 
 use crate::clock::Mono;
 use crate::request::PoolRequest;
@@ -112,6 +113,8 @@ struct Acquire {
     is_begun: bool,
     /// The grant of the short first claim, while the claim for the full ttl is pending.
     won: Option<GrantInfo>,
+    /// The credential that authorized the acquire.
+    credential: Option<CredentialId>,
 }
 
 impl Acquire {
@@ -169,7 +172,19 @@ impl Queue {
         let is_held_back = pool.is_some() && via.is_none();
         self.acquires.insert(
             id,
-            Acquire { claim, pool, is_held_back, reply, place, retention, via, given_up, is_begun, won },
+            Acquire {
+                claim,
+                pool,
+                is_held_back,
+                reply,
+                place,
+                retention,
+                via,
+                given_up,
+                is_begun,
+                won,
+                credential: None,
+            },
         );
         if !is_held_back {
             self.note(AcquireChange::Added(id));

@@ -1,6 +1,6 @@
 //! The requests that a [`Handle`](crate::Handle) accepts.
 
-use lease::{Command, Holder, Instance, Key, Table, Ttl};
+use lease::{Command, CredentialId, Holder, Instance, Key, Table, Ttl};
 
 use crate::response::{Answer, Reading, ReplyFn, Unavailable};
 
@@ -12,6 +12,9 @@ pub struct Proposal {
     pub named: Option<GrantIdentity>,
     /// Whether the successor of a transfer must be waiting. The successor of a revoke never has to.
     pub heir: TransferPolicy,
+    /// The credential that authorized the command. The leader rejects the command unless that
+    /// credential is in its settings and is not revoked.
+    pub credential: Option<CredentialId>,
     /// The timeout for the answer. The command has no effect once the lease clock passes its
     /// arrival time + this timeout + 500 ms.
     pub deadline: Ttl,

@@ -60,6 +60,8 @@ pub enum Answer {
         /// The state that the answer is based on.
         at: Reading,
     },
+    /// The request's credential was revoked. The command was not executed.
+    Unauthenticated,
     /// The command was not executed. Exception: an acquire that was already queued may still be
     /// granted.
     Unavailable(Unavailable),

@@ -18,7 +18,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use lease::{Claim, Ttl};
+use lease::{Claim, CredentialId, Ttl};
 
 use crate::clock::Mono;
 use crate::peer_messages::{SyncRequest, SyncResponse, WaiterChange, WaiterUpdate};
@@ -78,6 +78,7 @@ pub(crate) enum QueueCommand {
         claim: Claim,
         pool: Option<PoolRequest>,
         ticket: Option<Ticket>,
+        credential: Option<CredentialId>,
     },
     GiveUp(u64),
     Leave(u64),
@@ -222,7 +223,7 @@ impl Session {
         new_id: impl FnOnce() -> u64,
     ) -> Option<QueueCommand> {
         match change {
-            WaiterChange::Joins { id, claim, pool, ticket } => {
+            WaiterChange::Joins { id, claim, pool, ticket, credential } => {
                 let ours = new_id();
                 self.acquires.insert(id, ours);
                 let via = RemoteAcquire { member, id };
@@ -233,6 +234,7 @@ impl Session {
                     claim,
                     pool,
                     ticket,
+                    credential,
                 })
             }
             // Keep the id: the acquire will still be answered.

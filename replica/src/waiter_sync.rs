@@ -161,7 +161,13 @@ fn change(changed: AcquireChange, queue: &Queue) -> Option<WaiterChange> {
         AcquireChange::Added(id) => {
             let ticket: Option<Ticket> = queue.ticket(id);
             // If the acquire is already gone, a later change reports that.
-            WaiterChange::Joins { id, claim: queue.claim(id)?.clone(), pool: queue.pool_request(id), ticket }
+            WaiterChange::Joins {
+                id,
+                claim: queue.claim(id)?.clone(),
+                pool: queue.pool_request(id),
+                ticket,
+                credential: queue.credential(id),
+            }
         }
         AcquireChange::GivenUp(id) => WaiterChange::GivenUp(id),
         AcquireChange::Left(id) => WaiterChange::Left(id),

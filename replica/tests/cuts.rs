@@ -114,7 +114,14 @@ async fn delayed_replies_do_not_confirm_a_later_read() {
     let (claim_sender, claimed) = oneshot::channel();
     let (command, deadline) = (claim("a", "h", 1, TTL), Ttl::from_millis(2_000));
     let reply = Box::new(move |answer| _ = claim_sender.send(answer));
-    handle.propose(Proposal { command, named: None, heir: TransferPolicy::Wait, deadline, reply });
+    handle.propose(Proposal {
+        command,
+        named: None,
+        credential: None,
+        heir: TransferPolicy::Wait,
+        deadline,
+        reply,
+    });
     until(|| others.iter().all(|id| switch.has_held_reply(*id))).await;
     others.iter().for_each(|id| switch.cut_one_way(leader, *id));
 

@@ -53,6 +53,7 @@ async fn proposal_from_a_read_and_a_new_wait_do_not_deadlock() {
         let proposal = Proposal {
             command: claim("b", "h1", seq, 10_000),
             named: None,
+            credential: None,
             heir: replica::TransferPolicy::Wait,
             deadline: lease::DEADLINE_DEFAULT,
             reply: Box::new(move |answer| drop(sender.send(answer))),
@@ -240,6 +241,7 @@ async fn a_flood_is_refused_at_once_and_leaves_room_for_extends() {
         handle.propose(Proposal {
             command,
             named: None,
+            credential: None,
             heir: replica::TransferPolicy::Wait,
             deadline: lease::Ttl::from_millis(5_000),
             reply: Box::new(move |answer| {

@@ -117,7 +117,14 @@ fn proposal(command: Command, answer: Option<oneshot::Sender<Answer>>) -> Propos
         }
     };
     let deadline = Ttl::from_millis(5_000);
-    Proposal { command, named: None, heir: TransferPolicy::Wait, deadline, reply: Box::new(reply) }
+    Proposal {
+        command,
+        named: None,
+        credential: None,
+        heir: TransferPolicy::Wait,
+        deadline,
+        reply: Box::new(reply),
+    }
 }
 
 #[tokio::test]
@@ -144,6 +151,7 @@ async fn transfer_needs_a_waiter_unless_forced() {
     // A forced transfer reserves the grant for that holder's first claim.
     let (sender, answered) = oneshot::channel();
     handle.propose(Proposal {
+        credential: None,
         heir: TransferPolicy::Claim,
         ..proposal(transfer("h3", granted.token), Some(sender))
     });

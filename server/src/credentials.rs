@@ -96,6 +96,6 @@ async fn propose(service: &Service, wanted: CredentialChange) -> Option<CallResu
         return None;
     }
     let (sender, done) = oneshot::channel();
-    service.change_tokens(wanted, DEADLINE_DEFAULT, sender);
+    service.change_tokens(None, wanted, DEADLINE_DEFAULT, sender);
     done.await.ok()
 }

@@ -9,6 +9,7 @@ mod first_start;
 mod leaseholders;
 mod locks;
 mod moving;
+mod revoked;
 mod security;
 #[path = "../steps/mod.rs"]
 mod steps;

@@ -163,6 +163,11 @@ impl Server {
         )
     }
 
+    /// The URL of a server with TLS.
+    pub(crate) fn url(&self) -> &str {
+        self.endpoint.split(' ').next().unwrap()
+    }
+
     /// Claims a lease for longer than any test runs, and returns its fencing token.
     #[track_caller]
     pub(crate) fn claim(&self, name: &str) -> u64 {

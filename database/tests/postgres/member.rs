@@ -112,7 +112,14 @@ pub(crate) async fn decide(handle: &Handle, command: Command) -> Outcome {
         let (sender, receiver) = tokio::sync::oneshot::channel();
         let (command, deadline) = (command.clone(), Ttl::from_millis(5_000));
         let reply = Box::new(move |answer| drop(sender.send(answer)));
-        handle.propose(Proposal { command, named: None, heir: TransferPolicy::Wait, deadline, reply });
+        handle.propose(Proposal {
+            command,
+            named: None,
+            credential: None,
+            heir: TransferPolicy::Wait,
+            deadline,
+            reply,
+        });
         match receiver.await.unwrap() {
             Answer::Decided { outcome, .. } => Ok(outcome),
             other => Err(other),

@@ -7,6 +7,7 @@ fn pending(command: Command, due: u64) -> PendingCommand {
         request: Request { not_after: None, command },
         named: None,
         heir: TransferPolicy::Wait,
+        credential: None,
         received: Mono(0),
         due: Mono(due),
         is_repeat: false,
@@ -140,7 +141,7 @@ fn grant_next_is_adjacent_to_its_command() {
         confirm: Ttl::from_millis(500),
     };
     let Command::Claim(Claim { key, .. }) = claim("a") else { panic!("expected a claim") };
-    let grant = GrantNext { key, to: to(), seq: lease::Seq(0) };
+    let grant = GrantNext { key, to: to(), seq: Seq(0) };
     let placement = |command: &Command| match command {
         it if *it == release(1) => GrantPlacement::After(grant.clone()),
         it if *it == claim("b") => GrantPlacement::Before(vec![grant.clone()]),

@@ -14,6 +14,7 @@ impl<E: Engine> Driver<E> {
     /// Starts acquires that are new, or that this member takes over as the new leader.
     pub(super) fn start_acquires(&mut self, acquires: Vec<u64>, now: Mono) {
         for id in acquires {
+            self.dismiss_if_revoked(id);
             let is_pool = self.shared.state().queue.pool_request(id).is_some();
             if is_pool {
                 if self.admit_to_pool(id).is_err() {
@@ -32,9 +33,8 @@ impl<E: Engine> Driver<E> {
         let at = state.reading();
         let due =
             if state.queue.has_ticket(id) { state.queue.join(id, self.leadership.term, at) } else { None };
-        let claim = state.queue.claim(id).cloned();
+        self.unchecked.extend(claim_of_acquire(&state.queue, id, now));
         drop(state);
-        self.unchecked.extend(claim.map(|claim| claim_of_acquire(id, claim, now)));
         send_all(due);
     }
 

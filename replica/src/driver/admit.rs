@@ -17,6 +17,7 @@ use lease::{
     Claim, Command, GrantOwner, Holder, Instance, Name, Outcome, Refusal, TTL_DEFAULT, Time, Token, Ttl,
 };
 
+use super::credentials::is_revoked;
 use super::role::Role;
 use super::{Driver, RETRY_DELAY};
 use crate::batch::{Origin, PendingCommand};
@@ -84,6 +85,7 @@ impl<E: Engine> Driver<E> {
                 Check::NotYours { mismatch, held } => {
                     answers.push((pending.origin, Answer::NotYours { mismatch, held, at }));
                 }
+                Check::Revoked => answers.push(pending.conclude(Answer::Unauthenticated)),
                 Check::Joins(id) => joining.push(id),
                 Check::Refused(_) | Check::Queued | Check::OneQueued(_) | Check::NotWaiting => {
                     self.awaiting_barrier.push(BarrierWaiter::Refusal(pending));
@@ -240,6 +242,7 @@ impl<E: Engine> Driver<E> {
             }
             Check::Joins(id) => return self.join(id),
             Check::NotYours { mismatch, held } => Answer::NotYours { mismatch, held, at },
+            Check::Revoked => return self.answer_all([pending], &Answer::Unauthenticated),
             Check::NotWaiting => Answer::NotWaiting { at },
             Check::Queued => Answer::Queued { at },
             Check::OneQueued(name) => Answer::OneQueued { name, at },
@@ -253,6 +256,8 @@ impl<E: Engine> Driver<E> {
 enum Check {
     /// The command would take effect.
     Passes,
+    /// The credential is revoked. This needs no barrier, because a revocation is final.
+    Revoked,
     /// The token belongs to a different grant than the caller named. This needs no barrier, because
     /// a token never changes its key.
     NotYours { mismatch: TokenMismatch, held: Option<(Holder, Token)> },
@@ -269,6 +274,9 @@ enum Check {
 }
 
 fn check(state: &State, lease_now: Time, in_grace: bool, pending: &mut PendingCommand) -> Check {
+    if is_revoked(&state.table, pending.credential) {
+        return Check::Revoked;
+    }
     let command = &mut pending.request.command;
     // This covers ended grants too: a caller must not mistake the end of another grant for its own.
     if let (Some(named), Some(token)) = (&pending.named, command.token())

@@ -86,9 +86,8 @@ impl<E: Engine> Driver<E> {
 
     /// Makes another claim for acquire `id`, which is checked like the first.
     fn claim_again(&mut self, id: u64) {
-        let wanted = self.shared.state().queue.claim(id).cloned();
         let now = self.shared.clock.now();
-        self.unchecked.extend(wanted.map(|wanted| claim_of_acquire(id, wanted, now)));
+        self.unchecked.extend(claim_of_acquire(&self.shared.state().queue, id, now));
     }
 
     pub(super) fn answer_all(&mut self, pending: impl IntoIterator<Item = PendingCommand>, answer: &Answer) {

@@ -25,7 +25,8 @@ impl<E: Engine> Driver<E> {
         drop(state);
         if self.is_initializing && self.batcher.len() == 0 && self.in_flight.is_empty() {
             let (heir, deadline) = (TransferPolicy::Wait, DEADLINE_DEFAULT);
-            let proposal = Proposal { command, named: None, heir, deadline, reply: Box::new(drop) };
+            let proposal =
+                Proposal { command, named: None, credential: None, heir, deadline, reply: Box::new(drop) };
             self.enqueue(PendingCommand::new(proposal, now), now);
         }
     }

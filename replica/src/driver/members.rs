@@ -8,6 +8,7 @@ use std::time::Duration;
 use lease::Ttl;
 
 use super::Driver;
+use super::credentials::is_revoked;
 use super::role::Role;
 use crate::clock::Mono;
 use crate::engine::Engine;
@@ -18,7 +19,7 @@ use crate::peer_messages::{PeerRequest, PeerResponse, decode_response, encode_re
 /// A change in progress.
 type ChangeFuture = Pin<Box<dyn Future<Output = ChangeResult> + Send>>;
 
-/// The pause before retrying a change that found no leader.
+/// The pause before retrying a change that could not begin.
 const PAUSE: Ttl = Ttl::from_millis(50);
 
 #[derive(Default)]
@@ -72,8 +73,7 @@ impl<E: Engine> Driver<E> {
             match result {
                 // Nothing was changed, so retry with the next leader.
                 Err(MemberChangeError::NoLeader) if !pending.is_forwarded => {
-                    self.changes.not_before = now.after(PAUSE);
-                    self.changes.waiting.push(pending);
+                    self.postpone_change(pending, now)
                 }
                 result => (pending.reply)(result),
             }
@@ -86,12 +86,25 @@ impl<E: Engine> Driver<E> {
         }
         for pending in std::mem::take(&mut self.changes.waiting) {
             let done: ChangeFuture = match self.role {
+                Role::Leader if pending.credential.is_some() && !self.knows_all_revocations() => {
+                    self.postpone_change(pending, now);
+                    continue;
+                }
+                Role::Leader if is_revoked(&self.shared.state().table, pending.credential) => {
+                    Box::pin(std::future::ready(Err(MemberChangeError::Unauthenticated)))
+                }
                 Role::Leader => self.engine.change(pending.change.clone()),
                 _ if pending.is_forwarded => {
                     (pending.reply)(Err(MemberChangeError::NoLeader));
                     continue;
                 }
-                Role::Follower(leader) => self.ask_change(leader, &pending, now),
+                Role::Follower(leader) => match self.leader_checks_credentials(leader, now) {
+                    Some(checks) => self.ask_change(leader, &pending, checks, now),
+                    None => {
+                        self.postpone_change(pending, now);
+                        continue;
+                    }
+                },
                 Role::Leaderless => {
                     self.changes.waiting.push(pending);
                     continue;
@@ -103,15 +116,27 @@ impl<E: Engine> Driver<E> {
         }
     }
 
+    fn postpone_change(&mut self, pending: PendingChange, now: Mono) {
+        self.changes.not_before = now.after(PAUSE);
+        self.changes.waiting.push(pending);
+    }
+
     /// When the membership changes next need a step.
     pub(super) fn changes_at(&self, now: Mono) -> Option<Mono> {
         let again = Some(self.changes.not_before).filter(|at| now < *at && !self.changes.waiting.is_empty());
         again.into_iter().chain(self.changes.next_due()).min()
     }
 
-    fn ask_change(&self, leader: u64, pending: &PendingChange, now: Mono) -> ChangeFuture {
+    fn ask_change(
+        &self,
+        leader: u64,
+        pending: &PendingChange,
+        checks_credentials: bool,
+        now: Mono,
+    ) -> ChangeFuture {
         let deadline = pending.due.since(now);
-        let ask = PeerRequest::Members(pending.change.clone(), deadline);
+        let credential = pending.credential.filter(|_| checks_credentials);
+        let ask = PeerRequest::Members(pending.change.clone(), credential, deadline);
         let response =
             self.engine.ask(leader, encode_request(&ask), Duration::from_nanos(deadline.as_nanos()));
         Box::pin(async move {

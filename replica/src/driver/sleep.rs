@@ -88,7 +88,8 @@ impl<E: Engine> Driver<E> {
         let forwarded = self.forwarding.poll(cx);
         let syncs = self.waiters.poll(cx) | self.handovers.poll(cx);
         let changes = self.changes.poll(cx);
-        self.poll_barrier(cx) || batches || forwarded || syncs || changes
+        let version = self.leader_version.poll(cx);
+        self.poll_barrier(cx) || batches || forwarded || syncs || changes || version
     }
 
     fn poll_in_flight(&mut self, cx: &mut Context<'_>) -> bool {

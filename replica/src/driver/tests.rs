@@ -162,6 +162,7 @@ impl Flood {
         let proposals = (0..count).map(|_| Proposal {
             command: command(),
             named: None,
+            credential: None,
             heir: TransferPolicy::Wait,
             deadline: Ttl::from_millis(5_000),
             reply: Box::new(self.note()),
@@ -335,7 +336,14 @@ fn resent_extend_times_out_as_unknown() {
         let (sender, answer) = std::sync::mpsc::channel();
         let command = Command::Extend { token: Token::from_u64(7), ttl: deadline };
         let reply = Box::new(move |answer| _ = sender.send(answer));
-        shared.submit([Proposal { command, named: None, heir: TransferPolicy::Wait, deadline, reply }]);
+        shared.submit([Proposal {
+            command,
+            named: None,
+            credential: None,
+            heir: TransferPolicy::Wait,
+            deadline,
+            reply,
+        }]);
         step(&mut driver);
         answer
     };

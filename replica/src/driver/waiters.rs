@@ -192,7 +192,7 @@ impl<E: Engine> Driver<E> {
         for command in commands {
             let mut state = self.shared.state();
             match command {
-                QueueCommand::Acquire { id, via, registration, claim, pool, ticket } => {
+                QueueCommand::Acquire { id, via, registration, claim, pool, ticket, credential } => {
                     if state.queue.len() >= ACQUIRES_MAX {
                         drop(state);
                         let full = Unavailable::Overloaded { retry_after: RETRY_AFTER };
@@ -206,6 +206,7 @@ impl<E: Engine> Driver<E> {
                         }
                     };
                     state.queue.add(id, claim, pool, Some(via), ticket, Box::new(reply));
+                    state.queue.set_credential(id, credential);
                     drop(state);
                     self.start_acquires(vec![id], now);
                     // The next step checks the claim.
@@ -272,8 +273,15 @@ impl<E: Engine> Driver<E> {
 
     fn send_sync_requests(&mut self, leader: u64, now: Mono) {
         while self.waiters.not_before <= now {
+            let Some(checks_credentials) = self.leader_checks_credentials(leader, now) else {
+                self.waiters.not_before = now.after(PAUSE);
+                return;
+            };
             let request = self.waiters.sync.next_request(&mut self.shared.state().queue);
-            let Some(request) = request else { return };
+            let Some(mut request) = request else { return };
+            if !checks_credentials {
+                request.drop_credentials();
+            }
             let registration = self.waiters.sync.registration();
             let announced = request.changes.iter().filter_map(joins).collect();
             let future = self.engine.ask(leader, encode_request(&PeerRequest::Sync(request)), TIMEOUT);

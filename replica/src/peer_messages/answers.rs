@@ -39,6 +39,7 @@ pub(super) fn put_answer(answer: &Answer, to: &mut Vec<u8>) {
             put_u64(retry_after.as_nanos(), to);
         }
         Answer::Unknown => to.push(7),
+        Answer::Unauthenticated => to.push(11),
         Answer::NotItsTurn { at } => put_reading(8, at, to),
         Answer::Slot { slot, grant, at } => {
             put_reading(9, at, to);
@@ -83,6 +84,7 @@ pub(super) fn answer(mut from: Reader<'_>) -> Result<Answer, DecodeError> {
             })
         }
         7 => Answer::Unknown,
+        11 => Answer::Unauthenticated,
         9 => match (reading(&mut from)?, from.u32()?, Outcome::decode(from.rest())?) {
             (at, slot @ ..POOL_SLOTS_MAX, Outcome::Granted(grant)) => Answer::Slot { slot, grant, at },
             _ => return Err(from.damaged()),

@@ -7,7 +7,7 @@
 //!         10 knows   version u32
 //! ids      count u32, each u64, ascending
 //! result   1 members    count u32, each: id u64 │ text address │ voter u8 │ flags u8: 1 leads, 2 draining │ lacks u64? │ heard ago u64 ns?
-//!          2 no leader      3 unknown      4 refused    text: why
+//!          2 no leader      3 unknown      4 refused    text: why      5 unauthenticated
 //! ```
 
 use std::collections::BTreeSet;
@@ -76,6 +76,7 @@ pub(super) fn put_result(result: &ChangeResult, to: &mut Vec<u8>) {
         }
         Err(MemberChangeError::NoLeader) => to.push(2),
         Err(MemberChangeError::Unknown) => to.push(3),
+        Err(MemberChangeError::Unauthenticated) => to.push(5),
         Err(MemberChangeError::Refused(why)) => {
             to.push(4);
             put_text(&why[..why.floor_char_boundary(WHY_BYTES_MAX)], to);
@@ -89,6 +90,7 @@ pub(super) fn result(from: &mut Reader<'_>) -> Result<ChangeResult, DecodeError>
         2 => Err(MemberChangeError::NoLeader),
         3 => Err(MemberChangeError::Unknown),
         4 => Err(MemberChangeError::Refused(address(from)?)),
+        5 => Err(MemberChangeError::Unauthenticated),
         _ => return Err(from.damaged()),
     })
 }

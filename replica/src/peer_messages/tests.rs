@@ -1,9 +1,13 @@
-use lease::{GrantInfo, Holder, Instance, Namespace, Outcome, Refusal, Revision, Seq, Time, Token, Value};
+use lease::{
+    Command, GrantInfo, Holder, Instance, Namespace, Outcome, POOL_SLOTS_MAX, Refusal, Revision, Seq, Time,
+    Token, Value,
+};
 
 use super::*;
 use crate::response::{Reading, TokenMismatch, Unavailable};
 
 const AT: Reading = Reading { revision: Revision(7), now: Time::from_nanos(8) };
+const CREDENTIAL: CredentialId = CredentialId(8);
 const TICKET: Ticket = Ticket { term: 3, number: 4 };
 
 fn key_of(name: &str) -> Key {
@@ -31,6 +35,7 @@ pub(crate) fn requests() -> Vec<PeerRequest> {
         request: Request { not_after: Some(Time::from_nanos(1)), command },
         named,
         heir,
+        credential: (heir == TransferPolicy::Claim).then_some(CREDENTIAL),
         deadline: Ttl::from_millis(2),
     };
     let named = GrantIdentity { key: key_of("x"), instance: Some(Instance(4)), holder: None };
@@ -45,8 +50,14 @@ pub(crate) fn requests() -> Vec<PeerRequest> {
         forwarded(Command::Claim(claim()), None, TransferPolicy::Wait),
     ];
     let changes = vec![
-        WaiterChange::Joins { id: 1, claim: claim(), pool: None, ticket: Some(TICKET) },
-        WaiterChange::Joins { id: 2, claim: claim(), pool: None, ticket: None },
+        WaiterChange::Joins {
+            id: 1,
+            claim: claim(),
+            pool: None,
+            ticket: Some(TICKET),
+            credential: Some(CREDENTIAL),
+        },
+        WaiterChange::Joins { id: 2, claim: claim(), pool: None, ticket: None, credential: None },
         WaiterChange::GivenUp(3),
         WaiterChange::KeepsPlace(4, Absence::Skipped),
         WaiterChange::KeepsPlace(4, Absence::Awaited),
@@ -56,6 +67,7 @@ pub(crate) fn requests() -> Vec<PeerRequest> {
             claim: claim(),
             pool: Some(PoolRequest { slots: POOL_SLOTS_MAX, waits: true }),
             ticket: Some(TICKET),
+            credential: Some(CREDENTIAL),
         },
     ];
     let request = SyncRequest {
@@ -79,11 +91,11 @@ pub(crate) fn requests() -> Vec<PeerRequest> {
         ]),
         PeerRequest::BootstrapStage,
         PeerRequest::Version,
-        PeerRequest::Members(MemberChange::Knows(3), Ttl::from_millis(5)),
+        PeerRequest::Members(MemberChange::Knows(3), None, Ttl::from_millis(5)),
         PeerRequest::DataLost(7),
-        PeerRequest::Members(MemberChange::List, Ttl::from_millis(5)),
-        PeerRequest::Members(MemberChange::Remove([3, 9].into()), Ttl::from_millis(5)),
-        PeerRequest::Members(MemberChange::Drain { id: 2, on: true }, Ttl::from_millis(5)),
+        PeerRequest::Members(MemberChange::List, Some(CREDENTIAL), Ttl::from_millis(5)),
+        PeerRequest::Members(MemberChange::Remove([3, 9].into()), None, Ttl::from_millis(5)),
+        PeerRequest::Members(MemberChange::Drain { id: 2, on: true }, None, Ttl::from_millis(5)),
     ]
 }
 
@@ -112,6 +124,7 @@ fn answers() -> Vec<Answer> {
         Answer::Replaced { at: AT },
         Answer::NotItsTurn { at: AT },
         Answer::Unknown,
+        Answer::Unauthenticated,
     ];
     others.into_iter().chain(unavailable.map(Answer::Unavailable)).collect()
 }
@@ -131,6 +144,7 @@ pub(crate) fn responses() -> Vec<PeerResponse> {
         PeerResponse::BootstrapStage(BootstrapStage::Begun),
         PeerResponse::Version(7),
         PeerResponse::Removed,
+        PeerResponse::Members(Err(MemberChangeError::Unauthenticated)),
         PeerResponse::Members(Err(MemberChangeError::Unknown)),
         PeerResponse::Members(Ok(vec![MemberView {
             id: 1,
@@ -186,7 +200,13 @@ fn waiter_must_join_with_a_claim() {
         session_id: 0,
         next_update: 0,
         from: 0,
-        changes: vec![WaiterChange::Joins { id: 1, claim: claim(), pool: None, ticket: None }],
+        changes: vec![WaiterChange::Joins {
+            id: 1,
+            claim: claim(),
+            pool: None,
+            ticket: None,
+            credential: None,
+        }],
     });
     let mut bytes = request_bytes(&message);
     let mut request = Vec::new();
@@ -228,7 +248,8 @@ fn non_canonical_encodings_are_rejected() {
     assert_eq!(read(&bytes, PeerRequest::read), None);
     // A set is strictly ascending.
     for (second, is_right) in [(4, true), (3, false), (2, false)] {
-        let mut bytes = request_bytes(&PeerRequest::Members(MemberChange::Remove([3].into()), Ttl::ZERO));
+        let mut bytes =
+            request_bytes(&PeerRequest::Members(MemberChange::Remove([3].into()), None, Ttl::ZERO));
         let count = bytes.len() - 12;
         bytes[count] = 2;
         put_u64(second, &mut bytes);

@@ -4,7 +4,7 @@
 
 use std::sync::atomic::Ordering;
 
-use lease::{Claim, Command, Key, RETRY_AFTER_MIN, Revision, Ttl};
+use lease::{Claim, Command, CredentialId, Key, RETRY_AFTER_MIN, Revision, Ttl};
 
 use super::{Shared, State};
 use crate::batch::PendingCommand;
@@ -100,7 +100,13 @@ impl Shared {
         self.state().waits.cancel(wait.0)
     }
 
-    pub(crate) fn acquire(&self, claim: Claim, pool: Option<PoolRequest>, reply: ReplyFn<Answer>) -> WaitId {
+    pub(crate) fn acquire(
+        &self,
+        claim: Claim,
+        pool: Option<PoolRequest>,
+        credential: Option<CredentialId>,
+        reply: ReplyFn<Answer>,
+    ) -> WaitId {
         let id = self.new_id();
         let mut state = self.state();
         let mut inbox = self.inbox();
@@ -110,6 +116,7 @@ impl Shared {
             return WaitId(id);
         }
         state.queue.add(id, claim, pool, None, None, reply);
+        state.queue.set_credential(id, credential);
         drop(state);
         inbox.acquires.push(id);
         drop(inbox);
@@ -177,14 +184,20 @@ impl Shared {
         self.poke();
     }
 
-    pub(crate) fn change_members(&self, change: MemberChange, deadline: Ttl, reply: ReplyFn<ChangeResult>) {
+    pub(crate) fn change_members(
+        &self,
+        change: MemberChange,
+        credential: Option<CredentialId>,
+        deadline: Ttl,
+        reply: ReplyFn<ChangeResult>,
+    ) {
         let due = self.clock.now().after(deadline);
         let mut inbox = self.inbox();
         if inbox.stage != Stage::Running {
             drop(inbox);
             return reply(Err(MemberChangeError::NoLeader));
         }
-        inbox.changes.push(PendingChange { change, due, is_forwarded: false, reply });
+        inbox.changes.push(PendingChange { change, credential, due, is_forwarded: false, reply });
         drop(inbox);
         self.poke();
     }

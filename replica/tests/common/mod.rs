@@ -100,6 +100,7 @@ pub async fn ask_named(
     handle.propose(Proposal {
         command,
         named,
+        credential: None,
         heir: replica::TransferPolicy::Wait,
         deadline: Ttl::from_millis(deadline_ms),
         reply: Box::new(move |answer| drop(sender.send(answer))),

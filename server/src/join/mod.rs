@@ -181,7 +181,9 @@ async fn ask(
             match asked {
                 Ok(Ok(Ok(()))) => return Ok(()),
                 Ok(Ok(Err(MemberChangeError::Refused(why)))) => return Err(JoinError::Refused(why)),
-                Ok(Ok(Err(error @ MemberChangeError::NoLeader))) => why.push(format!("member {id}: {error}")),
+                Ok(Ok(Err(error @ (MemberChangeError::NoLeader | MemberChangeError::Unauthenticated)))) => {
+                    why.push(format!("member {id}: {error}"))
+                }
                 Ok(Err(error)) if !error.may_have_arrived => why.push(error.why),
                 // The request may have succeeded, so mark further requests as retries.
                 Ok(Err(error)) => {

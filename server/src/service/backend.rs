@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use lease::{Claim, Key, Revision, Table, Token, Ttl};
+use lease::{Claim, CredentialId, Key, Revision, Table, Token, Ttl};
 use replica::metrics::{GrantAge, Metrics};
 use replica::{
     Absence, Age, Answer, EventPage, FrozenState, Handle, MemberChange, MemberChangeError, MemberView,
@@ -22,10 +22,14 @@ pub(crate) trait Backend: Send + Sync + 'static {
     fn look(&self, look: &mut dyn FnMut(&Table, Reading));
     /// As [`Handle::wait`].
     fn wait(&self, key: Key, after: Option<Revision>, reply: ReplyFn<WaitOutcome>) -> Ticket;
-    /// As [`Handle::acquire`].
-    fn acquire(&self, claim: Claim, reply: ReplyFn<Answer>) -> Ticket;
-    /// As [`Handle::acquire_slot`].
-    fn acquire_slot(&self, claim: Claim, pool: PoolRequest, reply: ReplyFn<Answer>) -> Ticket;
+    /// As [`Handle::acquire_as`].
+    fn acquire(
+        &self,
+        credential: Option<CredentialId>,
+        claim: Claim,
+        pool: Option<PoolRequest>,
+        reply: ReplyFn<Answer>,
+    ) -> Ticket;
     /// As [`Handle::give_up`].
     fn give_up(&self, ticket: Ticket);
     /// As [`Handle::leave`].
@@ -46,8 +50,14 @@ pub(crate) trait Backend: Send + Sync + 'static {
     fn unwatch(&self, ticket: Ticket);
     /// As [`Handle::cancel`].
     fn cancel(&self, ticket: Ticket) -> bool;
-    /// As [`Handle::change_members`].
-    fn change_members(&self, change: MemberChange, deadline: Ttl, reply: ReplyFn<MembershipResult>);
+    /// As [`Handle::change_members_as`].
+    fn change_members(
+        &self,
+        credential: Option<CredentialId>,
+        change: MemberChange,
+        deadline: Ttl,
+        reply: ReplyFn<MembershipResult>,
+    );
     /// As [`Handle::age`].
     fn age(&self) -> Age;
     /// As [`Handle::members`].
@@ -133,12 +143,14 @@ impl Backend for Handle {
         }
     }
 
-    fn acquire(&self, claim: Claim, reply: ReplyFn<Answer>) -> Ticket {
-        Ticket::Replica(Handle::acquire(self, claim, reply))
-    }
-
-    fn acquire_slot(&self, claim: Claim, pool: PoolRequest, reply: ReplyFn<Answer>) -> Ticket {
-        Ticket::Replica(Handle::acquire_slot(self, claim, pool, reply))
+    fn acquire(
+        &self,
+        credential: Option<CredentialId>,
+        claim: Claim,
+        pool: Option<PoolRequest>,
+        reply: ReplyFn<Answer>,
+    ) -> Ticket {
+        Ticket::Replica(self.acquire_as(credential, claim, pool, reply))
     }
 
     fn give_up(&self, ticket: Ticket) {
@@ -191,8 +203,14 @@ impl Backend for Handle {
         }
     }
 
-    fn change_members(&self, change: MemberChange, deadline: Ttl, reply: ReplyFn<MembershipResult>) {
-        Handle::change_members(self, change, deadline, reply);
+    fn change_members(
+        &self,
+        credential: Option<CredentialId>,
+        change: MemberChange,
+        deadline: Ttl,
+        reply: ReplyFn<MembershipResult>,
+    ) {
+        self.change_members_as(credential, change, deadline, reply);
     }
 
     fn age(&self) -> Age {

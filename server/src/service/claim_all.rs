@@ -25,7 +25,14 @@ impl Service {
         let ClaimAll { namespace, names, .. } = claim;
         let reply =
             Box::new(move |answer| responder.respond(CallResult::ClaimedAll { namespace, names, answer }));
-        self.send_proposal(Proposal { command, named: None, heir: TransferPolicy::Wait, deadline, reply });
+        self.send_proposal(Proposal {
+            command,
+            named: None,
+            heir: TransferPolicy::Wait,
+            credential: caller.credential(),
+            deadline,
+            reply,
+        });
     }
 
     /// Authorizes the claim of each lease, and starts its audit entry.

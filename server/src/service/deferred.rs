@@ -10,7 +10,7 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use lease::{
-    Claim, Command, DEADLINE_DEFAULT, Key, Name, Namespace, Outcome, RETRY_AFTER_MIN, Refusal, Revision,
+    Claim, Command, CredentialId, DEADLINE_DEFAULT, Key, Name, Namespace, Outcome, RETRY_AFTER_MIN, Refusal, Revision,
     Table,
 };
 use replica::{Answer, PoolRequest, Proposal, Reading, ReplyFn, TransferPolicy, Unavailable, WaitOutcome};
@@ -158,7 +158,12 @@ impl Service {
     }
 
     /// Registers an acquire.
-    pub(super) fn acquire_for(&self, mut claim: Claim, reply: ReplyFn<Answer>) -> Registration {
+    pub(super) fn acquire_for(
+        &self,
+        credential: Option<CredentialId>,
+        mut claim: Claim,
+        reply: ReplyFn<Answer>,
+    ) -> Registration {
         if !self.knows_spellings(&claim.key) {
             reply(RETRY);
             return Registration::Answered;
@@ -187,6 +192,7 @@ impl Service {
                     command: Command::Claim(claim),
                     named: None,
                     heir: TransferPolicy::Wait,
+                    credential,
                     deadline: DEADLINE_DEFAULT,
                     reply: Box::new(move |answer| reply(as_acquire_result(answer))),
                 }]);
@@ -198,7 +204,7 @@ impl Service {
             if is_spelt {
                 take_over(&backend, &known, &claim.key, None);
             }
-            backend.acquire(claim, reply)
+            backend.acquire(credential, claim, None, reply)
         })
     }
 
@@ -206,6 +212,7 @@ impl Service {
     /// no slot is held under a legacy key.
     pub(super) fn acquire_slot_for(
         &self,
+        credential: Option<CredentialId>,
         claim: Claim,
         pool: PoolRequest,
         reply: ReplyFn<Answer>,
@@ -228,7 +235,7 @@ impl Service {
             if is_spelt {
                 take_over(&backend, &known, &claim.key, Some(pool.slots));
             }
-            backend.acquire_slot(claim, pool, reply)
+            backend.acquire(credential, claim, Some(pool), reply)
         })
     }
 

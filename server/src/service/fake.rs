@@ -51,7 +51,14 @@ impl Fake {
         let changes = vec![lease::Change::ClusterVersion(lease::CLUSTER_VERSION_KNOWN)];
         let command = Command::Set { version, changes };
         let (heir, deadline) = (replica::TransferPolicy::Wait, lease::DEADLINE_DEFAULT);
-        self.propose(Proposal { command, named: None, heir, deadline, reply: Box::new(drop) });
+        self.propose(Proposal {
+            command,
+            named: None,
+            credential: None,
+            heir,
+            deadline,
+            reply: Box::new(drop),
+        });
     }
 
     pub(crate) fn new() -> Fake {
@@ -206,15 +213,21 @@ impl Backend for Fake {
         Ticket::Fake(ticket)
     }
 
-    /// Claims slot 0, because the fake has no queues.
-    fn acquire_slot(&self, claim: lease::Claim, _: replica::PoolRequest, reply: ReplyFn<Answer>) -> Ticket {
-        self.acquire(lease::Claim { key: claim.key.pool_slot(0).unwrap(), ..claim }, reply)
-    }
-
-    fn acquire(&self, claim: lease::Claim, reply: ReplyFn<Answer>) -> Ticket {
+    /// A pool's acquire claims slot 0, because the fake has no queues.
+    fn acquire(
+        &self,
+        _: Option<lease::CredentialId>,
+        mut claim: lease::Claim,
+        pool: Option<replica::PoolRequest>,
+        reply: ReplyFn<Answer>,
+    ) -> Ticket {
+        if pool.is_some() {
+            claim.key = claim.key.pool_slot(0).unwrap();
+        }
         let proposal = Proposal {
             command: Command::Claim(claim),
             named: None,
+            credential: None,
             heir: replica::TransferPolicy::Wait,
             deadline: lease::DEADLINE_DEFAULT,
             reply,
@@ -262,7 +275,13 @@ impl Backend for Fake {
         was_waiting
     }
 
-    fn change_members(&self, _: MemberChange, _: Ttl, reply: ReplyFn<MembershipResult>) {
+    fn change_members(
+        &self,
+        _: Option<lease::CredentialId>,
+        _: MemberChange,
+        _: Ttl,
+        reply: ReplyFn<MembershipResult>,
+    ) {
         reply(Err(MemberChangeError::NoLeader));
     }
 

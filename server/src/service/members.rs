@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use api::{ChangeMembers, Code, Problem};
+use lease::CredentialId;
 use replica::{MemberChange, MemberChangeError, MemberView, ReplyFn};
 
 use super::call_result::ClusterInfo;
@@ -11,7 +12,12 @@ use super::{CallResult, Responder, Service, parse};
 use crate::tls;
 
 impl Service {
-    pub(super) fn members(&self, request: ChangeMembers, responder: impl Responder) {
+    pub(super) fn members(
+        &self,
+        credential: Option<CredentialId>,
+        request: ChangeMembers,
+        responder: impl Responder,
+    ) {
         let deadline = match parse::deadline(request.deadline_ms) {
             Ok(deadline) => deadline,
             Err(problem) => return responder.reject(problem),
@@ -43,7 +49,7 @@ impl Service {
                 // This member has applied nothing yet.
                 Some(_) if backend.members().is_empty() => reply(Err(MemberChangeError::NoLeader)),
                 Some(_) => reply(Ok(backend.members())),
-                None => backend.change_members(change, deadline, reply),
+                None => backend.change_members(credential, change, deadline, reply),
             }
         };
         // A slow read of the CA file must not block the thread that serves extends.

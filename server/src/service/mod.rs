@@ -201,10 +201,10 @@ impl Service {
             Call::Unpin(unpin) => self.propose(caller, prepare::unpin(unpin), responder),
             Call::History(history) => self.history(&history, responder),
             Call::Check(check) => self.check(caller, check, responder),
-            Call::Members(members) => self.members(members, responder),
-            Call::Tokens(tokens) => self.tokens(tokens, responder),
-            Call::Namespaces(namespaces) => self.namespaces(namespaces, responder),
-            Call::Upgrade(upgrade) => self.upgrade(&upgrade, responder),
+            Call::Members(members) => self.members(caller.credential(), members, responder),
+            Call::Tokens(tokens) => self.tokens(caller.credential(), tokens, responder),
+            Call::Namespaces(namespaces) => self.namespaces(caller.credential(), namespaces, responder),
+            Call::Upgrade(upgrade) => self.upgrade(caller.credential(), &upgrade, responder),
             Call::Hello(hello) => self.hello_with_needs(&hello, responder),
             Call::Wait(_) | Call::Acquire(_) | Call::Watch(_) | Call::Cancel(_) => {
                 responder.reject(Problem::new(

@@ -9,8 +9,8 @@ use std::sync::Arc;
 
 use api::wire::{ChangeNamespaces, NamespaceChange, Problem, Reply};
 use lease::{
-    COOLDOWN_LIMIT_SINCE, Change, DEADLINE_DEFAULT, Namespace, NamespaceSettings, RELEASE_COOLDOWN_MAX,
-    Settings, Ttl,
+    COOLDOWN_LIMIT_SINCE, Change, CredentialId, DEADLINE_DEFAULT, Namespace, NamespaceSettings,
+    RELEASE_COOLDOWN_MAX, Settings, Ttl,
 };
 
 use super::convert::namespaces_of;
@@ -25,7 +25,12 @@ use crate::spelling::is_same;
 const SINCE: u32 = 0;
 
 impl Service {
-    pub(super) fn namespaces(&self, request: ChangeNamespaces, responder: impl Responder) {
+    pub(super) fn namespaces(
+        &self,
+        credential: Option<CredentialId>,
+        request: ChangeNamespaces,
+        responder: impl Responder,
+    ) {
         let parsed = || -> Result<_, Problem> {
             let change = request.change.map(|change| Ok((parse::namespace(&change.namespace)?, change)));
             Ok((parse::deadline(request.deadline_ms)?, change.transpose()?))
@@ -35,6 +40,7 @@ impl Service {
             Ok((deadline, Some((namespace, change)))) => SettingsUpdate {
                 backend: Arc::clone(&self.backend),
                 changes: Box::new(move |settings| changes(settings, &namespace, &change)),
+                credential,
                 since: SINCE,
                 view,
                 deadline,
@@ -57,6 +63,7 @@ impl Service {
                 changes: Box::new(|settings| {
                     Ok(Some(missing(settings)).filter(|missing| !missing.is_empty()))
                 }),
+                credential: None,
                 since: SINCE,
                 view,
                 deadline: DEADLINE_DEFAULT,

@@ -52,7 +52,7 @@ impl Draft {
         let named = named.map(|named| GrantIdentity { holder: only_holder, ..named });
         let request = request.seen_by(caller);
         let reply = Box::new(move |answer| responder.respond(CallResult::Answered { request, answer }));
-        Proposal { command, named, heir, deadline, reply }
+        Proposal { command, named, heir, credential: caller.credential(), deadline, reply }
     }
 }
 

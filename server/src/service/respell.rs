@@ -300,5 +300,12 @@ pub(super) fn move_pins(backend: &Arc<dyn Backend>, key: &Key, stored: &[LeaseVi
 }
 
 fn silent(command: Command, reply: ReplyFn<Answer>) -> Proposal {
-    Proposal { command, named: None, heir: TransferPolicy::Wait, deadline: DEADLINE_DEFAULT, reply }
+    Proposal {
+        command,
+        named: None,
+        credential: None,
+        heir: TransferPolicy::Wait,
+        deadline: DEADLINE_DEFAULT,
+        reply,
+    }
 }

@@ -152,6 +152,7 @@ pub(super) fn audit_outcome(done: &CallResult, is_acquire: bool) -> (AuditOutcom
         Answer::Decided { outcome: Outcome::GrantedAll(_), .. } => ("granted", None),
         Answer::Slot { grant, .. } => ("granted", Some(grant.token)),
         Answer::Unknown => ("unknown", None),
+        Answer::Unauthenticated => return (AuditOutcome::Refused("unauthenticated"), None),
         // An interrupted acquire may have a claim in flight. It counts as effective, so that
         // sampling never omits its audit entry.
         Answer::Unavailable(why) if is_acquire && !matches!(why, Unavailable::Overloaded { .. }) => {

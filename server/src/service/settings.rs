@@ -10,9 +10,10 @@
 use std::sync::Arc;
 
 use api::{Code, Problem};
-use lease::{Change, Command, Outcome, Refusal, Settings, Ttl};
+use lease::{Change, Command, CredentialId, Outcome, Refusal, Settings, Ttl};
 use replica::{Answer, MemberChange, MemberChangeError, Proposal, Read, TransferPolicy};
 
+use super::rights::unauthenticated;
 use super::{Backend, CallResult, Responder, unavailable};
 
 /// Maximum attempts when concurrent changes conflict.
@@ -27,6 +28,8 @@ type ViewFn = fn(&Settings) -> CallResult;
 pub(super) struct SettingsUpdate<R> {
     pub(super) backend: Arc<dyn Backend>,
     pub(super) changes: ChangesFn,
+    /// The token that authorized the change.
+    pub(super) credential: Option<CredentialId>,
     /// The cluster version that the change requires.
     pub(super) since: u32,
     pub(super) view: ViewFn,
@@ -67,6 +70,7 @@ impl<R: Responder> SettingsUpdate<R> {
                 self.set(version, changes, tries);
             }
             Err(MemberChangeError::Refused(why)) => self.responder.reject(Problem::new(Code::Members, why)),
+            Err(MemberChangeError::Unauthenticated) => self.responder.reject(unauthenticated()),
             Err(MemberChangeError::NoLeader) => {
                 self.responder.respond(CallResult::Unavailable(replica::Unavailable::NoLeader))
             }
@@ -76,11 +80,11 @@ impl<R: Responder> SettingsUpdate<R> {
                 self.responder.reject(Problem::new(Code::Members, message));
             }
         });
-        backend.change_members(MemberChange::Knows(since), deadline, reply);
+        backend.change_members(None, MemberChange::Knows(since), deadline, reply);
     }
 
     fn set(self, version: u64, changes: Vec<Change>, tries: u32) {
-        let (backend, deadline) = (Arc::clone(&self.backend), self.deadline);
+        let (backend, credential, deadline) = (Arc::clone(&self.backend), self.credential, self.deadline);
         let reply = Box::new(move |answer| match answer {
             Answer::Decided { outcome: Outcome::Set { .. }, .. } => {
                 let (view, responder) = (self.view, self.responder);
@@ -106,6 +110,7 @@ impl<R: Responder> SettingsUpdate<R> {
             Answer::Unavailable(why) | Answer::NotBegun(why) => {
                 self.responder.respond(CallResult::Unavailable(why))
             }
+            Answer::Unauthenticated => self.responder.reject(unauthenticated()),
             Answer::Decided { .. } => self.responder.reject(Problem::new(
                 Code::Version,
                 "the change kept conflicting with other changes of the settings: try again",
@@ -113,7 +118,14 @@ impl<R: Responder> SettingsUpdate<R> {
             _ => self.responder.reject(unavailable::unknown()),
         });
         let command = Command::Set { version, changes };
-        backend.propose(Proposal { command, named: None, heir: TransferPolicy::Wait, deadline, reply });
+        backend.propose(Proposal {
+            command,
+            named: None,
+            heir: TransferPolicy::Wait,
+            credential,
+            deadline,
+            reply,
+        });
     }
 }
 

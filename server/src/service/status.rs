@@ -103,6 +103,7 @@ impl Service {
     async fn members_at_leader(&self) -> Option<Vec<MemberView>> {
         let (sender, listed) = oneshot::channel();
         self.backend.change_members(
+            None,
             MemberChange::List,
             LIST_WITHIN,
             Box::new(|list| drop(sender.send(list))),

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use api::wire::{Hello, LOCKS_CLUSTER_VERSION, Reply, Revoke, Upgrade, Upgraded, Welcome};
-use lease::{CLUSTER_VERSION_KNOWN, DEADLINE_DEFAULT, LOCKS_SINCE, Table};
+use lease::{CLUSTER_VERSION_KNOWN, CredentialId, DEADLINE_DEFAULT, LOCKS_SINCE, Table};
 use replica::Read;
 
 use super::prepare::{self, Draft, PrepareResult};
@@ -45,13 +45,19 @@ impl Service {
     }
 
     /// Raises the cluster version, once every member has confirmed that it supports the new one.
-    pub(super) fn upgrade(&self, upgrade: &Upgrade, responder: impl Responder) {
+    pub(super) fn upgrade(
+        &self,
+        credential: Option<CredentialId>,
+        upgrade: &Upgrade,
+        responder: impl Responder,
+    ) {
         let since = upgrade.to.unwrap_or(CLUSTER_VERSION_KNOWN);
         match parse::deadline(upgrade.deadline_ms) {
             Ok(deadline) => SettingsUpdate {
                 backend: Arc::clone(&self.backend),
                 // The list is empty, because `SettingsUpdate` itself raises the cluster version.
                 changes: Box::new(move |settings| Ok((settings.cluster_version < since).then(Vec::new))),
+                credential,
                 since,
                 view: |settings| {
                     CallResult::Reply(Reply::Upgraded(Upgraded { cluster_version: settings.cluster_version }))

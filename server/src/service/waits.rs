@@ -113,8 +113,8 @@ impl Service {
             (answer, _) => responder.respond(CallResult::Answered { request, answer }),
         };
         let registration = match pool {
-            Some(pool) => self.acquire_slot_for(claim, pool, Box::new(reply)),
-            None => self.acquire_for(claim, Box::new(reply)),
+            Some(pool) => self.acquire_slot_for(caller.credential(), claim, pool, Box::new(reply)),
+            None => self.acquire_for(caller.credential(), claim, Box::new(reply)),
         };
         Ok((PendingWait { service: Arc::clone(self), registration, key, what }, timeout))
     }

@@ -100,9 +100,11 @@ impl MembershipOperator {
         match &response {
             // Changes do not overlap, so success means that none is in progress.
             Ok(_) if votes => self.cluster.set_reconfiguring(false),
-            Err(MemberChangeError::Refused(_) | MemberChangeError::NoLeader) => {
-                self.cluster.set_reconfiguring(before)
-            }
+            Err(
+                MemberChangeError::Refused(_)
+                | MemberChangeError::NoLeader
+                | MemberChangeError::Unauthenticated,
+            ) => self.cluster.set_reconfiguring(before),
             _ => {}
         }
         if change != MemberChange::List {

@@ -52,6 +52,7 @@ pub(crate) async fn run(cluster: Cluster, faults_end: u64, lock_keys: Option<Ran
         handle.propose(Proposal {
             command,
             named,
+            credential: None,
             heir: TransferPolicy::Claim,
             deadline,
             reply: Box::new(drop),

@@ -52,7 +52,7 @@ pub(crate) fn submit(
                 }
                 responder.respond(ReplicaResponse::Answer(response));
             });
-            handle.propose(Proposal { command, named, heir, deadline, reply });
+            handle.propose(Proposal { command, named, credential: None, heir, deadline, reply });
         }
         ReplicaRequest::Acquire(claim, pool, timeout_ms) => {
             let responder = Arc::new(Mutex::new(Some(responder(None))));
@@ -131,7 +131,14 @@ pub(crate) fn propose(
 ) -> impl Future<Output = Option<Answer>> + use<> {
     let (reply, response) = tokio::sync::oneshot::channel();
     let reply = Box::new(move |answer| drop(reply.send(answer)));
-    handle.propose(Proposal { command, named: None, heir: TransferPolicy::Wait, deadline, reply });
+    handle.propose(Proposal {
+        command,
+        named: None,
+        credential: None,
+        heir: TransferPolicy::Wait,
+        deadline,
+        reply,
+    });
     async move { response.await.ok() }
 }
 

@@ -94,6 +94,7 @@ fn answered(Subject { keys, transferred }: &Subject, answer: Answer) -> Reply {
         Answer::NotItsTurn { .. } => error_reply(Code::StillHeld, None),
         Answer::Replaced { .. } => error_reply(Code::Late, None),
         Answer::Unavailable(why) | Answer::NotBegun(why) => unavailable(why),
+        Answer::Unauthenticated => error_reply(Code::Unauthenticated, None),
         Answer::Unknown => error_reply(Code::Unknown, None),
     }
 }

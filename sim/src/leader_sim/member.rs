@@ -243,7 +243,7 @@ impl World {
                 pending.due = Some(Mono(clock_now).after(deadline));
                 self.record_arrival(m, &command);
                 let reply = Box::new(move |answer| tell(ReplicaResponse::Answer(answer)));
-                handle.propose(Proposal { command, named, heir, deadline, reply });
+                handle.propose(Proposal { command, named, credential: None, heir, deadline, reply });
             }
             ReplicaRequest::Acquire(claim, pool, timeout_ms) => {
                 self.note_claim(m, &claim);

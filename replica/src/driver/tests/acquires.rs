@@ -1,5 +1,7 @@
 //! Tests a leader's claims: their batches, and acquires that lose their caller before the grant.
 
+mod revocations;
+
 use tokio::sync::oneshot;
 
 use super::*;
@@ -163,7 +165,14 @@ impl Rig {
 
 fn submit(shared: &Shared, command: Command) {
     let heir = TransferPolicy::Wait;
-    shared.submit([Proposal { command, named: None, heir, deadline: WANTED, reply: Box::new(drop) }]);
+    shared.submit([Proposal {
+        command,
+        named: None,
+        credential: None,
+        heir,
+        deadline: WANTED,
+        reply: Box::new(drop),
+    }]);
 }
 
 fn granted(answered: &mut oneshot::Receiver<Answer>) -> (Ttl, bool) {
@@ -295,7 +304,7 @@ fn acquire_after_a_release_in_its_batch_makes_a_short_claim() {
     let mut rig = Rig::holding();
     let token = rig.shared.state().table.get(&claim().key).unwrap().grant.unwrap().token;
     submit(&rig.shared, Command::Release { token });
-    rig.shared.acquire(Claim { ttl: WANTED, seq: Seq(2), ..claim() }, None, Box::new(drop));
+    rig.shared.acquire(Claim { ttl: WANTED, seq: Seq(2), ..claim() }, None, None, Box::new(drop));
     rig.step();
     assert_eq!(rig.take_claims(), [lease::CONFIRM_MAX]);
 }
@@ -304,7 +313,12 @@ fn acquire_after_a_release_in_its_batch_makes_a_short_claim() {
 #[test]
 fn next_waiter_precedes_the_claim_of_the_holder() {
     let mut rig = Rig::holding();
-    rig.shared.acquire(Claim { holder: Holder::parse("waiter").unwrap(), ..claim() }, None, Box::new(drop));
+    rig.shared.acquire(
+        Claim { holder: Holder::parse("waiter").unwrap(), ..claim() },
+        None,
+        None,
+        Box::new(drop),
+    );
     rig.step();
     submit(&rig.shared, Command::Claim(Claim { seq: Seq(2), ..claim() }));
     rig.step();

@@ -118,8 +118,8 @@ pub struct Connection<W: World> {
 fn tells_removed<R: AsyncRuntime>(request: &Request<R>, caller: u64) -> bool {
     match request {
         // A joining member has no replica to stop, and gets a more detailed refusal.
-        Request::Peer(PeerRequest::Members(MemberChange::Join { .. }, _)) => false,
-        Request::Peer(PeerRequest::Members(MemberChange::Add { id, .. }, _)) if *id == caller => false,
+        Request::Peer(PeerRequest::Members(MemberChange::Join { .. }, ..)) => false,
+        Request::Peer(PeerRequest::Members(MemberChange::Add { id, .. }, ..)) if *id == caller => false,
         // A removed leader is deposed by a higher term. Its frames are too frequent to check each
         // one.
         Request::Append(..) | Request::Chunk(_) => false,

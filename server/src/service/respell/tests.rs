@@ -55,6 +55,7 @@ impl Bench {
         self.fake.propose(Proposal {
             command,
             named: None,
+            credential: None,
             heir: TransferPolicy::Wait,
             deadline: Ttl::from_millis(1_000),
             reply: Box::new(move |answer| sender.send(answer).unwrap()),

@@ -27,6 +27,7 @@ fn claim(handle: &Handle, name: &str, deadline_ms: u64) -> Answer {
             value: None,
         }),
         named: None,
+        credential: None,
         heir: replica::TransferPolicy::Wait,
         deadline: Ttl::from_millis(deadline_ms),
         reply: Box::new(move |answer| drop(told.send(answer))),

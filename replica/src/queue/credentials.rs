@@ -1,0 +1,30 @@
+//! The credentials of acquires, by which the leader ends those of a revoked client.
+
+use lease::CredentialId;
+
+use super::{DueAnswer, Queue};
+use crate::response::Answer;
+
+impl Queue {
+    /// Records the credential of the new acquire `id`.
+    pub(crate) fn set_credential(&mut self, id: u64, credential: Option<CredentialId>) {
+        if let Some(acquire) = self.acquires.get_mut(&id) {
+            acquire.credential = credential;
+        }
+    }
+
+    /// The credential of acquire `id`, until it is answered.
+    pub(crate) fn credential(&self, id: u64) -> Option<CredentialId> {
+        self.acquires.get(&id)?.credential
+    }
+
+    /// Removes and answers the acquires whose credential `is_revoked`.
+    pub(crate) fn dismiss_by_credential(
+        &mut self,
+        is_revoked: impl Fn(CredentialId) -> bool,
+    ) -> Vec<DueAnswer> {
+        let revoked = self.acquires.iter().filter(|(_, acquire)| acquire.credential.is_some_and(&is_revoked));
+        let ids: Vec<u64> = revoked.map(|(id, _)| *id).collect();
+        ids.into_iter().filter_map(|id| Some((self.take(id)?, Answer::Unauthenticated))).collect()
+    }
+}

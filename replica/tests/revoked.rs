@@ -1,0 +1,85 @@
+//! Tests that a member that cannot follow the log executes nothing for a revoked credential.
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on must stop")]
+
+mod common;
+
+use common::cluster::{Cluster, FIRST_VERSION};
+use common::{ask, claim, extend, token};
+use lease::{Change, Command, Credential, CredentialId, Holder, Role, SecretHash, Ttl};
+use replica::{Answer, Handle, MemberChange, MemberChangeError, Proposal, TransferPolicy};
+use tokio::sync::oneshot;
+
+const TTL: u64 = 600_000;
+const DEADLINE: Ttl = Ttl::from_millis(30_000);
+const REVOKED: CredentialId = CredentialId(1);
+const VALID: CredentialId = CredentialId(2);
+
+fn store(id: CredentialId, revoked: bool) -> Change {
+    let credential = Credential {
+        hash: SecretHash([0; 32]),
+        principal: Holder::parse("op").unwrap(),
+        role: Role::Operator,
+        namespace: None,
+        lease: None,
+        audience: 1,
+        expires: None,
+        revoked,
+        claims_per_second: None,
+    };
+    Change::Credential(id, Some(credential))
+}
+
+async fn ask_as(handle: &Handle, credential: CredentialId, command: Command) -> Answer {
+    let (sender, answered) = oneshot::channel();
+    handle.propose(Proposal {
+        command,
+        named: None,
+        heir: TransferPolicy::Wait,
+        credential: Some(credential),
+        deadline: DEADLINE,
+        reply: Box::new(move |answer| _ = sender.send(answer)),
+    });
+    answered.await.unwrap()
+}
+
+async fn lagging_member_serves_only_valid_credentials(cluster_version: u32) {
+    FIRST_VERSION.set(cluster_version);
+    let cluster = Cluster::start(3).await;
+    let id = cluster.leader().await;
+    let (leader, follower) = (cluster.handle(id), cluster.others(id)[0]);
+    let lagging = cluster.handle(follower);
+    ask(&leader, Command::Set { version: 0, changes: vec![store(REVOKED, false), store(VALID, false)] })
+        .await;
+    cluster.until_alike().await;
+    let held = token(&ask_as(&lagging, VALID, claim("a", "h", 1, TTL)).await);
+
+    // A member that is cut off ends its acquires, so the queue is tested with a live follower.
+    let (sender, waited) = oneshot::channel();
+    let Command::Claim(waiter) = claim("a", "w", 1, TTL) else { unreachable!() };
+    let other = cluster.handle(cluster.others(id)[1]);
+    other.acquire_as(Some(REVOKED), waiter, None, Box::new(move |answer| _ = sender.send(answer)));
+
+    cluster.switch.cut_one_way(id, follower);
+    ask(&leader, Command::Set { version: 1, changes: vec![store(REVOKED, true)] }).await;
+    assert_eq!(ask_as(&lagging, REVOKED, claim("b", "h", 2, TTL)).await, Answer::Unauthenticated);
+    assert_eq!(ask_as(&lagging, REVOKED, Command::Release { token: held }).await, Answer::Unauthenticated);
+    assert_eq!(token(&ask_as(&lagging, VALID, extend(held, TTL)).await), held);
+    let (sender, changed) = oneshot::channel();
+    let (drain, reply) = (MemberChange::Drain { id, on: true }, move |result| _ = sender.send(result));
+    lagging.change_members_as(Some(REVOKED), drain, DEADLINE, Box::new(reply));
+    assert_eq!(changed.await.unwrap(), Err(MemberChangeError::Unauthenticated));
+    assert!(!lagging.peek(|table, _| table.settings().credentials[&REVOKED].revoked), "the member lags");
+
+    ask(&leader, Command::Release { token: held }).await;
+    assert_eq!(waited.await.unwrap(), Answer::Unauthenticated);
+}
+
+#[tokio::test]
+async fn leader_rejects_a_revoked_credential() {
+    lagging_member_serves_only_valid_credentials(lease::CLUSTER_VERSION_KNOWN).await;
+}
+
+#[tokio::test]
+async fn leader_rejects_a_revoked_credential_before_the_cluster_version_is_raised() {
+    lagging_member_serves_only_valid_credentials(lease::LOCKS_SINCE).await;
+}
