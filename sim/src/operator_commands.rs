@@ -2,8 +2,8 @@
 //! arrives.
 
 use lease::{
-    Change, Command, Entity, Instance, Key, LOCKS_SINCE, Reason, RevokeWhen, Successor, Table, Token, Ttl,
-    Value,
+    CLUSTER_VERSION_KNOWN, Change, Command, Entity, Instance, Key, LOCKS_SINCE, Reason, RevokeWhen,
+    Successor, Table, Token, Ttl, Value,
 };
 use replica::GrantIdentity;
 
@@ -39,8 +39,8 @@ pub(crate) fn for_locks<H: AsRef<str>>(
     holders: &[H],
 ) -> Option<Command> {
     let settings = table.settings();
-    if settings.cluster_version < LOCKS_SINCE {
-        let changes = vec![Change::ClusterVersion(LOCKS_SINCE)];
+    if settings.cluster_version < CLUSTER_VERSION_KNOWN {
+        let changes = vec![Change::ClusterVersion(LOCKS_SINCE.max(settings.cluster_version + 1))];
         return rng.one_in(2).then_some(Command::Set { version: settings.version, changes });
     }
     let lease = table.get(key)?;

@@ -21,7 +21,7 @@ pub(crate) const PERIOD: Duration = Duration::from_millis(1_500);
 pub(crate) enum Workload {
     /// Those of cluster version 0. The regression seeds depend on its exact random draws.
     Basic,
-    /// Also those of cluster version 3.
+    /// Also those of cluster versions 3 and 4.
     Locks,
 }
 
@@ -33,7 +33,7 @@ pub(crate) fn pick_leases(rng: &mut Rng) -> Range<usize> {
 
 /// Picks the first cluster version of a locks run. The operator upgrades an older cluster later.
 pub(crate) fn pick_version(rng: &mut Rng) -> u32 {
-    if rng.one_in(4) { 0 } else { lease::LOCKS_SINCE }
+    if rng.one_in(4) { 0 } else { lease::CLUSTER_VERSION_KNOWN }
 }
 
 /// The index of a name, or 0 if it is not simulated.

@@ -6,10 +6,10 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
-use api::wire::Call;
+use api::wire::{Call, ServerFrame};
 use lease::{Batch, BatchResult, Command, EndReason, EventKind, Key, Outcome, Table, Token};
 use replica::log::LogId;
-use tenure_client::machine::{Effect, Input};
+use tenure_client::machine::{Effect, Input, LinkId};
 
 use super::executor::{self, Incarnation, now};
 use super::waiters::Waiters;
@@ -351,6 +351,14 @@ pub(crate) fn lock_effect(client: usize, effect: &Effect) {
         it.invariants.lock_effect(client, it.stray_clients.contains(&client), effect, now())
     });
     record_check("no deadlock", checked);
+}
+
+/// Checks a response that arrives at a lock user.
+pub(crate) fn lock_response(client: usize, link: LinkId, frame: &ServerFrame) {
+    let checked = CHECKER.with_borrow_mut(|it| it.invariants.lock_response(client, link, frame, now()));
+    if let Err((invariant, what)) = checked {
+        record_check(invariant, Err(what));
+    }
 }
 
 /// Checks that requests for several leases complete if they begin after `calm_since`.

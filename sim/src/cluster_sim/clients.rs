@@ -109,6 +109,9 @@ impl Client {
     fn input(&mut self, input: Input) {
         let checked = checker::with_order(|order| order.input(self.number, &input));
         checker::record_check("waiters are served in order", checked);
+        if let Input::Answer { link, frame } = &input {
+            checker::lock_response(self.number, *link, frame);
+        }
         let (mut inputs, mut effects) = (vec![input], Vec::new());
         while let Some(input) = inputs.pop() {
             self.machine.step(self.local(), input, &mut effects);

@@ -3,6 +3,8 @@
 //!
 //! As a result, no run of a job starts within 0.9 periods of the start of a successful run. That is
 //! checked in true time, because a holder measures its run on its own clock.
+//!
+//! This check follows the log. `cooldowns_seen` checks the first rule by what clients saw.
 
 use std::collections::{BTreeMap, BTreeSet};
 

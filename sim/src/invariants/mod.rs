@@ -5,9 +5,11 @@ mod all_or_none;
 mod at_most_once;
 mod call_completion;
 mod cooldowns;
+mod cooldowns_seen;
 mod dead_waiter;
 mod durability;
 mod end_cause;
+mod exchanges;
 mod ledger;
 mod liveness;
 mod log_history;
@@ -30,9 +32,9 @@ mod ticket_order;
 mod timely_extend;
 mod tokens_rise;
 
-use api::wire::{Call, ClientFrame};
+use api::wire::{Call, ClientFrame, ServerFrame};
 use lease::{Batch, BatchResult, Command, GrantInfo, Instance, Outcome, Request, Table, Token};
-use tenure_client::machine::{self, Effect, Input, Response};
+use tenure_client::machine::{self, Effect, Input, LinkId, Response};
 
 use crate::clock::Rate;
 use crate::workload::{JOB, NAMES, index};
@@ -110,7 +112,10 @@ pub(crate) struct Invariants {
     pub(crate) liveness: Liveness,
     pub(crate) timely_extend: TimelyExtend,
     pub(crate) no_absent_holder: no_absent_holder::NoAbsentHolder,
+    exchanges: exchanges::Exchanges,
+    late_requests: not_after::LateRequests,
     cooldowns: cooldowns::Cooldowns,
+    cooldowns_seen: cooldowns_seen::CooldownsSeen,
     stable_grants: stable_grants::StableGrants,
     pool_slots: pool_slots::PoolSlots,
     pub(crate) no_deadlock: no_deadlock::NoDeadlock,
@@ -122,7 +127,7 @@ impl Invariants {
     /// Checks a committed entry.
     pub(crate) fn committed(&mut self, entry: &CommittedEntry<'_>) -> Result<(), (&'static str, String)> {
         let named = |name: &'static str| move |what: String| (name, what);
-        not_after::committed(entry).map_err(named("no command takes effect after its not_after"))?;
+        self.late_requests.committed(entry).map_err(named("no command takes effect after its not_after"))?;
         self.tokens_rise.committed(entry).map_err(named("tokens rise"))?;
         end_cause::committed(&mut self.ledger, entry).map_err(named("every end has a cause"))?;
         let unless_drifting = |checked: CheckResult| if self.strays { Ok(()) } else { checked };
@@ -131,6 +136,7 @@ impl Invariants {
         self.timely_extend.committed(entry).map_err(named("a timely extend keeps its grant"))?;
         self.no_absent_holder.committed(entry).map_err(named("no absent caller holds a lease"))?;
         self.ledger.committed(entry);
+        self.cooldowns_seen.committed(entry);
         self.cooldowns.committed(entry).map_err(named("a cooldown keeps everyone out"))?;
         self.stable_grants.committed(entry).map_err(named("a grant keeps its token and start time"))?;
         all_or_none::committed(entry).map_err(named("a claim grants all its names or none"))?;
@@ -165,8 +171,9 @@ impl Invariants {
         effect: &Effect,
         now: u64,
     ) -> CheckResult {
-        if matches!(effect, Effect::Send { .. }) {
+        if let Effect::Send { link, frame } = effect {
             self.no_deadlock.sends(client);
+            self.exchanges.sent(client, *link, frame, now);
         }
         match effect {
             Effect::Send { frame: ClientFrame { call: Call::Acquire(acquire), .. }, .. } => {
@@ -188,12 +195,28 @@ impl Invariants {
         Ok(())
     }
 
+    /// Checks a response that arrives at a `LockUser`, even on a connection that it has closed.
+    pub(crate) fn lock_response(
+        &mut self,
+        client: usize,
+        link: LinkId,
+        frame: &ServerFrame,
+        now: u64,
+    ) -> Result<(), (&'static str, String)> {
+        let Some(exchange) = self.exchanges.received(client, link, frame, now) else { return Ok(()) };
+        self.late_requests.answered(&exchange).map_err(|what| ("a call wins at most one grant", what))?;
+        let checked = if self.strays { Ok(()) } else { self.cooldowns_seen.answered(&exchange) };
+        checked.map_err(|what| ("no client sees a grant during a cooldown", what))
+    }
+
     /// Records that `tokens` are all grants after lost history, and that each has its ttl again.
     pub(crate) fn renewed(&mut self, tokens: &[Token], table: &Table, at: u64, disruption: u64) {
         self.ledger.deadlines.clear();
         self.ledger.unconfirmed.clear();
         self.on_time = LateExpiryCheck::default();
+        self.late_requests.forget_history();
         self.cooldowns.forget_history();
+        self.cooldowns_seen.forget_history(at);
         self.stable_grants = Default::default();
         self.pool_slots.granted.clear();
         for token in tokens {

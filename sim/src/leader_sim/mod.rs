@@ -331,6 +331,9 @@ impl World {
                 self.on_client_request(c, link, m, *frame, sent)
             }
             Event::ClientResponse { c, link, frame } => {
+                if let Err((invariant, what)) = self.invariants.lock_response(c, link, &frame, self.now) {
+                    self.record_check(invariant, Err(what));
+                }
                 if self.clients[c].links.contains_key(&link) {
                     self.input(c, Input::Answer { link, frame: *frame });
                 }
