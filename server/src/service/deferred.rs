@@ -10,8 +10,8 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use lease::{
-    Claim, Command, CredentialId, DEADLINE_DEFAULT, Key, Name, Namespace, Outcome, RETRY_AFTER_MIN, Refusal, Revision,
-    Table,
+    Claim, Command, CredentialId, DEADLINE_DEFAULT, Key, Name, Namespace, Outcome, RETRY_AFTER_MIN, Refusal,
+    Revision, Table,
 };
 use replica::{Answer, PoolRequest, Proposal, Reading, ReplyFn, TransferPolicy, Unavailable, WaitOutcome};
 

@@ -27,7 +27,7 @@ fn store(fake: &Fake, [namespace, name, holder]: [&str; 3]) {
     let (holder, instance) = (Holder::parse(holder).unwrap(), Instance(1));
     let command = Command::Claim(Claim { key, holder, instance, seq: Seq(1), ttl: TTL_DEFAULT, value: None });
     let (heir, reply) = (TransferPolicy::Wait, Box::new(drop));
-    fake.propose(Proposal { command, named: None, heir, deadline: TTL_DEFAULT, reply });
+    fake.propose(Proposal { command, named: None, heir, credential: None, deadline: TTL_DEFAULT, reply });
 }
 
 fn start(service: &Service, call: Call) -> impl FnOnce() -> (Reply, bool) + use<> {
