@@ -2,8 +2,8 @@
 //! its waits.
 //!
 //! The test reruns itself in a private network namespace and takes the loopback interface down. It
-//! needs `unshare`, `ip` and permission to create namespaces. Without them it prints a notice and
-//! is skipped.
+//! needs `unshare`, `ip` and permission to create namespaces. Without them it is skipped, and
+//! `./test` lists it.
 #![allow(clippy::unwrap_used, reason = "tests may panic")]
 
 mod support;
@@ -35,7 +35,12 @@ fn unreachable_client_is_detected_and_its_waits_end() {
         return inside();
     }
     if !can_have_a_network() {
-        eprintln!("skipped: cannot create a network namespace with unshare and ip");
+        let notice = "server/tests/vanished.rs: cannot create a network namespace with unshare and ip";
+        eprintln!("SKIPPED {notice}");
+        if let Some(list) = std::env::var_os("TENURE_SKIPPED") {
+            let mut list = std::fs::File::options().append(true).create(true).open(list).unwrap();
+            writeln!(list, "{notice}").unwrap();
+        }
         return;
     }
     let mut again = Command::new("unshare");
