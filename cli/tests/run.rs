@@ -6,6 +6,7 @@
 mod locks;
 mod node;
 mod runs;
+mod secured;
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use api::wire::{Call, Release};
-use tenure_client::{Grant, Guard, LossReason, Session};
+use api::wire::{Call, Code, Release};
+use tenure_client::{Error, Grant, Guard, LossReason, Session};
 use tokio::task::JoinSet;
 
 use super::args::Run;
@@ -31,7 +31,7 @@ pub(crate) async fn release_all(
     report: &mut Report,
 ) {
     let mut releases = JoinSet::new();
-    let cooldown = guards.first().and_then(|guard| cooldown(args, report, guard.grant()));
+    let cooldown = guards.first().and_then(|_| cooldown(args, report));
     for grant in guards.iter().map(|guard| guard.grant().clone()) {
         let (session, cluster) = (session.clone(), args.cluster.clone());
         match why {
@@ -39,16 +39,25 @@ pub(crate) async fn release_all(
                 .spawn(async move { (release_in_new_session(&cluster, &grant, cooldown).await, grant) }),
             Some(StopReason::Lost(name, LossReason::Ended(_))) if name == grant.name() => continue,
             _ if grant.is_over() => continue,
-            _ => releases.spawn(async move { (release(&session, &grant, cooldown).await, grant) }),
+            // A release is pointless once the grant has expired.
+            _ => releases.spawn(async move {
+                let timeout = if cooldown.is_some() { COOLDOWN_TIMEOUT } else { TIMEOUT };
+                (release(&session, &grant, cooldown, grant.remaining().min(timeout)).await, grant)
+            }),
         };
     }
     for (result, grant) in releases.join_all().await {
-        if let Err(failure) = result {
-            let (name, cause) = (quoted(grant.name()), escaped(&failure.message));
-            say(format!("could not release {name}, so it will expire after its ttl: {cause}"));
-        } else if let Some(lease) = report.leases.iter_mut().find(|lease| lease.token == grant.token()) {
-            lease.released = true;
-            report.cooldown_ms = cooldown.map(millis);
+        match result {
+            Ok(cooldown) => {
+                if let Some(lease) = report.leases.iter_mut().find(|lease| lease.token == grant.token()) {
+                    lease.released = true;
+                    report.cooldown_ms = cooldown.map(millis);
+                }
+            }
+            Err(failure) => {
+                let (name, cause) = (quoted(grant.name()), escaped(&failure.message));
+                say(format!("could not release {name}, so it will expire after its ttl: {cause}"));
+            }
         }
     }
     if cooldown.is_some() && report.cooldown_ms.is_none() {
@@ -57,19 +66,45 @@ pub(crate) async fn release_all(
 }
 
 /// The rest of the period, if this run marks the job as done.
-fn cooldown(args: &Run, report: &Report, grant: &Grant) -> Option<Duration> {
+fn cooldown(args: &Run, report: &Report) -> Option<Duration> {
     // Many programs exit with 0 at SIGTERM, although their work is unfinished.
     let is_complete = report.outcome == Outcome::Succeeded && !report.interrupted;
     let counts = is_complete || (args.count_failures && report.outcome != Outcome::NotStarted);
-    let cooldown = args.once_per?.cooldown(grant.held_for());
+    let cooldown = args.once_per?.cooldown(Duration::from_millis(report.ran_ms.unwrap_or_default()));
     (counts && millis(cooldown) > 0).then_some(cooldown)
 }
 
-async fn release(session: &Session, grant: &Grant, cooldown: Option<Duration>) -> Result<(), Failure> {
-    let timeout = if cooldown.is_some() { COOLDOWN_TIMEOUT } else { TIMEOUT };
-    // A release is pointless once the grant has expired.
-    let session = session.with_deadline(grant.remaining().min(timeout));
-    Ok(session.release_with_cooldown(grant, cooldown.unwrap_or_default()).await?)
+/// Releases a grant, and returns the cooldown that the cluster has accepted. If the cluster refuses
+/// the cooldown, releases the grant without it.
+async fn release(
+    session: &Session,
+    grant: &Grant,
+    cooldown: Option<Duration>,
+    timeout: Duration,
+) -> Result<Option<Duration>, Failure> {
+    let call = |cooldown: Option<Duration>| {
+        Call::Release(Release {
+            namespace: grant.namespace().to_owned(),
+            name: grant.name().to_owned(),
+            token: grant.token(),
+            instance: Some(grant.instance()),
+            cooldown_ms: cooldown.map(millis),
+            deadline_ms: None,
+        })
+    };
+    match session.call(call(cooldown), timeout).await {
+        Ok(_) => Ok(cooldown),
+        Err(error) if cooldown.is_some() && error.is_cooldown_refused() => {
+            let (name, cause) = (quoted(grant.name()), escaped(&Failure::from(error).message));
+            say(format!("{cause}\nreleasing {name} without its cooldown instead"));
+            match session.call(call(None), timeout.min(TIMEOUT)).await {
+                // The session's own cleanup may have released the grant first.
+                Err(Error::Refused(problem)) if problem.code == Code::Lost => Ok(None),
+                result => Ok(result.map(|_| None)?),
+            }
+        }
+        Err(error) => Err(error.into()),
+    }
 }
 
 /// Releases through a new session, because the original one was closed to stop its extends.
@@ -77,15 +112,6 @@ async fn release_in_new_session(
     cluster: &ClusterArgs,
     grant: &Grant,
     cooldown: Option<Duration>,
-) -> Result<(), Failure> {
-    let release = Release {
-        namespace: grant.namespace().to_owned(),
-        name: grant.name().to_owned(),
-        token: grant.token(),
-        instance: Some(grant.instance()),
-        cooldown_ms: cooldown.map(millis),
-        deadline_ms: None,
-    };
-    cluster.connect().await?.call(Call::Release(release), TIMEOUT).await?;
-    Ok(())
+) -> Result<Option<Duration>, Failure> {
+    release(&cluster.connect().await?, grant, cooldown, TIMEOUT).await
 }

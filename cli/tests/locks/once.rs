@@ -4,9 +4,10 @@ use std::os::unix::process::CommandExt;
 
 use nix::sys::signal::{Signal, killpg};
 
-use super::{finish, holder, json, start, waiter};
+use super::{finish, holder, is_free, json, start, waiter};
 use crate::node::{Node, until};
 use crate::runs::RunProcess;
+use crate::secured::{Member, said};
 
 const NIGHTLY: &str = "--once-per 24h nightly";
 
@@ -97,4 +98,48 @@ fn cooldown_is_set_after_an_outage_at_the_end_of_the_job() {
     node.start_again();
     first.ends_as("succeeded", 0);
     start(&node, NIGHTLY, "true").ends_as("skipped", 0);
+}
+
+#[test]
+fn period_above_the_cooldown_limit_starts_no_job() {
+    let node = Node::start();
+    node.done(&["namespace", "set", "default", "--release-cooldown-max", "1h"]);
+    let ended = start(&node, "--once-per 24h --ttl 1h nightly", "echo ran").ends_as("not_started", 2);
+    assert_eq!((ended.output(), ended.report()["error"]["code"].as_str()), ("", Some("bad_ttl")));
+    for part in ["24h", "1h", "--release-cooldown-max"] {
+        assert!(ended.stderr.contains(part), "{}", ended.stderr);
+    }
+    assert!(is_free(&node, "nightly"));
+    start(&node, "--once-per 1h nightly", "true").ends_as("succeeded", 0);
+    start(&node, "--once-per 1h nightly", "true").ends_as("skipped", 0);
+}
+
+#[test]
+fn cooldown_limit_that_is_lowered_during_the_job_leaves_the_lease_free() {
+    let node = Node::start();
+    let run = holder(&node, "--once-per 24h --ttl 1h nightly");
+    node.done(&["namespace", "set", "default", "--release-cooldown-max", "1h"]);
+    let ended = finish(run);
+    assert!(ended.stderr.contains("without its cooldown"), "{}", ended.stderr);
+    assert!(ended.report()["cooldown_ms"].is_null() && ended.report()["leases"][0]["released"] == true);
+    assert!(is_free(&node, "nightly"));
+}
+
+#[test]
+fn unit_may_read_the_cooldown_limit() {
+    let member = Member::start();
+    let token = member.path("unit.token");
+    for args in [
+        &["namespace", "set", "default", "--release-cooldown-max", "1h"][..],
+        &["token", "create", "mysql/0", "--role", "unit", "--namespace", "default", "--out", &token],
+    ] {
+        let (code, stderr) = said(member.operator(args).args(["--patience", "30s"]));
+        assert_eq!(code, Some(0), "{stderr}");
+    }
+    for (period, expected, message) in [("2h", 2, "error[bad_ttl]"), ("1h", 0, ""), ("1h", 0, "skipped")] {
+        let mut run = member.anonymous(&["run", "--once-per", period, "--holder", "mysql/0", "mysql"]);
+        let (code, stderr) =
+            said(run.args(["--patience", "30s", "--", "true"]).env("TENURE_TOKEN_FILE", &token));
+        assert!(code == Some(expected) && stderr.contains(message), "{code:?}: {stderr}");
+    }
 }

@@ -20,6 +20,17 @@ pub enum Error {
     Unknown(Unknown),
 }
 
+impl Error {
+    /// For a release with a cooldown: whether the cluster rejected the cooldown, so that the grant
+    /// needs a release without one. The rejected attempt may be a retry.
+    pub fn is_cooldown_refused(&self) -> bool {
+        let (Error::Refused(problem) | Error::Unknown(Unknown { last: Some(problem), .. })) = self else {
+            return false;
+        };
+        matches!(problem.code, Code::BadTtl | Code::BadRequest | Code::Version)
+    }
+}
+
 /// Why a call could not be served.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unavailable {

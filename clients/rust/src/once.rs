@@ -11,7 +11,7 @@ use api::wire::LOCKS_CLUSTER_VERSION;
 use api::{Code, Problem};
 
 use crate::period::is_done;
-use crate::{Acquire, Error, Guard, Period, Session};
+use crate::{Acquire, Error, Guard, Instant, Period, Session};
 
 /// The longest timeout of one acquire.
 const WAIT_MAX: Duration = Duration::from_millis(api::rules::WAIT_MAX.as_millis());
@@ -35,6 +35,8 @@ pub enum Once {
 pub struct Job {
     guard: Guard,
     period: Period,
+    /// How long the lease was held before the job began. The period counts from the job's start.
+    held_before: Duration,
 }
 
 impl Session {
@@ -49,6 +51,11 @@ impl Session {
     /// | `version` | the cluster version is below 3 |
     /// | `still_held` | another run has outlasted the timeout, or 90 % of the period |
     /// | `cooldown` | the job is due within 10 % of the period, but after the timeout |
+    /// | `lost` | the lease was lost before the job could start |
+    /// | `bad_ttl` | the period exceeds the namespace's limit for a cooldown |
+    ///
+    /// The session reads that limit after it has won the lease, and retries until the timeout. If
+    /// the read fails, or the period is too long, it releases the lease without a cooldown.
     pub async fn once(&self, acquire: Acquire, period: Period) -> Result<Once, Error> {
         // Otherwise an old cluster would refuse only the release, after the job has run.
         self.require_cluster_version(LOCKS_CLUSTER_VERSION).await?;
@@ -62,7 +69,7 @@ impl Session {
                 self.hold(Acquire { timeout: Some(wait.min(WAIT_MAX)), ..acquire.clone() }).await
             };
             let refusal = match result {
-                Ok(guard) => return Ok(Once::Due(Job { guard, period })),
+                Ok(guard) => return self.start_job(guard, period, timeout_at).await.map(Once::Due),
                 Err(Error::Refused(refusal)) => refusal,
                 // An attempt was lost in a reconnect. The refusal still proves that the job is done.
                 Err(Error::Unknown(crate::Unknown { last: Some(refusal), .. })) if is_done(&refusal) => {
@@ -80,12 +87,36 @@ impl Session {
             }
         }
     }
+
+    /// Checks that the namespace will accept the job's cooldown. Otherwise the job would succeed on
+    /// every machine in turn.
+    async fn start_job(&self, guard: Guard, period: Period, timeout_at: Instant) -> Result<Job, Error> {
+        // An overloaded member rejects reads first, so try for as long as the caller would wait.
+        let reader = self.with_deadline(self.now().until(timeout_at).max(self.deadline));
+        let lease = tokio::select! {
+            lease = reader.get(guard.grant().namespace(), guard.grant().name()) => lease,
+            loss = guard.lost() => {
+                let message = format!("{loss}. The job was not started; try again");
+                Err(Error::Refused(Problem::new(Code::Lost, message)))
+            }
+        };
+        let Err(error) = lease.and_then(|lease| period.check_limit(&lease).map_err(Error::Refused)) else {
+            return Ok(Job { held_before: guard.held_for(), guard, period });
+        };
+        // If this fails, the session retries in the background.
+        let _ = guard.release().await;
+        Err(error)
+    }
 }
 
 impl Job {
     /// Records a success: releases the lease with a cooldown until the next run is due.
+    ///
+    /// # Errors
+    /// `bad_ttl` if the namespace's limit for a cooldown was lowered during the job. The lease is
+    /// then released without a cooldown, so the job may run again.
     pub async fn finish(self) -> Result<(), Error> {
-        let cooldown = self.period.cooldown(self.guard.held_for());
+        let cooldown = self.period.cooldown(self.guard.held_for().saturating_sub(self.held_before));
         self.guard.release_with_cooldown(cooldown).await
     }
 

@@ -7,7 +7,7 @@
 
 use std::time::Duration;
 
-use api::{Code, Problem, Span};
+use api::{Code, Problem, Span, wire};
 
 use crate::clock::millis;
 
@@ -53,6 +53,21 @@ impl Period {
     pub fn retry_after(self, refusal: &Problem) -> Option<Duration> {
         let remaining = Duration::from_millis(refusal.remaining_ms?);
         (is_done(refusal) && remaining <= self.tolerance()).then_some(remaining)
+    }
+
+    /// Refuses a period above the limit that the namespace of `lease` has for a release's cooldown.
+    pub(crate) fn check_limit(self, lease: &wire::Lease) -> Result<(), Problem> {
+        let period = millis(self.0);
+        let Some(limit) = lease.release_cooldown_ms_max.filter(|limit| period > *limit) else {
+            return Ok(());
+        };
+        let (namespace, period, limit) = (&lease.namespace, Span(period), Span(limit));
+        let message = format!(
+            "the period {period} exceeds {limit}, the longest cooldown in namespace {namespace:?}. The job was \
+             not started; use a shorter period, or have an operator raise the limit with `tenure namespace \
+             set {namespace} --release-cooldown-max {period}`"
+        );
+        Err(Problem::new(Code::BadTtl, message))
     }
 
     fn tolerance(self) -> Duration {

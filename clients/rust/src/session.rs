@@ -160,15 +160,24 @@ impl Session {
     }
 
     /// Like [`Session::release`], but no client can claim the lease until `cooldown` has passed.
-    /// The limit is 366 days. A cooldown other than zero requires cluster version 3.
+    /// The limit is 366 days, unless the namespace has a lower one. A cooldown other than zero
+    /// requires cluster version 3.
     ///
-    /// If the cluster refuses the cooldown, the session releases the lease without it.
+    /// If the cluster refuses the cooldown, the session releases the lease without it, and then
+    /// returns the refusal.
     pub async fn release_with_cooldown(&self, grant: &Grant, cooldown: Duration) -> Result<(), Error> {
         grant.validity.end(LossReason::Released);
+        let release = |cooldown_ms| {
+            let call = wire::Release { cooldown_ms, ..grant.release_call(self.shared.instance) };
+            self.ask(Request::Call(wire::Call::Release(call)), Some(self.deadline))
+        };
         let cooldown_ms = Some(millis(cooldown)).filter(|ms| *ms > 0);
-        let call =
-            wire::Call::Release(wire::Release { cooldown_ms, ..grant.release_call(self.shared.instance) });
-        self.ask(Request::Call(call), Some(self.deadline)).await.map(|_| ())
+        let result = release(cooldown_ms).await;
+        if cooldown_ms.is_some() && result.as_ref().is_err_and(Error::is_cooldown_refused) {
+            // Wait for the response, because a program often exits after this error.
+            let _ = release(None).await;
+        }
+        result.map(|_| ())
     }
 
     /// Extends the grant automatically with its current ttl, until the session closes or the grant

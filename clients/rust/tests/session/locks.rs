@@ -69,9 +69,14 @@ async fn finished_job_starts_a_cooldown_and_dropped_job_does_not() {
                 job.finish().await.unwrap();
             }
         };
-        let ((), calls) =
-            exchange(&mut peer, run, &[welcome(), Reply::Granted(grant("a", token)), released(token)]).await;
-        let [Call::Hello(hello), Call::Acquire(acquire), Call::Release(release)] = &calls[..] else {
+        let ((), calls) = exchange(
+            &mut peer,
+            run,
+            &[welcome(), Reply::Granted(grant("a", token)), lease("a"), released(token)],
+        )
+        .await;
+        let [Call::Hello(hello), Call::Acquire(acquire), Call::Get(_), Call::Release(release)] = &calls[..]
+        else {
             panic!("{calls:?}")
         };
         assert_eq!(
@@ -79,6 +84,42 @@ async fn finished_job_starts_a_cooldown_and_dropped_job_does_not() {
             (Some(3), Some(90_000), cooldown_ms)
         );
     }
+}
+
+#[tokio::test]
+async fn job_is_not_started_unless_its_period_is_within_the_limit() {
+    let limited = |limit| {
+        let Reply::Lease(lease) = lease("a") else { panic!() };
+        Reply::Lease(Box::new(wire::Lease { release_cooldown_ms_max: Some(limit), ..*lease }))
+    };
+    for (read, expected) in [
+        (limited(100_000), None),
+        (limited(99_999), Some(Code::BadTtl)),
+        (no(Code::Forbidden), Some(Code::Forbidden)),
+    ] {
+        let (_clock, _member, mut peer, session) = connected_with_manual_clock().await;
+        let run = async { once(&session, 100, None).await.map(drop) };
+        let replies = [welcome(), Reply::Granted(grant("a", 5)), read, released(5)];
+        let (result, calls) = exchange(&mut peer, run, &replies).await;
+        assert_eq!(result.is_err().then(|| code(result)), expected);
+        assert!(matches!(&calls[3], Call::Release(it) if it.cooldown_ms.is_none()));
+    }
+}
+
+#[tokio::test]
+async fn refused_cooldown_is_reported_after_a_plain_release() {
+    let (_clock, _member, mut peer, session) = connected_with_manual_clock().await;
+    let guard =
+        exchange(&mut peer, session.hold(acquire()), &[Reply::Granted(grant("a", 5))]).await.0.unwrap();
+    // The program exits right after the error.
+    let run = async {
+        let result = guard.release_with_cooldown(Duration::from_secs(60)).await;
+        session.close().await;
+        result
+    };
+    let (result, calls) = exchange(&mut peer, run, &[no(Code::BadTtl), lease("a"), released(5)]).await;
+    assert_eq!(code(result), Code::BadTtl);
+    assert!(matches!(&calls[2], Call::Release(it) if it.cooldown_ms.is_none()), "{calls:?}");
 }
 
 #[tokio::test]
@@ -113,7 +154,7 @@ async fn job_is_not_done_after_an_expiry_or_just_before_it_is_due() {
 #[tokio::test]
 async fn long_period_waits_one_day_at_a_time() {
     let (_clock, _member, mut peer, session) = connected_with_manual_clock().await;
-    let replies = [welcome(), no(Code::StillHeld), Reply::Granted(grant("a", 5))];
+    let replies = [welcome(), no(Code::StillHeld), Reply::Granted(grant("a", 5)), lease("a")];
     let (result, calls) = exchange(&mut peer, once(&session, 7 * 86_400, None), &replies).await;
     assert!(matches!(result, Ok(Once::Due(_))));
     assert!(matches!(&calls[1], Call::Acquire(it) if it.timeout_ms == Some(86_400_000)));
