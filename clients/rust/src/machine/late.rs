@@ -105,10 +105,10 @@ impl Machine {
         }
     }
 
-    fn record_late_grant(&mut self, now: Instant, name: &LeaseName, holder: &String, token: u64) {
+    fn record_late_grant(&mut self, now: Instant, name: &LeaseName, holder: &str, token: u64) {
         let lease = self.leases.entry(name.clone()).or_default();
         lease.late_token = lease.late_token.max(Some(token));
-        if lease.claim_op.is_none() || lease.holder.as_ref() != Some(holder) {
+        if lease.claim_op.is_none() || lease.holder.as_deref() != Some(holder) {
             self.release_late_grant(now, name);
         }
     }
