@@ -108,6 +108,8 @@ def fill(member: Member) -> None:
     call("claim", names=["acct/1", "acct/2"], holder="a", ttl_ms=DAY)
     slot = call("acquire", name="gpu", slots=2, holder="a", ttl_ms=DAY, instance="15", seq="1")
     call("extend", name=slot["name"], token=slot["token"], instance="15")
+    if member.http("GET", "/v1/hello")[1]["cluster_version"] >= 4:
+        call("namespaces", change={"namespace": "jobs", "release_cooldown_ms_max": DAY})
 
 
 def snapshot_taken(data: pathlib.Path) -> bool:
@@ -194,7 +196,8 @@ def postgresql(out: pathlib.Path) -> dict[str, Any]:
         config = folder / "tenure.toml"
         without_tls = re.sub(r"\[tls\]\n(.+\n)+", "", config.read_text())
         config.write_text(f'{without_tls}\n[snapshot]\nlog_bytes = "1MiB"\n')
-        member = Member(stack, folder, ["--config", str(config), "--store", database.url], token)
+        flags = ["--config", str(config), "--store", database.url, "--first-start"]
+        member = Member(stack, folder, flags, token)
         member.wait_until_serving()
         create_tokens(member, folder)
         fill(member)
