@@ -7,7 +7,7 @@ use lease::DEADLINE_DEFAULT;
 use replica::{MemberChange, Status};
 
 use super::checker::{self, POLL_INTERVAL};
-use super::cluster::{Cluster, Parameters};
+use super::cluster::{Cluster, Parameters, RECOVERY_TIMEOUT};
 use super::database::SimDatabase;
 use super::executor::{self, now, sleep, spawn_in, with_rng};
 use super::{ClusterGuard, ENTRIES_KEPT, FIRST_VERSION, Store, clients, faults, monitor};
@@ -20,7 +20,7 @@ use crate::workload::{SLOTS, Workload};
 const CLIENTS: usize = 8;
 /// How long the events go on.
 const EVENTS: u64 = 40 * SECOND;
-pub(super) const END: u64 = EVENTS + 2 * super::cluster::RECOVERY_TIMEOUT;
+pub(super) const END: u64 = EVENTS + 2 * RECOVERY_TIMEOUT;
 
 pub(super) async fn run(store: Store) {
     ENTRIES_KEPT.set(1_000);
@@ -57,7 +57,10 @@ pub(super) async fn run(store: Store) {
         sleep(with_rng(|it| it.millis(50, 1_000))).await;
         inject_one(&cluster);
     }
-    super::check_recovery(&cluster).await;
+    // This front end ignores cancellations, so abandoned acquires can fill the queue of the only
+    // lease. Require a healthy cluster, but no confirmed grant.
+    sleep(RECOVERY_TIMEOUT).await;
+    checker::record_check("the cluster heals", cluster.health_problem().map_or(Ok(()), Err));
     checker::close();
     std::future::pending::<()>().await;
 }

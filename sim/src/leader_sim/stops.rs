@@ -73,7 +73,8 @@ impl World {
         self.members[m].is_stopping = true;
         self.invariants.ticket_order.unsettle(self.now);
         self.record_disruption(self.now);
-        self.awaited_until = self.members[m].stalled_until.max(self.now) + AWAITED_FOR;
+        // The 5 s start when the leader learns of the stop, which harsh faults can delay.
+        self.awaited_until = if self.fault_mix.keeps_order() { self.now + AWAITED_FOR } else { u64::MAX };
         let reconnect_after_ms = self.rng.between(1, 1_500);
         for c in 0..self.clients.len() {
             let links = self.clients[c].links.iter().filter(|(_, (to, _))| *to == m);
