@@ -14,6 +14,7 @@ mod extenders;
 mod firewall;
 
 use std::collections::BTreeMap;
+use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -38,17 +39,18 @@ const READY_WITHIN: Duration = Duration::from_secs(30);
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Cuts {
     /// The number of repetitions of each cut.
-    #[arg(long, value_name = "N", default_value_t = 3)]
+    #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..))]
     runs: u32,
     /// The duration of each cut, in seconds.
     #[arg(long, value_name = "SECONDS", default_value_t = 5)]
+    #[arg(value_parser = clap::value_parser!(u64).range(1..))]
     hold: u64,
     /// The ttl of the leases that are extended, in seconds.
     #[arg(long, value_name = "SECONDS", default_value_t = 10)]
     ttl: u64,
     /// Sessions that extend at each member.
-    #[arg(long, value_name = "N", default_value_t = 4)]
-    sessions: usize,
+    #[arg(long, value_name = "N", default_value = "4")]
+    sessions: NonZeroUsize,
     /// Run only these cuts, such as leader-in [default: all].
     #[arg(long, value_name = "CUT")]
     only: Vec<Cut>,
@@ -74,8 +76,12 @@ pub(crate) fn run(cuts: &Cuts, tenure: &Path) -> Result<RunOutcome, RunError> {
     for run in 1..=cuts.runs {
         for cut in &wanted {
             cluster.leader(READY_WITHIN)?;
-            let extenders =
-                Extenders::start(&clients, cluster.reach()?, cuts.sessions, Duration::from_secs(cuts.ttl))?;
+            let extenders = Extenders::start(
+                &clients,
+                cluster.reach()?,
+                cuts.sessions.get(),
+                Duration::from_secs(cuts.ttl),
+            )?;
             wait(CALM)?;
             // Ask again, because the leader may change once more after the previous cut.
             let leader = cluster.leader(READY_WITHIN)?;
