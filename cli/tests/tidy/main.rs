@@ -25,7 +25,7 @@ const CRATES: &[(&str, &[&str])] = &[
     ("loadtest", &["api", "client", "clients/rust", "clock", "database", "input", "juju"]),
     ("cli", &["api", "clients/rust", "database", "input", "juju", "loadtest", "server"]),
     ("sim", &["api", "clients/rust", "lease", "replica"]),
-    ("tests/torture", &["api", "client"]),
+    ("tests/torture", &["api", "client", "clients/rust"]),
 ];
 
 /// Deterministic code: its folder, the files that are exempt, and the words that are forbidden.

@@ -1,17 +1,28 @@
 //! Converts the client's outcomes into the responses of a history.
 
-use client::Outcome;
+use tenure_client::Error;
 
 use torture::history::Answer;
 
 /// Converts an outcome. `done` converts its success value.
-pub(crate) fn of<T>(outcome: &Outcome<T>, done: impl FnOnce(&T) -> Answer) -> Answer {
-    match outcome {
-        Outcome::Done(value) => done(value),
-        Outcome::Refused(problem) => refused(problem),
-        Outcome::Unavailable(why) => Answer::Unavailable { why: why.to_string() },
-        Outcome::Unknown(_) => Answer::Unknown,
+pub(crate) fn of<T>(outcome: &Result<T, Error>, done: impl FnOnce(&T) -> Answer) -> Answer {
+    outcome.as_ref().map_or_else(failed, done)
+}
+
+/// Converts an error.
+pub(crate) fn failed(error: &Error) -> Answer {
+    match error {
+        Error::Refused(problem) => refused(problem),
+        Error::Unavailable(why) => Answer::Unavailable { why: why.to_string() },
+        Error::Unknown(_) => Answer::Unknown,
     }
+}
+
+/// Converts the result of a get.
+pub(crate) fn seen(lease: &api::wire::Lease) -> Answer {
+    let held = lease.held.as_ref();
+    let (token, value) = (held.map(|held| held.token), held.and_then(|held| held.value.clone()));
+    Answer::Seen { token, revision: lease.revision, value }
 }
 
 fn refused(problem: &api::Problem) -> Answer {

@@ -6,7 +6,7 @@
 //!   seed ─▶ nemeses ──▶ members, disks, networks, clocks
 //!                          ▲   │ events, status
 //!     clients ─── calls ───┘   ▼
-//!        └── invokes, returns, beliefs ──▶ history ──▶ check: H1 … H8 ──▶ verdict
+//!        └── invokes, returns, beliefs ──▶ history ──▶ check: H1 … H12 ──▶ verdict
 //! ```
 //!
 //! [`history`] defines the records, and [`check`] the rules. The rules depend only on the contract

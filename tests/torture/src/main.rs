@@ -2,8 +2,8 @@
 //!
 //! | exit code | meaning |
 //! |---|---|
-//! | 0 | no rule was violated |
-//! | 1 | a rule was violated; the evidence is saved |
+//! | 0 | no rule was violated, and each judged enough facts |
+//! | 1 | a rule was violated or judged too few facts; the evidence is saved |
 //! | 2 | usage error |
 //! | 3 | the rig failed or was interrupted |
 //! | 4 | this machine lacks a prerequisite; nothing was run |
@@ -21,6 +21,7 @@ use std::time::{Duration, Instant};
 
 use clap::{Parser, Subcommand};
 use tokio::signal::unix::{SignalKind, signal};
+use torture::history::ClientKind;
 
 use rig::{Cuts, Kind, Length, Postgres, Run, RunOutcome, Scenario};
 
@@ -48,6 +49,11 @@ struct Cli {
     /// A comma-separated list of nemeses, or `mixed` for all that the contract covers.
     #[arg(long, default_value = "mixed")]
     nemesis: String,
+    /// The clients that compete, separated by commas. Rust clients always do, and are the only ones
+    /// in a scenario.
+    #[arg(long, value_delimiter = ',', default_value = "rust,run,python,go,node")]
+    #[arg(conflicts_with_all = ["scenario", "scenarios"])]
+    clients: Vec<ClientKind>,
     /// Run a scenario: one specific fault with its own checks. `torture scenarios` lists them.
     #[arg(long, value_name = "NAME", conflicts_with_all = ["hours", "each", "nemesis", "scenarios"])]
     scenario: Vec<Scenario>,
@@ -149,7 +155,8 @@ fn torture(cli: &Cli, kinds: Vec<Kind>) -> Result<RunOutcome, rig::RunError> {
     };
     let tenure = program(cli.tenure.as_ref())?;
     let seed = cli.seed.unwrap_or_else(clock::seed);
-    let mut run = Run { tenure, members: cli.members, seed, kinds, length, keep: cli.keep.clone() };
+    let clients = ClientKind::ALL.into_iter().filter(|kind| cli.clients.contains(kind)).collect();
+    let mut run = Run { tenure, members: cli.members, seed, kinds, clients, length, keep: cli.keep.clone() };
     if cli.scenarios || !cli.scenario.is_empty() {
         return scenarios(cli, &run);
     }

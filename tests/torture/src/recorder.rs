@@ -48,13 +48,42 @@ impl Recorder {
     /// Records the start of a call, and returns its number.
     pub(crate) fn invoke(&self, client: &str, lease: &str, through: Option<u64>, call: Call) -> u64 {
         let op = self.0.calls.fetch_add(1, Ordering::Relaxed);
-        let (client, lease) = (client.to_owned(), lease.to_owned());
-        self.note(Fact::Invoke(Invoke { op, client, lease, through, call }));
+        self.note(Fact::Invoke(Invoke { through, ..Invoke::new(op, client, lease, call) }));
         op
+    }
+
+    /// Records the start of a call for one or more leases, and returns one number for each.
+    pub(crate) fn invoke_all(
+        &self,
+        client: &str,
+        leases: &[String],
+        call: &Call,
+        value: Option<&str>,
+    ) -> Vec<u64> {
+        let first = self.0.calls.fetch_add(leases.len() as u64, Ordering::Relaxed);
+        let invoke = |(op, lease): (u64, &String)| {
+            let (value, set) = (value.map(str::to_owned), (leases.len() > 1).then_some(first));
+            self.note(Fact::Invoke(Invoke { value, set, ..Invoke::new(op, client, lease, call.clone()) }));
+            op
+        };
+        (first..).zip(leases).map(invoke).collect()
     }
 
     /// Records a call's outcome.
     pub(crate) fn returns(&self, op: u64, answer: Answer) {
-        self.note(Fact::Return(Return { op, answer }));
+        self.note(Fact::Return(Return { op, answer, lease: None }));
+    }
+
+    /// Records the lease and token of each grant that a call has won, in the order of `ops`.
+    pub(crate) fn grants<'a>(&self, ops: &[u64], grants: impl IntoIterator<Item = (&'a str, u64)>) {
+        for (op, (lease, token)) in ops.iter().zip(grants) {
+            let (answer, lease) = (Answer::Granted { token }, Some(lease.to_owned()));
+            self.note(Fact::Return(Return { op: *op, answer, lease }));
+        }
+    }
+
+    /// Records that a call for one or more leases has failed.
+    pub(crate) fn fails(&self, ops: &[u64], answer: &Answer) {
+        ops.iter().for_each(|op| self.returns(*op, answer.clone()));
     }
 }

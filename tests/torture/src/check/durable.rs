@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::evidence::{Op, pool_slot};
 use super::{Evidence, Finding, MS};
 use crate::history::{Answer, Call, Change, Event, Fact};
 
@@ -60,17 +61,17 @@ fn acknowledged(evidence: &Evidence<'_>, finding: &mut Finding) {
     for op in evidence.ops.iter().filter(|op| evidence.at(op.invoked) >= recovered) {
         let Some((answer, returned)) = op.answer else { continue };
         match (answer, &op.invoke.call) {
-            (Answer::Granted { token }, _) => {
+            (Answer::Granted { token }, _) if token <= highest => {
                 finding.count();
                 let lease = evidence.grants.get(token).map(|grant| &grant.lease).or(unobserved.get(token));
-                if lease.is_none_or(|lease| *lease != op.invoke.lease) && token <= highest {
+                if lease.is_none_or(|lease| *lease != op.lease) {
                     let message = format!("token {token} was acknowledged, but is not in the observed log");
                     finding.broken(returned, last, message);
                 }
             }
-            (Answer::Done, Call::Release { token } | Call::Transfer { token }) if returned < watched => {
-                finding.count();
+            (Answer::Done, Call::Release { token, .. } | Call::Transfer { token }) if returned < watched => {
                 let Some(grant) = evidence.grants.get(token) else { continue };
+                finding.count();
                 match grant.ended {
                     None => {
                         let message = format!(
@@ -113,7 +114,7 @@ fn attributed(evidence: &Evidence<'_>, finding: &mut Finding) {
     // and lease, latest first.
     let mut doubtful: BTreeMap<(&str, &str), Vec<(usize, bool)>> = BTreeMap::new();
     for op in evidence.ops.iter().rev().filter(|op| op.claims()) {
-        let waits = matches!(op.invoke.call, Call::Acquire { .. });
+        let waits = op.waits();
         if waits || matches!(op.answer, None | Some((Answer::Unknown, _))) {
             doubtful.entry((&op.invoke.client, &op.invoke.lease)).or_default().push((op.invoked, waits));
         }
@@ -125,14 +126,16 @@ fn attributed(evidence: &Evidence<'_>, finding: &mut Finding) {
             continue;
         }
         finding.count();
-        let calls = doubtful.get_mut(&(holder.as_str(), logged.event.lease.as_str()));
+        // A slot is won by a call to its pool.
+        let lease = pool_slot(&logged.event.lease).map_or(logged.event.lease.as_str(), |(pool, _)| pool);
+        let calls = doubtful.get_mut(&(holder.as_str(), lease));
         let won = calls.and_then(|calls| {
             let i = calls.iter().rposition(|(invoked, _)| *invoked < logged.index)?;
             // An acquire may win again if its earlier grant ended unnoticed.
             Some(if calls[i].1 { calls[i] } else { calls.remove(i) })
         });
         if won.is_none() {
-            let index = last_response(evidence, holder, &logged.event.lease, logged.index);
+            let index = last_response(evidence, holder, lease, logged.index);
             let message =
                 format!("token {token} was granted to {holder}, but none of its calls can have won it");
             finding.broken(index, logged.index, message);
@@ -142,8 +145,7 @@ fn attributed(evidence: &Evidence<'_>, finding: &mut Finding) {
 
 /// The index of this client's last response, which the grant contradicts.
 fn last_response(evidence: &Evidence<'_>, holder: &str, lease: &str, index: usize) -> usize {
-    let of =
-        |op: &&super::evidence::Op<'_>| op.claims() && op.invoke.client == holder && op.invoke.lease == lease;
+    let of = |op: &&Op<'_>| op.claims() && op.invoke.client == holder && op.invoke.lease == lease;
     // A response may arrive shortly after the contradicting event was observed.
     let until = evidence.at(index) + 1_000 * MS;
     let returns = evidence.ops.iter().filter(of).filter_map(|op| op.returned());

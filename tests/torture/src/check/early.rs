@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Evidence, Finding, MS};
+use super::{Evidence, Finding};
 use crate::history::Nanos;
 
 /// **H4.** A grant lasts at least ttl / (1 + rho) of true time, counted from the send time of its
@@ -23,13 +23,13 @@ pub(crate) fn early(evidence: &Evidence<'_>) -> Finding {
         let Some((until, index)) = promised.into_iter().chain(believed.get(token)).max().copied() else {
             continue;
         };
-        finding.count();
-        if seen >= until {
-            continue;
-        }
         let recovered = evidence.recovered.iter().any(|at| evidence.at(index) <= *at && *at <= seen);
         if evidence.cut.contains(token) || recovered || evidence.faults.beyond_rho(seen) {
-            finding.excused += 1;
+            finding.excuse();
+            continue;
+        }
+        finding.count();
+        if seen >= until {
             continue;
         }
         let early_us = (until - seen) / 1_000;
@@ -55,8 +55,7 @@ fn promised(evidence: &Evidence<'_>) -> EarliestEnds {
     for op in &evidence.ops {
         let (Some(token), Some(returned)) = (op.granted(), op.returned()) else { continue };
         let Some(ttl_ms) = op.ttl_ms() else { continue };
-        let rates = u128::from(1_000 + evidence.limits.rho_per_mille);
-        let least = u64::try_from(u128::from(ttl_ms) * u128::from(MS) * 1_000 / rates).unwrap_or(Nanos::MAX);
+        let least = evidence.limits.shortest(ttl_ms);
         raise_end(&mut ends, token, evidence.at(op.invoked).saturating_add(least), returned);
     }
     ends

@@ -6,7 +6,7 @@ use std::fmt;
 
 use super::Limits;
 use super::fault_periods::FaultPeriods;
-use crate::history::{Answer, Call, Change, Event, Fact, Invoke, Nanos, Record};
+use crate::history::{Answer, Call, Change, Event, Fact, Invoke, NO_WATCH, Nanos, Record};
 
 /// The input of the rules. A `usize` is an index into `records`, unless documented otherwise.
 #[derive(Debug)]
@@ -44,6 +44,8 @@ pub struct Evidence<'a> {
 pub(crate) struct Op<'a> {
     pub(crate) invoke: &'a Invoke,
     pub(crate) invoked: usize,
+    /// The lease of the call. For a call to a pool, it is the slot once a response has named one.
+    pub(crate) lease: &'a str,
     /// The response and its index, if one arrived.
     pub(crate) answer: Option<(&'a Answer, usize)>,
 }
@@ -134,10 +136,20 @@ impl<'a> Evidence<'a> {
         (next.checked_sub(1).map(|i| changes[i]), changes.get(next).copied())
     }
 
+    /// Whether the watches delivered every change from revision `from` to revision `to`.
+    pub(crate) fn is_complete(&self, from: u64, to: u64) -> bool {
+        let before = |revision: u64| self.log.partition_point(|entry| entry.event.revision < revision);
+        let Some(entries) = self.log.get(before(from)..before(to + 1)) else { return false };
+        let delivered = entries.iter().filter(|entry| entry.event.watch != NO_WATCH).count();
+        from + delivered as u64 == to + 1
+    }
+
     /// The token that holds the lease after this change, if the change names one.
     pub(crate) fn held_after(&self, in_log: usize) -> Option<u64> {
         match self.log[in_log].event.change {
-            Change::Granted { token, .. } | Change::Confirmed { token } => Some(token),
+            Change::Granted { token, .. } | Change::Confirmed { token } | Change::Valued { token, .. } => {
+                Some(token)
+            }
             Change::Ended { .. } | Change::Other => None,
         }
     }
@@ -150,18 +162,21 @@ impl<'a> Evidence<'a> {
                     if by_number.insert(invoke.op, self.ops.len()).is_some() {
                         return Err(HistoryError { index, why: "its call number is a duplicate" });
                     }
-                    if let Call::Release { token } | Call::Transfer { token } | Call::Revoke { token, .. } =
-                        invoke.call
+                    if let Call::Release { token, .. }
+                    | Call::Transfer { token }
+                    | Call::Revoke { token, .. } = invoke.call
                     {
                         self.given_up.entry(token).or_insert(index);
                     }
-                    self.ops.push(Op { invoke, invoked: index, answer: None });
+                    self.ops.push(Op { invoke, invoked: index, lease: &invoke.lease, answer: None });
                 }
                 Fact::Return(answer) => {
                     let Some(op) = by_number.get(&answer.op) else {
                         return Err(HistoryError { index, why: "it answers a call that was not made" });
                     };
-                    match &mut self.ops[*op].answer {
+                    let op = &mut self.ops[*op];
+                    op.lease = answer.lease.as_deref().unwrap_or(op.lease);
+                    match &mut op.answer {
                         Some((_, first)) => self.answered_twice.push((*first, index)),
                         none => *none = Some((&answer.answer, index)),
                     }
@@ -228,7 +243,7 @@ impl<'a> Evidence<'a> {
         for (i, LogEntry { event, .. }) in self.log.iter().enumerate() {
             self.leases.entry(&event.lease).or_default().push(i);
             match &event.change {
-                Change::Granted { token, holder, confirmed } => {
+                Change::Granted { token, holder, confirmed, .. } => {
                     let grant = Lifetime {
                         lease: &event.lease,
                         holder,
@@ -248,7 +263,7 @@ impl<'a> Evidence<'a> {
                         grant.ended.get_or_insert((i, why));
                     }
                 }
-                Change::Other => {}
+                Change::Valued { .. } | Change::Other => {}
             }
         }
     }
@@ -279,7 +294,9 @@ impl<'a> Evidence<'a> {
             let holder = |token: &u64| self.grants.get(token).map(|grant| grant.holder);
             match &op.invoke.call {
                 Call::Revoke { token, now: true } => drop(self.cut.insert(*token)),
-                Call::Release { token } if holder(token).is_some_and(|holder| holder != op.invoke.client) => {
+                Call::Release { token, .. }
+                    if holder(token).is_some_and(|holder| holder != op.invoke.client) =>
+                {
                     self.cut.insert(*token);
                 }
                 _ => {}
@@ -299,13 +316,16 @@ impl Op<'_> {
 
     /// Whether the call waits in the queue.
     pub(crate) fn waits(&self) -> bool {
-        matches!(self.invoke.call, Call::Acquire { .. })
+        matches!(self.invoke.call, Call::Acquire { .. } | Call::AcquireSlot { .. })
     }
 
     /// The requested ttl.
     pub(crate) fn ttl_ms(&self) -> Option<u64> {
         match self.invoke.call {
-            Call::Claim { ttl_ms } | Call::Acquire { ttl_ms } | Call::Extend { ttl_ms, .. } => Some(ttl_ms),
+            Call::Claim { ttl_ms }
+            | Call::Acquire { ttl_ms }
+            | Call::AcquireSlot { ttl_ms, .. }
+            | Call::Extend { ttl_ms, .. } => Some(ttl_ms),
             _ => None,
         }
     }
@@ -317,8 +337,14 @@ impl Op<'_> {
 
     /// Whether it may win a new grant.
     pub(crate) fn claims(&self) -> bool {
-        matches!(self.invoke.call, Call::Claim { .. } | Call::Acquire { .. })
+        self.waits() || matches!(self.invoke.call, Call::Claim { .. })
     }
+}
+
+/// The pool and the number in a slot's name, `POOL/NUMBER`.
+pub(crate) fn pool_slot(lease: &str) -> Option<(&str, u32)> {
+    let (pool, slot) = lease.rsplit_once('/')?;
+    Some((pool, slot.parse().ok()?))
 }
 
 /// Why a list of records is not a valid history.

@@ -5,47 +5,47 @@ use std::collections::BTreeMap;
 use super::evidence::Belief;
 use super::{Evidence, Finding};
 
-/// **H1.** Two clients never believe at the same instant that they hold the same lease. The rule
-/// compares clients and not tokens, because one client with two overlapping beliefs is harmless.
+/// **H1.** Two beliefs in the same lease never overlap. This includes two beliefs of one client,
+/// because each part of a program that holds a grant acts as the only holder.
 ///
-/// Needs beliefs. Exceptions, which count as excused: an immediate revoke or a release by another
-/// client; beliefs from before a manual recovery; a clock with a rate error above rho.
+/// Needs beliefs. A belief counts for its kind of client only if it follows another client's
+/// belief. Exceptions, which count as excused: an immediate revoke or a release by another client;
+/// beliefs from before a manual recovery; a clock with a rate error above rho.
 pub(crate) fn exclusive(evidence: &Evidence<'_>) -> Finding {
     let mut finding = Finding::default();
-    // For each lease, keep the two beliefs that end last and belong to different clients.
-    let mut last: BTreeMap<&str, (Belief<'_>, Option<Belief<'_>>)> = BTreeMap::new();
-    for belief in &evidence.beliefs {
-        finding.count();
-        let Some((longest, other)) = last.get_mut(belief.lease) else {
-            last.insert(belief.lease, (*belief, None));
-            continue;
-        };
-        let rival = if longest.client == belief.client { other.as_ref() } else { Some(&*longest) };
-        if let Some(rival) = rival.filter(|rival| rival.to > belief.from && belief.to > belief.from) {
-            judge(evidence, rival, belief, &mut finding);
+    // For each lease: the belief that began last, and all that were live when it began.
+    let mut live: BTreeMap<&str, Vec<&Belief<'_>>> = BTreeMap::new();
+    for belief in evidence.beliefs.iter().filter(|belief| belief.from < belief.to) {
+        let rivals = live.entry(belief.lease).or_default();
+        let is_handover = rivals.last().is_some_and(|previous| previous.client != belief.client);
+        rivals.retain(|rival| rival.to > belief.from);
+        let is_exempt = evidence.cut.contains(&belief.token) || evidence.faults.beyond_rho(belief.from);
+        let conflict = rivals.iter().find(|rival| !is_exempt && !is_void(evidence, rival, belief));
+        if let Some(rival) = conflict {
+            finding.count();
+            finding.broken(rival.renewed, belief.began, describe(rival, belief));
+        } else if is_exempt || !rivals.is_empty() {
+            finding.excuse();
+        } else if is_handover {
+            finding.count_for(belief.client);
+        } else {
+            finding.count();
         }
-        if belief.client == longest.client {
-            *longest = if belief.to > longest.to { *belief } else { *longest };
-        } else if belief.to > longest.to {
-            *other = Some(std::mem::replace(longest, *belief));
-        } else if other.is_none_or(|other| belief.to > other.to) {
-            *other = Some(*belief);
-        }
+        rivals.push(belief);
     }
     finding
 }
 
-fn judge(evidence: &Evidence<'_>, old: &Belief<'_>, new: &Belief<'_>, finding: &mut Finding) {
-    let cut = [old, new].iter().any(|belief| evidence.cut.contains(&belief.token));
-    let forgotten = evidence.recovered.iter().any(|at| old.from <= *at && *at <= new.from);
-    if cut || forgotten || evidence.faults.beyond_rho(new.from) {
-        finding.excused += 1;
-        return;
-    }
+/// Whether an operator may have ended the grant of `old` before `new` began.
+fn is_void(evidence: &Evidence<'_>, old: &Belief<'_>, new: &Belief<'_>) -> bool {
+    evidence.cut.contains(&old.token)
+        || evidence.recovered.iter().any(|at| (old.from..=new.from).contains(at))
+}
+
+fn describe(old: &Belief<'_>, new: &Belief<'_>) -> String {
     let overlap_us = (old.to.min(new.to) - new.from) / 1_000;
-    let message = format!(
-        "{} and {} both believed that they held {}, under tokens {} and {}, for {overlap_us} us",
-        old.client, new.client, new.lease, old.token, new.token
-    );
-    finding.broken(old.renewed, new.began, message);
+    format!(
+        "{} believed that it held {} under token {}, and {} under token {}, both for {overlap_us} us",
+        old.client, new.lease, old.token, new.client, new.token
+    )
 }

@@ -1,12 +1,12 @@
 //! The fault periods of a history. A period covers a fault and the time its effects need to settle.
 
-use crate::history::{Fact, Nanos, Record};
+use crate::history::{Fact, HOST_STALL, Nanos, Record};
 
 /// Disjoint fault periods, in order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct FaultPeriods {
     spans: Vec<(Nanos, Nanos)>,
-    /// The end of the last healed fault, without its settling time.
+    /// The end of the last injected fault, without its settling time.
     last_end: Option<(Nanos, usize)>,
     /// A fault that never ended.
     open: Option<usize>,
@@ -29,7 +29,10 @@ impl FaultPeriods {
             } else if let Some(i) = open.iter().position(|(number, ..)| *number == fault.fault) {
                 let (_, from, _) = open.swap_remove(i);
                 faults.spans.push((from, record.at.saturating_add(settle)));
-                faults.last_end = Some((record.at, index));
+                // A stall can end with the history, which leaves no time for a recovery.
+                if fault.kind != HOST_STALL {
+                    faults.last_end = Some((record.at, index));
+                }
             }
         }
         faults.open = open.iter().map(|(_, _, index)| *index).min();
@@ -54,7 +57,18 @@ impl FaultPeriods {
         spans.map(|(start, end)| (*end).min(to) - (*start).max(from)).sum()
     }
 
-    /// When the last fault ended, and the index of that record.
+    /// How many disjoint stretches of `length` fit into the interval outside the fault periods.
+    pub(crate) fn calm_stretches(&self, mut from: Nanos, to: Nanos, length: Nanos) -> u64 {
+        let next = self.spans.partition_point(|(_, end)| *end <= from);
+        let mut count = 0;
+        for (start, end) in self.spans[next..].iter().take_while(|(start, _)| *start < to) {
+            count += start.saturating_sub(from) / length;
+            from = *end;
+        }
+        count + to.saturating_sub(from) / length
+    }
+
+    /// When the last injected fault ended, and the index of that record.
     pub(crate) fn last_end(&self) -> Option<(Nanos, usize)> {
         self.last_end
     }
@@ -110,6 +124,7 @@ mod tests {
             "an empty interval has no overlap"
         );
         assert!(faults.within(34, 36) && !faults.within(35, 50) && faults.within(49, 51));
+        assert_eq!((faults.calm_stretches(0, 100, 5), faults.calm_stretches(20, 44, 5)), (5, 1));
         assert_eq!((faults.open(), faults.last_end()), (Some(4), Some((30, 3))));
     }
 }

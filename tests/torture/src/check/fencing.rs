@@ -47,7 +47,11 @@ fn rising_in_time(evidence: &Evidence<'_>, finding: &mut Finding) {
     let mut answered = by_return.into_iter().peekable();
     let mut highest: Option<(u64, usize)> = None;
     for (invoked, token) in by_invoke {
-        finding.count();
+        // Only a token of the log shows that this kind of client competes with the others.
+        match evidence.grants.get(&token) {
+            Some(grant) => finding.count_for(grant.holder),
+            None => finding.count(),
+        }
         while let Some((returned, earlier)) = answered.next_if(|(returned, _)| *returned < invoked) {
             highest = highest.max(Some((earlier, returned)));
         }
@@ -75,7 +79,7 @@ fn one_grant_each(evidence: &Evidence<'_>, finding: &mut Finding) {
     }
     for op in &evidence.ops {
         if let (Some(token), Some(index)) = (op.granted(), op.returned()) {
-            name(token, &op.invoke.lease, &op.invoke.client, index, finding);
+            name(token, op.lease, &op.invoke.client, index, finding);
         }
     }
     for belief in &evidence.beliefs {

@@ -106,7 +106,7 @@ impl<'a> Fork<'a> {
                 // The response may report an end that was lost.
                 (
                     Answer::Done | Answer::Refused { .. },
-                    Call::Extend { token, .. } | Call::Release { token } | Call::Transfer { token },
+                    Call::Extend { token, .. } | Call::Release { token, .. } | Call::Transfer { token },
                 ) => !self.ended_before(*token),
                 _ => false,
             },

@@ -15,7 +15,8 @@ const CONFIRM: Nanos = 2_000 * MS;
 ///
 /// Needs the log, calls, beliefs and faults. Checks only unconfirmed grants, grants named in a
 /// response, and grants that a session keeps alive. For the last kind, the time counts from the end
-/// of the belief. There are no exceptions; these histories have no pins.
+/// of the belief. An expiry counts as checked only if no fault period has extended its bound. These
+/// histories have no pins.
 pub(crate) fn late(evidence: &Evidence<'_>) -> Finding {
     let mut finding = Finding::default();
     let last = last_extends(evidence);
@@ -33,11 +34,11 @@ pub(crate) fn late(evidence: &Evidence<'_>) -> Finding {
             Some(_) => continue,
             None => None,
         };
-        finding.count();
         let index = ended.unwrap_or(evidence.records.len() - 1);
         let seen = evidence.at(index);
         // The grant ended while a call that could extend it was still in flight.
         if seen <= last.at {
+            finding.excuse();
             continue;
         }
         let changes =
@@ -45,6 +46,11 @@ pub(crate) fn late(evidence: &Evidence<'_>) -> Finding {
         let due = last.due(evidence)
             + evidence.faults.length(last.at, seen)
             + evidence.limits.leader_change.saturating_mul(changes as u64);
+        if evidence.faults.within(last.at, seen) {
+            finding.excuse();
+        } else if ended.is_some() {
+            finding.count();
+        }
         if seen > due {
             let late_ms = (seen - due) / MS;
             let lease = grant.lease;

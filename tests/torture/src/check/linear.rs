@@ -39,11 +39,13 @@ fn follows_the_model(evidence: &Evidence<'_>, finding: &mut Finding) {
                     held = Some((*token, index));
                 }
                 (Change::Ended { token, .. }, Some((old, _))) if old == *token => held = None,
-                (Change::Confirmed { token }, Some((old, _))) if old == *token => {}
+                (Change::Confirmed { token } | Change::Valued { token, .. }, Some((old, _)))
+                    if old == *token => {}
                 // Ignore grants from before the observed log.
-                (Change::Ended { token, .. } | Change::Confirmed { token }, _)
-                    if evidence.grants.contains_key(token) =>
-                {
+                (
+                    Change::Ended { token, .. } | Change::Confirmed { token } | Change::Valued { token, .. },
+                    _,
+                ) if evidence.grants.contains_key(token) => {
                     finding.broken(
                         before,
                         index,
@@ -83,7 +85,6 @@ fn agrees_in_time(evidence: &Evidence<'_>, finding: &mut Finding) {
     winners(evidence, &mut bounds);
     for op in &evidence.ops {
         let Some((answer, index)) = op.answer else { continue };
-        finding.count();
         let (sent, received) = ((evidence.at(op.invoked), op.invoked), (evidence.at(index), index));
         match (answer, &op.invoke.call) {
             (Answer::Granted { token }, _) | (Answer::Seen { token: Some(token), .. }, _) => {
@@ -92,23 +93,24 @@ fn agrees_in_time(evidence: &Evidence<'_>, finding: &mut Finding) {
             (Answer::Refused { code, token: Some(token) }, _) if code == "held" => {
                 lived(evidence, &mut bounds, *token, sent, received);
             }
-            (Answer::Refused { code, .. }, Call::Extend { token, .. } | Call::Release { token })
+            (Answer::Refused { code, .. }, Call::Extend { token, .. } | Call::Release { token, .. })
                 if code == "lost" || code == "stale_token" =>
             {
                 if let Some((ended, _)) = evidence.grants.get(token).and_then(|grant| grant.ended) {
                     bounds.no_later(ended, received);
                 }
             }
-            (Answer::Done, Call::Release { token } | Call::Transfer { token }) => {
+            (Answer::Done, Call::Release { token, .. } | Call::Transfer { token }) => {
                 if let Some((ended, _)) = evidence.grants.get(token).and_then(|grant| grant.ended) {
                     bounds.no_later(ended, received);
                 }
             }
-            (Answer::Seen { token: None, revision }, _) => {
+            (Answer::Seen { token: None, revision, .. }, _) => {
                 free(evidence, &mut bounds, &op.invoke.lease, *revision, sent, received, finding);
             }
-            _ => {}
+            _ => continue,
         }
+        finding.count();
     }
     compare(&bounds, finding);
 }

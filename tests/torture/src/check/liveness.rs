@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::evidence::Op;
-use super::{Evidence, Finding, MS, SECOND};
+use super::{Evidence, Finding, MS, Part, SECOND};
 use crate::history::{Answer, Call, Fact};
 
 /// **H8.** Soon after the last fault, every member is ready, has caught up, and can serve a claim
@@ -11,7 +11,9 @@ use crate::history::{Answer, Call, Fact};
 /// leaves two seconds for each extend.
 ///
 /// Needs faults, member states, calls that name their member, and beliefs. Exceptions: a revoke, or
-/// a release by another client. In a history without faults, only the second part is checked.
+/// a release by another client. In a history without faults, only the second part is checked. It
+/// counts one fact for each whole ttl that a belief lasted outside the fault periods, because a
+/// shorter belief needs no extend.
 pub(crate) fn liveness(evidence: &Evidence<'_>) -> Finding {
     let mut finding = Finding::default();
     if let Some(open) = evidence.faults.open() {
@@ -43,7 +45,7 @@ fn healed(evidence: &Evidence<'_>, lifted: usize, finding: &mut Finding) {
     let last = evidence.records.len() - 1;
     let seconds = evidence.limits.heal / SECOND;
     for member in members(evidence) {
-        finding.count();
+        finding.count_in(Part::Recovery);
         if !well.contains(&member) {
             let message = format!(
                 "member {member} was not ready and at revision {wanted} within {seconds} s of the last fault"
@@ -91,27 +93,40 @@ fn probes(evidence: &Evidence<'_>, lifted: usize, by: u64) -> BTreeMap<u64, (boo
 /// ttl.
 const ENOUGH: u64 = 2 * SECOND;
 
+/// A fault that begins this soon after the last observation of a belief may have ended it.
+const UNOBSERVED: u64 = SECOND;
+
 fn kept(evidence: &Evidence<'_>, finding: &mut Finding) {
     for belief in &evidence.beliefs {
         let Fact::Believe(news) = &evidence.records[belief.renewed].what else { continue };
-        let enough = news.ttl_ms.saturating_mul(MS) * 2 / 3 >= ENOUGH;
-        if !news.kept || !enough || evidence.gone.contains_key(belief.client) {
+        let ttl = news.ttl_ms.saturating_mul(MS);
+        if !news.kept || ttl / 3 * 2 < ENOUGH {
             continue;
+        }
+        for _ in 0..evidence.faults.calm_stretches(belief.from, belief.to.min(evidence.end()), ttl) {
+            finding.count_for(belief.client);
         }
         let end = belief.doubted.unwrap_or(belief.renewed);
         let given_up = match &evidence.records[end].what {
             Fact::Doubt(doubt) => doubt.why == "released",
             _ => belief.to >= evidence.end(),
         };
-        let calm = !evidence.faults.within(evidence.at(belief.renewed), belief.to.min(evidence.end()));
-        finding.count();
-        if !given_up && calm && !evidence.cut.contains(&belief.token) && !revoked(evidence, belief.token) {
-            let message = format!(
-                "{} lost {} although it kept extending it and there was no fault",
-                belief.client, belief.lease
-            );
-            finding.broken(belief.renewed, end, message);
+        if given_up {
+            continue;
         }
+        // The last successful extend was sent less than a ttl before the belief's deadline.
+        let is_disturbed =
+            evidence.faults.within(news.until.saturating_sub(ttl), news.until.saturating_add(UNOBSERVED));
+        let is_taken = evidence.cut.contains(&belief.token) || revoked(evidence, belief.token);
+        if is_disturbed || is_taken || evidence.gone.contains_key(belief.client) {
+            finding.excuse();
+            continue;
+        }
+        let message = format!(
+            "{} lost {} although it kept extending it and there was no fault",
+            belief.client, belief.lease
+        );
+        finding.broken(belief.renewed, end, message);
     }
 }
 

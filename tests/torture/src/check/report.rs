@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use super::{Finding, Verdict, Violation};
+use super::{Minimums, Verdict, Violation};
 use crate::history::{Fact, Nanos, Record};
 
 /// The number of records shown before and after each of the two conflicting records.
@@ -14,24 +14,41 @@ const AROUND: usize = 6;
 pub struct Report<'a> {
     /// The verdict.
     pub verdict: &'a Verdict,
+    /// The minimums of the run.
+    pub minimums: &'a Minimums,
     /// The history that was checked.
     pub records: &'a [Record],
 }
 
 impl fmt::Display for Report<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let shortfalls = self.minimums.shortfalls(self.verdict);
         for (rule, finding) in &self.verdict.findings {
-            let word = match finding {
-                Finding { broken: Some(_), .. } => "BROKEN",
-                // A rule that checked nothing proves nothing.
-                Finding { checked: 0, .. } => "nothing",
-                _ => "kept",
+            let word = if finding.broken.is_some() {
+                "BROKEN"
+            } else if shortfalls.iter().any(|shortfall| shortfall.rule == *rule) {
+                "TOO FEW"
+            } else if finding.checked == 0 {
+                "nothing"
+            } else {
+                "kept"
             };
-            write!(f, "{:<12} {word:<7} {} checked", rule.to_string(), finding.checked)?;
+            write!(f, "{:<13} {word:<7} {} checked", rule.to_string(), finding.checked)?;
+            if !finding.parts.is_empty() {
+                let parts: Vec<_> =
+                    finding.parts.iter().map(|(part, count)| format!("{part} {count}")).collect();
+                write!(f, " ({})", parts.join(", "))?;
+            }
             if finding.excused > 0 {
                 write!(f, ", {} excused", finding.excused)?;
             }
             writeln!(f)?;
+            if let Some(violation) = &finding.broken {
+                writeln!(f, "    {}", violation.message)?;
+            }
+        }
+        for shortfall in shortfalls {
+            writeln!(f, "too few: {shortfall}")?;
         }
         let first = self.verdict.broken().min_by_key(|(_, violation)| violation.second);
         match first {

@@ -1,7 +1,7 @@
 //! H7, waiters.
 
 use super::evidence::Op;
-use super::{Evidence, Finding, MS};
+use super::{Evidence, Finding, MS, Part};
 use crate::history::{Answer, Call, Nanos};
 
 /// How long after its timeout a wait may stay unanswered. By then its client gives up on the
@@ -23,13 +23,12 @@ pub(crate) fn waiters(evidence: &Evidence<'_>) -> Finding {
     let mut delays = Vec::new();
     for op in &evidence.ops {
         let Call::Wait { after, timeout_ms } = op.invoke.call else { continue };
-        finding.count();
         match op.answer {
             Some((Answer::Free { revision }, index)) => {
                 notified(evidence, op, after, *revision, index, &mut finding);
-                delays.extend(delay(evidence, op, *revision, index));
+                delays.extend(delay(evidence, op, *revision, index, &mut finding));
             }
-            Some(_) => {}
+            Some(_) => finding.count(),
             None => unended(evidence, op, timeout_ms, &mut finding),
         }
     }
@@ -45,6 +44,7 @@ fn notified(
     index: usize,
     finding: &mut Finding,
 ) {
+    finding.count();
     let lease = &op.invoke.lease;
     if let Some(wanted) = wanted.filter(|wanted| *wanted > revision) {
         let message =
@@ -69,16 +69,31 @@ fn notified(
 
 /// The delay from freeing the lease to notifying the waiter. `None` if the lease was already free,
 /// or a fault interfered.
-fn delay(evidence: &Evidence<'_>, op: &Op<'_>, revision: u64, index: usize) -> Option<(Nanos, usize, usize)> {
+fn delay(
+    evidence: &Evidence<'_>,
+    op: &Op<'_>,
+    revision: u64,
+    index: usize,
+    finding: &mut Finding,
+) -> Option<(Nanos, usize, usize)> {
     let freed = evidence.log[evidence.around(&op.invoke.lease, revision).0?].index;
     let (asked, seen, notified) = (evidence.at(op.invoked), evidence.at(freed), evidence.at(index));
-    let calm = !evidence.faults.within(asked.min(seen), notified);
-    (calm && asked < seen).then(|| (notified.saturating_sub(seen), freed, index))
+    if seen <= asked {
+        return None;
+    }
+    if evidence.faults.within(asked, notified) {
+        finding.excuse();
+        return None;
+    }
+    finding.count_in(Part::Delay);
+    Some((notified.saturating_sub(seen), freed, index))
 }
 
 fn unended(evidence: &Evidence<'_>, op: &Op<'_>, timeout_ms: u64, finding: &mut Finding) {
     let ends = evidence.at(op.invoked) + timeout_ms.saturating_mul(MS) + SLACK;
-    if ends < evidence.end() && !evidence.gone.contains_key(op.invoke.client.as_str()) {
+    if evidence.gone.contains_key(op.invoke.client.as_str()) {
+        finding.excuse();
+    } else if ends < evidence.end() {
         let lease = &op.invoke.lease;
         let message = format!("a wait for {lease} with a timeout of {timeout_ms} ms never ended");
         finding.broken(op.invoked, evidence.records.len() - 1, message);

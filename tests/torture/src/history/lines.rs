@@ -68,7 +68,7 @@ mod tests {
         let (client, lease) = ("h1".to_owned(), "a".to_owned());
         let call = Call::Wait { after: None, timeout_ms: 3_000 };
         let invoke =
-            Invoke { op: u64::MAX, client: client.clone(), lease: lease.clone(), through: None, call };
+            Invoke { value: Some("v".to_owned()), set: Some(3), ..Invoke::new(u64::MAX, "h1", "a", call) };
         let answer = Answer::Refused { code: "held".to_owned(), token: Some(u64::MAX) };
         let believe =
             BeliefUpdate { client, lease: lease.clone(), token: 7, until: 9, ttl_ms: 1_000, kept: true };
@@ -76,7 +76,7 @@ mod tests {
         let (kind, target) = ("kill".to_owned(), "member 2".to_owned());
         let facts = [
             Fact::Invoke(invoke),
-            Fact::Return(Return { op: u64::MAX, answer }),
+            Fact::Return(Return { op: u64::MAX, answer, lease: Some("a/1".to_owned()) }),
             Fact::Believe(believe),
             Fact::Event(Event { member: 1, watch: 1, revision: 3, lease, change }),
             Fact::Fault(Fault { fault: 1, kind, target, on: true, beyond_rho: false }),

@@ -15,20 +15,30 @@
 //! * An invoke is stamped before the call is sent, and a return after the response arrives.
 //! * A belief is stamped after it was observed. Its `until` is no later than the time at which it
 //!   would lapse without a renewal.
-//! * A doubt is stamped when the belief was last observed, or before the release is sent.
+//! * A doubt is stamped when the belief was last observed, or before the release is sent. A library
+//!   that releases a lapsed grant by itself does so after that time.
 //! * An event is stamped after the watch delivered it.
 //! * A failover is stamped after the old primary has stopped, and before the standby is promoted.
 //! * A lease is identified by a single name. A client's name is also its holder name, and a
 //!   restarted client gets a new one.
+//! * A call for several leases has one invoke and one return for each of them.
 
+mod client_kind;
 mod lines;
 
 use serde::{Deserialize, Serialize};
 
+pub use client_kind::ClientKind;
 pub use lines::{BadLine, read, write};
 
 /// Nanoseconds of true time.
 pub type Nanos = u64;
+
+/// The kind of the [`Fault`] that the rig records, but does not inject, when its machine stalls.
+pub const HOST_STALL: &str = "stood-still";
+
+/// The watch of an [`Event`] that all watches missed. The rig adds it with an estimated revision.
+pub const NO_WATCH: u64 = 0;
 
 /// One entry of a history.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -77,13 +87,27 @@ pub struct Invoke {
     pub op: u64,
     /// The caller.
     pub client: String,
-    /// The lease.
+    /// The lease, or the pool.
     pub lease: String,
     /// The target member, if the client has only one endpoint.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub through: Option<u64>,
     /// The operation.
     pub call: Call,
+    /// The value that a claim, acquire or extend sets.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub value: Option<String>,
+    /// In a call for several leases: the number of its first invoke.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub set: Option<u64>,
+}
+
+impl Invoke {
+    /// A call for one lease through any member, without a value.
+    pub fn new(op: u64, client: &str, lease: &str, call: Call) -> Invoke {
+        let (client, lease) = (client.to_owned(), lease.to_owned());
+        Invoke { op, client, lease, through: None, call, value: None, set: None }
+    }
 }
 
 /// An operation on a lease.
@@ -100,6 +124,13 @@ pub enum Call {
         /// The requested ttl.
         ttl_ms: u64,
     },
+    /// Queues for any slot of a pool.
+    AcquireSlot {
+        /// The requested ttl.
+        ttl_ms: u64,
+        /// The pool's size.
+        slots: u32,
+    },
     /// Extends a grant.
     Extend {
         /// The grant's token.
@@ -111,6 +142,9 @@ pub enum Call {
     Release {
         /// The grant's token.
         token: u64,
+        /// The cooldown lasts at least this long. Zero if there is none.
+        #[serde(default)]
+        cooldown_ms: u64,
     },
     /// Passes the lease to a successor.
     Transfer {
@@ -143,6 +177,9 @@ pub struct Return {
     pub op: u64,
     /// The outcome.
     pub answer: Answer,
+    /// The lease that the response names, such as a slot. `None` means the lease of the call.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lease: Option<String>,
 }
 
 /// The outcome of a call.
@@ -168,6 +205,9 @@ pub enum Answer {
         token: Option<u64>,
         /// The revision that was read.
         revision: u64,
+        /// The value of the live grant.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        value: Option<String>,
     },
     /// The cluster refused the call.
     Refused {
@@ -251,6 +291,16 @@ pub enum Change {
         holder: String,
         /// Whether its holder may believe in it yet.
         confirmed: bool,
+        /// The value that it starts with.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        value: Option<String>,
+    },
+    /// A holder changed its value.
+    Valued {
+        /// The grant's token.
+        token: u64,
+        /// The new value.
+        value: String,
     },
     /// A waiter confirmed its grant.
     Confirmed {

@@ -9,18 +9,15 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use super::member::in_namespace;
-use super::net::address;
-
-/// How many holders a process has.
-pub(crate) const HOLDERS: usize = 12;
-/// The number of leases that all holders compete for.
-pub(crate) const LEASES: usize = 16;
+use super::net::endpoints;
 
 /// The number of clients of each kind in a process.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ClientMix {
     /// Clients that perform random operations.
     pub(crate) holders: usize,
+    /// Clients that use pools, cooldowns, sets of leases and values.
+    pub(crate) lockers: usize,
     /// Clients that each keep one lease alive.
     pub(crate) keepers: usize,
     /// Waiters for each keeper's lease.
@@ -34,10 +31,12 @@ pub(crate) struct ClientMix {
 }
 
 impl ClientMix {
-    /// The clients of a mixed run.
+    /// The clients of a mixed run. Three such processes and the foreign clients must not saturate
+    /// two cores with unoptimized members, or the time bounds would fail.
     pub(crate) const MIXED: ClientMix = ClientMix {
-        holders: HOLDERS,
-        keepers: 0,
+        holders: 8,
+        lockers: 2,
+        keepers: 2,
         waiters: 0,
         extenders: 0,
         keep: Duration::from_secs(3),
@@ -46,7 +45,7 @@ impl ClientMix {
 }
 
 /// How long calls in flight may take at shutdown. It covers the longest wait.
-const LAST_CALLS: Duration = Duration::from_secs(20);
+pub(crate) const LAST_CALLS: Duration = Duration::from_secs(20);
 
 /// A running client process.
 pub(crate) struct Clients {
@@ -68,14 +67,12 @@ impl Clients {
         rate: u64,
         mix: ClientMix,
     ) -> io::Result<Clients> {
-        let endpoints =
-            (1..=members).map(|member| format!("{}:7400", address(member))).collect::<Vec<_>>().join(",");
         let mut command = in_namespace(namespace);
-        command.arg(std::env::current_exe()?).args(["workload", "--endpoints", &endpoints]);
+        command.arg(std::env::current_exe()?).args(["workload", "--endpoints", &endpoints(members, 0)]);
         for (flag, value) in [
             ("--process", number),
             ("--holders", mix.holders as u64),
-            ("--leases", LEASES as u64),
+            ("--lockers", mix.lockers as u64),
             ("--keepers", mix.keepers as u64),
             ("--waiters", mix.waiters as u64),
             ("--extenders", mix.extenders as u64),
@@ -89,11 +86,6 @@ impl Clients {
         let history = folder.join(format!("clients-{number}.jsonl"));
         command.arg("--history").arg(&history);
         Ok(Clients { number, history, child: command.spawn()? })
-    }
-
-    /// The names of its holders.
-    pub(crate) fn names(number: u64) -> impl Iterator<Item = String> {
-        (0..HOLDERS).map(move |i| format!("h{number}-{i}"))
     }
 
     pub(crate) fn signal(&self, signal: Signal) -> io::Result<()> {

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use torture::history::{Fact, Fault, Nanos};
+use torture::history::{Fact, Fault, HOST_STALL, Nanos};
 
 use crate::clock;
 use crate::recorder::Recorder;
@@ -59,7 +59,7 @@ fn watch(file: &File, recorder: &Recorder, stop: &AtomicBool) {
         let to = clock::now();
         if to - from > STALL_MIN {
             for (at, on) in [(from, true), (to, false)] {
-                let (kind, target) = ("stood-still".to_owned(), "the machine".to_owned());
+                let (kind, target) = (HOST_STALL.to_owned(), "the machine".to_owned());
                 let fault = Fault { fault: FAULTS_FROM + times, kind, target, on, beyond_rho: false };
                 recorder.note_at(at, Fact::Fault(fault));
             }

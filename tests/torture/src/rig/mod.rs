@@ -4,7 +4,7 @@
 //! ```text
 //!   prerequisites ─▶ sweep ─▶ network, disks, members ─▶ ready ─▶ clients ─▶ planned faults
 //!                                                                               │
-//!   verdict ◀── check ◀── histories of all processes ◀── stop ◀── recovered ◀───┘
+//!   verdict ◀── check ◀── histories ◀── stop ◀── enough facts ◀── recovered ◀───┘
 //! ```
 //!
 //! Dropping [`World`] removes all resources, also after an error or a signal. The next run sweeps
@@ -16,6 +16,7 @@ mod cuts;
 mod database;
 mod disk;
 mod faked;
+mod foreign;
 mod host;
 mod member;
 mod nemesis;
@@ -27,21 +28,23 @@ mod scenario;
 mod schedule;
 mod sweep;
 mod tools;
+mod verdict;
 mod world;
 
 use std::fmt;
-use std::fs::{self, File};
-use std::io::{self, BufReader};
+use std::fs;
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use torture::check::{Limits, Report, Verdict, check, order};
-use torture::history::{self, Record};
+use torture::check::{Limits, Minimums};
+use torture::history::ClientKind;
 
 pub(crate) use cuts::{Cuts, run as run_cuts};
 pub(crate) use scenario::{Postgres, Scenario, run as run_scenario, run_postgres};
 pub(crate) use schedule::Kind;
+pub(crate) use verdict::judge_file;
 
 use clients::ClientMix;
 use member::Setup;
@@ -49,6 +52,7 @@ use nemesis::ActiveFault;
 use net::Network;
 use prerequisites::{missing_for, missing_prerequisite};
 use schedule::PlannedFault;
+use verdict::{judge, limits, until_judged};
 use world::World;
 
 /// The options of a run.
@@ -59,6 +63,8 @@ pub(crate) struct Run {
     pub(crate) members: u64,
     pub(crate) seed: u64,
     pub(crate) kinds: Vec<Kind>,
+    /// The kinds of client. Rust clients always run.
+    pub(crate) clients: Vec<ClientKind>,
     pub(crate) length: Length,
     /// Where to save the evidence of a failure.
     pub(crate) keep: PathBuf,
@@ -76,9 +82,9 @@ pub(crate) enum Length {
 /// The outcome of a run.
 #[derive(Debug)]
 pub(crate) enum RunOutcome {
-    /// No rule was violated.
+    /// No rule was violated, and each judged enough facts.
     Clean,
-    /// A rule was violated, and the evidence is saved.
+    /// A rule was violated or judged too few facts. The evidence is saved.
     Broken,
     /// This machine lacks a prerequisite.
     Skipped(String),
@@ -100,31 +106,29 @@ pub(crate) enum RunError {
 /// Set by SIGINT and SIGTERM.
 pub(crate) static INTERRUPTED: AtomicBool = AtomicBool::new(false);
 
-/// The contract's limits, with looser latencies because one machine runs everything.
-fn limits() -> Limits {
-    let default = Limits::default();
-    Limits { late: 4 * default.late, notified: 8 * default.notified, ..default }
-}
-
 /// Performs a run and prints its progress.
 pub(crate) fn run(run: &Run) -> Result<RunOutcome, RunError> {
     if let Some(why) = missing_prerequisite() {
         return Ok(RunOutcome::Skipped(why));
     }
-    let (possible, lacking): (Vec<Kind>, Vec<Kind>) =
-        run.kinds.iter().partition(|kind| missing_for(**kind).is_none());
-    for kind in &lacking {
-        println!("skipped: {kind}: {}", missing_for(*kind).unwrap_or_default());
+    let for_faults = run.kinds.iter().find_map(|kind| missing_for(*kind));
+    if let Some(why) = for_faults.or_else(|| run.clients.iter().find_map(|kind| foreign::missing(*kind))) {
+        return Ok(RunOutcome::Skipped(why));
     }
-    if possible.is_empty() {
-        return Ok(RunOutcome::Skipped("none of these nemeses is possible here".to_owned()));
-    }
-    judged(&run.keep.join(format!("seed-{}", run.seed)), |folder| in_folder(run, &possible, folder))
+    run.clients.iter().try_for_each(|kind| foreign::build(*kind))?;
+    let minimums = verdict::minimums(run.clients.iter().copied(), run.kinds.contains(&Kind::WildClock));
+    judged(&run.keep.join(format!("seed-{}", run.seed)), &minimums, |folder| {
+        in_folder(run, &minimums, folder)
+    })
 }
 
 /// Runs `work` in a temporary folder, checks the resulting histories, and saves the evidence of a
 /// failure.
-fn judged(keep_in: &Path, work: impl FnOnce(&Path) -> Result<(), RunError>) -> Result<RunOutcome, RunError> {
+fn judged(
+    keep_in: &Path,
+    minimums: &Minimums,
+    work: impl FnOnce(&Path) -> Result<(), RunError>,
+) -> Result<RunOutcome, RunError> {
     let temporary = std::env::temp_dir();
     let swept = sweep::sweep(&temporary);
     if swept > 0 {
@@ -136,7 +140,7 @@ fn judged(keep_in: &Path, work: impl FnOnce(&Path) -> Result<(), RunError>) -> R
         // Do not check a partial run: its unhealed faults would cause false violations.
         return Ok(RunOutcome::Interrupted);
     }
-    let verdict = judge(&folder.0);
+    let verdict = judge(&folder.0, minimums);
     let ended = match (outcome, verdict) {
         (Err(error @ (RunError::Rig(_) | RunError::Interrupted)), _) => Err(error),
         (Err(RunError::Broken(what)), verdict) => {
@@ -153,7 +157,8 @@ fn judged(keep_in: &Path, work: impl FnOnce(&Path) -> Result<(), RunError>) -> R
     ended
 }
 
-fn in_folder(run: &Run, kinds: &[Kind], folder: &Path) -> Result<(), RunError> {
+fn in_folder(run: &Run, minimums: &Minimums, folder: &Path) -> Result<(), RunError> {
+    let kinds = &run.kinds;
     let faults = match run.length {
         Length::For(length) => schedule::plan(run.seed, kinds, length),
         Length::Each(hold) => schedule::each(run.seed, kinds, hold, Duration::from_secs(2)),
@@ -164,8 +169,9 @@ fn in_folder(run: &Run, kinds: &[Kind], folder: &Path) -> Result<(), RunError> {
     }
     world.until_ready(Duration::from_secs(30))?;
     (0..3).try_for_each(|_| world.start_clients(ClientMix::MIXED))?;
+    run.clients.iter().try_for_each(|kind| world.foreign.start(*kind))?;
     inject_all(&mut world, &faults)?;
-    finish(world)
+    finish(world, minimums)
 }
 
 fn make_world(run: &Run, folder: &Path) -> Result<World, RunError> {
@@ -177,10 +183,11 @@ fn make_network(nodes: u64) -> Result<Network, RunError> {
     Ok(Network::make(&format!("{}{}", sweep::NAMESPACES, std::process::id()), nodes)?)
 }
 
-/// Waits for the cluster to recover, then stops clients and observers, which completes the
-/// histories.
-fn finish(mut world: World) -> Result<(), RunError> {
+/// Waits for the cluster to recover and for enough facts. Then stops clients and observers, which
+/// completes the histories.
+fn finish(mut world: World, minimums: &Minimums) -> Result<(), RunError> {
     until_healed(&world, limits())?;
+    until_judged(&world.setup.folder, minimums)?;
     world.stop_clients()?;
     stop_observers(world)
 }
@@ -270,39 +277,6 @@ fn wait_for<T>(what: &str, poll: impl FnMut() -> Result<Option<T>, RunError>) ->
 /// Like [`wait_for`], for a condition.
 fn wait_until(what: &str, mut holds: impl FnMut() -> Result<bool, RunError>) -> Result<(), RunError> {
     wait_for(what, || Ok(holds()?.then_some(())))
-}
-
-/// Whether the histories in the folder satisfy every rule.
-fn judge(folder: &Path) -> Result<bool, RunError> {
-    Ok(print_verdict(&read_all(folder)?)?.is_clean())
-}
-
-/// The histories of all processes, ordered by time.
-fn read_all(folder: &Path) -> Result<Vec<Record>, RunError> {
-    let mut records = Vec::new();
-    for file in World::histories(folder)? {
-        records.extend(read(&file)?);
-    }
-    order(&mut records);
-    Ok(records)
-}
-
-/// Checks the history in one file.
-pub(crate) fn judge_file(file: &Path) -> Result<RunOutcome, RunError> {
-    let mut records = read(file)?;
-    order(&mut records);
-    Ok(if print_verdict(&records)?.is_clean() { RunOutcome::Clean } else { RunOutcome::Broken })
-}
-
-fn read(file: &Path) -> Result<Vec<Record>, RunError> {
-    let input = BufReader::new(File::open(file)?);
-    history::read(input).map_err(|bad| RunError::Rig(format!("{}: {bad}", file.display())))
-}
-
-fn print_verdict(records: &[Record]) -> Result<Verdict, RunError> {
-    let verdict = check(records, limits()).map_err(|malformed| RunError::Rig(malformed.to_string()))?;
-    println!("\n{} records\n{}", records.len(), Report { verdict: &verdict, records });
-    Ok(verdict)
 }
 
 /// Saves the histories, logs and settings of a failed run, but not its disks.

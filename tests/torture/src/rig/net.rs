@@ -133,6 +133,13 @@ pub(crate) fn address(node: NodeId) -> String {
     format!("10.99.0.{node}")
 }
 
+/// The client addresses of all members, separated by commas. `first` selects the member that comes
+/// first.
+pub(crate) fn endpoints(members: u64, first: u64) -> String {
+    let all = (0..members).map(|i| format!("{}:7400", address((first + i) % members + 1)));
+    all.collect::<Vec<_>>().join(",")
+}
+
 /// An nftables script that replaces all rules, so that no stale rule remains.
 fn rules<'a>(drops: impl Iterator<Item = &'a Drop>) -> String {
     let mut rules = String::from(

@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use client::{Claim, Endpoint, Failure, Options, Outcome, Session, Watcher};
+use client::{Claim, Endpoint, Failure, Options, Session, Watcher};
 use nix::sched::{CloneFlags, setns};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -180,8 +180,10 @@ impl Observer {
     fn saw(&self, watch: u64, event: api::Event) {
         let change = match event.what {
             api::What::Granted(grant) => {
-                Change::Granted { token: grant.token, holder: grant.holder, confirmed: grant.confirmed }
+                let api::EventGrant { token, holder, confirmed, value } = grant;
+                Change::Granted { token, holder, confirmed, value }
             }
+            api::What::Valued(grant) => Change::Valued { token: grant.token, value: grant.value },
             api::What::Confirmed(grant) => Change::Confirmed { token: grant.token },
             api::What::Ended(end) => Change::Ended { token: end.token, why: end.why },
             _ => Change::Other,
@@ -249,14 +251,14 @@ impl Observer {
         let ttl = Duration::from_secs(1);
         let op = self.recorder.invoke(client, lease, Some(self.member), Call::Claim { ttl_ms: 1_000 });
         let claim = Claim { namespace: NAMESPACE.to_owned(), ttl, ..Claim::new(lease, client) };
-        let outcome = session.claim(claim).await;
+        let outcome = session.claim(claim).await.into_result();
         self.recorder.returns(op, answer::of(&outcome, |grant| Answer::Granted { token: grant.token() }));
-        let Outcome::Done(grant) = outcome else { return false };
-        let call = Call::Release { token: grant.token() };
+        let Ok(grant) = outcome else { return false };
+        let call = Call::Release { token: grant.token(), cooldown_ms: 0 };
         let op = self.recorder.invoke(client, lease, Some(self.member), call);
-        let outcome = session.release(&grant).await;
+        let outcome = session.release(&grant).await.into_result();
         self.recorder.returns(op, answer::of(&outcome, |()| Answer::Done));
-        matches!(outcome, Outcome::Done(()))
+        outcome.is_ok()
     }
 }
 

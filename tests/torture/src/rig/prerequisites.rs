@@ -37,10 +37,13 @@ pub(crate) fn missing_prerequisite() -> Option<String> {
 /// Describes a missing prerequisite of this nemesis, if any.
 pub(crate) fn missing_for(kind: Kind) -> Option<String> {
     let of_clocks = matches!(kind, Kind::Clock | Kind::WildClock);
-    (of_clocks && faketime().is_none()).then(|| "there is no libfaketime: install faketime".to_owned())
+    (of_clocks && faketime().is_none()).then(|| {
+        "there is no libfaketime: install faketime, or choose other faults with --nemesis".to_owned()
+    })
 }
 
-fn is_there(program: &str) -> bool {
+/// Whether a program is in the `PATH`.
+pub(crate) fn is_there(program: &str) -> bool {
     let path = std::env::var_os("PATH").unwrap_or_default();
     std::env::split_paths(&path).any(|folder| folder.join(program).exists())
 }

@@ -1,4 +1,7 @@
 //! Plans the faults of a run in advance. The same seed, kinds and length give the same plan.
+//!
+//! The checker judges no delay during a fault or while its effects settle. So bursts of faults
+//! alternate with *quiet periods*, which outlast the settling time.
 
 use std::fmt;
 use std::str::FromStr;
@@ -7,6 +10,11 @@ use std::time::Duration;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
+
+/// No fault of a burst begins later than this after its first one.
+const BURST: Duration = Duration::from_secs(20);
+/// The time between two bursts. After the settling time of 5 s, it leaves two of the longest ttls.
+const QUIET: Duration = Duration::from_secs(11);
 
 macro_rules! kinds {
     ($($name:ident $word:literal $doc:literal;)*) => {
@@ -44,8 +52,8 @@ kinds! {
     FailedSync "failed-sync" "a member's sync fails: its process must end at once";
     Clock "clock" "a member restarts with a clock rate error below rho";
     PowerCut "power-cut" "one member's disk, or all disks, lose their unsynced data";
-    Pause "pause" "suspend a client process with SIGSTOP, then resume it";
-    Crash "crash" "kill -9 a client process, and start another";
+    Pause "pause" "suspend a process of Rust clients and all other clients with SIGSTOP, then resume them";
+    Crash "crash" "kill -9 a process of Rust clients and all other clients, and start new ones";
     WildClock "wild-clock" "like clock, but off by 50%: beliefs may overlap, while tokens must stay correct";
 }
 
@@ -108,12 +116,13 @@ pub(crate) struct PlannedFault {
 pub(crate) fn plan(seed: u64, kinds: &[Kind], length: Duration) -> Vec<PlannedFault> {
     let mut random = StdRng::seed_from_u64(seed);
     let (mut faults, mut free): (Vec<PlannedFault>, Duration) = (Vec::new(), Duration::from_secs(1));
+    let mut burst = free;
     while let Some(kind) = kinds.choose(&mut random).copied() {
         let hold = Duration::from_millis(random.random_range(1_500..6_000));
         let rest = Duration::from_millis(random.random_range(500..4_000));
         let overlaps = kinds.len() > 1 && random.random_range(0..3) == 0;
         let last = faults.last().map_or(Duration::ZERO, |planned| planned.from);
-        let from = if overlaps { last + rest / 2 } else { free + rest };
+        let from = start(if overlaps { last + rest / 2 } else { free + rest }, free, &mut burst);
         let to = from + hold;
         if to > length && !faults.is_empty() {
             break;
@@ -127,11 +136,23 @@ pub(crate) fn plan(seed: u64, kinds: &[Kind], length: Duration) -> Vec<PlannedFa
 /// Each kind once, one after the other.
 pub(crate) fn each(seed: u64, kinds: &[Kind], hold: Duration, rest: Duration) -> Vec<PlannedFault> {
     let mut random = StdRng::seed_from_u64(seed);
-    let faults = kinds.iter().zip(0..).map(|(kind, i)| {
-        let from = rest + (hold + rest) * i;
+    let (mut free, mut burst) = (Duration::ZERO, rest);
+    let faults = kinds.iter().map(|kind| {
+        let from = start(free + rest, free, &mut burst);
+        free = from + hold;
         PlannedFault { from, to: from + hold, kind: *kind, aim: aim(&mut random), random: random.random() }
     });
     faults.collect()
+}
+
+/// When a fault begins: at `wanted` if that is within the burst that began at `burst`. Otherwise it
+/// begins a new burst after a quiet period. All earlier faults are healed at `free`.
+fn start(wanted: Duration, free: Duration, burst: &mut Duration) -> Duration {
+    if wanted <= *burst + BURST {
+        return wanted;
+    }
+    *burst = free + QUIET;
+    *burst
 }
 
 fn aim(random: &mut StdRng) -> Target {
@@ -156,6 +177,24 @@ mod tests {
             assert!(faults.iter().all(|planned| planned.from < planned.to && planned.to <= length));
         }
         assert_ne!(plan(1, &Kind::mixed(), length), plan(2, &Kind::mixed(), length));
+    }
+
+    #[test]
+    fn plans_leave_time_in_which_delays_are_judged() {
+        let settle = Duration::from_nanos(torture::check::Limits::default().settle);
+        let quiet_periods = |faults: &[PlannedFault]| {
+            let is_quiet_before = |i: &usize| {
+                faults[..*i]
+                    .iter()
+                    .all(|earlier| earlier.to + settle + Duration::from_secs(6) <= faults[*i].from)
+            };
+            (1..faults.len()).filter(is_quiet_before).count()
+        };
+        for seed in 0..200 {
+            assert!(quiet_periods(&plan(seed, &Kind::mixed(), Duration::from_secs(60))) >= 1, "{seed}");
+        }
+        let faults = each(0, &Kind::mixed(), Duration::from_secs(4), Duration::from_secs(2));
+        assert_eq!(quiet_periods(&faults), 3);
     }
 
     #[test]

@@ -2,8 +2,6 @@
 //! folder.
 
 use std::collections::BTreeSet;
-use std::io;
-use std::path::Path;
 use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
@@ -11,10 +9,12 @@ use torture::history::{ClientExit, Fact};
 
 use super::RunError;
 use super::clients::{ClientMix, Clients};
+use super::foreign::ForeignClients;
 use super::host::Host;
 use super::member::{Member, Setup};
 use super::net::{CLIENTS, Network};
 use super::observers::Observers;
+use super::verdict;
 use crate::recorder::Recorder;
 
 /// The clock rates of the client processes, in thousandths. All are within rho.
@@ -22,7 +22,9 @@ const RATES: [u64; 3] = [1_000, 1_008, 992];
 
 /// A cluster with its clients and observers.
 pub(crate) struct World {
+    /// The processes of the Rust clients.
     pub(crate) clients: Vec<Clients>,
+    pub(crate) foreign: ForeignClients,
     pub(crate) members: Vec<Member>,
     pub(crate) observers: Observers,
     pub(crate) network: Network,
@@ -50,6 +52,7 @@ impl World {
         let host = Host::start(&setup.folder, recorder.clone())?;
         Ok(World {
             clients: Vec::new(),
+            foreign: ForeignClients::new(&setup, network.namespace(CLIENTS), recorder.clone(), seed),
             members,
             observers,
             network,
@@ -98,17 +101,27 @@ impl World {
         Ok(())
     }
 
-    /// Kills a client process and starts a replacement.
+    /// Kills a process of Rust clients and all foreign clients, and starts replacements.
     pub(crate) fn crash(&mut self, number: u64) -> Result<(), RunError> {
-        self.clients_of(number)?.kill()?;
+        self.foreign.signal(Signal::SIGKILL)?;
+        let crashed = self.clients_of(number)?;
+        crashed.kill()?;
+        let history = verdict::read(&crashed.history)?;
         self.clients.retain(|clients| clients.number != number);
-        Clients::names(number).for_each(|client| self.recorder.note(Fact::Gone(ClientExit { client })));
+        let callers = history.into_iter().filter_map(|record| match record.what {
+            Fact::Invoke(invoke) => Some(invoke.client),
+            _ => None,
+        });
+        for client in callers.collect::<BTreeSet<_>>() {
+            self.recorder.note(Fact::Gone(ClientExit { client }));
+        }
         self.start_clients(ClientMix::MIXED)
     }
 
     /// Lets all clients finish.
     pub(crate) fn stop_clients(&mut self) -> Result<(), RunError> {
         self.clients.iter().try_for_each(|clients| clients.signal(Signal::SIGTERM))?;
+        self.foreign.stop()?;
         self.clients.iter_mut().try_for_each(|clients| Ok(clients.wait()?))
     }
 
@@ -129,11 +142,5 @@ impl World {
     /// The time since the run started.
     pub(crate) fn since(&self) -> Duration {
         self.started.elapsed()
-    }
-
-    /// The files of its history.
-    pub(crate) fn histories(folder: &Path) -> io::Result<Vec<std::path::PathBuf>> {
-        let files = std::fs::read_dir(folder)?.filter_map(|entry| Some(entry.ok()?.path()));
-        Ok(files.filter(|file| file.extension().is_some_and(|extension| extension == "jsonl")).collect())
     }
 }

@@ -7,7 +7,7 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use client::{Clock, Grant};
+use tenure_client::{Clock, Grant};
 
 use torture::history::{BeliefUpdate, Doubt, Fact, Nanos};
 
@@ -59,6 +59,11 @@ impl BeliefSampler {
             entries.iter().position(|entry| entry.client == client && entry.grant.token() == grant.token());
         let last = known.and_then(|i| entries.swap_remove(i).last);
         let mut entry = Entry { client, lease, kept, grant, last };
+        if last.is_none() && !entry.grant.is_held() {
+            // The grant lapsed before it was observed, so its session may release it at any time.
+            let ttl = self.rate.to_true(entry.grant.ttl());
+            self.doubt(&entry, clock::now().saturating_sub(ttl), "expired");
+        }
         if self.see(&mut entry) {
             entries.push(entry);
         }
@@ -71,8 +76,11 @@ impl BeliefSampler {
         else {
             return;
         };
-        let entry = entries.swap_remove(i);
-        self.doubt(&entry, clock::now(), "released");
+        // A belief that has just been lost must not pass as released.
+        let mut entry = entries.swap_remove(i);
+        if self.see(&mut entry) {
+            self.doubt(&entry, clock::now(), "released");
+        }
     }
 
     fn look(&self) {
@@ -99,7 +107,7 @@ impl BeliefSampler {
             }
             _ => {
                 if let Some((seen, until)) = entry.last {
-                    self.doubt(entry, seen.min(until), "ended");
+                    self.doubt(entry, seen.min(until), if at < until { "ended" } else { "expired" });
                 }
                 false
             }

@@ -2,29 +2,28 @@
 
 use std::time::Duration;
 
-use client::{Acquire, Claim, Grant, Outcome, Session, Transfer};
 use rand::RngExt;
 use rand::rngs::StdRng;
+use tenure_client::{Acquire, Claim, Error, Grant, Session, Transfer};
 use tokio::sync::watch;
 
 use torture::history::{Answer, Call};
 
-use super::NAMESPACE;
 use super::belief_sampler::BeliefSampler;
+use super::{NAMESPACE, leases};
 use crate::answer;
 use crate::recorder::Recorder;
 
 /// How long a call waits for its answer.
 pub(crate) const DEADLINE: Duration = Duration::from_secs(3);
 /// The timeout of a wait or an acquire.
-const PATIENCE: Duration = Duration::from_secs(3);
+pub(super) const PATIENCE: Duration = Duration::from_secs(3);
 /// The ttls to choose from.
 const TTLS_MS: [u64; 4] = [1_000, 1_500, 2_000, 3_000];
 
 /// A client with a session of its own.
 pub(super) struct Holder {
     pub(super) name: String,
-    pub(super) leases: usize,
     pub(super) session: Session,
     pub(super) sampler: BeliefSampler,
     pub(super) recorder: Recorder,
@@ -35,7 +34,7 @@ pub(super) struct Holder {
 impl Holder {
     pub(super) async fn run(mut self) {
         while !*self.stopping.borrow() {
-            let lease = format!("l{}", self.rng.random_range(0..self.leases));
+            let lease = leases::plain(&mut self.rng);
             let ttl = Duration::from_millis(TTLS_MS[self.rng.random_range(0..TTLS_MS.len())]);
             match self.rng.random_range(0..100) {
                 0..45 => self.hold(&lease, ttl).await,
@@ -57,7 +56,7 @@ impl Holder {
         let op = self.recorder.invoke(&self.name, lease, None, Call::Acquire { ttl_ms: millis(ttl) });
         let outcome = self.session.acquire(acquire).await;
         self.recorder.returns(op, answer::of(&outcome, granted));
-        let Outcome::Done(grant) = outcome else { return };
+        let Ok(grant) = outcome else { return };
         // From here on its session extends it.
         let guard = self.session.guard(grant.clone());
         self.sampler.add(&self.name, lease, &grant, true);
@@ -87,9 +86,9 @@ impl Holder {
         let outcome = self.session.claim(claim).await;
         self.recorder.returns(op, answer::of(&outcome, granted));
         match outcome {
-            Outcome::Done(grant) => self.keep_by_hand(lease, &grant).await,
-            Outcome::Refused(problem) => self.wait(lease, problem.revision).await,
-            Outcome::Unavailable(_) | Outcome::Unknown(_) => self.rest(100, 500).await,
+            Ok(grant) => self.keep_by_hand(lease, &grant).await,
+            Err(Error::Refused(problem)) => self.wait(lease, problem.revision).await,
+            Err(_) => self.rest(100, 500).await,
         }
     }
 
@@ -101,7 +100,7 @@ impl Holder {
             let op = self.recorder.invoke(&self.name, lease, None, call);
             let outcome = self.session.extend(grant, grant.ttl()).await;
             self.recorder.returns(op, answer::of(&outcome, granted));
-            if !matches!(outcome, Outcome::Done(_)) {
+            if outcome.is_err() {
                 break;
             }
         }
@@ -114,37 +113,38 @@ impl Holder {
         }
     }
 
-    async fn wait(&mut self, lease: &str, after: Option<u64>) {
+    pub(super) async fn wait(&mut self, lease: &str, after: Option<u64>) {
         let call = Call::Wait { after, timeout_ms: millis(PATIENCE) };
         let op = self.recorder.invoke(&self.name, lease, None, call);
         let outcome = self.session.wait(NAMESPACE, lease, after, Some(PATIENCE)).await;
         self.recorder.returns(op, answer::of(&outcome, |free| Answer::Free { revision: free.revision }));
     }
 
-    async fn look(&mut self, lease: &str) {
+    pub(super) async fn look(&mut self, lease: &str) {
         let op = self.recorder.invoke(&self.name, lease, None, Call::Get);
         let outcome = self.session.get(NAMESPACE, lease).await;
-        let seen = |lease: &api::Lease| Answer::Seen {
-            token: lease.held.as_ref().map(|held| held.token),
-            revision: lease.revision,
-        };
-        self.recorder.returns(op, answer::of(&outcome, seen));
+        self.recorder.returns(op, answer::of(&outcome, answer::seen));
     }
 
-    async fn release(&self, lease: &str, grant: &Grant) {
-        let op = self.recorder.invoke(&self.name, lease, None, Call::Release { token: grant.token() });
+    pub(super) async fn release(&self, lease: &str, grant: &Grant) {
+        let op = self.recorder.invoke(
+            &self.name,
+            lease,
+            None,
+            Call::Release { token: grant.token(), cooldown_ms: 0 },
+        );
         let outcome = self.session.release(grant).await;
         self.recorder.returns(op, answer::of(&outcome, |()| Answer::Done));
     }
 
     async fn transfer(&mut self, lease: &str, grant: &Grant) {
-        let to = format!("h1-{}", self.rng.random_range(0..12));
+        let to = format!("h1-{}", self.rng.random_range(0..8));
         let op = self.recorder.invoke(&self.name, lease, None, Call::Transfer { token: grant.token() });
         let outcome = self.session.transfer(grant, Transfer::to(to)).await;
         self.recorder.returns(op, answer::of(&outcome, |()| Answer::Done));
     }
 
-    async fn rest(&mut self, ms_min: u64, ms_max: u64) {
+    pub(super) async fn rest(&mut self, ms_min: u64, ms_max: u64) {
         let ms = self.rng.random_range(ms_min..=ms_max);
         tokio::select! {
             () = tokio::time::sleep(Duration::from_millis(ms)) => {}

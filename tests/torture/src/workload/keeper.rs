@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use client::{Acquire, Claim, Grant, Outcome, Session};
+use tenure_client::{Acquire, Claim, Error, Grant, Session};
 use tokio::sync::watch;
 
 use torture::history::Call;
@@ -63,7 +63,7 @@ impl Keeper {
         let op = self.invoke(Call::Claim { ttl_ms: millis(self.ttl) });
         let outcome = self.session.claim(claim).await;
         self.recorder.returns(op, answer::of(&outcome, granted));
-        let Outcome::Done(grant) = outcome else { return };
+        let Ok(grant) = outcome else { return };
         self.sampler.add(&self.name, &self.lease, &grant, self.task == Task::Keep);
         match self.task {
             Task::Extend { every, .. } => self.extend(&grant, every).await,
@@ -91,7 +91,7 @@ impl Keeper {
             let op = self.invoke(Call::Extend { token: grant.token(), ttl_ms: millis(self.ttl) });
             let outcome = self.session.extend(grant, self.ttl).await;
             self.recorder.returns(op, answer::of(&outcome, granted));
-            if matches!(outcome, Outcome::Refused(_)) {
+            if matches!(outcome, Err(Error::Refused(_))) {
                 return;
             }
         }
@@ -107,13 +107,13 @@ impl Keeper {
         let op = self.invoke(Call::Acquire { ttl_ms: millis(self.ttl) });
         let outcome = self.session.acquire(acquire).await;
         self.recorder.returns(op, answer::of(&outcome, granted));
-        if let Outcome::Done(grant) = outcome {
+        if let Ok(grant) = outcome {
             self.release(&grant).await;
         }
     }
 
     async fn release(&self, grant: &Grant) {
-        let op = self.invoke(Call::Release { token: grant.token() });
+        let op = self.invoke(Call::Release { token: grant.token(), cooldown_ms: 0 });
         let outcome = self.session.release(grant).await;
         self.recorder.returns(op, answer::of(&outcome, |()| torture::history::Answer::Done));
     }

@@ -7,6 +7,8 @@
 mod belief_sampler;
 mod holder;
 mod keeper;
+pub(crate) mod leases;
+mod locker;
 mod rate;
 
 use std::io;
@@ -15,9 +17,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
-use client::{Clock, Endpoint, Options, Session};
 use rand::SeedableRng;
 use rand::rngs::StdRng;
+use tenure_client::{Clock, Endpoint, Options, Session};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 
@@ -25,10 +27,11 @@ use crate::recorder::Recorder;
 use belief_sampler::BeliefSampler;
 use holder::Holder;
 use keeper::{Keeper, Task};
+use locker::Locker;
 use rate::{Rate, RatedClock};
 
-/// The namespace of all leases of a run.
-pub(crate) const NAMESPACE: &str = "torture";
+/// The namespace of all leases of a run. The conformance drivers can use no other.
+pub(crate) const NAMESPACE: &str = api::NAMESPACE_DEFAULT;
 
 /// The options of a client process.
 #[derive(Clone, Debug, Args)]
@@ -42,9 +45,9 @@ pub(crate) struct Workload {
     /// How many holders it has.
     #[arg(long)]
     holders: usize,
-    /// How many leases all processes share.
-    #[arg(long)]
-    leases: usize,
+    /// How many additional clients use pools, cooldowns, sets of leases and values.
+    #[arg(long, default_value_t = 0)]
+    lockers: usize,
     /// How many additional clients keep one lease each.
     #[arg(long, default_value_t = 0)]
     keepers: usize,
@@ -101,7 +104,7 @@ pub(crate) fn run(args: &Workload) -> io::Result<()> {
     runtime.block_on(async {
         let (stop, stopping) = watch::channel(false);
         let mut holders = tokio::task::JoinSet::new();
-        for i in 0..args.holders {
+        for i in 0..args.holders + args.lockers {
             // Spread the holders over the members.
             let mut endpoints = endpoints.clone();
             endpoints.rotate_left(i % args.endpoints.split(',').count());
@@ -109,14 +112,17 @@ pub(crate) fn run(args: &Workload) -> io::Result<()> {
                 Options { clock: Some(clock.clone()), deadline: holder::DEADLINE, ..Options::new(endpoints) };
             let holder = Holder {
                 name: format!("h{}-{i}", args.process),
-                leases: args.leases,
-                session: Session::open(options).map_err(io::Error::other)?,
+                session: Session::open(options.clone()).map_err(io::Error::other)?,
                 sampler: sampler.clone(),
                 recorder: recorder.clone(),
                 rng: StdRng::seed_from_u64(args.seed.wrapping_add(i as u64)),
                 stopping: stopping.clone(),
             };
-            holders.spawn(holder.run());
+            if i < args.holders {
+                holders.spawn(holder.run());
+            } else {
+                holders.spawn(Locker { holder, options, slots: leases::pool_size(i), turn: i }.run());
+            }
         }
         for (i, (name, lease, task)) in args.tasks(endpoints.len()).into_iter().enumerate() {
             let mut endpoints = endpoints.clone();

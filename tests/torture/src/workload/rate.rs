@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::{Clock, HolderClock, Instant};
+use tenure_client::{Clock, HolderClock, Instant};
 
 use torture::history::Nanos;
 

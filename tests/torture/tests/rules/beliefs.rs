@@ -41,6 +41,7 @@ fn h1_two_clients_that_believe_at_once() {
 fn h1_long_belief_is_not_hidden_by_shorter_ones() {
     let script = "
         6    c1 believes a 7 until 9000 ttl 10000
+        30   op revoke a 8
         40   c1 believes a 8 until 100 ttl 1000
         200  c2 believes b 9 until 300 ttl 1000
         8000 c2 believes a 10 until 8500 ttl 1000
@@ -50,16 +51,13 @@ fn h1_long_belief_is_not_hidden_by_shorter_ones() {
 }
 
 #[test]
-fn h1_allows_one_client_to_overlap_with_itself() {
-    good(
-        Rule::H1Exclusive,
-        "
+fn h1_one_client_with_two_beliefs() {
+    let script = "
         6    c1 believes a 7 until 980 ttl 1000
         500  c1 believes a 8 until 1400 ttl 1000
-        1000 c1 doubts a 8 released
-        1001 c2 believes a 9 until 1990 ttl 1000
-        ",
-    );
+    ";
+    bad(Rule::H1Exclusive, script, 6, 500);
+    good(Rule::H1Exclusive, &format!("{script}\n 499 c1 doubts a 7 released"));
 }
 
 #[test]
@@ -91,7 +89,7 @@ fn h1_excuses_immediate_revoke_restore_and_wild_clock() {
         );
         let (_, verdict) = judge(&script);
         let h1 = finding(&verdict, Rule::H1Exclusive);
-        assert_eq!((h1.broken.is_none(), h1.excused), (true, 1), "{cause}");
+        assert_eq!((h1.broken.is_none(), h1.excused > 0), (true, true), "{cause}");
     }
 }
 
@@ -270,7 +268,7 @@ fn h5_leader_changes_faults_and_renewals_extend_the_bound() {
         );
         let (_, verdict) = judge(&script);
         let h5 = finding(&verdict, Rule::H5Late);
-        assert_eq!((h5.broken.is_none(), h5.checked), (true, 1), "{cause}: {h5:?}");
+        assert_eq!((h5.broken.is_none(), h5.checked + h5.excused), (true, 1), "{cause}: {h5:?}");
     }
 }
 
@@ -285,7 +283,7 @@ fn h5_unconfirmed_grant_must_end_soon() {
 
 #[test]
 fn h5_expiry_during_an_extend_is_not_late() {
-    good(
+    excused(
         Rule::H5Late,
         "
         0    c1 claim a 1000 -> granted 7 @5

@@ -2,7 +2,7 @@
 
 use torture::check::Rule;
 
-use crate::script::{bad, good, judge};
+use crate::script::{bad, excused, good, judge};
 
 #[test]
 fn h3_acknowledged_grant_is_missing_from_the_log() {
@@ -253,5 +253,5 @@ fn h7_wait_never_ends() {
         9000 m1 leads 1
     ";
     bad(Rule::H7Waiters, script, 10, 9000);
-    good(Rule::H7Waiters, &format!("{script}\n 1000 c2 gone"));
+    excused(Rule::H7Waiters, &format!("{script}\n 1000 c2 gone"));
 }

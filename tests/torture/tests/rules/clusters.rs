@@ -2,7 +2,7 @@
 
 use torture::check::Rule;
 
-use crate::script::{bad, good};
+use crate::script::{bad, good, kept};
 
 const HEALED: &str = "
     0     m1 sees 1 a granted 7 c1
@@ -39,6 +39,14 @@ fn h8_member_serves_no_probe() {
 }
 
 #[test]
+fn h8_needs_no_recovery_from_a_last_stall_of_the_host() {
+    good(
+        Rule::H8Liveness,
+        &format!("{HEALED}\n 40100 fault 2 stood-still on\n 40600 fault 2 stood-still off"),
+    );
+}
+
+#[test]
 fn h8_fault_is_never_healed() {
     bad(Rule::H8Liveness, &HEALED.replace("3000  fault 1 kill off", ""), 100, 40000);
 }
@@ -53,10 +61,5 @@ fn h8_holder_loses_its_lease_without_a_fault() {
     bad(Rule::H8Liveness, script, 1000, 3900);
     good(Rule::H8Liveness, &script.replace("expired", "released"));
     // There is no guarantee if the ttl leaves less than two seconds for the next extend.
-    good(
-        Rule::H8Liveness,
-        &format!("{script}\n 0 c2 believes b 8 until 2900 ttl 3000 kept\n 10 c2 doubts b 8 released")
-            .replace("a 7 until 2900 ttl 3000", "a 7 until 2900 ttl 2000")
-            .replace("a 7 until 3900 ttl 3000", "a 7 until 3900 ttl 2000"),
-    );
+    assert_eq!(kept(Rule::H8Liveness, &script.replace("ttl 3000", "ttl 2000")).checked, 0);
 }

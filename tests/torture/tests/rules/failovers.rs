@@ -152,7 +152,7 @@ fn each_failover_has_its_own_lost_commits() {
         ",
     );
     let (_, verdict) = judge(&script);
-    assert_eq!((verdict.is_clean(), finding(&verdict, Rule::H3Durable).excused), (true, 2));
+    assert_eq!((verdict.broken().count(), finding(&verdict, Rule::H3Durable).excused), (0, 2));
     bad(Rule::H6Linear, &script.replace("after 104 since 1900", "after 105 since 2050"), 2003, 2203);
 }
 

@@ -4,6 +4,9 @@
 mod beliefs;
 mod calls;
 mod clusters;
+mod excuses;
 mod failovers;
+mod locks;
+mod minimums;
 mod naive;
 mod script;

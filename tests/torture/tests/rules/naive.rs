@@ -29,9 +29,8 @@ fn h1_agrees_with_pairwise_comparison() {
             script += &format!("{from} c{client} believes l{lease} {token} until {to} ttl 1000\n");
             script += &format!("{to} c{client} doubts l{lease} {token} released\n");
         }
-        let overlap = |a: &(u64, u64, u64, u64), b: &(u64, u64, u64, u64)| {
-            a.0 != b.0 && a.1 == b.1 && a.2 < b.3 && b.2 < a.3
-        };
+        let overlap =
+            |a: &(u64, u64, u64, u64), b: &(u64, u64, u64, u64)| a.1 == b.1 && a.2 < b.3 && b.2 < a.3;
         let naive = spans.iter().enumerate().any(|(i, a)| spans[..i].iter().any(|b| overlap(a, b)));
         let (_, verdict) = judge(&script);
         assert_eq!(finding(&verdict, Rule::H1Exclusive).broken.is_some(), naive, "seed {seed}:\n{script}");

@@ -10,9 +10,14 @@
 //!   500  fault 1 kill on [beyond]                    beyond: a clock error above rho
 //!   600  failover [lost after 1 since 300]           the standby's last revision, and its time
 //!   700  m1 resumes 101 b granted 20 c2              like `sees`, by a watch after `compacted`
+//!   0    c1 claim a,b 1000 -> granted 7,8 @5         a call for several leases
+//!   0    c1 slot p 1000 of 3 -> granted 7 p/1 @5     a call to a pool of 3, and its slot
+//!   0    c1 claim a 1000 value x -> granted 7 @5     also for an acquire or an extend
+//!   9    c1 release a 7 cooldown 500 -> done @15
+//!   6    m1 sees 2 a valued 7 x
 //! ```
 
-use torture::check::{Finding, Limits, Report, Rule, Verdict, check, order};
+use torture::check::{Finding, Limits, Minimums, Report, Rule, Verdict, check, order};
 use torture::history::*;
 
 const MS: Nanos = 1_000_000;
@@ -26,17 +31,33 @@ pub(crate) fn judge(script: &str) -> (Vec<Record>, Verdict) {
     (records, verdict)
 }
 
-/// Asserts that the script is clean and that `rule` checked something.
-pub(crate) fn good(rule: Rule, script: &str) {
+/// Whether the script reaches the minimums of a run of Rust clients, and violates no rule.
+pub(crate) fn is_clean(script: &str) -> bool {
+    judge(script).1.is_clean(&Minimums::new([]))
+}
+
+/// The report on a script, as if it were a run of Rust clients.
+pub(crate) fn report(script: &str) -> String {
     let (records, verdict) = judge(script);
-    assert!(verdict.is_clean(), "{}", Report { verdict: &verdict, records: &records });
-    assert!(finding(&verdict, rule).checked > 0, "{rule} checked nothing");
+    Report { verdict: &verdict, minimums: &Minimums::new([]), records: &records }.to_string()
+}
+
+/// Asserts that the script violates no rule, and returns the finding of `rule`.
+pub(crate) fn kept(rule: Rule, script: &str) -> Finding {
+    let (_, verdict) = judge(script);
+    assert_eq!(verdict.broken().count(), 0, "{}", report(script));
+    finding(&verdict, rule).clone()
+}
+
+/// Asserts that the script violates no rule, and that `rule` checked something.
+pub(crate) fn good(rule: Rule, script: &str) {
+    assert!(kept(rule, script).checked > 0, "{rule} checked nothing");
 }
 
 /// Asserts that the script violates only `rule`, with the records at these two times.
 pub(crate) fn bad(rule: Rule, script: &str, first_ms: u64, second_ms: u64) {
     let (records, verdict) = judge(script);
-    let report = Report { verdict: &verdict, records: &records }.to_string();
+    let report = report(script);
     let broken: Vec<_> = verdict.broken().collect();
     let [(found, violation)] = broken[..] else { panic!("{rule} alone should be broken:\n{report}") };
     assert_eq!(found, rule, "{report}");
@@ -45,11 +66,9 @@ pub(crate) fn bad(rule: Rule, script: &str, first_ms: u64, second_ms: u64) {
     assert!(report.contains(&violation.message) && report.contains("BROKEN"), "{report}");
 }
 
-/// Asserts that the script is clean because of an exception of `rule`.
+/// Asserts that the script violates no rule because of an exception of `rule`.
 pub(crate) fn excused(rule: Rule, script: &str) {
-    let (records, verdict) = judge(script);
-    assert!(verdict.is_clean(), "{}", Report { verdict: &verdict, records: &records });
-    assert!(finding(&verdict, rule).excused > 0, "{rule} excused nothing");
+    assert!(kept(rule, script).excused > 0, "{rule} excused nothing");
 }
 
 /// The finding of `rule`.
@@ -125,12 +144,21 @@ fn call(at: Nanos, words: &[&str]) -> Vec<Record> {
     let (asked, told) = rest.split_at(arrow.unwrap_or(rest.len()));
     // A client makes one call at a time in these scripts, so time and name identify the call.
     let op = at * 1_000 + client.bytes().map(u64::from).sum::<u64>();
-    let lease = asked[1].to_owned();
+    let (asked, value) = match asked {
+        [asked @ .., "value", value] => (asked, Some((*value).to_owned())),
+        asked => (asked, None),
+    };
     let call = match asked {
         ["claim", _, ttl] => Call::Claim { ttl_ms: number(ttl) },
         ["acquire", _, ttl] => Call::Acquire { ttl_ms: number(ttl) },
         ["extend", _, token, ttl] => Call::Extend { token: number(token), ttl_ms: number(ttl) },
-        ["release", _, token] => Call::Release { token: number(token) },
+        ["slot", _, ttl, "of", slots] => {
+            Call::AcquireSlot { ttl_ms: number(ttl), slots: number(slots) as u32 }
+        }
+        ["release", _, token] => Call::Release { token: number(token), cooldown_ms: 0 },
+        ["release", _, token, "cooldown", ms] => {
+            Call::Release { token: number(token), cooldown_ms: number(ms) }
+        }
         ["transfer", _, token] => Call::Transfer { token: number(token) },
         ["revoke", _, token] => Call::Revoke { token: number(token), now: true },
         ["wait", _, timeout] => Call::Wait { after: None, timeout_ms: number(timeout) },
@@ -138,22 +166,34 @@ fn call(at: Nanos, words: &[&str]) -> Vec<Record> {
         ["get", _] => Call::Get,
         _ => panic!("no such call: {asked:?}"),
     };
-    let what = Fact::Invoke(Invoke { op, client: client.into(), lease, through, call });
-    let mut records = vec![Record { at, what }];
-    if let [_, answer @ .., came] = told {
-        let at = number(&came[1..]) * MS;
-        records.push(Record { at, what: Fact::Return(Return { op, answer: answer_of(answer) }) });
+    let set = asked[1].contains(',').then_some(op);
+    let mut records = Vec::new();
+    for (i, lease) in asked[1].split(',').enumerate() {
+        let op = op + i as u64 * MS;
+        let invoke =
+            Invoke { through, value: value.clone(), set, ..Invoke::new(op, client, lease, call.clone()) };
+        records.push(Record { at, what: Fact::Invoke(invoke) });
+        if let [_, answer @ .., came] = told {
+            let lease = if let ["granted", _, slot] = answer { Some((*slot).into()) } else { None };
+            let what = Fact::Return(Return { op, answer: answer_of(answer, i), lease });
+            records.push(Record { at: number(&came[1..]) * MS, what });
+        }
     }
     records
 }
 
-fn answer_of(words: &[&str]) -> Answer {
+/// The answer for lease number `i` of a call.
+fn answer_of(words: &[&str], i: usize) -> Answer {
     match words {
-        ["granted", token] => Answer::Granted { token: number(token) },
+        ["granted", tokens, ..] => Answer::Granted { token: tokens.split(',').nth(i).map_or(0, number) },
         ["done"] => Answer::Done,
         ["free", revision] => Answer::Free { revision: number(revision) },
-        ["seen", "free", revision] => Answer::Seen { token: None, revision: number(revision) },
-        ["seen", token, revision] => Answer::Seen { token: Some(number(token)), revision: number(revision) },
+        ["seen", "free", revision] => Answer::Seen { token: None, revision: number(revision), value: None },
+        ["seen", token, revision, value @ ..] => Answer::Seen {
+            token: Some(number(token)),
+            revision: number(revision),
+            value: value.first().map(|value| (*value).into()),
+        },
         ["refused", code] => Answer::Refused { code: (*code).into(), token: None },
         ["refused", code, token] => Answer::Refused { code: (*code).into(), token: Some(number(token)) },
         ["unavailable"] => Answer::Unavailable { why: "no leader".into() },
@@ -164,11 +204,13 @@ fn answer_of(words: &[&str]) -> Answer {
 
 fn change_of(words: &[&str]) -> Change {
     match words {
-        ["granted", token, holder, unconfirmed @ ..] => Change::Granted {
+        ["granted", token, holder, rest @ ..] => Change::Granted {
             token: number(token),
             holder: (*holder).into(),
-            confirmed: unconfirmed.is_empty(),
+            confirmed: rest != ["unconfirmed"],
+            value: if let ["value", value] = rest { Some((*value).into()) } else { None },
         },
+        ["valued", token, value] => Change::Valued { token: number(token), value: (*value).into() },
         ["confirmed", token] => Change::Confirmed { token: number(token) },
         ["ended", token, why] => Change::Ended { token: number(token), why: (*why).into() },
         _ => panic!("no such change: {words:?}"),
@@ -177,14 +219,4 @@ fn change_of(words: &[&str]) -> Change {
 
 fn number(word: &str) -> u64 {
     word.parse().unwrap_or_else(|_| panic!("{word:?} is not a number"))
-}
-
-#[test]
-fn empty_history_is_not_clean() {
-    for script in ["", "500 fault 1 kill on"] {
-        let (records, verdict) = judge(script);
-        let report = Report { verdict: &verdict, records: &records }.to_string();
-        assert!(!verdict.is_clean(), "{report}");
-        assert!(report.contains("nothing") && !report.contains("kept"), "{report}");
-    }
 }

@@ -39,7 +39,10 @@ impl World {
                     let tool = self.setup.tools.power_cut.clone();
                     self.member(number)?.disk.cut(&tool)?;
                 }
-                Kind::Pause => self.clients_of(number)?.signal(Signal::SIGSTOP)?,
+                Kind::Pause => {
+                    self.foreign.signal(Signal::SIGSTOP)?;
+                    self.clients_of(number)?.signal(Signal::SIGSTOP)?;
+                }
                 Kind::Crash => self.crash(number)?,
                 Kind::Partition | Kind::OneWay | Kind::Bridge | Kind::Flap | Kind::Loss => return Ok(false),
             }
@@ -69,9 +72,10 @@ impl World {
                 Kind::FailedSync => self.fail_stopped(number)?,
                 Kind::Clock | Kind::Crash => {}
                 Kind::WildClock => self.restart(number, 1_000)?,
-                // The process may have crashed meanwhile.
                 Kind::Pause => {
-                    self.clients_of(number).map_or(Ok(()), |clients| clients.signal(Signal::SIGCONT))?
+                    self.foreign.signal(Signal::SIGCONT)?;
+                    // The process may have crashed meanwhile.
+                    self.clients_of(number).map_or(Ok(()), |clients| clients.signal(Signal::SIGCONT))?;
                 }
                 Kind::Partition | Kind::OneWay | Kind::Bridge | Kind::Flap | Kind::Loss => return Ok(false),
             }

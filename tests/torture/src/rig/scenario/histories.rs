@@ -145,11 +145,12 @@ mod tests {
     #[test]
     fn calls_are_paired_with_their_answers() {
         let call = Call::Extend { token: 4, ttl_ms: 3_000 };
-        let (client, lease) = ("x1-2-0".to_owned(), "x1-2-0".to_owned());
-        let invoke = Invoke { op: 7, client, lease, through: Some(2), call };
+        let invoke = Invoke { through: Some(2), ..Invoke::new(7, "x1-2-0", "x1-2-0", call) };
         let answer = Answer::Granted { token: 4 };
-        let records =
-            [at(1_000_000, Fact::Invoke(invoke)), at(3_500_000, Fact::Return(Return { op: 7, answer }))];
+        let records = [
+            at(1_000_000, Fact::Invoke(invoke)),
+            at(3_500_000, Fact::Return(Return { op: 7, answer, lease: None })),
+        ];
         let answered = through_one(&records);
         assert_eq!((answered[0].through, answered[0].took(), answered[0].is_acknowledged()), (2, 2.5, true));
         assert_eq!(spread(answered.iter().map(CompletedCall::took).collect()), Some((2.5, 2.5, 2.5)));

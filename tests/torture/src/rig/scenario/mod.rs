@@ -1,8 +1,8 @@
 //! Scenarios. Each injects one kind of fault for the duration that the contract names, and adds its
-//! own checks to the eight rules.
+//! own checks to the checker's rules.
 //!
 //! ```text
-//!   ready ─▶ poll /readyz ─▶ clients ─▶ scenario ─▶ recovered ─▶ own checks ─▶ H1 … H8
+//!   ready ─▶ poll /readyz ─▶ clients ─▶ scenario ─▶ recovered ─▶ own checks ─▶ H1 … H12
 //!                                          │ failures                │
 //!                                          └─────────────────────────┴──▶ BROKEN, with reasons
 //! ```
@@ -24,9 +24,12 @@ use std::path::Path;
 use std::str::FromStr;
 use std::time::Duration;
 
+use torture::check::Minimums;
+
 use super::clients::ClientMix;
 use super::prerequisites::missing_prerequisite;
-use super::{Run, RunError, RunOutcome, finish, judged, make_world, read_all};
+use super::verdict::read_all;
+use super::{Run, RunError, RunOutcome, finish, judged, make_world};
 use stage::Stage;
 
 pub(crate) use postgres::{Postgres, run as run_postgres};
@@ -119,12 +122,19 @@ pub(crate) fn run(run: &Run, scenario: Scenario, length: Duration) -> Result<Run
         return Ok(RunOutcome::Skipped(why));
     }
     println!("scenario {scenario}, seed {}", run.seed);
-    judged(&run.keep.join(format!("{scenario}-{}", run.seed)), |folder| {
-        in_folder(run, scenario, length, folder)
+    let minimums = Minimums::new([]);
+    judged(&run.keep.join(format!("{scenario}-{}", run.seed)), &minimums, |folder| {
+        in_folder(run, scenario, length, &minimums, folder)
     })
 }
 
-fn in_folder(run: &Run, scenario: Scenario, length: Duration, folder: &Path) -> Result<(), RunError> {
+fn in_folder(
+    run: &Run,
+    scenario: Scenario,
+    length: Duration,
+    minimums: &Minimums,
+    folder: &Path,
+) -> Result<(), RunError> {
     let mixed = ClientMix { keepers: 6, ..ClientMix::MIXED };
     let mix = match scenario {
         Scenario::QuorumCut => ClientMix { keepers: 20, ..mixed },
@@ -146,7 +156,7 @@ fn in_folder(run: &Run, scenario: Scenario, length: Duration, folder: &Path) -> 
     };
     let Stage { world, readiness, failures, .. } = stage;
     drop(readiness);
-    finish(world)?;
+    finish(world, minimums)?;
     conclude(folder, failures, check)
 }
 

@@ -6,7 +6,7 @@ use torture::history::{self, Fact};
 
 use crate::rig::clients::ClientMix;
 use crate::rig::command::run;
-use crate::rig::net::{CLIENTS, NodeId, address};
+use crate::rig::net::{CLIENTS, NodeId, endpoints};
 use crate::rig::readiness::ReadinessPoller;
 use crate::rig::world::World;
 use crate::rig::{RunError, pause};
@@ -101,8 +101,7 @@ impl Stage {
     pub(super) fn tenure(&self, words: &[&str]) -> Result<String, RunError> {
         let net = format!("--net=/run/netns/{}", self.world.network.namespace(CLIENTS));
         let program = self.world.setup.tenure.to_string_lossy().into_owned();
-        let endpoints = self.world.numbers().into_iter().map(|node| format!("{}:7400", address(node)));
-        let endpoints = endpoints.collect::<Vec<_>>().join(",");
+        let endpoints = endpoints(self.world.setup.members, 0);
         let own = ["nsenter", &net, &program];
         Ok(run(&[&own[..], words, &["--endpoints", &endpoints]].concat())?)
     }

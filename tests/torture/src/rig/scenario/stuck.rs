@@ -15,7 +15,7 @@ use crate::rig::readiness::{Readiness, Sample, leads};
 const HANGS: Duration = Duration::from_secs(30);
 
 /// Checks that the deposed leader acknowledges nothing while it still considers itself leader.
-/// Afterwards it may forward requests. The eight rules already cover stale expiries, stale grants
+/// Afterwards it may forward requests. The checker's rules already cover stale expiries, stale grants
 /// and lost acknowledgements.
 pub(super) fn play(stage: &mut Stage) -> Result<Check, RunError> {
     let (term, old) = stage.leader()?;

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use torture::history::{Change, Event, Fact, Failover, LostCommits};
+use torture::history::{Change, Event, Fact, Failover, LostCommits, NO_WATCH};
 
 use super::cluster::Cluster;
 use super::{connections, leader};
@@ -13,7 +13,8 @@ use crate::rig::database::Replication;
 use crate::rig::member::Member;
 use crate::rig::net::Drop;
 use crate::rig::readiness::Readiness;
-use crate::rig::{RunError, poll_for, read, wait_for, wait_until};
+use crate::rig::verdict::read;
+use crate::rig::{RunError, poll_for, wait_for, wait_until};
 use crate::workload::NAMESPACE;
 
 /// The number of the network fault. It differs from that of a leader's fault.
@@ -155,7 +156,13 @@ fn record_missed_ends(cluster: &Cluster, revision: u64) -> Result<(), RunError> 
     for (listed, revision) in missed.zip((revision..).filter(|revision| !revisions.contains(revision))) {
         cluster.stage.say(&format!("the watches missed the end of token {}", listed.end.token));
         let change = Change::Ended { token: listed.end.token, why: listed.end.why };
-        world.recorder.note(Fact::Event(Event { member: 1, watch: 0, revision, lease: listed.name, change }));
+        world.recorder.note(Fact::Event(Event {
+            member: 1,
+            watch: NO_WATCH,
+            revision,
+            lease: listed.name,
+            change,
+        }));
     }
     Ok(())
 }

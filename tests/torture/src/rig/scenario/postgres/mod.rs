@@ -5,7 +5,7 @@
 //!   clients ──▶ servers 1, 2, 3 ──▶ primary ── replication ──▶ standby      (nodes 4 and 5)
 //! ```
 //!
-//! The faults follow each other in one history. Besides the eight rules, a run requires:
+//! The faults follow each other in one history. Besides the checker's rules, a run requires:
 //! * Each fault has a visible effect, such as a new term or a crash recovery.
 //! * After each fault, every client process gets grants or extends again.
 //! * No keeper loses its lease.
@@ -25,6 +25,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
+use torture::check::Minimums;
 
 use super::conclude;
 use super::histories::kept;
@@ -34,8 +35,9 @@ use crate::rig::clients::ClientMix;
 use crate::rig::database::{self, Database};
 use crate::rig::member::Setup;
 use crate::rig::prerequisites::missing_prerequisite;
+use crate::rig::verdict::{limits, until_judged};
 use crate::rig::world::World;
-use crate::rig::{RunError, RunOutcome, judged, limits, make_network, stop_observers, until_healed};
+use crate::rig::{RunError, RunOutcome, judged, make_network, stop_observers, until_healed};
 use cluster::Cluster;
 
 const SERVERS: u64 = 3;
@@ -136,14 +138,15 @@ pub(crate) fn run(options: &Postgres, tenure: &Path) -> Result<RunOutcome, RunEr
     };
     let seed = options.seed.unwrap_or_else(clock::seed);
     println!("postgres, seed {seed}");
-    judged(&options.keep.join(format!("postgres-{seed}")), |folder| {
+    let minimums = Minimums::new([]);
+    judged(&options.keep.join(format!("postgres-{seed}")), &minimums, |folder| {
         let network = make_network(SERVERS + 2)?;
         let database = Database::start(&programs, folder, &network, [SERVERS + 1, SERVERS + 2])?;
         let setup = Setup { store: Some(database.url()), ..Setup::make(tenure, folder, SERVERS, seed)? };
         let stage = Stage::start(World::make(setup, network, seed)?, CLIENTS, POLL_INTERVAL, seed)?;
         let mut cluster = Cluster { stage, database, canaries: Vec::new() };
         inject_all(&mut cluster, options)?;
-        finish(cluster, folder)
+        finish(cluster, &minimums, folder)
     })
 }
 
@@ -162,8 +165,9 @@ fn inject_all(cluster: &mut Cluster, options: &Postgres) -> Result<(), RunError>
     Ok(())
 }
 
-fn finish(mut cluster: Cluster, folder: &Path) -> Result<(), RunError> {
+fn finish(mut cluster: Cluster, minimums: &Minimums, folder: &Path) -> Result<(), RunError> {
     until_healed(&cluster.stage.world, limits())?;
+    until_judged(folder, minimums)?;
     cluster.stage.world.stop_clients()?;
     leaseholders::check(&mut cluster)?;
     let Stage { world, failures, .. } = cluster.stage;

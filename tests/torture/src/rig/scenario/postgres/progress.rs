@@ -26,7 +26,7 @@ impl Progress {
         for line in (&mut self.history).lines() {
             match serde_json::from_str(&line?).map(|record: Record| record.what) {
                 Ok(Fact::Invoke(invoke)) => self.calls.push(invoke.op),
-                Ok(Fact::Return(Return { op, answer: Answer::Granted { .. } }))
+                Ok(Fact::Return(Return { op, answer: Answer::Granted { .. }, .. }))
                     if self.calls.contains(&op) =>
                 {
                     self.successes += 1;
