@@ -28,9 +28,9 @@ const PAGE: u64 = 1_000;
 /// Check a member's machine, and name the remedy for each problem.
 ///
 /// Checks the limit on open files, somaxconn, the disk's sync time and free space, the clock, the
-/// certificates, and the connections to and from each other member. The first member in --endpoints
-/// that responds is checked, even without a leader. For a member that does not run, use --config on
-/// its machine.
+/// certificates, the database, and the connections to and from each other member. The first member
+/// in --endpoints that responds is checked, even without a leader. For a member that does not run,
+/// use --config on its machine.
 ///
 /// Columns: CHECK; RESULT (ok, unknown, warning or critical); FINDING (with the remedy). Exits with 1
 /// if any result is a warning or critical.

@@ -113,6 +113,9 @@ impl Restore {
 
     fn fill_database(&self, new: &DatabaseTarget) -> Result<RestoreSummary, Failure> {
         let (cluster, restored) = server::restore_to_database(&self.options(new.clone()))?;
+        for fallback in database::fallbacks() {
+            say(format!("{fallback}; set sslmode=require to forbid that"));
+        }
         self.print(new.url.to_string(), cluster, None, restored)?;
         let command = self.destination.start_command_with_config(new.whole.as_ref());
         say(format!(

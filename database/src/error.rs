@@ -154,6 +154,11 @@ impl Error {
         &self.cause
     }
 
+    /// What to do about it.
+    pub fn remedy(&self) -> &str {
+        &self.remedy
+    }
+
     /// Whether a later attempt may succeed without a change of the configuration.
     pub fn is_transient(&self) -> bool {
         // Conflicts, exhausted resources, lock timeouts and cancellations.

@@ -21,6 +21,7 @@ use utoipa::ToSchema;
 use crate::admission::RESERVED_FILES;
 use crate::config::Config;
 use crate::metrics::file_system_usage;
+use crate::store::{DatabaseProbe, DatabaseState};
 use crate::tls::{self, Expiry, Reload, wall_seconds};
 
 /// The interval over which the two monotonic clocks are compared.
@@ -38,6 +39,9 @@ pub struct Diagnostics {
     pub member: Option<String>,
     /// Whether the log is in PostgreSQL. The member then has no data folder.
     pub uses_database: bool,
+    /// The database of the store or of the mirror.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub database: Option<DatabaseState>,
     /// The hard limit on the process's open files.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub open_files_max: Option<u64>,
@@ -127,6 +131,7 @@ impl Diagnostics {
         Diagnostics {
             member: config.member.map(|id| id.to_string()),
             uses_database: config.store.is_some(),
+            database: DatabaseProbe::of(config).and_then(|probe| examine(&probe)),
             sync_ms: folder.and_then(|folder| slowest_sync(folder).ok()).map(millis_rounded_up),
             disk: folder.and_then(file_system_usage),
             certificates: certificates_in(config),
@@ -157,6 +162,11 @@ impl CertificateState {
 
 pub(crate) fn millis_rounded_up(duration: Duration) -> u64 {
     duration.as_micros().div_ceil(1_000) as u64
+}
+
+fn examine(probe: &DatabaseProbe) -> Option<DatabaseState> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().ok()?;
+    Some(runtime.block_on(probe.examine()))
 }
 
 fn certificates_in(config: &Config) -> Vec<CertificateState> {

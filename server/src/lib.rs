@@ -99,4 +99,5 @@ pub use restore::{
     Survivor, read_backup, recover, restore, restore_to_database,
 };
 pub use run::Server;
+pub use store::DatabaseState;
 pub use tls::{TlsError, TlsFiles};

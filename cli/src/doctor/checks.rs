@@ -3,7 +3,7 @@
 use api::rules::RHO_PER_MILLE;
 use api::{DiskUsage, Severity, Span};
 use serde::Serialize;
-use server::{CertificateState, Diagnostics, LISTEN_BACKLOG, PeerState, Reachability};
+use server::{CertificateState, DatabaseState, Diagnostics, LISTEN_BACKLOG, PeerState, Reachability};
 
 /// A holder extends after a third of its ttl, and its extend may wait for two syncs. Leases are
 /// therefore lost if a sync takes a third of the ttl.
@@ -45,6 +45,10 @@ pub(super) fn evaluate(machine: &Diagnostics, ttl_ms: u64) -> Vec<Finding> {
     let mut findings = vec![open_files(machine), somaxconn(machine), sync_time(machine, ttl_ms)];
     if !machine.uses_database {
         findings.push(disk_space(machine.disk.as_ref()));
+    }
+    if let Some(state) = &machine.database {
+        findings.push(database_schema(state, machine.uses_database));
+        findings.extend(database_tls(state));
     }
     findings.push(clock_rate(machine));
     findings.extend(machine.peers.iter().filter_map(clock_offset));
@@ -136,6 +140,28 @@ fn disk_space(disk: Option<&DiskUsage>) -> Finding {
         format!("{} MiB are free; the minimum is {} MiB", disk.free_bytes >> 20, wanted >> 20),
         "enlarge the disk or delete other files, but none in the data folder",
     )
+}
+
+fn database_schema(state: &DatabaseState, is_store: bool) -> Finding {
+    let role = if is_store { "store" } else { "mirror" };
+    let (severity, message) = match &state.error {
+        None => (Severity::Ok, format!("the {role} can be used")),
+        // No lease depends on a mirror.
+        Some(error) => {
+            (critical_if(is_store).max(Severity::Warning), format!("the {role} cannot be used: {error}"))
+        }
+    };
+    Finding::new("database", severity, message, state.remedy.as_deref().unwrap_or_default())
+}
+
+/// A finding for each fallback to plain text.
+fn database_tls(state: &DatabaseState) -> Vec<Finding> {
+    let finding =
+        |severity, message| Finding::new("database_tls", severity, message, database::FALLBACK_REMEDY);
+    if state.fallbacks.is_empty() && state.error.is_none() {
+        return vec![finding(Severity::Ok, "no connection fell back to plain text".to_owned())];
+    }
+    state.fallbacks.iter().map(|fallback| finding(Severity::Warning, fallback.clone())).collect()
 }
 
 fn clock_rate(machine: &Diagnostics) -> Finding {

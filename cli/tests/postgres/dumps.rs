@@ -1,6 +1,8 @@
 //! `pg_dump` and `pg_restore` under running servers.
 
-use crate::support::{Database, Folder, exits, leader_and_follower, until};
+use std::fs;
+
+use crate::support::{Database, Folder, exits, finding, leader_and_follower, until};
 
 #[test]
 fn servers_write_nothing_until_a_restore_has_finished() {
@@ -31,6 +33,12 @@ fn servers_write_nothing_until_a_restore_has_finished() {
     });
     for server in &servers {
         assert_eq!(server.readiness()["ready"], false);
+        until("/readyz names the key", || server.get("/readyz").contains("log_pkey"));
+    }
+    fs::write(folder.path("tenure.toml"), format!("store.url = \"{url}\"")).unwrap();
+    let doctors = || [servers[0].command("doctor"), folder.command("doctor --config tenure.toml")];
+    for (severity, message) in doctors().map(|doctor| finding(doctor, "database")) {
+        assert!(severity == "critical" && message.contains("log_pkey"), "{severity}: {message}");
     }
     assert!(exits(3, folder.serve_command(&format!("--dev --store {url}"))).contains("log_pkey"));
     assert_eq!(rows(), dumped);
@@ -41,4 +49,5 @@ fn servers_write_nothing_until_a_restore_has_finished() {
         assert_eq!((server.held("kept"), server.held("lost")), (Some(kept), None));
     }
     assert!(servers.iter().any(|it| it.log().contains("may have lost commits")));
+    assert_eq!(doctors().map(|doctor| finding(doctor, "database").0), ["ok", "ok"]);
 }

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::support::{Database, Folder, done, exits};
+use crate::support::{Database, Folder, done, exits, finding};
 
 /// Expects that a server refuses to start, and returns its message.
 #[track_caller]
@@ -24,6 +24,8 @@ fn folder_from_init_creates_its_cluster_once() {
     for node in [2, 3, 4] {
         done(folder.command(&format!("init --from tenure --node {node}")));
     }
+    let doctor = || finding(folder.command("doctor --config tenure-2/tenure.toml"), "database").0;
+    assert_eq!(doctor(), "ok", "the first start will create the schema");
     folder.serve_secured("tenure-2").claim("a");
     // The folder tenure-3 has never been used.
     for name in ["tenure-2", "tenure-3"] {
@@ -36,6 +38,7 @@ fn folder_from_init_creates_its_cluster_once() {
     for name in ["tenure-2", "tenure-3"] {
         refuses(&folder, &format!("--config {name}/tenure.toml"));
     }
+    assert_eq!(doctor(), "critical");
     let permit = folder.path("tenure-4/first-start.toml");
     let text = fs::read_to_string(&permit).unwrap();
     fs::write(&permit, format!("{}expires = 1", text.split_once("expires = ").unwrap().0)).unwrap();

@@ -53,6 +53,16 @@ pub(crate) fn exits(code: i32, mut command: Command) -> String {
     text
 }
 
+/// The severity and the message of one check of `doctor`. Other checks may fail on a test machine.
+#[track_caller]
+pub(crate) fn finding(mut doctor: Command, check: &str) -> (String, String) {
+    let output = doctor.args(["--json", "--ttl", "1m"]).output().unwrap();
+    let report: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
+    let found = report["findings"].as_array().unwrap().iter().find(|finding| finding["check"] == check);
+    let text = |field| found.expect(check)[field].as_str().unwrap().to_owned();
+    (text("severity"), text("message"))
+}
+
 /// The fencing token in the output of `claim` or `acquire`.
 pub(crate) fn token(output: &str) -> u64 {
     output.split('\t').next().unwrap().parse().expect(output)

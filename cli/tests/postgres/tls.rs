@@ -11,7 +11,7 @@ use rustls::{
     ServerConnection,
 };
 
-use crate::support::{Database, Folder, Process, done, exits, until};
+use crate::support::{Database, Folder, Process, done, exits, finding, until};
 
 const FALLBACK: &str = "fell back to plain text";
 
@@ -46,8 +46,17 @@ fn fallback_to_plain_text_is_reported() {
         let line = log.lines().find(|line| line.contains(FALLBACK));
         assert_eq!(line.is_some(), cause.is_some(), "{flags}");
         assert!(line.unwrap_or_default().contains(cause.unwrap_or_default()), "{flags}");
+        let (severity, message) = finding(server.command("doctor"), "database_tls");
+        assert_eq!(severity, if cause.is_some() { "warning" } else { "ok" }, "{flags}");
+        assert!(message.contains(cause.unwrap_or_default()), "{message}");
+        if flags.starts_with("--mirror") {
+            done(server.command("backup backup"));
+        }
         server.stop();
     }
+    assert!(
+        exits(0, folder.command(&format!("restore backup --store {plain}?schema=new"))).contains(FALLBACK)
+    );
 }
 
 #[test]

@@ -40,6 +40,8 @@ pub struct Postgres {
     polls: Arc<Session>,
     /// The log that [`Database::look`] last found on a primary. Appends to any other are rejected.
     log: Arc<Mutex<Option<LogInstance>>>,
+    /// The error of the last [`Database::about`], if it failed.
+    last_error: Arc<Mutex<Option<Error>>>,
 }
 
 /// The result of a statement.
@@ -80,12 +82,25 @@ impl Postgres {
     fn new(url: &Url, owner: Owner) -> Postgres {
         let appends = Session::new(url, owner);
         let (bulk, polls) = (Arc::new(appends.sibling()), Arc::new(appends.sibling()));
-        Postgres { url: url.clone(), owner, appends: Arc::new(appends), bulk, polls, log: Arc::default() }
+        Postgres {
+            url: url.clone(),
+            owner,
+            appends: Arc::new(appends),
+            bulk,
+            polls,
+            log: Arc::default(),
+            last_error: Arc::default(),
+        }
     }
 
     /// The cluster's id.
     pub fn cluster(&self) -> u128 {
         self.owner.cluster
+    }
+
+    /// Why the last check of the schema failed. A running engine checks it every second.
+    pub fn last_error(&self) -> Option<Error> {
+        lock(&self.last_error).clone()
     }
 
     /// The settings with which the database can lose commits.
@@ -170,8 +185,12 @@ impl Database for Postgres {
     }
 
     fn about(&self) -> DatabaseFuture<About> {
-        let session = Arc::clone(&self.polls);
-        Box::pin(async move { Ok(session.about().await?.about) })
+        let (session, last_error) = (Arc::clone(&self.polls), Arc::clone(&self.last_error));
+        Box::pin(async move {
+            let result = session.about().await;
+            *lock(&last_error) = result.as_ref().err().cloned();
+            Ok(result?.about)
+        })
     }
 
     fn unblock(&self) -> DatabaseFuture<u64> {

@@ -78,7 +78,10 @@ pub(super) async fn readyz(State(protocols): State<RouterState>, request: Reques
     let (service, caller) = (&protocols.service, authenticate_locally(&protocols.service, &request));
     let status = service.status();
     match (why_not(service.is_stopping(), &status), caller) {
-        (Some(why), caller) => {
+        (Some(mut why), caller) => {
+            if let Some(error) = service.store_error() {
+                why.message = format!("{}. The last check of the database failed: {error}", why.message);
+            }
             let retry_after = [(header::RETRY_AFTER, HeaderValue::from_static("1"))];
             let body = NotReady { ready: false, error: caller.map(|_| why) };
             (StatusCode::SERVICE_UNAVAILABLE, retry_after, Json(body)).into_response()

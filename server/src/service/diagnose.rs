@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api::Problem;
-use futures_util::future::join_all;
+use futures_util::future::{OptionFuture, join_all};
 use replica::MemberView;
 use replica::metrics::{BUCKET_BOUNDS, Distribution};
 
@@ -21,12 +21,22 @@ use super::peer_query::{PeerQuery, admit};
 use crate::diagnostics::{CertificateState, Diagnostics, PeerState, Reachability, millis_rounded_up};
 use crate::metrics::{QueryError, Store};
 use crate::peers::QUERY_MARK;
+use crate::store::DatabaseProbe;
 use crate::tls::wall_seconds;
 
 /// Shorter than the timeout of a query, so that the result of a `CallBack` query arrives in time.
 const CALL_BACK_WITHIN: Duration = Duration::from_millis(700);
 
 impl Service {
+    pub(crate) fn with_database(self, database: Option<DatabaseProbe>) -> Service {
+        Service { database, ..self }
+    }
+
+    /// Why this server's last check of its PostgreSQL store failed.
+    pub(crate) fn store_error(&self) -> Option<database::Error> {
+        self.database.as_ref()?.last_error()
+    }
+
     /// Measures this member's machine and its connections. This needs no leader.
     ///
     /// # Errors
@@ -45,14 +55,19 @@ impl Service {
         let awaits_cluster = members.is_empty() && !uses_database;
         let others = members.into_iter().filter(|view| view.id != me);
         let syncs = if uses_database { &sample.replica.commit } else { &sample.replica.disk_sync };
+        let (database, peers) = tokio::join!(
+            OptionFuture::from(self.database.as_ref().map(DatabaseProbe::examine)),
+            join_all(others.map(|view| self.test_peer(me, view)))
+        );
         Ok(Diagnostics {
             member: Some(me.to_string()),
             uses_database,
+            database,
             sync_ms: percentile_99(syncs).map(millis_rounded_up),
             disk: sample.disk,
             certificates: sample.certificates.into_iter().map(CertificateState::of).collect(),
             awaits_cluster,
-            peers: join_all(others.map(|view| self.test_peer(me, view))).await,
+            peers,
             ..process.await.unwrap_or_default()
         })
     }

@@ -88,6 +88,7 @@ pub(crate) use watch::WatchHandle;
 use crate::admission::ConcurrencyLimit;
 use crate::identity::{AccessControl, CallPermit, Caller};
 use crate::metrics::{LeadershipTracker, RequestMetrics, Resources};
+use crate::store::DatabaseProbe;
 
 /// How long after a call's deadline the protocol reports a timeout itself. This lets the replica's
 /// more precise response arrive first.
@@ -119,6 +120,8 @@ pub(crate) struct Service {
     workers: LeadershipTracker,
     started: Instant,
     resources: Resources,
+    /// `None` if the member has neither a store nor a mirror in PostgreSQL.
+    database: Option<DatabaseProbe>,
     pub(crate) requests: Arc<RequestMetrics>,
     pub(crate) access_control: Arc<AccessControl>,
 }
@@ -156,6 +159,7 @@ impl Service {
             workers,
             started: Instant::now(),
             resources: Resources::default(),
+            database: None,
             requests: Arc::default(),
             access_control,
         }

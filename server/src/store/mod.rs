@@ -9,11 +9,12 @@
 
 mod advertise;
 pub(crate) mod first_start;
+mod health;
 mod postgres;
 mod raft;
 
 use std::net::SocketAddr;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use openraft_rt_tokio::TokioRuntime;
 use replica::{Clock, World};
@@ -25,6 +26,8 @@ use crate::error::ServeError;
 use crate::peers::{self, TcpNetwork};
 use crate::replica_thread::{PeerListener, ReplicaThread};
 use crate::tls::{PeerConfigs, ReloadingCert};
+pub(crate) use health::DatabaseProbe;
+pub use health::DatabaseState;
 
 /// A snapshot has a lower priority than the client threads, but still gets about a tenth of a busy
 /// processor. With less, the log would grow for minutes.
@@ -57,18 +60,22 @@ pub(crate) struct Store {
 }
 
 impl Store {
-    /// Binds the peer port, opens the store and starts the replica.
+    /// Binds the peer port, opens the store and starts the replica. Also returns the probe of the
+    /// store's or the mirror's database.
     ///
     /// # Errors
     /// One of these steps failed, or they took longer than `config.start_within`.
     pub(crate) fn open(
         config: &Config,
         peer_tls: Option<Arc<ReloadingCert<PeerConfigs>>>,
-    ) -> Result<Store, ServeError> {
-        match &config.store {
-            Some(url) => postgres::open(config, url),
-            None => raft::open(config, peer_tls),
-        }
+    ) -> Result<(Store, Option<DatabaseProbe>), ServeError> {
+        let opened = Arc::new(OnceLock::new());
+        let store = match &config.store {
+            Some(url) => postgres::open(config, url, Arc::clone(&opened))?,
+            None => raft::open(config, peer_tls)?,
+        };
+        let cluster = store.replica.identity().cluster;
+        Ok((store, DatabaseProbe::of(config).map(|probe| probe.running(cluster, opened.get().cloned()))))
     }
 }
 

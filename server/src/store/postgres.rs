@@ -7,7 +7,7 @@
 //! The database connections run on the replica's thread, so that clients cannot delay an append.
 
 use std::net::SocketAddr;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use database::{Postgres, Url};
 use replica::Handle;
@@ -23,21 +23,29 @@ use crate::tls;
 /// Ids are below this limit, so that a JSON number holds them exactly.
 const ID_LIMIT: u64 = 1 << 53;
 
-/// Returns once the server is registered. It loads the state in the background.
-pub(super) fn open(config: &Config, url: &Url) -> Result<Store, ServeError> {
+/// Returns once the server is registered. It loads the state in the background. `opened` receives
+/// the database.
+pub(super) fn open(config: &Config, url: &Url, opened: Arc<OnceLock<Postgres>>) -> Result<Store, ServeError> {
     let listener = bind_peer_port(config.peer_listen.unwrap_or(SocketAddr::new(config.listen.ip(), 0)))?;
     let bound = listener
         .local_addr()
         .map_err(|error| ServeError::System { what: "reading the peer listener's address", error })?;
     let address = advertise::address(config, url, bound);
     let (within, config, url) = (config.start_within, config.clone(), url.clone());
-    let replica =
-        ReplicaThread::start(Some(listener), within, async move || start(&config, &url, address).await)?;
+    let replica = ReplicaThread::start(Some(listener), within, async move || {
+        start(&config, &url, address, &opened).await
+    })?;
     Ok(Store { replica, data: None, peer_address: Some(bound) })
 }
 
-async fn start(config: &Config, url: &Url, address: String) -> Result<Startup<Member<Process>>, ServeError> {
+async fn start(
+    config: &Config,
+    url: &Url,
+    address: String,
+    opened: &OnceLock<Postgres>,
+) -> Result<Startup<Member<Process>>, ServeError> {
     let database = open_schema(config, url).await.map_err(DatabaseError::from)?;
+    opened.get_or_init(|| database.clone());
     for warning in database.durability_warnings().await.map_err(DatabaseError::from)? {
         tracing::warn!("{warning}");
     }
