@@ -244,6 +244,12 @@ impl World {
                 self.after(after, Event::ClientRequest { c, link, m, frame: Box::new(frame.clone()), sent });
             }
         }
+        // The copy stands for an attempt that stalls on its link, while a retry gets through.
+        let asks = matches!(frame.call, Call::Claim(_) | Call::ClaimAll(_) | Call::Acquire(_));
+        if asks && self.network.stalls_attempts && self.now < self.faults_end && self.rng.one_in(2) {
+            let at = self.rng.between(self.now, self.faults_end);
+            self.at(at, Event::ClientRequest { c, link, m, frame: Box::new(frame), sent });
+        }
     }
 
     fn call(&mut self, c: usize, key: usize, call: Call, within_ns: u64) -> OpId {

@@ -141,6 +141,8 @@ pub(crate) struct Network {
     pub(crate) late: u64,
     pub(crate) slow: u64,
     pub(crate) slow_until: u64,
+    /// Whether claims and acquires may arrive again, seconds later.
+    pub(crate) stalls_attempts: bool,
 }
 
 pub(crate) struct World {
@@ -213,6 +215,7 @@ impl World {
                 late: if faulty { rng.below(10) } else { 0 },
                 slow: 0,
                 slow_until: 0,
+                stalls_attempts: faulty && workload == Workload::Locks && fault_mix == FaultMix::Harsh,
             },
             log: log::new(members),
             log_stalled_until: 0,
