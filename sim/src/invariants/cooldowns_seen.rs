@@ -19,12 +19,13 @@ pub(super) struct CooldownsSeen {
     blocked: BTreeMap<(String, u64), u64>,
     /// A revoke can end the cooldown of these tokens, or name a successor instead.
     revoked: BTreeSet<u64>,
-    /// When a failover last lost history. Releases that were sent before may be lost.
+    /// When a failover last lost history. The effects of earlier requests may be lost.
     lost_at: u64,
 }
 
 impl CooldownsSeen {
     pub(super) fn forget_history(&mut self, now: u64) {
+        self.grants.clear();
         self.blocked.clear();
         self.lost_at = now;
     }
@@ -40,11 +41,14 @@ impl CooldownsSeen {
     }
 
     pub(super) fn answered(&mut self, exchange: &Exchange<'_>) -> CheckResult {
+        if exchange.sent < self.lost_at {
+            return Ok(());
+        }
         for grant in exchange.grants() {
             self.grants.entry((grant.name.clone(), grant.token)).or_insert(exchange.received);
         }
         if let (Call::Release(release), Reply::Released(_)) = (exchange.call, exchange.reply)
-            && let Some(millis) = release.cooldown_ms.filter(|_| self.lost_at <= exchange.sent)
+            && let Some(millis) = release.cooldown_ms
         {
             let until = exchange.sent + lease::surely_within(Ttl::from_millis(millis)).as_nanos();
             self.blocked.insert((release.name.clone(), release.token), until);
