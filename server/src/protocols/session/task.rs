@@ -243,6 +243,11 @@ impl Session {
                     if !events.is_empty() {
                         return Some(ServerFrame::push(Push::Events(Events { id, events })));
                     }
+                    if more {
+                        // Yield: `ready` has woken the task. Otherwise each watch without a match
+                        // would go through the whole ring within one poll.
+                        return None;
+                    }
                 }
                 Err(problem) => {
                     self.outbox.end_watch(id);
