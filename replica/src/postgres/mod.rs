@@ -68,6 +68,8 @@ pub const ENTRIES_KEPT: u64 = 4_096;
 const START_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a stop waits for the end of the term, and again for the removal of the registration.
 const STOP_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long a stop waits for the current list of servers.
+const ROSTER_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// The identity and settings of a server.
 #[derive(Clone, Debug)]
@@ -163,9 +165,14 @@ impl<W: World> Member<W> {
         self.driver.ended().await
     }
 
-    /// Stops the replica within 4 s. Commands in flight get 2 s to finish. Then a leader ends its
+    /// Stops the replica within 4.25 s. Commands in flight get 2 s to finish. Then a leader ends its
     /// term, so that another server can lead at once, and the server removes its registration.
     pub async fn stop(mut self) {
+        // The places of waiters go to the roster, which may lack a server that has just started.
+        let has_places = self.context.shared.state().queue.has_queues();
+        if has_places {
+            _ = W::Runtime::timeout(ROSTER_TIMEOUT, registry::read::<W::Runtime>(&self.context)).await;
+        }
         self.context.shared.begin_stop();
         drop(self.ended().await);
         let context = self.context;
