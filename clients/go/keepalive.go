@@ -1,6 +1,7 @@
 package tenure
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -74,7 +75,19 @@ func (l *Lease) handOver() {
 		return
 	}
 	c := l.claimant
-	release := func() error { return c.release(l.handover.cooldownEnd) }
+	cooldownEnd := l.handover.cooldownEnd
+	var refusal error // of the cooldown
+	release := func() error {
+		err := c.release(cooldownEnd)
+		problem := problemOf(err)
+		if cooldownEnd == 0 || !problem.isRefusal() || problem.isGone() || problem.is("unauthenticated") {
+			return err
+		}
+		// The grant still exists, and would block the lease for its ttl.
+		refusal, cooldownEnd = err, 0
+		c.client.log.Warn("tenure: releasing a lease without its cooldown", "lease", l.Name(), "error", err)
+		return c.release(0)
+	}
 	var err error
 	if l.handover.successor == "" {
 		err = release()
@@ -84,7 +97,7 @@ func (l *Lease) handOver() {
 		_, err = c.send(c.client.cleanup, r)
 	}
 	isGone := problemOf(err).isGone()
-	if l.result = err; isGone && errors.Is(err, ErrRefused) {
+	if l.result = cmp.Or(refusal, err); isGone && errors.Is(err, ErrRefused) {
 		l.result = l.lostBy(err)
 	}
 	close(l.settled)

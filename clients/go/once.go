@@ -16,6 +16,8 @@ import (
 // repeats the job, so the job must be idempotent.
 //
 // The error is that of [Client.Do], or the failure to record the run. Once needs cluster version 3.
+// If period exceeds the namespace's limit for the cooldown of a release, Once does not start the
+// job, and returns [ErrInvalid].
 func (c *Client) Once(ctx context.Context, name string, period time.Duration, job Work, opts ...Option) (ran bool, err error) {
 	validity := period - period/10
 	o, err := c.options([]string{name}, opts)
@@ -36,7 +38,11 @@ func (c *Client) Once(ctx context.Context, name string, period time.Duration, jo
 	if lease == nil {
 		return false, err
 	}
-	onSuccess, onFailure := handover{cooldownEnd: lease.since + validity}, handover{}
+	if err := c.checkCooldownLimit(ctx, lease, period); err != nil {
+		_ = lease.Unlock(ctx) // A failed release continues in the background.
+		return false, err
+	}
+	onSuccess, onFailure := handover{cooldownEnd: clock.Now() + validity}, handover{}
 	if o.countFailures {
 		onFailure = onSuccess
 	}
@@ -51,6 +57,27 @@ func (c *Client) requireCooldowns(ctx context.Context) error {
 		return &Error{Kind: ErrRefused, Problem: Problem{Code: "version", Message: message}}
 	}
 	return err
+}
+
+// checkCooldownLimit rejects a period whose release the cluster would refuse. The job would then
+// run again on the next machine.
+func (c *Client) checkCooldownLimit(ctx context.Context, lease *Lease, period time.Duration) error {
+	ctx, cancel := whileHeld(ctx, lease)
+	defer cancel()
+	var state struct {
+		Limit *Millis `json:"release_cooldown_ms_max"`
+	}
+	// An overloaded member rejects reads first, so try for as long as the caller would wait.
+	deadline := max(lease.claimant.waitEnd, c.deadline())
+	if err := c.fetchUntil(ctx, deadline, c.leasePath(lease.Name()), &state); err != nil {
+		return err
+	}
+	if state.Limit != nil && period > state.Limit.Duration() {
+		return invalid("bad_ttl", "period is %v, but namespace %q limits the cooldown of a release to %v. "+
+			"The job has not started; shorten the period, or raise the limit with "+
+			"`tenure namespace set --release-cooldown-max`", period, c.namespace, state.Limit.Duration())
+	}
+	return lease.Err()
 }
 
 // lockUnlessDone returns nil and nil if the job has run in this period.

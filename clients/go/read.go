@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/url"
+
+	"tenure/internal/clock"
 )
 
 // Get reads a lease. A lease that was never claimed is free.
@@ -55,7 +57,11 @@ func (c *Client) read(ctx context.Context, path string, result any) error {
 
 // fetch is a read that also works while the client closes.
 func (c *Client) fetch(ctx context.Context, path string, result any) error {
-	a, _, err := c.cluster.send(ctx, request{path: path, deadline: c.deadline()})
+	return c.fetchUntil(ctx, c.deadline(), path, result)
+}
+
+func (c *Client) fetchUntil(ctx context.Context, deadline clock.Instant, path string, result any) error {
+	a, _, err := c.cluster.send(ctx, request{path: path, deadline: deadline})
 	if err != nil {
 		return err
 	}

@@ -104,6 +104,9 @@ export class Client implements AsyncDisposable {
    * While the job runs elsewhere, the call waits for at most 0.9 periods. If that job throws or
    * loses its lease, the next caller runs it. A crash between the job's end and the release also
    * repeats the job, so the job must be idempotent.
+   *
+   * If the period exceeds the namespace's limit for the cooldown of a release, the call rejects
+   * with a `UsageError`, and does not start the job.
    */
   async once<T>(name: string, options: OnceOptions, job: Work<T>): Promise<OnceResult<T>> {
     return runOnce(this.#session, parseName("name", name), options, job);

@@ -1,7 +1,7 @@
 import type { Belief } from "./belief.js";
 import type { Claimant } from "./claimant.js";
 import { now, sleepUntil } from "./clock.js";
-import { LeaseLostError, RefusedError, isGone, problemOf, refusalOf } from "./errors.js";
+import { LeaseLostError, RefusedError, isGone, problemOf, refusalOf, warn } from "./errors.js";
 import { BACKOFF_MIN } from "./limits.js";
 import { Scope } from "./scope.js";
 import type { Grant, Problem } from "./wire.js";
@@ -25,6 +25,10 @@ export class Keeper {
   #refusal: Problem | undefined;
   /** The outcome of the release or transfer. */
   #result: Promise<void> | undefined;
+  /** When the cooldown of the release ends, unless the cluster has refused it. */
+  #cooldownEnd: number | undefined;
+  /** Why the cluster has refused the cooldown. */
+  #cooldownError: Error | undefined;
 
   constructor(
     readonly claimant: Claimant,
@@ -78,6 +82,7 @@ export class Keeper {
       );
     if (this.#reason instanceof LeaseLostError) throw this.#reason;
     await this.#result;
+    if (this.#cooldownError) throw this.#cooldownError;
   }
 
   async #keepAlive(): Promise<void> {
@@ -100,31 +105,48 @@ export class Keeper {
 
   #end(reason: Error, handover: Handover = {}): void {
     this.#reason = reason;
+    this.#cooldownEnd = handover.cooldownEnd;
     // The request leaves in a later microtask, after the signal's listeners have run.
     if (!isGone(problemOf(reason))) this.#result = this.#handOver(handover);
-    void this.claimant.session.track(this.#cleanUp(handover));
+    void this.claimant.session.track(this.#cleanUp());
     this.scope.abort(reason);
   }
 
-  async #handOver({ successor, cooldownEnd }: Handover): Promise<void> {
+  async #handOver({ successor }: Handover): Promise<void> {
     try {
-      await (successor
-        ? this.claimant.transfer(this.grant, successor)
-        : this.claimant.release(this.grant, cooldownEnd));
+      await (successor ? this.claimant.transfer(this.grant, successor) : this.#release());
     } catch (error) {
       const refusal = error instanceof RefusedError && error.problem;
       throw refusal && isGone(refusal) ? this.#loss(refusal) : error;
     }
   }
 
-  async #cleanUp({ cooldownEnd }: Handover): Promise<void> {
+  /** If the cluster refuses the cooldown, releases without it, and sets `#cooldownError`. */
+  async #release(): Promise<void> {
+    try {
+      await this.claimant.release(this.grant, this.#cooldownEnd);
+    } catch (error) {
+      const refusal = refusalOf(error);
+      const isFinal = refusal && !isGone(refusal) && refusal.code !== "unauthenticated";
+      if (!isFinal || this.#cooldownEnd === undefined) throw error;
+      // The grant still exists, and would block the lease for its ttl.
+      this.#cooldownEnd = undefined;
+      this.#cooldownError = error as Error;
+      warn(
+        "TENURE_COOLDOWN_REFUSED",
+        `releasing lease "${this.grant.name}" without its cooldown: ${refusal.message}`,
+      );
+      await this.#release();
+    }
+  }
+
+  async #cleanUp(): Promise<void> {
     // An attempt that expired while we held the lease cannot have won a second grant.
     const mayHaveStray = this.claimant.doubtUntil > Math.min(now(), this.safeUntil);
     try {
       await this.#result;
     } catch (error) {
-      if (!isGone(problemOf(error)))
-        await this.claimant.insist(() => this.claimant.release(this.grant, cooldownEnd));
+      if (!isGone(problemOf(error))) await this.claimant.insist(() => this.#release());
     }
     if (mayHaveStray) await this.claimant.releaseStrayGrant(this.grant.name);
   }

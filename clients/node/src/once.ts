@@ -1,10 +1,11 @@
 import { now, sleepUntil } from "./clock.js";
-import { errorFor, isDone, problemOf } from "./errors.js";
+import { errorFor, isDone, problemOf, usageError } from "./errors.js";
 import type { Keeper } from "./keeper.js";
 import type { Work } from "./lease.js";
 import { PERIOD_MAX } from "./limits.js";
 import { lock, runUnder } from "./lock.js";
 import { type LeaseOptions, type Terms, checkCallback, checkRange, parseTerms } from "./options.js";
+import { Scope } from "./scope.js";
 import type { Session } from "./session.js";
 
 export interface OnceOptions extends LeaseOptions {
@@ -29,7 +30,14 @@ export async function runOnce<T>(
   if (terms.timeoutMs === undefined) terms.waitEnd = now() + validity;
   const keeper = await lockUnlessDone(session, name, terms, options.periodMs);
   if (!keeper) return { ran: false };
-  const done = { cooldownEnd: keeper.since + validity };
+  try {
+    await checkCooldownLimit(keeper, options.periodMs);
+    keeper.scope.signal.throwIfAborted();
+  } catch (error) {
+    await keeper.giveUp().catch(() => {}); // A failed release continues in the background.
+    throw error;
+  }
+  const done = { cooldownEnd: now() + validity };
   return {
     ran: true,
     result: await runUnder(keeper, job, done, options.countFailures ? done : {}),
@@ -58,6 +66,23 @@ async function lockUnlessDone(
       await sleepUntil(now() + remaining, scope.signal);
     }
   }
+}
+
+/** Rejects a period whose release the cluster would refuse. The job would then run again. */
+async function checkCooldownLimit(keeper: Keeper, periodMs: number): Promise<void> {
+  const { session, terms } = keeper.claimant;
+  using scope = new Scope(terms.signal, keeper.scope.signal);
+  // An overloaded member rejects reads first, so try for as long as the caller would wait.
+  const deadline = Math.max(terms.waitEnd, session.deadline());
+  const limit = (await session.get(keeper.grant.name, scope.signal, deadline))
+    .release_cooldown_ms_max;
+  if (periodMs <= (limit ?? Infinity)) return;
+  throw usageError(
+    `periodMs is ${periodMs}, but namespace "${session.namespace}" limits the cooldown of a release to ` +
+      `${limit} ms. The job has not started; shorten the period, or raise the limit with ` +
+      "`tenure namespace set --release-cooldown-max`",
+    "bad_ttl",
+  );
 }
 
 /** Rejects an old cluster before the job runs, instead of at the release after it. */

@@ -345,6 +345,12 @@ export interface components {
             namespace: string;
             /** @description The pins that keep its grant from expiring. */
             pins?: components["schemas"]["Pinned"][];
+            /**
+             * Format: int64
+             * @description The longest cooldown that a release of it may start, in milliseconds. Present only in the
+             *     response to get, if its namespace allows less than 366 days.
+             */
+            release_cooldown_ms_max?: number;
             /** @description The revision of this read. */
             revision: bigint;
             /** @description The source and age of the data. Present only for a stale read. */
@@ -412,8 +418,9 @@ export interface components {
         Release: {
             /**
              * Format: int64
-             * @description Marks the work as done: for this many milliseconds, up to 366 days, every claim and acquire
-             *     is refused with `cooldown`. Default 0. Any other value needs cluster version 3.
+             * @description Marks the work as done: for this many milliseconds, every claim and acquire is refused with
+             *     `cooldown`. At most 366 days, unless the namespace has a lower limit. Default 0. Any other
+             *     value needs cluster version 3.
              */
             cooldown_ms?: number | null;
             /**

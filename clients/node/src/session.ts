@@ -39,15 +39,16 @@ export class Session {
     return task;
   }
 
-  async read<T>(path: string, signal: AbortSignal): Promise<T> {
-    const call = new Call(this.cluster, { read: path, deadline: this.deadline() });
+  async read<T>(path: string, signal: AbortSignal, deadline = this.deadline()): Promise<T> {
+    const call = new Call(this.cluster, { read: path, deadline });
     return (await call.run<T>(signal)).response;
   }
 
-  get(name: string, signal: AbortSignal): Promise<LeaseState> {
+  get(name: string, signal: AbortSignal, deadline?: number): Promise<LeaseState> {
     return this.read(
       `/v1/leases/${encodeURIComponent(this.namespace)}/${encodeURIComponent(name)}`,
       signal,
+      deadline,
     );
   }
 

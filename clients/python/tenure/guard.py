@@ -74,7 +74,8 @@ class Guard(Holding):
         nothing if the lease is lost.
 
         No client can claim the lease for `cooldown` seconds. With a cooldown, the call waits for
-        the response for as long as the grant lasts."""
+        the response for as long as the grant lasts. If the cluster refuses the cooldown, the call
+        raises, and the session releases the lease without it."""
         await self._end("release", _cooldown(cooldown_ms("cooldown", cooldown)))
 
     async def done(self) -> None:

@@ -16,6 +16,7 @@ the cleanup never runs while the key is busy: a claim in flight may return the s
 
 import asyncio
 import functools
+import logging
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
@@ -23,11 +24,13 @@ from .arguments import random_instance
 from .call import Abandoned, Call
 from .channel import Channel
 from .names import composed
-from .outcome import Refused, TenureError, Unavailable, Verdict, judge
+from .outcome import GONE, Refused, TenureError, Unavailable, Verdict, judge
 from .results import Fields
 
 #: The pause between attempts to release a lease that may still be held, in seconds.
 CLEANUP_PAUSE = 2.0
+
+_log = logging.getLogger("tenure")
 
 
 @dataclass(eq=False)
@@ -171,6 +174,11 @@ class Keys:
             try:
                 return (await call.run())[0]
             except Refused as no:
+                if body.get("cooldown_ms") and no.code not in GONE:
+                    # The grant still exists, and would block the lease for its ttl.
+                    _log.warning("releasing %r without its cooldown: %s", body["name"], no)
+                    body = body | {"cooldown_ms": None}
+                    continue
                 if no.code == "not_yours":
                     # After a forced transfer, our next claim gets the grant with the same token.
                     # Wait until no release in flight can end that grant.

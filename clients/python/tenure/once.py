@@ -1,11 +1,15 @@
 """Waits for the turn to run a job once a period. `period.py` has the rules."""
 
-from .call import NEVER
+import contextlib
+
+from .call import DEADLINE_SECONDS, NEVER
+from .channel import Channel
 from .claimer import Claimer
 from .grant import refusal_of
 from .guard import Guard
 from .link import HELLO
 from .outcome import BadCall, Done, Refused, TenureError
+from .period import Period
 from .request import Request
 
 #: The first cluster version in which a release can start a cooldown.
@@ -27,10 +31,10 @@ async def once(claimer: Claimer, request: Request, timeout_at: int | None) -> Gu
         raise Refused({"code": "version", "message": message}) from no
     ends = NEVER if timeout_at is None else timeout_at
     while True:
+        wait_end = min(ends, channel.after(period.run_counts_ms / 1_000))
         try:
-            return await claimer.hold(
-                request, min(ends, channel.after(period.run_counts_ms / 1_000))
-            )
+            guard = await claimer.hold(request, wait_end)
+            break
         except TenureError as error:
             # An acquire waits through every other kind of cooldown.
             problem = refusal_of(error)
@@ -41,3 +45,28 @@ async def once(claimer: Claimer, request: Request, timeout_at: int | None) -> Gu
         if not period.is_almost_over(remaining_ms) or retry_at > ends:
             raise Done(problem)
         await channel.sleep_until(retry_at)
+    try:
+        await guard.run(_check_limit(channel, guard, period, wait_end))
+    except BaseException:
+        with contextlib.suppress(TenureError):  # The session continues to release the lease.
+            await guard.release()
+        raise
+    # The period counts from the start of the job.
+    guard._grant.began = channel.clock.now()
+    return guard
+
+
+# A job whose release is refused would run again on the next machine.
+async def _check_limit(channel: Channel, guard: Guard, period: Period, wait_end: int) -> None:
+    # An overloaded member rejects reads first, so try for as long as the caller would wait.
+    ends = max(wait_end, channel.after(DEADLINE_SECONDS))
+    body = {"namespace": guard.namespace, "name": guard.name}
+    lease, _ = await channel.call("get", body, ends=ends).run()
+    limit_ms = lease.get("release_cooldown_ms_max")
+    if limit_ms is not None and period.ms > limit_ms:
+        message = (
+            f"per is {period.ms / 1_000:.12g} s, but namespace {guard.namespace!r} limits the "
+            f"cooldown of a release to {limit_ms / 1_000:.12g} s. The job has not started; shorten "
+            "the period, or raise the limit with `tenure namespace set --release-cooldown-max`"
+        )
+        raise BadCall({"code": "bad_ttl", "message": message, "field": "per"})

@@ -84,6 +84,8 @@ class Lease(Fields):
     cooldown = optional(Cooldown)
     pins = Field(lambda pins: [Pin(pin) for pin in pins or ()])
     last_end = optional(End)
+    #: The longest cooldown of a release, if the namespace allows less than 366 days. Only in `get`.
+    release_cooldown_ms_max = optional(int)
     revision = Field(int)
 
 

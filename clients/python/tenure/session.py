@@ -145,6 +145,8 @@ class Session(Queries):
 
         If the guard's block ends normally, the job counts as done for 0.9 periods from its start.
         After an exception, the next waiter runs the job, unless `count_failures` is set.
+
+        Raises BadCall if `per` exceeds the namespace's limit for the cooldown of a release.
         """
         period = Period(cooldown_ms("per", per), count_failures)
         if not period.ms:

@@ -2,6 +2,8 @@
 
 import asyncio
 import itertools
+import os
+import subprocess
 import time
 
 from server import SessionTest, until
@@ -38,6 +40,18 @@ class Once(SessionTest):
                     raise error
             lease = await self.other.get(self.name)
             self.assertEqual((lease.held, lease.cooldown is not None), (None, is_done))
+
+    async def test_namespace_limits_the_period_and_the_cooldown(self) -> None:
+        limit = ["namespace", "set", "short", "--release-cooldown-max", "1h", "--patience", "60s"]
+        command = [os.environ["TENURE_BIN"], *limit, "--endpoints", self.server.listen]
+        await asyncio.to_thread(subprocess.run, command, check=True, capture_output=True)
+        with self.assertRaisesRegex(tenure.BadCall, "86400 s.* 3600 s.*--release-cooldown-max"):
+            await self.session.once(self.name, per=DAY, holder="a", ttl=600, namespace="short")
+        guard = await self.other.hold(self.name, holder="b", ttl=600, namespace="short", timeout=60)
+        with self.assertRaises(tenure.BadCall):
+            await guard.release(cooldown=DAY)
+        job = self.session.once(self.name, per=3_600, holder="a", namespace="short", timeout=60)
+        await (await job).done()
 
     async def test_last_tenth_of_the_period_is_awaited(self) -> None:
         guard = await self.session.hold(self.name, holder="a")

@@ -39,6 +39,8 @@ class Table:
     def __init__(self) -> None:
         #: The current grants, by composed name.
         self.grants: dict[str, Grant] = {}
+        #: The namespace's limit for the cooldown of a release, if it has one.
+        self.cooldown_ms_max: int | None = None
         #: How each earlier grant ended, by token.
         self._ends: dict[str, Json] = {}
         self._tokens = itertools.count(FIRST_TOKEN)
@@ -126,6 +128,8 @@ class Table:
             return error("not_yours", revision="1")
         if verb == "extend":
             return self._grant(body["name"], body)
+        if self.cooldown_ms_max is not None and body.get("cooldown_ms", 0) > self.cooldown_ms_max:
+            return error("bad_ttl", field="cooldown_ms")
         self.end(body["name"], "released")
         return {"released": {"token": grant.token}}
 
@@ -134,4 +138,6 @@ class Table:
         if grant := self.grants.get(name):
             lease["held"] = {"holder": grant.holder, "token": grant.token, "confirmed": True}
             lease["held"] |= {"ttl_ms": grant.ttl_ms, "remaining_ms": grant.ttl_ms}
+        if self.cooldown_ms_max is not None:
+            lease["release_cooldown_ms_max"] = self.cooldown_ms_max
         return {"lease": lease}

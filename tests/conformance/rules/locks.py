@@ -55,6 +55,39 @@ async def only_a_short_cooldown_is_awaited(rig: Rig) -> None:
     await rig.client.take("once", period_ms=PERIOD_MS)
 
 
+@rule(20, needs="once")
+async def period_above_the_limit_starts_no_job(rig: Rig) -> None:
+    for limit_ms in (PERIOD_MS - 1, 0):
+        rig.cluster.table.cooldown_ms_max = limit_ms
+        response = await rig.client.ask("once", period_ms=PERIOD_MS)
+        assert (response.get("error"), response.get("code")) == ("refused", "bad_ttl"), response
+        await until(lambda: not rig.cluster.table.grants)
+    assert not any(call.body.get("cooldown_ms") for call in rig.cluster.calls("release"))
+    rig.cluster.table.cooldown_ms_max = PERIOD_MS
+    await rig.client.release(await rig.client.take("once", period_ms=PERIOD_MS))
+
+
+@rule(20, needs="once")
+async def job_starts_although_reads_are_rejected_for_a_while(rig: Rig) -> None:
+    rig.cluster.on("get", fail("overloaded", retry_after_ms=500))
+    response = rig.client.ask("once", period_ms=PERIOD_MS)
+    # The overload outlasts the usual deadline of a call.
+    await sleep_after(await rig.call("get"), 5_500)
+    rig.cluster.on("get", rig.cluster.answer)
+    success(await response)
+
+
+@rule(20, needs="once")
+async def refused_cooldown_is_reported_and_frees_the_lease(rig: Rig) -> None:
+    for lost_attempts in ([], [disconnect]):
+        rig.cluster.table.cooldown_ms_max = None
+        guard = await rig.client.take("once", period_ms=PERIOD_MS)
+        rig.cluster.table.cooldown_ms_max = 1_000
+        rig.cluster.on("release", *lost_attempts, rig.cluster.answer)
+        assert "error" in await rig.client.send("release", guard=guard.id), "no error is reported"
+        await until(lambda: not rig.cluster.table.grants)
+
+
 @rule(21, needs="slot")
 async def each_caller_gets_its_own_slot(rig: Rig) -> None:
     responses = [success(await rig.client.ask("slot", slots=3)) for _ in range(2)]
