@@ -1,5 +1,5 @@
 //! The client port: invalid input, the connection limit, the end of connections, and bind errors.
-#![allow(clippy::unwrap_used, reason = "tests may panic")]
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests may panic")]
 
 mod connections;
 mod support;

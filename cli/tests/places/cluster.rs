@@ -9,6 +9,7 @@ use crate::postgres::{Database, Folder, Server};
 use crate::support::{Answer, http, until};
 
 /// The members are numbered from 0 to 2. A member keeps its number when it restarts.
+#[allow(clippy::large_enum_variant, reason = "a test has one cluster")]
 pub(crate) enum Cluster {
     Raft { cluster: DevCluster, running: [bool; 3], _folder: TempDir },
     Postgres { servers: [Option<Server>; 3], folder: Folder, database: Database },

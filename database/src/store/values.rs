@@ -1,5 +1,7 @@
 //! Converts the engine's types to statement parameters, and rows and errors back.
 
+#![allow(clippy::disallowed_types, reason = "the database's start time is only compared, as an identity")]
+
 use std::time::{Duration, SystemTime};
 
 use replica::postgres::{

@@ -1,5 +1,6 @@
 //! Tells whether an HTTP connection is idle. It is not while a request is being answered, or while
-//! the client is reading a response, however slowly. Pings and incomplete requests do not count.
+//! the client is reading a response. Pings and incomplete requests do not count. Nor does a complete
+//! HTTP/2 response that only waits for the client's flow-control window.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;

@@ -1,5 +1,7 @@
 //! A run is clean only if each rule, feature and kind of client has enough checked facts.
 
+#![allow(clippy::unwrap_used, reason = "tests may panic")]
+
 use std::collections::BTreeSet;
 
 use torture::check::{Finding, Minimums, Part, Rule, Verdict};
