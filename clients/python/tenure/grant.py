@@ -118,7 +118,11 @@ class Grant:
             retry = None
         except Refused as no:
             # After a refused transfer or cooldown, the grant still needs a plain release.
-            retry = body if fields and no.code not in GONE else None
+            # `unauthenticated` does not refuse the cooldown, so the retry keeps it.
+            if not fields or no.code in GONE:
+                retry = None
+            elif no.code != "unauthenticated":
+                retry = body
             if verb == "transfer":
                 self.belief.gave_up(no.code, no.end)
             return no

@@ -174,7 +174,7 @@ class Keys:
             try:
                 return (await call.run())[0]
             except Refused as no:
-                if body.get("cooldown_ms") and no.code not in GONE:
+                if body.get("cooldown_ms") and no.code not in (*GONE, "unauthenticated"):
                     # The grant still exists, and would block the lease for its ttl.
                     _log.warning("releasing %r without its cooldown: %s", body["name"], no)
                     body = body | {"cooldown_ms": None}

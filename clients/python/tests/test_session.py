@@ -108,6 +108,20 @@ class Rules(unittest.IsolatedAsyncioTestCase):
                 await release
             self.assertNotIn("cooldown_ms", (await member.asked("release")).body)
 
+    async def test_unauthenticated_release_keeps_its_cooldown(self) -> None:
+        member = Member()
+        async with session_with(member) as session:
+            guard = await guarded(session, member)
+            release = asyncio.create_task(guard.release(cooldown=60))
+            for _ in range(2):
+                attempt = await member.asked("release")
+                self.assertIn("cooldown_ms", attempt.body)
+                await attempt.refuse("unauthenticated")
+            with self.assertRaises(tenure.Refused):
+                await release
+            await asyncio.wait_for(asyncio.gather(*session._claimer.keys.cleanups), 10)
+            self.assertTrue(member.calls.empty(), "a plain release would let the job run again")
+
     async def test_late_claim_of_several_releases_the_rest(self) -> None:
         member = Member()
         async with session_with(member) as session:
