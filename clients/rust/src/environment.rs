@@ -35,16 +35,19 @@ impl Options {
     /// The first bearer token in this order is used.
     ///
     /// `TENURE_NAMESPACE` changes no call: use [`Namespace::from_env`] for that. If the variable is
-    /// set and the process then takes a lease in another namespace, the client warns once, through
-    /// `tracing` or, without a subscriber, on stderr.
+    /// set to a value other than `default`, and the process then takes a lease in another
+    /// namespace, the client warns once, through `tracing` or, without a subscriber, on stderr.
     ///
     /// # Errors
     /// A variable or its file is invalid, other users can read a secret file, or certificates are
     /// set although no endpoint uses TLS.
     pub fn from_env() -> Result<Options, EnvError> {
         let environment = Environment(&|name| std::env::var_os(name));
-        // With an invalid value, the `tenure` command fails and holds nothing.
-        if let Ok(Some(namespace)) = environment.namespace() {
+        // With an invalid value, the `tenure` command fails and holds nothing. `default` shows no
+        // intent, because `tenure run` always exports the variable.
+        if let Ok(Some(namespace)) = environment.namespace()
+            && namespace.as_str() != api::NAMESPACE_DEFAULT
+        {
             namespace_warning::set_expected(namespace.as_str());
         }
         environment.options()

@@ -19,6 +19,8 @@ async fn program(kind: &str) {
     for name in ["a", "b"] {
         let claim = if kind == "new" {
             Namespace::from_env().unwrap().claim(name, "h")
+        } else if kind == "fixed" {
+            Claim { namespace: "jobs".to_owned(), ..Claim::new(name, "h") }
         } else {
             Claim::new(name, "h")
         };
@@ -41,6 +43,8 @@ async fn variable_is_used_or_reported() {
         ("old", "prod", "default", 1),
         ("old", "default", "default", 0),
         ("old", "", "default", 0),
+        ("fixed", "prod", "jobs", 1),
+        ("fixed", "default", "jobs", 0),
         ("explicit", "prod", "default", 0),
     ] {
         let mut child = std::process::Command::new(std::env::current_exe().unwrap());
