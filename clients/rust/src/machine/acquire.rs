@@ -127,16 +127,16 @@ impl Machine {
     /// Cancels the open attempts of a finished call at the member, if possible. Their responses are
     /// late from now on.
     pub(super) fn cancel_attempts(&mut self, now: Instant, op: &mut Op) {
-        let cancelled = op.call().is_some_and(is_cancellable);
+        let can_cancel = op.call().is_some_and(is_cancellable);
         let frames: Vec<u64> = op.attempts.iter().map(|attempt| attempt.frame).collect();
         for frame in frames {
             let Some((_, link)) = self.frames.remove(&frame) else { continue };
             op.cancelled(now, frame);
-            self.expect_late_response(op, frame, link);
-            if cancelled {
+            let cancel = can_cancel.then(|| self.next_frame());
+            self.expect_late_response(op, frame, link, cancel);
+            if let Some(id) = cancel {
                 let call = Call::Cancel(api::Cancel { id: frame });
-                let frame = wire::ClientFrame { id: self.next_frame(), call };
-                self.out.push(Effect::Send { link, frame });
+                self.out.push(Effect::Send { link, frame: wire::ClientFrame { id, call } });
             }
         }
     }

@@ -1,16 +1,13 @@
 //! Chooses the endpoint, and manages the session's connections (*links*).
 //!
 //! A session sends on its *current* connection. While it switches, it also has a *candidate*, and
-//! afterwards a *draining* connection that still delivers responses.
+//! afterwards *draining* connections that still deliver responses (see `draining`).
 //!
 //! ```text
 //!  connect ──▶ candidate ──welcomed──▶ current ──replaced──▶ draining ──answered, or 10 s──▶ closed
 //!     ▲           │ lost                  │ lost
 //!     └──backoff──┴───────────────────────┘
 //! ```
-//!
-//! A draining connection stays open for up to 10 minutes if a late response can still report a
-//! grant on it (see `late`).
 //!
 //! The first connection is used as soon as it opens, because it determines the session's cluster
 //! (see `cluster_binding`).
@@ -19,22 +16,21 @@
 //! there, so that a restarted member gets its share of the load again. Each time the home member
 //! asks the session to leave, the session stays away twice as long.
 
+mod draining;
+
 use std::time::Duration;
 
 use api::wire;
 
+use self::draining::Draining;
 use super::op::Stage;
 use super::{Effect, LinkId, Machine, OpId, Request, Timer};
 use crate::{EndpointError, Instant, backoff};
 
 /// A connection is pinged after this much silence.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(20);
-/// A connection is closed if a ping has no response for this long.
+/// A connection is replaced if a ping has no response for this long.
 const PONG_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long a replaced connection stays open for outstanding responses.
-const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
-/// The same limit if a claim or acquire of an ended call is unanswered.
-const LATE_TIMEOUT: Duration = Duration::from_mins(10);
 /// How many times the delay before returning home can double.
 const AWAY_DOUBLINGS: u32 = 4;
 /// The jitter before a reconnect, for sessions that lose a member at the same time.
@@ -46,9 +42,8 @@ const WELCOME_TIMEOUT: Duration = Duration::from_secs(2);
 pub(super) struct Connections {
     current: Option<Connection>,
     candidate: Option<Connection>,
-    draining: Option<Connection>,
-    /// When `draining` was replaced.
-    draining_since: Instant,
+    /// The oldest comes first.
+    draining: Vec<Draining>,
     /// The index of the next endpoint to try.
     cursor: usize,
     /// Whether the candidate is an attempt to return home.
@@ -81,8 +76,7 @@ impl Connections {
         Connections {
             current: None,
             candidate: None,
-            draining: None,
-            draining_since: Instant::ZERO,
+            draining: Vec::new(),
             cursor: 0,
             homing: false,
             home_since: None,
@@ -104,11 +98,9 @@ impl Connections {
     }
 
     pub(super) fn heard(&mut self, now: Instant, id: LinkId) {
-        for link in [&mut self.current, &mut self.draining].into_iter().flatten() {
-            if link.id == id {
-                link.heard_at = now;
-                link.pinged_at = None;
-            }
+        if let Some(link) = self.link(id) {
+            link.heard_at = now;
+            link.pinged_at = None;
         }
     }
 
@@ -124,8 +116,10 @@ impl Connections {
         (id, endpoint)
     }
 
+    /// The current or draining connection with this id.
     fn link(&mut self, id: LinkId) -> Option<&mut Connection> {
-        [&mut self.current, &mut self.draining].into_iter().flatten().find(|link| link.id == id)
+        let draining = self.draining.iter_mut().map(|draining| &mut draining.link);
+        self.current.iter_mut().chain(draining).find(|link| link.id == id)
     }
 
     /// Whether the link is open or about to be, and not in use yet.
@@ -135,8 +129,7 @@ impl Connections {
 
     /// If `frame` is the connection's hello, marks it as answered and returns the endpoint's index.
     pub(super) fn take_hello(&mut self, id: LinkId, frame: u64) -> Option<usize> {
-        let all = [&mut self.candidate, &mut self.current, &mut self.draining];
-        let link = all.into_iter().flatten().find(|link| link.id == id)?;
+        let link = if self.is_candidate(id) { self.candidate.as_mut() } else { self.link(id) }?;
         link.hello.take_if(|hello| *hello == frame).map(|_| link.endpoint)
     }
 
@@ -190,7 +183,7 @@ impl Machine {
     pub(super) fn home_due(&mut self, now: Instant) {
         if self.connections.current.is_none()
             || self.connections.candidate.is_some()
-            || self.connections.draining.is_some()
+            || !self.connections.draining.is_empty()
         {
             let home_at = self.home_at(now);
             return self.timers.set(Timer::Home, Some(home_at));
@@ -238,18 +231,12 @@ impl Machine {
         self.connections.home_since = at_home.then_some(now);
         self.connections.failures = 0;
         self.connections.causes.fill(None);
-        if let Some(before) = self.connections.draining.take() {
-            self.drop_link(now, before.id);
-        }
-        self.connections.draining = self.connections.current.replace(link);
-        self.connections.draining_since = now;
+        let before = self.connections.current.replace(link);
         self.timers.set(Timer::Connection(id), Some(now.after(IDLE_TIMEOUT)));
         let home_at = (!at_home).then(|| self.home_at(now));
         self.timers.set(Timer::Home, home_at);
-        if let Some(before) = &self.connections.draining {
-            let before = before.id;
-            self.timers.set(Timer::Connection(before), Some(now.after(DRAIN_TIMEOUT)));
-            self.move_waits(before);
+        if let Some(before) = before {
+            self.drain(now, before);
         }
         self.dispatch_all(now);
         self.close_drained();
@@ -271,17 +258,22 @@ impl Machine {
         } else if let Some(link) = self.connections.current.take_if(|link| link.id == id) {
             self.connections.causes[link.endpoint] = Some(cause.to_owned());
             self.requeue_calls(now, id);
-            // Add jitter, because thousands of sessions may have lost the same member.
-            // A waiter does not wait for the delay of a go-away notice.
-            let needs_timer = !self.timers.is_set(&Timer::Connect) || self.has_acquire();
-            if needs_timer && self.connections.candidate.is_none() {
-                let most = self.ttl_at_stake().map_or(RECONNECT_JITTER, |ttl| RECONNECT_JITTER.min(ttl / 8));
-                let after = self.rng.up_to(most);
-                self.timers.set(Timer::Connect, Some(now.after(after)));
-            }
-        } else if self.connections.draining.take_if(|link| link.id == id).is_some() {
+            self.schedule_reconnect(now);
+        } else if let Some(at) = self.connections.draining.iter().position(|it| it.link.id == id) {
+            self.connections.draining.remove(at);
             self.requeue_calls(now, id);
             self.dispatch_all(now);
+        }
+    }
+
+    // Adds jitter, because thousands of sessions may have lost the same member. A waiter does not
+    // wait for the delay of a go-away notice.
+    fn schedule_reconnect(&mut self, now: Instant) {
+        let needs_timer = !self.timers.is_set(&Timer::Connect) || self.has_acquire();
+        if needs_timer && self.connections.candidate.is_none() {
+            let most = self.ttl_at_stake().map_or(RECONNECT_JITTER, |ttl| RECONNECT_JITTER.min(ttl / 8));
+            let after = self.rng.up_to(most);
+            self.timers.set(Timer::Connect, Some(now.after(after)));
         }
     }
 
@@ -300,12 +292,9 @@ impl Machine {
     }
 
     pub(super) fn link_due(&mut self, now: Instant, id: LinkId) {
-        if self.connections.draining.as_ref().is_some_and(|link| link.id == id) {
-            let closes_at = self.connections.draining_since.after(LATE_TIMEOUT);
-            if now < closes_at && self.expects_late_response(id) {
-                return self.timers.set(Timer::Connection(id), Some(closes_at));
-            }
-            return self.drop_link(now, id);
+        if let Some(draining) = self.connections.draining.iter().find(|it| it.link.id == id) {
+            let since = draining.since;
+            return self.draining_due(now, id, since);
         }
         if self.connections.is_candidate(id) {
             return self.break_link(now, id, "the member did not identify its cluster in time");
@@ -313,7 +302,7 @@ impl Machine {
         let Some(link) = self.connections.link(id) else { return };
         let due = match link.pinged_at {
             Some(pinged_at) if pinged_at.after(PONG_TIMEOUT) <= now => {
-                self.drop_silent(now, id);
+                self.leave_silent(now, id);
                 return;
             }
             Some(pinged_at) => pinged_at.after(PONG_TIMEOUT),
@@ -329,7 +318,7 @@ impl Machine {
 
     /// Pings the connection when an attempt is overdue and there is no other endpoint. Resending on
     /// a working connection would not help, but replacing a dead connection does. Returns true if
-    /// the connection is gone.
+    /// the connection is no longer in use.
     pub(super) fn probe(
         &mut self,
         now: Instant,
@@ -349,7 +338,7 @@ impl Machine {
                 false
             }
             Some(pinged_at) if pinged_at.after(attempt_timeout) <= now => {
-                self.drop_silent(now, id);
+                self.leave_silent(now, id);
                 true
             }
             Some(_) => false,
@@ -372,16 +361,6 @@ impl Machine {
         let said = Duration::from_millis(going.reconnect_after_ms);
         let after = self.ttl_at_stake().map_or(said, |ttl| said.min(ttl / 8));
         self.timers.set(Timer::Connect, Some(now.after(after)));
-    }
-
-    pub(super) fn close_drained(&mut self) {
-        let Some(link) = &self.connections.draining else { return };
-        let id = link.id;
-        if !self.frames.values().any(|(_, on)| *on == id) && !self.expects_late_response(id) {
-            self.connections.draining = None;
-            self.timers.set(Timer::Connection(id), None);
-            self.out.push(Effect::Close { link: id });
-        }
     }
 
     /// Closes a connection and treats it as lost.
@@ -409,12 +388,25 @@ impl Machine {
         self.ops.values().any(|op| op.is_acquire())
     }
 
-    fn drop_silent(&mut self, now: Instant, id: LinkId) {
-        self.break_link(now, id, "no response to a ping");
-    }
-
-    fn drop_link(&mut self, now: Instant, id: LinkId) {
-        self.break_link(now, id, "replaced by another connection");
+    // Stops using a connection that has failed a ping. Closing it would not recall a claim, so the
+    // connection drains if it can still report a grant.
+    fn leave_silent(&mut self, now: Instant, id: LinkId) {
+        let cause = "no response to a ping";
+        let drains = self.may_report_grant(id);
+        let Some(link) = self.connections.current.take_if(|link| drains && link.id == id) else {
+            return self.break_link(now, id, cause);
+        };
+        self.connections.causes[link.endpoint] = Some(cause.to_owned());
+        let is_stalled = |stage| matches!(stage, Stage::InFlight { link, .. } if link == id);
+        let stalled: Vec<OpId> =
+            self.ops.iter().filter(|(_, op)| is_stalled(op.stage)).map(|(id, _)| *id).collect();
+        self.schedule_reconnect(now);
+        self.drain(now, link);
+        for id in stalled {
+            let Some(op) = self.ops.get_mut(&id) else { continue };
+            op.stage = Stage::Unsent;
+            self.arm_op(id);
+        }
     }
 
     // Marks the calls in flight on a lost connection for resending.

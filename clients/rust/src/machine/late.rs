@@ -11,11 +11,17 @@
 //! | otherwise | release it |
 //!
 //! A late response never starts or extends a belief.
+//!
+//! No outcome arrives if the link is lost, the response is `unknown`, or the member confirms the
+//! cancel of an acquire. The attempt may then have arrived only just before, so the session checks
+//! the lease once the attempt's lifetime has passed again.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use api::wire::{self, Call, Kind, Reply};
 
+use super::deadlines::not_after_cancel;
 use super::lease_name::{LeaseName, Names};
 use super::leases::named_parts;
 use super::op::Op;
@@ -29,6 +35,10 @@ use crate::belief::Belief;
 pub(super) struct LateAttempt {
     /// The connection on which the response can still arrive.
     link: LinkId,
+    /// The frame id of the `cancel`, if the attempt is an acquire.
+    cancel: Option<u64>,
+    /// How long after its arrival at a member a claim can take effect. Unused for an acquire.
+    lifetime: Duration,
     /// The call.
     ask: Arc<Request>,
     /// The lease that each part names. Each counts as a pending call, so that the session
@@ -38,14 +48,24 @@ pub(super) struct LateAttempt {
 
 impl Machine {
     /// Keeps listening for the response to `frame`, if that attempt of `op` can win a grant.
-    pub(super) fn expect_late_response(&mut self, op: &Op, frame: u64, link: LinkId) {
-        if !op.call().into_iter().flat_map(parts).any(|part| part.claimant().is_some()) {
+    pub(super) fn expect_late_response(&mut self, op: &Op, frame: u64, link: LinkId, cancel: Option<u64>) {
+        if !can_win(op) {
             return;
         }
+        let Some(attempt) = op.attempts.iter().find(|attempt| attempt.frame == frame) else { return };
+        let lifetime = attempt.sent_at.until(attempt.not_after);
         for name in op.names.iter().flatten() {
             self.leases.entry(name.clone()).or_default().pending_calls += 1;
         }
-        self.late.insert(frame, LateAttempt { link, ask: Arc::clone(&op.ask), names: op.names.clone() });
+        let (ask, names) = (Arc::clone(&op.ask), op.names.clone());
+        self.late.insert(frame, LateAttempt { link, cancel, lifetime, ask, names });
+    }
+
+    /// Whether an unanswered claim, or a late attempt, can still report a grant on this connection.
+    /// A pending acquire does not count: it wins no lasting grant once its connection is closed.
+    pub(super) fn may_report_grant(&self, link: LinkId) -> bool {
+        let ops = self.frames.values().filter(|(_, on)| *on == link).filter_map(|(id, _)| self.ops.get(id));
+        self.expects_late_response(link) || ops.filter(|op| !op.is_acquire()).any(|op| can_win(op))
     }
 
     /// Whether a late response can still arrive on this connection.
@@ -63,6 +83,14 @@ impl Machine {
 
     /// Handles a reply that belongs to no pending call.
     pub(super) fn late_response(&mut self, now: Instant, frame: u64, reply: &Reply) {
+        // A member never answers an acquire that it has cancelled. If the acquire had completed,
+        // the cancel fails as `not_found`, and the acquire's own response ends the attempt.
+        if matches!(reply, Reply::Cancelled) {
+            let cancelled = self.late.extract_if(.., |_, attempt| attempt.cancel == Some(frame)).next();
+            if let Some((_, attempt)) = cancelled {
+                return self.end_late_attempt(now, &attempt, None);
+            }
+        }
         let Some(attempt) = self.late.remove(&frame) else { return };
         let is_unknown = matches!(reply, Reply::Error(problem) if problem.code.kind() == Kind::Unknown);
         self.end_late_attempt(now, &attempt, (!is_unknown).then_some(reply));
@@ -93,10 +121,13 @@ impl Machine {
                 self.record_late_grant(now, &name, holder, grant.token);
             }
         }
+        let not_after = match call {
+            Call::Acquire(_) => not_after_cancel(now),
+            _ => now.after(attempt.lifetime),
+        };
         for (part, name) in named_parts(call, &attempt.names) {
             if reply.is_none() {
-                // The attempt may have taken effect since the last check.
-                self.record_unanswered(part, name, now);
+                self.record_unanswered(part, name, not_after);
             }
             if let Some(lease) = self.leases.get_mut(name) {
                 lease.pending_calls = lease.pending_calls.saturating_sub(1);
@@ -119,6 +150,11 @@ impl Machine {
         let slot = wire::Acquire { name: grant.name.clone(), slots: None, ..acquire.clone() };
         Part::Acquire(&slot).own_lease(self.instances)
     }
+}
+
+/// Whether the call claims or acquires a lease.
+fn can_win(op: &Op) -> bool {
+    op.call().into_iter().flat_map(parts).any(|part| part.claimant().is_some())
 }
 
 /// The grant that `reply` reports for part number `at` of its call.

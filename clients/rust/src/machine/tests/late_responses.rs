@@ -56,8 +56,105 @@ fn silent_link_is_closed_after_ten_minutes_and_the_lease_is_checked() {
     }
     assert!(!rig.saw(&close));
     assert!(rig.at(602_000).saw(&close));
-    assert!(matches!(rig.respond(lease(None)), Call::Get(_)), "the response may have been lost");
+    assert!(matches!(rig.at(608_500).respond(lease(None)), Call::Get(_)), "the response may have been lost");
     assert!(rig.machine.leases.is_empty());
+}
+
+#[test]
+fn check_waits_for_a_claim_that_may_just_have_arrived() {
+    for reply in [None, Some(no(Code::Unknown))] {
+        let (mut rig, frame) = released_elsewhere();
+        rig.at(7_000).respond(lease(None));
+        rig.at(8_000);
+        match reply {
+            Some(reply) => rig.answer(1, frame, reply),
+            None => rig.lose(1),
+        }
+        assert_eq!(rig.at(14_499).sent(), [], "the deadline of 5 s and the margin count from now");
+        rig.at(14_500).respond(lease(Some((9, "h"))));
+        assert_eq!(releases(&mut rig), [9]);
+    }
+}
+
+#[test]
+fn cancelled_acquire_frees_its_link_and_its_lease() {
+    let mut rig = Rig::connected(2);
+    let op = rig.ask(acquire(None), 60_000);
+    rig.sent_one();
+    rig.input(Input::Abandon { op });
+    assert!(matches!(rig.at(1_000).respond(Reply::Cancelled), Call::Cancel(_)));
+    let going = api::Going { why: "draining".to_owned(), reconnect_after_ms: 0 };
+    rig.input(Input::Answer { link: LinkId(1), frame: wire::ServerFrame::push(api::Push::Going(going)) });
+    rig.reopen();
+    assert!(rig.saw(&Effect::Close { link: LinkId(1) }));
+    assert_eq!(rig.at(7_499).sent(), [], "the member may have claimed until the cancel arrived");
+    assert!(matches!(rig.at(7_500).respond(lease(None)), Call::Get(_)));
+    assert!(rig.machine.late.is_empty() && rig.machine.leases.is_empty());
+}
+
+#[test]
+fn link_that_fails_a_probe_still_reports_its_grant() {
+    let mut rig = Rig::connected(1);
+    rig.ask(claim(12_000), 5_000);
+    let (_, frame, _) = rig.sent_one();
+    rig.at(4_250).reopen();
+    rig.respond(granted(5, 12_000));
+    rig.ask(release(5), 5_000);
+    rig.respond(released(5));
+    rig.at(7_000).respond(lease(None));
+    let close = Effect::Close { link: LinkId(1) };
+    assert!(!rig.at(19_000).saw(&close), "the response needs its link");
+    rig.answer(1, frame, granted(9, 12_000));
+    assert!(releases(&mut rig) == [9] && rig.saw(&close));
+}
+
+#[test]
+fn link_that_fails_an_idle_ping_still_reports_its_grant() {
+    let mut rig = Rig::connected(1);
+    rig.ask(claim(12_000), 1_000);
+    let (_, frame, _) = rig.sent_one();
+    // The member answers the check, and then falls silent.
+    rig.at(2_500).respond(lease(None));
+    let watching = rig.ask(watch(None), 600_000);
+    rig.respond(Reply::Watching(api::Watching { revision: 3 }));
+    rig.at(32_750).reopen();
+    assert!(matches!(rig.sent()[..], [(2, _, Call::Watch(_))]) && rig.watch_over(watching).is_none());
+    assert!(!rig.saw(&Effect::Close { link: LinkId(1) }), "the response needs its link");
+    rig.answer(1, frame, granted(9, 12_000));
+    assert_eq!(releases(&mut rig), [9]);
+}
+
+#[test]
+fn four_links_with_a_claim_survive_further_failovers() {
+    let mut rig = Rig::connected(2);
+    rig.ask(claim(12_000), 60_000);
+    let (_, first, _) = rig.sent_one();
+    let closed = |rig: &Rig| {
+        (1..=6).filter(|link| rig.saw(&Effect::Close { link: LinkId(*link) })).collect::<Vec<_>>()
+    };
+    for failover in 1..=4 {
+        rig.at(failover * 2_000).reopen();
+    }
+    assert!(closed(&rig).is_empty());
+    rig.at(10_000).reopen();
+    assert_eq!(closed(&rig), [1]);
+    assert!(rig.machine.frames.get(&first).is_none(), "a closed link delivers nothing");
+    let sent = rig.sent();
+    rig.answer(6, sent[4].1, granted(5, 12_000));
+    assert_eq!(closed(rig.at(19_000)), [1]);
+    rig.answer(2, sent[0].1, granted(9, 12_000));
+    assert_eq!((releases(&mut rig), closed(&rig)), (vec![9], vec![1, 2]));
+}
+
+#[test]
+fn link_stays_open_while_its_claim_is_pending() {
+    let mut rig = Rig::connected(1);
+    let op = rig.ask(claim(12_000), 60_000);
+    let (_, frame, _) = rig.sent_one();
+    // The second connection never opens.
+    assert!(!rig.at(15_000).saw(&Effect::Close { link: LinkId(1) }));
+    rig.answer(1, frame, granted(5, 60_000));
+    assert!(rig.granted_until(op).is_some() && rig.saw(&Effect::Close { link: LinkId(1) }));
 }
 
 #[test]
@@ -124,7 +221,8 @@ fn grant_that_crosses_the_cancel_of_an_acquire_is_released() {
         let op = rig.ask(Call::Acquire(wire::Acquire { slots, ..acquire }), 60_000);
         let (link, frame, Call::Acquire(sent)) = rig.sent_one() else { panic!() };
         rig.input(Input::Abandon { op });
-        rig.respond(Reply::Cancelled);
+        // The acquire has completed, and its response is still in the member's outbox.
+        rig.respond(no(Code::NotFound));
         rig.answer(link, frame, Reply::Granted(grant.clone()));
         let Call::Release(release) = rig.respond(released(9)) else { panic!() };
         assert_eq!((release.name, release.token, release.instance), (grant.name, 9, sent.instance));

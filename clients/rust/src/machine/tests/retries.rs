@@ -51,7 +51,8 @@ fn single_endpoint_reconnects_only_if_the_connection_is_dead() {
     assert!(rig.sent().is_empty(), "no resend on a working connection");
 
     let mut rig = Rig::connected(1);
-    rig.ask(claim(12_000), 30_000);
+    rig.won(5);
+    rig.ask(extend(5), 30_000);
     rig.sent_one();
     rig.at(4_000);
     assert!(rig.saw(&Effect::Close { link }), "the ping was not answered");
