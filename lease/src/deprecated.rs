@@ -46,4 +46,12 @@ impl crate::Table {
     pub fn whose(&self, token: crate::Token) -> Option<crate::GrantOwner<'_>> {
         self.grant_owner(token)
     }
+
+    /// The keys with a namespace or name that satisfies `is_wanted`, unordered. Scans the whole
+    /// table.
+    #[deprecated(note = "use `list`, which returns a page at a time")]
+    pub fn keys(&self, is_wanted: impl Fn(&str) -> bool) -> Vec<crate::Key> {
+        let keys = self.slab.iter().map(|(slot, _)| self.key(slot));
+        keys.filter(|key| is_wanted(key.name.as_str()) || is_wanted(key.namespace.as_str())).collect()
+    }
 }
