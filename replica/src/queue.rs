@@ -346,11 +346,11 @@ impl Queue {
             })
         });
         let before = queue.waiters.get(&ticket).map(|waiter| (waiter.acquire_id(), waiter.seq));
-        if let Some((Some(other), seq)) = before
-            && (other == id || claim.seq < seq)
+        if let Some((other, seq)) = before
+            && (other == Some(id) || claim.seq < seq)
         {
             let late = Answer::Decided { outcome: lease::Outcome::Refused(Refusal::Late), at };
-            return (other != id).then(|| self.take(id).map(|reply| (reply, late))).flatten();
+            return (other != Some(id)).then(|| self.take(id).map(|reply| (reply, late))).flatten();
         }
         let has_offer = queue.offers.iter().any(|(_, waiter)| *waiter == identity);
         queue.waiters.insert(

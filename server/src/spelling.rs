@@ -4,7 +4,7 @@
 //! combining mark on macOS. Names are compared as bytes, so each name is converted to the composed
 //! form (NFC, [UAX 15]) before it is looked up, compared or stored.
 //!
-//! Versions before 0.2 did not normalize names. `service::legacy_keys` finds the names that they
+//! The first release did not normalize names. `service::legacy_keys` finds the names that it
 //! stored under other spellings.
 //!
 //! [UAX 15]: https://www.unicode.org/reports/tr15/

@@ -29,22 +29,24 @@ use crate::shared::State;
 
 /// Programs that support this cluster version check the credentials of forwarded requests.
 const SINCE: u32 = 4;
-/// How often a follower asks again. A member that lags may not notice that its leader was upgraded
+/// How long a version is trusted. A member that lags may not notice that its leader was upgraded
 /// or rolled back, and elected again.
 const VERSION_VALID_FOR: Ttl = Ttl::from_millis(1_000);
+/// A follower asks again before then, so that its commands need not wait for the response.
+const VERSION_REFRESH_AFTER: Ttl = Ttl::from_millis(400);
 const VERSION_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// What a follower knows about the program that its leader runs.
 #[derive(Default)]
 pub(super) struct LeaderVersion {
-    /// The member that the other fields describe.
-    leader: u64,
+    /// The member and the term that the other fields describe.
+    leader: (u64, u64),
     /// The request in flight.
     request: Option<ResponseFuture>,
     /// The last response.
     version: Option<u32>,
-    /// When `version` must be requested again; `None` until the driver has seen the response.
-    valid_until: Option<Mono>,
+    /// When the driver first used `version`.
+    seen_at: Option<Mono>,
 }
 
 impl LeaderVersion {
@@ -58,7 +60,7 @@ impl LeaderVersion {
         let Ok(Ok(PeerResponse::Version(version))) = response.map(|bytes| decode_response(&bytes)) else {
             return false;
         };
-        (self.version, self.valid_until) = (Some(version), None);
+        (self.version, self.seen_at) = (Some(version), None);
         true
     }
 }
@@ -74,12 +76,12 @@ impl<E: Engine> Driver<E> {
         }
         drop(state);
         let known = &mut self.leader_version;
-        if known.leader != leader {
-            *known = LeaderVersion { leader, ..LeaderVersion::default() };
+        if known.leader != (leader, self.leadership.term) {
+            *known = LeaderVersion { leader: (leader, self.leadership.term), ..LeaderVersion::default() };
         }
-        let is_fresh =
-            known.version.is_some() && now < *known.valid_until.get_or_insert(now.after(VERSION_VALID_FOR));
-        if !is_fresh && known.request.is_none() {
+        let age = known.version.map(|_| now.since(*known.seen_at.get_or_insert(now)));
+        let is_fresh = age.is_some_and(|age| age < VERSION_VALID_FOR);
+        if age.is_none_or(|age| age >= VERSION_REFRESH_AFTER) && known.request.is_none() {
             let request = encode_request(&PeerRequest::Version);
             known.request = Some(self.engine.ask(leader, request, VERSION_TIMEOUT));
         }
@@ -100,12 +102,13 @@ impl<E: Engine> Driver<E> {
     /// Answers all acquires with an invalid credential, once for each change of the settings.
     pub(super) fn dismiss_revoked_waiters(&mut self) {
         let mut state = self.shared.state();
+        let at = state.reading();
         let State { table, queue, .. } = &mut *state;
         let current = Some((self.leadership.term, table.settings().version));
         if self.clock.is_none() || std::mem::replace(&mut self.waiters_checked_at, current) == current {
             return;
         }
-        let due = queue.dismiss_by_credential(|id| is_revoked(table, Some(id)));
+        let due = queue.dismiss_by_credential(|id| is_revoked(table, Some(id)), at);
         drop(state);
         send_all(due);
     }

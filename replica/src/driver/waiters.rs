@@ -272,7 +272,10 @@ impl<E: Engine> Driver<E> {
     }
 
     fn send_sync_requests(&mut self, leader: u64, now: Mono) {
-        while self.waiters.not_before <= now {
+        let state = self.shared.state();
+        let is_idle = state.queue.len() == 0 && self.waiters.sync.is_acknowledged(&state.queue);
+        drop(state);
+        while !is_idle && self.waiters.not_before <= now {
             let Some(checks_credentials) = self.leader_checks_credentials(leader, now) else {
                 self.waiters.not_before = now.after(PAUSE);
                 return;

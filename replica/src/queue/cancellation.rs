@@ -63,7 +63,10 @@ impl Queue {
     /// second has no outcome, the answer is the first grant, unconfirmed.
     pub(crate) fn answer(&mut self, id: u64, answer: Answer, at: Reading) -> Option<DueAnswer> {
         let acquire = self.remove(id)?;
-        let is_open = matches!(answer, Answer::Unavailable(_) | Answer::NotBegun(_) | Answer::Unknown);
+        let is_open = matches!(
+            answer,
+            Answer::Unavailable(_) | Answer::NotBegun(_) | Answer::Unknown | Answer::Unauthenticated
+        );
         let answer = match acquire.won.filter(|_| is_open) {
             Some(granted) => {
                 let outcome = Outcome::Granted(GrantInfo { confirmed: false, ..granted });

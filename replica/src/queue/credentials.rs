@@ -3,7 +3,7 @@
 use lease::CredentialId;
 
 use super::{DueAnswer, Queue};
-use crate::response::Answer;
+use crate::response::{Answer, Reading};
 
 impl Queue {
     /// Records the credential of the new acquire `id`.
@@ -22,9 +22,10 @@ impl Queue {
     pub(crate) fn dismiss_by_credential(
         &mut self,
         is_revoked: impl Fn(CredentialId) -> bool,
+        at: Reading,
     ) -> Vec<DueAnswer> {
         let revoked = self.acquires.iter().filter(|(_, acquire)| acquire.credential.is_some_and(&is_revoked));
         let ids: Vec<u64> = revoked.map(|(id, _)| *id).collect();
-        ids.into_iter().filter_map(|id| Some((self.take(id)?, Answer::Unauthenticated))).collect()
+        ids.into_iter().filter_map(|id| self.answer(id, Answer::Unauthenticated, at)).collect()
     }
 }

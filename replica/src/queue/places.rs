@@ -16,7 +16,7 @@
 
 use std::collections::BTreeSet;
 
-use lease::{Claim, Ttl};
+use lease::{ACQUIRES_MAX, Claim, Ttl};
 
 use super::lease_queue::{Absence, Presence, Retention, Ticket, Waiter, WaiterId};
 use super::queues::{QueueId, Queues};
@@ -70,7 +70,7 @@ impl Queue {
         }
     }
 
-    /// Frees or keeps the place of acquire `id`, which has ended.
+    /// Frees or keeps the place of acquire `id`, which has ended. At most [`ACQUIRES_MAX`] are kept.
     pub(super) fn vacate(&mut self, id: u64, acquire: &Acquire) {
         let queue_id = acquire.queue_id();
         if let Some(window) = self.handover_window.as_mut().filter(|_| acquire.retention.is_none()) {
@@ -82,7 +82,7 @@ impl Queue {
         let waiter = self.queues.get_mut(&queue_id).and_then(|queue| queue.waiters.get_mut(&ticket));
         // A later acquire of the same holder and instance may have taken over the place.
         let Some(waiter) = waiter.filter(|waiter| waiter.acquire_id() == Some(id)) else { return };
-        match acquire.retention {
+        match acquire.retention.filter(|_| self.absent.len() < ACQUIRES_MAX) {
             Some(retention) => {
                 waiter.presence = Presence::Absent(retention);
                 self.absent.insert((retention.until, queue_id, ticket));

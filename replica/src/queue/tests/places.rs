@@ -113,3 +113,13 @@ fn outdated_places_are_neither_sent_nor_accepted() {
     rig.queue.restore_places(old.queue.places(START), late);
     assert!(rig.order().is_empty());
 }
+
+#[test]
+fn delayed_attempt_of_an_earlier_call_does_not_take_an_absent_waiters_place() {
+    let mut rig = two_waiters();
+    rig.join(3, claim("h1", 1, 5));
+    rig.queue.leave(3, START);
+    rig.join(4, claim("h1", 1, 4));
+    assert_eq!(rig.queue.claim(4), None, "it is answered");
+    assert_eq!(rig.order(), ["h1", "h2"]);
+}

@@ -86,3 +86,13 @@ fn revoked_waiter_is_not_granted() {
     rig.step();
     assert_eq!(later.try_recv(), Ok(Answer::Unauthenticated));
 }
+
+#[test]
+fn acquire_that_won_before_the_revocation_reports_its_grant() {
+    let mut rig = with_credential(Rig::leading());
+    let mut waiter = acquire(&rig, None);
+    submit(&rig.shared, set(1, true));
+    rig.step();
+    rig.commit();
+    assert_eq!(granted(&mut waiter), (lease::CONFIRM_MAX, false));
+}
