@@ -160,8 +160,10 @@ fn revocation_ends_http_waits_and_watches() {
     let acquired = answer(&rest(acquires));
     assert_eq!((acquired.status, acquired.problem().1.as_str()), (401, "unauthenticated"), "{acquired:?}");
     until("all three calls have ended", || begun() == (0, 0, 0));
+    // The leader ends the acquire, unless the refresh of the credentials has just cancelled it.
     guarded.audited("the acquire is audited", |line| {
-        line["verb"] == "claim" && line["who"] == "mysql/0" && line["outcome"] == "still_held"
+        let has_ended = line["outcome"] == "unauthenticated" || line["outcome"] == "still_held";
+        line["verb"] == "claim" && line["who"] == "mysql/0" && has_ended
     });
 }
 

@@ -13,7 +13,7 @@ use super::convert::{
     checked, ends_of, free_lease, lease_of, lowered_cooldown_ms, member_of, page_of, tokens_of,
 };
 use super::refusals::{foreign_token, hidden_token, not_waiting, not_yours, queued, refused, replaced};
-use super::rights::unauthenticated;
+use super::rights::token_revoked;
 use super::time::{extend_after_ms, hold_ms};
 use super::unavailable::{stopping, unavailable, unknown};
 use super::{CallResult, CheckFailure, LeaseAction, LeaseRequest};
@@ -128,7 +128,7 @@ fn command_reply(request: LeaseRequest, answer: Answer, random: &mut dyn FnMut()
         Answer::NotItsTurn { .. } => Reply::Error(stopping(random())),
         Answer::Replaced { at } => at_revision(replaced(&request), at),
         Answer::Unavailable(why) | Answer::NotBegun(why) => Reply::Error(unavailable(why, random())),
-        Answer::Unauthenticated => Reply::Error(unauthenticated()),
+        Answer::Unauthenticated => Reply::Error(token_revoked()),
         Answer::Unknown => Reply::Error(unknown()),
     }
 }
@@ -215,7 +215,7 @@ fn members(changed: Result<Vec<MemberView>, MemberChangeError>, info: ClusterInf
             Reply::Members(Members { members, cluster, removed, peer_ca, stale: None })
         }
         Err(MemberChangeError::Refused(why)) => Reply::Error(Problem::new(Code::Members, why)),
-        Err(MemberChangeError::Unauthenticated) => Reply::Error(unauthenticated()),
+        Err(MemberChangeError::Unauthenticated) => Reply::Error(token_revoked()),
         Err(MemberChangeError::Unknown) => Reply::Error(unknown()),
         Err(MemberChangeError::NoLeader) => Reply::Error(unavailable(Unavailable::NoLeader, random)),
     }

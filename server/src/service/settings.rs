@@ -13,7 +13,7 @@ use api::{Code, Problem};
 use lease::{Change, Command, CredentialId, Outcome, Refusal, Settings, Ttl};
 use replica::{Answer, MemberChange, MemberChangeError, Proposal, Read, TransferPolicy};
 
-use super::rights::unauthenticated;
+use super::rights::token_revoked;
 use super::{Backend, CallResult, Responder, unavailable};
 
 /// Maximum attempts when concurrent changes conflict.
@@ -70,7 +70,7 @@ impl<R: Responder> SettingsUpdate<R> {
                 self.set(version, changes, tries);
             }
             Err(MemberChangeError::Refused(why)) => self.responder.reject(Problem::new(Code::Members, why)),
-            Err(MemberChangeError::Unauthenticated) => self.responder.reject(unauthenticated()),
+            Err(MemberChangeError::Unauthenticated) => self.responder.reject(token_revoked()),
             Err(MemberChangeError::NoLeader) => {
                 self.responder.respond(CallResult::Unavailable(replica::Unavailable::NoLeader))
             }
@@ -110,7 +110,7 @@ impl<R: Responder> SettingsUpdate<R> {
             Answer::Unavailable(why) | Answer::NotBegun(why) => {
                 self.responder.respond(CallResult::Unavailable(why))
             }
-            Answer::Unauthenticated => self.responder.reject(unauthenticated()),
+            Answer::Unauthenticated => self.responder.reject(token_revoked()),
             Answer::Decided { .. } => self.responder.reject(Problem::new(
                 Code::Version,
                 "the change kept conflicting with other changes of the settings: try again",
