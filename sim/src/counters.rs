@@ -88,7 +88,7 @@ define_counters! {
     WaitEnded = "waits cancelled or rejected",
     AcquireEnded = "acquires that ended without a grant",
     Unknown = "unknown answers",
-    Initialized = "locks: clusters started at version 3",
+    Initialized = "locks: clusters started at version 3 or 4",
     Upgraded = "locks: clusters upgraded",
     SlotGranted = "locks: slots granted from a queue",
     GrantedAll = "locks: claims of several names",

@@ -45,6 +45,8 @@ pub(crate) struct TicketOrder {
     waiters: BTreeMap<WaiterId, Waiter>,
     /// The acquires without a response.
     open: BTreeMap<FrameId, (LinkId, WaiterId)>,
+    /// The instance in each claim, extend and acquire. A client's pool slots have instances of their own.
+    instances: BTreeMap<FrameId, u64>,
     /// When a member last stopped, or a leader change was last in progress.
     unsettled_at: u64,
     /// The last poll after at least [`DELAY`] of a settled cluster.
@@ -114,6 +116,15 @@ impl TicketOrder {
 
     /// Observes what a client does.
     pub(crate) fn effect(&mut self, client: usize, effect: &Effect, now: u64) {
+        if let Effect::Send { frame, .. } = effect {
+            let instance = match &frame.call {
+                Call::Claim(claim) => claim.instance,
+                Call::Extend(extend) => extend.instance,
+                Call::Acquire(acquire) => acquire.instance,
+                _ => None,
+            };
+            self.instances.extend(instance.map(|instance| ((client, frame.id), instance)));
+        }
         match effect {
             Effect::Send { link, frame: ClientFrame { id, call: Call::Acquire(acquire), .. } } => {
                 self.acquire((client, *id), *link, acquire, now)
@@ -137,8 +148,8 @@ impl TicketOrder {
             Input::Answer { frame: ServerFrame { id: Some(id), reply: Some(reply), .. }, .. } => {
                 self.respond((client, *id), reply);
                 if let Reply::Granted(grant) = reply {
-                    if grant.confirmed {
-                        self.forget(client, index(&grant.name));
+                    if let Some(instance) = self.instances.get(&(client, *id)).filter(|_| grant.confirmed) {
+                        self.forget((Instance(*instance), index(&grant.name)));
                     }
                     return self.out_of_order.remove(&grant.token).map_or(Ok(()), Err);
                 }
@@ -181,19 +192,17 @@ impl TicketOrder {
         match (if let Reply::Error(problem) = reply { Some(problem.code) } else { None }, was_queued) {
             (Some(Code::Stopping | Code::NoLeader), false) => {}
             (Some(Code::Stopping), true) => waiter.limit_place(self.settled_at),
-            (Some(Code::StillHeld), true) if is_settled => self.forget(frame.0, id.1),
+            (Some(Code::StillHeld), true) if is_settled => self.forget(id),
             _ => waiter.place = None,
         }
     }
 
-    /// Records that a client has no place in the queue of a lease.
-    fn forget(&mut self, client: usize, name: usize) {
+    /// Records that an instance has no place in the queue of a lease.
+    fn forget(&mut self, id: WaiterId) {
         // Each acquire of a pool has its own instance, and an open acquire may already have a place.
-        self.waiters.retain(|id, waiter| {
-            (waiter.client, id.1) != (client, name)
-                || name == POOL
-                || self.open.values().any(|open| open.1 == *id)
-        });
+        if id.1 != POOL && self.open.values().all(|open| open.1 != id) {
+            self.waiters.remove(&id);
+        }
     }
 
     /// Judges the grants of an entry.
