@@ -16,7 +16,8 @@ fn a_few_hundred_seeds_are_clean() {
 
 #[test]
 fn waiters_keep_their_order_through_stops_and_closed_requests() {
-    for seed in 1_000_000..1_000_100 {
+    // In seed 750, a handover restored the place of a waiter that a plain claim had just served.
+    for seed in (1_000_000..1_000_100).chain([750]) {
         if let Err(violation) = run_stops(seed, Trace::Off).1 {
             panic!("{violation}");
         }

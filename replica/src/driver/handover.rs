@@ -12,7 +12,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use lease::Ttl;
+use lease::{Command, Refusal, Ttl};
 
 use super::Driver;
 use super::role::Role;
@@ -65,8 +65,16 @@ impl Handovers {
 
 impl<E: Engine> Driver<E> {
     /// Adds the places that another member has sent.
-    pub(super) fn take_handover(&mut self, places: Vec<Place>, arrived: Mono) {
-        let moved = self.shared.state().queue.restore_places(places, arrived);
+    pub(super) fn take_handover(&mut self, mut places: Vec<Place>, arrived: Mono) {
+        let mut state = self.shared.state();
+        // A waiter that has since won the lease with a plain claim has used up its place.
+        let is_used = |place: &Place| {
+            let claim = Command::Claim(place.claim.clone());
+            place.pool.is_none() && state.table.refusal(state.table.now(), &claim) == Some(Refusal::Late)
+        };
+        places.retain(|place| !is_used(place));
+        let moved = state.queue.restore_places(places, arrived);
+        drop(state);
         moved.into_iter().for_each(|id| self.send_ticket(id));
     }
 
