@@ -99,6 +99,8 @@ async fn poll_order(cluster: Cluster) {
         sleep(POLL_INTERVAL).await;
         let view = |(incarnation, handle): (executor::Incarnation, replica::Handle)| {
             let Status { term, leader, serving, .. } = handle.status();
+            // A restarted member holds a pool's acquire back until it has applied the version.
+            let serving = serving && handle.peek(|table, _| table.settings().cluster_version > 0);
             leader.filter(|_| serving && !cluster.sessions.is_stopping(incarnation)).zip(Some(term))
         };
         let views: BTreeSet<_> =
