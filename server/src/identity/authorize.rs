@@ -18,7 +18,8 @@
 //! * *Namespace*: the principal's namespace, or all namespaces if it has none.
 //! * *Cluster*: allowed only for a principal without a namespace.
 //!
-//! Everything else is denied.
+//! Everything else is denied. A principal's names are normalized, so a name in a call is normalized
+//! where it is compared with one.
 //!
 //! Some calls identify a grant by its token and name no holder. For a unit, the service attaches
 //! the unit's name, and the leader refuses the call if the grant has another holder. An app-admin
@@ -133,22 +134,6 @@ pub(crate) struct Denial {
 /// # Errors
 /// The operation is denied.
 pub(crate) fn authorize(principal: &Principal, operation: Operation, scope: Scope<'_>) -> Result<(), Denial> {
-    // Normalize to NFC, because a principal's names are normalized too.
-    let spelt = |text: &'_ str| composed(text).into_owned();
-    let (namespace, name, holder);
-    let scope = match scope {
-        Scope::Namespace(Some(of)) if !of.is_ascii() => {
-            namespace = spelt(of);
-            Scope::Namespace(Some(&namespace))
-        }
-        Scope::Lease { namespace: of, name: lease, holder: by }
-            if !(of.is_ascii() && lease.is_ascii() && by.is_none_or(str::is_ascii)) =>
-        {
-            (namespace, name, holder) = (spelt(of), spelt(lease), by.map(spelt));
-            Scope::Lease { namespace: &namespace, name: &name, holder: holder.as_deref() }
-        }
-        scope => scope,
-    };
     let here = is_within(principal, scope);
     let may = match principal.role {
         Role::Unit => {
@@ -160,7 +145,8 @@ pub(crate) fn authorize(principal: &Principal, operation: Operation, scope: Scop
             let manages = matches!(operation, Operation::Revoke | Operation::Pin | Operation::Unpin);
             let may = match scope {
                 Scope::Lease { name, holder, .. } if is_under(&principal.name, name) => {
-                    let is_its_units = holder.is_none_or(|holder| is_unit_of(&principal.name, holder));
+                    let is_its_units =
+                        holder.is_none_or(|holder| is_unit_of(&principal.name, &composed(holder)));
                     is_its_units && (manages || is_holders(operation))
                 }
                 _ => manages,
@@ -211,7 +197,7 @@ fn is_within(principal: &Principal, scope: Scope<'_>) -> bool {
     let Some(own) = principal.namespace.as_deref() else { return true };
     match scope {
         Scope::Cluster | Scope::Namespace(None) => false,
-        Scope::Namespace(Some(namespace)) | Scope::Lease { namespace, .. } => namespace == own,
+        Scope::Namespace(Some(namespace)) | Scope::Lease { namespace, .. } => composed(namespace) == own,
     }
 }
 
@@ -220,12 +206,12 @@ fn owns(principal: &Principal, scope: Scope<'_>) -> bool {
     let (Scope::Lease { name, holder, .. }, Some(own)) = (scope, principal.lease.as_deref()) else {
         return false;
     };
-    is_under(own, name) && holder.is_none_or(|holder| holder == &*principal.name)
+    is_under(own, name) && holder.is_none_or(|holder| composed(holder) == *principal.name)
 }
 
 /// Whether `name` equals `own` or starts with `own/`.
 fn is_under(own: &str, name: &str) -> bool {
-    name.strip_prefix(own).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+    composed(name).strip_prefix(own).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 
 impl Operation {
@@ -398,6 +384,14 @@ mod tests {
             let scope = Scope::Lease { namespace, name, holder: Some("buro/0") };
             assert!(authorize(&unit, Operation::Claim, scope).is_err());
         }
+    }
+
+    #[test]
+    fn name_that_is_not_compared_is_not_normalized() {
+        let scope = Scope::Lease { namespace: "mine", name: "bu\u{308}ro", holder: Some("bu\u{308}ro/0") };
+        let operator = who(Role::Operator, Some("mine"));
+        let counted = allocation_counter::measure(|| authorize(&operator, Operation::Claim, scope).unwrap());
+        assert_eq!(counted.count_total, 0);
     }
 
     #[test]

@@ -112,11 +112,9 @@ fn any_name_costs_at_most_twice_an_ascii_name() {
 fn oversized_name_is_rejected_before_it_is_normalized() {
     let (service, (sender, results)) = (service(&[]), mpsc::channel());
     let name = "a\u{308}".repeat(300_000);
-    // Authorization may copy the name once.
-    let allowed = name.len() as u64 + 10_000;
     let call = Call::Get(Get { namespace: "n".to_owned(), name, stale: false });
     let counted = allocation_counter::measure(|| service.submit(&Caller::anyone(), call, sender));
-    assert!(counted.bytes_total < allowed, "{counted:?}");
+    assert!(counted.bytes_total < 10_000, "{counted:?}");
     let reply = results.try_recv().unwrap().reply(&mut || 0);
     assert!(matches!(reply, Reply::Error(problem) if problem.code == Code::BadName));
 }
