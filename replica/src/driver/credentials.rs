@@ -29,8 +29,8 @@ use crate::shared::State;
 
 /// Programs that support this cluster version check the credentials of forwarded requests.
 const SINCE: u32 = 4;
-/// How long a version is trusted. A member that lags may not notice that its leader was upgraded
-/// or rolled back, and elected again.
+/// How long a version is trusted after its request was sent. A member that lags may not notice that
+/// its leader was upgraded or rolled back, and elected again.
 const VERSION_VALID_FOR: Ttl = Ttl::from_millis(1_000);
 /// A follower asks again before then, so that its commands need not wait for the response.
 const VERSION_REFRESH_AFTER: Ttl = Ttl::from_millis(400);
@@ -41,26 +41,23 @@ const VERSION_TIMEOUT: Duration = Duration::from_secs(2);
 pub(super) struct LeaderVersion {
     /// The member and the term that the other fields describe.
     leader: (u64, u64),
-    /// The request in flight.
-    request: Option<ResponseFuture>,
-    /// The last response.
-    version: Option<u32>,
-    /// When the driver first used `version`.
-    seen_at: Option<Mono>,
+    /// The request in flight, and when it was sent.
+    request: Option<(ResponseFuture, Mono)>,
+    /// The last response, and when its request was sent.
+    version: Option<(u32, Mono)>,
 }
 
 impl LeaderVersion {
     /// Returns whether a response has arrived. A failure does not wake the driver, so that a dead
     /// leader causes no busy loop.
     pub(super) fn poll(&mut self, cx: &mut Context<'_>) -> bool {
-        let Some(Poll::Ready(response)) = self.request.as_mut().map(|it| Pin::new(it).poll(cx)) else {
-            return false;
-        };
+        let Some((request, asked_at)) = &mut self.request else { return false };
+        let (Poll::Ready(response), asked_at) = (Pin::new(request).poll(cx), *asked_at) else { return false };
         self.request = None;
         let Ok(Ok(PeerResponse::Version(version))) = response.map(|bytes| decode_response(&bytes)) else {
             return false;
         };
-        (self.version, self.seen_at) = (Some(version), None);
+        self.version = Some((version, asked_at));
         true
     }
 }
@@ -79,14 +76,14 @@ impl<E: Engine> Driver<E> {
         if known.leader != (leader, self.leadership.term) {
             *known = LeaderVersion { leader: (leader, self.leadership.term), ..LeaderVersion::default() };
         }
-        let age = known.version.map(|_| now.since(*known.seen_at.get_or_insert(now)));
+        let age = known.version.map(|(_, asked_at)| now.since(asked_at));
         let is_fresh = age.is_some_and(|age| age < VERSION_VALID_FOR);
         if age.is_none_or(|age| age >= VERSION_REFRESH_AFTER) && known.request.is_none() {
             let request = encode_request(&PeerRequest::Version);
-            known.request = Some(self.engine.ask(leader, request, VERSION_TIMEOUT));
+            known.request = Some((self.engine.ask(leader, request, VERSION_TIMEOUT), now));
         }
         // An outdated "yes" can only make a frame fail. An outdated "no" would skip the check.
-        known.version.map(|version| version >= SINCE).filter(|checks| *checks || is_fresh)
+        known.version.map(|(version, _)| version >= SINCE).filter(|checks| *checks || is_fresh)
     }
 
     /// Whether this leader has proposed a revocation that it has not applied yet.

@@ -20,8 +20,10 @@ type Proposals = Arc<Mutex<Vec<(Arc<Batch>, oneshot::Sender<ProposeResult>)>>>;
 struct ManualEngine {
     proposals: Proposals,
     leads: bool,
-    /// The leader while this member does not lead. It never responds.
+    /// The leader while this member does not lead.
     follows: Option<u64>,
+    /// That leader's response to every request. Without one, it is dead.
+    response: Option<Vec<u8>>,
 }
 
 impl Engine for ManualEngine {
@@ -52,7 +54,7 @@ impl Engine for ManualEngine {
     }
 
     fn ask(&self, _: u64, _: Vec<u8>, _: Duration) -> ResponseFuture {
-        Box::pin(ready(Err(SendError::unanswered("the leader is dead"))))
+        Box::pin(ready(self.response.clone().ok_or_else(|| SendError::unanswered("the leader is dead"))))
     }
 
     fn drains(&self) -> bool {
