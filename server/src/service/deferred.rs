@@ -51,11 +51,17 @@ fn held_elsewhere(known: &LegacyKeys, table: &Table, key: &Key) -> Vec<Key> {
 }
 
 /// Before an acquire, moves the pins of free legacy keys to the normalized keys.
-fn take_over(backend: &Arc<dyn Backend>, known: &LegacyKeys, key: &Key, slots: Option<u32>) {
+fn take_over(
+    backend: &Arc<dyn Backend>,
+    known: &LegacyKeys,
+    credential: Option<CredentialId>,
+    key: &Key,
+    slots: Option<u32>,
+) {
     let mut pins = Vec::new();
     backend.look(&mut |table, _| {
         for key in contested(known, table, key, slots) {
-            pins.extend(move_pins(backend, &key, &known.in_force(table, &key)));
+            pins.extend(move_pins(backend, credential, &key, &known.in_force(table, &key)));
         }
     });
     if !pins.is_empty() {
@@ -202,7 +208,7 @@ impl Service {
         let (backend, known) = (Arc::clone(&self.backend), Arc::clone(&self.legacy_keys));
         self.acquire_after(old, reply, move |reply| {
             if is_spelt {
-                take_over(&backend, &known, &claim.key, None);
+                take_over(&backend, &known, credential, &claim.key, None);
             }
             backend.acquire(credential, claim, None, reply)
         })
@@ -233,7 +239,7 @@ impl Service {
         let (backend, known) = (Arc::clone(&self.backend), Arc::clone(&self.legacy_keys));
         self.acquire_after(old, reply, move |reply| {
             if is_spelt {
-                take_over(&backend, &known, &claim.key, Some(pool.slots));
+                take_over(&backend, &known, credential, &claim.key, Some(pool.slots));
             }
             backend.acquire(credential, claim, Some(pool), reply)
         })

@@ -25,7 +25,9 @@ mod tests;
 
 use std::sync::Arc;
 
-use lease::{Claim, ClaimAll, Command, DEADLINE_DEFAULT, Key, LeaseView, Outcome, Refusal, Table};
+use lease::{
+    Claim, ClaimAll, Command, CredentialId, DEADLINE_DEFAULT, Key, LeaseView, Outcome, Refusal, Table,
+};
 use replica::{Answer, Proposal, Read, Reading, ReplyFn, TransferPolicy};
 
 use super::legacy_keys::{self, LegacyKeys};
@@ -182,11 +184,13 @@ fn decide(
     if respell(known, table, &mut proposal) {
         return Decision::Propose(vec![proposal]);
     }
+    let credential = proposal.credential;
     let refused = |refusal| Answer::Decided { outcome: Outcome::Refused(refusal), at };
     match &mut proposal.command {
         Command::Claim(claim) => match decide_claim(known, table, claim) {
             Ok(None) => {
-                let mut proposals = move_pins(backend, &claim.key, &known.in_force(table, &claim.key));
+                let mut proposals =
+                    move_pins(backend, credential, &claim.key, &known.in_force(table, &claim.key));
                 proposals.push(proposal);
                 Decision::Propose(proposals)
             }
@@ -199,7 +203,7 @@ fn decide(
         },
         Command::Pin { key, entity, .. } | Command::Unpin { key, entity } => {
             let stored = known.in_force(table, key);
-            let mut proposals = move_pins(backend, key, &stored);
+            let mut proposals = move_pins(backend, credential, key, &stored);
             // A pin must be under the same key as the grant that it protects.
             if let Some(held) = stored.iter().find(|lease| lease.grant.is_some()) {
                 *key = held.key.clone();
@@ -211,7 +215,9 @@ fn decide(
         Command::ClaimAll(all) => match refusal_of_several(known, table, all) {
             Some(refusal) => Decision::Answer(proposal.reply, refused(refusal)),
             None => {
-                let pins = |claim: &Claim| move_pins(backend, &claim.key, &known.in_force(table, &claim.key));
+                let pins = |claim: &Claim| {
+                    move_pins(backend, credential, &claim.key, &known.in_force(table, &claim.key))
+                };
                 let mut proposals: Vec<_> = all.claims().iter().flat_map(pins).collect();
                 proposals.push(proposal);
                 Decision::Propose(proposals)
@@ -282,7 +288,13 @@ fn as_claim_result(answer: Answer) -> Answer {
 }
 
 /// Moves the pins of free legacy keys to the normalized key, where they protect the next holder.
-pub(super) fn move_pins(backend: &Arc<dyn Backend>, key: &Key, stored: &[LeaseView]) -> Vec<Proposal> {
+/// A move begins only if the leader accepts the caller's credential, and is then always completed.
+pub(super) fn move_pins(
+    backend: &Arc<dyn Backend>,
+    credential: Option<CredentialId>,
+    key: &Key,
+    stored: &[LeaseView],
+) -> Vec<Proposal> {
     let free = stored.iter().filter(|lease| lease.grant.is_none());
     let pins = free.flat_map(|lease| lease.pins.iter().map(|pin| (&lease.key, pin)));
     let moved = pins.map(|(old, (entity, why))| {
@@ -294,7 +306,7 @@ pub(super) fn move_pins(backend: &Arc<dyn Backend>, key: &Key, stored: &[LeaseVi
             }
         };
         let pin = Command::Pin { key: key.clone(), entity: entity.clone(), why: why.clone() };
-        silent(pin, Box::new(then))
+        Proposal { credential, ..silent(pin, Box::new(then)) }
     });
     moved.collect()
 }

@@ -279,6 +279,23 @@ fn acquire_moves_legacy_pins() {
     drop(acquiring);
 }
 
+/// Otherwise a revoked token could pin a lease through a member that lags.
+#[test]
+fn moved_pin_carries_the_callers_credential() {
+    let bench = Bench::new();
+    let (entity, why) = (lease::Entity::parse("m").unwrap(), lease::Reason::parse("").unwrap());
+    bench.stored(Command::Pin { key: key(DECOMPOSED), entity, why });
+    bench.service.load_legacy_keys();
+    bench.fake.fall_silent();
+    let (holder, ttl) = (Holder::parse("h").unwrap(), lease::TTL_DEFAULT);
+    let claim =
+        lease::Claim { key: key(COMPOSED), holder, instance: Instance(1), seq: Seq(1), ttl, value: None };
+    let credential = Some(lease::CredentialId(7));
+    bench.service.acquire_for(credential, claim, Box::new(drop));
+    let pins = bench.fake.kept().into_iter().filter(|it| matches!(it.command, Command::Pin { .. }));
+    assert_eq!(Vec::from_iter(pins.map(|pin| pin.credential)), [credential]);
+}
+
 #[test]
 fn cancelled_deferred_acquire_gets_a_response() {
     let bench = Bench::new();
