@@ -86,16 +86,38 @@ impl Connector {
         }
     }
 
+    /// Like [`Connector::options`], but a connection may take as long as a call. A benchmark opens
+    /// hundreds at once, and the last handshake waits for all others.
+    pub(crate) fn patient_options(&self, number: usize, deadline: Duration) -> Options {
+        let options = self.options(number, deadline);
+        Options { connect_timeout: options.connect_timeout.max(deadline), ..options }
+    }
+
     /// Opens session `number`.
     ///
     /// # Errors
     /// No member can be reached.
     pub(crate) async fn session(&self, number: usize, deadline: Duration) -> Result<Session, RunError> {
-        Session::connect(self.options(number, deadline)).await.map_err(broken)
+        Session::connect(self.patient_options(number, deadline)).await.map_err(broken)
     }
 }
 
 fn load_tls(trust: Trust) -> Result<Tls, String> {
     let own = trust.own.map(|(cert, key)| OwnFiles { cert, key });
     Tls::load(TlsFiles { ca: trust.ca, own }).map_err(|error| error.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn session_waits_for_a_busy_member() {
+        let busy = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let endpoint = busy.local_addr().unwrap().to_string().parse().unwrap();
+        let connector = Connector::new(vec![endpoint], None, None).unwrap();
+        let started = tokio::time::Instant::now();
+        assert!(connector.session(0, Duration::from_secs(30)).await.is_err());
+        assert!(started.elapsed() >= Duration::from_secs(30), "gave up after {:?}", started.elapsed());
+    }
 }

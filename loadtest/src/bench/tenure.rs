@@ -80,7 +80,9 @@ impl Service for Tenure {
     async fn connect(&self, number: usize, shared: Option<&TenureHolder>) -> Result<TenureHolder, RunError> {
         let session = match shared {
             Some(other) => Rc::clone(&other.session),
-            None => Rc::new(Session::connect(self.connector.options(number, TIMEOUT)).await.map_err(broken)?),
+            None => Rc::new(
+                Session::connect(self.connector.patient_options(number, TIMEOUT)).await.map_err(broken)?,
+            ),
         };
         let holder = format!("holder-{number}");
         Ok(TenureHolder {
