@@ -172,7 +172,7 @@ pub(crate) fn release_cooldown() -> impl TypedValueParser<Value = Duration> {
 pub(crate) fn period() -> impl TypedValueParser<Value = Period> {
     let (min, max) = (Duration::from_secs(1), Duration::from_nanos(RELEASE_COOLDOWN_MAX.as_nanos()));
     text(move |value| {
-        let length = duration(value, "bad_duration", min, max, " (a day is 24h, and a week is 168h)")?;
+        let length = duration(value, "bad_duration", min, max, "")?;
         Period::new(length).map_err(|error| bad("bad_duration", error.to_string()))
     })
 }

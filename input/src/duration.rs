@@ -9,6 +9,8 @@
 //! * From one second on, hours, minutes and seconds follow each other without gaps (`1h0m0s`).
 //! * Trailing zeros of a fraction are omitted.
 //! * The parser accepts a sequence of decimal numbers, each with a unit. Only `0` needs no unit.
+//!
+//! Unlike Go's, the parser also accepts `d` for 24 hours, and `w` for 7 of these days.
 
 use std::fmt;
 use std::time::Duration;
@@ -99,8 +101,8 @@ pub enum InvalidDuration {
     /// A number without a unit.
     #[error("its number has no unit")]
     NoUnit,
-    /// A unit other than ns, us, µs, ms, s, m and h.
-    #[error("its unit {} is not one of ns, us, ms, s, m, h", lease::Quoted(_0))]
+    /// A unit other than ns, us, µs, ms, s, m, h, d and w.
+    #[error("its unit {} is not one of ns, us, ms, s, m, h, d, w", lease::Quoted(_0))]
     UnknownUnit(String),
     /// More than about 292 years.
     #[error("it is longer than the maximum (292 years)")]
@@ -157,6 +159,8 @@ fn unit_nanos(unit: &str) -> Result<u64, InvalidDuration> {
         "s" => Ok(SECOND),
         "m" => Ok(MINUTE),
         "h" => Ok(HOUR),
+        "d" => Ok(24 * HOUR),
+        "w" => Ok(7 * 24 * HOUR),
         "" => Err(InvalidDuration::NoUnit),
         other => Err(InvalidDuration::UnknownUnit(other.to_owned())),
     }

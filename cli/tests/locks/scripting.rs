@@ -71,7 +71,7 @@ fn invalid_combinations_name_the_mistake() {
         ("run --once-per 1h a b -- true", "--once-per takes one name"),
         ("run --slots 2 a b -- true", "--slots takes one name"),
         ("run --count-failures a -- true", "--once-per"),
-        ("run --once-per 1d a -- true", "a day is 24h"),
+        ("run --once-per 1y a -- true", "m, h, d, w"),
         ("run --once-per 8785h a -- true", "8784h"),
         ("run --slots 0 a -- true", "1 to 1024"),
         ("run -E 256 a -- true", "0 to 255"),

@@ -78,7 +78,7 @@ fn refuses_what_go_refuses() {
         ("+3.5", NoUnit),
         ("NaN", NoNumber),
         ("1e9h", UnknownUnit("e".to_owned())),
-        ("1d", UnknownUnit("d".to_owned())),
+        ("1y", UnknownUnit("y".to_owned())),
         ("1 s", UnknownUnit(" s".to_owned())),
         ("9223372036854775808ns", OutOfRange),
         ("3000000h", OutOfRange),
@@ -109,7 +109,7 @@ fn rounds_halves_away_from_zero() {
 /// The sum of `parts` in nanoseconds, or `None` on an unknown unit or overflow.
 fn naive(parts: &[(u64, &str)]) -> Option<i64> {
     let units = [("ns", 1), ("us", 1_000), ("µs", 1_000), ("ms", 1_000_000), ("s", 1_000_000_000)];
-    let more = [("m", 60_000_000_000), ("h", 3_600_000_000_000)];
+    let more = [("m", 60_000_000_000), ("h", 3_600_000_000_000), ("d", 86_400_000_000_000)];
     let nanos = |(number, unit): &(u64, &str)| {
         let (_, nanos) = units.iter().chain(&more).find(|(name, _)| name == unit)?;
         Some(u128::from(*number) * nanos)
@@ -141,7 +141,7 @@ proptest! {
         // Accepted text starts with a sign, digit or dot, ends with a unit, and round-trips.
         if let Ok(duration) = GoDuration::parse(&text) {
             assert!(text.starts_with(|c: char| c.is_ascii_digit() || "-+.".contains(c)), "{text}");
-            assert!(text.trim_start_matches(['-', '+']) == "0" || text.ends_with(['s', 'm', 'h']), "{text}");
+            assert!(text.trim_start_matches(['-', '+']) == "0" || text.ends_with(['s', 'm', 'h', 'd', 'w']), "{text}");
             assert_eq!(GoDuration::parse(&duration.to_string()), Ok(duration), "{text}");
         }
     }
@@ -151,5 +151,12 @@ proptest! {
         let digits = "9".repeat(count);
         let text = if fraction { format!("1.{digits}h") } else { format!("{digits}ns") };
         assert_eq!(GoDuration::parse(&text).is_ok(), fraction || count < 19, "{text}");
+    }
+}
+
+#[test]
+fn days_and_weeks_are_whole_hours() {
+    for (text, hours) in [("1d", "24h"), ("1w", "168h"), ("1.5d", "36h"), ("1w2d3h", "219h")] {
+        assert_eq!(GoDuration::parse(text).unwrap(), GoDuration::parse(hours).unwrap(), "{text}");
     }
 }
