@@ -35,7 +35,7 @@ pub(crate) struct NamespaceArgs {
     #[command(flatten)]
     cluster: ClusterArgs,
     /// The lease's namespace.
-    #[arg(long, env = "TENURE_NAMESPACE", default_value = api::NAMESPACE_DEFAULT, value_parser = parse::namespace())]
+    #[arg(short, long, env = "TENURE_NAMESPACE", default_value = api::NAMESPACE_DEFAULT, value_parser = parse::namespace())]
     pub(crate) namespace: String,
 }
 

@@ -1,4 +1,4 @@
-//! Shell completions and manual pages, generated from the clap definitions.
+//! Shell completions, manual pages and the version, generated from the clap definitions.
 
 use clap::{Args, CommandFactory};
 use clap_complete::Shell;
@@ -42,6 +42,10 @@ pub(crate) fn man(args: &Man) -> Result<Exit, Failure> {
     let mut text = Vec::new();
     clap_mangen::Man::new(page).render(&mut text).map_err(|error| Failure::unavailable(error.to_string()))?;
     put(&text)
+}
+
+pub(crate) fn version() -> Result<Exit, Failure> {
+    put(crate::Cli::command().render_version().as_bytes())
 }
 
 fn put(bytes: &[u8]) -> Result<Exit, Failure> {

@@ -7,7 +7,7 @@
 //!   read_commands    get, list, count
 //!   watch_commands   watch, history, check
 //!   admin_commands   transfer, revoke, pin, unpin
-//!   docs             completions, man
+//!   docs             completions, man, version
 //!   load             claimer, bench, plot, compare
 //! ```
 //!
@@ -15,6 +15,7 @@
 //!
 //! ```text
 //!   parse, usage               flag values, and clap's errors in our format
+//!   help, leading_flags        the groups of `--help`; connection flags before the command
 //!   connect, credentials       connection flags, sessions, certificates and bearer tokens
 //!   claim_args, destination    flags of claim and acquire; flags of restore and recover
 //!   output, shell              tables, plain text and JSON; paths in suggested commands
@@ -41,10 +42,12 @@ mod dev_cluster;
 mod docs;
 mod doctor;
 mod exit;
+mod help;
 mod init;
 mod invite;
 mod join;
 mod juju;
+mod leading_flags;
 mod lease_commands;
 mod listing;
 mod load;
@@ -111,6 +114,7 @@ enum Command {
     Pin(admin_commands::Pin),
     Unpin(admin_commands::Unpin),
     Get(read_commands::Get),
+    #[command(alias = "ls")]
     List(read_commands::List),
     Count(read_commands::Count),
     Status(status::Status),
@@ -132,10 +136,12 @@ enum Command {
     Load(load::Command),
     Completions(docs::Completions),
     Man(docs::Man),
+    /// Print the version of this program.
+    Version,
 }
 
 fn main() -> ExitCode {
-    let args: Vec<OsString> = std::env::args_os().collect();
+    let mut args: Vec<OsString> = std::env::args_os().collect();
     if let Some(code) = run::run_internal(&args) {
         return code;
     }
@@ -143,6 +149,7 @@ fn main() -> ExitCode {
         return end(process_one::supervise(&args), false);
     }
     signals::unblock();
+    leading_flags::move_behind_command::<Cli>(&mut args);
     let wants_json = usage::wants_json(&args);
     let cli: Cli = match usage::read(args) {
         ParseOutcome::Run(cli) => cli,
@@ -208,6 +215,7 @@ impl Command {
             Command::Load(command) => command.run(),
             Command::Completions(args) => docs::completions(args),
             Command::Man(args) => docs::man(args),
+            Command::Version => docs::version(),
         }
     }
 }

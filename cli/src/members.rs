@@ -41,6 +41,7 @@ enum Command {
     /// peers); LACKS (number of log entries behind the leader); HEARD (time since its last contact
     /// with the leader). LACKS and HEARD show dashes for the leader itself, and for members that it
     /// has never heard from.
+    #[command(alias = "ls")]
     List {
         /// Use the contacted member's local view, which needs no quorum but may be out of date.
         /// LACKS and HEARD show dashes.

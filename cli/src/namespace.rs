@@ -21,6 +21,7 @@ pub(crate) struct Namespace {
 #[derive(Debug, Subcommand)]
 enum Command {
     /// List the namespaces with non-default limits.
+    #[command(alias = "ls")]
     List {
         #[command(flatten)]
         admin: AdminArgs,

@@ -46,7 +46,7 @@ enum Command {
         #[arg(long, value_parser = ROLES)]
         role: String,
         /// Restrict the token to this namespace. Required for unit and app-admin.
-        #[arg(long, value_parser = parse::namespace())]
+        #[arg(short, long, value_parser = parse::namespace())]
         namespace: Option<String>,
         /// Restrict a unit to this lease and those below it [default: its application, such as
         /// mysql for mysql/0].
@@ -69,6 +69,7 @@ enum Command {
     ///
     /// Columns: ID; PRINCIPAL; ROLE; NAMESPACE and LEASE (a dash if not set); GOOD (the remaining
     /// validity, or always, expired or revoked).
+    #[command(alias = "ls")]
     List {
         #[command(flatten)]
         admin: AdminArgs,

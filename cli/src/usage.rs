@@ -12,6 +12,7 @@ use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Error, Parser};
 
 use crate::exit::{Failure, escaped, quoted};
+use crate::help;
 use crate::parse::BadValue;
 
 /// The result of parsing the command line.
@@ -29,7 +30,7 @@ pub(crate) enum ParseOutcome<T> {
 /// Reads the command line.
 pub(crate) fn read<T: Parser>(mut args: Vec<OsString>) -> ParseOutcome<T> {
     loop {
-        let mut error = match T::try_parse_from(&args) {
+        let mut error = match parse(&args) {
             Ok(parsed) => return ParseOutcome::Run(parsed),
             Err(error) => error,
         };
@@ -52,6 +53,13 @@ pub(crate) fn read<T: Parser>(mut args: Vec<OsString>) -> ParseOutcome<T> {
             None => return ParseOutcome::Invalid(to_failure(&error, &args)),
         }
     }
+}
+
+fn parse<T: Parser>(args: &[OsString]) -> Result<T, Error> {
+    if help::is_requested(args) {
+        help::grouped(T::command()).try_get_matches_from(args)?;
+    }
+    T::try_parse_from(args)
 }
 
 /// Whether a flag with a value is on the command line, as opposed to set by a variable.
@@ -245,15 +253,21 @@ fn repeated(error: &Error, args: &[OsString]) -> Option<Repetition> {
     Some(Repetition::Same(kept.map(|(_, arg)| arg.clone()).collect()))
 }
 
-/// The position and value of each occurrence of `flag`.
+/// The position and value of each occurrence of `flag`. `-n` counts as `--namespace`.
 fn occurrences(flag: &str, takes_value: bool, args: &[OsString]) -> Vec<(std::ops::Range<usize>, OsString)> {
     let mut found = Vec::new();
     let mut place = 1;
     while place < args.len() && args[place] != "--" {
-        let joined = args[place].to_str().and_then(|arg| arg.strip_prefix(flag)?.strip_prefix('='));
+        let short =
+            args[place].to_str().and_then(|arg| arg.strip_prefix("-n")).filter(|_| flag == "--namespace");
+        let joined = match short {
+            Some("") => None,
+            Some(value) => Some(value.strip_prefix('=').unwrap_or(value)),
+            None => args[place].to_str().and_then(|arg| arg.strip_prefix(flag)?.strip_prefix('=')),
+        };
         if let Some(value) = joined {
             found.push((place..place + 1, value.into()));
-        } else if args[place] == flag && takes_value {
+        } else if (args[place] == flag || short.is_some()) && takes_value {
             found
                 .push((place..(place + 2).min(args.len()), args.get(place + 1).cloned().unwrap_or_default()));
             place += 1;

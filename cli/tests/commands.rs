@@ -302,3 +302,15 @@ fn lost_response_explains_how_to_check_and_retry() {
         assert!(lease.get("last_end").is_none(), "there was no other: {lease}");
     }
 }
+
+#[test]
+fn spellings_of_other_tools_work() {
+    let node = Node::start();
+    node.done(&["-n", "prod", "claim", "a", "--ttl", "1d"]);
+    assert_eq!(columns(&node.done(&["--patience=30s", "ls", "-nprod"]))[0], "a");
+    assert_eq!(node.done(&["ls"]), "");
+    assert_eq!(node.done(&["version"]), node.done(&["--version"]));
+    assert!(node.fails(&["--endpoints", "127.0.0.1:x", "members", "ls"], 2).contains("--endpoints is"));
+    assert!(node.fails(&["ls", "-n", "prod", "--all-namespaces"], 2).contains("give one of them"));
+    assert!(node.fails(&["-n", "a", "ls", "--namespace", "b"], 2).contains("given twice"));
+}

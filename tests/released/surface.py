@@ -43,8 +43,8 @@ def is_hidden_flag(command: str, flag: str) -> bool:
 def all_flags(command: str = "") -> dict[str, list[str]]:
     """The flags of a command, and of all commands below it."""
     found = {command: flags(command)}
-    listed = help_of(command).partition("\nCommands:\n")[2].partition("\n\n")[0]
-    for name in re.findall(r"(?m)^  (\S+)", listed):
+    listed = help_of(command).partition("\nUsage: ")[2].partition("\nOptions:\n")[0]
+    for name in re.findall(r"(?m)^  ([a-z][\w-]*) ", listed):
         if name != "help":
             found |= all_flags(f"{command} {name}".strip())
     return found

@@ -80,7 +80,7 @@ pub(crate) struct Claimer {
     #[arg(long)]
     no_tls: bool,
     /// The leases' namespace.
-    #[arg(long, env = "TENURE_NAMESPACE", default_value = api::NAMESPACE_DEFAULT, value_parser = parse::namespace())]
+    #[arg(short, long, env = "TENURE_NAMESPACE", default_value = api::NAMESPACE_DEFAULT, value_parser = parse::namespace())]
     namespace: String,
     /// The UUID of the Juju model to log in to. Ignored with --target tenure.
     #[arg(long, default_value = "")]

@@ -19,9 +19,9 @@ fn pages() -> Vec<PathBuf> {
 fn commands() -> BTreeSet<String> {
     let help = Command::new(env!("CARGO_BIN_EXE_tenure")).arg("--help").output().unwrap();
     let help = String::from_utf8(help.stdout).unwrap();
-    let list = help.split("\nCommands:\n").nth(1).and_then(|rest| rest.split("\n\n").next()).unwrap();
     // A command is indented by two columns, and the continuation of its description by more.
-    let lines = list.lines().filter_map(|line| line.strip_prefix("  ").filter(|rest| !rest.starts_with(' ')));
+    let is_command = |rest: &&str| rest.starts_with(|c: char| c.is_ascii_lowercase());
+    let lines = help.lines().filter_map(|line| line.strip_prefix("  ").filter(is_command));
     lines.map(|line| line.split(' ').next().unwrap().to_owned()).collect()
 }
 
@@ -35,7 +35,7 @@ fn mentioned_commands_exist() {
         let text = fs::read_to_string(&file).unwrap();
         for rest in ["`tenure ", "release/tenure "].iter().flat_map(|start| text.split(start).skip(1)) {
             let word = rest.split(|c: char| !c.is_ascii_alphabetic() && c != '-').next().unwrap_or_default();
-            if !word.is_empty() && word != "--help" {
+            if !word.is_empty() && !word.starts_with('-') {
                 assert!(commands.contains(word), "{}: `tenure {word}` does not exist", relative(&file));
                 checked += 1;
             }
