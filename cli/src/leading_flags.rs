@@ -36,7 +36,7 @@ fn words_of_flag(arg: &OsString) -> Option<usize> {
     FLAGS.iter().find_map(|flag| match arg.as_encoded_bytes().strip_prefix(flag.as_bytes())? {
         [] => Some(2),
         [b'=', ..] => Some(1),
-        _ => (*flag == "-n").then_some(1),
+        _ => None,
     })
 }
 
@@ -48,7 +48,7 @@ mod tests {
     fn flags_move_behind_the_whole_command() {
         for (given, expected) in [
             ("--endpoints a:1 get x", "get --endpoints a:1 x"),
-            ("--endpoints=a:1 -nprod members ls --json", "members ls --endpoints=a:1 -nprod --json"),
+            ("--endpoints=a:1 -n=prod members ls --json", "members ls --endpoints=a:1 -n=prod --json"),
             ("-n list run list -- list", "run -n list list -- list"),
             ("--ca f typo x", "typo --ca f x"),
             ("get --endpoints a:1 x", "get --endpoints a:1 x"),

@@ -29,6 +29,9 @@ pub(crate) enum ParseOutcome<T> {
 
 /// Reads the command line.
 pub(crate) fn read<T: Parser>(mut args: Vec<OsString>) -> ParseOutcome<T> {
+    if let Some(failure) = joined_namespace(&args) {
+        return ParseOutcome::Invalid(failure);
+    }
     loop {
         let mut error = match parse(&args) {
             Ok(parsed) => return ParseOutcome::Run(parsed),
@@ -53,6 +56,15 @@ pub(crate) fn read<T: Parser>(mut args: Vec<OsString>) -> ParseOutcome<T> {
             None => return ParseOutcome::Invalid(to_failure(&error, &args)),
         }
     }
+}
+
+/// Rejects `-nVALUE`. clap would read `-namespace prod` as the namespace `amespace` and the lease
+/// `prod`, and the command would run beside the holder in `prod`.
+fn joined_namespace(args: &[OsString]) -> Option<Failure> {
+    let mut flags = args.iter().skip(1).take_while(|arg| *arg != "--");
+    flags.any(|arg| matches!(arg.as_encoded_bytes(), [b'-', b'n', next, ..] if *next != b'=')).then(|| {
+        Failure::usage("unknown flag that starts with -n; give a namespace as -n NAME or --namespace NAME")
+    })
 }
 
 fn parse<T: Parser>(args: &[OsString]) -> Result<T, Error> {
@@ -262,7 +274,7 @@ fn occurrences(flag: &str, takes_value: bool, args: &[OsString]) -> Vec<(std::op
             args[place].to_str().and_then(|arg| arg.strip_prefix("-n")).filter(|_| flag == "--namespace");
         let joined = match short {
             Some("") => None,
-            Some(value) => Some(value.strip_prefix('=').unwrap_or(value)),
+            Some(value) => value.strip_prefix('='),
             None => args[place].to_str().and_then(|arg| arg.strip_prefix(flag)?.strip_prefix('=')),
         };
         if let Some(value) = joined {

@@ -307,7 +307,8 @@ fn lost_response_explains_how_to_check_and_retry() {
 fn spellings_of_other_tools_work() {
     let node = Node::start();
     node.done(&["-n", "prod", "claim", "a", "--ttl", "1d"]);
-    assert_eq!(columns(&node.done(&["--patience=30s", "ls", "-nprod"]))[0], "a");
+    assert_eq!(columns(&node.done(&["--patience=30s", "ls", "-n=prod"]))[0], "a");
+    assert!(node.fails(&["claim", "-namespace", "prod", "a"], 2).contains("--namespace NAME"));
     assert_eq!(node.done(&["ls"]), "");
     assert_eq!(node.done(&["version"]), node.done(&["--version"]));
     assert!(node.fails(&["--endpoints", "127.0.0.1:x", "members", "ls"], 2).contains("--endpoints is"));
