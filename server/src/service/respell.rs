@@ -288,7 +288,7 @@ fn as_claim_result(answer: Answer) -> Answer {
 }
 
 /// Moves the pins of free legacy keys to the normalized key, where they protect the next holder.
-/// A move begins only if the leader accepts the caller's credential, and is then always completed.
+/// The leader checks the caller's credential for the new pin, but not for the removal of the old one.
 pub(super) fn move_pins(
     backend: &Arc<dyn Backend>,
     credential: Option<CredentialId>,
