@@ -29,6 +29,6 @@ bench:
     cargo bench -p replica
     cargo bench -p server
 
-# Runs one fuzz target for a minute. fuzz/README.md lists the prerequisites.
+# Runs one fuzz target for a minute. tests/fuzz/README.md lists the prerequisites.
 fuzz target:
-    cargo +nightly fuzz run --fuzz-dir fuzz {{target}} -- -max_total_time=60
+    cargo +nightly fuzz run --fuzz-dir tests/fuzz {{target}} -- -max_total_time=60

@@ -1,7 +1,7 @@
 //! `tenure serve` as a process: startup output, signals, exit codes and restarts.
 #![allow(clippy::unwrap_used, reason = "tests panic on unexpected errors")]
 
-#[path = "../../server/tests/support/mod.rs"]
+#[path = "../../crates/server/tests/support/mod.rs"]
 mod support;
 
 use std::fs;

@@ -11,10 +11,10 @@ import assert from "node:assert/strict";
 import { setMaxListeners } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { Api } from "../../server/dashboard/api.js";
-import { watch } from "../../server/dashboard/events.js";
-import { readPage } from "../../server/dashboard/listing.js";
-import { keepFresh } from "../../server/dashboard/live.js";
+import { Api } from "../../crates/server/dashboard/api.js";
+import { watch } from "../../crates/server/dashboard/events.js";
+import { readPage } from "../../crates/server/dashboard/listing.js";
+import { keepFresh } from "../../crates/server/dashboard/live.js";
 import { TENURE, numbered, startDevCluster } from "./support/cluster.js";
 import { run, stopAll } from "./support/system.js";
 

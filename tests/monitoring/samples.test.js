@@ -1,9 +1,9 @@
 // The arithmetic behind the overview's rates and quantiles.
 
-/** @import { Status } from "../../server/dashboard/types.js" */
+/** @import { Status } from "../../crates/server/dashboard/types.js" */
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { Samples, quantile, rate, totalSinceStart } from "../../server/dashboard/samples.js";
+import { Samples, quantile, rate, totalSinceStart } from "../../crates/server/dashboard/samples.js";
 
 /** @param {(object | undefined)[]} reports */
 function status(...reports) {

@@ -10,7 +10,7 @@ mod members;
 mod recover;
 #[path = "../steps/mod.rs"]
 mod steps;
-#[path = "../../../server/tests/support/mod.rs"]
+#[path = "../../../crates/server/tests/support/mod.rs"]
 mod support;
 mod timeouts;
 mod upgrade;

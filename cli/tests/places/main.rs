@@ -10,7 +10,7 @@ mod dev;
 mod postgres;
 #[path = "../steps/mod.rs"]
 mod steps;
-#[path = "../../../server/tests/support/mod.rs"]
+#[path = "../../../crates/server/tests/support/mod.rs"]
 mod support;
 mod waiter;
 

@@ -117,12 +117,12 @@ fn examples_have_no_fixed_instance() {
 
 /// The generated sections of docs/format.md: heading and source file.
 const FORMAT: [(&str, &str); 6] = [
-    ("The log", "replica/src/log/format.rs"),
-    ("An entry's payload", "replica/src/codec.rs"),
-    ("A batch", "lease/src/codec.rs"),
-    ("A snapshot", "replica/src/snapshot/mod.rs"),
-    ("The table in a snapshot", "lease/src/snapshot.rs"),
-    ("An entry in PostgreSQL", "replica/src/postgres/body.rs"),
+    ("The log", "crates/replica/src/log/format.rs"),
+    ("An entry's payload", "crates/replica/src/codec.rs"),
+    ("A batch", "crates/lease/src/codec.rs"),
+    ("A snapshot", "crates/replica/src/snapshot/mod.rs"),
+    ("The table in a snapshot", "crates/lease/src/snapshot.rs"),
+    ("An entry in PostgreSQL", "crates/replica/src/postgres/body.rs"),
 ];
 
 fn module_docs(path: &str) -> String {

@@ -12,26 +12,59 @@ use source::{code, files, product_files, relative, root};
 
 /// The folder of each crate, and the folders of the crates that it may depend on.
 const CRATES: &[(&str, &[&str])] = &[
-    ("lease", &[]),
-    ("replica", &["lease"]),
-    ("api", &["lease"]),
-    ("input", &["lease"]),
-    ("clock", &[]),
-    ("clients/rust", &["api", "clock", "input"]),
+    ("crates/lease", &[]),
+    ("crates/replica", &["crates/lease"]),
+    ("crates/api", &["crates/lease"]),
+    ("crates/input", &["crates/lease"]),
+    ("crates/clock", &[]),
+    ("clients/rust", &["crates/api", "crates/clock", "crates/input"]),
     ("client", &["clients/rust"]),
-    ("juju", &["api", "input", "lease", "replica"]),
-    ("database", &["input", "lease", "replica"]),
-    ("server", &["api", "clock", "database", "input", "juju", "lease", "replica"]),
-    ("loadtest", &["api", "client", "clients/rust", "clock", "database", "input", "juju"]),
-    ("cli", &["api", "clients/rust", "database", "input", "juju", "loadtest", "server"]),
-    ("sim", &["api", "clients/rust", "lease", "replica"]),
-    ("tests/torture", &["api", "client", "clients/rust"]),
+    ("crates/juju", &["crates/api", "crates/input", "crates/lease", "crates/replica"]),
+    ("crates/database", &["crates/input", "crates/lease", "crates/replica"]),
+    (
+        "crates/server",
+        &[
+            "crates/api",
+            "crates/clock",
+            "crates/database",
+            "crates/input",
+            "crates/juju",
+            "crates/lease",
+            "crates/replica",
+        ],
+    ),
+    (
+        "crates/loadtest",
+        &[
+            "crates/api",
+            "client",
+            "clients/rust",
+            "crates/clock",
+            "crates/database",
+            "crates/input",
+            "crates/juju",
+        ],
+    ),
+    (
+        "cli",
+        &[
+            "crates/api",
+            "clients/rust",
+            "crates/database",
+            "crates/input",
+            "crates/juju",
+            "crates/loadtest",
+            "crates/server",
+        ],
+    ),
+    ("tests/sim", &["crates/api", "clients/rust", "crates/lease", "crates/replica"]),
+    ("tests/torture", &["crates/api", "client", "clients/rust"]),
 ];
 
 /// Deterministic code: its folder, the files that are exempt, and the words that are forbidden.
 const PURE: [(&str, &[&str], &[&str]); 4] = [
     (
-        "lease/src",
+        "crates/lease/src",
         &[],
         &[
             "std::time",
@@ -46,11 +79,15 @@ const PURE: [(&str, &[&str], &[&str]); 4] = [
             "unsafe ",
         ],
     ),
-    ("api/src", &[], &["std::time", "std::net", "std::fs", "std::thread", "HashMap", "async "]),
+    ("crates/api/src", &[], &["std::time", "std::net", "std::fs", "std::thread", "HashMap", "async "]),
     (
-        "replica/src",
+        "crates/replica/src",
         // These implement the traits of the log with real threads and files.
-        &["replica/src/log/log_thread.rs", "replica/src/log/folder.rs", "replica/src/log/reclaim.rs"],
+        &[
+            "crates/replica/src/log/log_thread.rs",
+            "crates/replica/src/log/folder.rs",
+            "crates/replica/src/log/reclaim.rs",
+        ],
         &[
             "Instant::now",
             "SystemTime",
@@ -85,7 +122,7 @@ fn crates_import_in_one_direction() {
             let uses = dependencies.lines().any(|line| line.split(['.', ' ']).next() == package);
             assert!(!uses || allowed.contains(other), "{folder} may not use {other}: see ARCHITECTURE.md");
         }
-        if *folder == "lease" {
+        if *folder == "crates/lease" {
             assert!(dependencies.trim().is_empty(), "lease must have no dependencies: {dependencies}");
         }
     }

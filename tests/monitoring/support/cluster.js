@@ -1,7 +1,7 @@
 // Runs real members on loopback, and calls their API.
 
 /** @import { ChildProcess } from "node:child_process" */
-/** @import { Status } from "../../../server/dashboard/types.js" */
+/** @import { Status } from "../../../crates/server/dashboard/types.js" */
 import assert from "node:assert/strict";
 import { randomBytes, randomInt } from "node:crypto";
 import { once } from "node:events";

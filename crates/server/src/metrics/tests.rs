@@ -1,0 +1,151 @@
+//! The released metrics, the generated page, and the thresholds of health.
+
+use std::time::Duration;
+
+use api::{DiskUsage, Severity};
+use lease::{Role, Ttl};
+use replica::{MemberView, Status};
+
+use super::catalog::SECTIONS;
+use super::report::DAY_SECONDS;
+use super::*;
+use crate::tls::Expiry;
+
+fn view(id: u64) -> MemberView {
+    let (address, heard_ago) = (String::new(), Some(Ttl::ZERO));
+    MemberView { id, address, is_voter: true, leads: false, drains: false, lacks: None, heard_ago }
+}
+
+/// A leader with every labelled metric, exactly at the healthy side of each threshold.
+fn sample() -> Sample {
+    let leadership = LeadershipTracker::new();
+    leadership.observe(true);
+    leadership.observe(false);
+    let requests = RequestMetrics::default();
+    Sample {
+        cluster: 7,
+        store: Store::Raft,
+        cluster_version: lease::CLUSTER_VERSION_KNOWN,
+        now: 0,
+        uptime: Duration::ZERO,
+        status: Status {
+            member: 1,
+            leader: Some(1),
+            term: 3,
+            applied: 1_000_000,
+            last: 1_000_002,
+            leads: true,
+            serving: true,
+            held: 16_000,
+            reads: 41,
+            unsynced_for: Ttl::from_millis(4),
+            lease_clock_skipped: Ttl::from_millis(1_500),
+            ..Status::default()
+        },
+        history: leadership.observe(true),
+        heard_ago: None,
+        replica: replica::metrics::Metrics::default(),
+        extend: requests.extend.read(),
+        claim: requests.claim.read(),
+        rejections: requests.rejections(),
+        sessions: 0,
+        connections: 89,
+        connections_limit: 100,
+        disk: Some(DiskUsage { free_bytes: 100, size_bytes: 1_000, ..DiskUsage::default() }),
+        certificates: vec![Expiry { port: "client", kind: "leaf", until: 30 * DAY_SECONDS }],
+        handshakes: [("full", 0), ("resumed", 0)],
+        tokens: vec![(Role::Operator, 7 * DAY_SECONDS), (Role::Unit, 1)],
+        audit_lines_lost: 0,
+        process: Process::default(),
+        open_files: None,
+        logins: Some(7),
+        replication: vec![view(2)],
+    }
+}
+
+fn report(change: impl FnOnce(&mut Sample)) -> SelfReport {
+    let mut sample = sample();
+    change(&mut sample);
+    SelfReport::new(&sample, None)
+}
+
+#[test]
+fn released_metrics_are_unchanged() {
+    let text = encode(sample());
+    for line in include_str!("released.txt").lines() {
+        assert!(text.lines().any(|it| it == line), "{line} is not in\n{text}");
+    }
+    assert!(!encode(Sample { logins: None, ..sample() }).contains("apiserver"));
+}
+
+/// `UPDATE_GOLDENFILES=1` rewrites the page from its first table of metrics on.
+#[test]
+fn metrics_page_matches_the_catalog() {
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/metrics.md");
+    let page = std::fs::read_to_string(path).unwrap();
+    let mut expected = page.split_once(&format!("\n## {}\n", SECTIONS[0].0)).unwrap().0.to_owned();
+    for (heading, metrics) in SECTIONS {
+        expected += &format!("\n## {heading}\n\n| metric | type | labels | meaning |\n|---|---|---|---|\n");
+        for metric in *metrics {
+            let labels = (metric.read)(&sample()).pop().map(|series| series.labels).unwrap_or_default();
+            let labels: Vec<_> = labels.iter().map(|(name, _)| format!("`{name}`")).collect();
+            let kind = format!("{:?}", metric.kind).to_lowercase();
+            expected +=
+                &format!("| `{}` | {kind} | {} | {} |\n", metric.name, labels.join(", "), metric.help);
+        }
+    }
+    if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
+        std::fs::write(path, expected).unwrap();
+    } else {
+        assert!(page == expected, "docs/metrics.md is out of date: run `just fix`, and review the change");
+    }
+}
+
+#[test]
+fn each_threshold_has_its_reason() {
+    let codes = |change: fn(&mut Sample)| -> Vec<_> {
+        report(change).reasons.into_iter().map(|reason| reason.code).collect()
+    };
+    assert!(codes(|_| {}).is_empty());
+    assert_eq!(codes(|it| it.connections += 1), ["connections_high"]);
+    assert_eq!(codes(|it| it.disk.as_mut().unwrap().free_bytes -= 1), ["disk_low"]);
+    assert_eq!(codes(|it| it.now += 1), ["certificate_expiring"]);
+    assert_eq!(codes(|it| it.certificates[0].until = -1), ["certificate_expired"]);
+    assert_eq!(codes(|it| it.audit_lines_lost = 1), ["audit_lines_lost"]);
+    assert_eq!(overview(&sample(), Vec::new()).reasons, []);
+    assert_eq!(overview(&Sample { now: 1, ..sample() }, Vec::new()).reasons[0].code, "token_expiring");
+}
+
+#[test]
+fn deposed_leader_is_a_lagging_follower() {
+    let deposed = report(|it| (it.status.term, it.status.applied) = (2, it.status.applied - 1_001));
+    let status = overview(&sample(), vec![(view(2), Ok(deposed)), (view(1), Ok(report(|_| {})))]);
+    assert_eq!((status.leader, status.health), (Some(1), Severity::Warning));
+    let member = &status.members[1];
+    assert_eq!((member.role.as_str(), member.lag_entries), ("follower", Some(1_001)));
+    assert_eq!(member.reasons[0].code, "lagging");
+}
+
+#[test]
+fn leader_of_an_old_version_is_no_problem() {
+    let status = overview(&sample(), vec![(view(1), Err(QueryError::Unsupported))]);
+    assert_eq!((status.leader, status.health, status.waiters), (Some(1), Severity::Ok, None));
+    assert_eq!(status.members[0].health, Severity::Unknown);
+}
+
+#[test]
+fn silent_member_of_an_old_version_is_unreachable() {
+    let silent = MemberView { heard_ago: Some(Ttl::from_millis(2_001)), ..view(2) };
+    let status = overview(&sample(), vec![(silent, Err(QueryError::Unsupported))]);
+    assert_eq!(status.members[0].reasons[0].code, "unreachable");
+}
+
+#[test]
+fn recording_does_not_allocate() {
+    let requests = RequestMetrics::default();
+    let allocations = allocation_counter::measure(|| {
+        requests.extend.record(Duration::from_millis(3));
+        requests.count_rejection(api::Code::Unknown);
+    });
+    assert_eq!((allocations.count_total, requests.extend.read().count()), (0, 1));
+}

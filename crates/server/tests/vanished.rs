@@ -1,0 +1,78 @@
+//! The server detects a client machine that disappears without closing its connections, and cancels
+//! its waits.
+//!
+//! The test reruns itself in a private network namespace and takes the loopback interface down. It
+//! needs `unshare`, `ip` and permission to create namespaces. Without them it is skipped, and
+//! `./test` lists it.
+#![allow(clippy::unwrap_used, reason = "tests may panic")]
+
+mod support;
+
+use std::io::Write;
+use std::process::{Command, Stdio};
+use std::time::Duration;
+
+use serde_json::json;
+use support::{Node, ask, call, connect, until};
+
+const INSIDE: &str = "TENURE_TEST_IN_A_NETWORK_OF_ITS_OWN";
+
+fn link(state: &str) {
+    let set = Command::new("ip").args(["link", "set", "lo", state]).status().unwrap();
+    assert!(set.success(), "the link could not be set {state}");
+}
+
+fn can_have_a_network() -> bool {
+    let script = "ip link set lo up";
+    let mut unshare = Command::new("unshare");
+    unshare.args(["--user", "--map-root-user", "--net", "sh", "-c", script]);
+    unshare.stdout(Stdio::null()).stderr(Stdio::null()).status().is_ok_and(|status| status.success())
+}
+
+#[test]
+fn unreachable_client_is_detected_and_its_waits_end() {
+    if std::env::var_os(INSIDE).is_some() {
+        return inside();
+    }
+    if !can_have_a_network() {
+        let notice = "crates/server/tests/vanished.rs: cannot create a network namespace with unshare and ip";
+        eprintln!("SKIPPED {notice}");
+        if let Some(list) = std::env::var_os("TENURE_SKIPPED") {
+            let mut list = std::fs::File::options().append(true).create(true).open(list).unwrap();
+            writeln!(list, "{notice}").unwrap();
+        }
+        return;
+    }
+    let mut again = Command::new("unshare");
+    again.args(["--user", "--map-root-user", "--net"]).arg(std::env::current_exe().unwrap());
+    again.args(["--exact", "unreachable_client_is_detected_and_its_waits_end", "--nocapture"]);
+    let ended = again.env(INSIDE, "1").output().unwrap();
+    assert!(ended.status.success(), "{}", String::from_utf8_lossy(&ended.stderr));
+}
+
+fn inside() {
+    link("up");
+    // The session timeout is long, so only TCP keepalive can detect the loss.
+    let node = Node::start_with(|config| {
+        config.ping_every = Duration::from_secs(2);
+        config.dead_after = Duration::from_secs(3_600);
+    });
+    let mut holder = node.session();
+    ask(&mut holder, 1, "claim", json!({"name": "a", "holder": "h1", "ttl_ms": 60_000}));
+    let mut waiter = node.session();
+    call(&mut waiter, 1, "wait", json!({"name": "a"}));
+    let mut next = node.session();
+    call(&mut next, 1, "acquire", json!({"name": "a", "holder": "h2", "ttl_ms": 60_000}));
+    let mut poll = connect(node.address());
+    poll.write_all(b"GET /v1/wait?name=a&timeout_ms=3600000 HTTP/1.1\r\nhost: localhost\r\n\r\n").unwrap();
+    let server = node.server();
+    let all_wait = || server.status().waits == 2 && server.status().in_line == 1;
+    until("all wait", all_wait);
+    assert_eq!((server.sessions(), server.connections()), (3, 4));
+    link("down");
+    until("the connections are closed", || server.connections() == 0);
+    assert_eq!((server.sessions(), server.status().waits), (0, 0));
+    until("the waiter has left the queue", || server.status().acquires == 0);
+    // Closing these earlier would have notified the server.
+    drop((holder, waiter, next, poll));
+}
