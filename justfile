@@ -25,7 +25,7 @@ deny:
 
 # Runs the microbenchmarks. `tenure claimer` measures the whole system.
 bench:
-    cargo bench -p lease
+    cargo bench -p tenure-lease
     cargo bench -p replica
     cargo bench -p server
 

@@ -117,9 +117,9 @@ fn crates_import_in_one_direction() {
         let dependencies = own.split("[dependencies]").nth(1).unwrap_or_default();
         let dependencies = dependencies.split("\n[").next().unwrap_or_default();
         for (other, _) in CRATES {
-            let theirs = manifest(other);
-            let package = theirs.split("\nname = \"").nth(1).unwrap().split('"').next();
-            let uses = dependencies.lines().any(|line| line.split(['.', ' ']).next() == package);
+            // The key of a dependency is the name of its folder.
+            let key = if *other == "clients/rust" { Some("tenure-client") } else { other.rsplit('/').next() };
+            let uses = dependencies.lines().any(|line| line.split(['.', ' ']).next() == key);
             assert!(!uses || allowed.contains(other), "{folder} may not use {other}: see ARCHITECTURE.md");
         }
         if *folder == "crates/lease" {

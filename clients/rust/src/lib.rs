@@ -108,6 +108,11 @@ mod watcher;
 #[doc = include_str!("../../../docs/rust.md")]
 struct UserGuide;
 
+/// Compiles the example in the README.
+#[cfg(doctest)]
+#[doc = include_str!("../README.md")]
+struct Readme;
+
 pub use api;
 pub use api::wire::{Lease, Page};
 pub use api::{

@@ -3,8 +3,8 @@
 #![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 
 use allocation_counter::measure;
-use api::binary::{DecodeError, decode_call, decode_reply, encode_call, encode_reply};
-use api::wire::*;
+use tenure_api::binary::{DecodeError, decode_call, decode_reply, encode_call, encode_reply};
+use tenure_api::wire::*;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::Index;

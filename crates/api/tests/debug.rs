@@ -1,6 +1,6 @@
 //! `Debug` output must not reveal an instance.
 
-use api::{Acquire, Call, Claim, Extend, Release, Transfer, wire};
+use tenure_api::{Acquire, Call, Claim, Extend, Release, Transfer, wire};
 
 #[test]
 fn no_call_shows_its_instance() {
@@ -18,5 +18,5 @@ fn no_call_shows_its_instance() {
     }
     let claim = wire::ClaimAll { instance: Some(instance), ..wire::ClaimAll::default() };
     assert!(!format!("{claim:?}").contains("8712345098123"));
-    assert!(!format!("{:?}", api::rules::Instance(instance)).contains("8712345098123"));
+    assert!(!format!("{:?}", tenure_api::rules::Instance(instance)).contains("8712345098123"));
 }

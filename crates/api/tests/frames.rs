@@ -4,7 +4,7 @@
 #![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 
 use allocation_counter::measure;
-use api::wire::{ClientFrame, ServerFrame};
+use tenure_api::wire::{ClientFrame, ServerFrame};
 use proptest::prelude::*;
 use proptest::sample::{Index, select};
 use serde::Serialize;
@@ -156,24 +156,24 @@ fn frozen_call_round_trips_or_rejects_a_newer_field() {
         (r#"{"hello":{"version":1,"agent":"a"@}}"#, r#","needs":3"#),
     ];
     for (call, field) in calls {
-        assert!(read::<api::Call>(&call.replace('@', "")), "{call}");
+        assert!(read::<tenure_api::Call>(&call.replace('@', "")), "{call}");
         let newer = call.replace('@', field);
-        assert!(read::<api::wire::Call>(&newer) && !read::<api::Call>(&newer), "{newer}");
+        assert!(read::<tenure_api::wire::Call>(&newer) && !read::<tenure_api::Call>(&newer), "{newer}");
     }
 }
 
 #[test]
 fn only_the_current_reply_keeps_the_name_of_a_refusal() {
     let text = r#"{"error":{"code":"held","name":"b","message":"m"}}"#;
-    let problem = api::Problem::new(api::Code::Held, "m");
-    assert_eq!(api::Reply::Error(problem.clone()), serde_json::from_str(text).unwrap());
-    let blocked = api::wire::Blocked { name: "b".to_owned(), problem };
-    assert_eq!(api::wire::Reply::Blocked(blocked), serde_json::from_str(text).unwrap());
+    let problem = tenure_api::Problem::new(tenure_api::Code::Held, "m");
+    assert_eq!(tenure_api::Reply::Error(problem.clone()), serde_json::from_str(text).unwrap());
+    let blocked = tenure_api::wire::Blocked { name: "b".to_owned(), problem };
+    assert_eq!(tenure_api::wire::Reply::Blocked(blocked), serde_json::from_str(text).unwrap());
 }
 
 #[test]
 fn frozen_welcome_has_only_the_fields_of_the_first_release() {
     let text = r#"{"version":1,"server":"s","cluster":"c","predecessors":["b"],"member":"2"}"#;
-    let expected = api::Welcome { version: 1, server: "s".to_owned(), cluster: "c".to_owned(), member: 2 };
-    assert_eq!(serde_json::from_str::<api::Welcome>(text).unwrap(), expected);
+    let expected = tenure_api::Welcome { version: 1, server: "s".to_owned(), cluster: "c".to_owned(), member: 2 };
+    assert_eq!(serde_json::from_str::<tenure_api::Welcome>(text).unwrap(), expected);
 }
