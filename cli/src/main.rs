@@ -1,23 +1,13 @@
 //! The `tenure` binary.
 //!
-//! Most modules implement the command of the same name. These implement several:
-//!
-//! ```text
-//!   lease_commands   claim, extend, release
-//!   read_commands    get, list, count
-//!   watch_commands   watch, history, check
-//!   admin_commands   transfer, revoke, pin, unpin
-//!   docs             completions, man, version
-//!   load             claimer, bench, plot, compare
-//! ```
-//!
-//! The commands share these:
+//! [`commands`] has a module for each command. The commands share these:
 //!
 //! ```text
 //!   parse, usage               flag values, and clap's errors in our format
 //!   help, leading_flags        the groups of `--help`; connection flags before the command
 //!   connect, credentials       connection flags, sessions, certificates and bearer tokens
-//!   claim_args, destination    flags of claim and acquire; flags of restore and recover
+//!   claim_args                 flags of claim and acquire
+//!   pages, listing             long lists, a page at a time
 //!   output, shell              tables, plain text and JSON; paths in suggested commands
 //!   exit, signals              exit codes and errors; SIGINT and SIGTERM
 //!   process_one                signals and orphans in a container
@@ -29,58 +19,35 @@
 //! `main` exits. The process exits elsewhere only on a signal, or when a server has a log failure
 //! or a broken invariant.
 
-mod acquire;
-mod admin_commands;
-mod backup;
-mod ca;
 mod claim_args;
-mod config;
+mod commands;
 mod connect;
 mod credentials;
-mod destination;
-mod dev_cluster;
-mod docs;
-mod doctor;
 mod exit;
 mod help;
-mod init;
-mod invite;
-mod join;
-mod juju;
 mod leading_flags;
-mod lease_commands;
 mod listing;
-mod load;
-mod members;
-mod namespace;
 mod output;
 mod pages;
 mod parse;
 mod process_one;
-mod read_commands;
-mod recover;
-mod report;
-mod restore;
-mod run;
-mod serve;
 mod shell;
 mod signals;
-mod sql;
-mod status;
 mod still_held;
-mod token;
 mod unknown_outcome;
-mod upgrade;
 mod usage;
-mod wait;
 mod wait_notice;
-mod watch_commands;
 
 use std::ffi::OsString;
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
 
+use crate::commands::{
+    acquire, admin_commands, backup, ca, config, dev_cluster, docs, doctor, init, join, juju, lease_commands,
+    load, members, namespace, read_commands, recover, report, restore, run, serve, sql, status, token, wait,
+    watch_commands,
+};
 use crate::exit::{Exit, Failure, quoted};
 use crate::output::{say, write_out};
 use crate::usage::ParseOutcome;

@@ -1,5 +1,5 @@
 //! Crash injection: kills a command before each of its file operations in turn.
-//! `crates/server/src/failpoints.rs` counts these steps.
+//! `crates/server/src/os/failpoints.rs` counts these steps.
 
 #![allow(dead_code, reason = "each test file uses its own part")]
 

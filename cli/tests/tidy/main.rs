@@ -185,7 +185,7 @@ fn only_load_commands_use_the_load_test() {
     for file in product_files(&root().join("cli/src")) {
         let name = relative(&file);
         assert!(
-            name.starts_with("cli/src/load/") || !code(&file).contains("loadtest::"),
+            name.starts_with("cli/src/commands/load/") || !code(&file).contains("loadtest::"),
             "{name} uses loadtest"
         );
     }

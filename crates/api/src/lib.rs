@@ -30,11 +30,11 @@
 pub mod binary;
 mod call;
 mod claim_all;
+mod compat;
 mod debug;
 mod decimal;
 mod event;
 mod frame;
-mod frozen;
 mod inspect;
 mod juju;
 mod members;
@@ -53,12 +53,12 @@ pub mod wire;
 mod yaml;
 
 pub use call::{Claim, Pin, Revoke, Transfer, Unpin};
-pub use event::*;
-pub use frame::{Cancel, Going, Push};
-pub use frozen::{
+pub use compat::{
     Acquire, Call, ChangeNamespaces, ClientFrame, Extend, Grant, Held, Hello, Lease, NamespaceChange,
     NamespaceView, Namespaces, Page, Release, Reply, ServerFrame, Step, Welcome,
 };
+pub use event::*;
+pub use frame::{Cancel, Going, Push};
 pub use inspect::*;
 pub use juju::*;
 pub use lease as rules;

@@ -6,7 +6,7 @@
 //! The types at the crate's root never change. Where one differs from its namesake here, `From`
 //! converts it to the current type, and `From` or `TryFrom` converts it back.
 
-pub use crate::frozen::NewerMessage;
+pub use crate::compat::NewerMessage;
 pub use crate::{
     NAMESPACE_DEFAULT, Span, VERSION, call::*, claim_all::*, event::*, frame::*, inspect::*, members::*,
     namespaces::*, problem::*, read::*, reply::*, status::*, tokens::*, upgrade::*,

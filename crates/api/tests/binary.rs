@@ -3,12 +3,12 @@
 #![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 
 use allocation_counter::measure;
-use tenure_api::binary::{DecodeError, decode_call, decode_reply, encode_call, encode_reply};
-use tenure_api::wire::*;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::Index;
 use proptest::test_runner::RngSeed;
+use tenure_api::binary::{DecodeError, decode_call, decode_reply, encode_call, encode_reply};
+use tenure_api::wire::*;
 
 fn call_bytes(frame: &ClientFrame) -> Vec<u8> {
     let mut bytes = Vec::new();

@@ -4,11 +4,11 @@
 #![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 
 use allocation_counter::measure;
-use tenure_api::wire::{ClientFrame, ServerFrame};
 use proptest::prelude::*;
 use proptest::sample::{Index, select};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use tenure_api::wire::{ClientFrame, ServerFrame};
 
 /// Server frames that cover every kind of JSON value.
 const SERVER_FRAMES: [&str; 8] = [
@@ -174,6 +174,7 @@ fn only_the_current_reply_keeps_the_name_of_a_refusal() {
 #[test]
 fn frozen_welcome_has_only_the_fields_of_the_first_release() {
     let text = r#"{"version":1,"server":"s","cluster":"c","predecessors":["b"],"member":"2"}"#;
-    let expected = tenure_api::Welcome { version: 1, server: "s".to_owned(), cluster: "c".to_owned(), member: 2 };
+    let expected =
+        tenure_api::Welcome { version: 1, server: "s".to_owned(), cluster: "c".to_owned(), member: 2 };
     assert_eq!(serde_json::from_str::<tenure_api::Welcome>(text).unwrap(), expected);
 }

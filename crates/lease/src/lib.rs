@@ -39,8 +39,8 @@ mod check;
 mod claim_all;
 mod codec;
 mod command;
+mod compat;
 mod deadline;
-mod deprecated;
 mod ended_claims;
 mod error;
 mod event;
@@ -74,7 +74,7 @@ mod views;
 
 pub use access::*;
 pub use command::*;
-pub use deprecated::*;
+pub use compat::*;
 pub use error::*;
 pub use event::*;
 pub use limits::*;

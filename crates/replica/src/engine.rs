@@ -15,9 +15,9 @@ use std::time::Duration;
 
 use lease::{Batch, Outcome, Ttl};
 
-pub use crate::batch_delay::DelayRule;
+pub use crate::batching::batch_delay::DelayRule;
 use crate::log::DiskFull;
-use crate::members::{MemberChange, MemberChangeError, MemberView};
+use crate::membership::members::{MemberChange, MemberChangeError, MemberView};
 use crate::network::ResponseFuture;
 use crate::response::Reading;
 

@@ -17,7 +17,7 @@ use lease::{Claim, CredentialId, Event, Key, Revision, Table, Token, Ttl};
 
 use crate::events::{EventPage, LedgerPage, Wake, WatchError, WatchTarget};
 use crate::inbox::{OutboundFrame, Stage};
-use crate::members::{MemberChange, MemberChangeError, MemberView};
+use crate::membership::members::{MemberChange, MemberChangeError, MemberView};
 use crate::metrics::{GrantAge, Metrics};
 use crate::network::{ResponseFuture, SendError};
 use crate::queue::{Absence, WaiterView};

@@ -5,17 +5,17 @@ use std::time::Duration;
 use futures_channel::oneshot;
 use lease::{Command, CredentialId, Revision, Ttl};
 
-use crate::batch::PendingCommand;
+use crate::batching::batch::PendingCommand;
+use crate::batching::frame_answers::AnswerSlots;
 use crate::clock::Mono;
 use crate::events::{Wake, WatchError, WatchTarget};
-use crate::frame_answers::AnswerSlots;
-use crate::members::{ChangeResult, MemberChange, MemberChangeError};
+use crate::membership::members::{ChangeResult, MemberChange, MemberChangeError};
 use crate::network::ResponseFuture;
-use crate::peer_messages::{ForwardedCommand, SyncRequest, SyncResponse};
+use crate::peer::peer_messages::{ForwardedCommand, SyncRequest, SyncResponse};
 use crate::queue::{Place, RemoteAcquire};
 use crate::request::Read;
 use crate::response::{Answer, ReplyFn, Unavailable};
-use crate::waiter_sessions::Registration;
+use crate::waiter_sync::leader::Registration;
 
 /// The requests that the driver has not yet taken.
 #[derive(Default)]

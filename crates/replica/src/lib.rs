@@ -15,42 +15,33 @@
 //! | module | decides |
 //! |---|---|
 //! | [`clock`] | the timestamps of batches |
-//! | `batch`, `batch_delay` | the order, size and timing of batches |
-//! | `admission` | which requests are rejected under overload |
+//! | `batching` | which requests are rejected under overload; the order, size and timing of batches |
 //! | `waits`, `queue` | which waiters are notified, and which one gets a lease next |
-//! | `waiter_sync`, `waiter_sessions` | how a follower's waiters reach the leader's queue |
-//! | `members` | which membership changes are allowed |
-//! | `contact` | which members are reachable |
+//! | `waiter_sync` | how a follower's waiters reach the leader's queue |
+//! | `membership` | which membership changes are allowed, and which members are reachable |
 //!
 //! Clocks, sockets, files and tasks are used only through four traits: [`Clock`], [`Network`],
 //! [`log::Disk`] and openraft's `AsyncRuntime`. The exception is [`log::Log`], which runs the log
 //! writer on its own thread. It reads the system's clock to retry on a full disk and to measure
 //! sync delays. The simulator runs the writer without it.
 
-mod admission;
-mod batch;
-mod batch_delay;
-mod bootstrap;
+mod batching;
 pub mod clock;
 mod codec;
 mod commit_demand;
-mod contact;
 mod driver;
 pub mod engine;
 mod events;
-mod frame;
-mod frame_answers;
 mod handle;
 mod inbox;
-mod join;
 pub mod log;
-mod members;
+mod membership;
 pub mod metrics;
 mod network;
 #[cfg(any(test, feature = "parsers"))]
 #[doc(hidden)]
 pub mod parsers;
-mod peer_messages;
+mod peer;
 mod peer_requests;
 pub mod postgres;
 mod queue;
@@ -59,30 +50,30 @@ mod raft_types;
 mod relay;
 mod request;
 mod response;
-mod roster;
 mod shared;
 #[doc(hidden)]
 pub mod simulation;
 mod snapshot;
 mod status;
-mod waiter_sessions;
 mod waiter_sync;
 mod waits;
 
-pub use bootstrap::WriteMark;
 pub use clock::{Clock, Mono};
 pub use events::{EventPage, LedgerPage, Wake, WatchError, WatchTarget, Window};
-pub use frame::{PEER_FRAME_BYTES_MAX, WireError};
 pub use handle::Handle;
-pub use join::{JoinAttempt, ask_to_join};
-pub use members::{MEMBERS_MAX, MemberChange, MemberChangeError, MemberView, VOTERS_MAX, is_address};
+pub use membership::bootstrap::WriteMark;
+pub use membership::members::{
+    MEMBERS_MAX, MemberChange, MemberChangeError, MemberView, VOTERS_MAX, is_address,
+};
+pub use membership::roster::Peer;
 pub use network::{Link, Network, NoNetwork, ReplyFuture, ResponseFuture, SendError};
+pub use peer::frame::{PEER_FRAME_BYTES_MAX, WireError};
+pub use peer::join::{JoinAttempt, ask_to_join};
 pub use queue::{Absence, TICKET_RETENTION, WaiterView};
 pub use raft::{Connection, Peers};
 pub use raft_types::{Data, Types};
 pub use request::{GrantIdentity, PoolRequest, Proposal, Read, ReadFn, TransferPolicy, WaitId};
 pub use response::{Answer, Reading, ReplyFn, TokenMismatch, Unavailable, WaitOutcome};
-pub use roster::Peer;
 pub use snapshot::{
     Backup, BackupError, FrozenState, MemberStorage, RestoreSummary, SnapshotError, SnapshotFile,
 };

@@ -9,11 +9,11 @@ use std::pin::Pin;
 
 use futures_channel::oneshot;
 
-use crate::bootstrap;
-use crate::frame_answers::answer_slots;
+use crate::batching::frame_answers::answer_slots;
 use crate::inbox::{InboundRequest, Stage};
-use crate::members::MemberChangeError;
-use crate::peer_messages::{PeerRequest, PeerResponse, SyncResponse};
+use crate::membership::bootstrap;
+use crate::membership::members::MemberChangeError;
+use crate::peer::peer_messages::{PeerRequest, PeerResponse, SyncResponse};
 use crate::response::{ReplyFn, Unavailable};
 use crate::shared::Shared;
 

@@ -11,8 +11,8 @@ use openraft::impls::{BoxedErrorSource, InlineBatch, OneshotResponder};
 use openraft::{EntryPayload, OptionalSend, RaftTypeConfig};
 
 use crate::engine::EntryResult;
-pub(crate) use crate::roster::Peer;
-use crate::roster::Roster;
+pub(crate) use crate::membership::roster::Peer;
+use crate::membership::roster::Roster;
 
 /// openraft's types, over any runtime: tokio's in the server, a simulated one in the simulator.
 pub struct Types<R>(PhantomData<fn() -> R>);

@@ -9,10 +9,10 @@ use lease::{Batch, BatchResult, Claim, Key, Table};
 
 use crate::driver::{Driver, MemberIdentity, SnapshotTrigger};
 use crate::engine::Engine;
-use crate::frame::WireError;
 use crate::log::LogId;
 use crate::network::ReplyFuture;
-use crate::peer_messages::{PeerRequest, WaiterChange, decode_request, encode_response};
+use crate::peer::frame::WireError;
+use crate::peer::peer_messages::{PeerRequest, WaiterChange, decode_request, encode_response};
 pub use crate::queue::WaiterView;
 pub use crate::raft::asks_for_vote;
 use crate::response::Reading;

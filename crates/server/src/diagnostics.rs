@@ -18,8 +18,8 @@ use nix::sys::resource::{Resource, getrlimit};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::admission::RESERVED_FILES;
 use crate::config::Config;
+use crate::connection_limit::RESERVED_FILES;
 use crate::metrics::file_system_usage;
 use crate::store::{DatabaseProbe, DatabaseState};
 use crate::tls::{self, Expiry, Reload, wall_seconds};

@@ -8,20 +8,20 @@
 //!
 //! | module | purpose |
 //! |---|---|
-//! | `process`, `run` | signals and reloads; startup and shutdown |
-//! | `systemd`, `diagnostics` | notifications for systemd; measurements for `tenure doctor` |
-//! | `store` | starts the replica on Raft or on PostgreSQL |
-//! | `leaseholders` | starts the projection of the leases into a SQL table |
+//! | `lifecycle` | startup, shutdown, signals and background tasks |
+//! | `store` | starts the replica on Raft or on PostgreSQL, on its own thread |
 //! | `config`, `data` | validate the settings and the data folder |
 //! | `protocols` | the front ends for clients |
 //! | `service` | the single path from a front end to the replica |
 //! | `identity` | authentication, authorization and the audit log |
-//! | `admission`, `rate_limit` | the connection limit, and the token bucket |
+//! | `connection_limit`, `rate_limit` | the connection limit, and the token bucket |
 //! | `peers` | the transport between members |
-//! | `init`, `tls` | create and load certificates |
-//! | `join`, `restore` | join a cluster, or create one from a backup |
+//! | `tls` | loads and checks certificates |
+//! | `setup` | creates, joins or restores a cluster |
 //! | `metrics`, `log`, `lease_log` | metrics, the server's log, and the log of grants |
+//! | `diagnostics` | measurements for `tenure doctor` |
 //! | `spelling` | Unicode normalization of names |
+//! | `os` | files, clocks, threads and systemd |
 //!
 //! To run a server from a program:
 //!
@@ -40,42 +40,28 @@
 )]
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a failing test should stop and show where"))]
 
-mod admission;
-mod client_threads;
-mod clock;
 mod config;
-mod credentials;
+mod connection_limit;
 mod data;
 mod diagnostics;
 mod error;
-mod failpoints;
-mod files;
 mod identity;
-mod init;
-mod join;
-mod join_timeout;
 mod lease_log;
-mod leaseholders;
+mod lifecycle;
 mod log;
 mod metrics;
+mod os;
 #[cfg(any(test, feature = "parsers"))]
 #[doc(hidden)]
 pub mod parsers;
 mod peers;
-mod process;
 mod protocols;
 mod rate_limit;
-mod redirect;
-mod replica_thread;
-mod restore;
-mod rotating_file;
-mod run;
 mod service;
+mod setup;
 mod spelling;
 mod store;
-mod systemd;
 mod tls;
-mod welcome;
 
 pub use config::{
     Config, ConfigError, DefaultValue, Flags, Juju, KEYS, LISTEN_DEFAULT, LogFormat, LogLevel, Mistake,
@@ -85,19 +71,19 @@ pub use data::DataError;
 pub use diagnostics::{CertificateState, Diagnostics, PeerState, Reachability};
 pub use error::{DatabaseError, ExitKind, ServeError};
 pub use identity::{InvalidBearer, Secret};
-pub use init::{
+pub use lifecycle::process::serve;
+pub use lifecycle::run::Server;
+pub use protocols::listener::listen::LISTEN_BACKLOG;
+pub use protocols::openapi_json;
+pub use replica::{Backup, BackupError, RestoreSummary};
+pub use setup::init::{
     FOLDER_DEFAULT, Host, Init, InitError, InvalidHost, MemberFolder, MemberKind, Renew, SYSTEM_FOLDER,
     SystemInstaller, add_authorities, init_operator, retire_authorities, shell_quoted, switch_authorities,
 };
-pub use join::{InvalidToken, Join, JoinError, JoinOutcome, JoinToken, join, wall_seconds};
-pub use process::serve;
-pub use protocols::listen::LISTEN_BACKLOG;
-pub use protocols::openapi_json;
-pub use replica::{Backup, BackupError, RestoreSummary};
-pub use restore::{
+pub use setup::join::{InvalidToken, Join, JoinError, JoinOutcome, JoinToken, join, wall_seconds};
+pub use setup::restore::{
     CaKeyPresence, DatabaseTarget, NewCluster, Recover, Replacement, Restore, RestoreError, RestoreTarget,
     Survivor, read_backup, recover, restore, restore_to_database,
 };
-pub use run::Server;
 pub use store::DatabaseState;
 pub use tls::{TlsError, TlsFiles};

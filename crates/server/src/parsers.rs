@@ -19,9 +19,9 @@ use api::wire::ClientFrame;
 use crate::config::Config;
 use crate::data::{parse_identity, text_of_identity};
 use crate::identity::Secret;
-use crate::join::JoinToken;
 pub use crate::peers::parsers::hello;
 use crate::protocols::json;
+use crate::setup::join::JoinToken;
 
 /// The maximum length of an error message, in bytes.
 const REFUSAL_BYTES_MAX: usize = 2_000;

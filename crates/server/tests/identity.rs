@@ -204,7 +204,7 @@ fn alternatives(document: &Value, schema: &str) -> BTreeSet<String> {
 
 /// All routes, read from the router's source so that undocumented ones are included.
 fn routed() -> BTreeSet<String> {
-    let router = include_str!("../src/protocols/mod.rs");
+    let router = include_str!("../src/protocols/http/mod.rs");
     let mut routed = BTreeSet::new();
     for route in router.split(".route(\"").skip(1) {
         let (path, handlers) = route.lines().next().unwrap().split_once('"').unwrap();

@@ -20,7 +20,7 @@ use lease::{
 use super::credentials::is_revoked;
 use super::role::Role;
 use super::{Driver, RETRY_DELAY};
-use crate::batch::{Origin, PendingCommand};
+use crate::batching::batch::{Origin, PendingCommand};
 use crate::clock::{CLAMP, Mono};
 use crate::engine::Engine;
 use crate::inbox::PendingWatch;

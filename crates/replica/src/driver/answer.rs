@@ -3,7 +3,7 @@
 use lease::{GrantInfo, Outcome, Refusal, Ttl};
 
 use super::{Driver, claim_of_acquire};
-use crate::batch::{Origin, PendingCommand};
+use crate::batching::batch::{Origin, PendingCommand};
 use crate::clock::LeaseClock;
 use crate::engine::Engine;
 use crate::queue::{Absence, DueAnswer, is_transient};

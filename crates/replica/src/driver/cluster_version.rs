@@ -3,7 +3,7 @@
 use lease::{Batch, Command, DEADLINE_DEFAULT, LATE_CLAIMS_SINCE, Outcome, Seq};
 
 use super::Driver;
-use crate::batch::PendingCommand;
+use crate::batching::batch::PendingCommand;
 use crate::clock::Mono;
 use crate::engine::Engine;
 use crate::request::{Proposal, TransferPolicy};

@@ -19,11 +19,11 @@ use std::time::Duration;
 use lease::{Change, Command, CredentialId, Table, Ttl};
 
 use super::Driver;
-use crate::batch::{PendingCommand, SealedBatch};
+use crate::batching::batch::{PendingCommand, SealedBatch};
 use crate::clock::Mono;
 use crate::engine::Engine;
 use crate::network::ResponseFuture;
-use crate::peer_messages::{PeerRequest, PeerResponse, decode_response, encode_request};
+use crate::peer::peer_messages::{PeerRequest, PeerResponse, decode_response, encode_request};
 use crate::response::{Answer, send_all};
 use crate::shared::State;
 

@@ -20,13 +20,13 @@ use lease::{CREDENTIALS_SINCE, Ttl};
 use super::admit::BarrierWaiter;
 use super::role::Role;
 use super::{Driver, RETRY_DELAY};
-use crate::batch::{Lane, Origin, PendingCommand};
-use crate::batch_delay::{BatchDelay, DelayRule};
+use crate::batching::batch::{Lane, Origin, PendingCommand};
+use crate::batching::batch_delay::{BatchDelay, DelayRule};
 use crate::clock::{CLAMP, Mono};
 use crate::engine::Engine;
 use crate::inbox::{InboundRequest, PendingChange};
 use crate::network::ResponseFuture;
-use crate::peer_messages::{
+use crate::peer::peer_messages::{
     ForwardedCommand, PeerRequest, PeerResponse, SyncResponse, commands_frame, decode_response,
     encode_request, put_forwarded,
 };

@@ -19,7 +19,7 @@ use super::role::Role;
 use crate::clock::Mono;
 use crate::engine::Engine;
 use crate::network::ResponseFuture;
-use crate::peer_messages::{PeerRequest, PeerResponse, decode_response, encode_request};
+use crate::peer::peer_messages::{PeerRequest, PeerResponse, decode_response, encode_request};
 use crate::queue::Place;
 
 /// The timeout of a handover. A member that hangs delays a stop by this much.

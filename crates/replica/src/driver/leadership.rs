@@ -4,7 +4,7 @@ use lease::Ttl;
 
 use super::role::Role;
 use super::{BarrierWaiter, Driver};
-use crate::batch::{Origin, PendingCommand};
+use crate::batching::batch::{Origin, PendingCommand};
 use crate::clock::{LeaseClock, Mono};
 use crate::engine::{Engine, STALLED};
 use crate::events::WatchError;

@@ -13,8 +13,8 @@ use super::role::Role;
 use crate::clock::Mono;
 use crate::engine::Engine;
 use crate::inbox::PendingChange;
-use crate::members::{ChangeResult, MemberChange, MemberChangeError};
-use crate::peer_messages::{PeerRequest, PeerResponse, decode_response, encode_request};
+use crate::membership::members::{ChangeResult, MemberChange, MemberChangeError};
+use crate::peer::peer_messages::{PeerRequest, PeerResponse, decode_response, encode_request};
 
 /// A change in progress.
 type ChangeFuture = Pin<Box<dyn Future<Output = ChangeResult> + Send>>;

@@ -66,8 +66,8 @@ use role::Role;
 pub(crate) use snapshot_trigger::SnapshotTrigger;
 pub(crate) use task::DriverTask;
 
-use crate::batch::{Batcher, Origin, PendingCommand};
-use crate::batch_delay::BatchDelay;
+use crate::batching::batch::{Batcher, Origin, PendingCommand};
+use crate::batching::batch_delay::BatchDelay;
 use crate::clock::{LeaseClock, Mono};
 use crate::engine::{Engine, Leadership, ProposeResult, STALLED};
 use crate::inbox::{OutboundFrame, Stage};

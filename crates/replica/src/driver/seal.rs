@@ -17,7 +17,7 @@ use lease::{
 
 use super::admit::first_claim_ttl;
 use super::{Driver, IN_FLIGHT_MAX, InFlight};
-use crate::batch::{GrantPlacement, Origin, SealedBatch, size_of_grant_next};
+use crate::batching::batch::{GrantPlacement, Origin, SealedBatch, size_of_grant_next};
 use crate::clock::{LeaseClock, Mono, TICK};
 use crate::engine::Engine;
 use crate::response::{Answer, send_all};

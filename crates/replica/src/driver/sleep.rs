@@ -10,7 +10,7 @@ use openraft_rt::AsyncRuntime;
 
 use super::Driver;
 use super::role::Role;
-use crate::batch::Lane;
+use crate::batching::batch::Lane;
 use crate::clock::Mono;
 use crate::engine::Engine;
 use crate::inbox::WakeThresholds;

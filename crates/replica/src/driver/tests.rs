@@ -16,13 +16,13 @@ use lease::{
 
 use super::*;
 use crate::clock::Clock;
-use crate::contact::Contact;
 use crate::events::Window;
 use crate::handle::Handle;
 use crate::log::DiskFull;
-use crate::members::{MemberChange, MemberChangeError, MemberView};
+use crate::membership::contact::Contact;
+use crate::membership::members::{MemberChange, MemberChangeError, MemberView};
 use crate::network::{ResponseFuture, SendError};
-use crate::peer_messages::{PeerRequest, decode_request};
+use crate::peer::peer_messages::{PeerRequest, decode_request};
 use crate::request::Proposal;
 
 /// An engine that records requests and never responds.

@@ -3,7 +3,7 @@
 use lease::Ttl;
 
 use super::{BarrierWaiter, Driver, Role};
-use crate::batch::PendingCommand;
+use crate::batching::batch::PendingCommand;
 use crate::clock::Mono;
 use crate::engine::Engine;
 use crate::events::WatchError;

@@ -13,14 +13,14 @@ use super::{Driver, MemberIdentity};
 use crate::clock::Mono;
 use crate::engine::Engine;
 use crate::network::ResponseFuture;
-use crate::peer_messages::{
+use crate::peer::peer_messages::{
     PeerRequest, PeerResponse, SyncRequest, SyncResponse, WaiterChange, decode_response, encode_request,
 };
 use crate::queue::{DueAnswer, Queue};
 use crate::response::{Answer, ReplyFn, Unavailable, send_all};
 use crate::shared::RETRY_AFTER;
-use crate::waiter_sessions::{LONG_POLL, QueueCommand, WaiterSessions};
-use crate::waiter_sync::WaiterSync;
+use crate::waiter_sync::follower::WaiterSync;
+use crate::waiter_sync::leader::{LONG_POLL, QueueCommand, WaiterSessions};
 
 /// The pause after a lost or rejected sync request.
 const PAUSE: Ttl = Ttl::from_millis(20);

@@ -22,7 +22,7 @@ use lease::{Batch, DecodeError};
 
 use super::database::DatabaseIdentity;
 use crate::codec::Reader;
-use crate::frame::{option, put_option, put_u64};
+use crate::peer::frame::{option, put_option, put_u64};
 
 const VERSION: u8 = 1;
 const CHECKSUM_BYTES: usize = 4;

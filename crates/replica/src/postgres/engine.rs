@@ -15,7 +15,7 @@ use super::wire::Request;
 use crate::World;
 use crate::engine::{DelayRule, Engine, Leadership, ProposeResult};
 use crate::log::DiskFull;
-use crate::members::{ChangeResult, MemberChange};
+use crate::membership::members::{ChangeResult, MemberChange};
 use crate::network::ResponseFuture;
 
 /// The driver's side of the engine.

@@ -14,8 +14,8 @@ use super::registry;
 use super::remotes::Remotes;
 use super::wire::{Request, ServerStatus};
 use crate::World;
-use crate::members::MemberChangeError::{self, NoLeader, Refused, Unknown};
-use crate::members::{ChangeResult, MemberChange, MemberView};
+use crate::membership::members::MemberChangeError::{self, NoLeader, Refused, Unknown};
+use crate::membership::members::{ChangeResult, MemberChange, MemberView};
 
 /// The timeout of a leadership transfer.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);

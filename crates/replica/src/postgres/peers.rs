@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use super::context::Context;
 use super::wire::{Request, ServerStatus};
-use crate::frame::WireError;
 use crate::network::ReplyFuture;
-use crate::peer_messages::{PeerRequest, PeerResponse, decode_request, encode_response};
+use crate::peer::frame::WireError;
+use crate::peer::peer_messages::{PeerRequest, PeerResponse, decode_request, encode_response};
 use crate::response::{Answer, Unavailable};
 
 /// Accepts connections from other servers.

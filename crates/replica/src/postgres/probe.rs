@@ -23,7 +23,7 @@ use super::registry;
 use super::remotes::Remotes;
 use super::wire::{Request, ServerStatus};
 use crate::World;
-use crate::contact::{Contact, ROUND, SILENT_ROUNDS};
+use crate::membership::contact::{Contact, ROUND, SILENT_ROUNDS};
 
 /// A server is cut off from the database once it has missed new entries in this many rounds. A
 /// single round may only show the last entries before an outage, or the first after it.

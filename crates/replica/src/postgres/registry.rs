@@ -12,7 +12,7 @@ use openraft_rt::AsyncRuntime;
 use super::context::{Context, STATEMENT_TIMEOUT, within};
 use super::database::{DatabaseError, Registration, Server};
 use super::error::StoreError;
-use crate::roster::{Peer, Roster};
+use crate::membership::roster::{Peer, Roster};
 
 /// The interval between two registrations of a server.
 const INTERVAL: Duration = Duration::from_secs(1);

@@ -12,7 +12,7 @@ use super::context::Context;
 use super::wire::{Request, ServerStatus};
 use super::{peers, registry};
 use crate::World;
-use crate::contact::{ROUND, SILENT_ROUNDS};
+use crate::membership::contact::{ROUND, SILENT_ROUNDS};
 use crate::network::{Link as _, Network, ResponseFuture, SendError, response_within};
 
 /// The timeout of a probe.

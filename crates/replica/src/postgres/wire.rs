@@ -9,7 +9,7 @@
 //!
 //! Each frame starts with the header of `frame`.
 
-use crate::frame::{WireError, expect_end, new_frame, put_u64, read_header};
+use crate::peer::frame::{WireError, expect_end, new_frame, put_u64, read_header};
 
 const RELAY: u8 = 64;
 const PROBE: u8 = 65;

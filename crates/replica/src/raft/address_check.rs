@@ -7,9 +7,9 @@ use openraft::async_runtime::AsyncRuntime;
 
 use super::Raft;
 use crate::World;
-use crate::members::MemberChangeError;
+use crate::membership::members::MemberChangeError;
 use crate::network::Link as _;
-use crate::peer_messages::{PeerRequest, decode_response, encode_request};
+use crate::peer::peer_messages::{PeerRequest, decode_response, encode_request};
 
 /// The timeout of one attempt, including connection and handshake.
 const TIMEOUT: Duration = Duration::from_millis(2_500);

@@ -1,4 +1,4 @@
-//! Runs the bootstrap protocol that [`crate::bootstrap`] describes.
+//! Runs the bootstrap protocol that [`crate::membership::bootstrap`] describes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::Pin;
@@ -8,8 +8,8 @@ use std::time::Duration;
 use openraft::async_runtime::AsyncRuntime;
 
 use super::{CatchUpState, Raft};
-use crate::bootstrap::{BootstrapStage, WriteMark, lost, lost_vote};
-use crate::peer_messages::{PeerRequest, PeerResponse, decode_response, encode_request};
+use crate::membership::bootstrap::{BootstrapStage, WriteMark, lost, lost_vote};
+use crate::peer::peer_messages::{PeerRequest, PeerResponse, decode_response, encode_request};
 use crate::raft_types::Peer;
 use crate::shared::Shared;
 use crate::{BootstrapMode, StartError, World};

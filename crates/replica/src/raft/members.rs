@@ -13,9 +13,11 @@ use openraft_rt::watch::WatchReceiver;
 use super::Raft;
 use super::bootstrap::{request_stage, request_version};
 use crate::World;
-use crate::bootstrap::BootstrapStage;
 use crate::engine::Engine as _;
-use crate::members::{MemberChange, MemberChangeError, MemberView, MembershipState, Step, UNDER_WAY, plan};
+use crate::membership::bootstrap::BootstrapStage;
+use crate::membership::members::{
+    MemberChange, MemberChangeError, MemberView, MembershipState, Step, UNDER_WAY, plan,
+};
 use crate::raft_types::{Peer, Types};
 
 /// The timeout of a leadership transfer.
@@ -105,7 +107,7 @@ impl<W: World> Raft<W> {
         plan(&MembershipState { members, removed: removed.clone(), changing }, change)
     }
 
-    /// Checks that each observer to be promoted has its mark: see [`crate::bootstrap`].
+    /// Checks that each observer to be promoted has its mark: see [`crate::membership::bootstrap`].
     async fn check_begun(&self, promote: &BTreeSet<u64>) -> Result<(), MemberChangeError> {
         let (members, _) = self.members();
         for member in promote.iter().filter_map(|id| members.get(id)).filter(|member| !member.is_voter) {

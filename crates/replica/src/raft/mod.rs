@@ -51,12 +51,12 @@ use openraft::type_config::async_runtime::oneshot::Oneshot;
 use openraft::{Config, ReadPolicy, ServerState, SnapshotPolicy};
 use openraft_rt::watch::WatchReceiver;
 
-use crate::bootstrap::BootstrapStage;
 use crate::engine::{Engine, Leadership, ProposeResult};
 use crate::log::{DiskFull, Log};
-use crate::members::{HEARD_LATELY, MemberChange, MemberChangeError, MemberView};
+use crate::membership::bootstrap::BootstrapStage;
+use crate::membership::members::{HEARD_LATELY, MemberChange, MemberChangeError, MemberView};
 use crate::network::{ResponseFuture, SendError, response_within};
-use crate::peer_messages::says_removed;
+use crate::peer::peer_messages::says_removed;
 use crate::raft_types::{CommittedLeaderId, Data, Peer, Types};
 use crate::shared::Shared;
 use crate::snapshot::Snapshots;

@@ -13,8 +13,8 @@ use openraft_rt::watch::WatchReceiver as _;
 
 use super::Raft;
 use crate::World;
-use crate::contact::{Contacts, ROUND, SILENT_ROUNDS};
-use crate::peer_messages::{PeerRequest, encode_request};
+use crate::membership::contact::{Contacts, ROUND, SILENT_ROUNDS};
+use crate::peer::peer_messages::{PeerRequest, encode_request};
 
 /// The timeout of a probe. A response that is a few rounds late still proves connectivity.
 const TIMEOUT: Duration = ROUND.saturating_mul(SILENT_ROUNDS);

@@ -21,7 +21,7 @@ use openraft_rt::watch::WatchReceiver as _;
 
 use super::Raft;
 use crate::World;
-use crate::peer_messages::{PeerRequest, encode_request};
+use crate::peer::peer_messages::{PeerRequest, encode_request};
 use crate::shared::Shared;
 
 /// How long a member hears no leader before it polls the others.

@@ -14,7 +14,7 @@ use lease::Ttl;
 
 use super::Shared;
 use crate::clock::Mono;
-use crate::contact::{Contact, Round};
+use crate::membership::contact::{Contact, Round};
 use crate::status::Age;
 
 #[derive(Default)]

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
 use lease::{READS_MAX, READS_PRESSED_MAX, RETRY_AFTER_MIN, Ttl};
 
 use super::Shared;
-use crate::admission::Load;
+use crate::batching::admission::Load;
 
 /// The load as of the driver's last step.
 #[derive(Default)]

@@ -1,8 +1,8 @@
 //! The current and the removed members, according to the applied entries.
 
 use super::{Shared, State};
-use crate::members::MemberView;
-use crate::roster::{Peer, Roster};
+use crate::membership::members::MemberView;
+use crate::membership::roster::{Peer, Roster};
 
 impl Shared {
     /// The applied membership, with the leader as this member knows it.

@@ -7,9 +7,9 @@ use lease::{BatchResult, Table};
 use crate::clock::Mono;
 use crate::events::{Events, Wake};
 use crate::log::LogId;
+use crate::membership::roster::Roster;
 use crate::queue::{self, Queue};
 use crate::response::{Reading, send_all};
-use crate::roster::Roster;
 use crate::waits::{self, Waits, notify_free};
 
 /// The applied state, with the waiters and watches that depend on it.

@@ -7,14 +7,14 @@ use std::sync::atomic::Ordering;
 use lease::{Claim, Command, CredentialId, Key, RETRY_AFTER_MIN, Revision, Ttl};
 
 use super::{Shared, State};
-use crate::batch::PendingCommand;
+use crate::batching::batch::PendingCommand;
 use crate::events::{Wake, WatchError, WatchTarget};
 use crate::inbox::{PendingChange, PendingWatch, Stage};
-use crate::members::{ChangeResult, MemberChange, MemberChangeError};
+use crate::membership::members::{ChangeResult, MemberChange, MemberChangeError};
 use crate::queue::{Absence, RemoteAcquire};
 use crate::request::{PoolRequest, Proposal, Read, WaitId};
 use crate::response::{Answer, ReplyFn, Unavailable, WaitOutcome, send_all};
-use crate::waiter_sessions::Registration;
+use crate::waiter_sync::leader::Registration;
 use crate::waits::notify_free;
 
 /// The retry hint when a queue is full.

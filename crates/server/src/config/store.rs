@@ -22,7 +22,7 @@ pub(super) fn url(raws: &RawSettings, key: &'static str) -> Option<Url> {
         Url::parse(raw.words().unwrap_or_default()).map_err(|error| format!("a valid URL: {error}"))
     })?;
     let folder = match raws.effective(key) {
-        Some((_, Origin::File { path, .. })) => crate::files::above(path),
+        Some((_, Origin::File { path, .. })) => crate::os::files::above(path),
         _ => Path::new("."),
     };
     Some(url.relative_to(&std::path::absolute(folder).unwrap_or_else(|_| folder.to_owned())))

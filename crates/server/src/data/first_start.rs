@@ -15,7 +15,7 @@
 //!
 //! A member writes its identity before it contacts the others. So a first start that was
 //! interrupted, even while it waited for the other voters, resumes without the flag. If only one
-//! member has lost its folder, the members detect that together: see `crates/replica/src/bootstrap.rs`.
+//! member has lost its folder, the members detect that together: see `crates/replica/src/membership/bootstrap.rs`.
 
 use std::path::Path;
 

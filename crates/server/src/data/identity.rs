@@ -1,15 +1,14 @@
 //! `identity.toml`: the cluster and member that own a data folder. It is written when the folder is
 //! created, and again before the member first votes.
 
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use serde::{Deserialize, Serialize};
 
 use super::{DataError, first_start, mark, names_in};
 use crate::config::Config;
-use crate::files;
+use crate::os::files;
 
 /// The file's name.
 pub(super) const FILE: &str = "identity.toml";

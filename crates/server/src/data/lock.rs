@@ -14,7 +14,7 @@ use nix::errno::Errno;
 use nix::fcntl::{Flock, FlockArg};
 
 use super::DataError;
-use crate::failpoints::step;
+use crate::os::failpoints::step;
 
 /// The file with the pid.
 pub(super) const FILE: &str = "lock";

@@ -8,7 +8,7 @@ use std::fs;
 use std::path::Path;
 
 use super::DataError;
-use crate::files;
+use crate::os::files;
 
 /// The file's name.
 pub(super) const FILE: &str = "unfinished";

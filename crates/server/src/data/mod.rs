@@ -26,12 +26,11 @@ mod sweep;
 #[cfg(test)]
 mod tests;
 
-use std::fs;
-use std::io;
 use std::net::SocketAddr;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::{fs, io};
 
 use replica::WriteMark;
 
@@ -44,7 +43,7 @@ pub(crate) use new::{NewDataFolder, ResumedJoin};
 pub(crate) use peer_listen::{peer_listen_of, remembered as remembered_peer_listen};
 
 use crate::config::Config;
-use crate::files;
+use crate::os::files;
 use lock::Lock;
 
 /// An open data folder, locked until this is dropped.

@@ -20,7 +20,7 @@ use super::identity::{self, Identity};
 use super::lock::{self, Lock};
 use super::mark::{self, Command};
 use super::{DataError, make_private, mount, names_in, peer_listen};
-use crate::files;
+use crate::os::files;
 
 /// A folder that is being filled. Dropping it unfinished removes everything created in it.
 pub(crate) struct NewDataFolder {

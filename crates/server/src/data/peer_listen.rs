@@ -9,7 +9,7 @@ use std::path::Path;
 
 use super::DataError;
 use crate::config::Config;
-use crate::files;
+use crate::os::files;
 
 /// The file's name.
 pub(super) const FILE: &str = "peer-listen";

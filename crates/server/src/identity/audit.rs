@@ -11,7 +11,7 @@
 //! and bidirectional characters, so that a name cannot forge an entry.
 //!
 //! A dedicated thread writes the file. If it falls behind or a write fails, lines are dropped and
-//! the next line reports how many. The file rotates at its size limit ([`crate::rotating_file`]).
+//! the next line reports how many. The file rotates at its size limit ([`crate::os::rotating_file`]).
 //! To rotate it manually, rename it and send SIGHUP. Shutdown waits a limited time for queued
 //! lines.
 
@@ -28,8 +28,8 @@ use lease::{EscapedText, Role, Token};
 use serde::Serialize;
 
 use super::{AuthFailure, Caller, Operation, Scope};
-use crate::join_timeout::ends_within;
-use crate::rotating_file::{Bounds, RotatingFile, STOP_WITHIN};
+use crate::os::rotating_file::{Bounds, RotatingFile, STOP_WITHIN};
+use crate::os::thread_join::ends_within;
 use crate::tls;
 
 /// Maximum characters of one text field.

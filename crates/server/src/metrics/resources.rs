@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use api::DiskUsage;
 
-use crate::admission::ConcurrencyLimit;
+use crate::connection_limit::ConcurrencyLimit;
 use crate::tls::{HandshakeCounters, Reload};
 
 /// How long a reading of the disk may take before the previous one is used.

@@ -7,10 +7,10 @@ use std::time::Duration;
 use tokio::runtime::Runtime;
 use tokio_tungstenite::tungstenite::{self, Message};
 
+use super::listener::connection_admission::ConnectionAdmission;
 use super::*;
-use crate::admission::ConcurrencyLimit;
+use crate::connection_limit::ConcurrencyLimit;
 use crate::identity::AccessControl;
-use crate::protocols::connection_admission::ConnectionAdmission;
 use crate::service::fake::Fake;
 
 const PATIENCE: Duration = Duration::from_secs(20);
@@ -46,8 +46,8 @@ impl SilentServer {
         };
         let runtime =
             tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
-        let listener =
-            runtime.block_on(async { listen::bind(SocketAddr::from(([127, 0, 0, 1], 0))).unwrap() });
+        let listener = runtime
+            .block_on(async { listener::listen::bind(SocketAddr::from(([127, 0, 0, 1], 0))).unwrap() });
         let address = listener.local_addr().unwrap();
         let connection_admission = ConnectionAdmission::new(
             ConcurrencyLimit::new(10),
@@ -55,7 +55,7 @@ impl SilentServer {
             Arc::clone(&protocols.service),
             &protocols.times,
         );
-        runtime.spawn(listen::accept(
+        runtime.spawn(listener::listen::accept(
             listener,
             router(protocols, origin::AllowedHosts::Loopback),
             connection_admission,

@@ -16,47 +16,21 @@
 //! Every call is authorized here, by [`crate::identity`], before anything is read or proposed.
 
 mod backend;
-mod backup;
-mod bulk;
-mod by_name;
 mod call_result;
-mod check;
-mod claim_all;
-mod convert;
-mod deferred;
+mod calls;
 mod describe;
-mod diagnose;
 #[cfg(test)]
 pub(crate) mod fake;
-mod hello;
-mod inspect;
-mod introspect;
-mod key_exchange;
-mod legacy_keys;
-mod members;
-mod namespaces;
-mod page;
+mod legacy_spelling;
+mod monitoring;
 mod parse;
-mod peer_query;
 mod prepare;
-mod reads;
-mod refusals;
-mod respell;
+mod replies;
 mod responder;
-mod responses;
 mod rights;
 mod search;
-mod settings;
-mod status;
 #[cfg(test)]
 mod tests;
-mod time;
-mod timeouts;
-mod tokens;
-mod unavailable;
-mod version;
-mod waits;
-mod watch;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -70,22 +44,22 @@ use api::wire::{Call, Code, Problem, Welcome};
 use lease::{DEADLINE_DEFAULT, DEADLINE_MAX, Ttl};
 
 pub(crate) use backend::{Backend, Ticket};
-pub(crate) use by_name::NamedClaim;
 pub(crate) use call_result::{CallResult, CheckFailure, LeaseAction, LeaseRequest};
-pub(crate) use key_exchange::KeyExchange;
-use legacy_keys::LegacyKeys;
+pub(crate) use calls::by_name::NamedClaim;
+pub(crate) use calls::tokens::CredentialChange;
+pub(crate) use calls::waits::PendingWait;
+pub(crate) use calls::watch::WatchHandle;
+use legacy_spelling::legacy_keys::LegacyKeys;
+pub(crate) use monitoring::key_exchange::KeyExchange;
+pub(crate) use monitoring::peer_query::PeerQuery;
 pub(crate) use parse::bounds;
-pub(crate) use peer_query::PeerQuery;
 use prepare::Draft;
+pub(crate) use replies::time::retry_after_ms;
 pub(crate) use responder::Responder;
 use responder::{AuditedResponder, TimedResponder};
 pub(crate) use rights::{lookup_rate_exceeded, unauthenticated};
-pub(crate) use time::retry_after_ms;
-pub(crate) use tokens::CredentialChange;
-pub(crate) use waits::PendingWait;
-pub(crate) use watch::WatchHandle;
 
-use crate::admission::ConcurrencyLimit;
+use crate::connection_limit::ConcurrencyLimit;
 use crate::identity::{AccessControl, CallPermit, Caller};
 use crate::metrics::{LeadershipTracker, RequestMetrics, Resources};
 use crate::store::DatabaseProbe;
@@ -138,7 +112,7 @@ impl Service {
             cluster_version_max: Some(lease::CLUSTER_VERSION_KNOWN),
             ..Welcome::default()
         };
-        let backups = ConcurrencyLimit::new(backup::BACKUPS_MAX);
+        let backups = ConcurrencyLimit::new(calls::backup::BACKUPS_MAX);
         let (stopping, access_control) = (AtomicBool::new(false), Arc::new(AccessControl::open(cluster)));
         let first_token = AtomicBool::new(false);
         let workers = LeadershipTracker::new();
@@ -154,8 +128,8 @@ impl Service {
             former: BTreeSet::new(),
             peer_ca: None,
             backups,
-            overviews: ConcurrencyLimit::new(peer_query::QUERIES_MAX),
-            queue_reads: ConcurrencyLimit::new(peer_query::QUERIES_MAX),
+            overviews: ConcurrencyLimit::new(monitoring::peer_query::QUERIES_MAX),
+            queue_reads: ConcurrencyLimit::new(monitoring::peer_query::QUERIES_MAX),
             workers,
             started: Instant::now(),
             resources: Resources::default(),
@@ -195,7 +169,7 @@ impl Service {
             Call::ClaimAll(claim) => self.claim_all(caller, claim, responder),
             Call::Extend(extend) => self.propose(caller, prepare::extend(extend), responder),
             Call::Release(release) => self.propose(caller, prepare::release(release), responder),
-            Call::Bulk(steps) => bulk::begin(self, caller, steps, responder),
+            Call::Bulk(steps) => calls::bulk::begin(self, caller, steps, responder),
             Call::Get(get) => self.get(&get, responder),
             Call::List(list) => self.list(&list, responder),
             Call::Count(count) => self.count(&count, responder),
@@ -253,7 +227,7 @@ pub(crate) fn response_timeout(call: &Call) -> Duration {
         // A step without a deadline gets the default, which may exceed the other steps' deadlines.
         Call::Bulk(steps) => {
             let default = DEADLINE_DEFAULT.as_millis();
-            steps.iter().map(|step| bulk::deadline_ms(step).unwrap_or(default)).max()
+            steps.iter().map(|step| calls::bulk::deadline_ms(step).unwrap_or(default)).max()
         }
         _ => None,
     };
@@ -266,13 +240,13 @@ pub(crate) fn response_timeout(call: &Call) -> Duration {
 /// had no effect.
 pub(crate) fn unanswered(is_command: bool) -> Problem {
     if is_command {
-        unavailable::unknown()
+        replies::unavailable::unknown()
     } else {
-        unavailable::overloaded(Ttl::from_millis(200), rand::random())
+        replies::unavailable::overloaded(Ttl::from_millis(200), rand::random())
     }
 }
 
 /// The error for a call that arrives during shutdown.
 pub(crate) fn stopping() -> Problem {
-    unavailable::stopping(rand::random())
+    replies::unavailable::stopping(rand::random())
 }

@@ -206,14 +206,6 @@ fn millis(duration: Duration) -> Ttl {
     Ttl::from_millis(u64::try_from(duration.as_millis()).unwrap_or(u64::MAX).max(1))
 }
 
-/// The error for a call that the leader rejects because its token was revoked. The caller has
-/// proven that it has the token, so it may learn the cause.
-pub(super) fn token_revoked() -> Problem {
-    let message = "the token was revoked. Nothing was done; get a new token from an operator, and send it \
-         (--token-file, TENURE_TOKEN, or Authorization: Bearer)";
-    Problem::new(Code::Unauthenticated, message)
-}
-
 /// The uniform error for a failed authentication.
 pub(crate) fn unauthenticated() -> Problem {
     let message = "authentication required: send a valid token (--token-file, TENURE_TOKEN, or Authorization: \

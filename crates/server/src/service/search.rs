@@ -11,7 +11,7 @@ use std::sync::mpsc::{SyncSender, TrySendError, sync_channel};
 
 use lease::{Filter, Key, LeaseView, Records, StoredTexts, Table};
 
-use super::legacy_keys::{LegacyKeys, is_in_force};
+use super::legacy_spelling::legacy_keys::{LegacyKeys, is_in_force};
 use crate::spelling::composed;
 
 /// The most records that a search visits under the table's lock. That takes a few milliseconds.

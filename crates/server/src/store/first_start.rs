@@ -23,7 +23,7 @@ use nix::unistd::{AccessFlags, access};
 use serde::Deserialize;
 
 use crate::config::{Config, PERMIT_FILE};
-use crate::files;
+use crate::os::files;
 use crate::tls::wall_seconds;
 
 const PERMIT_DAYS: i64 = 7;

@@ -12,6 +12,7 @@ pub(crate) mod first_start;
 mod health;
 mod postgres;
 mod raft;
+pub(crate) mod replica_thread;
 
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
@@ -19,12 +20,12 @@ use std::sync::{Arc, OnceLock};
 use openraft_rt_tokio::TokioRuntime;
 use replica::{Clock, World};
 
-use crate::clock::MachineClock;
+use self::replica_thread::{PeerListener, ReplicaThread};
 use crate::config::Config;
 use crate::data::DataFolder;
 use crate::error::ServeError;
+use crate::os::clock::MachineClock;
 use crate::peers::{self, TcpNetwork};
-use crate::replica_thread::{PeerListener, ReplicaThread};
 use crate::tls::{PeerConfigs, ReloadingCert};
 pub(crate) use health::DatabaseProbe;
 pub use health::DatabaseState;

@@ -13,11 +13,11 @@ use database::{Postgres, Url};
 use replica::Handle;
 use replica::postgres::{self, Database, ENTRIES_KEPT, Member, Options, Parts};
 
+use super::replica_thread::{Replica, ReplicaThread, Startup};
 use super::{Process, Store, advertise, bind_peer_port, first_start, start_clock};
 use crate::config::Config;
 use crate::error::{DatabaseError, ServeError};
 use crate::peers::{PeerIdentity, Pinning, Security, TcpNetwork};
-use crate::replica_thread::{Replica, ReplicaThread, Startup};
 use crate::tls;
 
 /// Ids are below this limit, so that a JSON number holds them exactly.

@@ -10,13 +10,13 @@ use std::time::Duration;
 use replica::log::UnprovableTail;
 use replica::{BootstrapMode, Handle, Member, Options, Parts, Peer};
 
+use super::replica_thread::{EXIT_BROKEN, PeerListener, Replica, ReplicaThread, Startup};
 use super::{Process, Store, bind_peer_port, start_clock};
 use crate::config::{Config, PEER_LISTEN_DEFAULT};
 use crate::data::{DataFolder, has_joined, remembered_peer_listen};
 use crate::error::ServeError;
-use crate::files;
+use crate::os::files;
 use crate::peers::{PeerIdentity, Security, TcpNetwork};
-use crate::replica_thread::{EXIT_BROKEN, PeerListener, Replica, ReplicaThread, Startup};
 use crate::tls::{PeerConfigs, ReloadingCert};
 
 /// Opens the data folder, and returns once the replica has loaded its state from it.

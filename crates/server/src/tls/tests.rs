@@ -7,7 +7,7 @@ use std::path::Path;
 use rcgen::{CertificateParams, KeyPair, date_time_ymd};
 
 use super::*;
-use crate::init::Init;
+use crate::setup::init::Init;
 
 /// Runs `tenure init`, and returns the client port's files.
 fn made(parent: &Path) -> TlsFiles {

@@ -14,15 +14,15 @@ use openraft::type_config::async_runtime::oneshot::{Oneshot, OneshotSender as _}
 
 use super::snapshot_receiver::SnapshotReceiver;
 use super::wire::{Chunk, Lane, Reply, Request};
-use crate::frame::WireError;
-use crate::peer_messages::{PeerRequest, PeerResponse};
+use crate::peer::frame::WireError;
+use crate::peer::peer_messages::{PeerRequest, PeerResponse};
 use openraft_rt::watch::WatchReceiver as _;
 
 use crate::World;
-use crate::bootstrap::{self, BootstrapStage};
 use crate::engine::STALLED;
 use crate::log::Log;
-use crate::members::MemberChange;
+use crate::membership::bootstrap::{self, BootstrapStage};
+use crate::membership::members::MemberChange;
 use crate::network::ReplyFuture;
 use crate::raft::Group;
 use crate::raft_types::{Types, record_id};

@@ -27,7 +27,7 @@ use super::commit_notices::defer_notices;
 use super::wire::{Chunk, Lane, Reply, Request};
 use crate::commit_demand::CommitDemand;
 use crate::network::{Link, Network};
-use crate::peer_messages::{PeerRequest, PeerResponse, encode_request};
+use crate::peer::peer_messages::{PeerRequest, PeerResponse, encode_request};
 use crate::raft::links::{Links, Route};
 use crate::raft::read_rounds::{ReadRound, ReadRounds};
 use crate::raft::removal::RemovalHandler;

@@ -30,10 +30,10 @@ use openraft::raft::{
 };
 
 use crate::codec::{Reader, decode_payload, encode_payload};
-use crate::frame::{
+use crate::peer::frame::{
     PEER_FRAME_BYTES_MAX, WireError, expect_end, new_frame, put_sized, put_u32, put_u64, read_header,
 };
-use crate::peer_messages::{PeerRequest, PeerResponse};
+use crate::peer::peer_messages::{PeerRequest, PeerResponse};
 use crate::raft::ENTRIES_MAX;
 use crate::raft_types::{CommittedLeaderId, Entry, LeaderId, LogId, Types, Vote};
 

@@ -8,7 +8,7 @@ use super::super::TcpNetwork;
 use super::super::link::TcpLink;
 use super::super::tests::{Member, PATIENCE, ask};
 use super::*;
-use crate::init::{Init, MemberKind, Renew, add_authorities, switch_authorities};
+use crate::setup::init::{Init, MemberKind, Renew, add_authorities, switch_authorities};
 use crate::tls::{Reload, TlsFiles, peer_port};
 
 /// The folders of a cluster's three members, and its id.

@@ -31,8 +31,8 @@ use juju::apiserver::{Connection, Settings};
 
 use super::RouterState;
 use super::authentication::ConnectionInfo;
-use super::http::not_found;
-use super::listen::Permit;
+use super::http::fallbacks::not_found;
+use super::listener::listen::Permit;
 use super::websocket::{self, Upgrade};
 use crate::config::{Juju, Throttle};
 use service::JujuService;

@@ -15,7 +15,7 @@ use tokio::sync::{Notify, oneshot};
 use super::throttle::{LoginLimiter, LoginPermit};
 use crate::identity::{AuthFailure, Caller, Operation, Principal, Scope, Source, authorize};
 use crate::protocols::authentication::{AuthError, by_token};
-use crate::protocols::http::{CancelGuard, execute};
+use crate::protocols::http::respond::{CancelGuard, execute};
 use crate::protocols::session::{Disconnect, GoAway, SessionGuard};
 use crate::protocols::{Registry, RouterState};
 use crate::service::{NamedClaim, Service, stopping, unanswered};

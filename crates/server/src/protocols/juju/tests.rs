@@ -10,9 +10,10 @@ use tokio::runtime::Runtime;
 use tokio_tungstenite::tungstenite::{self, Message, WebSocket};
 
 use super::*;
-use crate::admission::ConcurrencyLimit;
-use crate::protocols::connection_admission::ConnectionAdmission;
-use crate::protocols::{GoAway, Registry, SessionTimeouts, listen, origin, router};
+use crate::connection_limit::ConcurrencyLimit;
+use crate::protocols::listener::connection_admission::ConnectionAdmission;
+use crate::protocols::listener::listen;
+use crate::protocols::{GoAway, Registry, SessionTimeouts, origin, router};
 use crate::service::Service;
 use crate::service::fake::Fake;
 

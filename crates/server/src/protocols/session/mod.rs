@@ -37,7 +37,7 @@ pub(super) use registry::{Disconnect, SessionGuard};
 
 use super::RouterState;
 use super::authentication::RequestContext;
-use super::listen::Permit;
+use super::listener::listen::Permit;
 use super::reply::problem;
 use super::websocket::{self, Upgrade};
 

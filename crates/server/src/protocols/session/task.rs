@@ -11,12 +11,11 @@ use axum::extract::ws::close_code;
 use lease::Ttl;
 use replica::Absence;
 
-use super::SessionTimeouts;
 use super::outbox::{GoAway, Outbox, OverdueState};
 use super::registry::{Disconnect, SessionGuard};
-use super::{call, claims_only};
+use super::{SessionTimeouts, call, claims_only};
 use crate::identity::{Caller, Source};
-use crate::protocols::listen::Permit;
+use crate::protocols::listener::listen::Permit;
 use crate::protocols::websocket::{Phase, Protocol, Socket};
 use crate::protocols::{RouterState, json};
 use crate::service::{CallResult, PendingWait, Service, TURN_SLACK, retry_after_ms, unanswered};

@@ -9,8 +9,8 @@ use replica::log::{MemoryDisk, UnprovableTail};
 use replica::{BootstrapMode, NoNetwork, Options, Parts, Unavailable, Window};
 use tokio::sync::oneshot;
 
-use crate::clock::MachineClock;
 use crate::identity::Caller;
+use crate::os::clock::MachineClock;
 use crate::service::Service;
 
 struct World;

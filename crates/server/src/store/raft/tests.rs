@@ -9,8 +9,8 @@ use replica::log::{DiskOperation, MemoryDisk};
 use replica::{Answer, Proposal};
 
 use super::*;
-use crate::clock::MachineClock;
 use crate::error::ExitKind;
+use crate::os::clock::MachineClock;
 
 const STUCK: &str = "TENURE_TEST_STUCK";
 

@@ -3,7 +3,7 @@
 use lease::{Change, Credential, CredentialId, SecretHash};
 
 use super::*;
-use crate::peer_messages::{PeerResponse, encode_response};
+use crate::peer::peer_messages::{PeerResponse, encode_response};
 
 const ID: CredentialId = CredentialId(7);
 

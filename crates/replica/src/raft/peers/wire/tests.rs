@@ -6,9 +6,9 @@ use proptest::prelude::*;
 
 use super::super::parsers;
 use super::*;
-use crate::frame::VERSION;
 use crate::parsers::edits::{edited, edits, within_bounds};
-use crate::peer_messages::{encode_request, encode_response, tests as message_tests};
+use crate::peer::frame::VERSION;
+use crate::peer::peer_messages::{encode_request, encode_response, tests as message_tests};
 use crate::raft_types::Data;
 
 type Runtime = openraft_rt_tokio::TokioRuntime;

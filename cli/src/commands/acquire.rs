@@ -1,0 +1,164 @@
+//! `tenure acquire`: claims a lease, and waits in its queue if it is held.
+
+use std::time::Duration;
+
+use api::wire::{self, Call, Reply};
+use clap::Args;
+use nix::sys::signal::Signal;
+use tenure_client::Session;
+
+use super::lease_commands::{millis, print_grant, send_claim};
+use crate::claim_args::ClaimArgs;
+use crate::connect::NamespaceArgs;
+use crate::exit::{Exit, Failure, quoted};
+use crate::output::{JsonFlag, say};
+use crate::parse;
+use crate::signals::run_interruptible;
+use crate::still_held::{explain_pool_timeout, explain_timeout};
+use crate::unknown_outcome::{self, ClaimIdentity};
+use crate::wait_notice::{describe_holder, describe_queue, lease_to_read, with_notice};
+
+/// The deadline of a call without `--timeout`.
+const NO_TIMEOUT: Duration = Duration::from_secs(100 * 365 * 24 * 60 * 60);
+
+/// The server enforces the timeout. The client waits this much longer for its response.
+const SLACK: Duration = Duration::from_secs(2);
+
+/// Claim a lease, waiting in its queue if it is held.
+///
+/// Waiters are served in order of arrival. This command does not keep the lease alive: use
+/// `tenure extend` afterwards, or `tenure run` instead.
+#[derive(Debug, Args)]
+pub(crate) struct Acquire {
+    /// The lease's name, or with --slots the pool's name.
+    #[arg(value_parser = parse::name())]
+    name: String,
+    /// Take any one of the leases NAME/0 to NAME/(N-1). The output has the slot's name, which
+    /// `extend` and `release` need.
+    #[arg(long, value_name = "N", allow_negative_numbers = true, value_parser = parse::slots())]
+    slots: Option<u32>,
+    #[command(flatten)]
+    request: ClaimArgs,
+    /// How long to wait in the queue, outages included; 0 tries once [default: no limit]. On
+    /// timeout the exit code is 1 if the lease is still held, or 3 if the cluster is unavailable.
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = parse::wait_timeout())]
+    timeout: Option<Duration>,
+    #[command(flatten)]
+    cluster: NamespaceArgs,
+    #[command(flatten)]
+    json: JsonFlag,
+}
+
+pub(crate) fn acquire(args: &Acquire) -> Result<Exit, Failure> {
+    let reply = run_interruptible(acquire_and_confirm(args), |signal| Err(interrupted(&args.name, signal)))?;
+    print_grant(reply, args.json, "acquired")
+}
+
+async fn acquire_and_confirm(args: &Acquire) -> Result<Reply, Failure> {
+    let request = &args.request;
+    let (namespace, names) = (args.cluster.namespace.as_str(), std::slice::from_ref(&args.name));
+    if args.timeout == Some(Duration::ZERO) && args.slots.is_none() {
+        return send_claim(request, names, &args.cluster).await;
+    }
+    let holder = request.holder();
+    let session = args.cluster.connect_reporting_outages().await?;
+    let identity = request.identity(&session, holder);
+    // Without `--instance`, the session uses its own instance.
+    let acquire = wire::Acquire {
+        namespace: args.cluster.namespace.clone(),
+        name: args.name.clone(),
+        slots: args.slots,
+        holder: identity.holder.clone(),
+        instance: request.instance,
+        seq: request.seq,
+        ttl_ms: Some(millis(request.ttl)),
+        value: request.value.clone(),
+        timeout_ms: args.timeout.map(millis),
+    };
+    let deadline = match args.timeout {
+        Some(Duration::ZERO) => args.cluster.patience,
+        Some(timeout) => timeout + SLACK,
+        None => NO_TIMEOUT,
+    };
+    let call = session.call(Call::Acquire(acquire), deadline);
+    let watched = [lease_to_read(&args.name, args.slots)];
+    let text = |lease: &wire::Lease| match args.slots {
+        Some(_) => describe_queue(lease, args.slots),
+        None => format!("waiting in the queue for {}\n{}", quoted(&args.name), describe_holder(lease)),
+    };
+    let (reply, _) = with_notice(call, (&session, namespace, &watched), Some(&identity.holder), text).await;
+    let reply = match reply {
+        // With `--instance`, the session does not confirm the grant automatically. Confirm it here,
+        // before the confirmation timeout.
+        Ok(Reply::Granted(grant)) if !grant.confirmed => confirm(args, &session, &identity, &grant).await,
+        reply => reply,
+    };
+    let reply = reply.map_err(|error| match (args.slots, request.instance) {
+        // The user cannot retry with the same instance, because the session generated it for this
+        // call.
+        (Some(_), None) => Failure::of_call(error, ". Retry it; a slot from this attempt expires by itself"),
+        _ => unknown_outcome::with_remedy(error, &args.cluster, names, &identity),
+    });
+    match (reply, args.slots) {
+        (Ok(reply), None) => Ok(reply),
+        (Ok(reply), Some(slots)) => {
+            warn_of_larger_pool(args, &session, slots).await;
+            Ok(reply)
+        }
+        (Err(failure), Some(slots)) => Err(explain_pool_timeout(failure, namespace, &args.name, slots)),
+        (Err(failure), None) => {
+            Err(explain_timeout(failure, (&session, namespace, &args.name), "acquired within --timeout")
+                .await)
+        }
+    }
+}
+
+/// Warns if `NAME/slots` is held, which means that another client uses a larger pool. The read has
+/// a short timeout, because the grant's ttl is already running.
+async fn warn_of_larger_pool(args: &Acquire, session: &Session, slots: u32) {
+    let session = session.with_deadline(args.cluster.patience.min(args.request.ttl / 4));
+    let beyond = format!("{}/{slots}", args.name);
+    if session.get(&args.cluster.namespace, &beyond).await.is_ok_and(|lease| lease.held.is_some()) {
+        say(format!(
+            "warning: {} is held, so another client uses this pool with more than {slots} slots; give \
+             every client the same --slots",
+            quoted(&beyond)
+        ));
+    }
+}
+
+/// Confirms a grant from the queue: with a claim if there is a value to set, otherwise with an
+/// extend.
+async fn confirm(
+    args: &Acquire,
+    session: &Session,
+    identity: &ClaimIdentity,
+    grant: &wire::Grant,
+) -> Result<Reply, tenure_client::Error> {
+    let request = &args.request;
+    let call = if request.value.is_some() {
+        Call::Claim(request.claim(&grant.namespace, &grant.name, &identity.holder))
+    } else {
+        Call::Extend(wire::Extend {
+            namespace: grant.namespace.clone(),
+            name: grant.name.clone(),
+            token: grant.token,
+            instance: Some(identity.instance),
+            ttl_ms: Some(millis(request.ttl)),
+            ..wire::Extend::default()
+        })
+    };
+    Ok(match session.call(call, args.cluster.patience).await? {
+        Reply::Granted(confirmed) => Reply::Granted(wire::Grant { slot: grant.slot, ..confirmed }),
+        reply => reply,
+    })
+}
+
+fn interrupted(name: &str, signal: Signal) -> Failure {
+    let name = quoted(name);
+    let message = format!(
+        "a signal interrupted the wait for {name}. This command has left the queue; a grant made at \
+         the last moment expires by itself"
+    );
+    Failure::interrupted(signal, message)
+}

@@ -1,0 +1,261 @@
+//! `tenure init`: creates a folder with certificates and a configuration. The `server` crate writes
+//! the files; this module prints the next steps.
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use server::{
+    FOLDER_DEFAULT, Host, Init as InitParams, InitError, MemberFolder, MemberKind, Renew, SYSTEM_FOLDER,
+    SystemInstaller,
+};
+
+use super::serve::store_url;
+use crate::connect::host;
+use crate::exit::{Exit, Failure};
+use crate::output::{say, write_out};
+use crate::parse::{self, Voters};
+use crate::shell::{quoted_path, source_path};
+
+/// The default of `--operator`.
+const OPERATOR_DEFAULT: &str = "admin";
+
+const START_SERVICE: &str = "systemctl enable --now tenure";
+
+/// The default of `--listen` when no `--host` is given.
+const LOOPBACK: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), api::PORT_DEFAULT);
+
+/// Create the certificates and configuration of a new cluster.
+///
+/// Creates a new folder for the first member, and prints the commands to run next. With --from and
+/// --node, creates the folder of another member. With --from and --operator, creates a certificate
+/// for another operator.
+#[derive(Debug, Args)]
+pub(crate) struct Init {
+    /// The folder to create [default: tenure; tenure-N with --node N; tenure-N-renewed with
+    /// --renew; tenure-NAME with --from and --operator NAME].
+    #[arg(value_name = "DIR")]
+    folder: Option<PathBuf>,
+    /// A host name or address that clients use for this member. Repeat the flag or use commas for
+    /// several; the first is the one shown to clients [default: localhost, 127.0.0.1, ::1 and this
+    /// machine's name].
+    #[arg(long = "host", value_name = "HOST", value_delimiter = ',', value_parser = parse::host())]
+    hosts: Vec<Host>,
+    /// The listen address for clients [default: 127.0.0.1:7400, or 0.0.0.0:7400 with a non-local
+    /// --host].
+    #[arg(long, value_name = "ADDRESS:PORT", value_parser = parse::listen())]
+    listen: Option<SocketAddr>,
+    /// The initial voters and their peer addresses: 1=HOST:PORT,2=HOST:PORT,3=HOST:PORT. The new
+    /// folder is for the first of them [default: only member 1].
+    #[arg(long, value_name = "VOTERS", conflicts_with = "from", value_parser = parse::voters())]
+    voters: Option<Voters>,
+    /// Keep the leases in PostgreSQL: postgres://USER@HOST/DATABASE. Several servers can start
+    /// from copies of the new folder, so name all of them in --host.
+    #[arg(long, value_name = "URL", conflicts_with_all = ["from", "voters"])]
+    store: Option<String>,
+    /// The name in the operator's client certificate [default: admin].
+    #[arg(long, value_name = "NAME", conflicts_with = "node", value_parser = parse::any_text())]
+    operator: Option<String>,
+    /// Create the folder for member N of an existing cluster.
+    #[arg(long, value_name = "N", requires = "from", value_parser = parse::member())]
+    node: Option<u64>,
+    /// The folder of that cluster's first member, which has the CA keys.
+    #[arg(long, value_name = "DIR")]
+    from: Option<PathBuf>,
+    /// With --node: the member is not an initial voter, and will join the running cluster with
+    /// `tenure join`.
+    #[arg(long, requires = "node", conflicts_with = "renew")]
+    join: bool,
+    /// With --node: renew the member's certificates for the same hosts. Afterwards, copy the files
+    /// in node/ over the member's own.
+    #[arg(long, requires = "node")]
+    renew: bool,
+    /// With --renew: the member's current node/server.crt [default: the one in --from].
+    #[arg(long, requires = "renew", value_name = "CERT")]
+    old: Option<PathBuf>,
+    /// Set up this machine's systemd service: the configuration and certificates in /etc/tenure,
+    /// and the data in /var/lib/tenure. Needs root.
+    #[arg(long, conflicts_with_all = ["folder", "from"])]
+    system: bool,
+    /// With --system: install this member's folder from `tenure init`, instead of creating a
+    /// cluster.
+    #[arg(long, value_name = "DIR", requires = "system",
+          conflicts_with_all = ["folder", "from", "hosts", "listen", "voters", "store", "operator"])]
+    install: Option<PathBuf>,
+}
+
+pub(crate) fn init(args: &Init) -> Result<Exit, Failure> {
+    match (&args.from, args.node, &args.operator) {
+        (Some(from), Some(node), _) if args.renew => renewed(args, node, from),
+        (Some(from), Some(node), _) => {
+            let further = if args.join { MemberKind::Joiner } else { MemberKind::New };
+            member(&args.params(Some(node.to_string())).member(node, from, further)?, further)
+        }
+        (Some(from), None, Some(name)) => {
+            let folder = args.params(Some(name.clone())).folder;
+            server::init_operator(name, &folder, from)?;
+            operator(&folder, name)
+        }
+        (Some(_), None, None) => Err(Failure::usage(
+            "--from also needs --node N or --operator NAME, to say which certificate to create",
+        )),
+        (None, ..) if args.system => system(args),
+        (None, ..) => {
+            let made = args.create_cluster(args.folder(None))?;
+            let serve = format!("tenure serve --config {}", quoted_path(&made.folder.join("tenure.toml")));
+            cluster(args, &made, &serve)
+        }
+    }
+}
+
+fn system(args: &Init) -> Result<Exit, Failure> {
+    let installer = SystemInstaller::new()?;
+    if let Some(folder) = &args.install {
+        installer.install(folder)?;
+        say(format!("installed {} in {SYSTEM_FOLDER}. Start the member with:", folder.display()));
+        write_out(format!("  {START_SERVICE}\n").as_bytes())?;
+        return Ok(Exit::Done);
+    }
+    let staging = tempfile::tempdir().map_err(|error| InitError::Io { path: std::env::temp_dir(), error })?;
+    let made = args.create_cluster(staging.path().join(FOLDER_DEFAULT))?;
+    installer.install(&made.folder)?;
+    cluster(args, &MemberFolder { folder: SYSTEM_FOLDER.into(), ..made }, START_SERVICE)
+}
+
+impl Init {
+    fn create_cluster(&self, folder: PathBuf) -> Result<MemberFolder, Failure> {
+        let params = InitParams { folder, ..self.params(None) };
+        let operator = self.operator.as_deref().unwrap_or(OPERATOR_DEFAULT);
+        if let Some(store) = &self.store {
+            return Ok(params.cluster_in_database(operator, &store_url(store)?)?);
+        }
+        Ok(params.cluster(operator, self.voters.clone().map_or_else(BTreeMap::new, |voters| voters.0))?)
+    }
+
+    fn folder(&self, of: Option<String>) -> PathBuf {
+        let default = || match of {
+            None => FOLDER_DEFAULT.into(),
+            Some(of) => format!("{FOLDER_DEFAULT}-{of}").into(),
+        };
+        self.folder.clone().unwrap_or_else(default)
+    }
+
+    fn params(&self, of: Option<String>) -> InitParams {
+        InitParams {
+            folder: self.folder(of),
+            hosts: if self.hosts.is_empty() { hosts_default() } else { self.hosts.clone() },
+            // Listen on loopback by default, even though the default hosts include this machine's
+            // name.
+            listen: self.listen.or_else(|| self.hosts.is_empty().then_some(LOOPBACK)),
+        }
+    }
+}
+
+/// The loopback names and this machine's host name.
+fn hosts_default() -> Vec<Host> {
+    let own = host();
+    let names = ["localhost", "127.0.0.1", "::1", &own];
+    let mut hosts: Vec<Host> = names.iter().filter_map(|name| name.parse().ok()).collect();
+    hosts.dedup();
+    hosts
+}
+
+/// Prints the next steps for a new cluster. `start` is the command that starts its first member.
+fn cluster(args: &Init, made: &MemberFolder, start: &str) -> Result<Exit, Failure> {
+    let contents = if args.store.is_some() {
+        "the settings for all servers".to_owned()
+    } else {
+        format!("member {}", made.member)
+    };
+    let folder = made.folder.display();
+    say(format!(
+        "created {folder}: cluster {:032x}, {contents}, and an operator's token and certificate. The \
+         keys in ca/*.key can sign any identity: keep them off the servers.",
+        made.cluster
+    ));
+    let others: Vec<&u64> = made.voters.keys().filter(|id| **id != made.member).collect();
+    if !others.is_empty() {
+        say("Create a folder for each of the other voters, and copy it to that voter's machine:");
+        for id in others {
+            say(format!("  tenure init --node {id} --from {} --host HOST", quoted_path(&made.folder)));
+        }
+    }
+    say(if args.system {
+        "Now run these commands as root:"
+    } else {
+        "Now run these commands, the last two in another terminal:"
+    });
+    write_out(
+        format!(
+            "  {start}\n  . {}\n  tenure claim db/primary --holder me\n",
+            source_path(&made.folder.join("operator.env"))
+        )
+        .as_bytes(),
+    )?;
+    Ok(Exit::Done)
+}
+
+fn member(made: &MemberFolder, further: MemberKind) -> Result<Exit, Failure> {
+    let (folder, member) = (made.folder.display(), made.member);
+    match further {
+        MemberKind::New => {
+            say(format!(
+                "created {folder}: member {member} of cluster {:032x}. Copy it securely to that \
+                 member's machine, and run there:",
+                made.cluster
+            ));
+            write_out(
+                format!("  tenure serve --config {}\n", quoted_path(&made.folder.join("tenure.toml")))
+                    .as_bytes(),
+            )?;
+        }
+        MemberKind::Joiner => {
+            say(format!(
+                "created {folder}: member {member}, ready to join cluster {:032x}. Copy it securely \
+                 to that member's machine. Check that the other members can reach peer.listen in its \
+                 tenure.toml. Run the first command against the cluster to get a join token, and the \
+                 other two on the new machine:",
+                made.cluster
+            ));
+            let config = quoted_path(&made.folder.join("tenure.toml"));
+            write_out(
+                format!(
+                    "  tenure members invite {member}\n  tenure join --config {config} --address HOST:PORT --token TOKEN\n  tenure \
+                     serve --config {config}\n"
+                )
+                .as_bytes(),
+            )?;
+        }
+    }
+    Ok(Exit::Done)
+}
+
+fn renewed(args: &Init, member: u64, from: &Path) -> Result<Exit, Failure> {
+    let folder = args.folder(Some(format!("{member}-renewed")));
+    let renew = Renew { folder: folder.clone(), member, hosts: args.hosts.clone(), old: args.old.clone() };
+    let hosts: Vec<String> = renew.make(from)?.iter().map(Host::to_string).collect();
+    let folder = folder.display();
+    say(format!(
+        "created {folder}: new certificates for member {member}, valid for {}. Copy the files in \
+         {folder}/node over that member's own. It reloads them within a minute, or at once on SIGHUP.",
+        hosts.join(", ")
+    ));
+    Ok(Exit::Done)
+}
+
+fn operator(folder: &Path, name: &str) -> Result<Exit, Failure> {
+    say(format!(
+        "created {}: a certificate for operator {name}. Copy it securely to the operator's machine, \
+         check the paths in operator.env, and run there:",
+        folder.display()
+    ));
+    write_out(format!("  . {}\n", source_path(&folder.join("operator.env"))).as_bytes())?;
+    Ok(Exit::Done)
+}
+
+impl From<InitError> for Failure {
+    fn from(error: InitError) -> Failure {
+        Failure::of_kind(error.exit_kind(), error)
+    }
+}

@@ -1,0 +1,216 @@
+//! `tenure members`: lists and changes the cluster's membership.
+
+use std::time::Duration;
+
+use api::rules::JOIN_TOKEN_LIFE_DEFAULT;
+use api::wire::{Call, ChangeMembers, MemberChange, Reply};
+use clap::{Args, Subcommand};
+
+use super::invite;
+use super::upgrade::upgrade;
+use crate::connect::{AdminArgs, unexpected_reply};
+use crate::exit::{Exit, Failure};
+use crate::output::{format_millis, print};
+use crate::pages::report_stale;
+use crate::parse;
+
+/// List and change the cluster's members.
+///
+/// Any member accepts these commands. To add a member, invite it with an id that was never used,
+/// and run `tenure join` on its machine. It starts as an observer, which serves clients but has no
+/// vote. Once observers have caught up, promote two at a time, or let one replace a voter.
+///
+/// With the PostgreSQL store, a server is a member while it runs. Only list, drain, upgrade and
+/// transfer-leadership apply.
+#[derive(Debug, Args)]
+pub(crate) struct Members {
+    #[command(subcommand)]
+    command: Command,
+}
+
+/// The default of `--expires`.
+const LIFE_DEFAULT: &str = "1h";
+const _: () =
+    assert!(JOIN_TOKEN_LIFE_DEFAULT.as_millis() == 60 * 60 * 1_000, "must match the default of --expires");
+
+#[derive(Debug, Subcommand)]
+enum Command {
+    /// List the members as the leader sees them.
+    ///
+    /// Columns: ID; PART (leader, voter or observer, and whether it is draining); ADDRESS (for
+    /// peers); LACKS (number of log entries behind the leader); HEARD (time since its last contact
+    /// with the leader). LACKS and HEARD show dashes for the leader itself, and for members that it
+    /// has never heard from.
+    #[command(alias = "ls")]
+    List {
+        /// Use the contacted member's local view, which needs no quorum but may be out of date.
+        /// LACKS and HEARD show dashes.
+        #[arg(long)]
+        stale: bool,
+        #[command(flatten)]
+        admin: AdminArgs,
+    },
+    /// Create a single-use token for `tenure join`.
+    Invite {
+        /// The new member's id: 1 or higher, and never used before.
+        #[arg(value_parser = parse::member())]
+        id: u64,
+        /// How long the token is valid.
+        #[arg(long, value_name = "TIME", default_value = LIFE_DEFAULT, value_parser = parse::join_token_lifetime())]
+        expires: Duration,
+        #[command(flatten)]
+        admin: AdminArgs,
+    },
+    /// Add a member as an observer.
+    Add {
+        /// The new member's id: 1 or higher, and never used before.
+        #[arg(value_parser = parse::member())]
+        id: u64,
+        /// Its peer address, HOST:PORT.
+        address: String,
+        #[command(flatten)]
+        admin: AdminArgs,
+    },
+    /// Promote observers to voters. The number of voters must stay odd and at most 7.
+    Promote {
+        /// The observers' ids.
+        #[arg(required = true, value_parser = parse::member())]
+        ids: Vec<u64>,
+        #[command(flatten)]
+        admin: AdminArgs,
+    },
+    /// Remove members. You cannot remove the leader, or a majority of the voters.
+    Remove {
+        /// The members' ids.
+        #[arg(required = true, value_parser = parse::member())]
+        ids: Vec<u64>,
+        #[command(flatten)]
+        admin: AdminArgs,
+    },
+    /// Promote an observer and remove a voter in one step.
+    Replace {
+        /// The id of the voter to remove.
+        #[arg(value_parser = parse::member())]
+        old: u64,
+        /// The id of the observer to promote.
+        #[arg(value_parser = parse::member())]
+        new: u64,
+        #[command(flatten)]
+        admin: AdminArgs,
+    },
+    /// Change a member's peer address.
+    ///
+    /// First stop the member and start it at the new address. The leader connects to that address,
+    /// and makes the change only if the expected member responds.
+    SetAddress {
+        /// The member's id.
+        #[arg(value_parser = parse::member())]
+        id: u64,
+        /// Its new peer address, HOST:PORT.
+        address: String,
+        #[command(flatten)]
+        admin: AdminArgs,
+    },
+    /// Move clients and leadership away from a member, before a stop or maintenance.
+    ///
+    /// The member keeps serving clients that stay, and /readyz reports that it is draining.
+    /// Draining continues across restarts until you use --end.
+    Drain {
+        /// The member's id.
+        #[arg(value_parser = parse::member())]
+        id: u64,
+        /// Stop draining, and return the member to normal service.
+        #[arg(long)]
+        end: bool,
+        #[command(flatten)]
+        admin: AdminArgs,
+    },
+    /// Make another voter the leader.
+    TransferLeadership {
+        /// The new leader's id [default: the most up-to-date voter].
+        #[arg(value_parser = parse::member())]
+        to: Option<u64>,
+        #[command(flatten)]
+        admin: AdminArgs,
+    },
+    /// Raise the cluster version, to enable the features of this release. This cannot be undone.
+    ///
+    /// First install this release on every member; all members must be running. Afterwards, earlier
+    /// releases can no longer run the cluster. Version 3 adds `run --once-per`, pools, claims of
+    /// several leases, and `extend --value`. A new cluster needs no upgrade.
+    Upgrade {
+        /// Do not ask for confirmation. The command asks only on a terminal.
+        #[arg(long)]
+        yes: bool,
+        #[command(flatten)]
+        admin: AdminArgs,
+    },
+}
+
+impl Members {
+    fn request(&self) -> (&AdminArgs, Option<MemberChange>) {
+        match &self.command {
+            Command::List { admin, .. } | Command::Invite { admin, .. } | Command::Upgrade { admin, .. } => {
+                (admin, None)
+            }
+            Command::Add { id, address, admin } => {
+                (admin, Some(MemberChange::Add { id: *id, address: address.clone() }))
+            }
+            Command::Promote { ids, admin } => (admin, Some(MemberChange::Promote { ids: ids.clone() })),
+            Command::Remove { ids, admin } => (admin, Some(MemberChange::Remove { ids: ids.clone() })),
+            Command::Replace { old, new, admin } => {
+                (admin, Some(MemberChange::Replace { old: *old, new: *new }))
+            }
+            Command::SetAddress { id, address, admin } => {
+                (admin, Some(MemberChange::SetAddress { id: *id, address: address.clone() }))
+            }
+            Command::Drain { id, end, admin } => (admin, Some(MemberChange::Drain { id: *id, end: *end })),
+            Command::TransferLeadership { to, admin } => {
+                (admin, Some(MemberChange::TransferLeadership { to: *to }))
+            }
+        }
+    }
+}
+
+pub(crate) fn members(args: &Members) -> Result<Exit, Failure> {
+    let (admin, change) = args.request();
+    if let Command::Invite { id, expires, .. } = &args.command {
+        return invite::invite(*id, *expires, &admin.cluster, admin.json);
+    }
+    if let Command::Upgrade { yes, .. } = args.command {
+        return upgrade(admin, yes);
+    }
+    let stale = matches!(args.command, Command::List { stale: true, .. });
+    let call = Call::Members(ChangeMembers { change, deadline_ms: None, stale });
+    let done = admin.cluster.call_with_remedy(call, ". Check with `tenure members list`");
+    let done = done.map_err(|mut failure| {
+        if failure.code == api::Code::NoLeader.as_str() && matches!(args.command, Command::List { .. }) {
+            failure.message.push_str("; or use --stale for one member's local view");
+        }
+        failure
+    });
+    let Reply::Members(members) = done? else { return Err(unexpected_reply()) };
+    let dash = || "-".to_owned();
+    let rows: Vec<Vec<String>> = members
+        .members
+        .iter()
+        .map(|member| {
+            let part = match (member.leads, member.voter) {
+                (true, _) => "leader",
+                (false, true) => "voter",
+                (false, false) => "observer",
+            };
+            let draining = if member.draining { ", draining" } else { "" };
+            vec![
+                member.id.to_string(),
+                format!("{part}{draining}"),
+                if member.address.is_empty() { dash() } else { member.address.clone() },
+                member.lacks.map_or_else(dash, |lacks| lacks.to_string()),
+                member.heard_ago_ms.map_or_else(dash, format_millis),
+            ]
+        })
+        .collect();
+    report_stale(members.stale);
+    print(admin.json.format(), &["ID", "PART", "ADDRESS", "LACKS", "HEARD"], &rows, &members)?;
+    Ok(Exit::Done)
+}

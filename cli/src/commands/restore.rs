@@ -1,0 +1,165 @@
+//! `tenure restore`: creates a new cluster from a backup, in a data folder or in a database. It
+//! needs no running server.
+
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use serde::Serialize;
+use server::{DatabaseTarget, RestoreError, RestoreSummary, RestoreTarget};
+
+use super::destination::{Destination, find_config, uses_database};
+use super::serve::store_url;
+use crate::exit::{Exit, Failure};
+use crate::output::{JsonFlag, print, say};
+use crate::parse;
+
+const TITLES: &[&str] = &["DATA", "CLUSTER", "MEMBER", "ENDED", "UNCLAIMABLE", "NEXT TOKEN"];
+
+/// Create a new cluster from a backup.
+///
+/// First stop all members of the old cluster permanently. With --from, the new member takes over
+/// the settings of an old one, and clients keep their CA and certificates. A backup of either store
+/// can be restored into either store.
+///
+/// The new cluster has a new id, and its fencing tokens are higher than all earlier ones. Every
+/// grant in the backup ends with the cause "restored". Its holder may still be acting, so the lease
+/// cannot be claimed until the grant's full ttl has passed on the new cluster. Leases claimed after
+/// the backup have no such protection. Pins, settings and history are kept.
+///
+/// Bearer tokens are deleted, because a token revoked after the backup would become valid again.
+/// Create new ones with `tenure token create`, or use --keep-tokens.
+///
+/// Columns: DATA (the folder or the database); CLUSTER (the new id); MEMBER (a dash for a
+/// database); ENDED (number of grants); UNCLAIMABLE (number of leases that must wait for their
+/// ttl); NEXT TOKEN. Piped output is tab-separated, without a header.
+#[derive(Debug, Args)]
+pub(crate) struct Restore {
+    /// The backup file.
+    file: PathBuf,
+    /// An old member's folder. The new member gets a copy of its tenure.toml and certificates.
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["data", "config"])]
+    from: Option<PathBuf>,
+    /// The new cluster's store: postgres://USER@HOST/DATABASE with a schema that no server has
+    /// used, or the word raft [default: raft; required if --from uses PostgreSQL].
+    #[arg(long, value_name = "URL", conflicts_with_all = ["data", "config", "member"])]
+    store: Option<String>,
+    #[command(flatten)]
+    destination: Destination,
+    /// The id of the new cluster's first member [default: 1, or the id in --config].
+    #[arg(long, value_name = "N", conflicts_with_all = ["config", "from"], value_parser = parse::member())]
+    member: Option<u64>,
+    /// Make all leases claimable at once. Use this only if all earlier holders have stopped. To
+    /// free a single lease after the restore, use `tenure revoke NAME --now`.
+    #[arg(long)]
+    discard_grants: bool,
+    /// Keep the bearer tokens. If you revoked a token after the backup, you must revoke it again.
+    #[arg(long)]
+    keep_tokens: bool,
+    #[command(flatten)]
+    json: JsonFlag,
+}
+
+/// The output of `--json`.
+#[derive(Debug, Serialize)]
+struct RestoreOutput {
+    data: String,
+    cluster: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    member: Option<String>,
+    ended: u64,
+    unclaimable: u64,
+    next_token: String,
+    forgotten_tokens: u64,
+}
+
+pub(crate) fn restore(args: &Restore) -> Result<Exit, Failure> {
+    let old = args.from.as_ref().map(|from| find_config(from).unwrap_or_else(|| from.join("tenure.toml")));
+    let old = old.as_deref().map(|old| (old, "restored"));
+    let restored = match args.database(old)? {
+        Some(database) => args.fill_database(&database)?,
+        None => args.fill_folder(&args.destination.beginning(args.member, old)?)?,
+    };
+    if restored.forgotten > 0 {
+        say(format!(
+            "the backup's bearer tokens ({}) were not restored: create new ones with `tenure token \
+             create`, or restore again with --keep-tokens",
+            restored.forgotten
+        ));
+    }
+    Ok(Exit::Done)
+}
+
+impl Restore {
+    /// The database to restore into, or `None` for Raft.
+    fn database(&self, old: Option<(&Path, &str)>) -> Result<Option<DatabaseTarget>, Failure> {
+        match self.store.as_deref() {
+            Some("raft") => Ok(None),
+            Some(url) => self.destination.database(Some(store_url(url)?), old),
+            None if old.is_some_and(|(old, _)| uses_database(old)) => Err(Failure::usage(
+                "the cluster in --from uses PostgreSQL, so name the new cluster's store: --store URL \
+                 with a schema that no server has used, or --store raft",
+            )),
+            None => self.destination.database(None, old),
+        }
+    }
+
+    fn fill_folder(&self, new: &RestoreTarget) -> Result<RestoreSummary, Failure> {
+        let made = server::restore(&self.options(new.clone()))?;
+        self.print(made.data.display().to_string(), made.cluster, Some(made.member), made.restored)?;
+        say(format!("restored; start the member with `{}`", self.destination.start_command(new)));
+        self.destination.print_next_steps(new, &made);
+        Ok(made.restored)
+    }
+
+    fn fill_database(&self, new: &DatabaseTarget) -> Result<RestoreSummary, Failure> {
+        let (cluster, restored) = server::restore_to_database(&self.options(new.clone()))?;
+        for fallback in database::fallbacks() {
+            say(format!("{fallback}; set sslmode=require to forbid that"));
+        }
+        self.print(new.url.to_string(), cluster, None, restored)?;
+        let command = self.destination.start_command_with_config(new.whole.as_ref());
+        say(format!(
+            "restored; start the servers with `{}`",
+            command.as_deref().unwrap_or("tenure serve --store URL")
+        ));
+        Ok(restored)
+    }
+
+    fn options<Target>(&self, new: Target) -> server::Restore<Target> {
+        let Restore { discard_grants, keep_tokens, .. } = *self;
+        server::Restore { file: self.file.clone(), new, discard_grants, keep_tokens }
+    }
+
+    fn print(
+        &self,
+        data: String,
+        cluster: u128,
+        member: Option<u64>,
+        restored: RestoreSummary,
+    ) -> Result<(), Failure> {
+        let output = RestoreOutput {
+            data,
+            cluster: format!("{cluster:032x}"),
+            member: member.map(|member| member.to_string()),
+            ended: restored.ended,
+            unclaimable: restored.unclaimable,
+            next_token: restored.next_token.as_u64().to_string(),
+            forgotten_tokens: restored.forgotten as u64,
+        };
+        let row = vec![
+            output.data.clone(),
+            output.cluster.clone(),
+            output.member.clone().unwrap_or_else(|| "-".to_owned()),
+            output.ended.to_string(),
+            output.unclaimable.to_string(),
+            output.next_token.clone(),
+        ];
+        Ok(print(self.json.format(), TITLES, &[row], &output)?)
+    }
+}
+
+impl From<RestoreError> for Failure {
+    fn from(error: RestoreError) -> Failure {
+        Failure::of_kind(error.exit_kind(), error)
+    }
+}

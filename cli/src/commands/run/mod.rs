@@ -1,0 +1,256 @@
+//! `tenure run`: runs a command under a lease, and stops it before the lease ends.
+//!
+//! The *process tree* is the command with all its descendants. A *subreaper* is a process that
+//! adopts its orphaned descendants (see
+//! [prctl(2)](https://man7.org/linux/man-pages/man2/prctl.2.html)). Three subreapers watch the
+//! tree:
+//!
+//! ```text
+//!   tenure run ── acquires and extends the lease          supervisor, guardian_handle,
+//!      │                                                  revocation, signals, health, stop
+//!      │ socket: deadlines, start, signals, stop          wire
+//!      ▼
+//!   guardian ──── stops the tree before the deadline      guardian, schedule, forward
+//!      ▼
+//!   reaper ────── kills the tree if the guardian dies     reaper
+//!      ▼
+//!   command ────▶ descendants                             child, tree, killed
+//! ```
+//!
+//! `tenure run` itself goes through these stages:
+//!
+//! ```text
+//!   args, program ─▶ nesting, reuse ─▶ acquisition ─▶ environment ─▶ supervisor ─▶ release ─▶ report
+//! ```
+//!
+//! Guarantees:
+//! * The tree is gone before `safe_until`. Without a successful extend, the tree gets SIGTERM when
+//!   a fifth of the hold time (see `schedule`) remains. It gets SIGKILL when a twentieth remains,
+//!   but at least 100 ms before `safe_until`. SIGKILL repeats until the tree is empty.
+//! * This also holds if either `tenure` or the guardian is killed or stopped: the other one acts.
+//! * If both are killed, the reaper kills the tree at once.
+//! * The lease is released only after the tree is empty.
+//!
+//! In these cases only the fencing token protects the resource (see docs/contract.md):
+//! * A process is in uninterruptible sleep, has switched to another user, or forks and exits faster
+//!   than it can be killed.
+//! * `tenure` and the guardian are both stopped.
+//! * All three subreapers are killed together, without `--pid-namespace`. The command dies, but its
+//!   descendants survive.
+
+mod acquisition;
+mod args;
+mod child;
+mod environment;
+mod forward;
+mod guardian;
+mod guardian_handle;
+mod health;
+mod killed;
+mod nesting;
+mod program;
+mod reaper;
+mod release;
+mod report;
+mod reuse;
+mod revocation;
+mod schedule;
+mod signals;
+mod stop;
+mod supervisor;
+mod tree;
+mod wire;
+
+use std::ffi::{CString, OsString};
+use std::process::ExitCode;
+
+use api::Code;
+use nix::unistd::Pid;
+use rustix::process::WaitStatus;
+use tenure_client::{Guard, Session};
+
+use super::lease_commands::millis;
+use crate::connect::runtime;
+use crate::exit::{Exit, Failure, quoted, quoted_list};
+use crate::output::{format_seconds, say};
+
+use acquisition::Acquisition;
+pub(crate) use args::Run;
+use guardian_handle::GuardianHandle;
+use report::{Outcome, Report};
+use signals::{ReceivedSignal, Signals};
+use supervisor::Supervisor;
+use wire::Program;
+
+/// The first argument with which this binary starts its helper processes.
+const REAPER: &str = "__reaper";
+const GUARDIAN: &str = "__guardian";
+const CHILD: &str = "__child";
+
+/// The name of the reaper and the guardian in `ps`. It must not match `pkill -f tenure`.
+const GUARD_NAME: &str = "lease-guard";
+
+/// Sets the kernel's name for this process. The list of killed processes omits that name.
+fn set_guard_name() -> std::io::Result<()> {
+    Ok(nix::sys::prctl::set_name(&CString::new(GUARD_NAME)?)?)
+}
+
+/// Runs the guardian, reaper or child if this process was started as one of them.
+pub(crate) fn run_internal(args: &[OsString]) -> Option<ExitCode> {
+    let (part, rest) = args.get(1..)?.split_first()?;
+    match part.to_str()? {
+        REAPER => Some(reaper::run(rest).into()),
+        GUARDIAN => Some(guardian::run(rest).into()),
+        CHILD => Some(child::run(rest).into()),
+        _ => None,
+    }
+}
+
+/// A shell reports death by signal N as this number plus N.
+const SIGNALLED: i32 = 128;
+
+/// The exit code as a shell reports it, or `None` if the process has not exited. Uses the raw
+/// status, because real-time signals have no name.
+fn exit_code(status: WaitStatus) -> Option<u8> {
+    let signalled = status.terminating_signal().map(|signal| SIGNALLED + signal);
+    let code = status.exit_status().or(signalled)?;
+    Some(u8::try_from(code).unwrap_or(u8::MAX))
+}
+
+fn pid_of(child: &std::process::Child) -> Pid {
+    Pid::from_raw(i32::try_from(child.id()).unwrap_or(i32::MAX))
+}
+
+fn misused() -> u8 {
+    say("error[usage]: this is an internal part of `tenure run`; do not start it directly");
+    Exit::Usage.code()
+}
+
+/// Runs the command, and reports the result. Prints its own error, which is part of the report.
+pub(crate) fn run(args: &Run) -> Result<Exit, Failure> {
+    let file = args.report.as_deref().map(report::create_file).transpose()?;
+    let mut report = Report::default();
+    let result = execute(args, &mut report);
+    report.killed.print();
+    let exit = result.unwrap_or_else(|failure| {
+        say(&failure);
+        report.error.insert(failure).exit
+    });
+    report.exit_code = exit.shell_code();
+    if let Err(error) = report.write(args.json, file) {
+        say(format!("warning: cannot write the report: {error}"));
+    }
+    Ok(exit)
+}
+
+fn execute(args: &Run, report: &mut Report) -> Result<Exit, Failure> {
+    args::check(args)?;
+    let cannot = |error: std::io::Error| {
+        Failure::unavailable(format!("cannot set up the command's supervision: {error}"))
+    };
+    let mut signals = Signals::block().map_err(cannot)?;
+    let guardian = GuardianHandle::start(args.pid_namespace).map_err(cannot)?;
+    runtime()?.block_on(async {
+        let mut guardian = GuardianHandle::register(guardian).map_err(cannot)?;
+        let guardian_id = guardian.ready().await.ok_or_else(|| guardian_failed(args))?;
+        let session = tokio::select! {
+            session = args.cluster.connect_reporting_outages() => session?,
+            received = interruption(&mut signals) => return Err(interrupted(args, received)),
+        };
+        let Some(guards) = wait_for_leases(args, &session, &mut signals, report).await? else {
+            return Ok(Exit::Done);
+        };
+        let cluster = session.cluster().unwrap_or_default();
+        let environment = environment::variables(args, &cluster, &report.leases, guardian_id);
+        let program = Program { argv: args.command.clone(), environment };
+        Supervisor::new(args, session, guards, guardian, signals, report).run(program).await
+    })
+}
+
+/// Waits for the leases, or for a signal. Returns `None` if the job is done for this period.
+async fn wait_for_leases(
+    args: &Run,
+    session: &Session,
+    signals: &mut Signals,
+    report: &mut Report,
+) -> Result<Option<Vec<Guard>>, Failure> {
+    let start = session.now();
+    let result = tokio::select! {
+        result = acquisition::obtain(args, session) => result,
+        received = interruption(signals) => Err(interrupted(args, received)),
+    };
+    report.waited_ms = millis(start.until(session.now()));
+    match result {
+        Ok((Acquisition::Held(guards), leases)) => {
+            report.leases = leases;
+            Ok(Some(guards))
+        }
+        Ok((Acquisition::Done(refusal), _)) => {
+            skip(&args.names[0], *refusal, report);
+            Ok(None)
+        }
+        Err(mut failure) => {
+            // Leave the queue and free any acquired lease now, not when the cluster notices the
+            // disconnect.
+            session.clone().close().await;
+            if is_conflict(&failure) {
+                report.outcome = Outcome::Conflict;
+                failure.exit = args.conflict_exit_code.map_or(failure.exit, Exit::Command);
+            }
+            Err(failure)
+        }
+    }
+}
+
+/// Whether the cluster refused a lease because of another holder, a waiter or a cooldown.
+fn is_conflict(failure: &Failure) -> bool {
+    let code = failure.problem.as_ref().map(|problem| problem.code);
+    matches!(code, Some(Code::Held | Code::StillHeld | Code::Queued | Code::Cooldown))
+}
+
+/// Reports that the job is done for this period.
+fn skip(name: &str, refusal: api::Problem, report: &mut Report) {
+    let by = refusal
+        .end
+        .as_ref()
+        .map(|end| format!(" ({} ran it {} ago)", quoted(&end.holder), format_seconds(end.ago_ms)));
+    say(format!(
+        "skipped: {} is done for this period{}, and can run again in {}",
+        quoted(name),
+        by.unwrap_or_default(),
+        format_seconds(refusal.remaining_ms.unwrap_or_default())
+    ));
+    report.outcome = Outcome::Skipped;
+    report.cooldown_ms = refusal.remaining_ms;
+    report.done_by = refusal.end.map(|end| end.holder);
+}
+
+/// The failure for a guardian that did not start. The guardian or `unshare` has already printed the
+/// cause.
+fn guardian_failed(args: &Run) -> Failure {
+    let remedy = if args.pid_namespace {
+        ". This machine may not allow PID namespaces: run as root, or omit --pid-namespace"
+    } else {
+        ""
+    };
+    Failure::unavailable(format!("the command's guardian process did not start; nothing was claimed{remedy}"))
+}
+
+async fn interruption(signals: &mut Signals) -> ReceivedSignal {
+    loop {
+        let received = signals.next().await;
+        if received.ends() {
+            return received;
+        }
+    }
+}
+
+fn interrupted(args: &Run, received: ReceivedSignal) -> Failure {
+    let message = format!(
+        "{} interrupted the wait for {}. tenure has left the queue; the command was not run, and no \
+         cleanup is needed",
+        received.signal,
+        quoted_list(&args.names)
+    );
+    Failure::interrupted(received.signal, message)
+}

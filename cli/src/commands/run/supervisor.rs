@@ -1,0 +1,267 @@
+//! The main loop of `tenure run` while it holds its leases. It sends deadlines and signals to the
+//! guardian, schedules health checks, and determines the exit code.
+
+use std::time::Duration;
+
+use tenure_client::{Guard, Instant, LossReason, Session};
+use tokio::task::JoinSet;
+use tokio::time::MissedTickBehavior;
+
+use super::args::Run;
+use super::guardian_handle::GuardianHandle;
+use super::health::{HealthAction, HealthSchedule};
+use super::release::release_all;
+use super::report::{Outcome, Report};
+use super::revocation;
+use super::schedule::Belief;
+use super::signals::Signals;
+use super::stop::{StopReason, stuck};
+use super::wire::{Event, Order, Program, RemainingTime};
+use crate::commands::lease_commands::millis;
+use crate::exit::{Exit, Failure, quoted};
+
+/// The bounds of the interval at which `safe_until` is polled. The interval is a fraction of the
+/// hold time.
+const POLL_MIN: Duration = Duration::from_millis(10);
+const POLL_MAX: Duration = Duration::from_millis(250);
+
+/// How long killed processes may take to exit before they are reported as stuck.
+const KILL_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// A placeholder for a run that only reuses leases. The enclosing run's guardian enforces the real
+/// deadline.
+const NO_DEADLINE: Duration = Duration::from_secs(100 * 365 * 24 * 60 * 60);
+
+pub(crate) struct Supervisor<'a> {
+    args: &'a Run,
+    session: Session,
+    /// The leases that this run extends. Empty if it reuses all its leases.
+    guards: Vec<Guard>,
+    guardian: GuardianHandle,
+    signals: Signals,
+    report: &'a mut Report,
+    /// The shortest hold time of the leases.
+    hold: Duration,
+    /// When the guardian was told to start the command.
+    started_at: Instant,
+    /// The last belief sent to the guardian, and the last one that it acknowledged.
+    sent: Option<Belief>,
+    acknowledged: Option<Belief>,
+    health: HealthSchedule,
+    /// Why `tenure` stops the command. `None` if the command has exited by itself.
+    why: Option<StopReason>,
+}
+
+impl<'a> Supervisor<'a> {
+    pub(crate) fn new(
+        args: &'a Run,
+        session: Session,
+        guards: Vec<Guard>,
+        guardian: GuardianHandle,
+        signals: Signals,
+        report: &'a mut Report,
+    ) -> Supervisor<'a> {
+        let ttl = guards.iter().map(|guard| guard.grant().ttl()).min().unwrap_or(args.ttl);
+        let hold = api::rules::surely_within(api::rules::Ttl::from_millis(millis(ttl)));
+        let started_at = session.now();
+        let health_every = args.health_every.unwrap_or(args.ttl / 3);
+        Supervisor {
+            args,
+            session,
+            guards,
+            guardian,
+            signals,
+            report,
+            hold: Duration::from_millis(hold.as_millis()),
+            started_at,
+            sent: None,
+            acknowledged: None,
+            health: HealthSchedule::new(args.health.clone(), health_every, started_at),
+            why: None,
+        }
+    }
+
+    /// Runs the command until it exits or a lease ends, and then releases the leases.
+    pub(crate) async fn run(mut self, program: Program) -> Result<Exit, Failure> {
+        self.send_belief();
+        self.guardian.send(&Order::Start(program));
+        let emptied = if self.supervise().await { Ok(()) } else { self.take_over().await };
+        if self.report.outcome != Outcome::NotStarted {
+            self.report.ran_ms = Some(millis(self.started_at.until(self.session.now())));
+        }
+        if let Err(failure) = emptied {
+            // Processes may still be running, so the leases must expire instead of being released.
+            self.session.clone().close().await;
+            return Err(failure);
+        }
+        self.end().await
+    }
+
+    /// Returns true when the process tree is empty, or false if the guardian has failed.
+    async fn supervise(&mut self) -> bool {
+        let mut poll = tokio::time::interval((self.hold / 40).clamp(POLL_MIN, POLL_MAX));
+        poll.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut losses: JoinSet<_> =
+            self.guards.iter().map(|guard| revocation::loss(&self.session, guard)).collect();
+        loop {
+            tokio::select! {
+                biased;
+                event = self.guardian.next() => {
+                    let Some(event) = event else { return false };
+                    let is_gone = matches!(event, Event::Gone(_));
+                    self.on_event(event).await;
+                    if is_gone {
+                        return true;
+                    }
+                }
+                Some(Ok((name, why))) = losses.join_next() => {
+                    // The first loss ends the run.
+                    losses = JoinSet::new();
+                    self.lost(name, why);
+                }
+                received = self.signals.next() => {
+                    self.report.interrupted |= received.ends() && !self.is_ending();
+                    self.guardian.send(&Order::Signal(received.signal as i32, received.recipients));
+                }
+                _ = poll.tick() => {
+                    self.send_belief();
+                    self.poll_health().await;
+                    if self.acknowledged.is_some_and(|belief| self.session.now() >= belief.takeover_at()) {
+                        return false;
+                    }
+                }
+            }
+        }
+    }
+
+    /// Sends the earliest `safe_until` to the guardian if it has changed, unless the command is
+    /// being stopped.
+    fn send_belief(&mut self) {
+        let safe_until = match self.guards.iter().map(Guard::safe_until).min() {
+            Some(Some(earliest)) => earliest,
+            // A lease is lost.
+            Some(None) => return,
+            None => self.started_at.after(NO_DEADLINE),
+        };
+        let belief = Belief { safe_until, hold: self.hold };
+        if self.is_ending() || self.sent == Some(belief) {
+            return;
+        }
+        // A clock error can be ignored here: the session's clock then fails too, and the session
+        // reports the lease as lost.
+        if let Ok(remaining) = RemainingTime::of(belief, || self.session.now()) {
+            self.guardian.send(&Order::Deadline(remaining));
+            self.sent = Some(belief);
+            self.acknowledged.get_or_insert(belief);
+        }
+    }
+
+    fn is_ending(&self) -> bool {
+        self.why.is_some() || self.report.command_exit_code.is_some()
+    }
+
+    async fn on_event(&mut self, event: Event) {
+        match event {
+            Event::Ready(_) => {}
+            Event::Starting => self.report.outcome = Outcome::Terminated,
+            Event::Gone(killed) => self.report.killed = killed,
+            Event::Interrupted => self.report.interrupted |= !self.is_ending(),
+            Event::Ack => self.acknowledged = self.sent,
+            Event::Ending => self.set_reason(StopReason::NotExtended),
+            Event::Exited(code) => {
+                if self.why.is_none() {
+                    self.report.command_exit_code = Some(code);
+                    self.report.outcome = if code == 0 { Outcome::Succeeded } else { Outcome::Failed };
+                }
+            }
+            Event::Probed(true) => self.health.on_success(),
+            Event::Probed(false) => self.on_unhealthy("failed").await,
+        }
+    }
+
+    fn set_reason(&mut self, why: StopReason) {
+        if !self.is_ending() {
+            self.why = Some(why);
+        }
+    }
+
+    /// Kills the command without SIGTERM, because another holder may already have the lease.
+    fn lost(&mut self, name: String, why: LossReason) {
+        // We closed the session ourselves after a failed health check.
+        if matches!(self.why, Some(StopReason::Unhealthy(_))) {
+            return;
+        }
+        self.guardian.send(&Order::Kill);
+        if self.report.command_exit_code.is_none() {
+            self.why = Some(StopReason::Lost(name, why));
+        }
+    }
+
+    async fn poll_health(&mut self) {
+        if self.is_ending() {
+            return;
+        }
+        let now = self.session.now();
+        match self.health.due(now) {
+            HealthAction::Nothing => {}
+            HealthAction::Run(script) => self.guardian.send(&Order::Probe(script)),
+            HealthAction::TimedOut => self.on_unhealthy("took longer than --health-every").await,
+        }
+    }
+
+    /// Handles a failed health check. Extends stop at once, but the release waits until the command
+    /// has exited.
+    async fn on_unhealthy(&mut self, how: &str) {
+        if self.is_ending() {
+            return;
+        }
+        let script = self.args.health.as_deref().unwrap_or_default();
+        self.set_reason(StopReason::Unhealthy(format!("the health check {} {how}", quoted(script))));
+        self.guardian.send(&Order::End);
+        self.session.clone().close().await;
+    }
+
+    /// Kills the process tree in place of a failed guardian.
+    async fn take_over(&mut self) -> Result<(), Failure> {
+        let now = || self.session.now();
+        let safe_until = self.acknowledged.map_or(Instant::ZERO, |acknowledged| acknowledged.safe_until);
+        // If the deadline has already passed, this process was stopped too, so the guardian is not
+        // at fault.
+        let why = if now() >= safe_until { StopReason::NotExtended } else { StopReason::GuardianFailed };
+        let soon = now().after(KILL_TIMEOUT);
+        let until = if self.guards.is_empty() { soon } else { safe_until.max(soon) };
+        let emptied = match self.guardian.kill_all(now, until) {
+            Ok(left) if left.is_empty() => Ok(()),
+            Ok(left) => Err(stuck(&format!("cannot kill processes {left:?}"))),
+            Err(error) => Err(stuck(&format!("cannot read /proc: {error}"))),
+        };
+        self.set_reason(why);
+        // The guardian is gone, but its unread events still belong in the report.
+        while emptied.is_ok()
+            && let Some(event) = self.guardian.next().await
+        {
+            self.on_event(event).await;
+        }
+        self.report.killed.merge(self.guardian.killed());
+        emptied
+    }
+
+    /// Releases the leases, and returns the result. The process tree must be empty.
+    async fn end(self) -> Result<Exit, Failure> {
+        let refusal = self.guards.iter().find_map(|guard| Some((guard.grant().name(), guard.ending()?)));
+        let why = match (self.why, refusal) {
+            // Prefer the cluster's reason if it has arrived by now.
+            (Some(StopReason::NotExtended), Some((name, why))) => {
+                Some(StopReason::Lost(name.to_owned(), why))
+            }
+            (why, _) => why,
+        };
+        release_all(self.args, &self.session, &self.guards, why.as_ref(), self.report).await;
+        let names: Vec<&str> = self.guards.iter().map(|guard| guard.grant().name()).collect();
+        match (why, self.report.command_exit_code) {
+            (Some(why), _) => Err(why.failure(&names)),
+            (None, Some(code)) => Ok(Exit::Command(code)),
+            (None, None) => Err(StopReason::GuardianFailed.failure(&names)),
+        }
+    }
+}

@@ -1,0 +1,323 @@
+//! The server's lifecycle: startup and graceful shutdown.
+//!
+//! ```text
+//! start: config ─▶ client port ─▶ store and replica ─▶ front ends ─▶ "listening on …"
+//! stop:  SIGTERM or SIGINT ─▶ reject new requests ─▶ drain, with a timeout ─▶ stop the replica
+//! ```
+
+use std::io::ErrorKind;
+use std::net::SocketAddr;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::net::TcpListener;
+use tokio::runtime::Runtime;
+use tokio::sync::watch;
+
+use super::redirect::redirect_while_unhealthy;
+use super::{credentials, leaseholders};
+use crate::config::{Config, Throttle};
+use crate::connection_limit::{self as admission, ConcurrencyLimit};
+use crate::data::DataFolder;
+use crate::error::ServeError;
+use crate::identity::{AccessControl, Audit};
+use crate::lease_log::{BOUNDS, LeaseLog};
+use crate::metrics::{DiskProbe, Resources};
+use crate::protocols::listener::connection_admission::ConnectionAdmission;
+use crate::protocols::listener::handshake::Handshakes;
+use crate::protocols::{self, GoAway, Registry, RouterState, SessionTimeouts};
+use crate::service::{KeyExchange, Service};
+use crate::store::Store;
+use crate::store::replica_thread::ReplicaThread;
+use crate::tls::{self, HandshakeCounters, Reload, TicketKeys};
+
+/// Extra time after the sessions' drain period, for close frames and the last requests.
+const STOP_SLACK: Duration = Duration::from_millis(1_500);
+
+/// How often the certificate files are reloaded.
+const REREAD_EVERY: Duration = Duration::from_secs(60);
+const REREADS_A_DAY: u64 = 24 * 60 * 60 / REREAD_EVERY.as_secs();
+
+/// A running server. Dropping it without [`Server::stop`] closes its log, but does not notify
+/// clients.
+pub struct Server {
+    runtime: Runtime,
+    address: SocketAddr,
+    protocols: RouterState,
+    gate: Arc<ConcurrencyLimit>,
+    certificates: Vec<Arc<dyn Reload>>,
+    stop: watch::Sender<bool>,
+    stop_within: Duration,
+    replica: ReplicaThread,
+    // Dropped after the replica, so that the last events are logged.
+    lease_log: Option<LeaseLog>,
+    // Dropped last: the folder must stay locked until the replica has stopped.
+    data: Option<DataFolder>,
+}
+
+impl Server {
+    /// Starts a server. It accepts clients when this returns.
+    ///
+    /// # Errors
+    /// The server could not start. Everything that it opened is closed again.
+    pub fn start(config: &Config) -> Result<Server, ServeError> {
+        let system = |what| move |error| ServeError::System { what, error };
+        let runtime = super::client_threads::runtime().map_err(system("creating the runtime for clients"))?;
+        let tls = config.tls.clone().map(tls::client_port).transpose()?.map(Arc::new);
+        let peer_tls =
+            config.peer_tls.clone().map(|files| tls::peer_port(files, config.cluster, config.member));
+        let peer_tls = peer_tls.transpose()?.map(Arc::new);
+        let listener = {
+            let _runtime = runtime.enter();
+            listen_for_clients(config)?
+        };
+        let address = listener.local_addr().map_err(system("reading the listener's address"))?;
+        // The port is bound first, so that no data folder or schema is created if the port is in
+        // use.
+        let (Store { data, mut replica, peer_address }, database) = Store::open(config, peer_tls.clone())?;
+        runtime.spawn(replica.handle().relay());
+        let identity = replica.identity();
+        let has_joined = data.as_ref().is_some_and(|data| data.identity().joined);
+        leaseholders::keep(&runtime, config, identity.cluster, replica.handle());
+
+        let (stop, stopping) = watch::channel(false);
+        let unopened = |key, path: &Path| {
+            let path = path.to_owned();
+            move |error| ServeError::Audit { key, path, error }
+        };
+        let audit = config
+            .audit
+            .as_deref()
+            .map(|path| Audit::open(path, config.audit_bytes_max).map_err(unopened("audit.file", path)));
+        let lease_log = config.lease_log.as_deref().map(|path| {
+            LeaseLog::open(path, BOUNDS, replica.handle()).map_err(unopened("audit.lease_log", path))
+        });
+        let lease_log = lease_log.transpose()?;
+        let access_control =
+            AccessControl::new(identity.cluster, !config.authenticates(), audit.transpose()?)
+                .with_queue_capacity(config.commands);
+        let gate = ConcurrencyLimit::new(admission::connections_max(config.connections));
+        let ports = [tls.clone().map(|cert| cert as Arc<dyn Reload>), peer_tls.map(|cert| cert as _)];
+        let certificates: Vec<_> = ports.into_iter().flatten().collect();
+        let counters = Arc::new(HandshakeCounters::default());
+        let resources = Resources {
+            disk: data.as_ref().map(|data| DiskProbe::new(data.log(), data.snapshots())),
+            connections: Arc::clone(&gate),
+            connections_configured: config.connections,
+            certificates: certificates.clone(),
+            handshakes: Arc::clone(&counters),
+        };
+        let protocols = RouterState {
+            service: Arc::new(
+                Service::new(Arc::new(replica.handle()), identity.cluster, identity.member)
+                    .joining(has_joined || config.peer_join)
+                    .accepting_clients_of(config.former_clusters.clone())
+                    .with_peer_ca(config.peer_tls.as_ref().and_then(|files| files.ca.clone()))
+                    .with_resources(resources)
+                    .with_database(database)
+                    .with_access_control(access_control),
+            ),
+            sessions: Arc::new(Registry::default()),
+            times: times(config),
+            juju: protocols::juju::JujuState::open(&config.juju),
+            stop: stopping.clone(),
+        };
+        // With TLS the client verifies the host name, which prevents DNS rebinding.
+        let names = if address.ip().is_loopback() && tls.is_none() {
+            protocols::origin::AllowedHosts::Loopback
+        } else {
+            protocols::origin::AllowedHosts::Any
+        };
+        let key_exchange = start_key_exchange(&runtime, config, &protocols.service);
+        let ticket_keys = key_exchange.as_ref().map(|exchange| Arc::clone(&exchange.keys));
+        let handshakes = tls.clone().map(|tls| Arc::new(Handshakes::new(tls, ticket_keys, counters)));
+        let router = protocols::router(protocols.clone(), names);
+        let connection_admission = ConnectionAdmission::new(
+            Arc::clone(&gate),
+            handshakes,
+            Arc::clone(&protocols.service),
+            &protocols.times,
+        );
+        runtime.spawn(protocols::listener::listen::accept(listener, router, connection_admission, stopping));
+        runtime.spawn(redirect_while_unhealthy(protocols.clone()));
+        if let Some(queries) = replica.queries.take() {
+            runtime.spawn(protocols::http::status::answer_queries(protocols.clone(), key_exchange, queries));
+        }
+        if config.authenticates() {
+            credentials::keep(&runtime, &protocols, config.first_token.clone());
+        }
+        tracing::info!(
+            %address,
+            peers = peer_address.map(tracing::field::display),
+            cluster = format!("{:032x}", identity.cluster),
+            member = identity.member,
+            data = data.is_some().then(|| tracing::field::display(config.data.display())),
+            store = config.store.as_ref().map(tracing::field::display),
+            connections = gate.limit(),
+            tls = tls.is_some(),
+            authenticates = config.authenticates(),
+            "serving"
+        );
+        runtime.spawn(reread_every_minute(certificates.clone()));
+        Ok(Server {
+            runtime,
+            address,
+            protocols,
+            gate,
+            certificates,
+            stop,
+            stop_within: config.stop_within,
+            replica,
+            lease_log,
+            data,
+        })
+    }
+
+    /// The client address, with the actual port if port 0 was configured.
+    pub fn address(&self) -> SocketAddr {
+        self.address
+    }
+
+    /// The runtime that serves clients.
+    pub(crate) fn runtime(&self) -> tokio::runtime::Handle {
+        self.runtime.handle().clone()
+    }
+
+    /// The service behind all protocols.
+    pub(crate) fn service(&self) -> Arc<Service> {
+        Arc::clone(&self.protocols.service)
+    }
+
+    /// How many client connections are open.
+    pub fn connections(&self) -> usize {
+        self.gate.inside()
+    }
+
+    /// The member's status.
+    pub fn status(&self) -> replica::Status {
+        self.protocols.service.status()
+    }
+
+    /// Reloads the certificate files and logs the result. New connections use the new certificates,
+    /// and an invalid file changes nothing. The server also does this every minute.
+    pub fn reread_certificates(&self) {
+        self.certificates.iter().for_each(|cert| cert.reload_and_log(true));
+    }
+
+    /// Reopens the audit log and the lease log, if enabled, after an external tool has renamed
+    /// them.
+    pub fn reopen_audit(&self) {
+        self.protocols.service.access_control.reopen_audit();
+        if let Some(lease_log) = &self.lease_log {
+            lease_log.reopen();
+        }
+    }
+
+    /// Changes the login limits for Juju's agents, if Juju's API is enabled.
+    pub fn throttle_juju(&self, throttle: &Throttle) {
+        if let Some(juju) = &self.protocols.juju {
+            juju.throttle(throttle);
+        }
+    }
+
+    /// The number of open sessions, including Juju connections.
+    pub fn sessions(&self) -> usize {
+        self.protocols.sessions.count()
+    }
+
+    /// Stops gracefully. Rejects new requests, notifies sessions and waiters, delivers pending
+    /// responses within the configured timeout, and closes the replica's log.
+    pub fn stop(self) {
+        tracing::info!(connections = self.gate.inside(), sessions = self.sessions(), "stopping");
+        self.protocols.service.stop();
+        let _ = self.stop.send(true);
+        let going = GoAway::Graceful("this member is stopping".into());
+        self.protocols.sessions.go(&going, going.clone());
+        let all_gone = async {
+            self.protocols.sessions.empty().await;
+            self.gate.empty().await;
+        };
+        let bound = self.stop_within + STOP_SLACK;
+        let gone = self.runtime.block_on(async { tokio::time::timeout(bound, all_gone).await });
+        if gone.is_err() {
+            tracing::warn!(connections = self.gate.inside(), "closing connections that did not end in time");
+        }
+        self.replica.stop();
+        drop(self.lease_log);
+        self.runtime.shutdown_timeout(Duration::from_millis(200));
+        // This also flushes the audit log.
+        drop(self.protocols);
+        drop(self.data);
+        tracing::info!("stopped");
+    }
+}
+
+/// Binds the client port. If it is in use, tries the spare addresses, if there are any.
+fn listen_for_clients(config: &Config) -> Result<TcpListener, ServeError> {
+    let bound = protocols::listener::listen::bind(config.listen).or_else(|error| {
+        if error.kind() != ErrorKind::AddrInUse {
+            return Err(error);
+        }
+        config
+            .spare_listen
+            .iter()
+            .find_map(|address| protocols::listener::listen::bind(*address).ok())
+            .ok_or(error)
+    });
+    bound.map_err(|error| ServeError::Listen { listener: "listen", address: config.listen, error })
+}
+
+/// Starts to maintain the keys of session tickets, if the client port resumes TLS sessions.
+fn start_key_exchange(runtime: &Runtime, config: &Config, service: &Arc<Service>) -> Option<KeyExchange> {
+    if config.tls.is_none() || !config.tls_resumption {
+        return None;
+    }
+    let exchange = KeyExchange {
+        service: Arc::clone(service),
+        keys: Arc::new(TicketKeys::new(config.ticket_lifetime)),
+        // The servers of the PostgreSQL store always use mutual TLS.
+        has_peer_tls: config.peer_tls.is_some() || config.store.is_some(),
+    };
+    runtime.spawn(exchange.clone().run());
+    Some(exchange)
+}
+
+/// Picks up certificates that were renewed without a SIGHUP. Warns daily if one expires soon.
+async fn reread_every_minute(certificates: Vec<Arc<dyn Reload>>) {
+    loop {
+        certificates.iter().for_each(|cert| cert.warn_of_expiry());
+        for _ in 0..REREADS_A_DAY {
+            tokio::time::sleep(REREAD_EVERY).await;
+            // A slow file system must not block a thread that serves clients.
+            let certificates = certificates.clone();
+            let reload = move || certificates.iter().for_each(|cert| cert.reload_and_log(false));
+            drop(tokio::task::spawn_blocking(reload).await);
+        }
+    }
+}
+
+fn times(config: &Config) -> SessionTimeouts {
+    SessionTimeouts {
+        ping_every: config.ping_every,
+        dead_after: config.dead_after,
+        stall_after: config.stall_after,
+        going_for: config.stop_within,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::Flags;
+
+    #[tokio::test]
+    async fn busy_client_port_falls_back_to_a_spare_address() {
+        let busy = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let mut config = Config::load(&Flags { dev: true, ..Flags::default() }).unwrap();
+        config.listen = busy.local_addr().unwrap();
+        assert!(matches!(listen_for_clients(&config), Err(ServeError::Listen { .. })));
+        config.spare_listen = vec![config.listen, "127.0.0.1:0".parse().unwrap()];
+        assert_ne!(listen_for_clients(&config).unwrap().local_addr().unwrap(), config.listen);
+    }
+}

@@ -1,0 +1,8 @@
+//! Thin layers over the operating system: files, clocks, threads and systemd.
+
+pub(crate) mod clock;
+pub(crate) mod failpoints;
+pub(crate) mod files;
+pub(crate) mod rotating_file;
+pub(crate) mod systemd;
+pub(crate) mod thread_join;

@@ -1,0 +1,68 @@
+//! The errors for an unknown path, a wrong method, and a query on a path that takes none.
+
+use api::wire::{Code, Problem};
+use axum::extract::Request;
+use axum::http::{Method, StatusCode, Uri};
+use axum::middleware::Next;
+use axum::response::Response;
+use input::message::clean;
+
+use crate::protocols::reply::{problem, problem_as};
+
+/// Middleware that rejects a query on a path that takes none, so that no parameter is silently
+/// ignored.
+pub(super) async fn no_query(request: Request, next: Next) -> Response {
+    let uri = request.uri();
+    let takes_one = matches!(
+        uri.path(),
+        "/v1/leases"
+            | "/v1/count"
+            | "/v1/wait"
+            | "/v1/history"
+            | "/v1/check"
+            | "/v1/watch"
+            | "/v1/queue"
+            | "/v1/hello"
+    );
+    let introspects = uri.path().strip_prefix("/introspection").unwrap_or(uri.path());
+    let takes_one = takes_one || matches!(introspects, "/leases" | "/leases/revoke");
+    // Listing members takes a query; changing them does not.
+    let takes_one = takes_one || (uri.path() == "/v1/members" && request.method() == Method::GET);
+    let takes_one = takes_one || uri.path().starts_with("/v1/leases/");
+    match uri.query().filter(|query| !takes_one && !query.is_empty()) {
+        None => next.run(request).await,
+        Some(query) => {
+            let field = query.split(['=', '&']).next().unwrap_or_default();
+            let message = format!(
+                "invalid query: unknown parameter `{}`; {} takes none",
+                clean(field),
+                clean(uri.path())
+            );
+            problem(Problem::new(Code::BadRequest, message).in_field(clean(field)))
+        }
+    }
+}
+
+/// Handles an unknown path.
+pub(crate) async fn not_found(uri: Uri) -> Response {
+    let path = clean(uri.path());
+    let message = match path.strip_prefix("/v1/leases/").filter(|namespace| !namespace.is_empty()) {
+        // A lease path reaches this handler only if it has no name.
+        Some(namespace) => format!(
+            "there is no path {path}: did you mean /v1/leases?namespace={namespace}, or for one lease {path}/NAME?"
+        ),
+        None => format!("there is no path {path}: GET /v1/openapi.json lists them"),
+    };
+    problem(Problem::new(Code::NotFound, message))
+}
+
+/// Handles a known path with the wrong method.
+pub(super) async fn method_not_allowed(method: Method, uri: Uri) -> Response {
+    let takes = match uri.path() {
+        "/v1/claim" | "/v1/extend" | "/v1/release" | "/v1/acquire" | "/v1/transfer" | "/v1/revoke"
+        | "/v1/pin" | "/v1/unpin" | "/v1/upgrade" => Method::POST,
+        _ => Method::GET,
+    };
+    let message = format!("{} does not take {method}: use {takes}", clean(uri.path()));
+    problem_as(StatusCode::METHOD_NOT_ALLOWED, Problem::new(Code::BadRequest, message))
+}

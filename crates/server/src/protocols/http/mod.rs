@@ -1,0 +1,77 @@
+//! The HTTP/JSON protocol: one call per request, for curl and for programs that need no session.
+//!
+//! Most modules have the handlers of one subject. A handler parses its request into a call, and
+//! `respond` executes that.
+
+mod backup;
+mod body;
+pub(super) mod fallbacks;
+pub(crate) mod health;
+mod hello;
+mod inspect;
+mod introspection;
+mod leases;
+mod members;
+pub(super) mod openapi;
+pub(super) mod respond;
+pub(crate) mod status;
+mod tokens;
+mod watch;
+
+use axum::Router;
+use axum::middleware::from_fn;
+use axum::routing::{MethodRouter, get, post};
+
+use super::RouterState;
+
+/// The routes of the client port, except for those of Juju's API.
+pub(super) fn routes() -> Router<RouterState> {
+    Router::new()
+        .route("/v1/claim", post(leases::claim))
+        .route("/v1/extend", post(leases::extend))
+        .route("/v1/release", post(leases::release))
+        .route("/v1/acquire", post(leases::acquire))
+        .route("/v1/transfer", post(leases::transfer))
+        .route("/v1/revoke", post(leases::revoke))
+        .route("/v1/pin", post(leases::pin))
+        .route("/v1/unpin", post(leases::unpin))
+        .route("/v1/history", get(leases::history))
+        .route("/v1/check", get(leases::check))
+        .route("/v1/watch", get(watch::watch))
+        .route("/v1/leases", get(leases::list))
+        .route("/v1/leases/{namespace}/", get(leases::get_unnamed))
+        .route("/v1/leases/{namespace}/{*name}", get(leases::get))
+        .route("/v1/count", get(leases::count))
+        .route("/v1/usage", get(inspect::usage))
+        .route("/v1/queue", get(inspect::queue))
+        .route("/v1/whoami", get(inspect::whoami))
+        .route("/v1/status", get(status::status))
+        .route("/v1/diagnostics", get(status::diagnostics))
+        .route("/v1/wait", get(leases::wait))
+        .route("/v1/members", get(members::list).post(members::change))
+        .route("/v1/upgrade", post(members::upgrade))
+        .route("/v1/hello", get(hello::hello))
+        .route("/v1/tokens", get(tokens::list).post(tokens::change))
+        .route("/v1/namespaces", get(tokens::namespaces).post(tokens::change_namespace))
+        .route("/v1/session", get(super::session::session))
+        .route("/v1/backup", get(backup::backup))
+        .route("/v1/openapi.json", get(openapi::openapi))
+        .route("/depengine", get(introspection::depengine))
+        .route("/introspection/depengine", get(introspection::depengine))
+        .route("/leases", get(introspection::leases))
+        .route("/introspection/leases", get(introspection::leases))
+        .route("/leases/revoke", revoke_route())
+        .route("/introspection/leases/revoke", revoke_route())
+        .route("/metrics", get(introspection::metrics))
+        .route("/introspection/metrics", get(introspection::metrics))
+        .route("/healthz", get(health::healthz))
+        .route("/readyz", get(health::readyz))
+        .route_layer(from_fn(fallbacks::no_query))
+        .fallback(fallbacks::not_found)
+        .method_not_allowed_fallback(fallbacks::method_not_allowed)
+}
+
+/// Rejects other methods with Juju's message.
+fn revoke_route() -> MethodRouter<RouterState> {
+    post(introspection::revoke).fallback(introspection::revoke_is_a_post)
+}

@@ -1,0 +1,70 @@
+//! The OpenAPI document for the HTTP calls and session frames. It is generated from the handlers
+//! and the types of `api`, so it stays current. docs/openapi.json is a copy.
+//!
+//! The submodules add what annotations would have to repeat: the limits of fields, and the errors,
+//! headers and credentials that calls share. tests/openapi checks the result against a server.
+
+mod fields;
+mod operations;
+mod schemas;
+
+use std::sync::LazyLock;
+
+use api::wire::{ClientFrame, ServerFrame};
+use axum::http::{HeaderValue, header};
+use axum::response::{IntoResponse, Response};
+use utoipa::OpenApi;
+
+use super::{backup, health, hello, inspect, introspection, leases as http, members, status, tokens, watch};
+use crate::protocols::session;
+
+#[derive(OpenApi)]
+#[openapi(
+    info(
+        title = "Tenure",
+        description = "Leases and leadership: claim a name for a time, extend it, wait for it. Tokens and other u64 \
+             values are decimal strings. Durations are whole milliseconds, in fields named `…_ms`. \
+             `x-max-bytes` limits the UTF-8 of a string; names are measured in NFC. See \
+             docs/api.md for examples.",
+        license(name = "Apache-2.0", identifier = "Apache-2.0"),
+    ),
+    paths(
+        http::claim, http::extend, http::release, http::acquire, http::transfer, http::revoke, http::pin, http::unpin,
+        http::get, http::list, http::count, http::wait, http::history, http::check, watch::watch, backup::backup,
+        members::list, members::change, members::upgrade, hello::hello,
+        tokens::list, tokens::change, tokens::namespaces, tokens::change_namespace,
+        session::session, health::healthz, health::readyz, introspection::depengine, introspection::leases,
+        introspection::revoke, introspection::metrics, status::status, inspect::queue, inspect::usage,
+        inspect::whoami, status::diagnostics, openapi,
+    ),
+    components(schemas(ClientFrame, ServerFrame)),
+    tags(
+        (name = "leases", description = "Lease operations, one per request"),
+        (name = "operator", description = "Administrative operations"),
+        (name = "session", description = "Many calls on one WebSocket"),
+        (name = "member", description = "Member status"),
+    ),
+)]
+struct ApiDocument;
+
+/// The OpenAPI document, as served and as stored in docs/openapi.json.
+pub fn openapi_json() -> String {
+    let mut document = serde_json::json!(ApiDocument::openapi());
+    schemas::complete(&mut document["components"]["schemas"]);
+    operations::complete(&mut document);
+    // The order must not depend on the features of serde_json.
+    document.sort_all_objects();
+    format!("{document:#}\n")
+}
+
+/// Get this OpenAPI document.
+#[utoipa::path(
+    get, path = "/v1/openapi.json", tag = "member",
+    responses((status = 200, description = "An OpenAPI document", content_type = "application/json"))
+)]
+pub(super) async fn openapi() -> Response {
+    // This path needs no credential, so it must be cheap.
+    static DOCUMENT: LazyLock<String> = LazyLock::new(openapi_json);
+    let json = HeaderValue::from_static("application/json");
+    ([(header::CONTENT_TYPE, json)], DOCUMENT.as_str()).into_response()
+}

@@ -1,0 +1,145 @@
+//! What all handlers share: parses a query, executes a call, and builds the response.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use api::wire::{Call, Code, Problem, Reply};
+use axum::extract::Query;
+use axum::extract::rejection::QueryRejection;
+use axum::http::Uri;
+use axum::response::Response;
+use input::message::clean;
+use lease::WAIT_DEFAULT;
+use replica::Absence;
+use serde::de::DeserializeOwned;
+use tokio::sync::oneshot;
+
+use crate::identity::Caller;
+use crate::protocols::RouterState;
+use crate::protocols::authentication::RequestContext;
+use crate::protocols::listener::listen::stopped;
+use crate::protocols::reply::{problem, reply};
+use crate::service::{
+    CallResult, PendingWait, Service, TURN_SLACK, bounds, response_timeout, stopping, unanswered,
+    unauthenticated,
+};
+
+/// Parses the query, builds a call from it and executes that.
+pub(super) async fn answer_query<T: DeserializeOwned>(
+    context: &RequestContext,
+    uri: &Uri,
+    call: fn(T) -> Call,
+) -> Response {
+    match read_query(uri).map(call) {
+        Ok(call) => answer(context, call).await,
+        Err(error) => problem(error),
+    }
+}
+
+pub(super) async fn answer(context: &RequestContext, call: Call) -> Response {
+    reply(execute(&context.service, &context.caller, call).await)
+}
+
+/// Submits a call and waits for its reply, at most until its deadline.
+pub(crate) async fn execute(service: &Service, caller: &Arc<Caller>, call: Call) -> Reply {
+    let (response_timeout, is_command) = (response_timeout(&call), call.has_effect());
+    let (sender, receiver) = oneshot::channel();
+    service.submit(caller, call, sender);
+    match tokio::time::timeout(response_timeout, receiver).await {
+        Ok(done) => to_reply(done, is_command),
+        Err(_) => Reply::Error(unanswered(is_command)),
+    }
+}
+
+/// Converts a result to a reply. A dropped sender means that the replica stopped without
+/// responding.
+fn to_reply(done: Result<CallResult, oneshot::error::RecvError>, is_command: bool) -> Reply {
+    match done {
+        Ok(done) => done.reply(&mut rand::random),
+        Err(_) => Reply::Error(unanswered(is_command)),
+    }
+}
+
+pub(super) fn read_query<T: DeserializeOwned>(uri: &Uri) -> Result<T, Problem> {
+    let query: Result<Query<T>, QueryRejection> = Query::try_from_uri(uri);
+    match query {
+        Ok(Query(query)) => Ok(query),
+        Err(rejection) => {
+            let text = rejection.body_text();
+            let why = text.strip_prefix("Failed to deserialize query string: ").unwrap_or(&text);
+            let named =
+                ["missing field `", "unknown field `"].iter().find_map(|start| why.strip_prefix(start));
+            let field = match named {
+                Some(rest) => rest.split('`').next(),
+                None => why.split_once(": ").map(|(field, _)| field),
+            };
+            // For an invalid number, state the valid range.
+            let remedy = field.filter(|_| named.is_none()).and_then(bounds);
+            let remedy = remedy.map_or(String::new(), |bounds| format!(": {bounds}"));
+            let error = Problem::new(Code::BadRequest, format!("invalid query: {}{remedy}", clean(why)));
+            Err(match field {
+                Some(field) => error.in_field(clean(field)),
+                None => error,
+            })
+        }
+    }
+}
+
+/// Runs a wait or an acquire until it completes or times out. The call ends early if the member
+/// stops or the caller's credential becomes invalid.
+pub(super) async fn answer_when_due(
+    protocols: RouterState,
+    caller: &Caller,
+    begin: impl FnOnce(oneshot::Sender<CallResult>) -> Result<(PendingWait, Option<Duration>), Problem>,
+) -> Response {
+    let (sender, receiver) = oneshot::channel();
+    let (waiting, timeout) = match begin(sender) {
+        Ok(begun) => begun,
+        Err(error) => return problem(error),
+    };
+    // If the request is closed, this future is dropped. The guard then ends the call, which would
+    // otherwise leak.
+    let waiting = CancelGuard(waiting);
+    let mut stop = protocols.stop;
+    let timeout = timeout.unwrap_or(Duration::from_nanos(WAIT_DEFAULT.as_nanos()));
+    let mut receiver = receiver;
+    let why = tokio::select! {
+        biased;
+        done = &mut receiver => return reply(to_reply(done, false)),
+        () = protocols.service.access_control.credential_ended(caller) => Some(unauthenticated()),
+        () = stopped(&mut stop) => {
+            waiting.0.keep_place(Absence::Awaited);
+            Some(stopping())
+        }
+        // A client can wait for longer than its proxy allows only by repeating the request.
+        () = tokio::time::sleep(timeout) => {
+            waiting.0.keep_place(Absence::Skipped);
+            None
+        }
+    };
+    if let Some(error) = waiting.0.time_out() {
+        return problem(why.unwrap_or(error));
+    }
+    // A claim may already be in flight. Its outcome takes precedence over the reason for
+    // cancelling.
+    let answer = match tokio::time::timeout(TURN_SLACK, receiver).await {
+        Ok(done) => to_reply(done, true),
+        Err(_) => Reply::Error(unanswered(true)),
+    };
+    match (answer, why) {
+        (Reply::Error(error), Some(why)) if matches!(error.code, Code::StillHeld | Code::NoLeader) => {
+            problem(why)
+        }
+        (answer, _) => reply(answer),
+    }
+}
+
+/// Ends a wait or an acquire when the future that awaits it is dropped. An acquire keeps its queue
+/// position for a while, because a proxy may have closed the request of a client that still waits.
+pub(crate) struct CancelGuard(pub(crate) PendingWait);
+
+impl Drop for CancelGuard {
+    fn drop(&mut self) {
+        self.0.leave();
+    }
+}

@@ -1,0 +1,91 @@
+//! The HTTP handlers for the overview and the diagnostics, and this member's answers to the other members.
+
+use std::sync::Arc;
+
+use api::ClusterStatus;
+use axum::extract::State;
+use axum::response::Response;
+use tokio::sync::mpsc::Receiver;
+
+use super::health::why_not;
+use crate::diagnostics::Diagnostics;
+use crate::identity::{Operation, Scope};
+use crate::metrics::{Sample, SelfReport};
+use crate::peers::Query;
+use crate::protocols::RouterState;
+use crate::protocols::authentication::RequestContext;
+use crate::protocols::reply::{json_or_problem, problem};
+use crate::service::{KeyExchange, PeerQuery};
+use crate::tls::wall_seconds;
+
+/// Get the health and the figures of all members.
+///
+/// The responding member asks the others, and reports those that do not answer within a second as
+/// unreachable. This needs no leader.
+#[utoipa::path(
+    get, path = "/v1/status", tag = "member",
+    responses(
+        (status = 200, description = "The overview, whatever the cluster's health", body = ClusterStatus),
+    )
+)]
+pub(super) async fn status(State(protocols): State<RouterState>, context: RequestContext) -> Response {
+    if let Err(error) = context.service.permit(&context.caller, Operation::Members, Scope::Cluster) {
+        return problem(error);
+    }
+    let (sample, report) = own_report(&protocols).await;
+    json_or_problem(context.service.overview(&sample, &report).await)
+}
+
+/// Get the measurements of this member's machine.
+///
+/// `tenure doctor` evaluates them. The member tests its connections to and from all other members,
+/// which takes up to two seconds. This needs no leader.
+#[utoipa::path(
+    get, path = "/v1/diagnostics", tag = "member",
+    responses(
+        (status = 200, description = "The measurements", body = Diagnostics),
+    )
+)]
+pub(super) async fn diagnostics(context: RequestContext) -> Response {
+    match context.service.permit(&context.caller, Operation::Members, Scope::Cluster) {
+        Ok(_) => json_or_problem(context.service.diagnostics().await),
+        Err(error) => problem(error),
+    }
+}
+
+/// Answers the queries of the other members, until the peer port closes.
+pub(crate) async fn answer_queries(
+    protocols: RouterState,
+    key_exchange: Option<KeyExchange>,
+    mut queries: Receiver<Query>,
+) {
+    while let Some(query) = queries.recv().await {
+        let response = match serde_json::from_slice(&query.body) {
+            Ok(PeerQuery::Clock) => serde_json::to_vec(&wall_seconds()),
+            Ok(PeerQuery::CallBack(member)) => {
+                // This waits for the network, and must not delay the other queries.
+                let service = Arc::clone(&protocols.service);
+                tokio::spawn(async move {
+                    query
+                        .response
+                        .send(serde_json::to_vec(&service.call_back(member).await).unwrap_or_default())
+                });
+                continue;
+            }
+            Ok(PeerQuery::Report) => serde_json::to_vec(&own_report(&protocols).await.1),
+            Ok(PeerQuery::Queue(request)) => serde_json::to_vec(&protocols.service.local_queue(&request)),
+            Ok(PeerQuery::TicketKeys(keys)) => {
+                serde_json::to_vec(&key_exchange.as_ref().and_then(|it| it.receive(query.caller, keys)))
+            }
+            Err(unknown) => Err(unknown),
+        };
+        // An empty response tells a newer member that this one does not support the query.
+        drop(query.response.send(response.unwrap_or_default()));
+    }
+}
+
+async fn own_report(protocols: &RouterState) -> (Sample, SelfReport) {
+    let sample = protocols.service.sample(protocols.sessions.count()).await;
+    let report = SelfReport::new(&sample, why_not(protocols.service.is_stopping(), &sample.status));
+    (sample, report)
+}

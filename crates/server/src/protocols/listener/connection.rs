@@ -1,0 +1,147 @@
+//! Serves HTTP on one connection, until it closes, is upgraded, or has been idle for too long.
+//!
+//! ```text
+//! serving ── idle for 10 s, or the member stops ──▶ closing ── idle for 5 s ──▶ dropped
+//! ```
+//!
+//! A closing connection still answers its pending requests. HTTP/2 also announces the end, and
+//! serves a request that was already on its way.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use axum::Router;
+use axum::body::Body;
+use axum::http::{StatusCode, Version};
+use axum::response::Response;
+use futures_util::future::BoxFuture;
+use futures_util::{StreamExt as _, TryFutureExt as _};
+use hyper::body::{Body as _, Incoming};
+use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use hyper_util::server::conn::auto::Builder;
+use hyper_util::service::TowerToHyperService;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::sync::watch;
+
+use super::overflow;
+use super::transport::Transport;
+use crate::connection_limit::Permit;
+use crate::log::LogLimiter;
+use crate::protocols::activity::{Activity, RequestGuard};
+use crate::protocols::authentication::ConnectionInfo;
+use crate::protocols::head::{self, HEAD_BYTES_MAX, HTTP2_DECODED_BYTES_MAX};
+use crate::tls::Issuer;
+
+/// How long a connection stays open without a request.
+const IDLE_MAX: Duration = Duration::from_secs(10);
+/// How long a closing connection waits for a client that does not acknowledge the end.
+const CLOSE_WITHIN: Duration = Duration::from_secs(5);
+
+static NO_HTTP: LogLimiter = LogLimiter::new(Duration::from_secs(1));
+
+/// The settings of both HTTP versions.
+pub(crate) fn http() -> Builder<TokioExecutor> {
+    let mut http = Builder::new(TokioExecutor::new());
+    // hyper's own timeout would cover only HTTP/1, and only from its first byte.
+    http.http1().header_read_timeout(None).max_buf_size(HEAD_BYTES_MAX);
+    http.http2()
+        .timer(TokioTimer::new())
+        .max_concurrent_streams(128)
+        .max_header_list_size(HTTP2_DECODED_BYTES_MAX)
+        .keep_alive_interval(Duration::from_secs(20))
+        .keep_alive_timeout(Duration::from_secs(20));
+    http
+}
+
+/// An accepted connection.
+pub(crate) struct Connection {
+    pub(crate) http: Arc<Builder<TokioExecutor>>,
+    pub(crate) router: TowerToHyperService<Router>,
+    pub(crate) permit: Arc<Permit>,
+    pub(crate) info: ConnectionInfo,
+    /// Turns true when the member begins to stop.
+    pub(crate) stop: watch::Receiver<bool>,
+}
+
+/// The HTTP service of one connection. It attaches the connection's permit to each request, so that
+/// a session can keep it.
+struct Requests {
+    router: TowerToHyperService<Router>,
+    permit: Arc<Permit>,
+    info: ConnectionInfo,
+    activity: Arc<Activity>,
+}
+
+impl Connection {
+    /// Serves `stream`. `issuer` is the CA of the client's certificate, if it presented one.
+    pub(crate) async fn serve<S>(self, stream: S, issuer: Option<Issuer>)
+    where
+        S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    {
+        let Connection { http, router, permit, info, mut stop } = self;
+        let (peer, activity, is_overflow) = (info.peer, Activity::new(), permit.beyond().is_some());
+        let mut transport = Transport::new(stream, Arc::clone(&activity), Arc::clone(&permit));
+        if let Some(issuer) = issuer {
+            transport.end_with(issuer, peer);
+        }
+        let requests = Requests { router, permit, info, activity: Arc::clone(&activity) };
+        let mut connection = Box::pin(http.serve_connection_with_upgrades(TokioIo::new(transport), requests));
+        let mut ended = tokio::select! {
+            biased;
+            ended = connection.as_mut() => Some(ended),
+            () = tokio::time::sleep(overflow::WITHIN), if is_overflow => None,
+            () = activity.idle_for(IDLE_MAX) => None,
+            _ = stop.wait_for(|stop| *stop) => None,
+        };
+        if ended.is_none() {
+            connection.as_mut().graceful_shutdown();
+            ended = tokio::select! {
+                biased;
+                ended = connection => Some(ended),
+                () = activity.idle_for(if is_overflow { overflow::WITHIN } else { CLOSE_WITHIN }) => None,
+            };
+        }
+        let Some(Err(error)) = ended else { return };
+        if !error.downcast_ref::<hyper::Error>().is_some_and(hyper::Error::is_parse) {
+            tracing::debug!(%peer, %error, "connection ended");
+        } else if let Some(held_back) = NO_HTTP.pass(Instant::now()) {
+            // Rate-limited, so that unauthenticated clients cannot flood the log.
+            tracing::warn!(%peer, %error, held_back, "closed a connection that does not use HTTP");
+        }
+    }
+}
+
+impl hyper::service::Service<hyper::Request<Incoming>> for Requests {
+    type Response = Response;
+    type Error = Infallible;
+    type Future = BoxFuture<'static, Result<Response, Infallible>>;
+
+    fn call(&self, mut request: hyper::Request<Incoming>) -> Self::Future {
+        if request.version() == Version::HTTP_2
+            && let Some(rejection) = head::http2_rejection(&request)
+        {
+            return Box::pin(std::future::ready(Ok(rejection)));
+        }
+        request.extensions_mut().insert(Arc::clone(&self.permit));
+        request.extensions_mut().insert(self.info.clone());
+        let guard = self.activity.begin_request();
+        Box::pin(self.router.call(request).map_ok(|response| with_guard(response, guard)))
+    }
+}
+
+/// Keeps a request in progress for as long as its response is being produced.
+fn with_guard(response: Response, guard: RequestGuard) -> Response {
+    if response.status() == StatusCode::SWITCHING_PROTOCOLS {
+        guard.upgrade();
+        return response;
+    }
+    if response.body().size_hint().exact().is_some() {
+        return response;
+    }
+    response.map(|body| {
+        Body::from_stream(body.into_data_stream().inspect(move |_| {
+            let _held = &guard;
+        }))
+    })
+}

@@ -1,0 +1,91 @@
+//! Overflow connections: a few connections are accepted beyond the limit. They let load balancers
+//! probe the member and operators manage it. Other clients get a proper error, even over TLS.
+//!
+//! ```text
+//! below the limit? ──yes──▶ served
+//!    │ no
+//!    ▼
+//! overflow permit (32)? ──yes──▶ public paths, operators, auditors: served; others: 503
+//!    │ no                        closed after 2 s, once pending requests are answered
+//!    ▼
+//! 503 in plain HTTP; a TLS port just closes the connection
+//! ```
+//!
+//! Operators must present a token or certificate. Without authentication, overflow connections
+//! serve only the public paths.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use api::{Code, Problem, Span};
+use axum::extract::{Request, State};
+use axum::middleware::Next;
+use axum::response::Response;
+use lease::{Role, Ttl};
+
+use super::listen::Permit;
+use crate::identity::Source;
+use crate::log::LogLimiter;
+use crate::protocols::RouterState;
+use crate::protocols::authentication::{ConnectionInfo, authenticate_locally, is_public};
+use crate::protocols::reply::problem;
+use crate::service::retry_after_ms;
+
+/// Maximum number of overflow connections.
+pub(crate) const OVERFLOW_MAX: usize = 32;
+/// How long an overflow connection stays open without a pending request. An operator's session
+/// stays open.
+pub(crate) const WITHIN: Duration = Duration::from_secs(2);
+
+static REJECTION_LOG: LogLimiter = LogLimiter::new(Duration::from_secs(1));
+
+/// Middleware that rejects unprivileged requests on overflow connections. It also serves the
+/// dashboard's files and counts error responses, because each further layer would cost every request
+/// an allocation.
+pub(crate) async fn guard(State(protocols): State<RouterState>, request: Request, next: Next) -> Response {
+    if let Some(file) = crate::protocols::dashboard::response(&request) {
+        return file;
+    }
+    let response = match refusal(&protocols, &request) {
+        Some(full) => problem(full),
+        None => next.run(request).await,
+    };
+    if let Some(code) = response.extensions().get::<Code>() {
+        protocols.service.requests.count_rejection(*code);
+    }
+    response
+}
+
+fn refusal(protocols: &RouterState, request: &Request) -> Option<Problem> {
+    let limit = request.extensions().get::<Arc<Permit>>()?.beyond()?;
+    let is_operators = || {
+        let principal = authenticate_locally(&protocols.service, request);
+        principal.is_some_and(|principal| {
+            principal.source != Source::Unasked && matches!(principal.role, Role::Operator | Role::Auditor)
+        })
+    };
+    if is_public(request.uri().path()) || is_operators() {
+        return None;
+    }
+    log_rejection(request.extensions().get::<ConnectionInfo>().map(|connection| connection.peer), limit);
+    Some(full(limit))
+}
+
+/// The error for a connection beyond the limit.
+pub(crate) fn full(limit: usize) -> Problem {
+    let millis = retry_after_ms(Ttl::from_millis(2_000), rand::random());
+    let message = format!(
+        "{limit} connections are open (the limit). Nothing was done; retry in {}, or use another member",
+        Span(millis)
+    );
+    Problem::new(Code::Overloaded, message).retry_after_ms(millis)
+}
+
+/// Logs a rejected connection.
+pub(crate) fn log_rejection(peer: Option<SocketAddr>, limit: usize) {
+    if let Some(held_back) = REJECTION_LOG.pass(Instant::now()) {
+        let peer = peer.map(tracing::field::display);
+        tracing::warn!(peer, limit, held_back, "rejected a connection: the connection limit is reached");
+    }
+}

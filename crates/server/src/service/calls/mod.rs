@@ -1,0 +1,19 @@
+//! The calls of clients, one subject to a module. Each module adds methods to
+//! [`Service`](super::Service), which check the call and send it to the replica.
+
+pub(super) mod backup;
+pub(super) mod bulk;
+pub(super) mod by_name;
+pub(super) mod check;
+pub(super) mod claim_all;
+pub(super) mod hello;
+pub(super) mod inspect;
+pub(super) mod members;
+pub(super) mod namespaces;
+pub(super) mod reads;
+pub(super) mod settings;
+pub(super) mod timeouts;
+pub(super) mod tokens;
+pub(super) mod version;
+pub(super) mod waits;
+pub(super) mod watch;

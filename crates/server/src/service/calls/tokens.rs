@@ -1,0 +1,209 @@
+//! Lists and changes client tokens.
+//!
+//! This module never sees a secret: the client generates it and sends only its hash.
+
+use std::sync::Arc;
+
+use api::{ChangeTokens, Code, Problem, TokenChange};
+use lease::{CREDENTIALS_SINCE, Change, Credential, CredentialId, Quoted, Role, SecretHash, Settings, Ttl};
+
+use super::settings::{SettingsUpdate, show};
+use crate::service::{CallResult, Responder, Service, parse};
+use crate::tls::wall_seconds;
+
+/// The longest delay after which a repeated create still counts as a retry: a few request
+/// deadlines.
+const ASKED_AGAIN_WITHIN_SECONDS: u64 = 300;
+
+fn view(settings: &Settings) -> CallResult {
+    CallResult::Tokens(Arc::clone(&settings.credentials))
+}
+
+/// A validated change of the credentials.
+#[derive(Clone, Debug)]
+pub(crate) enum CredentialChange {
+    /// Create this credential.
+    Put(CredentialId, Box<Credential>),
+    /// Revoke a credential.
+    Revoked(CredentialId),
+    /// Delete a credential.
+    Gone(CredentialId),
+    /// Install the credential from `tenure init`, unless the cluster already has one.
+    First(CredentialId, Box<Credential>),
+}
+
+impl Service {
+    pub(in crate::service) fn tokens(
+        &self,
+        credential: Option<CredentialId>,
+        request: ChangeTokens,
+        responder: impl Responder,
+    ) {
+        let deadline = match parse::deadline(request.deadline_ms) {
+            Ok(deadline) => deadline,
+            Err(problem) => return responder.reject(problem),
+        };
+        match request.change.map(|change| wanted(change, self.cluster)).transpose() {
+            Ok(None) => show(&self.backend, view, deadline, responder),
+            Ok(Some(wanted)) => self.change_tokens(credential, wanted, deadline, responder),
+            Err(problem) => responder.reject(problem),
+        }
+    }
+
+    /// Applies a change and responds with the new credentials.
+    pub(crate) fn change_tokens(
+        &self,
+        credential: Option<CredentialId>,
+        wanted: CredentialChange,
+        deadline: Ttl,
+        responder: impl Responder,
+    ) {
+        let since = wanted.since();
+        SettingsUpdate {
+            backend: Arc::clone(&self.backend),
+            changes: Box::new(move |settings| wanted.changes(&settings.credentials)),
+            credential,
+            since,
+            view,
+            deadline,
+            responder,
+        }
+        .begin();
+    }
+}
+
+type Credentials = std::collections::BTreeMap<CredentialId, Credential>;
+
+impl CredentialChange {
+    /// The cluster version that the change requires.
+    fn since(&self) -> u32 {
+        match self {
+            CredentialChange::Put(_, credential) | CredentialChange::First(_, credential) => {
+                credential.role.since()
+            }
+            CredentialChange::Revoked(_) | CredentialChange::Gone(_) => CREDENTIALS_SINCE,
+        }
+    }
+
+    /// The settings changes needed; `None` if the change is already applied.
+    fn changes(&self, present: &Credentials) -> Result<Option<Vec<Change>>, Problem> {
+        let missing = |id| {
+            Problem::new(Code::NotFound, format!("there is no token {id}: `tenure token list` shows them"))
+        };
+        let change = match self {
+            CredentialChange::Put(id, credential) => match present.get(id) {
+                // This may be a retry after a lost response.
+                Some(there) => match difference(there, credential) {
+                    None => return Ok(None),
+                    Some(what) => return Err(conflict(*id, what)),
+                },
+                None => Change::Credential(*id, Some((**credential).clone())),
+            },
+            CredentialChange::Revoked(id) => match present.get(id).ok_or_else(|| missing(id))? {
+                there if there.revoked => return Ok(None),
+                there => Change::Credential(*id, Some(Credential { revoked: true, ..there.clone() })),
+            },
+            CredentialChange::Gone(id) => {
+                let audience = present.get(id).ok_or_else(|| missing(id))?.audience;
+                // Keep the last token. In a cluster without tokens, a member would install the
+                // first token from its configuration again, even if that token was revoked.
+                if present.values().filter(|it| it.audience == audience).count() == 1 {
+                    let message = format!(
+                        "{id} is the cluster's last token, and forgetting it would reinstall the \
+                         first token: revoke it instead, or create another token first"
+                    );
+                    return Err(Problem::new(Code::BadRequest, message).in_field("id"));
+                }
+                Change::Credential(*id, None)
+            }
+            // Never reinstall the first token: an operator may have revoked it or replaced it with
+            // other tokens.
+            CredentialChange::First(id, credential) => {
+                let ours = |it: &Credential| it.audience == credential.audience;
+                if present.contains_key(id) || present.values().any(ours) {
+                    return Ok(None);
+                }
+                Change::Credential(*id, Some((**credential).clone()))
+            }
+        };
+        Ok(Some(vec![change]))
+    }
+}
+
+/// The first field in which the stored credential differs from the requested one, or `None` if the
+/// request is a retry. The expiry is computed from the time of the request, so it may be slightly
+/// later in a retry.
+fn difference(there: &Credential, request: &Credential) -> Option<&'static str> {
+    let same_end = match (there.expires, request.expires) {
+        (Some(there), Some(request)) => there.abs_diff(request) <= ASKED_AGAIN_WITHIN_SECONDS,
+        (there, request) => there == request,
+    };
+    [
+        (there.hash == request.hash, "another secret"),
+        (!there.revoked, "a secret that was revoked"),
+        (there.role == request.role, "another role"),
+        (there.principal == request.principal, "another principal"),
+        (there.namespace == request.namespace, "another namespace"),
+        (there.lease == request.lease, "another lease"),
+        (there.claims_per_second == request.claims_per_second, "another claims_per_second"),
+        (same_end, "another expiry"),
+    ]
+    .into_iter()
+    .find_map(|(is_same, what)| (!is_same).then_some(what))
+}
+
+fn conflict(id: CredentialId, what: &str) -> Problem {
+    let message = format!(
+        "token {id} already exists, with {what}. Nothing was changed; generate another token, or \
+         forget the existing one first"
+    );
+    Problem::new(Code::Conflict, message).in_field("id")
+}
+
+fn wanted(change: TokenChange, audience: u128) -> Result<CredentialChange, Problem> {
+    Ok(match change {
+        TokenChange::Create(create) => {
+            let id = id(&create.id)?;
+            let role = Role::parse(&create.role).ok_or_else(|| {
+                let roles = Role::ALL.map(Role::as_str).join(", ");
+                let message = format!("there is no role {}: give one of {roles}", Quoted(&create.role));
+                Problem::new(Code::BadRequest, message).in_field("role")
+            })?;
+            let now = u64::try_from(wall_seconds()).unwrap_or_default();
+            let credential = Credential {
+                hash: hash(&create.hash)?,
+                principal: parse::holder_in("principal", &create.principal)?,
+                role,
+                namespace: create.namespace.as_deref().map(parse::namespace).transpose()?,
+                lease: create.lease.as_deref().map(parse::name).transpose()?,
+                audience,
+                expires: create.valid_for_ms.map(|valid| now.saturating_add(valid.div_ceil(1_000))),
+                revoked: false,
+                claims_per_second: create.claims_per_second,
+            };
+            CredentialChange::Put(id, Box::new(credential))
+        }
+        TokenChange::Revoke { id: of } => CredentialChange::Revoked(id(&of)?),
+        TokenChange::Forget { id: of } => CredentialChange::Gone(id(&of)?),
+    })
+}
+
+fn id(text: &str) -> Result<CredentialId, Problem> {
+    let digits = (text.len() == 16).then(|| u64::from_str_radix(text, 16).ok()).flatten();
+    digits.map(CredentialId).ok_or_else(|| {
+        let message = format!(
+            "id {} is not a token id: use the 16 hexadecimal digits that `tenure token list` shows",
+            Quoted(text)
+        );
+        Problem::new(Code::BadRequest, message).in_field("id")
+    })
+}
+
+fn hash(text: &str) -> Result<SecretHash, Problem> {
+    // The error must not quote the text, which could be the secret sent by mistake.
+    let wrong = || {
+        Problem::new(Code::BadRequest, "hash is not the SHA-256 of a secret: give 64 hexadecimal digits")
+            .in_field("hash")
+    };
+    crate::identity::hash_of_hex(text).ok_or_else(wrong)
+}

@@ -1,0 +1,88 @@
+//! The cluster version: checks it for a client, and raises it for an operator.
+//!
+//! Commands need no check here. The replica refuses those that the cluster version does not allow.
+
+use std::sync::Arc;
+
+use api::wire::{Hello, LOCKS_CLUSTER_VERSION, Reply, Revoke, Upgrade, Upgraded, Welcome};
+use lease::{CLUSTER_VERSION_KNOWN, CredentialId, DEADLINE_DEFAULT, LOCKS_SINCE, Table};
+use replica::Read;
+
+use super::settings::SettingsUpdate;
+use crate::service::prepare::{self, Draft, PrepareResult};
+use crate::service::replies::refusals::version_too_low;
+use crate::service::{CallResult, Responder, Service, parse};
+
+const _: () = assert!(LOCKS_CLUSTER_VERSION == LOCKS_SINCE);
+
+impl Service {
+    /// The cluster version in the local state. The cluster's actual version may be higher, but is
+    /// never lower.
+    pub(in crate::service) fn cluster_version(&self) -> u32 {
+        let mut version = 0;
+        self.backend.look(&mut |table, _| version = table.settings().cluster_version);
+        version
+    }
+
+    /// Responds to `hello`, and checks `needs`. This member may lag behind an upgrade, so it refuses
+    /// only after a read barrier.
+    pub(in crate::service) fn hello_with_needs(&self, hello: &Hello, responder: impl Responder) {
+        let needs = hello.needs.unwrap_or_default();
+        let welcome = match self.hello(hello) {
+            Reply::Welcome(welcome) if welcome.cluster_version < Some(needs) => welcome,
+            reply => return responder.respond(CallResult::Reply(reply)),
+        };
+        let reply = Box::new(move |read: Result<(&Table, _), _>| {
+            responder.respond(match read.map(|(table, _)| table.settings().cluster_version) {
+                Ok(current) if current < needs => CallResult::refused(version_too_low(needs, current)),
+                Ok(current) => {
+                    CallResult::Reply(Reply::Welcome(Welcome { cluster_version: Some(current), ..welcome }))
+                }
+                Err(why) => CallResult::Unavailable(why),
+            });
+        });
+        self.backend.read(Read { stale: false, deadline: DEADLINE_DEFAULT, reply });
+    }
+
+    /// Raises the cluster version, once every member has confirmed that it supports the new one.
+    pub(in crate::service) fn upgrade(
+        &self,
+        credential: Option<CredentialId>,
+        upgrade: &Upgrade,
+        responder: impl Responder,
+    ) {
+        let since = upgrade.to.unwrap_or(CLUSTER_VERSION_KNOWN);
+        match parse::deadline(upgrade.deadline_ms) {
+            Ok(deadline) => SettingsUpdate {
+                backend: Arc::clone(&self.backend),
+                // The list is empty, because `SettingsUpdate` itself raises the cluster version.
+                changes: Box::new(move |settings| Ok((settings.cluster_version < since).then(Vec::new))),
+                credential,
+                since,
+                view: |settings| {
+                    CallResult::Reply(Reply::Upgraded(Upgraded { cluster_version: settings.cluster_version }))
+                },
+                deadline,
+                responder,
+            }
+            .begin(),
+            Err(problem) => responder.reject(problem),
+        }
+    }
+
+    /// Prepares a revoke. An old cluster cannot end a cooldown, and refuses such a revoke with
+    /// `lost`. The request is then marked, so that the message names the remedy.
+    pub(in crate::service) fn prepare_revoke(&self, revoke: Revoke) -> PrepareResult<Draft> {
+        let may_end_cooldown = revoke.now && revoke.heir.is_none();
+        let (mut request, draft) = prepare::revoke(revoke)?;
+        if may_end_cooldown && self.cluster_version() < LOCKS_SINCE {
+            let key = parse::key(&request.namespace, &request.name)?;
+            self.backend.look(&mut |table, _| {
+                let lease = self.legacy_keys.get(table, &key).filter(|lease| lease.cooldown.is_some());
+                request.needs_upgrade =
+                    lease.and_then(|lease| lease.last_end).map(|end| end.token) == request.action.token();
+            });
+        }
+        Ok((request, draft))
+    }
+}

@@ -1,0 +1,174 @@
+//! Calls that block: a *wait* completes when a lease is free, and an *acquire* when it is granted.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use api::Problem;
+use lease::{Claim, DEADLINE_DEFAULT, Key, Revision};
+use replica::{Absence, Answer, PoolRequest};
+
+use super::timeouts;
+use crate::identity::{self, Caller, Scope};
+use crate::service::legacy_spelling::deferred::{EndReason, Registration};
+use crate::service::responder::AuditedResponder;
+use crate::service::{CallResult, LeaseRequest, Responder, Service, parse, prepare, stopping};
+
+/// A handle to a pending wait or acquire.
+pub(crate) struct PendingWait {
+    service: Arc<Service>,
+    registration: Registration,
+    key: Key,
+    what: WaitKind,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum WaitKind {
+    /// Completes when the lease is free. If `after` is set, the revision must be at least `after`.
+    Wait { after: Option<Revision> },
+    /// Completes when the lease is granted to the caller. A caller without an instance of its own
+    /// cannot return to its queue position.
+    Acquire { can_return: bool },
+}
+
+/// A validated acquire.
+struct PreparedAcquire {
+    request: LeaseRequest,
+    claim: Claim,
+    pool: Option<PoolRequest>,
+    timeout: Option<Duration>,
+}
+
+impl PreparedAcquire {
+    fn of(acquire: api::wire::Acquire) -> Result<PreparedAcquire, Problem> {
+        let slots = acquire.slots;
+        // A pool cannot be claimed, so an acquire with a timeout of 0 means "try once". That
+        // attempt still needs time for a round trip.
+        let waits = slots.is_none() || acquire.timeout_ms != Some(0);
+        let timeout =
+            parse::timeout(if waits { acquire.timeout_ms } else { Some(DEADLINE_DEFAULT.as_millis()) })?;
+        let (request, claim) = prepare::acquire(acquire)?;
+        let slots = slots.map(|slots| parse::slots(&claim.key, slots)).transpose()?;
+        Ok(PreparedAcquire { request, claim, pool: slots.map(|slots| PoolRequest { slots, waits }), timeout })
+    }
+}
+
+impl Service {
+    /// Starts a wait, and returns its handle and timeout. `responder` gets the result unless the
+    /// wait is cancelled.
+    ///
+    /// # Errors
+    /// The call was rejected. `responder` gets nothing.
+    pub(crate) fn wait(
+        self: &Arc<Self>,
+        caller: &Caller,
+        wait: &api::Wait,
+        responder: impl Responder,
+    ) -> Result<(PendingWait, Option<Duration>), Problem> {
+        if self.is_stopping() {
+            return Err(stopping());
+        }
+        let scope = Scope::Lease { namespace: &wait.namespace, name: &wait.name, holder: None };
+        self.permit(caller, identity::Operation::Wait, scope)?;
+        let key = parse::key(&wait.namespace, &wait.name)?;
+        let timeout = parse::timeout(wait.timeout_ms)?;
+        let reply = Box::new(move |waited| responder.respond(CallResult::Waited(waited)));
+        let after = wait.after.map(Revision);
+        let registration = self.wait_for(key.clone(), after, reply);
+        Ok((
+            PendingWait { service: Arc::clone(self), registration, key, what: WaitKind::Wait { after } },
+            timeout,
+        ))
+    }
+
+    /// Starts an acquire, and returns its handle and timeout. `responder` gets the result.
+    ///
+    /// # Errors
+    /// The call was rejected. `responder` gets nothing.
+    pub(crate) fn acquire(
+        self: &Arc<Self>,
+        caller: &Caller,
+        acquire: api::wire::Acquire,
+        responder: impl Responder,
+    ) -> Result<(PendingWait, Option<Duration>), Problem> {
+        if self.is_stopping() {
+            return Err(stopping());
+        }
+        let api::wire::Acquire { namespace, name, holder, .. } = &acquire;
+        let scope = Scope::Lease { namespace, name, holder: Some(holder) };
+        let permit = self.permit(caller, identity::Operation::Claim, scope)?;
+        let what = WaitKind::Acquire { can_return: acquire.instance.is_some() };
+        let PreparedAcquire { request, claim, pool, timeout } = match PreparedAcquire::of(acquire) {
+            Ok(prepared) => prepared,
+            Err(problem) => {
+                permit.finish(identity::AuditOutcome::of(&problem), None);
+                return Err(problem);
+            }
+        };
+        let responder = AuditedResponder::for_acquire(permit, responder);
+        let key = claim.key.clone();
+        let (service, asks) = (Arc::downgrade(self), key.clone());
+        let reply = move |answer| match (answer, service.upgrade()) {
+            (Answer::NotItsTurn { at }, Some(service)) => {
+                service.respond_timed_out(asks, pool.map(|pool| pool.slots), at, responder)
+            }
+            (answer, _) => responder.respond(CallResult::Answered { request, answer }),
+        };
+        let registration = match pool {
+            Some(pool) => self.acquire_slot_for(caller.credential(), claim, pool, Box::new(reply)),
+            None => self.acquire_for(caller.credential(), claim, Box::new(reply)),
+        };
+        Ok((PendingWait { service: Arc::clone(self), registration, key, what }, timeout))
+    }
+
+    fn look(
+        &self,
+        key: &Key,
+        to_problem: impl Fn(Option<lease::LeaseView>, replica::Reading) -> Problem,
+    ) -> Problem {
+        let mut problem = None;
+        self.backend.look(&mut |table, at| problem = Some(to_problem(self.legacy_keys.get(table, key), at)));
+        problem.unwrap_or_else(|| to_problem(None, replica::Reading::default()))
+    }
+}
+
+impl PendingWait {
+    /// Lets an acquire keep its queue position for a while, however it ends. Call it directly before
+    /// ending the call.
+    pub(crate) fn keep_place(&self, absence: Absence) {
+        if let (WaitKind::Acquire { can_return: true }, Registration::Begun(ticket)) =
+            (self.what, &self.registration)
+        {
+            self.service.backend.keep_place(*ticket, absence);
+        }
+    }
+
+    /// Cancels the call. An acquire loses its queue position unless that is kept, and its responder
+    /// still gets a result.
+    pub(crate) fn cancel(&self) {
+        let how = if self.is_acquire() { EndReason::GivenUp } else { EndReason::Cancelled };
+        self.registration.end(&*self.service.backend, how);
+    }
+
+    /// Ends the call because its connection closed. An acquire keeps its queue position for a
+    /// while, so that the client can resume.
+    pub(crate) fn leave(&self) {
+        let how = if self.is_acquire() { EndReason::Disconnected } else { EndReason::Cancelled };
+        self.registration.end(&*self.service.backend, how);
+    }
+
+    /// Cancels the call at its timeout. For a wait, returns the error to send.
+    ///
+    /// Returns `None` for an acquire, because its responder gets the result. If no result arrives
+    /// within [`crate::service::TURN_SLACK`], the outcome is unknown.
+    pub(crate) fn time_out(&self) -> Option<Problem> {
+        self.cancel();
+        let WaitKind::Wait { after } = self.what else { return None };
+        let trouble = self.service.backend.status().trouble;
+        Some(self.service.look(&self.key, |view, at| timeouts::wait(&self.key, after, trouble, view, at)))
+    }
+
+    /// Whether this is an acquire rather than a wait.
+    pub(crate) fn is_acquire(&self) -> bool {
+        matches!(self.what, WaitKind::Acquire { .. })
+    }
+}

@@ -1,0 +1,131 @@
+//! Starts watches and pulls their events.
+
+use std::sync::Arc;
+
+use api::Problem;
+use lease::{Event, Key, Revision};
+use replica::WatchTarget;
+
+use crate::identity::{self, Caller};
+use crate::service::replies::{convert, responses};
+use crate::service::{CallResult, Responder, Service, Ticket, prepare, rights, stopping};
+use crate::spelling::{composed, decomposed, invariant_prefix, is_same};
+
+/// A handle to a watch. Dropping it ends the watch.
+pub(crate) struct WatchHandle {
+    service: Arc<Service>,
+    caller: Arc<Caller>,
+    ticket: Ticket,
+    /// Filters the events if the replica watches a wider prefix than the caller requested.
+    only: Option<WatchTarget>,
+}
+
+impl Service {
+    /// Starts a watch and reports to `responder` whether it started. After that, `wake` is called
+    /// when there are events to pull.
+    ///
+    /// # Errors
+    /// The call was rejected. `responder` gets nothing.
+    pub(crate) fn watch(
+        self: &Arc<Self>,
+        caller: &Arc<Caller>,
+        watch: &api::Watch,
+        wake: replica::Wake,
+        responder: impl Responder,
+    ) -> Result<WatchHandle, Problem> {
+        if self.is_stopping() {
+            return Err(stopping());
+        }
+        self.permit(
+            caller,
+            identity::Operation::Watch,
+            rights::one_or_all(&watch.namespace, watch.name.as_deref()),
+        )?;
+        let (watched, only) = self.widened(prepare::watched(watch)?);
+        let reply = Box::new(move |begun| responder.respond(CallResult::Watching(begun)));
+        let ticket = self.backend.watch(watched, watch.after.map(Revision), wake, reply);
+        Ok(WatchHandle { service: Arc::clone(self), caller: Arc::clone(caller), ticket, only })
+    }
+
+    /// Widens a watch to the common prefix of all stored spellings, so that it covers legacy keys.
+    /// If it was widened, also returns the original as a filter.
+    fn widened(&self, watched: WatchTarget) -> (WatchTarget, Option<WatchTarget>) {
+        let (namespace, start) = match &watched {
+            WatchTarget::Lease(key) => (&key.namespace, key.name.as_str()),
+            WatchTarget::Prefix(namespace, prefix) => (namespace, prefix.as_str()),
+        };
+        if self.legacy_keys.is_plain(start) {
+            return (watched, None);
+        }
+        let mut is_stored = false;
+        self.backend.look(&mut |table, _| {
+            is_stored = match &watched {
+                WatchTarget::Lease(key) => !self.legacy_keys.other_keys(table, key).is_empty(),
+                WatchTarget::Prefix(..) => {
+                    self.legacy_keys.with_prefix(table, Some(namespace), start, 0).is_none()
+                }
+            };
+        });
+        let common = if is_stored {
+            invariant_prefix(start)
+        } else if self.legacy_keys.is_loaded() {
+            start
+        } else {
+            // The table may still be behind.
+            common_prefix(start, &decomposed(start))
+        };
+        if common == start {
+            return (watched, None);
+        }
+        (WatchTarget::Prefix(namespace.clone(), common.to_owned()), Some(watched))
+    }
+}
+
+/// The common prefix of two texts.
+fn common_prefix<'a>(text: &'a str, other: &str) -> &'a str {
+    let differs = text.char_indices().zip(other.chars()).find(|((_, one), other)| one != other);
+    let end = differs.map_or(text.len().min(other.len()), |((at, _), _)| at);
+    &text[..end]
+}
+
+fn is_of(watched: &WatchTarget, key: &Key) -> bool {
+    match watched {
+        WatchTarget::Lease(lease) => is_same(lease.name.as_str(), key.name.as_str()),
+        WatchTarget::Prefix(_, prefix) => composed(key.name.as_str()).starts_with(prefix),
+    }
+}
+
+impl WatchHandle {
+    /// Returns up to `limit` events, and whether more are ready.
+    ///
+    /// # Errors
+    /// The watch has ended.
+    pub(crate) fn pull(&self, limit: usize) -> Result<(Vec<api::Event>, bool), Problem> {
+        self.service.reauthenticate(&self.caller)?;
+        let pulled = self.service.backend.pull(self.ticket, limit);
+        let pulled = pulled.map_err(|why| responses::unwatchable(why, rand::random()))?;
+        let is_wanted = |event: &&Event| {
+            self.only.as_ref().is_none_or(|only| event.what.key().is_none_or(|key| is_of(only, key)))
+        };
+        let events = pulled.events.iter().filter(is_wanted).filter_map(convert::event_of).collect();
+        Ok((events, pulled.more))
+    }
+}
+
+impl Drop for WatchHandle {
+    fn drop(&mut self) {
+        self.service.backend.unwatch(self.ticket);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn common_prefix_covers_both_spellings() {
+        assert_eq!(common_prefix("b\u{fc}ro/1", "bu\u{308}ro/1"), "b");
+        assert_eq!(common_prefix("\u{fc}", "u\u{308}"), "");
+        assert_eq!(common_prefix("ab", "abc"), "ab");
+    }
+}

@@ -1,0 +1,64 @@
+//! The queries that members send to each other. Both the query and its response are JSON.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use api::{Code, GetQueue, Problem};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use crate::connection_limit::{ConcurrencyLimit, Permit};
+use crate::metrics::QueryError;
+use crate::peers::QUERY_MARK;
+use crate::service::Service;
+use crate::tls::KeySet;
+
+/// How long a member has to answer.
+const QUERY_WITHIN: Duration = Duration::from_secs(1);
+/// The most client requests of one kind that query other members at a time. Queries share the
+/// replica's connections, and must not crowd out its traffic.
+pub(in crate::service) const QUERIES_MAX: usize = 16;
+
+/// A query for another member.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum PeerQuery {
+    /// The response is a [`crate::metrics::SelfReport`].
+    Report,
+    /// The response is the member's wall clock, in Unix seconds.
+    Clock,
+    /// The response is the result of [`Service::call_back`] for the member with this id.
+    CallBack(u64),
+    /// The response is the result of [`Service::local_queue`].
+    Queue(GetQueue),
+    /// The response is the result of [`crate::service::KeyExchange::receive`].
+    TicketKeys(KeySet),
+}
+
+impl Service {
+    pub(in crate::service) async fn query<T: DeserializeOwned>(
+        &self,
+        member: u64,
+        query: &PeerQuery,
+    ) -> Result<T, QueryError> {
+        let mut frame = vec![QUERY_MARK];
+        frame.extend(serde_json::to_vec(query).unwrap_or_default());
+        // The replica's own timeout starts only when its thread takes the frame.
+        match tokio::time::timeout(QUERY_WITHIN, self.backend.ask(member, frame, QUERY_WITHIN)).await {
+            Ok(Ok(response)) if response == [QUERY_MARK] => {
+                Err(QueryError::Unreachable("it is too busy".to_owned()))
+            }
+            Ok(Ok(response)) => serde_json::from_slice(&response).map_err(|_| QueryError::Unsupported),
+            Ok(Err(error)) => Err(QueryError::Unreachable(error.why)),
+            Err(_) => Err(QueryError::Unreachable(format!("timed out after {QUERY_WITHIN:?}"))),
+        }
+    }
+}
+
+/// Admits a client request that queries other members.
+pub(in crate::service) fn admit(limit: &Arc<ConcurrencyLimit>) -> Result<Arc<Permit>, Problem> {
+    limit.enter().ok_or_else(|| {
+        let message = format!("{QUERIES_MAX} requests of this kind are waiting (the limit); try again in 1s");
+        Problem::new(Code::Overloaded, message).retry_after_ms(1_000)
+    })
+}

@@ -1,0 +1,113 @@
+//! Collects this member's figures, and the reports of the other members.
+
+use std::sync::Arc;
+
+use api::{ClusterStatus, Problem};
+use futures_util::future::join_all;
+use lease::Ttl;
+use replica::{MemberChange, MemberView};
+use tokio::sync::oneshot;
+
+use super::peer_query::{PeerQuery, admit};
+use crate::metrics::{self, Process, Resources, Sample, SelfReport, Store};
+use crate::service::Service;
+use crate::tls::wall_seconds;
+
+/// How long to wait for the leader's list of members.
+const LIST_WITHIN: Ttl = Ttl::from_millis(500);
+
+impl Service {
+    /// Sets the disk, connections and certificates that the metrics describe.
+    pub(crate) fn with_resources(self, resources: Resources) -> Service {
+        Service { resources, ..self }
+    }
+
+    /// Reads this member's figures. The protocols know the number of `sessions`.
+    pub(crate) async fn sample(&self, sessions: usize) -> Sample {
+        let Resources { disk, connections, certificates, .. } = &self.resources;
+        let (store, disk) = match disk {
+            Some(probe) => (Store::Raft, probe.read().await),
+            None => (Store::Postgresql, None),
+        };
+        let (status, now) = (self.status(), wall_seconds());
+        let (mut credentials, mut cluster_version) = (Arc::default(), 0);
+        self.backend.look(&mut |table, _| {
+            credentials = Arc::clone(&table.settings().credentials);
+            cluster_version = table.settings().cluster_version;
+        });
+        Sample {
+            cluster: self.cluster,
+            store,
+            cluster_version,
+            now,
+            uptime: self.started.elapsed(),
+            history: self.workers.observe(status.leads),
+            status,
+            heard_ago: self.backend.age().heard_ago,
+            replica: self.backend.metrics(),
+            extend: self.requests.extend.read(),
+            claim: self.requests.claim.read(),
+            rejections: self.requests.rejections(),
+            sessions: sessions as u64,
+            connections: connections.inside() as u64,
+            connections_limit: connections.limit() as u64,
+            disk,
+            certificates: certificates.iter().flat_map(|port| port.expiries()).collect(),
+            handshakes: self.resources.handshakes.read(),
+            tokens: metrics::token_expiries(credentials.values(), now),
+            audit_lines_lost: self.access_control.audit_lines_lost(),
+            process: Process::read(),
+            open_files: None,
+            logins: None,
+            replication: Vec::new(),
+        }
+    }
+
+    /// The member's metrics in Prometheus' text format. `logins` comes from the Juju front end.
+    pub(crate) async fn metrics(&self, sessions: usize, logins: Option<u32>) -> String {
+        let mut sample = self.sample(sessions).await;
+        if sample.status.leads && sample.store == Store::Raft {
+            sample.replication = self.members_at_leader().await.unwrap_or_default();
+        }
+        metrics::encode(Sample { logins, open_files: metrics::open_files().await, ..sample })
+    }
+
+    /// The overview of the cluster. It needs no leader: a member that does not respond is reported
+    /// as unreachable.
+    ///
+    /// # Errors
+    /// `overloaded`.
+    pub(crate) async fn overview(&self, own: &Sample, report: &SelfReport) -> Result<ClusterStatus, Problem> {
+        let _permit = admit(&self.overviews)?;
+        let listed = if own.status.leader.is_some() { self.members_at_leader().await } else { None };
+        let mut members = listed.unwrap_or_else(|| self.backend.members());
+        let me = own.status.member;
+        // A member that has applied no entry yet knows no members, not even itself.
+        if members.iter().all(|view| view.id != me) {
+            let (address, is_voter) = (String::new(), !self.joins);
+            let (leads, drains, lacks, heard_ago) = (false, false, None, None);
+            members.push(MemberView { id: me, address, is_voter, leads, drains, lacks, heard_ago });
+        }
+        let entries = members.into_iter().map(|view| async move {
+            let report = if view.id == me {
+                Ok(report.clone())
+            } else {
+                self.query(view.id, &PeerQuery::Report).await
+            };
+            (view, report)
+        });
+        Ok(metrics::overview(own, join_all(entries).await))
+    }
+
+    /// The members with their replication progress, if the leader responds in time.
+    async fn members_at_leader(&self) -> Option<Vec<MemberView>> {
+        let (sender, listed) = oneshot::channel();
+        self.backend.change_members(
+            None,
+            MemberChange::List,
+            LIST_WITHIN,
+            Box::new(|list| drop(sender.send(list))),
+        );
+        listed.await.ok()?.ok()
+    }
+}

@@ -1,0 +1,161 @@
+//! CA rotation: replaces both CAs in three steps, without downtime.
+//!
+//! | step | trusted (`ca/*.crt`) | signing (`ca/*.key`) | afterwards |
+//! |---|---|---|---|
+//! | `add` | old and new | old | copy `ca/*.crt` to every member and client |
+//! | `switch` | old and new | new | renew every certificate |
+//! | `retire` | new | new | copy `ca/*.crt` to every member and client |
+//!
+//! Certificates are accepted throughout. A CA signs only once everyone trusts it, and is removed
+//! only once its certificates are out of use. Between `add` and `switch`, the new CAs are kept in
+//! `ca/next`.
+//!
+//! Each file is replaced atomically. Repeating an interrupted command resumes it.
+
+use std::fs;
+use std::os::unix::fs::{MetadataExt, chown};
+use std::path::{Path, PathBuf};
+
+use input::pem;
+
+use super::authority::{Authority, is_issued_by, name_in};
+use super::{InitError, StagedFolder};
+use crate::os::files;
+use crate::tls::Role;
+
+/// The file stem and role of each CA.
+const AUTHORITIES: [(&str, Role); 2] = [("client", Role::ClientCa), ("peer", Role::PeerCa)];
+/// The subfolder for the new CAs.
+const NEXT: &str = "ca/next";
+/// The subfolders with issued certificates.
+const ISSUED: [&str; 2] = ["node", "operator"];
+
+/// Creates new CAs, and appends their certificates to `ca/*.crt` in `folder`.
+///
+/// # Errors
+/// The folder has no CAs, or a rotation is already past this step.
+pub fn add_authorities(folder: &Path) -> Result<(), InitError> {
+    let next = folder.join(NEXT);
+    let mut new = Vec::new();
+    for (name, role) in &AUTHORITIES {
+        let path = folder.join(format!("ca/{name}.crt"));
+        let trusted = trusted(&path)?;
+        let known = name_in(trusted[0].as_bytes()).filter(|known| known.role == *role);
+        // Each new CA keeps the cluster id of its predecessor. The ids can differ, because clients
+        // keep the former cluster's CA after a recovery.
+        let known = known.ok_or_else(|| wrong(&path, "it is not the certificate of the expected CA"))?;
+        if trusted.len() > 1 && !next.exists() {
+            return Err(InitError::RotationInProgress { folder: folder.to_owned() });
+        }
+        new.push((*name, known));
+    }
+    if !next.exists() {
+        let made = StagedFolder::begin(&next)?;
+        for (name, known) in new {
+            made.write_pair(name, &Authority::new(known.cluster, known.role)?.issued())?;
+        }
+        made.commit()?;
+    }
+    AUTHORITIES.iter().try_for_each(|(name, _)| trust_next(folder, name))
+}
+
+/// Makes the new CAs the signers.
+///
+/// # Errors
+/// No new CAs were added.
+pub fn switch_authorities(folder: &Path) -> Result<(), InitError> {
+    let next = folder.join(NEXT);
+    if !next.exists() {
+        // An earlier run may have completed the switch.
+        return if is_rotating(folder)? {
+            Ok(())
+        } else {
+            Err(InitError::NoRotation { folder: folder.to_owned() })
+        };
+    }
+    for (name, _) in &AUTHORITIES {
+        trust_next(folder, name)?;
+        let key = next.join(format!("{name}.key"));
+        let text = fs::read_to_string(&key).map_err(|error| InitError::Io { path: key, error })?;
+        replace(&folder.join(format!("ca/{name}.key")), &text)?;
+    }
+    fs::remove_dir_all(&next).map_err(|error| InitError::Io { path: next, error })
+}
+
+/// Removes the old CAs from `ca/*.crt`.
+///
+/// # Errors
+/// The new CAs do not sign yet, or `folder` still has a certificate from an old CA.
+pub fn retire_authorities(folder: &Path) -> Result<(), InitError> {
+    if folder.join(NEXT).exists() {
+        return Err(InitError::NotSwitched { folder: folder.to_owned() });
+    }
+    if !is_rotating(folder)? {
+        return Err(InitError::NoRotation { folder: folder.to_owned() });
+    }
+    let open = |(name, role): &(&str, Role)| Authority::open(folder, &format!("ca/{name}"), role);
+    let authorities = AUTHORITIES.iter().map(open).collect::<Result<Vec<_>, _>>()?;
+    let new: Vec<String> = authorities.iter().map(|authority| authority.issued().cert).collect();
+    if let Some(path) = issued_in(folder).into_iter().find(|path| !is_issued_by(path, &new)) {
+        return Err(InitError::StillOld { path, folder: folder.to_owned() });
+    }
+    for ((name, _), cert) in AUTHORITIES.iter().zip(&new) {
+        replace(&folder.join(format!("ca/{name}.crt")), cert)?;
+    }
+    Ok(())
+}
+
+/// Whether a rotation is in progress: a CA file has more than one certificate.
+fn is_rotating(folder: &Path) -> Result<bool, InitError> {
+    for (name, _) in &AUTHORITIES {
+        if trusted(&folder.join(format!("ca/{name}.crt")))?.len() > 1 {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// The member and operator certificates in the folder.
+fn issued_in(folder: &Path) -> Vec<PathBuf> {
+    let entries = ISSUED.iter().filter_map(|name| fs::read_dir(folder.join(name)).ok()).flatten();
+    let paths = entries.filter_map(|entry| Some(entry.ok()?.path()));
+    paths.filter(|path| path.extension().is_some_and(|end| end == "crt")).collect()
+}
+
+/// Appends the new certificate to the CA file `name`, unless it is already there.
+fn trust_next(folder: &Path, name: &str) -> Result<(), InitError> {
+    let path = folder.join(format!("ca/{name}.crt"));
+    let mut all = trusted(&path)?;
+    for cert in trusted(&folder.join(NEXT).join(format!("{name}.crt")))? {
+        if !all.contains(&cert) {
+            all.push(cert);
+            replace(&path, &all.concat())?;
+        }
+    }
+    Ok(())
+}
+
+fn trusted(path: &Path) -> Result<Vec<String>, InitError> {
+    let text = input::file::read(path).map_err(|error| wrong(path, error))?;
+    pem::certificate_texts(&text).map_err(|fault| wrong(path, fault))
+}
+
+fn wrong(path: &Path, cause: impl ToString) -> InitError {
+    InitError::Authority { path: path.to_owned(), cause: cause.to_string() }
+}
+
+/// Replaces a file atomically, with mode 0600.
+fn replace(path: &Path, text: &str) -> Result<(), InitError> {
+    let replace = || {
+        // A system service reads the certificates through their group, so that access must remain.
+        let shared = fs::metadata(path).ok().filter(|old| old.mode() & 0o077 == 0o040);
+        files::replace(path, text)?;
+        let Some(old) = shared else { return Ok(()) };
+        chown(path, None, Some(old.gid()))?;
+        fs::set_permissions(path, old.permissions())
+    };
+    replace().map_err(|error| InitError::Io { path: path.to_owned(), error })
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,209 @@
+//! `tenure init --system`: installs a member's folder where the systemd unit expects it.
+//!
+//! ```text
+//! /etc/tenure/
+//!   tenure.toml, node/*, ca/*.crt         root:tenure 0640   the service can only read them
+//!   ca/*.key, operator/*, operator.env    root:root   0600   the service cannot read them
+//!   first-start.toml                      a link into /var/lib/tenure, where the service can delete it
+//! /var/lib/tenure/                        tenure      0700   the data folder
+//! /var/log/tenure/                        tenure      0700   the audit log
+//! ```
+//!
+//! The configuration is written last, so an interrupted installation cannot be started. The only
+//! file that is ever replaced is a `tenure.toml` without settings, which the package ships.
+
+use std::fs::{self, Permissions};
+use std::io;
+use std::os::unix::fs::{PermissionsExt, chown, lchown, symlink};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use super::{FOUNDER, InitError, config_in, templates};
+use crate::config::PERMIT_FILE;
+use crate::data::{identity_of, names_in};
+use crate::os::files;
+
+/// The folder with the system service's configuration and certificates.
+pub const SYSTEM_FOLDER: &str = "/etc/tenure";
+const DATA: &str = "/var/lib/tenure";
+const LOGS: &str = "/var/log/tenure";
+const USER: &str = "tenure";
+
+/// An installation in progress. If it is dropped unfinished, it removes the files that it created.
+#[derive(Debug)]
+pub struct SystemInstaller {
+    /// The ids of the service's user and group.
+    user: u32,
+    group: u32,
+    created: Vec<PathBuf>,
+}
+
+impl SystemInstaller {
+    /// Checks that the service can be set up.
+    ///
+    /// # Errors
+    /// The caller is not root, the service's user is missing, or the service is already configured.
+    pub fn new() -> Result<SystemInstaller, InitError> {
+        if !rustix::process::geteuid().is_root() {
+            return Err(InitError::NotRoot);
+        }
+        let (user, group) = account_id("-u").zip(account_id("-g")).ok_or(InitError::NoServiceUser)?;
+        let folder = Path::new(SYSTEM_FOLDER);
+        let path = folder.join("tenure.toml");
+        if path.exists() && !config_in(folder).is_ok_and(|settings| settings.is_empty()) {
+            return Err(InitError::SystemInUse { path });
+        }
+        Ok(SystemInstaller { user, group, created: Vec::new() })
+    }
+
+    /// Installs the member's folder `source`. An initial voter's identity and a permit for the first
+    /// start are moved, not copied, so that they cannot bootstrap the cluster twice.
+    ///
+    /// # Errors
+    /// `source` is not a member's folder or contains a log, a target exists, or the file system
+    /// failed.
+    pub fn install(mut self, source: &Path) -> Result<(), InitError> {
+        let config = relocated_config(source)?;
+        let identity = identity_to_move(source)?;
+        let target = Path::new(SYSTEM_FOLDER);
+        make_folder(target, (0, 0), 0o755)?;
+        make_folder(Path::new(DATA), (self.user, self.group), 0o700)?;
+        make_folder(Path::new(LOGS), (self.user, self.group), 0o700)?;
+        for folder in ["ca", "node", "operator"].into_iter().filter(|folder| source.join(folder).exists()) {
+            make_folder(&target.join(folder), (0, 0), 0o755)?;
+            for name in entries(&source.join(folder))? {
+                let is_for_service = folder == "node" || (folder == "ca" && name.ends_with(".crt"));
+                let (group, mode) = if is_for_service { (self.group, 0o640) } else { (0, 0o600) };
+                let (file, text) = (target.join(folder).join(&name), read(&source.join(folder).join(&name))?);
+                self.create(&file, &text, (0, group))?;
+                fs::set_permissions(&file, Permissions::from_mode(mode)).map_err(failure_at(&file))?;
+            }
+        }
+        if let Some(text) = operator_env(source) {
+            self.create(&target.join("operator.env"), &text, (0, 0))?;
+        }
+        if let Some(text) = &identity {
+            self.create(&Path::new(DATA).join("identity.toml"), text, (self.user, self.group))?;
+        }
+        if source.join(PERMIT_FILE).exists() {
+            let (permit, link) = (Path::new(DATA).join(PERMIT_FILE), target.join(PERMIT_FILE));
+            self.create(&permit, &read(&source.join(PERMIT_FILE))?, (self.user, self.group))?;
+            files::remove(&link).and_then(|()| symlink(&permit, &link)).map_err(failure_at(&link))?;
+            self.created.push(link);
+        }
+        let (staged, file) = (target.join("tenure.toml.new"), target.join("tenure.toml"));
+        self.create(&staged, &config, (0, self.group))?;
+        fs::set_permissions(&staged, Permissions::from_mode(0o640)).map_err(failure_at(&staged))?;
+        for moved in [FOUNDER, PERMIT_FILE].map(|name| source.join(name)) {
+            files::remove(&moved).map_err(|error| invalid(&moved, error))?;
+        }
+        self.created.clear();
+        files::rename(&staged, &file).and_then(|()| files::sync_folder(target)).map_err(failure_at(&file))
+    }
+
+    /// Creates a file with mode 0600.
+    fn create(&mut self, path: &Path, text: &str, (user, group): (u32, u32)) -> Result<(), InitError> {
+        let result = files::create(path, text);
+        if result.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::AlreadyExists) {
+            return Err(InitError::SystemInUse { path: path.to_owned() });
+        }
+        self.created.push(path.to_owned());
+        let owned = result.and_then(|()| lchown(path, Some(user), Some(group)));
+        owned.and_then(|()| files::sync_folder(files::above(path))).map_err(failure_at(path))
+    }
+}
+
+impl Drop for SystemInstaller {
+    fn drop(&mut self) {
+        for path in &self.created {
+            // The original error is the one to report.
+            let _ = files::remove(path);
+        }
+    }
+}
+
+/// The configuration of `source`, with the system's paths for the data folder and the audit log.
+fn relocated_config(source: &Path) -> Result<String, InitError> {
+    let path = source.join("tenure.toml");
+    let text = read(&path)?;
+    let lines = text.lines().map(|line| match line.trim() {
+        r#"data = "data""# => format!("data = \"{DATA}\"\n"),
+        r#"file = "audit.jsonl""# => format!("file = \"{LOGS}/audit.jsonl\"\n"),
+        _ => format!("{line}\n"),
+    });
+    let text: String = lines.collect();
+    let settings: toml::Table = toml::from_str(&text).map_err(|error| invalid(&path, error.message()))?;
+    if settings.get("data").and_then(toml::Value::as_str) == Some(DATA) || settings.contains_key("store") {
+        Ok(text)
+    } else {
+        Err(invalid(&path, format!("the service can only write to {DATA}, so set `data` to that folder")))
+    }
+}
+
+/// The identity of an initial voter that has never run. Any other data must already be in [`DATA`].
+fn identity_to_move(source: &Path) -> Result<Option<String>, InitError> {
+    let (data, target) = (source.join("data"), Path::new(DATA));
+    let names = entries(&data)?;
+    let cluster = config_in(source)?.remove("cluster");
+    let is_moved = names.is_empty()
+        && identity_of(target).is_some_and(|found| cluster == Some(format!("{:032x}", found.cluster).into()));
+    if !is_moved && !entries(target)?.is_empty() {
+        return Err(InitError::SystemInUse { path: target.to_owned() });
+    }
+    match names.as_slice() {
+        [] => Ok(None),
+        [_] => read(&source.join(FOUNDER)).map(Some),
+        _ => Err(invalid(
+            &data,
+            format!(
+                "it contains a log. Stop the member, move the contents to {DATA}, run `chown -R \
+                 {USER}: {DATA}`, and repeat this command"
+            ),
+        )),
+    }
+}
+
+/// The `operator.env` of `source`, if it has one, with the system's paths.
+fn operator_env(source: &Path) -> Option<String> {
+    let text = read(&source.join("operator.env")).ok()?;
+    let names = entries(&source.join("operator")).ok()?;
+    let operator = names.iter().find_map(|name| name.strip_suffix(".crt"))?;
+    let has_token = names.contains(&format!("{operator}.token"));
+    Some(templates::operator_env(
+        Path::new(SYSTEM_FOLDER),
+        operator,
+        templates::endpoints_in(&text)?,
+        has_token,
+    ))
+}
+
+/// Asks id(1), which also knows accounts that are not in `/etc/passwd`.
+fn account_id(flag: &str) -> Option<u32> {
+    let output = Command::new("id").args([flag, USER]).output().ok()?;
+    String::from_utf8_lossy(&output.stdout).trim().parse().ok()
+}
+
+fn make_folder(path: &Path, (user, group): (u32, u32), mode: u32) -> Result<(), InitError> {
+    let owned = files::make_folders(path).and_then(|()| chown(path, Some(user), Some(group)));
+    owned.and_then(|()| fs::set_permissions(path, Permissions::from_mode(mode))).map_err(failure_at(path))
+}
+
+/// The names in a folder, or none if the folder is missing.
+fn entries(folder: &Path) -> Result<Vec<String>, InitError> {
+    if folder.exists() { names_in(folder).map_err(|error| invalid(folder, error)) } else { Ok(Vec::new()) }
+}
+
+fn read(path: &Path) -> Result<String, InitError> {
+    let bytes = input::file::read(path).map_err(|error| {
+        invalid(path, format!("{error}; give --install a member's folder as `tenure init` created it"))
+    })?;
+    input::text::read(&bytes).map(str::to_owned).map_err(|error| invalid(path, error))
+}
+
+fn invalid(path: &Path, cause: impl ToString) -> InitError {
+    InitError::NotInstallable { path: path.to_owned(), cause: cause.to_string() }
+}
+
+fn failure_at(path: &Path) -> impl FnOnce(io::Error) -> InitError {
+    move |error| InitError::Io { path: path.to_owned(), error }
+}

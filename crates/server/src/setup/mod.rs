@@ -1,0 +1,5 @@
+//! What an operator does before a member starts: create a cluster, join one, or restore one.
+
+pub(crate) mod init;
+pub(crate) mod join;
+pub(crate) mod restore;
