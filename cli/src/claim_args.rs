@@ -53,8 +53,8 @@ impl ClaimArgs {
     }
 
     /// A claim of one lease. Without `--instance`, the session fills in its own instance and seq.
-    pub(crate) fn claim(&self, namespace: &str, name: &str, holder: &str) -> api::Claim {
-        api::Claim {
+    pub(crate) fn claim(&self, namespace: &str, name: &str, holder: &str) -> api::wire::Claim {
+        api::wire::Claim {
             namespace: namespace.to_owned(),
             name: name.to_owned(),
             holder: holder.to_owned(),

@@ -180,7 +180,7 @@ impl Failure {
 
 /// If an old server rejected a field as unknown, returns a `version` error that names the
 /// unsupported flag.
-fn explain_old_server(problem: api::Problem) -> api::Problem {
+fn explain_old_server(problem: api::wire::Problem) -> api::wire::Problem {
     let feature = match problem.field.as_deref().filter(|_| problem.code == api::Code::BadRequest) {
         Some("call.acquire.slots") => "--slots",
         Some("call.claim.names") => "a claim of several leases",
@@ -192,7 +192,7 @@ fn explain_old_server(problem: api::Problem) -> api::Problem {
         "the server is too old for {feature}. Nothing was done; install this release on every member, \
          then run `tenure members upgrade`"
     );
-    api::Problem::new(api::Code::Version, message)
+    api::wire::Problem::new(api::Code::Version, message)
 }
 
 /// Describes a call with an unknown outcome.

@@ -16,8 +16,8 @@
 use std::fmt;
 use std::process::ExitCode;
 
-use api::Kind;
 use api::rules::{EscapedText, Quoted};
+use api::wire::Kind;
 use nix::sys::signal::{SigSet, Signal, raise};
 use serde::{Serialize, Serializer};
 use serde_json::json;
@@ -89,7 +89,7 @@ pub(crate) struct Failure {
     /// What is wrong, with the value, and what to do.
     pub(crate) message: String,
     /// The server's problem with its details, for `--json`.
-    pub(crate) problem: Option<Box<api::Problem>>,
+    pub(crate) problem: Option<Box<api::wire::Problem>>,
     /// In a request for several leases: the lease that caused the failure.
     pub(crate) lease: Option<String>,
 }
@@ -164,8 +164,8 @@ impl fmt::Display for Failure {
     }
 }
 
-impl From<api::Problem> for Failure {
-    fn from(problem: api::Problem) -> Failure {
+impl From<api::wire::Problem> for Failure {
+    fn from(problem: api::wire::Problem) -> Failure {
         Failure {
             exit: problem.code.kind().into(),
             code: problem.code.as_str().to_owned(),
@@ -228,7 +228,7 @@ mod tests {
     #[test]
     fn every_problem_has_the_exit_code_of_its_kind() {
         for code in api::Code::ALL {
-            let failure = Failure::from(api::Problem::new(*code, "why"));
+            let failure = Failure::from(api::wire::Problem::new(*code, "why"));
             assert_eq!(failure.exit, Exit::from(code.kind()));
             assert_eq!(failure.to_string(), format!("error[{code}]: why"));
         }

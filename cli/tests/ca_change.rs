@@ -9,10 +9,10 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use client::{Acquire, Endpoint, Guard, Options, OwnFiles, Session, Tls, TlsFiles};
 use extends::wait_for_extends;
 use secured::{Member, PATIENCE, hold, init, said, tenure};
 use tempfile::TempDir;
+use tenure_client::{Acquire, ClientCertFiles, Endpoint, Guard, Options, Session, Tls, TlsFiles};
 use tokio::net::TcpSocket;
 
 /// The number of leases in each of the three sessions.
@@ -126,7 +126,7 @@ impl Cluster {
         let mut endpoints: Vec<Endpoint> =
             self.members.iter().flatten().map(|member| member.endpoint().parse().unwrap()).collect();
         endpoints.rotate_left(first);
-        let own = OwnFiles { cert: self.client("own.crt"), key: self.client("own.key") };
+        let own = ClientCertFiles { cert: self.client("own.crt"), key: self.client("own.key") };
         let tls = Tls::load(TlsFiles { ca: self.client("ca.crt"), own: Some(own) }).unwrap();
         Options { tls: Some(tls), deadline: PATIENCE, ..Options::new(endpoints) }
     }
@@ -147,7 +147,7 @@ async fn ca_rotation_loses_no_lease() {
         let session = Session::connect(cluster.options(first)).await.unwrap();
         for lease in 0..LEASES {
             let acquire = Acquire { ttl: TTL, ..Acquire::new(format!("{first}/{lease}"), "holder") };
-            guards.push(session.hold(acquire).await.into_result().unwrap());
+            guards.push(session.hold(acquire).await.unwrap());
         }
     }
     let tokens: Vec<u64> = guards.iter().map(Guard::token).collect();
@@ -174,7 +174,7 @@ async fn ca_rotation_loses_no_lease() {
     for (guard, token) in guards.iter().zip(&tokens) {
         let grant = guard.grant();
         let checked = session.check(grant.namespace(), grant.name(), *token).await;
-        assert_eq!(checked.into_result().unwrap().holder, "holder", "{}", grant.name());
+        assert_eq!(checked.unwrap().holder, "holder", "{}", grant.name());
     }
     let member = cluster.members[0].as_ref().unwrap();
     let mut get = member.anonymous(&["get", "0/0", "--patience", "1s"]);

@@ -8,10 +8,10 @@ mod node;
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::{Acquire, Belonging, Claim, Foreign, Grant, Options, Outcome, Session};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use node::Node;
+use tenure_client::{Acquire, Claim, ClusterBinding, ForeignEndpoint, Grant, Options, Session};
 
 /// The default minimum ttl.
 const TTL: Duration = Duration::from_secs(1);
@@ -26,13 +26,13 @@ async fn connect(node: &Node) -> Session {
 
 async fn won(session: &Session) -> Grant {
     let claim = Claim { ttl: TTL, ..Claim::new("db/primary", "h1") };
-    session.claim(claim).await.into_result().expect("it is free")
+    session.claim(claim).await.expect("it is free")
 }
 
 /// Extends the grant manually. The session retries until it gets a definite response.
 async fn extended(session: &Session, grant: &Grant) -> Grant {
     match session.extend(grant, TTL).await {
-        Outcome::Done(extended) => extended,
+        Ok(extended) => extended,
         other => panic!("the grant did not outlive the outage: {other:?}"),
     }
 }
@@ -54,7 +54,7 @@ async fn extend_after_a_server_pause_restores_the_grant() {
     assert!(!grant.is_held(), "a grant is not safe during a long outage");
     kill(pid, Signal::SIGCONT).expect("the node is there");
     assert_held_again(&grant, &extended(&session, &grant).await);
-    assert!(matches!(session.release(&grant).await, Outcome::Done(())));
+    assert!(matches!(session.release(&grant).await, Ok(())));
     assert!(grant.is_over());
 }
 
@@ -83,12 +83,12 @@ async fn waiter_never_switches_to_another_cluster() {
     own.done(&["claim", "job", "--holder", "h1", "--ttl", "10m"]);
     let (tell, mut told) = tokio::sync::mpsc::unbounded_channel();
     let endpoints = [&own.address, &other.address].map(|address| address.parse().expect("an address"));
-    let on_foreign = move |foreign: &Foreign| _ = tell.send(foreign.clone());
-    let belonging = Belonging { on_foreign: Some(Arc::new(on_foreign)), ..Belonging::default() };
+    let on_foreign = move |foreign: &ForeignEndpoint| _ = tell.send(foreign.clone());
+    let belonging = ClusterBinding { on_foreign: Some(Arc::new(on_foreign)), ..ClusterBinding::default() };
     let session = Session::connect_in(Options::new(endpoints.to_vec()), belonging).await;
     let session = session.expect("the first node serves");
     // After this response, the session knows its cluster id.
-    session.get("default", "job").await.into_result().expect("it can be read");
+    session.get("default", "job").await.expect("it can be read");
     let cluster = session.cluster().expect("the member sent its cluster id");
     let waiting = tokio::spawn({
         let session = session.clone();

@@ -9,11 +9,11 @@ use std::net::TcpStream;
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::{Claim, Endpoint, Options, OwnFiles, Session, Tls, TlsFiles};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ClientConfig, ClientConnection, RootCertStore};
 use secured::{Member, PATIENCE, init};
+use tenure_client::{Claim, ClientCertFiles, Endpoint, Options, Session, Tls, TlsFiles};
 
 /// The certificate that the member presents to a new connection.
 fn presented(member: &Member) -> CertificateDer<'static> {
@@ -37,7 +37,7 @@ fn presented(member: &Member) -> CertificateDer<'static> {
 async fn reload_applies_only_valid_certificates_to_new_connections() {
     let member = Member::start();
     let endpoints: Vec<Endpoint> = vec![member.endpoint().parse().unwrap()];
-    let own = OwnFiles {
+    let own = ClientCertFiles {
         cert: member.path("operator/admin.crt").into(),
         key: member.path("operator/admin.key").into(),
     };
@@ -48,14 +48,14 @@ async fn reload_applies_only_valid_certificates_to_new_connections() {
         tls: Some(tls),
         deadline: Duration::from_secs(20),
         on_link: Some(Arc::new(move |news| {
-            if matches!(news, client::LinkNews::Lost { .. }) {
+            if matches!(news, tenure_client::ConnectionEvent::Lost { .. }) {
                 counted.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
             }
         })),
         ..Options::new(endpoints)
     };
     let session = Session::connect(options).await.unwrap();
-    let grant = session.claim(Claim::new("db/primary", "me")).await.into_result().unwrap();
+    let grant = session.claim(Claim::new("db/primary", "me")).await.unwrap();
     let first = presented(&member);
 
     // Another pair under the same CA, as if it were renewed.
@@ -76,7 +76,7 @@ async fn reload_applies_only_valid_certificates_to_new_connections() {
     assert!(member.log().contains("node/server.crt contains no certificate"), "{}", member.log());
     assert_eq!(presented(&member), second);
 
-    let extended = session.extend(&grant, Duration::from_secs(15)).await.into_result().unwrap();
+    let extended = session.extend(&grant, Duration::from_secs(15)).await.unwrap();
     assert_eq!(extended.token(), grant.token());
     assert_eq!(lost.load(std::sync::atomic::Ordering::Relaxed), 0, "the session never lost its connection");
 }

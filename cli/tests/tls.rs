@@ -11,9 +11,9 @@ use std::net::TcpStream;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
-use client::{Claim, Options, OwnFiles, Session, Tls, TlsFiles};
 use rcgen::{CertificateParams, Issuer, KeyPair, date_time_ymd};
 use secured::{Member, PATIENCE, init, said, serve, tenure};
+use tenure_client::{Claim, ClientCertFiles, Options, Session, Tls, TlsFiles};
 
 /// Runs a command that must fail to connect, and returns its stderr.
 fn unreachable(command: &mut std::process::Command) -> String {
@@ -54,7 +54,7 @@ fn new_session_uses_a_renewed_certificate() {
     for end in ["crt", "key"] {
         fs::copy(member.path(&format!("operator/admin.{end}")), own(end)).unwrap();
     }
-    let files = OwnFiles { cert: own("crt"), key: own("key") };
+    let files = ClientCertFiles { cert: own("crt"), key: own("key") };
     let tls = Tls::load(TlsFiles { ca: member.path("ca/client.crt").into(), own: Some(files) }).unwrap();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let claim = |name: &str| {
@@ -63,7 +63,7 @@ fn new_session_uses_a_renewed_certificate() {
         let claim = Claim::new(name, "me");
         runtime.block_on(async {
             let session = Session::connect(options).await.unwrap();
-            session.claim(claim).await.into_result().unwrap();
+            session.claim(claim).await.unwrap();
             session.close().await;
         });
     };
@@ -87,7 +87,7 @@ fn new_session_uses_a_renewed_certificate() {
 #[test]
 fn connection_limit_is_explained_and_admits_an_operator() {
     let member = Member::start_with(&[("TENURE_LIMITS_CONNECTIONS", "1")]);
-    let files = OwnFiles {
+    let files = ClientCertFiles {
         cert: member.path("operator/admin.crt").into(),
         key: member.path("operator/admin.key").into(),
     };

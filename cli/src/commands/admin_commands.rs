@@ -106,7 +106,7 @@ pub(crate) struct Unpin {
 }
 
 pub(crate) fn transfer(args: &Transfer) -> Result<Exit, Failure> {
-    let reply = args.cluster.call(Call::Transfer(api::Transfer {
+    let reply = args.cluster.call(Call::Transfer(api::wire::Transfer {
         namespace: args.cluster.namespace.clone(),
         name: args.name.clone(),
         token: args.token,
@@ -125,7 +125,7 @@ pub(crate) fn revoke(args: &Revoke) -> Result<Exit, Failure> {
         Some(token) => token,
         None => current_token(args)?,
     };
-    let reply = args.cluster.call(Call::Revoke(api::Revoke {
+    let reply = args.cluster.call(Call::Revoke(api::wire::Revoke {
         namespace: args.cluster.namespace.clone(),
         name: args.name.clone(),
         token,
@@ -176,7 +176,8 @@ struct RevokeOutput<'a, T> {
 /// Reads the token of the current grant, or of the grant before a cooldown. Revoking by token
 /// ensures that a later grant is not hit by accident.
 fn current_token(args: &Revoke) -> Result<u64, Failure> {
-    let get = api::Get { namespace: args.cluster.namespace.clone(), name: args.name.clone(), stale: false };
+    let get =
+        api::wire::Get { namespace: args.cluster.namespace.clone(), name: args.name.clone(), stale: false };
     let Reply::Lease(lease) = args.cluster.call(Call::Get(get))? else { return Err(unexpected_reply()) };
     let name = quoted(&args.name);
     let refuse = |message: String| Err(Failure::new(Exit::Refused, "lost", message));
@@ -209,7 +210,7 @@ fn current_token(args: &Revoke) -> Result<u64, Failure> {
 
 pub(crate) fn pin(args: &Pin) -> Result<Exit, Failure> {
     let entity = args.entity.clone().unwrap_or_else(host);
-    let reply = args.cluster.call(Call::Pin(api::Pin {
+    let reply = args.cluster.call(Call::Pin(api::wire::Pin {
         namespace: args.cluster.namespace.clone(),
         name: args.name.clone(),
         entity: entity.clone(),
@@ -225,7 +226,7 @@ pub(crate) fn unpin(args: &Unpin) -> Result<Exit, Failure> {
         let session = args.cluster.connect().await?;
         // Read the pins first, because the reply to an unpin does not list them.
         let before = session.get(&args.cluster.namespace, &args.name).await?;
-        let unpin = api::Unpin {
+        let unpin = api::wire::Unpin {
             namespace: args.cluster.namespace.clone(),
             name: args.name.clone(),
             entity: entity.clone(),

@@ -7,7 +7,7 @@ mod tests;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use api::Severity;
+use api::wire::Severity;
 use clap::Args;
 use serde::Serialize;
 use server::{Diagnostics, Flags};
@@ -118,8 +118,9 @@ async fn shortest_ttl_ms(cluster: &ClusterArgs) -> Result<Option<u64>, Failure> 
     let session = cluster.connect().await?;
     let (mut shortest, mut after) = (None, None);
     for _ in 0..PAGES_MAX {
-        let page =
-            session.list(api::List { limit: Some(PAGE), after, stale: true, ..api::List::default() }).await?;
+        let page = session
+            .list(api::wire::List { limit: Some(PAGE), after, stale: true, ..api::wire::List::default() })
+            .await?;
         let ttls = page.leases.iter().filter_map(|lease| Some(lease.held.as_ref()?.ttl_ms));
         shortest = ttls.chain(shortest).min();
         after = page.next;

@@ -9,9 +9,8 @@ use crate::claim_args::{ClaimArgs, check_names};
 use crate::connect::{NamespaceArgs, runtime, unexpected_reply};
 use crate::exit::{Exit, Failure};
 use crate::output::{JsonFlag, LeaseReply, format_millis, print_done, say};
-use crate::parse;
 use crate::still_held::with_pins;
-use crate::unknown_outcome;
+use crate::{parse, unknown_outcome};
 
 const TITLES: &[&str] = &["TOKEN", "NAME", "TTL", "HOLD"];
 
@@ -104,7 +103,8 @@ pub(crate) async fn send_claim(
     let call = if names.len() == 1 {
         Call::Claim(claim)
     } else {
-        let api::Claim { namespace, name: _, holder, instance, seq, ttl_ms, value, deadline_ms } = claim;
+        let api::wire::Claim { namespace, name: _, holder, instance, seq, ttl_ms, value, deadline_ms } =
+            claim;
         let names = names.to_vec();
         Call::ClaimAll(ClaimAll { namespace, names, holder, instance, seq, ttl_ms, value, deadline_ms })
     };
@@ -160,7 +160,7 @@ fn with_current_holder(mut failure: Failure, args: &Release) -> Failure {
     if failure.exit != Exit::Refused || knows_holder || failure.code == api::Code::Version.as_str() {
         return failure;
     }
-    let get = Call::Get(api::Get {
+    let get = Call::Get(api::wire::Get {
         namespace: args.cluster.namespace.clone(),
         name: args.name.clone(),
         stale: false,

@@ -5,7 +5,7 @@ mod view;
 
 use std::time::Duration;
 
-use api::{ClusterStatus, Severity};
+use api::wire::{ClusterStatus, Severity};
 use clap::Args;
 
 use crate::connect::{AdminArgs, ClusterArgs, runtime};

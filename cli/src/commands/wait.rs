@@ -2,17 +2,16 @@
 
 use std::time::Duration;
 
-use api::Free;
+use api::wire::Free;
 use clap::Args;
 use nix::sys::signal::Signal;
 
 use crate::connect::NamespaceArgs;
 use crate::exit::{Exit, Failure, quoted};
 use crate::output::{JsonFlag, LeaseReply, print};
-use crate::parse;
 use crate::signals::run_interruptible;
 use crate::still_held::explain_timeout;
-use crate::wait_notice;
+use crate::{parse, wait_notice};
 
 /// Wait until a lease is free, without claiming it.
 ///
@@ -66,7 +65,7 @@ fn check_free(lease: &api::wire::Lease) -> Result<Free, Failure> {
     }
     let message = format!("lease {} is {}", quoted(&lease.name), wait_notice::describe_holder(lease));
     let holder = lease.held.as_ref().map(|held| held.holder.clone());
-    Err(api::Problem { holder, ..api::Problem::new(api::Code::StillHeld, message) }.into())
+    Err(api::wire::Problem { holder, ..api::wire::Problem::new(api::Code::StillHeld, message) }.into())
 }
 
 fn interrupted(name: &str, signal: Signal) -> Failure {

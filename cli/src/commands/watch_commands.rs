@@ -81,7 +81,7 @@ pub(crate) fn watch(args: &Watch) -> Result<Exit, Failure> {
 
 async fn follow(args: &Watch) -> Result<Exit, Failure> {
     let session = args.cluster.connect_reporting_outages().await?;
-    let watch = api::Watch {
+    let watch = api::wire::Watch {
         namespace: args.cluster.namespace.clone(),
         name: args.name.clone(),
         prefix: args.prefix.clone(),
@@ -131,7 +131,7 @@ fn row(event: &Event) -> Vec<String> {
 }
 
 /// Describes how a grant ended, and its holder.
-fn describe_end(end: &api::End) -> String {
+fn describe_end(end: &api::wire::End) -> String {
     match end.reason.as_deref().filter(|reason| !reason.is_empty()) {
         Some(reason) => format!("{}: {reason} ({})", end.why, end.holder),
         None => format!("{} ({})", end.why, end.holder),
@@ -139,7 +139,7 @@ fn describe_end(end: &api::End) -> String {
 }
 
 pub(crate) fn history(args: &History) -> Result<Exit, Failure> {
-    let call = api::History {
+    let call = api::wire::History {
         namespace: args.cluster.namespace.clone(),
         name: args.name.clone(),
         limit: Some(args.limit),
@@ -173,7 +173,7 @@ pub(crate) fn check(args: &Check) -> Result<Exit, Failure> {
     let Some(token) = args.token.or(args.as_flag) else {
         return Err(Failure::usage("the token to check is missing; give it after the lease's name"));
     };
-    let call = api::Check { namespace: args.cluster.namespace.clone(), name: args.name.clone(), token };
+    let call = api::wire::Check { namespace: args.cluster.namespace.clone(), name: args.name.clone(), token };
     let Reply::Checked(checked) = args.cluster.call(Call::Check(call))? else {
         return Err(unexpected_reply());
     };

@@ -4,9 +4,9 @@
 use std::fs;
 use std::path::Path;
 
-use client::{Acquire, Claim, Outcome};
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
+use tenure_client::{Acquire, Claim, Error};
 
 use crate::dev::{DevCluster, Member, ServerProcess};
 use crate::support::juju::{Juju, MODEL, model_path};
@@ -125,7 +125,10 @@ async fn tenure_client_competes_with_juju_agents() {
     let claim = || Claim { namespace: namespace.clone(), ttl: TTL, ..Claim::new("mysql", "mysql/0") };
     let acquire = Acquire { namespace: namespace.clone(), ttl: TTL, ..Acquire::new("mysql", "mysql/0") };
     let refused = session.claim(claim()).await;
-    assert!(matches!(&refused, Outcome::Refused(problem) if problem.code == api::Code::Held), "{refused:?}");
+    assert!(
+        matches!(&refused, Err(Error::Refused(problem)) if problem.code == api::Code::Held),
+        "{refused:?}"
+    );
     let hold = session.hold(acquire);
     tokio::pin!(hold);
     // This claim completes while `hold` is still queued.
@@ -134,9 +137,9 @@ async fn tenure_client_competes_with_juju_agents() {
         guard = &mut hold => panic!("another leads: {guard:?}"),
         refused = session.claim(claim()) => refused,
     };
-    assert!(matches!(refused, Outcome::Refused(_)), "{refused:?}");
+    assert!(matches!(refused, Err(Error::Refused(_))), "{refused:?}");
     revoke(member);
-    let guard = hold.await.into_result().unwrap();
+    let guard = hold.await.unwrap();
     assert!(guard.is_held());
     assert_eq!(held(member)["holder"], "mysql/0");
 
@@ -150,7 +153,7 @@ async fn tenure_client_competes_with_juju_agents() {
     assert_eq!(agent.next(), json!({"request-id": blocked, "response": {}}));
     assert_eq!(agent.claim("mysql/1", 60.0), Value::Null);
     let refused = session.claim(claim()).await;
-    assert!(matches!(refused, Outcome::Refused(_)), "{refused:?}");
+    assert!(matches!(refused, Err(Error::Refused(_))), "{refused:?}");
     cluster.end(Signal::SIGTERM);
 }
 

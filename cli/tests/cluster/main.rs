@@ -18,10 +18,10 @@ mod upgrade;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use client::{Acquire, Guard, Options, Session};
 use dev::{DevCluster, tenure};
 use nix::sys::signal::Signal;
 use support::PATIENCE;
+use tenure_client::{Acquire, Guard, Options, Session};
 
 const TTL: Duration = Duration::from_secs(5);
 /// How long a grant is safe to use after its request was sent.
@@ -103,7 +103,7 @@ async fn lease_survives_two_leader_crashes() {
     let mut cluster = DevCluster::start(folder.path(), &[]);
     let session = connect(&cluster).await;
     let acquire = Acquire { ttl: TTL, ..Acquire::new("db/primary", "h1") };
-    let guard = session.hold(acquire).await.into_result().unwrap();
+    let guard = session.hold(acquire).await.unwrap();
     let token = guard.token().to_string();
 
     let first = cluster.leader();
@@ -241,7 +241,7 @@ async fn drain_moves_clients_and_leadership_until_it_is_ended() {
     let mut cluster = DevCluster::start(folder.path(), &[]);
     let session = connect(&cluster).await;
     let acquire = Acquire { ttl: TTL, ..Acquire::new("db/primary", "h1") };
-    let guard = session.hold(acquire).await.into_result().unwrap();
+    let guard = session.hold(acquire).await.unwrap();
     let (drained, clients) = (cluster.members[0].id, cluster.members[0].clients);
     assert_eq!(connections_to(clients), 1, "the session uses its first endpoint");
     let id = drained.to_string();

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use api::rules::{CLUSTER_VERSION_KNOWN, LOCKS_SINCE};
-use client::{Acquire, Session};
+use tenure_client::{Acquire, Session};
 
 use super::connect;
 use super::dev::{DevCluster, ServerProcess, TENURE, tenure, tenure_as};
@@ -41,7 +41,7 @@ async fn upgrade_from(version: u32, old: &Path) {
     let session = connect(&cluster).await;
     let mut guards = Vec::new();
     for n in 0..LEASES {
-        guards.push(session.hold(acquire(&format!("db/{n}"))).await.into_result().unwrap());
+        guards.push(session.hold(acquire(&format!("db/{n}"))).await.unwrap());
     }
     let stop = Arc::new(AtomicBool::new(false));
     let load = tokio::spawn(claim_and_release(connect(&cluster).await, Arc::clone(&stop)));
@@ -165,10 +165,10 @@ fn restart(cluster: &mut DevCluster, members: &[u64], program: &Path) {
 async fn claim_and_release(session: Session, stop: Arc<AtomicBool>) -> u64 {
     let mut last = 0;
     while !stop.load(Ordering::Relaxed) {
-        let guard = session.hold(acquire(&format!("load/{last}"))).await.into_result().unwrap();
+        let guard = session.hold(acquire(&format!("load/{last}"))).await.unwrap();
         assert!(guard.token() > last, "tokens must rise");
         last = guard.token();
-        guard.release().await.into_result().unwrap();
+        guard.release().await.unwrap();
         tokio::time::sleep(Duration::from_millis(25)).await;
     }
     last

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::Guard;
+use tenure_client::Guard;
 
 /// Waits for the next successful extend of every lease, and panics if a lease is lost. This needs
 /// no timeout, because a lease without an extend is lost within its ttl.

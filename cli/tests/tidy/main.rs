@@ -35,15 +35,7 @@ const CRATES: &[(&str, &[&str])] = &[
     ),
     (
         "crates/loadtest",
-        &[
-            "crates/api",
-            "client",
-            "clients/rust",
-            "crates/clock",
-            "crates/database",
-            "crates/input",
-            "crates/juju",
-        ],
+        &["crates/api", "clients/rust", "crates/clock", "crates/database", "crates/input", "crates/juju"],
     ),
     (
         "cli",
@@ -58,7 +50,7 @@ const CRATES: &[(&str, &[&str])] = &[
         ],
     ),
     ("tests/sim", &["crates/api", "clients/rust", "crates/lease", "crates/replica"]),
-    ("tests/torture", &["crates/api", "client", "clients/rust"]),
+    ("tests/torture", &["crates/api", "clients/rust"]),
 ];
 
 /// Deterministic code: its folder, the files that are exempt, and the words that are forbidden.
@@ -176,6 +168,22 @@ fn no_stubs_or_ignored_tests() {
             for word in words {
                 assert!(!text.contains(word), "{} has {word}", relative(&file));
             }
+        }
+    }
+}
+
+/// The root of `api` has the messages of version 0.1.0, and `client` has that version's signatures.
+#[test]
+fn own_code_uses_no_compatibility_types() {
+    let not_messages = ["YamlText", "JujuNamespace"];
+    let is_old_message = |path: &[String]| {
+        let is_type = path[1].starts_with(char::is_uppercase) && path[1].contains(char::is_lowercase);
+        path[0] == "api" && is_type && !not_messages.contains(&path[1].as_str())
+    };
+    for (folder, _) in CRATES.iter().filter(|(folder, _)| *folder != "client") {
+        for file in product_files(&root().join(folder).join("src")) {
+            let old = cycles::paths(&code(&file)).into_iter().find(|path| is_old_message(path));
+            assert_eq!(old, None, "{}: import it from api::wire", relative(&file));
         }
     }
 }

@@ -38,14 +38,14 @@ impl Claim {
         }
     }
 
-    pub(crate) fn into_call(self) -> api::Claim {
-        api::Claim {
+    pub(crate) fn into_call(self) -> wire::Claim {
+        wire::Claim {
             namespace: self.namespace,
             name: self.name,
             holder: self.holder,
             ttl_ms: Some(millis(self.ttl)),
             value: self.value,
-            ..api::Claim::default()
+            ..wire::Claim::default()
         }
     }
 }
@@ -110,8 +110,8 @@ impl Transfer {
 }
 
 impl Grant {
-    pub(crate) fn transfer_call(&self, instance: u64, transfer: Transfer) -> api::Transfer {
-        api::Transfer {
+    pub(crate) fn transfer_call(&self, instance: u64, transfer: Transfer) -> wire::Transfer {
+        wire::Transfer {
             namespace: self.namespace().to_owned(),
             name: self.name().to_owned(),
             token: self.token(),
@@ -179,9 +179,9 @@ impl Step {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Revocation {
     /// The grant has ended immediately. Its holder may not have noticed yet.
-    Ended(api::Released),
+    Ended(wire::Released),
     /// The grant can no longer be extended, and ends at its deadline.
-    Ending(api::Ending),
+    Ending(wire::Ending),
 }
 
 /// The result of a successful step of a bulk call.

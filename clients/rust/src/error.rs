@@ -3,7 +3,8 @@
 use std::fmt;
 use std::time::Duration;
 
-use api::{Code, Problem};
+use api::Code;
+use api::wire::Problem;
 
 /// Why a call failed, and whether it may have taken effect.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -43,7 +44,7 @@ pub enum Unavailable {
     /// A read timed out.
     #[error(
         "{endpoint} did not answer within {}; try again, or allow more time",
-        api::Span(waited.as_millis() as u64)
+        api::wire::Span(waited.as_millis() as u64)
     )]
     Unanswered {
         /// The last endpoint that was tried.

@@ -19,7 +19,7 @@ pub(crate) struct Feed {
 
 #[derive(Debug, Default)]
 struct Buffer {
-    events: VecDeque<api::Event>,
+    events: VecDeque<api::wire::Event>,
     /// Why the watch ended. `None` once the watcher has read it.
     end: Option<Error>,
     over: bool,
@@ -27,7 +27,7 @@ struct Buffer {
 
 impl Feed {
     /// Appends as many events as fit. On overflow, ends the watch and returns false.
-    pub(crate) fn push(&self, events: Vec<api::Event>) -> bool {
+    pub(crate) fn push(&self, events: Vec<api::wire::Event>) -> bool {
         let mut unread = self.unread();
         let room = UNREAD_MAX.saturating_sub(unread.events.len());
         let fits = events.len() <= room;
@@ -50,7 +50,7 @@ impl Feed {
         self.changed.notify_one();
     }
 
-    pub(crate) async fn next(&self) -> Option<Result<api::Event, Error>> {
+    pub(crate) async fn next(&self) -> Option<Result<api::wire::Event, Error>> {
         loop {
             {
                 let mut unread = self.unread();
@@ -74,11 +74,11 @@ impl Feed {
 mod tests {
     use super::*;
 
-    fn events(revisions: std::ops::Range<u64>) -> Vec<api::Event> {
+    fn events(revisions: std::ops::Range<u64>) -> Vec<api::wire::Event> {
         let (namespace, name) = ("default".to_owned(), "a".to_owned());
-        let what = api::What::Unpinned(api::EventPin { entity: "e".to_owned() });
-        let event = api::Event { revision: 0, namespace, name, what };
-        revisions.map(|revision| api::Event { revision, ..event.clone() }).collect()
+        let what = api::wire::What::Unpinned(api::wire::EventPin { entity: "e".to_owned() });
+        let event = api::wire::Event { revision: 0, namespace, name, what };
+        revisions.map(|revision| api::wire::Event { revision, ..event.clone() }).collect()
     }
 
     #[tokio::test]

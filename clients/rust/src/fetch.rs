@@ -8,7 +8,7 @@ use std::io;
 use std::pin::Pin;
 use std::time::{Duration, Instant};
 
-use api::{ErrorBody, Kind};
+use api::wire::{ErrorBody, Kind};
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use hyper::body::{Body as _, Bytes, Incoming};
 use hyper::{Request, StatusCode};
@@ -137,7 +137,10 @@ async fn ask(
     let response = match tokio::time::timeout(within, asked).await {
         Ok(asked) => asked.map_err(unreachable)?,
         Err(_) => {
-            return Err(unreachable(format!("timed out after {}", api::Span(within.as_millis() as u64))));
+            return Err(unreachable(format!(
+                "timed out after {}",
+                api::wire::Span(within.as_millis() as u64)
+            )));
         }
     };
     let (parts, body) = response.into_parts();
@@ -185,7 +188,7 @@ impl Download {
                 Ok(Some(Ok(frame))) => frame,
                 Ok(Some(Err(error))) => return Err(self.broken(cause(&error, None))),
                 Err(_) => {
-                    let silent = api::Span(timeout.as_millis() as u64);
+                    let silent = api::wire::Span(timeout.as_millis() as u64);
                     return Err(self.broken(format!("no data for {silent}")));
                 }
             };

@@ -3,7 +3,8 @@
 //! A `pthread_atfork` handler counts forks, so a check needs no system call. Check before taking a
 //! lock: its owner may be a thread that exists only in the parent.
 
-use api::{Code, Problem};
+use api::Code;
+use api::wire::Problem;
 
 use crate::Error;
 

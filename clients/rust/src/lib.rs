@@ -114,10 +114,9 @@ struct UserGuide;
 struct Readme;
 
 pub use api;
-pub use api::wire::{Lease, Page};
-pub use api::{
-    Checked, Code, Count, Counted, Ends, Event, Free, History, Kind, List, NAMESPACE_DEFAULT, Pin, Problem,
-    Revoke, Unpin, Watch, What,
+pub use api::wire::{
+    Checked, Code, Count, Counted, Ends, Event, Free, History, Kind, Lease, List, NAMESPACE_DEFAULT, Page,
+    Pin, Problem, Revoke, Unpin, Watch, What,
 };
 pub use call::*;
 pub use clock::{Clock, HolderClock, Instant};

@@ -27,7 +27,7 @@ pub enum LossReason {
     /// The cluster reported that the grant has ended or cannot be extended. [`LossReason::end`] has
     /// the details if the history still contains them. In a forked child, an inherited grant also
     /// ends this way, with the code `bad_request`.
-    Ended(api::Problem),
+    Ended(api::wire::Problem),
     /// An operator revoked the grant, and its remaining time has passed.
     Revoked {
         /// The operator's reason, if the session could read it in time.
@@ -45,7 +45,7 @@ pub enum LossReason {
 
 impl LossReason {
     /// How the grant ended, if the cluster reported it.
-    pub fn end(&self) -> Option<&api::End> {
+    pub fn end(&self) -> Option<&api::wire::End> {
         match self {
             LossReason::Ended(problem) => problem.end.as_deref(),
             _ => None,
@@ -65,17 +65,17 @@ impl fmt::Display for LossReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match (self, self.end()) {
             (LossReason::Released, _) => f.write_str("released"),
-            (LossReason::Ended(_), Some(api::End { why, reason: Some(reason), .. })) => {
+            (LossReason::Ended(_), Some(api::wire::End { why, reason: Some(reason), .. })) => {
                 write!(f, "{why}: {reason}")
             }
             // A release by this session is `LossReason::Released`. This one came from an operator,
             // an app-admin, or another program with the same instance.
-            (LossReason::Ended(_), Some(api::End { why, .. }))
+            (LossReason::Ended(_), Some(api::wire::End { why, .. }))
                 if why == "released" || why == "transferred" =>
             {
                 write!(f, "{why}, not by this session")
             }
-            (LossReason::Ended(_), Some(api::End { why, .. })) => f.write_str(why),
+            (LossReason::Ended(_), Some(api::wire::End { why, .. })) => f.write_str(why),
             (LossReason::Ended(problem), None) => problem.fmt(f),
             (LossReason::Revoked { reason: Some(reason) }, _) => write!(f, "revoked: {reason}"),
             (LossReason::Revoked { reason: None }, _) => f.write_str("revoked"),
@@ -104,7 +104,7 @@ mod tests {
     #[test]
     fn release_by_another_client_is_distinguished() {
         let ended = |why: &str, reason: Option<&str>| {
-            let end = api::End {
+            let end = api::wire::End {
                 token: 7,
                 holder: "h".to_owned(),
                 why: why.to_owned(),
@@ -112,8 +112,8 @@ mod tests {
                 ago_ms: 0,
                 remained_ms: 1,
             };
-            let problem = api::Problem::new(api::Code::Lost, "gone");
-            let why = LossReason::Ended(api::Problem { end: Some(Box::new(end)), ..problem });
+            let problem = api::wire::Problem::new(api::Code::Lost, "gone");
+            let why = LossReason::Ended(api::wire::Problem { end: Some(Box::new(end)), ..problem });
             Loss { token: 7, why }.to_string()
         };
         assert_eq!(ended("released", None), "token 7 is lost: released, not by this session");

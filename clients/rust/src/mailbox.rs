@@ -27,7 +27,7 @@ pub(crate) enum Command {
     /// Start a watch. The result reports its start, and the events go to `feed`.
     Watch {
         op: OpId,
-        watch: api::Watch,
+        watch: wire::Watch,
         ends: Option<Instant>,
         answer: oneshot::Sender<Result<Response, Error>>,
         feed: Arc<Feed>,

@@ -19,7 +19,7 @@ impl Session {
     }
 
     /// Revokes a grant, as an operator.
-    pub async fn revoke(&self, revoke: api::Revoke) -> Result<Revocation, Error> {
+    pub async fn revoke(&self, revoke: wire::Revoke) -> Result<Revocation, Error> {
         match self.answer(wire::Call::Revoke(revoke)).await? {
             wire::Reply::Released(released) => Ok(Revocation::Ended(released)),
             wire::Reply::Ending(ending) => Ok(Revocation::Ending(ending)),
@@ -28,18 +28,18 @@ impl Session {
     }
 
     /// Pins a lease, so that its grant does not expire.
-    pub async fn pin(&self, pin: api::Pin) -> Result<(), Error> {
+    pub async fn pin(&self, pin: wire::Pin) -> Result<(), Error> {
         self.answer(wire::Call::Pin(pin)).await.map(|_| ())
     }
 
     /// Removes a pin.
-    pub async fn unpin(&self, unpin: api::Unpin) -> Result<(), Error> {
+    pub async fn unpin(&self, unpin: wire::Unpin) -> Result<(), Error> {
         self.answer(wire::Call::Unpin(unpin)).await.map(|_| ())
     }
 
     /// Reads one lease.
     pub async fn get(&self, namespace: &str, name: &str) -> Result<wire::Lease, Error> {
-        let call = wire::Call::Get(api::Get {
+        let call = wire::Call::Get(wire::Get {
             namespace: namespace.to_owned(),
             name: name.to_owned(),
             stale: false,
@@ -48,25 +48,25 @@ impl Session {
     }
 
     /// Reads a page of leases.
-    pub async fn list(&self, list: api::List) -> Result<wire::Page, Error> {
+    pub async fn list(&self, list: wire::List) -> Result<wire::Page, Error> {
         self.answer(wire::Call::List(list)).await.and_then(page)
     }
 
     /// Counts the leases that are held.
-    pub async fn count(&self, count: api::Count) -> Result<api::Counted, Error> {
+    pub async fn count(&self, count: wire::Count) -> Result<wire::Counted, Error> {
         self.answer(wire::Call::Count(count)).await.and_then(counted)
     }
 
     /// Lists ended grants, newest first.
-    pub async fn history(&self, history: api::History) -> Result<api::Ends, Error> {
+    pub async fn history(&self, history: wire::History) -> Result<wire::Ends, Error> {
         self.answer(wire::Call::History(history)).await.and_then(ends)
     }
 
     /// Checks that a token belongs to the lease's current grant, for fencing. Otherwise the call is
     /// refused with `stale_token` or `lost`.
-    pub async fn check(&self, namespace: &str, name: &str, token: u64) -> Result<api::Checked, Error> {
+    pub async fn check(&self, namespace: &str, name: &str, token: u64) -> Result<wire::Checked, Error> {
         let (namespace, name) = (namespace.to_owned(), name.to_owned());
-        self.answer(wire::Call::Check(api::Check { namespace, name, token })).await.and_then(checked)
+        self.answer(wire::Call::Check(wire::Check { namespace, name, token })).await.and_then(checked)
     }
 
     /// Waits until the lease is free, or until `timeout`. Pass the revision of a refused claim as
@@ -77,10 +77,10 @@ impl Session {
         name: &str,
         after: Option<u64>,
         timeout: Option<Duration>,
-    ) -> Result<api::Free, Error> {
+    ) -> Result<wire::Free, Error> {
         let (namespace, name) = (namespace.to_owned(), name.to_owned());
         let timeout_ms = timeout.map(crate::clock::millis);
-        let call = wire::Call::Wait(api::Wait { namespace, name, after, timeout_ms });
+        let call = wire::Call::Wait(wire::Wait { namespace, name, after, timeout_ms });
         let within = timeout.map(|timeout| timeout.saturating_add(crate::session::WAIT_SLACK));
         self.reply(call, within).await.and_then(free)
     }
@@ -97,7 +97,7 @@ impl Session {
                     "this call needs cluster version {version}, and the server is too old for it. Nothing \
                      was done; upgrade all members, then run `tenure members upgrade`"
                 );
-                Err(Error::Refused(api::Problem::new(api::Code::Version, message)))
+                Err(Error::Refused(wire::Problem::new(api::Code::Version, message)))
             }
             result => result.map(|_| ()),
         }
@@ -108,7 +108,7 @@ impl Session {
     }
 }
 
-fn free(reply: wire::Reply) -> Result<api::Free, Error> {
+fn free(reply: wire::Reply) -> Result<wire::Free, Error> {
     if let wire::Reply::Free(free) = reply { Ok(free) } else { Err(unexpected()) }
 }
 
@@ -120,14 +120,14 @@ fn page(reply: wire::Reply) -> Result<wire::Page, Error> {
     if let wire::Reply::Page(page) = reply { Ok(page) } else { Err(unexpected()) }
 }
 
-fn counted(reply: wire::Reply) -> Result<api::Counted, Error> {
+fn counted(reply: wire::Reply) -> Result<wire::Counted, Error> {
     if let wire::Reply::Counted(counted) = reply { Ok(counted) } else { Err(unexpected()) }
 }
 
-fn ends(reply: wire::Reply) -> Result<api::Ends, Error> {
+fn ends(reply: wire::Reply) -> Result<wire::Ends, Error> {
     if let wire::Reply::Ends(ends) = reply { Ok(ends) } else { Err(unexpected()) }
 }
 
-fn checked(reply: wire::Reply) -> Result<api::Checked, Error> {
+fn checked(reply: wire::Reply) -> Result<wire::Checked, Error> {
     if let wire::Reply::Checked(checked) = reply { Ok(checked) } else { Err(unexpected()) }
 }

@@ -7,7 +7,8 @@
 
 use std::time::Duration;
 
-use api::{Code, Problem, Span, wire};
+use api::Code;
+use api::wire::{self, Problem, Span};
 
 use crate::clock::millis;
 

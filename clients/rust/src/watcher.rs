@@ -32,7 +32,7 @@ pub struct Watcher {
 
 impl Session {
     /// Watches one lease, a name prefix or a namespace. Returns when the watch has started.
-    pub async fn watch(&self, watch: api::Watch) -> Result<Watcher, Error> {
+    pub async fn watch(&self, watch: wire::Watch) -> Result<Watcher, Error> {
         self.shared.mailbox.origin.check()?;
         let after = watch.after;
         let ends = Some(self.now().after(self.deadline));
@@ -54,7 +54,7 @@ impl Session {
 impl Watcher {
     /// Returns the next event. When the watch ends, returns the error once and `None` afterwards.
     /// Cancel safe.
-    pub async fn next(&mut self) -> Option<Result<api::Event, Error>> {
+    pub async fn next(&mut self) -> Option<Result<wire::Event, Error>> {
         if self.ended {
             return None;
         }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::{Bearer, Clock, Endpoint, HolderClock, Options, OwnFiles, Session, Tls, TlsFiles};
+use tenure_client::{Bearer, ClientCertFiles, Clock, Endpoint, HolderClock, Options, Session, Tls, TlsFiles};
 
 use crate::credential::Credential;
 use crate::workload::Trust;
@@ -61,8 +61,12 @@ impl Connector {
         timeout: Duration,
     ) -> Result<String, RunError> {
         let tls = self.new_client_tls();
-        let request =
-            client::fetch(std::slice::from_ref(member), (tls.as_ref(), self.bearer.as_ref()), path, timeout);
+        let request = tenure_client::fetch(
+            std::slice::from_ref(member),
+            (tls.as_ref(), self.bearer.as_ref()),
+            path,
+            timeout,
+        );
         let (mut download, mut bytes) = (request.await.map_err(broken)?, Vec::new());
         while let Some(piece) = download.piece(timeout).await.map_err(broken)? {
             bytes.extend_from_slice(&piece);
@@ -103,7 +107,7 @@ impl Connector {
 }
 
 fn load_tls(trust: Trust) -> Result<Tls, String> {
-    let own = trust.own.map(|(cert, key)| OwnFiles { cert, key });
+    let own = trust.own.map(|(cert, key)| ClientCertFiles { cert, key });
     Tls::load(TlsFiles { ca: trust.ca, own }).map_err(|error| error.to_string())
 }
 

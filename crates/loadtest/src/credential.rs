@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use client::{Bearer, InvalidToken};
 use serde::{Deserialize, Serialize};
+use tenure_client::{Bearer, InvalidToken};
 
 /// A bearer token. It is sent to the servers, and to worker processes over their stdin. `Debug`
 /// hides it.

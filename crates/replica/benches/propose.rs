@@ -14,9 +14,7 @@ use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_m
 use lease::{Claim, Command, Holder, Instance, Key, Name, Namespace, Outcome, Seq, Token, Ttl};
 use openraft_rt_tokio::TokioRuntime;
 use replica::log::{Folder, UnprovableTail};
-use replica::{
-    Answer, Clock, Handle, Mono, NoNetwork, Options, Parts, Proposal, TransferPolicy, Window, World,
-};
+use replica::{Answer, Clock, Handle, Mono, NoNetwork, Options, Parts, Proposal, Window, World};
 use tokio::runtime;
 use tokio::sync::oneshot;
 
@@ -99,14 +97,7 @@ fn current_thread() -> runtime::Runtime {
 async fn ask(handle: &Handle, command: Command) -> Answer {
     let (sender, receiver) = oneshot::channel();
     let reply = Box::new(move |answer| drop(sender.send(answer)));
-    handle.propose(Proposal {
-        command,
-        named: None,
-        credential: None,
-        heir: TransferPolicy::Wait,
-        deadline: Ttl::from_millis(10_000),
-        reply,
-    });
+    handle.propose(Proposal::new(command, Ttl::from_millis(10_000), reply));
     receiver.await.expect("an answer")
 }
 
@@ -199,14 +190,7 @@ async fn bulk(handle: &Handle, tokens: &[Token]) {
                     sender.lock().expect("not poisoned").take().expect("the last answer comes once").send(());
             }
         });
-        Proposal {
-            command: extend(token),
-            named: None,
-            credential: None,
-            heir: TransferPolicy::Wait,
-            deadline: Ttl::from_millis(10_000),
-            reply,
-        }
+        Proposal::new(extend(token), Ttl::from_millis(10_000), reply)
     }));
     receiver.await.expect("every answer");
 }

@@ -99,7 +99,7 @@ impl Handle {
     }
 
     /// Cancels an acquire and frees its position. The acquire is still answered. If a grant is in
-    /// flight, the answer is its outcome. Otherwise the answer is [`Answer::NotItsTurn`], at once.
+    /// flight, the answer is its outcome. Otherwise the answer is [`Answer::NotGranted`], at once.
     pub fn give_up(&self, acquire: WaitId) {
         self.shared.give_up(acquire);
     }

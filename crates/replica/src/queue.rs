@@ -19,7 +19,7 @@
 //! revoke.
 //!
 //! Guarantees:
-//! * Each acquire is answered at most once. A cancelled acquire gets `NotItsTurn` only if it can no
+//! * Each acquire is answered at most once. A cancelled acquire gets `NotGranted` only if it can no
 //!   longer be granted.
 //! * Waiters that are connected or awaited are granted in ticket order. A ticket outlasts its
 //!   acquire and its leader for a while (`places`).
@@ -107,7 +107,7 @@ struct Acquire {
     /// Set if the position outlasts the acquire.
     retention: Option<Retention>,
     via: Option<RemoteAcquire>,
-    /// The caller has cancelled. It gets `NotItsTurn` once no grant is possible.
+    /// The caller has cancelled. It gets `NotGranted` once no grant is possible.
     given_up: bool,
     /// The acquire may take effect: a claim was made for it, or another member may know of it.
     is_begun: bool,
@@ -330,7 +330,7 @@ impl Queue {
     /// answered.
     pub(crate) fn join(&mut self, id: u64, term: u64, at: Reading) -> Option<DueAnswer> {
         if self.acquires.get(&id)?.given_up {
-            return self.take(id).map(|reply| (reply, Answer::NotItsTurn { at }));
+            return self.take(id).map(|reply| (reply, Answer::NotGranted { at }));
         }
         let Queue { acquires, queues, last_ticket, .. } = self;
         let queue_id = acquires.get(&id)?.queue_id();

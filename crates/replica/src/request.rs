@@ -9,9 +9,9 @@ pub struct Proposal {
     /// The command. An extend with a ttl of zero uses the grant's own ttl.
     pub command: Command,
     /// The caller's description of the grant, if `command` names one by its token.
-    pub named: Option<GrantIdentity>,
+    pub expected_grant: Option<GrantIdentity>,
     /// Whether the successor of a transfer must be waiting. The successor of a revoke never has to.
-    pub heir: TransferPolicy,
+    pub transfer_policy: TransferPolicy,
     /// The credential that authorized the command. The leader rejects the command unless that
     /// credential is in its settings and is not revoked.
     pub credential: Option<CredentialId>,
@@ -20,6 +20,15 @@ pub struct Proposal {
     pub deadline: Ttl,
     /// Where the answer goes.
     pub reply: ReplyFn<Answer>,
+}
+
+impl Proposal {
+    /// A proposal without a credential or an expected grant. The successor of a transfer must be
+    /// waiting.
+    pub fn new(command: Command, deadline: Ttl, reply: ReplyFn<Answer>) -> Proposal {
+        let transfer_policy = TransferPolicy::Wait;
+        Proposal { command, expected_grant: None, transfer_policy, credential: None, deadline, reply }
+    }
 }
 
 /// Whether the successor of a transfer must be waiting.
@@ -53,7 +62,7 @@ pub struct PoolRequest {
     /// The caller's size of the pool, from 1 to [`lease::POOL_SLOTS_MAX`]. The granted slot's
     /// number is below this size.
     pub slots: u32,
-    /// If false, the answer is [`Answer::NotItsTurn`] as soon as the leader finds no slot for it.
+    /// If false, the answer is [`Answer::NotGranted`] as soon as the leader finds no slot for it.
     pub waits: bool,
 }
 
@@ -75,3 +84,11 @@ pub type ReadFn = Box<dyn FnOnce(Result<(&Table, Reading), Unavailable>) + Send>
 /// Identifies a wait, an acquire or a watch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct WaitId(pub(crate) u64);
+
+impl WaitId {
+    /// For tests that substitute the replica.
+    #[doc(hidden)]
+    pub fn from_raw(id: u64) -> WaitId {
+        WaitId(id)
+    }
+}

@@ -51,7 +51,7 @@ pub enum Answer {
         at: Reading,
     },
     /// The acquire will not be granted: it was cancelled, or did not want to wait for a slot.
-    NotItsTurn {
+    NotGranted {
         /// The state that the answer is based on.
         at: Reading,
     },

@@ -123,8 +123,8 @@ impl<E: Engine> Leader<E> {
     }
 
     /// Whether the waiters of a silent follower are being skipped.
-    pub fn passes_over(&self) -> bool {
-        self.driver.passes_over()
+    pub fn skips_silent_waiters(&self) -> bool {
+        self.driver.skips_silent_waiters()
     }
 
     /// The waiters of `key`, in order.

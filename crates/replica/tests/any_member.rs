@@ -137,7 +137,7 @@ async fn waiter_cancelled_on_a_follower_is_skipped() {
     until_in_line(&cluster, leader, 2).await;
     cluster.handle(one).give_up(gone.id);
     let answer = gone.answered.await.unwrap();
-    assert!(matches!(answer, Answer::NotItsTurn { .. } | Answer::Unknown), "{answer:?}");
+    assert!(matches!(answer, Answer::NotGranted { .. } | Answer::Unknown), "{answer:?}");
     until_in_line(&cluster, leader, 1).await;
     release(&cluster.handle(two), held).await;
     assert!(!stays.granted().await.confirmed);

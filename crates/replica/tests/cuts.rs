@@ -8,9 +8,7 @@ use std::time::{Duration, Instant};
 use common::cluster::Cluster;
 use common::{ask, ask_named, claim, extend, token};
 use lease::Ttl;
-use replica::{
-    Answer, Handle, MemberChange, MemberChangeError, MemberView, Proposal, Read, TransferPolicy, Unavailable,
-};
+use replica::{Answer, Handle, MemberChange, MemberChangeError, MemberView, Proposal, Read, Unavailable};
 use tokio::sync::oneshot;
 
 const TTL: u64 = 60_000;
@@ -114,14 +112,7 @@ async fn delayed_replies_do_not_confirm_a_later_read() {
     let (claim_sender, claimed) = oneshot::channel();
     let (command, deadline) = (claim("a", "h", 1, TTL), Ttl::from_millis(2_000));
     let reply = Box::new(move |answer| _ = claim_sender.send(answer));
-    handle.propose(Proposal {
-        command,
-        named: None,
-        credential: None,
-        heir: TransferPolicy::Wait,
-        deadline,
-        reply,
-    });
+    handle.propose(Proposal::new(command, deadline, reply));
     until(|| others.iter().all(|id| switch.has_held_reply(*id))).await;
     others.iter().for_each(|id| switch.cut_one_way(leader, *id));
 

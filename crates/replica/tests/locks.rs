@@ -106,7 +106,7 @@ async fn pool_waiter_survives_a_leader_change() {
     let token = token(&ask(&handle, claim("gpu/1", "h0", 1, TTL)).await);
     assert!(matches!(refusal(acquire_slot(&handle, "h1", 1, TWO).await.unwrap()), Refusal::Ttl { .. }));
     let attempt = acquire_slot(&handle, "h1", TTL, PoolRequest { waits: false, ..TWO });
-    assert!(matches!(attempt.await, Ok(Answer::NotItsTurn { .. })));
+    assert!(matches!(attempt.await, Ok(Answer::NotGranted { .. })));
 
     let waiter = acquire_slot(&handle, "h2", TTL, TWO);
     until_queued(&handle, 1).await;

@@ -50,14 +50,11 @@ async fn proposal_from_a_read_and_a_new_wait_do_not_deadlock() {
     });
     for seq in 1..=200 {
         let ((sender, answered), proposing) = (oneshot::channel(), handle.clone());
-        let proposal = Proposal {
-            command: claim("b", "h1", seq, 10_000),
-            named: None,
-            credential: None,
-            heir: replica::TransferPolicy::Wait,
-            deadline: lease::DEADLINE_DEFAULT,
-            reply: Box::new(move |answer| drop(sender.send(answer))),
-        };
+        let proposal = Proposal::new(
+            claim("b", "h1", seq, 10_000),
+            lease::DEADLINE_DEFAULT,
+            Box::new(move |answer| drop(sender.send(answer))),
+        );
         handle.read(Read {
             stale: true,
             deadline: lease::DEADLINE_DEFAULT,
@@ -238,18 +235,15 @@ async fn a_flood_is_refused_at_once_and_leaves_room_for_extends() {
     let refused = Arc::new(AtomicUsize::new(0));
     let flood = |command: Command| {
         let refused = Arc::clone(&refused);
-        handle.propose(Proposal {
+        handle.propose(Proposal::new(
             command,
-            named: None,
-            credential: None,
-            heir: replica::TransferPolicy::Wait,
-            deadline: lease::Ttl::from_millis(5_000),
-            reply: Box::new(move |answer| {
+            lease::Ttl::from_millis(5_000),
+            Box::new(move |answer| {
                 if matches!(answer, Answer::Unavailable(Unavailable::Overloaded { .. })) {
                     refused.fetch_add(1, Ordering::Relaxed);
                 }
             }),
-        });
+        ));
     };
     (0..QUEUE_MAX + 5).for_each(|_| flood(claim("b", "h1", 1, 60_000)));
     assert_eq!(refused.load(Ordering::Relaxed), 5);

@@ -117,14 +117,7 @@ fn proposal(command: Command, answer: Option<oneshot::Sender<Answer>>) -> Propos
         }
     };
     let deadline = Ttl::from_millis(5_000);
-    Proposal {
-        command,
-        named: None,
-        credential: None,
-        heir: TransferPolicy::Wait,
-        deadline,
-        reply: Box::new(reply),
-    }
+    Proposal::new(command, deadline, Box::new(reply))
 }
 
 #[tokio::test]
@@ -147,12 +140,12 @@ async fn transfer_needs_a_waiter_unless_forced() {
     let granted = waiting.granted().await;
     assert_eq!((granted.ttl, granted.confirmed), (Ttl::from_millis(TTL), false));
     handle.give_up(first.id);
-    assert!(matches!(first.answered.await.unwrap(), Answer::NotItsTurn { .. }));
+    assert!(matches!(first.answered.await.unwrap(), Answer::NotGranted { .. }));
     // A forced transfer reserves the grant for that holder's first claim.
     let (sender, answered) = oneshot::channel();
     handle.propose(Proposal {
         credential: None,
-        heir: TransferPolicy::Claim,
+        transfer_policy: TransferPolicy::Claim,
         ..proposal(transfer("h3", granted.token), Some(sender))
     });
     let forced = token(&answered.await.unwrap());

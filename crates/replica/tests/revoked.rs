@@ -6,7 +6,7 @@ mod common;
 use common::cluster::{Cluster, FIRST_VERSION};
 use common::{ask, claim, extend, token};
 use lease::{Change, Command, Credential, CredentialId, Holder, Role, SecretHash, Ttl};
-use replica::{Answer, Handle, MemberChange, MemberChangeError, Proposal, TransferPolicy};
+use replica::{Answer, Handle, MemberChange, MemberChangeError, Proposal};
 use tokio::sync::oneshot;
 
 const TTL: u64 = 600_000;
@@ -32,12 +32,8 @@ fn store(id: CredentialId, revoked: bool) -> Change {
 async fn ask_as(handle: &Handle, credential: CredentialId, command: Command) -> Answer {
     let (sender, answered) = oneshot::channel();
     handle.propose(Proposal {
-        command,
-        named: None,
-        heir: TransferPolicy::Wait,
         credential: Some(credential),
-        deadline: DEADLINE,
-        reply: Box::new(move |answer| _ = sender.send(answer)),
+        ..Proposal::new(command, DEADLINE, Box::new(move |answer| _ = sender.send(answer)))
     });
     answered.await.unwrap()
 }

@@ -12,7 +12,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use ::clock::{DRIFT_MAX, Sample};
-use api::DiskUsage;
+use api::wire::DiskUsage;
 use nix::fcntl::OFlag;
 use nix::sys::resource::{Resource, getrlimit};
 use serde::{Deserialize, Serialize};
@@ -21,8 +21,9 @@ use utoipa::ToSchema;
 use crate::config::Config;
 use crate::connection_limit::RESERVED_FILES;
 use crate::metrics::file_system_usage;
+use crate::os::clock::wall_seconds;
 use crate::store::{DatabaseProbe, DatabaseState};
-use crate::tls::{self, Expiry, Reload, wall_seconds};
+use crate::tls::{self, Expiry, Reload};
 
 /// The interval over which the two monotonic clocks are compared.
 const CLOCK_INTERVAL: Duration = Duration::from_millis(200);

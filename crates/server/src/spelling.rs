@@ -4,7 +4,7 @@
 //! combining mark on macOS. Names are compared as bytes, so each name is converted to the composed
 //! form (NFC, [UAX 15]) before it is looked up, compared or stored.
 //!
-//! The first release did not normalize names. `service::legacy_keys` finds the names that it
+//! The first release did not normalize names. `service::legacy_spelling` finds the names that it
 //! stored under other spellings.
 //!
 //! [UAX 15]: https://www.unicode.org/reports/tr15/

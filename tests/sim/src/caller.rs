@@ -33,9 +33,15 @@ impl Caller<'_> {
         let timeout_ms = Some(within_ms);
         let call = match rng.below(10) {
             4..8 if queue_use == QueueUse::Never => {
-                Call::Wait(api::Wait { namespace, name, after: None, timeout_ms })
+                Call::Wait(api::wire::Wait { namespace, name, after: None, timeout_ms })
             }
-            0..4 => Call::Claim(api::Claim { namespace, name, holder, ttl_ms, ..api::Claim::default() }),
+            0..4 => Call::Claim(api::wire::Claim {
+                namespace,
+                name,
+                holder,
+                ttl_ms,
+                ..api::wire::Claim::default()
+            }),
             4..8 => Call::Acquire(api::wire::Acquire {
                 namespace,
                 name,
@@ -44,7 +50,7 @@ impl Caller<'_> {
                 timeout_ms,
                 ..api::wire::Acquire::default()
             }),
-            _ => Call::Wait(api::Wait { namespace, name, after: None, timeout_ms }),
+            _ => Call::Wait(api::wire::Wait { namespace, name, after: None, timeout_ms }),
         };
         (call, within_ms * MILLI)
     }
@@ -63,7 +69,7 @@ impl Caller<'_> {
                 let instance = Some(self.instance);
                 Call::Release(api::wire::Release { namespace, name, token, instance, ..Default::default() })
             }
-            3..5 => Call::Transfer(api::Transfer {
+            3..5 => Call::Transfer(api::wire::Transfer {
                 namespace,
                 name,
                 token,

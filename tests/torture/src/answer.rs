@@ -25,7 +25,7 @@ pub(crate) fn seen(lease: &api::wire::Lease) -> Answer {
     Answer::Seen { token, revision: lease.revision, value }
 }
 
-fn refused(problem: &api::Problem) -> Answer {
+fn refused(problem: &api::wire::Problem) -> Answer {
     // The token names a conflicting live grant only if the code is `held`.
     let token = problem.token.filter(|_| problem.code == api::Code::Held);
     Answer::Refused { code: problem.code.as_str().to_owned(), token }

@@ -1,7 +1,7 @@
 //! Compares the measurements of a machine with their thresholds. This module is pure.
 
 use api::rules::RHO_PER_MILLE;
-use api::{DiskUsage, Severity, Span};
+use api::wire::{DiskUsage, Severity, Span};
 use serde::Serialize;
 use server::{CertificateState, DatabaseState, Diagnostics, LISTEN_BACKLOG, PeerState, Reachability};
 

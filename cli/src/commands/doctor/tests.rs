@@ -1,5 +1,5 @@
-use api::DiskUsage;
-use api::Severity::{self, Critical, Unknown, Warning};
+use api::wire::DiskUsage;
+use api::wire::Severity::{self, Critical, Unknown, Warning};
 use server::{CertificateState, Diagnostics, PeerState, Reachability};
 
 use super::checks::evaluate;

@@ -19,7 +19,7 @@ pub(crate) enum Acquisition {
     /// The run holds these guards. It has none if it reuses all its leases.
     Held(Vec<Guard>),
     /// With `--once-per`: the job is done for this period. Contains the cluster's refusal.
-    Done(Box<api::Problem>),
+    Done(Box<api::wire::Problem>),
 }
 
 /// Reuses or acquires all leases. Also returns their records, in the order of the command line.

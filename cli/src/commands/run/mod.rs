@@ -209,7 +209,7 @@ fn is_conflict(failure: &Failure) -> bool {
 }
 
 /// Reports that the job is done for this period.
-fn skip(name: &str, refusal: api::Problem, report: &mut Report) {
+fn skip(name: &str, refusal: api::wire::Problem, report: &mut Report) {
     let by = refusal
         .end
         .as_ref()

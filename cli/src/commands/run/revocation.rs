@@ -3,7 +3,7 @@
 //! Without the watch, `revoke --now` would be noticed at the next extend, up to a third of the ttl
 //! later. A normal revoke would be reported only when the command is stopped.
 
-use api::What;
+use api::wire::What;
 use tenure_client::{Grant, Guard, LossReason, Session};
 
 use crate::commands::lease_commands::millis;
@@ -28,17 +28,17 @@ pub(crate) fn loss(session: &Session, guard: &Guard) -> impl Future<Output = (St
 async fn ended(session: Session, grant: Grant) -> LossReason {
     if let Some(end) = watch_until_end(&session, &grant).await {
         let message = format!("token {} has ended", end.token);
-        let problem = api::Problem::new(api::Code::Lost, message);
-        return LossReason::Ended(api::Problem { end: Some(Box::new(end)), ..problem });
+        let problem = api::wire::Problem::new(api::Code::Lost, message);
+        return LossReason::Ended(api::wire::Problem { end: Some(Box::new(end)), ..problem });
     }
     std::future::pending().await
 }
 
-async fn watch_until_end(session: &Session, grant: &Grant) -> Option<api::End> {
-    let watch = api::Watch {
+async fn watch_until_end(session: &Session, grant: &Grant) -> Option<api::wire::End> {
+    let watch = api::wire::Watch {
         namespace: grant.namespace().to_owned(),
         name: Some(grant.name().to_owned()),
-        ..api::Watch::default()
+        ..api::wire::Watch::default()
     };
     let mut watcher = session.watch(watch).await.ok()?;
     let mut has_warned = false;

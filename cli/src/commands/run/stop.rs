@@ -75,7 +75,7 @@ mod tests {
     #[test]
     fn revocation_is_refused_and_expiry_is_unavailable() {
         let end = |why: &str| {
-            let end = api::End {
+            let end = api::wire::End {
                 token: 1,
                 holder: "h".into(),
                 why: why.into(),
@@ -83,8 +83,8 @@ mod tests {
                 ago_ms: 1,
                 remained_ms: 1,
             };
-            let problem = api::Problem::new(api::Code::Lost, "gone");
-            LossReason::Ended(api::Problem { end: Some(Box::new(end)), ..problem })
+            let problem = api::wire::Problem::new(api::Code::Lost, "gone");
+            LossReason::Ended(api::wire::Problem { end: Some(Box::new(end)), ..problem })
         };
         assert_eq!(exit_of(&LossReason::Expired), Exit::Unavailable);
         assert_eq!(exit_of(&end("expired")), Exit::Unavailable);

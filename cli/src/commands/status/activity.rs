@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use api::{ClusterStatus, MemberReport};
+use api::wire::{ClusterStatus, MemberReport};
 
 /// The counts of the whole cluster in one period.
 pub(super) struct Activity<'a> {
@@ -68,7 +68,7 @@ impl fmt::Display for Activity<'_> {
 
 #[cfg(test)]
 mod tests {
-    use api::{LatencyHistogram, MemberStatus};
+    use api::wire::{LatencyHistogram, MemberStatus};
 
     use super::*;
 

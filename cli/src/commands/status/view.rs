@@ -1,6 +1,6 @@
 //! Formats the overview for a terminal.
 
-use api::{ClusterStatus, HealthReason, MemberReport, MemberStatus};
+use api::wire::{ClusterStatus, HealthReason, MemberReport, MemberStatus};
 
 use crate::exit::escaped;
 

@@ -135,7 +135,7 @@ impl Machine {
             let cancel = can_cancel.then(|| self.next_frame());
             self.expect_late_response(op, frame, link, cancel);
             if let Some(id) = cancel {
-                let call = Call::Cancel(api::Cancel { id: frame });
+                let call = Call::Cancel(wire::Cancel { id: frame });
                 self.out.push(Effect::Send { link, frame: wire::ClientFrame { id, call } });
             }
         }
@@ -175,13 +175,13 @@ impl Machine {
 /// needs a claim, because clusters below version 3 accept no value in an extend.
 fn confirming(acquire: &wire::Acquire, grant: &wire::Grant) -> Call {
     match &acquire.value {
-        Some(value) if acquire.slots.is_none() => Call::Claim(api::Claim {
+        Some(value) if acquire.slots.is_none() => Call::Claim(wire::Claim {
             namespace: acquire.namespace.clone(),
             name: acquire.name.clone(),
             holder: acquire.holder.clone(),
             ttl_ms: acquire.ttl_ms,
             value: Some(value.clone()),
-            ..api::Claim::default()
+            ..wire::Claim::default()
         }),
         value => Call::Extend(wire::Extend {
             namespace: acquire.namespace.clone(),

@@ -345,7 +345,7 @@ impl Machine {
         }
     }
 
-    pub(super) fn going(&mut self, now: Instant, id: LinkId, going: &api::Going) {
+    pub(super) fn going(&mut self, now: Instant, id: LinkId, going: &wire::Going) {
         // With only one endpoint, the session stays until the member closes the connection.
         let nowhere = self.endpoints() == 1;
         if nowhere || self.connections.current() != Some(id) || self.connections.candidate.is_some() {

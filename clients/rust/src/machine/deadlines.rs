@@ -69,7 +69,7 @@ pub(super) fn with_deadline(
         Call::Tokens(tokens) => tokens.deadline_ms = deadline_ms,
         Call::Namespaces(namespaces) => namespaces.deadline_ms = deadline_ms,
         call if tries_pool_once(call) => {}
-        Call::Wait(api::Wait { timeout_ms, .. }) | Call::Acquire(wire::Acquire { timeout_ms, .. }) => {
+        Call::Wait(wire::Wait { timeout_ms, .. }) | Call::Acquire(wire::Acquire { timeout_ms, .. }) => {
             let spent = millis(began.until(now));
             *timeout_ms = timeout_ms.map(|timeout_ms| timeout_ms.saturating_sub(spent).max(1));
         }

@@ -83,7 +83,7 @@ pub enum Response {
 
 impl Response {
     /// The refusal of a request for several leases because of the lease `name`.
-    pub(super) fn blocked(name: String, problem: api::Problem) -> Response {
+    pub(super) fn blocked(name: String, problem: wire::Problem) -> Response {
         Response::Reply(wire::Reply::Blocked(wire::Blocked { name, problem }))
     }
 }
@@ -196,7 +196,7 @@ pub enum Effect {
         /// The watch's id.
         op: OpId,
         /// The new events, in order.
-        events: Vec<api::Event>,
+        events: Vec<wire::Event>,
     },
     /// A running watch has ended.
     WatchOver {
@@ -237,7 +237,7 @@ pub enum End {
     /// The caller requested a release or transfer.
     LetGo,
     /// The cluster reported that the grant has ended or cannot be extended.
-    Lost(api::Problem),
+    Lost(wire::Problem),
     /// The session won a later grant of the same lease, with this token.
     Replaced(u64),
     /// An operator revoked the grant, and its remaining time has passed. Contains the operator's

@@ -173,7 +173,7 @@ impl Machine {
     fn read_revocation_reason(&mut self, now: Instant, name: &LeaseName, token: u64) {
         let id = self.next_own_op();
         let ends = self.leases.get(name).and_then(|lease| lease.belief_ends_at());
-        let call = Call::Get(api::Get { namespace: name.namespace(), name: name.name(), stale: false });
+        let call = Call::Get(wire::Get { namespace: name.namespace(), name: name.name(), stale: false });
         self.begin(now, id, Request::Call(call), ends, Purpose::RevocationReason(name.clone(), token));
     }
 
@@ -193,7 +193,7 @@ impl Machine {
         let id = self.next_own_op();
         let Some(lease) = self.leases.get_mut(name) else { return };
         lease.cleanup = Cleanup::Checking(id);
-        let call = Call::Get(api::Get { namespace: name.namespace(), name: name.name(), stale: false });
+        let call = Call::Get(wire::Get { namespace: name.namespace(), name: name.name(), stale: false });
         let ends = Some(now.after(CLEANUP_DEADLINE));
         self.begin(now, id, Request::Call(call), ends, Purpose::Check(name.clone()));
     }

@@ -104,7 +104,7 @@ impl Machine {
         let default = Duration::from_nanos(api::rules::TTL_DEFAULT.as_nanos());
         let believed = |name: &Option<LeaseName>| Some(self.leases.get(name.as_ref()?)?.belief()?.ttl());
         let ttl = |(part, name): (Part<'_>, &Option<LeaseName>)| match part {
-            Part::Claim(api::Claim { ttl_ms: Some(ms), .. })
+            Part::Claim(wire::Claim { ttl_ms: Some(ms), .. })
             | Part::OneOf(wire::ClaimAll { ttl_ms: Some(ms), .. }, _)
             | Part::Extend(wire::Extend { ttl_ms: Some(ms), .. }) => Some(Duration::from_millis(*ms)),
             Part::Claim(_) | Part::OneOf(..) | Part::Extend(_) | Part::Release(_) | Part::Transfer(_) => {
@@ -193,7 +193,7 @@ impl Machine {
     ) {
         let (Part::Extend(wire::Extend { token, .. })
         | Part::Release(wire::Release { token, .. })
-        | Part::Transfer(api::Transfer { token, .. })) = part
+        | Part::Transfer(wire::Transfer { token, .. })) = part
         else {
             return;
         };
@@ -312,7 +312,7 @@ impl Machine {
         }
     }
 
-    fn number_claim(&mut self, claim: &mut api::Claim) {
+    fn number_claim(&mut self, claim: &mut wire::Claim) {
         if claim.instance.is_none() {
             claim.instance = Some(self.config.instance);
             claim.seq = Some(self.next_seq());

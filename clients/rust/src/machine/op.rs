@@ -46,7 +46,7 @@ pub(super) struct Op {
     /// The number of responses that caused a retry.
     pub(super) tries: u32,
     /// The latest error response.
-    pub(super) last: Option<Box<api::Problem>>,
+    pub(super) last: Option<Box<wire::Problem>>,
     /// Set if a response returned a grant that the session is releasing.
     pub(super) releasing_token: Option<u64>,
     /// Whether the caller has stopped waiting. If so, the outcome is not reported.
@@ -161,7 +161,7 @@ impl Op {
     /// because the member then enforces the timeout. A new attempt after this time could only win
     /// an unwanted grant.
     pub(super) fn wait_timeout_at(&self) -> Option<Instant> {
-        let (Call::Wait(api::Wait { timeout_ms, .. }) | Call::Acquire(wire::Acquire { timeout_ms, .. })) =
+        let (Call::Wait(wire::Wait { timeout_ms, .. }) | Call::Acquire(wire::Acquire { timeout_ms, .. })) =
             self.call().filter(|call| !tries_pool_once(call))?
         else {
             return None;

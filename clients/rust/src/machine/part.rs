@@ -11,13 +11,13 @@ use super::lease_name::LeaseName;
 /// A part of a call.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Part<'a> {
-    Claim(&'a api::Claim),
+    Claim(&'a wire::Claim),
     /// One name of a claim of several leases.
     OneOf(&'a wire::ClaimAll, &'a String),
     Extend(&'a wire::Extend),
     Release(&'a wire::Release),
     Acquire(&'a wire::Acquire),
-    Transfer(&'a api::Transfer),
+    Transfer(&'a wire::Transfer),
     /// An entire call that has several parts, or a call that does not affect the session's grants.
     Other(&'a Call),
 }

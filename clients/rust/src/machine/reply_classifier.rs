@@ -124,13 +124,13 @@ fn refused_repeat(call: Part<'_>, problem: Problem, since: Instant, now: Instant
 // attempt had an effect.
 fn ended_once(token: u64, asked: &str, problem: Problem) -> ReplyClass {
     match end_of(token, &problem) {
-        Some(end) if end.why == asked => ReplyClass::Done(Reply::Released(api::Released { token })),
+        Some(end) if end.why == asked => ReplyClass::Done(Reply::Released(api::wire::Released { token })),
         Some(_) => ReplyClass::Refused(problem),
         None => ReplyClass::RefusedRetry(problem),
     }
 }
 
-fn end_of(token: u64, problem: &Problem) -> Option<&api::End> {
+fn end_of(token: u64, problem: &Problem) -> Option<&api::wire::End> {
     problem.end.as_deref().filter(|end| end.token == token)
 }
 

@@ -16,9 +16,9 @@ impl Machine {
     pub(super) fn answer(&mut self, now: Instant, link: LinkId, frame: ServerFrame) {
         self.connections.heard(now, link);
         match frame {
-            ServerFrame { push: Some(api::Push::Going(going)), .. } => self.going(now, link, &going),
-            ServerFrame { push: Some(api::Push::Events(events)), .. } => self.events(link, events),
-            ServerFrame { push: Some(api::Push::Unreadable(problem)), .. } => {
+            ServerFrame { push: Some(wire::Push::Going(going)), .. } => self.going(now, link, &going),
+            ServerFrame { push: Some(wire::Push::Events(events)), .. } => self.events(link, events),
+            ServerFrame { push: Some(wire::Push::Unreadable(problem)), .. } => {
                 self.unreadable(now, link, problem)
             }
             ServerFrame { id: Some(frame), reply: Some(reply), .. } => self.reply(now, link, frame, reply),
@@ -292,7 +292,7 @@ impl Machine {
         let seq = self.next_seq();
         let Some(op) = self.ops.get_mut(&id) else { return };
         if let Request::Call(
-            Call::Claim(api::Claim { instance: by, seq: number, .. })
+            Call::Claim(wire::Claim { instance: by, seq: number, .. })
             | Call::ClaimAll(wire::ClaimAll { instance: by, seq: number, .. })
             | Call::Acquire(wire::Acquire { instance: by, seq: number, .. }),
         ) = Arc::make_mut(&mut op.ask)

@@ -22,7 +22,7 @@ pub(super) fn compose(call: &mut Call) {
         Call::Acquire(wire::Acquire { namespace, name, holder, .. }) => {
             compose_each([namespace, name, holder])
         }
-        Call::Transfer(api::Transfer { namespace, name, to, .. }) => compose_each([namespace, name, to]),
+        Call::Transfer(wire::Transfer { namespace, name, to, .. }) => compose_each([namespace, name, to]),
         Call::Bulk(steps) => steps.iter_mut().for_each(|step| match step {
             Step::Claim(claim) => compose_claim(claim),
             Step::Extend(extend) => compose_each([&mut extend.namespace, &mut extend.name]),
@@ -32,7 +32,7 @@ pub(super) fn compose(call: &mut Call) {
     }
 }
 
-fn compose_claim(api::Claim { namespace, name, holder, .. }: &mut api::Claim) {
+fn compose_claim(wire::Claim { namespace, name, holder, .. }: &mut wire::Claim) {
     compose_each([namespace, name, holder]);
 }
 

@@ -18,7 +18,7 @@ use super::{Effect, LinkId, Machine, OpId, Request, Response};
 
 impl Machine {
     /// Records that the member has started the watch. Its events will carry the id `frame`.
-    pub(super) fn watching(&mut self, id: OpId, link: LinkId, frame: u64, watching: api::Watching) {
+    pub(super) fn watching(&mut self, id: OpId, link: LinkId, frame: u64, watching: api::wire::Watching) {
         let Some(op) = self.ops.get_mut(&id) else { return };
         let Request::Call(Call::Watch(watch)) = Arc::make_mut(&mut op.ask) else { return };
         watch.after.get_or_insert(watching.revision);
@@ -36,7 +36,7 @@ impl Machine {
     }
 
     /// Delivers events, skipping those that an earlier connection has already delivered.
-    pub(super) fn events(&mut self, link: LinkId, events: api::Events) {
+    pub(super) fn events(&mut self, link: LinkId, events: api::wire::Events) {
         let Some((id, _)) = self.frames.get(&events.id).filter(|(_, on)| *on == link).copied() else {
             return;
         };

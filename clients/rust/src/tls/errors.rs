@@ -6,7 +6,7 @@
 use std::io::{Error, ErrorKind};
 use std::path::Path;
 
-use api::Span;
+use api::wire::Span;
 use rustls::pki_types::{ServerName, UnixTime};
 use rustls::{AlertDescription, CertificateError, Error as TlsFailure};
 

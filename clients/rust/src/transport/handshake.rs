@@ -50,7 +50,7 @@ pub(super) async fn connect(
 ) -> Result<Socket, ConnectError> {
     match tokio::time::timeout(within, handshake(&endpoint, tls.as_ref(), token.as_ref())).await {
         Ok(result) => result,
-        Err(_) => Err(format!("timed out after {}", api::Span(within.as_millis() as u64)).into()),
+        Err(_) => Err(format!("timed out after {}", api::wire::Span(within.as_millis() as u64)).into()),
     }
 }
 
@@ -124,7 +124,7 @@ fn parse_response(received: &[u8], key: &str) -> Result<Option<Upgrade>, Connect
 }
 
 fn rejection(status: StatusCode, body: &[u8]) -> ConnectError {
-    let cause = match serde_json::from_slice::<api::ErrorBody>(body) {
+    let cause = match serde_json::from_slice::<api::wire::ErrorBody>(body) {
         Ok(body) => format!("HTTP {status}: {}", body.error),
         Err(_) => format!("HTTP {status} instead of a session: is it a Tenure member's client port?"),
     };

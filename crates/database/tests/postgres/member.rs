@@ -6,7 +6,7 @@ use std::time::Instant;
 use database::{Postgres, Projection, Url};
 use lease::{Claim, Command, Holder, Instance, Key, Name, Namespace, Outcome, Seq, Token, Ttl, Value};
 use replica::log::{Folder, UnprovableTail};
-use replica::{Answer, Clock, Handle, Mono, NoNetwork, Proposal, TransferPolicy, Window, World, postgres};
+use replica::{Answer, Clock, Handle, Mono, NoNetwork, Proposal, Window, World, postgres};
 use tempfile::TempDir;
 
 use crate::support::retry;
@@ -112,14 +112,7 @@ pub(crate) async fn decide(handle: &Handle, command: Command) -> Outcome {
         let (sender, receiver) = tokio::sync::oneshot::channel();
         let (command, deadline) = (command.clone(), Ttl::from_millis(5_000));
         let reply = Box::new(move |answer| drop(sender.send(answer)));
-        handle.propose(Proposal {
-            command,
-            named: None,
-            credential: None,
-            heir: TransferPolicy::Wait,
-            deadline,
-            reply,
-        });
+        handle.propose(Proposal::new(command, deadline, reply));
         match receiver.await.unwrap() {
             Answer::Decided { outcome, .. } => Ok(outcome),
             other => Err(other),

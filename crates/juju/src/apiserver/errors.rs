@@ -1,6 +1,7 @@
 //! The error messages and codes of Juju's API.
 
-use api::{Code, Problem};
+use api::Code;
+use api::wire::Problem;
 use lease::JUJU_ITEMS_MAX;
 use serde_json::{Value, json};
 

@@ -16,7 +16,8 @@
 
 use std::fmt::Write as _;
 
-use api::{JujuNamespace, Span, YamlText};
+use api::wire::Span;
+use api::{JujuNamespace, YamlText};
 use lease::{Key, LeaseView, Name, Namespace, Time};
 
 /// Selects leases by substring, as Juju does.

@@ -23,10 +23,10 @@ use std::fmt;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use api::What;
+use api::wire::What;
 use clap::{Args, value_parser};
-use client::{Claim, Session, Step};
 use serde::Serialize;
+use tenure_client::{Claim, Session, Step};
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
@@ -166,7 +166,7 @@ impl SessionPairs {
             let name = format!("{}{run}/alone/{number}", self.prefix);
             let claim = Claim { ttl: ALONE_TTL, ..Claim::new(name, "holder") };
             let asked = Instant::now();
-            holder.claim(claim.clone()).await.into_result().map_err(broken)?;
+            holder.claim(claim.clone()).await.map_err(broken)?;
             waits.spawn(expiry_lateness(waiter.clone(), claim, asked + ALONE_TTL));
             sleep(ALONE_EVERY).await;
         }
@@ -198,12 +198,12 @@ impl ExpiryWatch {
         let thread = std::thread::spawn(move || {
             on_one_thread(async {
                 let session = connector.session(0, TIMEOUT).await?;
-                let watch = api::Watch {
+                let watch = api::wire::Watch {
                     namespace: api::NAMESPACE_DEFAULT.to_owned(),
                     prefix: Some(prefix),
-                    ..api::Watch::default()
+                    ..api::wire::Watch::default()
                 };
-                let mut watcher = session.watch(watch).await.into_result().map_err(broken)?;
+                let mut watcher = session.watch(watch).await.map_err(broken)?;
                 let _ = begun.send(());
                 let (mut ended, mut times) = (BTreeSet::new(), Vec::new());
                 while ended.len() < count {

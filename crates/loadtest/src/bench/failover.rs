@@ -32,8 +32,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use clap::{Args, ValueEnum, value_parser};
-use client::{Claim, Grant, Options, Outcome, Session, Step};
 use serde::Serialize;
+use tenure_client::{Claim, Error, Grant, Options, Session, Step};
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
@@ -252,7 +252,7 @@ impl Fleet {
         };
         let claim = Claim { ttl: SHORT, ..Claim::new(format!("bench/short/{run}"), "holder") };
         let deadline = Instant::now() + SHORT;
-        holder.session.claim(claim.clone()).await.into_result().map_err(broken)?;
+        holder.session.claim(claim.clone()).await.map_err(broken)?;
         Ok(tokio::spawn(expiry_lateness(waiter.session.clone(), claim, deadline)))
     }
 
@@ -291,7 +291,7 @@ impl Fleet {
                 .map_err(|_| RunError::Broken("a session did not end".into()))?
                 .map_err(std::io::Error::from)?;
             for grant in &extender.grants {
-                let lease = extender.session.get(grant.namespace(), grant.name()).await.into_result();
+                let lease = extender.session.get(grant.namespace(), grant.name()).await;
                 let held = lease.map_err(broken)?.held;
                 let is_lost = held.is_none_or(|held| held.token != grant.token()) || !grant.is_held();
                 lost += u64::from(is_lost);
@@ -314,13 +314,13 @@ async fn extend_in_turn(session: Session, grants: Vec<Grant>, state: Arc<Extende
     for grant in grants.iter().cycle() {
         let sent = Instant::now();
         match session.extend(grant, TTL).await {
-            Outcome::Done(_) => state.progress().record(sent, Instant::now()),
-            Outcome::Refused(_) => {
+            Ok(_) => state.progress().record(sent, Instant::now()),
+            Err(Error::Refused(_)) => {
                 state.progress().is_over = true;
                 return;
             }
             // The next extend will show whether the lease is still held.
-            Outcome::Unavailable(_) | Outcome::Unknown(_) => {}
+            Err(Error::Unavailable(_) | Error::Unknown(_)) => {}
         }
         if state.stop.load(Ordering::Acquire) {
             return;

@@ -24,10 +24,10 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::{Duration, Instant};
 
-use api::{Call, Reply};
+use api::wire::{Call, Reply};
 use clap::{Args, value_parser};
-use client::{Failure, Session};
 use serde::Serialize;
+use tenure_client::{Error, Session};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::task::AbortHandle;
 use tokio::time::timeout;
@@ -115,7 +115,7 @@ struct Client {
 struct AcquireResult {
     number: usize,
     at: Instant,
-    answer: Result<Reply, Failure>,
+    answer: Result<Reply, Error>,
 }
 
 struct Queue {
@@ -219,13 +219,15 @@ impl Queue {
         let (holder, token) = self.holder;
         let Client { session, instance } = self.clients[holder].clone();
         let (namespace, name) = (api::NAMESPACE_DEFAULT.to_owned(), self.lease.clone());
-        let release = api::Release { namespace, name, token, instance: Some(instance), deadline_ms: None };
+        let release =
+            api::wire::Release { namespace, name, token, instance: Some(instance), ..Default::default() };
         (session, Call::Release(release))
     }
 
     async fn confirm(&self, number: usize, token: u64) -> Result<(), RunError> {
         let Client { session, instance } = &self.clients[number];
-        let extend = Call::Extend(api::Extend {
+        let extend = Call::Extend(api::wire::Extend {
+            value: None,
             namespace: api::NAMESPACE_DEFAULT.to_owned(),
             name: self.lease.clone(),
             token,
@@ -245,7 +247,8 @@ impl Queue {
     fn queue(&mut self, number: usize) {
         self.seqs += 1;
         let Client { session, instance } = self.clients[number].clone();
-        let acquire = Call::Acquire(api::Acquire {
+        let acquire = Call::Acquire(api::wire::Acquire {
+            slots: None,
             namespace: api::NAMESPACE_DEFAULT.to_owned(),
             name: self.lease.clone(),
             holder: format!("waiter/{number}"),
@@ -270,7 +273,7 @@ impl Queue {
         // Let a spawned acquire run, so that it is sent before the read.
         tokio::task::yield_now().await;
         let session = &self.clients[number].session;
-        session.get(api::NAMESPACE_DEFAULT, &self.lease).await.into_result().map_err(broken)?;
+        session.get(api::NAMESPACE_DEFAULT, &self.lease).await.map_err(broken)?;
         Ok(())
     }
 
@@ -319,7 +322,7 @@ fn instance_of(number: usize) -> u64 {
     number as u64 + 1
 }
 
-fn granted(answer: Result<Reply, Failure>) -> Result<api::Grant, RunError> {
+fn granted(answer: Result<Reply, Error>) -> Result<api::wire::Grant, RunError> {
     match answer {
         Ok(Reply::Granted(grant)) => Ok(grant),
         other => Err(RunError::Broken(format!("expected a grant, got {other:?}"))),

@@ -21,9 +21,9 @@ use std::fmt;
 use std::time::Duration;
 
 use clap::Args;
-use client::{Claim, Session};
 use futures_util::stream::{self, StreamExt, TryStreamExt};
 use serde::Serialize;
+use tenure_client::{Claim, Session};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
@@ -95,7 +95,7 @@ async fn sample(memory: Memory, deployment: &Deployment) -> Result<Figures, RunE
     let prefix = super::prefix("memory");
     let owner = connector.session(0, WITHIN).await?;
     let wanted = Claim { ttl: TTL, ..Claim::new(format!("{prefix}wanted"), "owner") };
-    owner.claim(wanted.clone()).await.into_result().map_err(broken)?;
+    owner.claim(wanted.clone()).await.map_err(broken)?;
     let mut clients = match deployment.protocol {
         Protocol::Session => {
             Clients::Waiters(Waiters { wanted, sessions: Vec::new(), waits: JoinSet::new() })

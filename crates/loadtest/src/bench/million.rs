@@ -26,9 +26,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use client::{Claim, Grant, Session, Step};
 use futures_util::stream::{self, StreamExt, TryStreamExt};
 use serde::Serialize;
+use tenure_client::{Claim, Grant, Session, Step};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
@@ -268,7 +268,7 @@ async fn extend_in_turn(owner: Owner, stop: Arc<AtomicBool>) -> Result<Vec<Durat
             break;
         }
         let sent = Instant::now();
-        owner.session.extend(grant, PROBE_TTL).await.into_result().map_err(broken)?;
+        owner.session.extend(grant, PROBE_TTL).await.map_err(broken)?;
         took.push(sent.elapsed());
         sleep(PROBE_PAUSE).await;
     }

@@ -12,7 +12,7 @@
 use std::ops::RangeInclusive;
 
 use clap::builder::RangedI64ValueParser;
-use client::Endpoint;
+use tenure_client::Endpoint;
 
 use crate::credential::Credential;
 pub use crate::embedded::Protocol;

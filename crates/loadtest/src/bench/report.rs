@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use client::Endpoint;
 use serde::Serialize;
+use tenure_client::Endpoint;
 
 use super::standings::{self, Standing};
 use crate::embedded::Protocol;

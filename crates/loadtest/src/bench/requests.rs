@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use api::{Call, Reply};
-use client::{Claim, Failure, Grant, Session, Step, Stepped, Unavailable};
+use api::wire::{Call, Reply};
+use tenure_client::{Claim, Error, Grant, Session, Step, StepOutput, Unavailable};
 use tokio::time::sleep;
 
 use super::broken;
@@ -23,7 +23,7 @@ const PAUSE: Duration = Duration::from_millis(200);
 /// A step was refused, or did not succeed within a minute.
 pub(super) async fn granted(session: &Session, steps: Vec<Step>) -> Result<Vec<Grant>, RunError> {
     let ends = Instant::now() + TIMEOUT;
-    let again_after = |failure: Failure| {
+    let again_after = |failure: Error| {
         let pause = again_after(&failure).filter(|_| Instant::now() < ends);
         pause.ok_or_else(|| broken(failure))
     };
@@ -40,13 +40,13 @@ pub(super) async fn granted(session: &Session, steps: Vec<Step>) -> Result<Vec<G
         };
         let (mut again, mut pause) = (Vec::new(), Duration::ZERO);
         for ((at, step), outcome) in left.into_iter().zip(done) {
-            match outcome.into_result() {
-                Ok(Stepped::Granted(grant)) => grants[at] = Some(grant),
+            match outcome {
+                Ok(StepOutput::Granted(grant)) => grants[at] = Some(grant),
                 Err(failure) => {
                     pause = pause.max(again_after(failure)?);
                     again.push((at, step));
                 }
-                Ok(Stepped::Released) => return Err(broken("expected a grant, got a release")),
+                Ok(StepOutput::Released) => return Err(broken("expected a grant, got a release")),
             }
         }
         sleep(pause).await;
@@ -56,13 +56,13 @@ pub(super) async fn granted(session: &Session, steps: Vec<Step>) -> Result<Vec<G
 }
 
 /// Returns the delay before a retry, or `None` if a retry is pointless.
-fn again_after(failure: &Failure) -> Option<Duration> {
+fn again_after(failure: &Error) -> Option<Duration> {
     match failure {
-        Failure::Unavailable(Unavailable::Answered(problem)) => {
+        Error::Unavailable(Unavailable::Answered(problem)) => {
             problem.retry_after_ms.map(Duration::from_millis)
         }
-        Failure::Unknown(_) => Some(PAUSE),
-        Failure::Unavailable(_) | Failure::Refused(_) => None,
+        Error::Unknown(_) => Some(PAUSE),
+        Error::Unavailable(_) | Error::Refused(_) => None,
     }
 }
 
@@ -87,16 +87,19 @@ pub(super) fn padded_claims(group: &str, count: usize, ttl: Duration) -> impl It
 
 /// Counts the held leases of the default namespace.
 pub(super) async fn count_held(session: &Session) -> Result<u64, RunError> {
-    let count = api::Count { namespace: Some(api::NAMESPACE_DEFAULT.to_owned()), ..api::Count::default() };
-    Ok(session.count(count).await.into_result().map_err(broken)?.held)
+    let count = api::wire::Count {
+        namespace: Some(api::NAMESPACE_DEFAULT.to_owned()),
+        ..api::wire::Count::default()
+    };
+    Ok(session.count(count).await.map_err(broken)?.held)
 }
 
 /// Builds a wait for the lease that `claim` names.
 pub(super) fn wait(claim: &Claim) -> Call {
-    Call::Wait(api::Wait {
+    Call::Wait(api::wire::Wait {
         namespace: claim.namespace.clone(),
         name: claim.name.clone(),
-        ..api::Wait::default()
+        ..api::wire::Wait::default()
     })
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use api::{Held, List};
+use api::wire::{Held, List};
 use tenure_client::{Claim, Grant, Session, Step, StepOutput};
 
 use super::closed_loop::{Holder, Service};
@@ -62,7 +62,7 @@ impl Tenure {
                 after,
                 ..List::default()
             };
-            let page = session.list(list).await.into_result().map_err(broken)?;
+            let page = session.list(list).await.map_err(broken)?;
             held.extend(page.leases.into_iter().filter_map(|lease| Some((lease.name, lease.held?))));
             match page.next {
                 Some(next) => after = Some(next),

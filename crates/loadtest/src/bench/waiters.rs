@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use client::{Acquire, Options, Session};
 use futures_util::stream::{self, StreamExt, TryStreamExt};
+use tenure_client::{Acquire, Options, Session};
 use tokio::task::JoinHandle;
 
 use super::broken;
@@ -100,7 +100,7 @@ impl WaiterPool {
         let acquire = Acquire::new(lease.clone(), format!("waiter-{number}"));
         let (waiting, granted) = (session.clone(), Arc::clone(&self.granted));
         let task = tokio::spawn(async move {
-            if waiting.acquire(acquire).await.into_result().is_ok() {
+            if waiting.acquire(acquire).await.is_ok() {
                 granted.fetch_add(1, Ordering::AcqRel);
             }
         });

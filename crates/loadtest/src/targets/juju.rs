@@ -11,8 +11,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use api::rules::{Ttl, surely_within};
-use client::Endpoint;
 use juju::agent::{Connection, Failure, Login, Request, TlsConnector, connector};
+use tenure_client::Endpoint;
 
 use crate::clock;
 use crate::history::Nanos;

@@ -4,8 +4,9 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use api::{Code, Kind, Problem};
-use client::{Claim, Failure, Grant, Options, Tls, Unavailable};
+use api::Code;
+use api::wire::{Kind, Problem};
+use tenure_client::{Claim, Error, Grant, Options, Tls, Unavailable};
 
 use crate::connector::Connector;
 use crate::history::Nanos;
@@ -41,7 +42,8 @@ impl Target for TenureTarget {
             Some(tls) => Options { tls: tls.clone(), ..self.connector.options(number + 1, DEADLINE) },
         };
         let tls = options.tls.clone();
-        let session = client::Session::connect(options).await.map_err(|failure| failure.to_string())?;
+        let session =
+            tenure_client::Session::connect(options).await.map_err(|failure| failure.to_string())?;
         self.connected.borrow_mut().insert(spec.number, tls);
         let claim = Claim {
             namespace: self.namespace.clone(),
@@ -54,7 +56,7 @@ impl Target for TenureTarget {
 
 /// One holder's session, and the grant that it has.
 pub(crate) struct TenureSession {
-    session: client::Session,
+    session: tenure_client::Session,
     claim: Claim,
     grant: Option<Grant>,
 }
@@ -71,19 +73,19 @@ impl Session for TenureSession {
     // The session numbers its claims, and resolves an unknown outcome before it sends another
     // claim.
     async fn claim(&mut self, _: Attempt) -> Result<GrantInfo, CallError> {
-        let claimed = self.session.claim(self.claim.clone()).await.into_result();
+        let claimed = self.session.claim(self.claim.clone()).await;
         claimed.map(|grant| self.take(grant)).map_err(classify)
     }
 
     async fn extend(&mut self, _: u64) -> Result<GrantInfo, CallError> {
         let Some(grant) = &self.grant else { return Err(CallError::Lost) };
-        let extended = self.session.extend(grant, self.claim.ttl).await.into_result();
+        let extended = self.session.extend(grant, self.claim.ttl).await;
         extended.map(|grant| self.take(grant)).map_err(classify)
     }
 
     async fn wait(&mut self, after: Option<u64>) -> Result<(), CallError> {
         let Claim { namespace, name, .. } = &self.claim;
-        self.session.wait(namespace, name, after, None).await.into_result().map(drop).map_err(classify)
+        self.session.wait(namespace, name, after, None).await.map(drop).map_err(classify)
     }
 }
 
@@ -109,12 +111,12 @@ fn until(grant: &Grant) -> Nanos {
     best.0
 }
 
-fn classify(failure: Failure) -> CallError {
+fn classify(failure: Error) -> CallError {
     match failure {
-        Failure::Refused(problem) => refused(&problem),
-        Failure::Unavailable(Unavailable::Answered(problem)) => again(&problem),
-        Failure::Unavailable(cause) => CallError::Retry { after: None, why: cause.to_string() },
-        Failure::Unknown(doubt) => CallError::Unknown { why: doubt.to_string() },
+        Error::Refused(problem) => refused(&problem),
+        Error::Unavailable(Unavailable::Answered(problem)) => again(&problem),
+        Error::Unavailable(cause) => CallError::Retry { after: None, why: cause.to_string() },
+        Error::Unknown(doubt) => CallError::Unknown { why: doubt.to_string() },
     }
 }
 
@@ -134,7 +136,8 @@ fn again(problem: &Problem) -> CallError {
 
 #[cfg(test)]
 mod tests {
-    use api::{Code, Problem};
+    use api::Code;
+    use api::wire::Problem;
 
     use super::refused;
     use crate::target::CallError;

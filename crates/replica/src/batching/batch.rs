@@ -32,8 +32,8 @@ const FRAME_SPAN_MAX: Ttl = Ttl::from_millis(250);
 /// A command that has not been answered yet.
 pub(crate) struct PendingCommand {
     pub(crate) request: Request,
-    pub(crate) named: Option<GrantIdentity>,
-    pub(crate) heir: TransferPolicy,
+    pub(crate) expected_grant: Option<GrantIdentity>,
+    pub(crate) transfer_policy: TransferPolicy,
     pub(crate) credential: Option<CredentialId>,
     /// When this member received the command.
     pub(crate) received: Mono,
@@ -47,10 +47,19 @@ pub(crate) struct PendingCommand {
 impl PendingCommand {
     /// The command of a local client, which arrived at `now`.
     pub(crate) fn new(proposal: Proposal, now: Mono) -> PendingCommand {
-        let Proposal { command, named, heir, credential, deadline, reply } = proposal;
+        let Proposal { command, expected_grant, transfer_policy, credential, deadline, reply } = proposal;
         let (request, due) = (Request { not_after: None, command }, now.after(deadline));
         let origin = Origin::Client(reply);
-        PendingCommand { request, named, heir, credential, received: now, due, is_repeat: false, origin }
+        PendingCommand {
+            request,
+            expected_grant,
+            transfer_policy,
+            credential,
+            received: now,
+            due,
+            is_repeat: false,
+            origin,
+        }
     }
 
     /// Marks the command for another attempt after an unknown outcome.
@@ -341,8 +350,8 @@ fn pending_grant(grant: GrantNext) -> PendingCommand {
     let (received, due) = (Mono(0), Mono(u64::MAX));
     PendingCommand {
         request,
-        named: None,
-        heir: TransferPolicy::Wait,
+        expected_grant: None,
+        transfer_policy: TransferPolicy::Wait,
         credential: None,
         received,
         due,

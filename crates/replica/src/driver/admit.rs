@@ -279,7 +279,7 @@ fn check(state: &State, lease_now: Time, in_grace: bool, pending: &mut PendingCo
     }
     let command = &mut pending.request.command;
     // This covers ended grants too: a caller must not mistake the end of another grant for its own.
-    if let (Some(named), Some(token)) = (&pending.named, command.token())
+    if let (Some(named), Some(token)) = (&pending.expected_grant, command.token())
         && let Some(grant) = state.table.grant_owner(token)
         && let Some(mismatch) = grant_mismatch(named, grant).or_else(|| holder_mismatch(state, named, token))
     {
@@ -298,7 +298,9 @@ fn check(state: &State, lease_now: Time, in_grace: bool, pending: &mut PendingCo
         (None, _) => {}
     }
     match (command, &pending.origin) {
-        (Command::Transfer { .. }, _) if !found && pending.heir == TransferPolicy::Wait => Check::NotWaiting,
+        (Command::Transfer { .. }, _) if !found && pending.transfer_policy == TransferPolicy::Wait => {
+            Check::NotWaiting
+        }
         (Command::Claim(claim), origin) => check_claim(state, lease_now, in_grace, claim, origin),
         (Command::ClaimAll(all), _) => {
             lease::planted!(ClaimAllPastQueue => return Check::Passes);
@@ -374,7 +376,7 @@ impl<E: Engine> Driver<E> {
     pub(super) fn check_holder_locally(&self, pending: &mut PendingCommand) -> Option<Answer> {
         let state = self.shared.state();
         let token = pending.request.command.token();
-        let named = pending.named.as_mut()?;
+        let named = pending.expected_grant.as_mut()?;
         let mismatch = token.and_then(|token| holder_mismatch(&state, named, token));
         named.holder = None;
         let grant = || state.table.get(&named.key)?.grant.map(|grant| (grant.holder, grant.token));

@@ -6,7 +6,7 @@ use super::Driver;
 use crate::batching::batch::PendingCommand;
 use crate::clock::Mono;
 use crate::engine::Engine;
-use crate::request::{Proposal, TransferPolicy};
+use crate::request::Proposal;
 use crate::response::Answer;
 
 impl<E: Engine> Driver<E> {
@@ -24,9 +24,8 @@ impl<E: Engine> Driver<E> {
             && state.table.refusal(state.table.now(), &command).is_none();
         drop(state);
         if self.is_initializing && self.batcher.len() == 0 && self.in_flight.is_empty() {
-            let (heir, deadline) = (TransferPolicy::Wait, DEADLINE_DEFAULT);
-            let proposal =
-                Proposal { command, named: None, credential: None, heir, deadline, reply: Box::new(drop) };
+            let deadline = DEADLINE_DEFAULT;
+            let proposal = Proposal::new(command, deadline, Box::new(drop));
             self.enqueue(PendingCommand::new(proposal, now), now);
         }
     }

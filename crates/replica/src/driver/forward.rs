@@ -236,8 +236,8 @@ impl<E: Engine> Driver<E> {
             let credential = pending.credential.filter(|_| checks_credentials);
             put_forwarded(
                 &pending.request,
-                pending.named.as_ref(),
-                pending.heir,
+                pending.expected_grant.as_ref(),
+                pending.transfer_policy,
                 credential,
                 deadline,
                 &mut frame,
@@ -315,12 +315,13 @@ impl<E: Engine> Driver<E> {
         match incoming {
             InboundRequest::Commands(commands, slots) => {
                 self.unchecked.extend(commands.into_iter().zip(slots).map(|(command, slot)| {
-                    let ForwardedCommand { request, named, heir, credential, deadline } = command;
+                    let ForwardedCommand { request, expected_grant, transfer_policy, credential, deadline } =
+                        command;
                     let (due, origin) = (now.after(deadline), Origin::Follower(slot));
                     PendingCommand {
                         request,
-                        named,
-                        heir,
+                        expected_grant,
+                        transfer_policy,
                         credential,
                         received: now,
                         due,

@@ -437,8 +437,8 @@ fn claim_of_acquire(queue: &Queue, id: u64, now: Mono) -> Option<PendingCommand>
     let origin = Origin::Acquire(id);
     Some(PendingCommand {
         request,
-        named: None,
-        heir: TransferPolicy::Wait,
+        expected_grant: None,
+        transfer_policy: TransferPolicy::Wait,
         credential: queue.credential(id),
         received: now,
         due,

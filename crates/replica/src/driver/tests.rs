@@ -159,14 +159,8 @@ struct Flood {
 
 impl Flood {
     fn ask(&self, count: usize, command: impl Fn() -> Command) {
-        let proposals = (0..count).map(|_| Proposal {
-            command: command(),
-            named: None,
-            credential: None,
-            heir: TransferPolicy::Wait,
-            deadline: Ttl::from_millis(5_000),
-            reply: Box::new(self.note()),
-        });
+        let proposals =
+            (0..count).map(|_| Proposal::new(command(), Ttl::from_millis(5_000), Box::new(self.note())));
         self.handle.propose_all(proposals);
     }
 
@@ -336,14 +330,7 @@ fn resent_extend_times_out_as_unknown() {
         let (sender, answer) = std::sync::mpsc::channel();
         let command = Command::Extend { token: Token::from_u64(7), ttl: deadline };
         let reply = Box::new(move |answer| _ = sender.send(answer));
-        shared.submit([Proposal {
-            command,
-            named: None,
-            credential: None,
-            heir: TransferPolicy::Wait,
-            deadline,
-            reply,
-        }]);
+        shared.submit([Proposal::new(command, deadline, reply)]);
         step(&mut driver);
         answer
     };

@@ -123,7 +123,7 @@ impl Waiters {
 
 impl<E: Engine> Driver<E> {
     /// Whether the waiters of a silent follower are being skipped; for simulations.
-    pub(crate) fn passes_over(&self) -> bool {
+    pub(crate) fn skips_silent_waiters(&self) -> bool {
         self.waiters.sessions.has_silent()
     }
 

@@ -52,7 +52,7 @@ mod waiters;
 use lease::{Claim, CredentialId, DecodeError, Key, Name, Request, Ttl};
 
 use answers::{answer, put_answer};
-use grant_identity::{named, put_named};
+use grant_identity::{expected_grant, put_expected_grant};
 use waiters::{change, put_change, put_update, update};
 
 use super::frame::{
@@ -93,8 +93,8 @@ pub(crate) enum PeerRequest {
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct ForwardedCommand {
     pub(crate) request: Request,
-    pub(crate) named: Option<GrantIdentity>,
-    pub(crate) heir: TransferPolicy,
+    pub(crate) expected_grant: Option<GrantIdentity>,
+    pub(crate) transfer_policy: TransferPolicy,
     pub(crate) credential: Option<CredentialId>,
     /// The caller's remaining timeout.
     pub(crate) deadline: Ttl,
@@ -203,8 +203,17 @@ impl PeerRequest {
             PeerRequest::Commands(commands) => {
                 to.push(COMMANDS);
                 put_u32(commands.len(), to);
-                for ForwardedCommand { request, named, heir, credential, deadline } in commands {
-                    put_forwarded(request, named.as_ref(), *heir, *credential, *deadline, to);
+                for ForwardedCommand { request, expected_grant, transfer_policy, credential, deadline } in
+                    commands
+                {
+                    put_forwarded(
+                        request,
+                        expected_grant.as_ref(),
+                        *transfer_policy,
+                        *credential,
+                        *deadline,
+                        to,
+                    );
                 }
             }
             PeerRequest::ReadIndex => to.push(INDEX),
@@ -376,27 +385,33 @@ pub(crate) fn commands_frame(count: usize) -> Vec<u8> {
 /// Encodes the fields of a [`ForwardedCommand`].
 pub(crate) fn put_forwarded(
     request: &Request,
-    named: Option<&GrantIdentity>,
-    heir: TransferPolicy,
+    expected_grant: Option<&GrantIdentity>,
+    transfer_policy: TransferPolicy,
     credential: Option<CredentialId>,
     deadline: Ttl,
     to: &mut Vec<u8>,
 ) {
     put_u64(deadline.as_nanos(), to);
-    to.push(u8::from(heir == TransferPolicy::Claim) | u8::from(credential.is_some()) << 1);
+    to.push(u8::from(transfer_policy == TransferPolicy::Claim) | u8::from(credential.is_some()) << 1);
     put_credential(credential, to);
-    put_named(named, to);
+    put_expected_grant(expected_grant, to);
     put_sized(to, |to| request.encode(to));
 }
 
 fn forwarded(from: &mut Reader<'_>) -> Result<ForwardedCommand, DecodeError> {
     let deadline = Ttl::from_nanos(from.u64()?);
     let flags @ 0..=3 = from.u8()? else { return Err(from.damaged()) };
-    let heir = if flags & 1 != 0 { TransferPolicy::Claim } else { TransferPolicy::Wait };
+    let transfer_policy = if flags & 1 != 0 { TransferPolicy::Claim } else { TransferPolicy::Wait };
     let credential = credential(from, flags & 2 != 0)?;
-    let named = named(from)?;
+    let expected_grant = expected_grant(from)?;
     let length = from.u32()? as usize;
-    Ok(ForwardedCommand { request: Request::decode(from.take(length)?)?, named, heir, credential, deadline })
+    Ok(ForwardedCommand {
+        request: Request::decode(from.take(length)?)?,
+        expected_grant,
+        transfer_policy,
+        credential,
+        deadline,
+    })
 }
 
 /// An earlier field says whether a credential follows, so that a message without one is the same as

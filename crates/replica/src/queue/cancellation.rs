@@ -5,7 +5,7 @@
 //!
 //! | state | answer |
 //! |---|---|
-//! | queued at this leader, with no command in flight | `NotItsTurn` |
+//! | queued at this leader, with no command in flight | `NotGranted` |
 //! | a command is in flight for it | the outcome of that command |
 //! | no leader knows of it | `NotBegun` |
 //! | another leader may know of it | that leader's answer, or `Unknown` |
@@ -30,7 +30,7 @@ impl Queue {
                 waiter.presence = Presence::GivenUp(id);
                 None
             }
-            Some(_) => self.take(id).map(|reply| (reply, Answer::NotItsTurn { at })),
+            Some(_) => self.take(id).map(|reply| (reply, Answer::NotGranted { at })),
             None if is_held_back => {
                 self.take(id).map(|reply| (reply, Answer::NotBegun(Unavailable::NoLeader)))
             }

@@ -144,7 +144,7 @@ impl Queue {
             is_transient(refusal) || matches!((&queue, refusal), (QueueId::Pool(_), Refusal::Done { .. }))
         };
         let answer = match refusal {
-            Some(refusal) if can_wait(&refusal) && given_up => Answer::NotItsTurn { at },
+            Some(refusal) if can_wait(&refusal) && given_up => Answer::NotGranted { at },
             Some(refusal) if can_wait(&refusal) => return None,
             Some(refusal) => Answer::Decided { outcome: Outcome::Refused(refusal), at },
             None if given_up => Answer::Unknown,

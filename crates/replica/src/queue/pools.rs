@@ -65,7 +65,7 @@ impl Queue {
             if self.waiter_mut(id).is_some_and(|waiter| waiter.has_offer) {
                 self.single_attempts.push(id);
             } else {
-                due.extend(self.take(id).map(|reply| (reply, Answer::NotItsTurn { at })));
+                due.extend(self.take(id).map(|reply| (reply, Answer::NotGranted { at })));
             }
         }
         due

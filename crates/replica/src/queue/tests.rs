@@ -280,7 +280,7 @@ fn cancelled_acquire_is_answered_once() {
     let (mut rig, _) = Rig::held();
     rig.join(1, claim("h1", 1, 1));
     rig.give_up(1);
-    assert_eq!(rig.answers(), [(1, Answer::NotItsTurn { at: Reading::default() })]);
+    assert_eq!(rig.answers(), [(1, Answer::NotGranted { at: Reading::default() })]);
     rig.give_up(1);
     rig.release();
     assert!(rig.turns().is_empty() && rig.told().is_empty());
@@ -301,7 +301,7 @@ fn cancelled_acquire_receives_the_grant_in_flight() {
 #[test]
 fn failed_grant_is_not_retried_after_cancellation() {
     for (refusal, answer) in
-        [(Some(Refusal::Retry), Answer::NotItsTurn { at: Reading::default() }), (None, Answer::Unknown)]
+        [(Some(Refusal::Retry), Answer::NotGranted { at: Reading::default() }), (None, Answer::Unknown)]
     {
         let (mut rig, _) = Rig::held();
         rig.join(1, claim("h1", 1, 1));
@@ -322,7 +322,7 @@ fn cancelled_acquire_waits_for_its_claim() {
     rig.give_up(1);
     assert!(rig.told().is_empty(), "it may be granted");
     let due = rig.queue.join(1, 1, Reading::default());
-    assert_eq!(due.map(|(_, answer)| answer), Some(Answer::NotItsTurn { at: Reading::default() }));
+    assert_eq!(due.map(|(_, answer)| answer), Some(Answer::NotGranted { at: Reading::default() }));
     assert!(!rig.queue.has_queues());
 }
 

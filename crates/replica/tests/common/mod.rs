@@ -98,12 +98,12 @@ pub async fn ask_named(
 ) -> Answer {
     let (sender, receiver) = oneshot::channel();
     handle.propose(Proposal {
-        command,
-        named,
-        credential: None,
-        heir: replica::TransferPolicy::Wait,
-        deadline: Ttl::from_millis(deadline_ms),
-        reply: Box::new(move |answer| drop(sender.send(answer))),
+        expected_grant: named,
+        ..Proposal::new(
+            command,
+            Ttl::from_millis(deadline_ms),
+            Box::new(move |answer| drop(sender.send(answer))),
+        )
     });
     receiver.await.expect("every request is answered")
 }

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use api::{Code, Problem};
+use api::Code;
+use api::wire::Problem;
 use lease::Token;
 
 use super::audit::{Audit, Entry};

@@ -22,7 +22,7 @@ pub(crate) async fn redirect_while_unhealthy(protocols: RouterState) {
             return;
         }
         let status = protocols.service.status();
-        protocols.service.look_at_lead(&status);
+        protocols.service.run_upkeep(&status);
         let going = match status.trouble {
             // New sessions may stay, because the member still serves stale reads.
             Some(replica::Unavailable::Behind) => {
@@ -46,7 +46,7 @@ pub(crate) async fn redirect_while_unhealthy(protocols: RouterState) {
             protocols.sessions.stay(announced);
         }
         announced = going.map(|(going, newcomers)| {
-            protocols.sessions.go(if is_new { &going } else { &newcomers }, newcomers.clone());
+            protocols.sessions.drain(if is_new { &going } else { &newcomers }, newcomers.clone());
             newcomers
         });
     }

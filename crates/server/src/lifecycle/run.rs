@@ -233,7 +233,7 @@ impl Server {
         self.protocols.service.stop();
         let _ = self.stop.send(true);
         let going = GoAway::Graceful("this member is stopping".into());
-        self.protocols.sessions.go(&going, going.clone());
+        self.protocols.sessions.drain(&going, going.clone());
         let all_gone = async {
             self.protocols.sessions.empty().await;
             self.gate.empty().await;

@@ -43,12 +43,12 @@ mod tests {
 
     #[test]
     fn each_leadership_change_is_counted_once() {
-        let workers = LeadershipTracker::new();
-        assert_eq!((workers.observe(false).changes, workers.observe(false).leads), (0, 0));
-        workers.observe(true);
-        let leading = workers.observe(true);
+        let leadership = LeadershipTracker::new();
+        assert_eq!((leadership.observe(false).changes, leadership.observe(false).leads), (0, 0));
+        leadership.observe(true);
+        let leading = leadership.observe(true);
         assert_eq!((leading.changes, leading.leads, leading.is_leading), (1, 1, true));
-        let after = workers.observe(false);
+        let after = leadership.observe(false);
         assert_eq!((after.changes, after.leads, after.is_leading), (2, 1, false));
         assert_eq!(after.began.len(), "2026-11-26 22:31:09".len(), "{}", after.began);
     }

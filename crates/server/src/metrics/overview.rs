@@ -1,6 +1,7 @@
 //! Combines the members' reports into the overview of the cluster. This module is pure.
 
-use api::{ClusterStatus, Code, HealthReason, MemberReport, MemberStatus, Severity};
+use api::Code;
+use api::wire::{ClusterStatus, HealthReason, MemberReport, MemberStatus, Severity};
 use lease::Ttl;
 use replica::MemberView;
 use replica::metrics::BUCKET_BOUNDS;
@@ -64,7 +65,7 @@ fn member((view, result): Entry, leader: Option<u64>, leader_report: Option<&Mem
     // A member of an older version is never queried, so only the leader notices that it hangs.
     let result = match (result, view.heard_ago) {
         (Err(QueryError::Unsupported), Some(ago)) if ago > SILENCE_MAX => {
-            Err(QueryError::Unreachable(format!("silent for {}", api::Span(ago.as_millis()))))
+            Err(QueryError::Unreachable(format!("silent for {}", api::wire::Span(ago.as_millis()))))
         }
         (result, _) => result,
     };

@@ -1,6 +1,7 @@
 //! A member's report about itself: its figures, and the problems that it sees in them.
 
-use api::{Code, HealthReason, LatencyHistogram, MemberReport, Problem, Severity};
+use api::Code;
+use api::wire::{HealthReason, LatencyHistogram, MemberReport, Problem, Severity};
 use lease::Role;
 use replica::metrics::Distribution;
 use serde::{Deserialize, Serialize};

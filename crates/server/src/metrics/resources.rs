@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use api::DiskUsage;
+use api::wire::DiskUsage;
 
 use crate::connection_limit::ConcurrencyLimit;
 use crate::tls::{HandshakeCounters, Reload};

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use api::{Code, DiskUsage};
+use api::Code;
+use api::wire::DiskUsage;
 use juju::introspection::History;
 use lease::{Credential, Role, Ttl};
 use replica::metrics::{Distribution, END_REASONS, Metrics};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use api::{DiskUsage, Severity};
+use api::wire::{DiskUsage, Severity};
 use lease::{Role, Ttl};
 use replica::{MemberView, Status};
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use api::{HealthReason, Severity};
+use api::wire::{HealthReason, Severity};
 
 use super::report::reason;
 

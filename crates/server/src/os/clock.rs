@@ -67,6 +67,11 @@ impl Rates {
     }
 }
 
+/// The Unix time in seconds. Use it only for the validity of certificates and tokens.
+pub(crate) fn wall_seconds() -> i64 {
+    i64::try_from(rustls::pki_types::UnixTime::now().as_secs()).unwrap_or(i64::MAX)
+}
+
 #[cfg(test)]
 mod tests {
     use std::sync::atomic::{AtomicU64, Ordering};

@@ -15,7 +15,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use api::{Code, Problem};
+use api::Code;
+use api::wire::Problem;
 use axum::extract::{FromRequestParts, Request, State};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
@@ -25,8 +26,9 @@ use axum::response::Response;
 use super::RouterState;
 use super::reply::{problem, problem_as};
 use crate::identity::{AuthFailure, Caller, LookupRateExceeded, Principal};
+use crate::os::clock::wall_seconds;
 use crate::service::{Service, lookup_rate_exceeded, unauthenticated};
-use crate::tls::{Name, Role, wall_seconds};
+use crate::tls::{Name, Role};
 
 /// Paths that need no authentication. `/readyz` shows its details only to authenticated callers.
 const PUBLIC_PATHS: [&str; 3] = ["/healthz", "/readyz", "/v1/openapi.json"];

@@ -4,7 +4,8 @@
 //! transport replaces hyper's response. Over HTTP/2, hyper accepts more than the limit, so that the
 //! server can reject the request itself.
 
-use api::{Code, Problem};
+use api::Code;
+use api::wire::Problem;
 use axum::http::{Request, StatusCode};
 use axum::response::Response;
 

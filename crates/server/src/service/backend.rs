@@ -19,9 +19,9 @@ pub(crate) trait Backend: Send + Sync + 'static {
     /// As [`Handle::read`].
     fn read(&self, read: Read);
     /// As [`Handle::peek`]. The callback runs under the table's lock and must be quick.
-    fn look(&self, look: &mut dyn FnMut(&Table, Reading));
+    fn peek(&self, look: &mut dyn FnMut(&Table, Reading));
     /// As [`Handle::wait`].
-    fn wait(&self, key: Key, after: Option<Revision>, reply: ReplyFn<WaitOutcome>) -> Ticket;
+    fn wait(&self, key: Key, after: Option<Revision>, reply: ReplyFn<WaitOutcome>) -> WaitId;
     /// As [`Handle::acquire_as`].
     fn acquire(
         &self,
@@ -29,13 +29,13 @@ pub(crate) trait Backend: Send + Sync + 'static {
         claim: Claim,
         pool: Option<PoolRequest>,
         reply: ReplyFn<Answer>,
-    ) -> Ticket;
+    ) -> WaitId;
     /// As [`Handle::give_up`].
-    fn give_up(&self, ticket: Ticket);
+    fn give_up(&self, id: WaitId);
     /// As [`Handle::leave`].
-    fn leave(&self, ticket: Ticket);
+    fn leave(&self, id: WaitId);
     /// As [`Handle::keep_place`].
-    fn keep_place(&self, ticket: Ticket, absence: Absence);
+    fn keep_place(&self, id: WaitId, absence: Absence);
     /// As [`Handle::watch`].
     fn watch(
         &self,
@@ -43,13 +43,13 @@ pub(crate) trait Backend: Send + Sync + 'static {
         after: Option<Revision>,
         wake: Wake,
         reply: ReplyFn<Result<Revision, WatchError>>,
-    ) -> Ticket;
+    ) -> WaitId;
     /// As [`Handle::pull`].
-    fn pull(&self, ticket: Ticket, limit: usize) -> Result<EventPage, WatchError>;
+    fn pull(&self, id: WaitId, limit: usize) -> Result<EventPage, WatchError>;
     /// As [`Handle::unwatch`].
-    fn unwatch(&self, ticket: Ticket);
+    fn unwatch(&self, id: WaitId);
     /// As [`Handle::cancel`].
-    fn cancel(&self, ticket: Ticket) -> bool;
+    fn cancel(&self, id: WaitId) -> bool;
     /// As [`Handle::change_members_as`].
     fn change_members(
         &self,
@@ -85,16 +85,6 @@ pub(crate) trait Backend: Send + Sync + 'static {
 /// The result of a membership change.
 pub(crate) type MembershipResult = Result<Vec<MemberView>, MemberChangeError>;
 
-/// The id of a registered wait, acquire or watch.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Ticket {
-    /// Issued by the replica.
-    Replica(WaitId),
-    /// Issued by the fake replica, which cannot construct a real id.
-    #[cfg(test)]
-    Fake(u64),
-}
-
 /// The deadline of a read while the disk is full or stalled. It is shorter than the client's
 /// timeout, so the client learns the cause.
 const HELD_UP_MAX: Ttl = Ttl::from_millis(1_000);
@@ -127,20 +117,16 @@ impl Backend for Handle {
         Handle::read(self, if read.stale { read } else { naming_the_disk(self, read) });
     }
 
-    fn look(&self, look: &mut dyn FnMut(&Table, Reading)) {
-        self.peek(|table, at| look(table, at));
+    fn peek(&self, look: &mut dyn FnMut(&Table, Reading)) {
+        Handle::peek(self, |table, at| look(table, at));
     }
 
-    fn wait(&self, key: Key, after: Option<Revision>, reply: ReplyFn<WaitOutcome>) -> Ticket {
-        Ticket::Replica(Handle::wait(self, key, after, reply))
+    fn wait(&self, key: Key, after: Option<Revision>, reply: ReplyFn<WaitOutcome>) -> WaitId {
+        Handle::wait(self, key, after, reply)
     }
 
-    fn cancel(&self, ticket: Ticket) -> bool {
-        match ticket {
-            Ticket::Replica(wait) => Handle::cancel(self, wait),
-            #[cfg(test)]
-            Ticket::Fake(_) => false,
-        }
+    fn cancel(&self, id: WaitId) -> bool {
+        Handle::cancel(self, id)
     }
 
     fn acquire(
@@ -149,32 +135,20 @@ impl Backend for Handle {
         claim: Claim,
         pool: Option<PoolRequest>,
         reply: ReplyFn<Answer>,
-    ) -> Ticket {
-        Ticket::Replica(self.acquire_as(credential, claim, pool, reply))
+    ) -> WaitId {
+        self.acquire_as(credential, claim, pool, reply)
     }
 
-    fn give_up(&self, ticket: Ticket) {
-        match ticket {
-            Ticket::Replica(acquire) => Handle::give_up(self, acquire),
-            #[cfg(test)]
-            Ticket::Fake(_) => {}
-        }
+    fn give_up(&self, id: WaitId) {
+        Handle::give_up(self, id);
     }
 
-    fn keep_place(&self, ticket: Ticket, absence: Absence) {
-        match ticket {
-            Ticket::Replica(acquire) => Handle::keep_place(self, acquire, absence),
-            #[cfg(test)]
-            Ticket::Fake(_) => {}
-        }
+    fn keep_place(&self, id: WaitId, absence: Absence) {
+        Handle::keep_place(self, id, absence);
     }
 
-    fn leave(&self, ticket: Ticket) {
-        match ticket {
-            Ticket::Replica(acquire) => Handle::leave(self, acquire),
-            #[cfg(test)]
-            Ticket::Fake(_) => {}
-        }
+    fn leave(&self, id: WaitId) {
+        Handle::leave(self, id);
     }
 
     fn watch(
@@ -183,24 +157,16 @@ impl Backend for Handle {
         after: Option<Revision>,
         wake: Wake,
         reply: ReplyFn<Result<Revision, WatchError>>,
-    ) -> Ticket {
-        Ticket::Replica(Handle::watch(self, watched, after, wake, reply))
+    ) -> WaitId {
+        Handle::watch(self, watched, after, wake, reply)
     }
 
-    fn pull(&self, ticket: Ticket, limit: usize) -> Result<EventPage, WatchError> {
-        match ticket {
-            Ticket::Replica(watch) => Handle::pull(self, watch, limit),
-            #[cfg(test)]
-            Ticket::Fake(_) => Ok(EventPage::default()),
-        }
+    fn pull(&self, id: WaitId, limit: usize) -> Result<EventPage, WatchError> {
+        Handle::pull(self, id, limit)
     }
 
-    fn unwatch(&self, ticket: Ticket) {
-        match ticket {
-            Ticket::Replica(watch) => Handle::unwatch(self, watch),
-            #[cfg(test)]
-            Ticket::Fake(_) => {}
-        }
+    fn unwatch(&self, id: WaitId) {
+        Handle::unwatch(self, id);
     }
 
     fn change_members(

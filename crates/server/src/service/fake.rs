@@ -13,7 +13,8 @@ use replica::{
 };
 
 use super::backend::MembershipResult;
-use super::{Backend, CallResult, Responder, Ticket};
+use super::{Backend, CallResult, Responder};
+use replica::WaitId;
 
 impl Responder for std::sync::mpsc::Sender<CallResult> {
     fn respond(self, result: CallResult) {
@@ -37,9 +38,9 @@ struct State {
     /// Proposals received while silent.
     proposals: Vec<Proposal>,
     reads: Vec<Read>,
-    waits: Vec<(u64, Key, ReplyFn<WaitOutcome>)>,
-    cancelled: Vec<u64>,
-    tickets: u64,
+    waits: Vec<(WaitId, Key, ReplyFn<WaitOutcome>)>,
+    cancelled: Vec<WaitId>,
+    last_id: u64,
     next: Option<Answer>,
 }
 
@@ -47,18 +48,11 @@ impl Fake {
     /// Raises the cluster version to the newest.
     pub(crate) fn upgrade(&self) {
         let mut version = 0;
-        self.look(&mut |table, _| version = table.settings().version);
+        self.peek(&mut |table, _| version = table.settings().version);
         let changes = vec![lease::Change::ClusterVersion(lease::CLUSTER_VERSION_KNOWN)];
         let command = Command::Set { version, changes };
-        let (heir, deadline) = (replica::TransferPolicy::Wait, lease::DEADLINE_DEFAULT);
-        self.propose(Proposal {
-            command,
-            named: None,
-            credential: None,
-            heir,
-            deadline,
-            reply: Box::new(drop),
-        });
+        let deadline = lease::DEADLINE_DEFAULT;
+        self.propose(Proposal::new(command, deadline, Box::new(drop)));
     }
 
     pub(crate) fn new() -> Fake {
@@ -70,7 +64,7 @@ impl Fake {
             reads: Vec::new(),
             waits: Vec::new(),
             cancelled: Vec::new(),
-            tickets: 0,
+            last_id: 0,
             next: None,
         };
         Fake { state: Mutex::new(state), reading: Mutex::default(), inbox: Mutex::default() }
@@ -102,7 +96,7 @@ impl Fake {
     }
 
     /// The ids of the cancelled waits.
-    pub(crate) fn cancelled(&self) -> Vec<u64> {
+    pub(crate) fn cancelled(&self) -> Vec<WaitId> {
         self.state().cancelled.clone()
     }
 
@@ -113,7 +107,7 @@ impl Fake {
         let mut command = proposal.command.clone();
         // The real leader makes the same check.
         if let (Some(named), Some(grant)) =
-            (&proposal.named, command.token().and_then(|it| state.table.grant_owner(it)))
+            (&proposal.expected_grant, command.token().and_then(|it| state.table.grant_owner(it)))
             && !grant.is_of(&named.key)
         {
             return Answer::NotYours {
@@ -187,15 +181,15 @@ impl Backend for Fake {
         self.propose_all(proposals);
     }
 
-    fn look(&self, look: &mut dyn FnMut(&Table, Reading)) {
+    fn peek(&self, look: &mut dyn FnMut(&Table, Reading)) {
         let state = self.state();
         look(&state.table, reading(&state.table));
     }
 
-    fn wait(&self, key: Key, after: Option<Revision>, reply: ReplyFn<WaitOutcome>) -> Ticket {
+    fn wait(&self, key: Key, after: Option<Revision>, reply: ReplyFn<WaitOutcome>) -> WaitId {
         let mut state = self.state();
-        state.tickets += 1;
-        let ticket = state.tickets;
+        state.last_id += 1;
+        let id = WaitId::from_raw(state.last_id);
         let at = reading(&state.table);
         let ahead = after.filter(|after| *after > at.revision);
         let waited = match ahead {
@@ -208,9 +202,9 @@ impl Backend for Fake {
                 drop(state);
                 reply(waited);
             }
-            None => state.waits.push((ticket, key, reply)),
+            None => state.waits.push((id, key, reply)),
         }
-        Ticket::Fake(ticket)
+        id
     }
 
     /// A pool's acquire claims slot 0, because the fake has no queues.
@@ -220,28 +214,21 @@ impl Backend for Fake {
         mut claim: lease::Claim,
         pool: Option<replica::PoolRequest>,
         reply: ReplyFn<Answer>,
-    ) -> Ticket {
+    ) -> WaitId {
         if pool.is_some() {
             claim.key = claim.key.pool_slot(0).unwrap();
         }
-        let proposal = Proposal {
-            command: Command::Claim(claim),
-            named: None,
-            credential: None,
-            heir: replica::TransferPolicy::Wait,
-            deadline: lease::DEADLINE_DEFAULT,
-            reply,
-        };
+        let proposal = Proposal::new(Command::Claim(claim), lease::DEADLINE_DEFAULT, reply);
         self.propose(proposal);
-        Ticket::Fake(0)
+        WaitId::from_raw(0)
     }
 
-    fn give_up(&self, _: Ticket) {}
+    fn give_up(&self, _: WaitId) {}
 
-    fn keep_place(&self, _: Ticket, _: replica::Absence) {}
+    fn keep_place(&self, _: WaitId, _: replica::Absence) {}
 
-    fn leave(&self, ticket: Ticket) {
-        self.cancel(ticket);
+    fn leave(&self, id: WaitId) {
+        self.cancel(id);
     }
 
     // Watches start, but never receive events.
@@ -251,26 +238,25 @@ impl Backend for Fake {
         _: Option<Revision>,
         _: Wake,
         reply: ReplyFn<Result<Revision, WatchError>>,
-    ) -> Ticket {
+    ) -> WaitId {
         let revision = self.state().table.revision();
         reply(Ok(revision));
-        Ticket::Fake(0)
+        WaitId::from_raw(0)
     }
 
-    fn pull(&self, _: Ticket, _: usize) -> Result<EventPage, WatchError> {
+    fn pull(&self, _: WaitId, _: usize) -> Result<EventPage, WatchError> {
         Ok(EventPage::default())
     }
 
-    fn unwatch(&self, _: Ticket) {}
+    fn unwatch(&self, _: WaitId) {}
 
-    fn cancel(&self, ticket: Ticket) -> bool {
-        let Ticket::Fake(ticket) = ticket else { return false };
+    fn cancel(&self, id: WaitId) -> bool {
         let mut state = self.state();
         let before = state.waits.len();
-        state.waits.retain(|(waiting, ..)| *waiting != ticket);
+        state.waits.retain(|(waiting, ..)| *waiting != id);
         let was_waiting = state.waits.len() < before;
         if was_waiting {
-            state.cancelled.push(ticket);
+            state.cancelled.push(id);
         }
         was_waiting
     }

@@ -15,6 +15,7 @@
 //!
 //! Every call is authorized here, by [`crate::identity`], before anything is read or proposed.
 
+mod authentication;
 mod backend;
 mod call_result;
 mod calls;
@@ -25,6 +26,7 @@ mod legacy_spelling;
 mod monitoring;
 mod parse;
 mod prepare;
+mod registration;
 mod replies;
 mod responder;
 mod rights;
@@ -42,14 +44,16 @@ use std::time::{Duration, Instant};
 
 use api::wire::{Call, Code, Problem, Welcome};
 use lease::{DEADLINE_DEFAULT, DEADLINE_MAX, Ttl};
+use replica::{Proposal, Status};
 
-pub(crate) use backend::{Backend, Ticket};
+pub(crate) use authentication::unauthenticated;
+pub(crate) use backend::Backend;
 pub(crate) use call_result::{CallResult, CheckFailure, LeaseAction, LeaseRequest};
 pub(crate) use calls::by_name::NamedClaim;
 pub(crate) use calls::tokens::CredentialChange;
 pub(crate) use calls::waits::PendingWait;
 pub(crate) use calls::watch::WatchHandle;
-use legacy_spelling::legacy_keys::LegacyKeys;
+use legacy_spelling::LegacySpelling;
 pub(crate) use monitoring::key_exchange::KeyExchange;
 pub(crate) use monitoring::peer_query::PeerQuery;
 pub(crate) use parse::bounds;
@@ -57,7 +61,7 @@ use prepare::Draft;
 pub(crate) use replies::time::retry_after_ms;
 pub(crate) use responder::Responder;
 use responder::{AuditedResponder, TimedResponder};
-pub(crate) use rights::{lookup_rate_exceeded, unauthenticated};
+pub(crate) use rights::lookup_rate_exceeded;
 
 use crate::connection_limit::ConcurrencyLimit;
 use crate::identity::{AccessControl, CallPermit, Caller};
@@ -70,7 +74,7 @@ pub(crate) const RESPONSE_SLACK: Duration = Duration::from_millis(250);
 
 /// How long to wait for the result of a timed-out acquire. The leader must process the
 /// cancellation, and a grant may be in flight.
-pub(crate) const TURN_SLACK: Duration = Duration::from_millis(1_000);
+pub(crate) const CANCEL_SLACK: Duration = Duration::from_millis(1_000);
 
 /// The service of one member.
 pub(crate) struct Service {
@@ -79,8 +83,7 @@ pub(crate) struct Service {
     stopping: AtomicBool,
     /// The first operator token is still being installed.
     first_token: AtomicBool,
-    /// Keys stored in a legacy spelling. Loaded once this member has caught up with the leader.
-    legacy_keys: Arc<LegacyKeys>,
+    legacy: LegacySpelling,
     scans: search::ScanThread,
     cluster: u128,
     /// Whether this member joins, or has joined, an existing cluster.
@@ -91,7 +94,7 @@ pub(crate) struct Service {
     backups: Arc<ConcurrencyLimit>,
     overviews: Arc<ConcurrencyLimit>,
     queue_reads: Arc<ConcurrencyLimit>,
-    workers: LeadershipTracker,
+    leadership: LeadershipTracker,
     started: Instant,
     resources: Resources,
     /// `None` if the member has neither a store nor a mirror in PostgreSQL.
@@ -115,13 +118,13 @@ impl Service {
         let backups = ConcurrencyLimit::new(calls::backup::BACKUPS_MAX);
         let (stopping, access_control) = (AtomicBool::new(false), Arc::new(AccessControl::open(cluster)));
         let first_token = AtomicBool::new(false);
-        let workers = LeadershipTracker::new();
+        let leadership = LeadershipTracker::new();
         Service {
+            legacy: LegacySpelling::new(Arc::clone(&backend)),
             backend,
             welcome,
             stopping,
             first_token,
-            legacy_keys: Arc::default(),
             scans: search::ScanThread::default(),
             cluster,
             joins: false,
@@ -130,7 +133,7 @@ impl Service {
             backups,
             overviews: ConcurrencyLimit::new(monitoring::peer_query::QUERIES_MAX),
             queue_reads: ConcurrencyLimit::new(monitoring::peer_query::QUERIES_MAX),
-            workers,
+            leadership,
             started: Instant::now(),
             resources: Resources::default(),
             database: None,
@@ -142,6 +145,32 @@ impl Service {
     /// Sets the file of the CAs that members use to authenticate each other.
     pub(crate) fn with_peer_ca(self, peer_ca: Option<PathBuf>) -> Service {
         Service { peer_ca, ..self }
+    }
+
+    /// The cluster id and the member id.
+    pub(crate) fn identity(&self) -> (u128, u64) {
+        (self.cluster, self.welcome.member)
+    }
+
+    /// Whether this member has begun to stop.
+    pub(crate) fn is_stopping(&self) -> bool {
+        self.stopping.load(Ordering::Acquire)
+    }
+
+    /// The member's status.
+    pub(crate) fn status(&self) -> Status {
+        self.backend.status()
+    }
+
+    /// Whether the load is so high that new connections must be paced.
+    pub(crate) fn is_under_pressure(&self) -> bool {
+        self.backend.is_under_pressure()
+    }
+
+    /// Periodic upkeep: records leadership changes, and tends to the legacy spellings.
+    pub(crate) fn run_upkeep(&self, status: &Status) {
+        self.maintain_legacy_spellings();
+        self.leadership.observe(status.leads);
     }
 
     /// Rejects all further calls with `stopping`.
@@ -205,6 +234,25 @@ impl Service {
                 self.send_proposal(draft.into_proposal(caller, caller.only(), request, responder))
             }
             Err(problem) => responder.reject(problem),
+        }
+    }
+
+    fn send_proposal(&self, proposal: Proposal) {
+        if self.legacy.may_affect(&proposal) {
+            self.legacy.propose_all(vec![proposal]);
+        } else {
+            self.backend.propose(proposal);
+        }
+    }
+
+    fn send_proposals(&self, proposals: Vec<Proposal>) {
+        let (affected, plain): (Vec<_>, Vec<_>) =
+            proposals.into_iter().partition(|proposal| self.legacy.may_affect(proposal));
+        if !plain.is_empty() {
+            self.backend.propose_all(plain);
+        }
+        if !affected.is_empty() {
+            self.legacy.propose_all(affected);
         }
     }
 }

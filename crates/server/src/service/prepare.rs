@@ -1,17 +1,17 @@
 //! Converts a call to a proposal: the command, the grant that it targets, and the deadline.
 
 use api::wire::{Code, Problem, Step};
-use lease::{Claim, Command, Holder, Instance, Key, RevokeWhen, Seq, Successor, Ttl};
+use lease::{Claim, Command, Holder, Instance, Key, LOCKS_SINCE, RevokeWhen, Seq, Successor, Ttl};
 use replica::{GrantIdentity, Proposal, TransferPolicy, WatchTarget};
 
-use super::{CallResult, LeaseAction, LeaseRequest, Responder, parse};
+use super::{CallResult, LeaseAction, LeaseRequest, Responder, Service, parse};
 use crate::identity::Caller;
 
 /// A proposal without a responder.
 pub(super) struct Draft {
     command: Command,
-    named: Option<GrantIdentity>,
-    heir: TransferPolicy,
+    expected_grant: Option<GrantIdentity>,
+    transfer_policy: TransferPolicy,
     deadline: Ttl,
 }
 
@@ -21,8 +21,8 @@ impl Draft {
     fn new(command: Command, deadline_ms: Option<u64>) -> Result<Draft, Problem> {
         Ok(Draft {
             command,
-            named: None,
-            heir: TransferPolicy::Wait,
+            expected_grant: None,
+            transfer_policy: TransferPolicy::Wait,
             deadline: parse::deadline(deadline_ms)?,
         })
     }
@@ -35,8 +35,8 @@ impl Draft {
         deadline_ms: Option<u64>,
     ) -> Result<Draft, Problem> {
         let key = parse::key(&request.namespace, &request.name)?;
-        let named = GrantIdentity { key, instance: instance.map(Instance), holder: None };
-        Ok(Draft { named: Some(named), ..Draft::new(command, deadline_ms)? })
+        let expected_grant = GrantIdentity { key, instance: instance.map(Instance), holder: None };
+        Ok(Draft { expected_grant: Some(expected_grant), ..Draft::new(command, deadline_ms)? })
     }
 
     /// Completes the proposal. If `only_holder` is set, the leader refuses the command for a grant
@@ -48,11 +48,19 @@ impl Draft {
         request: LeaseRequest,
         responder: impl Responder,
     ) -> Proposal {
-        let Draft { command, named, heir, deadline } = self;
-        let named = named.map(|named| GrantIdentity { holder: only_holder, ..named });
+        let Draft { command, expected_grant, transfer_policy, deadline } = self;
+        let expected_grant =
+            expected_grant.map(|expected_grant| GrantIdentity { holder: only_holder, ..expected_grant });
         let request = request.seen_by(caller);
         let reply = Box::new(move |answer| responder.respond(CallResult::Answered { request, answer }));
-        Proposal { command, named, heir, credential: caller.credential(), deadline, reply }
+        Proposal {
+            command,
+            expected_grant,
+            transfer_policy,
+            credential: caller.credential(),
+            deadline,
+            reply,
+        }
     }
 }
 
@@ -89,8 +97,8 @@ pub(super) fn release(release: api::wire::Release) -> PrepareResult<Draft> {
     Ok((request, draft))
 }
 
-pub(super) fn claim(claim: api::Claim) -> PrepareResult<Draft> {
-    let api::Claim { namespace, name, holder, instance, seq, ttl_ms, value, deadline_ms } = claim;
+pub(super) fn claim(claim: api::wire::Claim) -> PrepareResult<Draft> {
+    let api::wire::Claim { namespace, name, holder, instance, seq, ttl_ms, value, deadline_ms } = claim;
     let request = LeaseRequest::of(namespace, name, LeaseAction::Claim);
     let claim = claimed(&request, &holder, instance, seq, ttl_ms, value.as_deref())?;
     let draft = Draft::new(Command::Claim(claim), deadline_ms)?;
@@ -135,19 +143,19 @@ pub(super) fn claim_of(
     })
 }
 
-pub(super) fn transfer(transfer: api::Transfer) -> PrepareResult<Draft> {
+pub(super) fn transfer(transfer: api::wire::Transfer) -> PrepareResult<Draft> {
     let token = parse::token(transfer.token)?;
     let request = LeaseRequest::of(transfer.namespace, transfer.name, LeaseAction::Transfer(token));
     let to = heir("to", &transfer.to, transfer.ttl_ms)?;
     let command = Command::Transfer { token, to };
     let mut draft = Draft::of(&request, Some(transfer.instance), command, transfer.deadline_ms)?;
     if transfer.force {
-        draft.heir = TransferPolicy::Claim;
+        draft.transfer_policy = TransferPolicy::Claim;
     }
     Ok((request, draft))
 }
 
-pub(super) fn revoke(revoke: api::Revoke) -> PrepareResult<Draft> {
+pub(super) fn revoke(revoke: api::wire::Revoke) -> PrepareResult<Draft> {
     let token = parse::token(revoke.token)?;
     let request = LeaseRequest::of(revoke.namespace, revoke.name, LeaseAction::Revoke(token));
     let when = if revoke.now { RevokeWhen::Now } else { RevokeWhen::AtDeadline };
@@ -157,7 +165,7 @@ pub(super) fn revoke(revoke: api::Revoke) -> PrepareResult<Draft> {
     Ok((request, draft))
 }
 
-pub(super) fn pin(pin: api::Pin) -> PrepareResult<Draft> {
+pub(super) fn pin(pin: api::wire::Pin) -> PrepareResult<Draft> {
     let request = LeaseRequest::of(pin.namespace, pin.name, LeaseAction::Pin);
     let key = parse::key(&request.namespace, &request.name)?;
     let (entity, why) = (parse::entity(&pin.entity)?, parse::reason(&pin.why)?);
@@ -165,7 +173,7 @@ pub(super) fn pin(pin: api::Pin) -> PrepareResult<Draft> {
     Ok((request, draft))
 }
 
-pub(super) fn unpin(unpin: api::Unpin) -> PrepareResult<Draft> {
+pub(super) fn unpin(unpin: api::wire::Unpin) -> PrepareResult<Draft> {
     let request = LeaseRequest::of(unpin.namespace, unpin.name, LeaseAction::Unpin);
     let key = parse::key(&request.namespace, &request.name)?;
     let entity = parse::entity(&unpin.entity)?;
@@ -174,7 +182,7 @@ pub(super) fn unpin(unpin: api::Unpin) -> PrepareResult<Draft> {
 }
 
 /// The lease or prefix of a watch.
-pub(super) fn watched(watch: &api::Watch) -> Result<WatchTarget, Problem> {
+pub(super) fn watched(watch: &api::wire::Watch) -> Result<WatchTarget, Problem> {
     match (&watch.name, &watch.prefix) {
         (Some(_), Some(_)) => {
             let message = "a watch takes either a name or a prefix: omit one of them";
@@ -194,4 +202,22 @@ fn heir(field: &str, holder: &str, ttl_ms: Option<u64>) -> Result<Successor, Pro
     let holder = parse::holder_in(field, holder)?;
     let ttl = ttl_ms.map_or(Ok(Ttl::ZERO), parse::ttl)?;
     Ok(Successor { holder, instance: Instance(0), ttl, confirm: Ttl::ZERO })
+}
+
+impl Service {
+    /// Prepares a revoke. An old cluster cannot end a cooldown, and refuses such a revoke with
+    /// `lost`. The request is then marked, so that the message names the remedy.
+    pub(super) fn prepare_revoke(&self, revoke: api::wire::Revoke) -> PrepareResult<Draft> {
+        let may_end_cooldown = revoke.now && revoke.heir.is_none();
+        let (mut request, draft) = self::revoke(revoke)?;
+        if may_end_cooldown && self.cluster_version() < LOCKS_SINCE {
+            let key = parse::key(&request.namespace, &request.name)?;
+            self.backend.peek(&mut |table, _| {
+                let lease = self.legacy.keys.get(table, &key).filter(|lease| lease.cooldown.is_some());
+                request.needs_upgrade =
+                    lease.and_then(|lease| lease.last_end).map(|end| end.token) == request.action.token();
+            });
+        }
+        Ok((request, draft))
+    }
 }

@@ -31,7 +31,7 @@ pub(crate) trait Responder: Sized + Send + 'static {
     fn respond(self, result: CallResult);
 
     /// Delivers an error.
-    fn reject(self, problem: api::Problem) {
+    fn reject(self, problem: api::wire::Problem) {
         self.respond(CallResult::refused(problem));
     }
 }

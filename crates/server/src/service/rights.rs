@@ -1,17 +1,13 @@
-//! Applies access control to calls: maps each call to an operation and scope, checks it, and
-//! refreshes the credentials from the local state.
+//! Authorizes calls: maps each call to an operation and scope, and checks them.
 
-use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use api::wire::{Call, ClaimAll, Code, Problem, Step};
 use lease::{RETRY_AFTER_MIN, Ttl};
 
-use super::{Service, retry_after_ms};
+use super::{Service, retry_after_ms, unauthenticated};
 use crate::identity::{
-    AccessControl, AccessDenied, AuthFailure, CallPermit, Caller, InflightQuotaExceeded, LookupRateExceeded,
-    Operation, Principal, Scope,
+    AccessDenied, CallPermit, Caller, InflightQuotaExceeded, LookupRateExceeded, Operation, Scope,
 };
 
 /// The operation and scope of a call. `None` for a hello and a cancel. Also `None` for a bulk call
@@ -81,54 +77,6 @@ pub(super) fn one_or_all<'a>(namespace: &'a str, name: Option<&'a str>) -> Scope
 }
 
 impl Service {
-    /// Sets the access control. By default, authentication is disabled.
-    pub(crate) fn with_access_control(self, access_control: AccessControl) -> Service {
-        Service { access_control: Arc::new(access_control), ..self }
-    }
-
-    /// Authenticates a token against this member's applied state.
-    ///
-    /// # Errors
-    /// The cause of the failure, which only the audit log may show.
-    pub(crate) fn authenticate(&self, token: &str) -> Result<Arc<Principal>, AuthFailure> {
-        match self.access_control.cache.authenticate(token) {
-            Err(AuthFailure::NoSuch(_)) => {
-                self.refresh_credentials();
-                self.access_control.cache.authenticate(token)
-            }
-            known => known,
-        }
-    }
-
-    /// Whether the first operator token is still being installed. During that time, a token that
-    /// this member does not know may turn out to be valid.
-    pub(crate) fn waits_for_first_token(&self) -> bool {
-        self.first_token.load(Ordering::Acquire)
-    }
-
-    /// Sets whether the first operator token is still being installed.
-    pub(crate) fn set_first_token_waits(&self, waits: bool) {
-        self.first_token.store(waits, Ordering::Release);
-    }
-
-    /// Refreshes the credential cache from this member's applied state.
-    ///
-    /// Reads are authorized only by this cache. For a change, the leader checks again that the token
-    /// is not revoked, and who holds the grant.
-    pub(crate) fn refresh_credentials(&self) {
-        let now = u64::try_from(crate::tls::wall_seconds()).unwrap_or_default();
-        let mut seen = None;
-        self.backend.look(&mut |table, _| {
-            seen =
-                Some((Arc::clone(&table.settings().credentials), self.access_control.cache.next_sequence()));
-        });
-        // This runs outside the table's lock, so a later refresh may finish first. The cache then
-        // ignores this one.
-        if let Some((credentials, sequence)) = seen {
-            self.access_control.cache.refresh(&credentials, sequence, now);
-        }
-    }
-
     /// Authorizes a call. The result holds its audit entry and its slot of the in-flight quota.
     ///
     /// # Errors
@@ -164,14 +112,6 @@ impl Service {
             self.access_control.audit_overload(caller, operation, scope);
         }
     }
-
-    /// Checks that the caller's credential is still valid.
-    ///
-    /// # Errors
-    /// `unauthenticated`.
-    pub(crate) fn reauthenticate(&self, caller: &Caller) -> Result<(), Problem> {
-        if self.access_control.is_authenticated(caller) { Ok(()) } else { Err(unauthenticated()) }
-    }
 }
 
 pub(super) fn denial(why: AccessDenied) -> Problem {
@@ -204,13 +144,6 @@ pub(crate) fn lookup_rate_exceeded(why: &LookupRateExceeded) -> Problem {
 
 fn millis(duration: Duration) -> Ttl {
     Ttl::from_millis(u64::try_from(duration.as_millis()).unwrap_or(u64::MAX).max(1))
-}
-
-/// The uniform error for a failed authentication.
-pub(crate) fn unauthenticated() -> Problem {
-    let message = "authentication required: send a valid token (--token-file, TENURE_TOKEN, or Authorization: \
-         Bearer) or client certificate; the cause is in the member's audit log";
-    Problem::new(Code::Unauthenticated, message)
 }
 
 #[cfg(test)]

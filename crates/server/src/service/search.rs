@@ -29,8 +29,26 @@ pub(super) enum Found<T> {
     Later(Box<dyn FnOnce() -> T + Send>),
 }
 
+impl LegacyKeys {
+    /// At most `limit` matching leases after `after`, in the order of their stored keys.
+    pub(super) fn list(
+        &self,
+        table: &Table,
+        filter: Filter,
+        after: Option<Key>,
+        limit: usize,
+    ) -> Found<Vec<LeaseView>> {
+        Search::new(self, table, filter).list(table, after, limit)
+    }
+
+    /// The number of matching leases that are held.
+    pub(super) fn count(&self, table: &Table, filter: Filter) -> Found<u64> {
+        Search::new(self, table, filter).count(table)
+    }
+}
+
 /// A filter, extended to the legacy spellings in the table.
-pub(super) struct Search {
+struct Search {
     filter: Filter,
     /// The legacy keys that match only once they are normalized; `None` if there may be too many.
     legacy: Option<Vec<Key>>,
@@ -38,7 +56,7 @@ pub(super) struct Search {
 
 impl Search {
     /// `filter` must be normalized.
-    pub(super) fn new(known: &LegacyKeys, table: &Table, mut filter: Filter) -> Search {
+    fn new(known: &LegacyKeys, table: &Table, mut filter: Filter) -> Search {
         if let Some(holder) = &filter.holder {
             filter.other_holders = known.other_holders(table, holder);
         }
@@ -50,8 +68,7 @@ impl Search {
         Search { filter, legacy }
     }
 
-    /// At most `limit` matching leases after `after`, in the order of their stored keys.
-    pub(super) fn list(self, table: &Table, after: Option<Key>, limit: usize) -> Found<Vec<LeaseView>> {
+    fn list(self, table: &Table, after: Option<Key>, limit: usize) -> Found<Vec<LeaseView>> {
         let listed = self.legacy_leases(table).and_then(|legacy| {
             let mut leases = table.list_within(&self.filter, after.as_ref(), limit, VISITS_MAX)?;
             if !legacy.is_empty() {
@@ -64,8 +81,7 @@ impl Search {
         found(table, listed, move |records| records.list(|texts| self.matches(texts), after.as_ref(), limit))
     }
 
-    /// The number of matching leases that are held.
-    pub(super) fn count(self, table: &Table) -> Found<u64> {
+    fn count(self, table: &Table) -> Found<u64> {
         let counted = self.legacy_leases(table).and_then(|legacy| {
             let held = legacy.iter().filter(|lease| lease.grant.is_some()).count() as u64;
             Some(table.count_within(&self.filter, VISITS_MAX)? + held)

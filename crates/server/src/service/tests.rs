@@ -141,7 +141,7 @@ fn unissued_token_is_not_reported_as_ended() {
 fn check_reports_why_a_token_is_not_current() {
     let bench = Bench::new();
     let check = |name: &str, token| {
-        bench.problem(Call::Check(api::Check { namespace: "default".into(), name: name.into(), token }))
+        bench.problem(Call::Check(api::wire::Check { namespace: "default".into(), name: name.into(), token }))
     };
     let one = bench.granted(Call::Claim(claim("one", "h1", 1)));
     let two = bench.granted(Call::Claim(claim("two", "h1", 1)));
@@ -179,7 +179,7 @@ fn release_of_a_foreign_grant_is_refused() {
     assert_eq!(problem.code, Code::NotYours);
     assert!(problem.message.contains(&format!("token {}", grant.token)), "{}", problem.message);
     let (namespace, name) = (grant.namespace.clone(), grant.name.clone());
-    let revoke = api::Revoke { namespace, name, token: 7, ..api::Revoke::default() };
+    let revoke = api::wire::Revoke { namespace, name, token: 7, ..api::wire::Revoke::default() };
     let release = Release { token: 7, ..release(&grant, 2) };
     for call in [Call::Release(release), Call::Revoke(revoke)] {
         bench.fake.answer_next(not_yours(TokenMismatch::OtherLease));
@@ -271,7 +271,7 @@ fn only_stale_replies_report_member_and_age() {
         let Reply::Lease(lease) = bench.call(Call::Get(get)) else { panic!("no lease") };
         let list = List { stale, ..List::default() };
         let Reply::Page(page) = bench.call(Call::List(list)) else { panic!("no page") };
-        let count = api::Count { stale, ..api::Count::default() };
+        let count = api::wire::Count { stale, ..api::wire::Count::default() };
         let Reply::Counted(counted) = bench.call(Call::Count(count)) else { panic!("no count") };
         assert!(
             lease.held.is_some()
@@ -282,11 +282,11 @@ fn only_stale_replies_report_member_and_age() {
     };
     assert_eq!(said(true), [Some(Stale { member: 2, heard_ago_ms: Some(40) }); 3]);
     assert_eq!(said(false), [None; 3]);
-    let members = api::ChangeMembers { stale: true, ..api::ChangeMembers::default() };
+    let members = api::wire::ChangeMembers { stale: true, ..api::wire::ChangeMembers::default() };
     let Reply::Members(members) = bench.call(Call::Members(members)) else { panic!("no members") };
     assert_eq!(members.stale.map(|stale| stale.member), Some(2));
-    let change = Some(api::MemberChange::TransferLeadership { to: None });
-    let both = api::ChangeMembers { change, stale: true, deadline_ms: None };
+    let change = Some(api::wire::MemberChange::TransferLeadership { to: None });
+    let both = api::wire::ChangeMembers { change, stale: true, deadline_ms: None };
     let problem = bench.problem(Call::Members(both));
     assert_eq!((problem.code, problem.field.as_deref()), (Code::BadRequest, Some("stale")));
 }
@@ -310,7 +310,7 @@ fn pagination_returns_every_lease() {
         }
     }
     assert_eq!(names, ["lease/0", "lease/1", "lease/2", "lease/3", "lease/4"]);
-    let count = api::Count { holder: Some("h1".into()), ..api::Count::default() };
+    let count = api::wire::Count { holder: Some("h1".into()), ..api::wire::Count::default() };
     assert!(matches!(bench.call(Call::Count(count)), Reply::Counted(counted) if counted.held == 5));
 }
 
@@ -326,7 +326,7 @@ fn a_page_of_the_largest_leases_fits_into_a_frame() {
         bench.granted(Call::Claim(Claim { value, ..claim(&quotes(number), &quotes(number), 1) }));
         for entity in 0..16 {
             let (name, entity, why) = (quotes(number), quotes(entity), "\"".repeat(256));
-            let pin = api::Pin { name, entity, why, namespace: "default".into(), deadline_ms: None };
+            let pin = api::wire::Pin { name, entity, why, namespace: "default".into(), deadline_ms: None };
             assert!(matches!(bench.call(Call::Pin(pin)), Reply::Done));
         }
     }
@@ -366,7 +366,7 @@ fn wait_ends_on_release_or_timeout() {
     let problem = waiting.time_out().unwrap();
     assert_eq!((problem.code, problem.holder.as_deref()), (Code::StillHeld, Some("h1")));
     assert_eq!((problem.token, problem.remaining_ms), (Some(grant.token), Some(15_000)));
-    assert_eq!(bench.fake.cancelled(), [2]);
+    assert_eq!(bench.fake.cancelled(), [replica::WaitId::from_raw(2)]);
 }
 
 #[test]

@@ -23,8 +23,8 @@ use nix::unistd::{AccessFlags, access};
 use serde::Deserialize;
 
 use crate::config::{Config, PERMIT_FILE};
+use crate::os::clock::wall_seconds;
 use crate::os::files;
-use crate::tls::wall_seconds;
 
 const PERMIT_DAYS: i64 = 7;
 

@@ -7,7 +7,8 @@ use input::pem::{self, InvalidPem};
 use rustls::RootCertStore;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
-use super::{Fingerprint, Leaf, TlsError, TlsFiles, wall_seconds};
+use super::{Fingerprint, Leaf, TlsError, TlsFiles};
+use crate::os::clock::wall_seconds;
 
 /// The unparsed contents of a port's TLS files.
 #[derive(Clone, PartialEq, Eq)]

@@ -74,8 +74,3 @@ pub struct TlsFiles {
 pub(crate) fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }
-
-/// The Unix time in seconds. Use it only for the validity of certificates and tokens.
-pub(crate) fn wall_seconds() -> i64 {
-    i64::try_from(rustls::pki_types::UnixTime::now().as_secs()).unwrap_or(i64::MAX)
-}

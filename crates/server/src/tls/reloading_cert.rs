@@ -5,7 +5,8 @@ use std::sync::{Mutex, PoisonError};
 
 use super::error::Date;
 use super::files::PemFiles;
-use super::{TlsError, TlsFiles, wall_seconds};
+use super::{TlsError, TlsFiles};
+use crate::os::clock::wall_seconds;
 
 const DAY: i64 = 24 * 60 * 60;
 /// Warnings start this many days before a certificate expires.

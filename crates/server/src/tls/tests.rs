@@ -7,6 +7,7 @@ use std::path::Path;
 use rcgen::{CertificateParams, KeyPair, date_time_ymd};
 
 use super::*;
+use crate::os::clock::wall_seconds;
 use crate::setup::init::Init;
 
 /// Runs `tenure init`, and returns the client port's files.

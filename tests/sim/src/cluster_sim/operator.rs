@@ -50,12 +50,9 @@ pub(crate) async fn run(cluster: Cluster, faults_end: u64, lock_keys: Option<Ran
         let named = operator_commands::named(&command, key);
         let deadline = lease::Ttl::from_millis(with_rng(|it| it.pick(&[20, 200, 1_000, 5_000])));
         handle.propose(Proposal {
-            command,
-            named,
-            credential: None,
-            heir: TransferPolicy::Claim,
-            deadline,
-            reply: Box::new(drop),
+            expected_grant: named,
+            transfer_policy: TransferPolicy::Claim,
+            ..Proposal::new(command, deadline, Box::new(drop))
         });
         if is_calm {
             sleep(300 * MILLI).await;

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex};
 
 use api::wire::{Call, ClientFrame, Code, Reply};
 use lease::{Command, Ttl};
-use replica::{Answer, Handle, Proposal, Read, TransferPolicy, WaitOutcome};
+use replica::{Answer, Handle, Proposal, Read, WaitOutcome};
 use tenure_client::machine::LinkId;
 use tokio::sync::mpsc::unbounded_channel;
 
@@ -52,7 +52,11 @@ pub(crate) fn submit(
                 }
                 responder.respond(ReplicaResponse::Answer(response));
             });
-            handle.propose(Proposal { command, named, credential: None, heir, deadline, reply });
+            handle.propose(Proposal {
+                expected_grant: named,
+                transfer_policy: heir,
+                ..Proposal::new(command, deadline, reply)
+            });
         }
         ReplicaRequest::Acquire(claim, pool, timeout_ms) => {
             let responder = Arc::new(Mutex::new(Some(responder(None))));
@@ -131,14 +135,7 @@ pub(crate) fn propose(
 ) -> impl Future<Output = Option<Answer>> + use<> {
     let (reply, response) = tokio::sync::oneshot::channel();
     let reply = Box::new(move |answer| drop(reply.send(answer)));
-    handle.propose(Proposal {
-        command,
-        named: None,
-        credential: None,
-        heir: TransferPolicy::Wait,
-        deadline,
-        reply,
-    });
+    handle.propose(Proposal::new(command, deadline, reply));
     async move { response.await.ok() }
 }
 
@@ -176,7 +173,7 @@ fn wait_long(cluster: &Cluster, leases: &Leases, name: &str, handle: &Handle, in
     let timeout_ms = Some(with_rng(|it| it.pick(&[2_000, 10_000, 30_000])));
     let key = workload::index(name);
     let (namespace, name) = (api::NAMESPACE_DEFAULT.to_owned(), name.to_owned());
-    let call = Call::Wait(api::Wait { namespace, name, after: None, timeout_ms });
+    let call = Call::Wait(api::wire::Wait { namespace, name, after: None, timeout_ms });
     submit(leases, cluster, ClientFrame { id: 0, call }, handle, incarnation, to);
     let registered = cluster.waits.newest(incarnation, key);
     let reply = Box::new(move |read: Result<(&lease::Table, replica::Reading), _>| {

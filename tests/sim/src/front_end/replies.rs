@@ -54,7 +54,9 @@ pub(crate) fn confirmed_grants(reply: &Reply) -> impl Iterator<Item = &Grant> {
 pub(crate) fn reply(subject: &Subject, response: ReplicaResponse) -> Reply {
     match response {
         ReplicaResponse::Answer(answer) => answered(subject, answer),
-        ReplicaResponse::Waited(WaitOutcome::Free(at)) => Reply::Free(api::Free { revision: at.revision.0 }),
+        ReplicaResponse::Waited(WaitOutcome::Free(at)) => {
+            Reply::Free(api::wire::Free { revision: at.revision.0 })
+        }
         ReplicaResponse::Waited(WaitOutcome::Ahead { .. }) => error_reply(Code::IndexAhead, None),
         ReplicaResponse::Waited(WaitOutcome::Unavailable(why)) | ReplicaResponse::Unavailable(why) => {
             unavailable(why)
@@ -66,13 +68,13 @@ pub(crate) fn reply(subject: &Subject, response: ReplicaResponse) -> Reply {
 fn answered(Subject { keys, transferred }: &Subject, answer: Answer) -> Reply {
     match answer {
         Answer::Decided { outcome: Outcome::Granted(_), .. } if transferred.is_some() => {
-            Reply::Released(api::Released { token: transferred.unwrap_or(0) })
+            Reply::Released(api::wire::Released { token: transferred.unwrap_or(0) })
         }
         Answer::Decided { outcome: Outcome::Granted(granted) | Outcome::Extended(granted), .. } => {
             Reply::Granted(grant(keys[0], granted))
         }
         Answer::Decided { outcome: Outcome::Released { token }, .. } => {
-            Reply::Released(api::Released { token: token.as_u64() })
+            Reply::Released(api::wire::Released { token: token.as_u64() })
         }
         Answer::Decided { outcome: Outcome::GrantedAll(all), .. } => {
             Reply::Grants(keys.iter().zip(all).map(|(key, granted)| grant(*key, granted)).collect())
@@ -91,7 +93,7 @@ fn answered(Subject { keys, transferred }: &Subject, answer: Answer) -> Reply {
         Answer::NotYours { .. } => error_reply(Code::NotYours, None),
         Answer::Queued { .. } => error_reply(Code::Queued, Some(100)),
         Answer::NotWaiting { .. } => error_reply(Code::NotWaiting, None),
-        Answer::NotItsTurn { .. } => error_reply(Code::StillHeld, None),
+        Answer::NotGranted { .. } => error_reply(Code::StillHeld, None),
         Answer::Replaced { .. } => error_reply(Code::Late, None),
         Answer::Unavailable(why) | Answer::NotBegun(why) => unavailable(why),
         Answer::Unauthenticated => error_reply(Code::Unauthenticated, None),
@@ -148,7 +150,7 @@ fn refused(refusal: Refusal, at: Reading) -> Problem {
     problem
 }
 
-fn ended(end: lease::End, at: Reading) -> api::End {
+fn ended(end: lease::End, at: Reading) -> api::wire::End {
     let why = match end.why {
         EndReason::Expired => "expired",
         EndReason::Unconfirmed => "unconfirmed",
@@ -157,7 +159,7 @@ fn ended(end: lease::End, at: Reading) -> api::End {
         EndReason::Revoked(_) => "revoked",
         EndReason::Restored => "restored",
     };
-    api::End {
+    api::wire::End {
         token: end.token.as_u64(),
         holder: end.holder.as_str().to_owned(),
         why: why.to_owned(),

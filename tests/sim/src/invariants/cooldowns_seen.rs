@@ -88,7 +88,7 @@ mod tests {
         let reply = Reply::Released(Released { token: 1 });
         check.answered(&Exchange { call: &call, sent: 0, reply: &reply, received: MILLI })?;
         let (call, reply) = (
-            Call::Claim(api::Claim::default()),
+            Call::Claim(api::wire::Claim::default()),
             Reply::Granted(Grant { name, token: 2, ..Grant::default() }),
         );
         check.answered(&Exchange { call: &call, sent: MILLI, reply: &reply, received: millis * MILLI })

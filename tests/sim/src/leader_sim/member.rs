@@ -107,7 +107,7 @@ impl World {
         }
         let Some(leader) = &mut member.leader else { return };
         let wake_at = leader.step();
-        if std::mem::take(&mut member.takes_out) || leader.passes_over() {
+        if std::mem::take(&mut member.takes_out) || leader.skips_silent_waiters() {
             self.invariants.queue_head.left(m, self.now);
         }
         let at = member.rate.when(wake_at.0).max(self.now + 10 * MICRO);
@@ -243,7 +243,11 @@ impl World {
                 pending.due = Some(Mono(clock_now).after(deadline));
                 self.record_arrival(m, &command);
                 let reply = Box::new(move |answer| tell(ReplicaResponse::Answer(answer)));
-                handle.propose(Proposal { command, named, credential: None, heir, deadline, reply });
+                handle.propose(Proposal {
+                    expected_grant: named,
+                    transfer_policy: heir,
+                    ..Proposal::new(command, deadline, reply)
+                });
             }
             ReplicaRequest::Acquire(claim, pool, timeout_ms) => {
                 self.note_claim(m, &claim);

@@ -79,7 +79,7 @@ impl World {
         for c in 0..self.clients.len() {
             let links = self.clients[c].links.iter().filter(|(_, (to, _))| *to == m);
             for link in links.map(|(link, _)| *link).collect::<Vec<_>>() {
-                let going = api::Going { why: String::new(), reconnect_after_ms };
+                let going = api::wire::Going { why: String::new(), reconnect_after_ms };
                 let frame = Box::new(ServerFrame::push(Push::Going(going)));
                 self.after(0, Event::ClientResponse { c, link, frame });
             }

@@ -9,8 +9,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use client::{Claim, Endpoint, Failure, Options, Session, Watcher};
 use nix::sched::{CloneFlags, setns};
+use tenure_client::{Claim, Endpoint, Error, Options, Session, Watcher};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::watch;
@@ -138,11 +138,11 @@ impl Observer {
                 failure = self.watch_once(watch, &mut after) => {
                     match failure {
                         // The history lacks the skipped events, unless another member delivers them.
-                        Failure::Refused(problem) if problem.code == api::Code::Compacted => {
+                        Error::Refused(problem) if problem.code == api::Code::Compacted => {
                             after = after.max(problem.revision.unwrap_or(0).saturating_sub(1));
                             watch += 1;
                         }
-                        Failure::Refused(problem) => {
+                        Error::Refused(problem) => {
                             eprintln!("torture: the watch of member {} after {after}: {problem}", self.member);
                         }
                         _ => {}
@@ -153,7 +153,7 @@ impl Observer {
         }
     }
 
-    async fn watch_once(&self, watch: u64, after: &mut u64) -> Failure {
+    async fn watch_once(&self, watch: u64, after: &mut u64) -> Error {
         let mut watcher = match self.begin(*after).await {
             Ok(watcher) => watcher,
             Err(failure) => return failure,
@@ -165,27 +165,31 @@ impl Observer {
                     self.saw(watch, event);
                 }
                 Some(Err(failure)) => return failure,
-                None => return Failure::Unavailable(client::Unavailable::Closed),
+                None => return Error::Unavailable(tenure_client::Unavailable::Closed),
             }
         }
     }
 
-    async fn begin(&self, after: u64) -> Result<Watcher, Failure> {
+    async fn begin(&self, after: u64) -> Result<Watcher, Error> {
         let session = Session::connect(session_options(self.member)).await?;
-        let watch =
-            api::Watch { namespace: NAMESPACE.to_owned(), name: None, prefix: None, after: Some(after) };
-        session.watch(watch).await.into_result()
+        let watch = api::wire::Watch {
+            namespace: NAMESPACE.to_owned(),
+            name: None,
+            prefix: None,
+            after: Some(after),
+        };
+        session.watch(watch).await
     }
 
-    fn saw(&self, watch: u64, event: api::Event) {
+    fn saw(&self, watch: u64, event: api::wire::Event) {
         let change = match event.what {
-            api::What::Granted(grant) => {
-                let api::EventGrant { token, holder, confirmed, value } = grant;
+            api::wire::What::Granted(grant) => {
+                let api::wire::EventGrant { token, holder, confirmed, value } = grant;
                 Change::Granted { token, holder, confirmed, value }
             }
-            api::What::Valued(grant) => Change::Valued { token: grant.token, value: grant.value },
-            api::What::Confirmed(grant) => Change::Confirmed { token: grant.token },
-            api::What::Ended(end) => Change::Ended { token: end.token, why: end.why },
+            api::wire::What::Valued(grant) => Change::Valued { token: grant.token, value: grant.value },
+            api::wire::What::Confirmed(grant) => Change::Confirmed { token: grant.token },
+            api::wire::What::Ended(end) => Change::Ended { token: end.token, why: end.why },
             _ => Change::Other,
         };
         let (member, revision, lease) = (self.member, event.revision, event.name);
@@ -251,12 +255,12 @@ impl Observer {
         let ttl = Duration::from_secs(1);
         let op = self.recorder.invoke(client, lease, Some(self.member), Call::Claim { ttl_ms: 1_000 });
         let claim = Claim { namespace: NAMESPACE.to_owned(), ttl, ..Claim::new(lease, client) };
-        let outcome = session.claim(claim).await.into_result();
+        let outcome = session.claim(claim).await;
         self.recorder.returns(op, answer::of(&outcome, |grant| Answer::Granted { token: grant.token() }));
         let Ok(grant) = outcome else { return false };
         let call = Call::Release { token: grant.token(), cooldown_ms: 0 };
         let op = self.recorder.invoke(client, lease, Some(self.member), call);
-        let outcome = session.release(&grant).await.into_result();
+        let outcome = session.release(&grant).await;
         self.recorder.returns(op, answer::of(&outcome, |()| Answer::Done));
         outcome.is_ok()
     }

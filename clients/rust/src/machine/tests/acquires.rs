@@ -136,8 +136,8 @@ fn grant_on_the_draining_connection_counts() {
     let mut rig = Rig::connected(2);
     let op = rig.ask(acquire(None), 3_600_000);
     let (old, old_frame, _) = rig.sent_one();
-    let going = api::Going { why: "draining".to_owned(), reconnect_after_ms: 100 };
-    let frame = wire::ServerFrame::push(api::Push::Going(going));
+    let going = wire::Going { why: "draining".to_owned(), reconnect_after_ms: 100 };
+    let frame = wire::ServerFrame::push(wire::Push::Going(going));
     rig.input(Input::Answer { link: crate::machine::LinkId(old), frame });
     rig.at(100).reopen();
     let (new, new_frame, call) = rig.sent_one();
@@ -385,7 +385,7 @@ fn moved() -> (Rig, OpId, [(u64, u64); 2]) {
     let op = rig.ask(acquire(None), 62_000);
     let (first, old, _) = rig.sent_one();
     let Call::Claim(other) = claim(60_000) else { panic!("expected a claim") };
-    rig.ask(Call::Claim(api::Claim { name: "b".to_owned(), ..other }), 30_000);
+    rig.ask(Call::Claim(wire::Claim { name: "b".to_owned(), ..other }), 30_000);
     rig.sent_one();
     rig.at(2_000);
     let link = rig.opening();

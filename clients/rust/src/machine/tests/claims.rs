@@ -275,7 +275,7 @@ fn unwanted_grants_are_released_one_at_a_time() {
 #[test]
 fn two_spellings_of_a_name_are_one_lease() {
     let Call::Claim(claim) = claim(12_000) else { panic!("expected a claim") };
-    let spelt = |name: &str| Call::Claim(api::Claim { name: name.to_owned(), ..claim.clone() });
+    let spelt = |name: &str| Call::Claim(wire::Claim { name: name.to_owned(), ..claim.clone() });
     let mut rig = Rig::connected(1);
     rig.ask(spelt("bu\u{308}ro"), 5_000);
     assert!(matches!(rig.sent_one().2, Call::Claim(claim) if claim.name == "b\u{fc}ro"));

@@ -51,15 +51,15 @@ impl Lease {
     }
 }
 
-fn claim_of(acquire: &wire::Acquire) -> api::Claim {
-    api::Claim {
+fn claim_of(acquire: &wire::Acquire) -> wire::Claim {
+    wire::Claim {
         namespace: acquire.namespace.clone(),
         name: acquire.name.clone(),
         holder: acquire.holder.clone(),
         instance: acquire.instance,
         seq: acquire.seq,
         ttl_ms: acquire.ttl_ms,
-        ..api::Claim::default()
+        ..wire::Claim::default()
     }
 }
 
@@ -134,14 +134,14 @@ impl Cluster {
             return;
         }
         let (namespace, holder) = ("default".to_owned(), "rival".to_owned());
-        let claim = api::Claim {
+        let claim = wire::Claim {
             namespace,
             name: name.to_owned(),
             holder,
             instance: Some(RIVAL),
             seq: Some(self.token_last + 1),
             ttl_ms: Some(2_000),
-            ..api::Claim::default()
+            ..wire::Claim::default()
         };
         self.claim(now, &claim);
     }
@@ -175,7 +175,7 @@ impl Cluster {
         Some(Reply::Granted(wire::Grant { confirmed: false, hold_ms, extend_after_ms: 0, ..grant }))
     }
 
-    fn claim(&mut self, now: Instant, claim: &api::Claim) -> Reply {
+    fn claim(&mut self, now: Instant, claim: &wire::Claim) -> Reply {
         let (instance, seq) = (claim.instance.unwrap_or(0), claim.seq.unwrap_or(0));
         let ttl_ms = claim.ttl_ms.unwrap_or(15_000);
         let lease = self.leases.entry(claim.name.clone()).or_default();
@@ -222,7 +222,7 @@ impl Cluster {
             }
             Some(grant) if grant.token == release.token => {
                 lease.end(now);
-                Reply::Released(api::Released { token: release.token })
+                Reply::Released(wire::Released { token: release.token })
             }
             _ => lost(now, lease, release.token, forgetful),
         }
@@ -274,7 +274,7 @@ fn lost(now: Instant, lease: &Lease, token: u64, forgetful: bool) -> Reply {
     if let Some((why, at)) = lease.ends.get(&token).filter(|_| !forgetful) {
         let ago_ms = u64::try_from(at.until(now).as_millis()).unwrap_or(u64::MAX);
         let (holder, why) = ("h".to_owned(), (*why).to_owned());
-        problem.end = Some(Box::new(api::End { token, holder, why, reason: None, ago_ms, remained_ms: 0 }));
+        problem.end = Some(Box::new(wire::End { token, holder, why, reason: None, ago_ms, remained_ms: 0 }));
     }
     Reply::Error(problem)
 }

@@ -144,7 +144,7 @@ fn an_idle_link_is_pinged_and_a_silent_one_replaced() {
 fn unreadable_push_fails_the_only_call_in_flight() {
     let mut rig = Rig::connected(1);
     let op = rig.ask(claim(12_000), 5_000);
-    let problem = api::Problem::new(Code::BadRequest, "no JSON");
+    let problem = wire::Problem::new(Code::BadRequest, "no JSON");
     rig.input(Input::Answer { link: LinkId(1), frame: ServerFrame::push(Push::Unreadable(problem.clone())) });
     assert_eq!(rig.failure(op), Error::Refused(problem));
 }

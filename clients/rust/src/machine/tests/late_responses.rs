@@ -83,8 +83,8 @@ fn cancelled_acquire_frees_its_link_and_its_lease() {
     rig.sent_one();
     rig.input(Input::Abandon { op });
     assert!(matches!(rig.at(1_000).respond(Reply::Cancelled), Call::Cancel(_)));
-    let going = api::Going { why: "draining".to_owned(), reconnect_after_ms: 0 };
-    rig.input(Input::Answer { link: LinkId(1), frame: wire::ServerFrame::push(api::Push::Going(going)) });
+    let going = wire::Going { why: "draining".to_owned(), reconnect_after_ms: 0 };
+    rig.input(Input::Answer { link: LinkId(1), frame: wire::ServerFrame::push(wire::Push::Going(going)) });
     rig.reopen();
     assert!(rig.saw(&Effect::Close { link: LinkId(1) }));
     assert_eq!(rig.at(7_499).sent(), [], "the member may have claimed until the cancel arrived");
@@ -116,7 +116,7 @@ fn link_that_fails_an_idle_ping_still_reports_its_grant() {
     // The member answers the check, and then falls silent.
     rig.at(2_500).respond(lease(None));
     let watching = rig.ask(watch(None), 600_000);
-    rig.respond(Reply::Watching(api::Watching { revision: 3 }));
+    rig.respond(Reply::Watching(wire::Watching { revision: 3 }));
     rig.at(32_750).reopen();
     assert!(matches!(rig.sent()[..], [(2, _, Call::Watch(_))]) && rig.watch_over(watching).is_none());
     assert!(!rig.saw(&Effect::Close { link: LinkId(1) }), "the response needs its link");
@@ -198,7 +198,8 @@ fn late_grant_does_not_block_an_acquire_under_another_holder_name() {
 #[test]
 fn late_grants_of_several_leases_are_released() {
     let Call::Claim(one) = claim(12_000) else { panic!() };
-    let steps = ["a", "b"].map(|name| wire::Step::Claim(api::Claim { name: name.to_owned(), ..one.clone() }));
+    let steps =
+        ["a", "b"].map(|name| wire::Step::Claim(wire::Claim { name: name.to_owned(), ..one.clone() }));
     let grants = vec![grant_of("a", 8), grant_of("b", 9)];
     for (call, reply) in [
         (Call::ClaimAll(claim_of(&["a", "b"])), Reply::Grants(grants.clone())),
@@ -234,7 +235,7 @@ fn grant_that_crosses_the_cancel_of_an_acquire_is_released() {
 fn late_grant_of_another_instance_is_left_alone() {
     let mut rig = Rig::connected(1);
     let Call::Claim(claim) = claim(12_000) else { panic!() };
-    rig.ask(Call::Claim(api::Claim { instance: Some(3), seq: Some(1), ..claim }), 1_000);
+    rig.ask(Call::Claim(wire::Claim { instance: Some(3), seq: Some(1), ..claim }), 1_000);
     rig.at(1_000).respond(granted(9, 12_000));
     assert!(rig.sent().is_empty());
 }

@@ -38,8 +38,8 @@ fn waiter_leaves_a_stopping_member_promptly_and_without_a_cancel() {
         let mut rig = Rig::connected(2);
         rig.ask(acquire(None), 60_000);
         let frame = repeated(&mut rig);
-        let going = api::Going { why: "stopping".to_owned(), reconnect_after_ms: 1_500 };
-        rig.input(Input::Answer { link: LinkId(1), frame: ServerFrame::push(api::Push::Going(going)) });
+        let going = api::wire::Going { why: "stopping".to_owned(), reconnect_after_ms: 1_500 };
+        rig.input(Input::Answer { link: LinkId(1), frame: ServerFrame::push(api::wire::Push::Going(going)) });
         if is_answered {
             rig.answer(1, frame, no_after(Code::Stopping, 1_500));
         } else {

@@ -114,7 +114,7 @@ fn without_grants_reconnects_slow_down_to_ten_seconds() {
 #[test]
 fn unanswered_read_is_unavailable() {
     let mut rig = Rig::connected(1);
-    let op = rig.ask(Call::Count(api::Count::default()), 1_000);
+    let op = rig.ask(Call::Count(wire::Count::default()), 1_000);
     rig.sent_one();
     let cause = rig.at(1_000).unavailable(op);
     assert!(matches!(cause, Unavailable::Unanswered { endpoint, .. } if endpoint == "m0:7400"));
@@ -132,7 +132,7 @@ fn wait_survives_a_reconnect() {
     rig.input(Input::Opened { link });
     let (on, frame, call) = rig.sent_one();
     assert!(matches!(call, Call::Wait(wait) if wait.after == Some(3)));
-    rig.answer(on, frame, wire::Reply::Free(api::Free { revision: 4 }));
+    rig.answer(on, frame, wire::Reply::Free(wire::Free { revision: 4 }));
     assert!(rig.result(op).is_some_and(|result| result.is_ok()));
 }
 

@@ -108,8 +108,8 @@ impl Rig {
 
     /// A watch's push.
     pub(super) fn push(&mut self, link: u64, frame: u64, revisions: impl IntoIterator<Item = u64>) {
-        let events = api::Events { id: frame, events: revisions.into_iter().map(event).collect() };
-        let frame = ServerFrame::push(api::Push::Events(events));
+        let events = wire::Events { id: frame, events: revisions.into_iter().map(event).collect() };
+        let frame = ServerFrame::push(wire::Push::Events(events));
         self.input(Input::Answer { link: LinkId(link), frame });
     }
 
@@ -256,12 +256,12 @@ impl Rig {
 }
 
 pub(super) fn claim(ttl_ms: u64) -> Call {
-    Call::Claim(api::Claim {
+    Call::Claim(wire::Claim {
         namespace: "default".to_owned(),
         name: "a".to_owned(),
         holder: "h".to_owned(),
         ttl_ms: Some(ttl_ms),
-        ..api::Claim::default()
+        ..wire::Claim::default()
     })
 }
 
@@ -313,28 +313,28 @@ pub(super) fn acquire(value: Option<&str>) -> Call {
 }
 
 pub(super) fn transfer(token: u64) -> Call {
-    Call::Transfer(api::Transfer {
+    Call::Transfer(wire::Transfer {
         namespace: "default".to_owned(),
         name: "a".to_owned(),
         token,
         instance: INSTANCE,
         to: "other".to_owned(),
-        ..api::Transfer::default()
+        ..wire::Transfer::default()
     })
 }
 
 pub(super) fn watch(after: Option<u64>) -> Call {
-    Call::Watch(api::Watch { namespace: "default".to_owned(), after, ..api::Watch::default() })
+    Call::Watch(wire::Watch { namespace: "default".to_owned(), after, ..wire::Watch::default() })
 }
 
-pub(super) fn event(revision: u64) -> api::Event {
+pub(super) fn event(revision: u64) -> wire::Event {
     let (namespace, name) = ("default".to_owned(), "a".to_owned());
-    let what = api::What::Confirmed(api::EventToken { token: revision });
-    api::Event { revision, namespace, name, what }
+    let what = wire::What::Confirmed(wire::EventToken { token: revision });
+    wire::Event { revision, namespace, name, what }
 }
 
 pub(super) fn wait() -> Call {
-    Call::Wait(api::Wait {
+    Call::Wait(wire::Wait {
         namespace: "default".to_owned(),
         name: "a".to_owned(),
         after: Some(3),
@@ -369,7 +369,7 @@ pub(super) fn unconfirmed(token: u64) -> Reply {
 }
 
 pub(super) fn released(token: u64) -> Reply {
-    Reply::Released(api::Released { token })
+    Reply::Released(wire::Released { token })
 }
 
 pub(super) fn no(code: Code) -> Reply {

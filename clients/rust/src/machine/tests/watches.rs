@@ -7,7 +7,7 @@ use crate::machine::{Input, OpId, Response};
 use crate::{Error, Unavailable};
 
 fn watching(revision: u64) -> Reply {
-    Reply::Watching(api::Watching { revision })
+    Reply::Watching(api::wire::Watching { revision })
 }
 
 fn after(call: &Call) -> Option<u64> {

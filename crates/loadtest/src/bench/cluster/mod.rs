@@ -7,10 +7,10 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use client::{Endpoint, Tls, fetch};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde::Deserialize;
+use tenure_client::{Endpoint, Tls, fetch};
 
 pub(super) use self::raft::DevCluster;
 use self::stateless::StatelessServers;

@@ -8,8 +8,8 @@
 use std::cell::Cell;
 use std::time::{Duration, Instant};
 
-use client::{Options, Session};
 use tempfile::TempDir;
+use tenure_client::{Options, Session};
 use tokio::process::Command;
 
 use super::binary::{self, Binary};

@@ -10,7 +10,7 @@
 
 use std::time::Duration;
 
-use client::{Claim, Grant, Session, Step};
+use tenure_client::{Claim, Grant, Session, Step};
 
 use super::binary::Binary;
 use super::callgrind::ProfiledMember;
@@ -122,15 +122,11 @@ impl Client<'_> {
         for number in 0..requests {
             match workload {
                 Workload::Extend => {
-                    self.session
-                        .extend(&self.grants[number % FRAME], TTL)
-                        .await
-                        .into_result()
-                        .map_err(broken)?;
+                    self.session.extend(&self.grants[number % FRAME], TTL).await.map_err(broken)?;
                 }
                 Workload::Claim => {
                     for claim in self.new_claims(1) {
-                        self.session.claim(claim).await.into_result().map_err(broken)?;
+                        self.session.claim(claim).await.map_err(broken)?;
                     }
                 }
                 Workload::BulkExtend => {

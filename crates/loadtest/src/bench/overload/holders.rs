@@ -7,7 +7,7 @@ use std::sync::mpsc;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use client::{Claim, Failure, Grant, Session};
+use tenure_client::{Claim, Error, Grant, Session};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::timeout_at;
@@ -126,7 +126,7 @@ async fn extend(
     results.borrow_mut().held_leases.push(held_leases);
     let mut due = Instant::now() + grant.extend_after();
     while timeout_at(due.into(), stop.wait_for(|stop| *stop)).await.is_err() {
-        let answer = session.extend(&grant, ttl).await.into_result();
+        let answer = session.extend(&grant, ttl).await;
         let took = due.elapsed();
         let mut results = results.borrow_mut();
         match answer {
@@ -135,7 +135,7 @@ async fn extend(
                 grant = extended;
             }
             Ok(extended) => results.note(format!("an extend of {grant:?} returned {extended:?}")),
-            Err(failure @ Failure::Refused(_)) => {
+            Err(failure @ Error::Refused(_)) => {
                 results.lost += 1;
                 return results.note(format!("lost: {failure}"));
             }

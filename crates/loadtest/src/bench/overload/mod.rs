@@ -93,7 +93,7 @@ pub fn measure(mut overload: Overload, options: &ServerOptions) -> Result<Report
     overload.holders = overload.holders.min(overload.leases);
     raise_file_limit(overload.holders + overload.claimers)?;
     let deployment = Deployment::find(options, overload.members)?;
-    if deployment.connector.endpoints.iter().any(client::Endpoint::is_tls) {
+    if deployment.connector.endpoints.iter().any(tenure_client::Endpoint::is_tls) {
         return Err(RunError::Invalid(
             "the overload benchmark needs plain connections: omit --tls and https://".into(),
         ));

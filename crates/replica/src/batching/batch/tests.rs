@@ -5,8 +5,8 @@ use super::*;
 fn pending(command: Command, due: u64) -> PendingCommand {
     PendingCommand {
         request: Request { not_after: None, command },
-        named: None,
-        heir: TransferPolicy::Wait,
+        expected_grant: None,
+        transfer_policy: TransferPolicy::Wait,
         credential: None,
         received: Mono(0),
         due: Mono(due),

@@ -166,15 +166,7 @@ impl Rig {
 }
 
 fn submit(shared: &Shared, command: Command) {
-    let heir = TransferPolicy::Wait;
-    shared.submit([Proposal {
-        command,
-        named: None,
-        credential: None,
-        heir,
-        deadline: WANTED,
-        reply: Box::new(drop),
-    }]);
+    shared.submit([Proposal::new(command, WANTED, Box::new(drop))]);
 }
 
 fn granted(answered: &mut oneshot::Receiver<Answer>) -> (Ttl, bool) {
@@ -248,7 +240,7 @@ fn abandoned_acquire_makes_no_claim() {
         }
         rig.step();
         assert!(rig.take_claims().is_empty());
-        assert_eq!(matches!(answered.try_recv(), Ok(Answer::NotItsTurn { .. })), !leaves);
+        assert_eq!(matches!(answered.try_recv(), Ok(Answer::NotGranted { .. })), !leaves);
     }
 }
 

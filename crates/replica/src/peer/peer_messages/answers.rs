@@ -40,7 +40,7 @@ pub(super) fn put_answer(answer: &Answer, to: &mut Vec<u8>) {
         }
         Answer::Unknown => to.push(7),
         Answer::Unauthenticated => to.push(11),
-        Answer::NotItsTurn { at } => put_reading(8, at, to),
+        Answer::NotGranted { at } => put_reading(8, at, to),
         Answer::Slot { slot, grant, at } => {
             put_reading(9, at, to);
             put_u32(*slot as usize, to);
@@ -69,7 +69,7 @@ pub(super) fn answer(mut from: Reader<'_>) -> Result<Answer, DecodeError> {
         3 => Answer::Queued { at: reading(&mut from)? },
         4 => Answer::NotWaiting { at: reading(&mut from)? },
         5 => Answer::Replaced { at: reading(&mut from)? },
-        8 => Answer::NotItsTurn { at: reading(&mut from)? },
+        8 => Answer::NotGranted { at: reading(&mut from)? },
         6 => {
             let (why, retry_after) = (from.u8()?, Ttl::from_nanos(from.u64()?));
             Answer::Unavailable(match why {

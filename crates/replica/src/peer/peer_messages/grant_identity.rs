@@ -7,8 +7,8 @@ use crate::codec::Reader;
 use crate::peer::frame::{put_text, put_u64, text};
 use crate::request::GrantIdentity;
 
-pub(super) fn put_named(named: Option<&GrantIdentity>, to: &mut Vec<u8>) {
-    let Some(GrantIdentity { key, instance, holder }) = named else { return to.push(0) };
+pub(super) fn put_expected_grant(expected_grant: Option<&GrantIdentity>, to: &mut Vec<u8>) {
+    let Some(GrantIdentity { key, instance, holder }) = expected_grant else { return to.push(0) };
     // A holder is sent only once the cluster version supports credentials, so every member can
     // decode it.
     to.push(1 + u8::from(instance.is_some()) + 2 * u8::from(holder.is_some()));
@@ -21,7 +21,7 @@ pub(super) fn put_named(named: Option<&GrantIdentity>, to: &mut Vec<u8>) {
     }
 }
 
-pub(super) fn named(from: &mut Reader<'_>) -> Result<Option<GrantIdentity>, DecodeError> {
+pub(super) fn expected_grant(from: &mut Reader<'_>) -> Result<Option<GrantIdentity>, DecodeError> {
     let kind = match from.u8()? {
         0 => return Ok(None),
         kind @ 1..=4 => kind,

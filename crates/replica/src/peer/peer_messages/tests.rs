@@ -31,19 +31,19 @@ fn place(pool: Option<PoolRequest>, absence: Absence) -> Place {
 
 pub(crate) fn requests() -> Vec<PeerRequest> {
     let extend = Command::Extend { token: Token::from_u64(9), ttl: Ttl::from_millis(1) };
-    let forwarded = |command, named, heir| ForwardedCommand {
+    let forwarded = |command, expected_grant, transfer_policy| ForwardedCommand {
         request: Request { not_after: Some(Time::from_nanos(1)), command },
-        named,
-        heir,
-        credential: (heir == TransferPolicy::Claim).then_some(CREDENTIAL),
+        expected_grant,
+        transfer_policy,
+        credential: (transfer_policy == TransferPolicy::Claim).then_some(CREDENTIAL),
         deadline: Ttl::from_millis(2),
     };
-    let named = GrantIdentity { key: key_of("x"), instance: Some(Instance(4)), holder: None };
-    let operator = GrantIdentity { instance: None, ..named.clone() };
-    let unit = GrantIdentity { holder: Holder::parse("mysql/0").ok(), ..named.clone() };
+    let expected_grant = GrantIdentity { key: key_of("x"), instance: Some(Instance(4)), holder: None };
+    let operator = GrantIdentity { instance: None, ..expected_grant.clone() };
+    let unit = GrantIdentity { holder: Holder::parse("mysql/0").ok(), ..expected_grant.clone() };
     let unit_alone = GrantIdentity { instance: None, ..unit.clone() };
     let commands = vec![
-        forwarded(extend.clone(), Some(named), TransferPolicy::Wait),
+        forwarded(extend.clone(), Some(expected_grant), TransferPolicy::Wait),
         forwarded(extend.clone(), Some(operator), TransferPolicy::Claim),
         forwarded(extend.clone(), Some(unit), TransferPolicy::Wait),
         forwarded(extend, Some(unit_alone), TransferPolicy::Wait),
@@ -122,7 +122,7 @@ fn answers() -> Vec<Answer> {
         Answer::Slot { slot: 2, grant: granted, at: AT },
         Answer::NotWaiting { at: AT },
         Answer::Replaced { at: AT },
-        Answer::NotItsTurn { at: AT },
+        Answer::NotGranted { at: AT },
         Answer::Unknown,
         Answer::Unauthenticated,
     ];

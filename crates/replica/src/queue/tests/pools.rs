@@ -80,7 +80,7 @@ fn single_attempt_ends_only_if_no_slot_is_left() {
     let grant = rig.queue.next_ready_grant(&rig.table).unwrap();
     assert!(rig.turns().is_empty());
     send_all(rig.queue.end_single_attempts(at));
-    assert_eq!(rig.answers(), [(2, Answer::NotItsTurn { at })]);
+    assert_eq!(rig.answers(), [(2, Answer::NotGranted { at })]);
     rig.commit(grant);
     assert_eq!(slots(&rig), [(1, 1)]);
 }

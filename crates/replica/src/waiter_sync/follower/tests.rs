@@ -111,7 +111,7 @@ impl Rig {
                 }
                 QueueCommand::GiveUp(id) => {
                     if let Some((via, registration, _)) = acquires.remove(&id) {
-                        sessions.answered(via, registration, Answer::NotItsTurn { at: Reading::default() });
+                        sessions.answered(via, registration, Answer::NotGranted { at: Reading::default() });
                     }
                 }
                 QueueCommand::Leave(id) => drop(acquires.remove(&id)),

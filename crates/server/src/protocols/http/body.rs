@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use api::{Code, Problem};
+use api::Code;
+use api::wire::Problem;
 use axum::body::Bytes;
 use axum::extract::rejection::BytesRejection;
 use axum::extract::{FromRequest, Request};

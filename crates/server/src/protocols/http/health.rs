@@ -1,6 +1,7 @@
 //! The liveness and readiness probes.
 
-use api::{Code, Problem};
+use api::Code;
+use api::wire::Problem;
 use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::{HeaderValue, StatusCode, header};

@@ -1,6 +1,6 @@
 //! HTTP handlers for a lease's queue, the namespaces in use, and the caller's identity.
 
-use api::{CallerIdentity, ErrorBody, GetQueue, LeaseQueue, NamespacesInUse};
+use api::wire::{CallerIdentity, ErrorBody, GetQueue, LeaseQueue, NamespacesInUse};
 use axum::Json;
 use axum::http::Uri;
 use axum::response::Response;

@@ -138,7 +138,7 @@ fn pairs(uri: &Uri) -> Result<Vec<(String, String)>, Problem> {
     ),
     responses(
         (status = 200, description = "The lease was revoked", content_type = "text/plain"),
-        (status = 400, description = "A parameter is missing, or the lease is not held", content((String = "text/plain"), (api::ErrorBody = "application/json"))),
+        (status = 400, description = "A parameter is missing, or the lease is not held", content((String = "text/plain"), (api::wire::ErrorBody = "application/json"))),
         (status = 405, description = "The method is not POST", content_type = "text/plain"),
     )
 )]
@@ -212,14 +212,14 @@ async fn revoke_current(context: &RequestContext, lease: &RevokeForm) -> Result<
         _ => None,
     };
     let Some(held) = held else { return Ok(false) };
-    let revoke = api::Revoke {
+    let revoke = api::wire::Revoke {
         namespace,
         name,
         token: held.token,
         why: WHY.to_owned(),
         now: true,
         deadline_ms: Some(REVOKED_WITHIN_MS),
-        ..api::Revoke::default()
+        ..api::wire::Revoke::default()
     };
     match execute(&context.service, &context.caller, Call::Revoke(revoke)).await {
         Reply::Error(error) if error.code == Code::Lost => Ok(false),

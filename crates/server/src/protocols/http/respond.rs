@@ -20,7 +20,7 @@ use crate::protocols::authentication::RequestContext;
 use crate::protocols::listener::listen::stopped;
 use crate::protocols::reply::{problem, reply};
 use crate::service::{
-    CallResult, PendingWait, Service, TURN_SLACK, bounds, response_timeout, stopping, unanswered,
+    CANCEL_SLACK, CallResult, PendingWait, Service, bounds, response_timeout, stopping, unanswered,
     unauthenticated,
 };
 
@@ -122,7 +122,7 @@ pub(super) async fn answer_when_due(
     }
     // A claim may already be in flight. Its outcome takes precedence over the reason for
     // cancelling.
-    let answer = match tokio::time::timeout(TURN_SLACK, receiver).await {
+    let answer = match tokio::time::timeout(CANCEL_SLACK, receiver).await {
         Ok(done) => to_reply(done, true),
         Err(_) => Reply::Error(unanswered(true)),
     };

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use api::ClusterStatus;
+use api::wire::ClusterStatus;
 use axum::extract::State;
 use axum::response::Response;
 use tokio::sync::mpsc::Receiver;
@@ -11,12 +11,12 @@ use super::health::why_not;
 use crate::diagnostics::Diagnostics;
 use crate::identity::{Operation, Scope};
 use crate::metrics::{Sample, SelfReport};
+use crate::os::clock::wall_seconds;
 use crate::peers::Query;
 use crate::protocols::RouterState;
 use crate::protocols::authentication::RequestContext;
 use crate::protocols::reply::{json_or_problem, problem};
 use crate::service::{KeyExchange, PeerQuery};
-use crate::tls::wall_seconds;
 
 /// Get the health and the figures of all members.
 ///

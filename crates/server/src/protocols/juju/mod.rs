@@ -59,7 +59,7 @@ impl JujuState {
     /// The `api-server` section of the engine report.
     pub(super) fn report(&self) -> Vec<(&'static str, String)> {
         let Throttle { ratelimit_max, ratelimit_rate, .. } = self.limiter.settings();
-        let rate = api::Span(u64::try_from(ratelimit_rate.as_millis()).unwrap_or(u64::MAX));
+        let rate = api::wire::Span(u64::try_from(ratelimit_rate.as_millis()).unwrap_or(u64::MAX));
         vec![("agent-ratelimit-max", ratelimit_max.to_string()), ("agent-ratelimit-rate", rate.to_string())]
     }
 

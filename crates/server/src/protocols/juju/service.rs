@@ -54,7 +54,7 @@ impl JujuService {
         *self.registration.lock().unwrap_or_else(PoisonError::into_inner) = registration;
         // The token may have been revoked between authentication and registration.
         if !self.service.access_control.is_authenticated(&caller) {
-            self.close_signal.go(&GoAway::Unauthenticated);
+            self.close_signal.drain(&GoAway::Unauthenticated);
         }
         (caller, role)
     }
@@ -200,7 +200,7 @@ impl CloseSignal {
 }
 
 impl Disconnect for CloseSignal {
-    fn go(&self, going: &GoAway) {
+    fn drain(&self, going: &GoAway) {
         // Juju's API has no advisory go-away notice, so that kind is ignored.
         if matches!(going, GoAway::Graceful(_) | GoAway::Now(_) | GoAway::Unauthenticated) {
             self.set.store(true, Ordering::Release);

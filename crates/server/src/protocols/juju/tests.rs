@@ -224,7 +224,7 @@ fn stopping_member_answers_calls_before_closing() {
         }
     };
     let going = GoAway::Graceful("the test ends".into());
-    member.sessions.go(&going, going.clone());
+    member.sessions.drain(&going, going.clone());
     assert_eq!(idle.close_code(), 1001, "an idle connection closes immediately");
     (asked.reply)(Answer::Unknown);
     assert_eq!(failure(&claims.next()), error("lease operation timed out", ""));

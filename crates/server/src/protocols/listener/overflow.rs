@@ -18,7 +18,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use api::{Code, Problem, Span};
+use api::Code;
+use api::wire::{Problem, Span};
 use axum::extract::{Request, State};
 use axum::middleware::Next;
 use axum::response::Response;

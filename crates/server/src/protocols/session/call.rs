@@ -28,12 +28,12 @@ pub(super) fn begin(
             return Some(ServerFrame::reply(id, service.hello(&hello)));
         }
         Call::Cancel(cancel) => return Some(ServerFrame::reply(id, give_up(outbox, cancel))),
-        Call::Wait(wait) => outbox.begin(id, Kind::Wait, None).and_then(|ticket| {
-            begin_wait(outbox, (id, ticket), now, |responder| service.wait(caller, &wait, responder))
+        Call::Wait(wait) => outbox.begin(id, Kind::Wait, None).and_then(|serial| {
+            begin_wait(outbox, (id, serial), now, |responder| service.wait(caller, &wait, responder))
         }),
         Call::Acquire(acquire) => match outbox.begin(id, Kind::Wait, None) {
-            Ok(ticket) => {
-                begin_wait(outbox, (id, ticket), now, |responder| service.acquire(caller, acquire, responder))
+            Ok(serial) => {
+                begin_wait(outbox, (id, serial), now, |responder| service.acquire(caller, acquire, responder))
             }
             Err(problem) => {
                 service.audit_rejection(caller, &Call::Acquire(acquire), &problem);
@@ -66,9 +66,9 @@ fn begin_call(
         _ => Kind::Read,
     };
     let due = now + response_timeout(&call);
-    let ticket = outbox.begin(id, kind, Some(due));
-    let ticket = ticket.inspect_err(|problem| service.audit_rejection(caller, &call, problem))?;
-    service.submit(caller, call, SessionResponder { outbox: Arc::clone(outbox), id, ticket });
+    let serial = outbox.begin(id, kind, Some(due));
+    let serial = serial.inspect_err(|problem| service.audit_rejection(caller, &call, problem))?;
+    service.submit(caller, call, SessionResponder { outbox: Arc::clone(outbox), id, serial });
     Ok(Some(due))
 }
 
@@ -80,14 +80,14 @@ fn countable(steps: &[Step]) -> usize {
 
 fn begin_wait(
     outbox: &Arc<Outbox>,
-    (id, ticket): (u64, u64),
+    (id, serial): (u64, u64),
     now: Instant,
     begin: impl FnOnce(SessionResponder) -> Result<(PendingWait, Option<Duration>), Problem>,
 ) -> Result<Option<Instant>, Problem> {
-    match begin(SessionResponder { outbox: Arc::clone(outbox), id, ticket }) {
+    match begin(SessionResponder { outbox: Arc::clone(outbox), id, serial }) {
         Ok((waiting, timeout)) => {
             let due = timeout.map(|timeout| now + timeout);
-            outbox.attach(id, ticket, waiting, due);
+            outbox.attach(id, serial, waiting, due);
             Ok(due)
         }
         Err(problem) => {
@@ -101,12 +101,12 @@ fn begin_wait(
 struct SessionResponder {
     outbox: Arc<Outbox>,
     id: u64,
-    ticket: u64,
+    serial: u64,
 }
 
 impl Responder for SessionResponder {
     fn respond(self, result: CallResult) {
-        self.outbox.finish(self.id, self.ticket, result);
+        self.outbox.finish(self.id, self.serial, result);
     }
 }
 
@@ -119,14 +119,14 @@ fn begin_watch(
     now: Instant,
 ) -> Result<Option<Instant>, Problem> {
     let due = now + WATCH_BEGINS_WITHIN;
-    let ticket = outbox.begin(id, Kind::Watch, Some(due))?;
+    let serial = outbox.begin(id, Kind::Watch, Some(due))?;
     let woken = Arc::downgrade(outbox);
     let wake = move || {
         if let Some(outbox) = woken.upgrade() {
             outbox.ready(id);
         }
     };
-    let responder = SessionResponder { outbox: Arc::clone(outbox), id, ticket };
+    let responder = SessionResponder { outbox: Arc::clone(outbox), id, serial };
     match service.watch(caller, watch, Arc::new(wake), responder) {
         Ok(watching) => {
             outbox.keep_watch(id, Arc::new(watching));

@@ -24,7 +24,8 @@ mod task;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use api::{Code, Problem, binary};
+use api::wire::Problem;
+use api::{Code, binary};
 use axum::Extension;
 use axum::extract::State;
 use axum::extract::ws::rejection::WebSocketUpgradeRejection;
@@ -64,8 +65,8 @@ pub(crate) struct SessionTimeouts {
     get, path = "/v1/session", tag = "session",
     responses(
         (status = 101, description = "A session: each text frame is a ClientFrame to the server, a ServerFrame to the client", body = api::wire::ServerFrame),
-        (status = 400, description = "The request is not a WebSocket upgrade", body = api::ErrorBody),
-        (status = 503, description = "`no_leader`: the member has joined, but has not received the cluster's state yet", body = api::ErrorBody),
+        (status = 400, description = "The request is not a WebSocket upgrade", body = api::wire::ErrorBody),
+        (status = 503, description = "`no_leader`: the member has joined, but has not received the cluster's state yet", body = api::wire::ErrorBody),
     )
 )]
 pub(super) async fn session(

@@ -17,12 +17,13 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::Waker;
 use std::time::Instant;
 
-use api::{Code, Problem};
+use api::Code;
+use api::wire::Problem;
 use lease::{
     SESSION_CALLS_MAX, SESSION_READS_MAX, SESSION_STEPS_MAX, SESSION_WAITS_MAX, SESSION_WATCHES_MAX, Ttl,
 };
 
-use crate::service::{CallResult, PendingWait, TURN_SLACK, WatchHandle, retry_after_ms};
+use crate::service::{CANCEL_SLACK, CallResult, PendingWait, WatchHandle, retry_after_ms};
 
 /// Capacity that an empty queue may keep, so that a burst does not leave a session large.
 const KEPT_CAPACITY: usize = 16;
@@ -60,9 +61,8 @@ struct Inner {
     watches: BTreeMap<u64, Watch>,
     /// Ids of watches with pending events, without duplicates.
     ready: VecDeque<u64>,
-    /// The last ticket issued. Here, a ticket is a serial number that distinguishes calls with the
-    /// same id; it is unrelated to a waiter's ticket.
-    tickets: u64,
+    /// The last serial number issued. It distinguishes calls with the same id.
+    last_serial: u64,
     going: Option<GoAway>,
     waker: Option<Waker>,
 }
@@ -74,7 +74,7 @@ struct Watch {
 
 struct PendingCall {
     id: u64,
-    ticket: u64,
+    serial: u64,
     due: Option<Instant>,
     what: CallState,
 }
@@ -149,8 +149,8 @@ impl Outbox {
         inner.going.take()
     }
 
-    /// Registers call `id`. Returns a ticket that distinguishes it from later calls with the same
-    /// id.
+    /// Registers call `id`. Returns a serial number, which distinguishes it from later calls with
+    /// the same id.
     ///
     /// # Errors
     /// The id is in use, or a session quota is used up.
@@ -165,31 +165,31 @@ impl Outbox {
             }
         };
         inner.admit(kind)?;
-        inner.tickets += 1;
-        let ticket = inner.tickets;
+        inner.last_serial += 1;
+        let serial = inner.last_serial;
         let what = match kind {
             Kind::Wait => CallState::Wait(None),
             Kind::Read => CallState::Call { kind: CallKind::Read, steps: 0 },
             Kind::Watch => CallState::Call { kind: CallKind::Watch, steps: 0 },
             Kind::Command { steps } => CallState::Call { kind: CallKind::Command, steps: steps as u32 },
         };
-        inner.flights.insert(at, PendingCall { id, ticket, due, what });
-        Ok(ticket)
+        inner.flights.insert(at, PendingCall { id, serial, due, what });
+        Ok(serial)
     }
 
     /// Stores the cancellation handle and deadline of a wait, unless it has already completed.
-    pub(super) fn attach(&self, id: u64, ticket: u64, waiting: PendingWait, due: Option<Instant>) {
+    pub(super) fn attach(&self, id: u64, serial: u64, waiting: PendingWait, due: Option<Instant>) {
         let mut inner = self.inner();
-        if let Some(flight) = inner.find(id, ticket).and_then(|at| inner.flights.get_mut(at)) {
+        if let Some(flight) = inner.find(id, serial).and_then(|at| inner.flights.get_mut(at)) {
             flight.due = due;
             flight.what = CallState::Wait(Some(Box::new(waiting)));
         }
     }
 
     /// Delivers the result of call `id`. May be called from any thread.
-    pub(super) fn finish(&self, id: u64, ticket: u64, done: CallResult) {
+    pub(super) fn finish(&self, id: u64, serial: u64, done: CallResult) {
         let mut inner = self.inner();
-        let Some(at) = inner.find(id, ticket) else { return };
+        let Some(at) = inner.find(id, serial) else { return };
         inner.take(at);
         inner.finished.push_back((id, done));
         wake(inner);
@@ -331,7 +331,7 @@ impl Outbox {
                 && let CallState::Wait(waiting) = &mut flight.what
                 && let Some(waiting) = waiting.take_if(|waiting| waiting.is_acquire())
             {
-                flight.due = Some(now + TURN_SLACK);
+                flight.due = Some(now + CANCEL_SLACK);
                 over.push(OverdueCall { id: flight.id, what: OverdueState::Wait(waiting) });
                 at += 1;
             } else if let Some(flight) = inner.take(at) {
@@ -356,7 +356,7 @@ impl Outbox {
     }
 
     /// Delivers a go-away notice.
-    pub(crate) fn go(&self, going: &GoAway) {
+    pub(crate) fn drain(&self, going: &GoAway) {
         let mut inner = self.inner();
         // An advisory notice never replaces a pending notice.
         if inner.going.is_none() || !matches!(going, GoAway::Advisory(_)) {
@@ -406,9 +406,9 @@ impl Inner {
         }
     }
 
-    fn find(&self, id: u64, ticket: u64) -> Option<usize> {
+    fn find(&self, id: u64, serial: u64) -> Option<usize> {
         let at = self.flights.binary_search_by_key(&id, |flight| flight.id).ok()?;
-        (self.flights.get(at)?.ticket == ticket).then_some(at)
+        (self.flights.get(at)?.serial == serial).then_some(at)
     }
 
     fn take_call(&mut self, id: u64) {

@@ -11,12 +11,12 @@ use crate::identity::Caller;
 /// A long-lived connection of any protocol that accepts go-away notices.
 pub(in crate::protocols) trait Disconnect: Send + Sync {
     /// Delivers a notice. Must not block, and may be called repeatedly.
-    fn go(&self, going: &GoAway);
+    fn drain(&self, going: &GoAway);
 }
 
 impl Disconnect for Outbox {
-    fn go(&self, going: &GoAway) {
-        Outbox::go(self, going);
+    fn drain(&self, going: &GoAway) {
+        Outbox::drain(self, going);
     }
 }
 
@@ -55,17 +55,17 @@ impl Registry {
         let number = sessions.next;
         sessions.next += 1;
         if let Some(going) = &sessions.going {
-            session.go(going);
+            session.drain(going);
         }
         sessions.live.insert(number, (session, Arc::clone(caller)));
         SessionGuard { registry: Arc::clone(self), number }
     }
 
     /// Sends `going` to all open sessions, and `newcomers` to each session that opens later.
-    pub(crate) fn go(&self, going: &GoAway, newcomers: GoAway) {
+    pub(crate) fn drain(&self, going: &GoAway, newcomers: GoAway) {
         let mut sessions = self.sessions();
         for (session, _) in sessions.live.values() {
-            session.go(going);
+            session.drain(going);
         }
         // The notice of a stopping member is never replaced.
         if !matches!(sessions.going, Some(GoAway::Graceful(_))) {
@@ -76,7 +76,7 @@ impl Registry {
     /// Sends `going` to the sessions of the callers that match `is_over`.
     pub(crate) fn end_where(&self, going: &GoAway, is_over: impl Fn(&Caller) -> bool) {
         for (session, _) in self.sessions().live.values().filter(|(_, caller)| is_over(caller)) {
-            session.go(going);
+            session.drain(going);
         }
     }
 

@@ -18,7 +18,7 @@ use crate::identity::{Caller, Source};
 use crate::protocols::listener::listen::Permit;
 use crate::protocols::websocket::{Phase, Protocol, Socket};
 use crate::protocols::{RouterState, json};
-use crate::service::{CallResult, PendingWait, Service, TURN_SLACK, retry_after_ms, unanswered};
+use crate::service::{CANCEL_SLACK, CallResult, PendingWait, Service, retry_after_ms, unanswered};
 
 /// How long a partitioned member waits for in-flight results.
 const PARTITION_DRAIN: Duration = Duration::from_millis(200);
@@ -94,7 +94,7 @@ impl Session {
         // Check again after registering. A revocation since the upgrade request would otherwise be
         // missed.
         if !protocols.service.access_control.is_authenticated(&caller) {
-            outbox.go(&GoAway::Unauthenticated);
+            outbox.drain(&GoAway::Unauthenticated);
         }
         Session {
             socket,
@@ -136,15 +136,15 @@ impl Session {
     fn end(&mut self, now: Instant) {
         match self.caller.principal.source {
             Source::Certificate { .. } | Source::Unasked => {
-                self.go(CERTIFICATE_ENDED, &Resumption::NewSession, RECONNECT_DELAY, now)
+                self.drain(CERTIFICATE_ENDED, &Resumption::NewSession, RECONNECT_DELAY, now)
             }
-            Source::Token(_) => self.go(TOKEN_ENDED, &Resumption::Never, RECONNECT_DELAY, now),
+            Source::Token(_) => self.drain(TOKEN_ENDED, &Resumption::Never, RECONNECT_DELAY, now),
         }
     }
 
     /// Sends the go-away notice, ends waits and watches, and gives in-flight calls time to
     /// complete.
-    fn go(&mut self, why: &str, resumption: &Resumption, again: Ttl, now: Instant) {
+    fn drain(&mut self, why: &str, resumption: &Resumption, again: Ttl, now: Instant) {
         if self.socket.phase != Phase::Open {
             return;
         }
@@ -153,7 +153,7 @@ impl Session {
         if matches!(resumption, Resumption::Never) {
             // Acquires still get their real result: a claim that may be in flight must not be
             // reported as failed.
-            self.outbox.give_up_acquires(now + TURN_SLACK).iter().for_each(PendingWait::cancel);
+            self.outbox.give_up_acquires(now + CANCEL_SLACK).iter().for_each(PendingWait::cancel);
             (self.due, self.has_valid_token) = (Some(now), false);
         }
         for (id, waiting) in self.outbox.cancel_all() {
@@ -172,7 +172,10 @@ impl Session {
 
     fn send_go_away(&mut self, why: &str, again: Ttl) {
         let reconnect_after_ms = retry_after_ms(again, rand::random());
-        self.send(&ServerFrame::push(Push::Going(api::Going { why: why.to_owned(), reconnect_after_ms })));
+        self.send(&ServerFrame::push(Push::Going(api::wire::Going {
+            why: why.to_owned(),
+            reconnect_after_ms,
+        })));
     }
 
     fn on_text(&mut self, text: &str, now: Instant) {
@@ -281,10 +284,10 @@ impl Protocol for Session {
     fn update(&mut self, cx: &mut Context<'_>, now: Instant) {
         match self.outbox.register(cx.waker()) {
             Some(GoAway::Graceful(why)) => {
-                self.go(&why, &Resumption::OtherMember(Absence::Awaited), RECONNECT_DELAY, now);
+                self.drain(&why, &Resumption::OtherMember(Absence::Awaited), RECONNECT_DELAY, now);
             }
             Some(GoAway::Now(why)) => {
-                self.go(&why, &Resumption::OtherMember(Absence::Skipped), RECONNECT_DELAY_SHORT, now);
+                self.drain(&why, &Resumption::OtherMember(Absence::Skipped), RECONNECT_DELAY_SHORT, now);
                 if let Phase::Draining { until } = &mut self.socket.phase {
                     *until = (*until).min(now + PARTITION_DRAIN);
                 }

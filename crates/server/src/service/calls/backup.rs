@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use api::Problem;
+use api::wire::Problem;
 use lease::{DEADLINE_DEFAULT, Ttl};
 use replica::{FrozenState, Read, Unavailable};
 use tokio::sync::oneshot;

@@ -61,8 +61,8 @@ impl Service {
         let key = parse::key(namespace, name).ok()?;
         let holder = parse::holder(holder).ok()?;
         let mut seen = None;
-        self.backend.look(&mut |table, _| {
-            seen = self.legacy_keys.get(table, &key).and_then(|lease| OwnGrant::of(table, &lease, &holder))
+        self.backend.peek(&mut |table, _| {
+            seen = self.legacy.keys.get(table, &key).and_then(|lease| OwnGrant::of(table, &lease, &holder))
         });
         seen
     }

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use api::Check;
+use api::wire::Check;
 use lease::{Command, GrantOwner, GrantView, Key, Refusal, Table, Token};
 
 use super::reads::LINEARIZABLE;
@@ -19,7 +19,7 @@ impl Service {
             Ok(key) => key,
             Err(problem) => return responder.reject(problem),
         };
-        let (caller, known) = (Arc::clone(caller), Arc::clone(&self.legacy_keys));
+        let (caller, known) = (Arc::clone(caller), Arc::clone(&self.legacy.keys));
         self.read(LINEARIZABLE, responder, move |table, at| {
             let token = Token::from_u64(check.token);
             let key = legacy_keys::key_of(table, &key, token)

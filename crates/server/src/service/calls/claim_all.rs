@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use api::wire::{ClaimAll, Code, Problem};
 use lease::{CLAIM_NAMES_MAX, Claim, Command, Key, Outcome, Quoted, Ttl};
-use replica::{Answer, Proposal, TransferPolicy};
+use replica::{Answer, Proposal};
 
 use crate::identity::{Caller, Operation, PendingAuditEntry};
 use crate::service::responder::{TimedResponder, audit_outcome};
@@ -26,12 +26,8 @@ impl Service {
         let reply =
             Box::new(move |answer| responder.respond(CallResult::ClaimedAll { namespace, names, answer }));
         self.send_proposal(Proposal {
-            command,
-            named: None,
-            heir: TransferPolicy::Wait,
             credential: caller.credential(),
-            deadline,
-            reply,
+            ..Proposal::new(command, deadline, reply)
         });
     }
 

@@ -32,7 +32,7 @@ impl Service {
     /// The clusters from which this one inherited grants.
     fn predecessors(&self) -> Vec<u128> {
         let mut ids = Vec::new();
-        self.backend.look(&mut |table, _| ids.extend(table.settings().predecessors()));
+        self.backend.peek(&mut |table, _| ids.extend(table.settings().predecessors()));
         ids
     }
 

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use api::{Code, GetQueue, GrantAge, LeaseQueue, NamespaceUsage, NamespacesInUse, Problem, QueuedWaiter};
+use api::Code;
+use api::wire::{GetQueue, GrantAge, LeaseQueue, NamespaceUsage, NamespacesInUse, Problem, QueuedWaiter};
 use lease::Key;
 use replica::Unavailable;
 
@@ -39,8 +40,8 @@ impl Service {
             return Err(no_leader());
         }
         let mut grant = None;
-        self.backend.look(&mut |table, at| {
-            grant = self.legacy_keys.get(table, &key).and_then(|lease| lease.grant).zip(Some(at.now))
+        self.backend.peek(&mut |table, at| {
+            grant = self.legacy.keys.get(table, &key).and_then(|lease| lease.grant).zip(Some(at.now))
         });
         let grant = grant.and_then(|(grant, now)| {
             let (age, exact) = match grant.since {
@@ -61,7 +62,7 @@ impl Service {
         let only = caller.principal.namespace.as_deref();
         let _permit = self.permit(caller, Operation::Count, Scope::Namespace(only))?;
         let mut stored = Vec::new();
-        self.backend.look(&mut |table, _| {
+        self.backend.peek(&mut |table, _| {
             stored.extend(table.held_by_namespace().map(|(namespace, held)| (namespace.clone(), held)));
         });
         // An earlier version may have stored one namespace in several spellings.

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use api::{ChangeMembers, Code, Problem};
+use api::Code;
+use api::wire::{ChangeMembers, Problem};
 use lease::CredentialId;
 use replica::{MemberChange, MemberChangeError, MemberView, ReplyFn};
 
@@ -57,14 +58,14 @@ impl Service {
     }
 }
 
-fn changed(change: api::MemberChange) -> MemberChange {
+fn changed(change: api::wire::MemberChange) -> MemberChange {
     match change {
-        api::MemberChange::Add { id, address } => MemberChange::Add { id, address },
-        api::MemberChange::Promote { ids } => MemberChange::Promote(BTreeSet::from_iter(ids)),
-        api::MemberChange::Remove { ids } => MemberChange::Remove(BTreeSet::from_iter(ids)),
-        api::MemberChange::Replace { old, new } => MemberChange::Replace { old, new },
-        api::MemberChange::SetAddress { id, address } => MemberChange::Move { id, address },
-        api::MemberChange::Drain { id, end } => MemberChange::Drain { id, on: !end },
-        api::MemberChange::TransferLeadership { to } => MemberChange::Lead(to),
+        api::wire::MemberChange::Add { id, address } => MemberChange::Add { id, address },
+        api::wire::MemberChange::Promote { ids } => MemberChange::Promote(BTreeSet::from_iter(ids)),
+        api::wire::MemberChange::Remove { ids } => MemberChange::Remove(BTreeSet::from_iter(ids)),
+        api::wire::MemberChange::Replace { old, new } => MemberChange::Replace { old, new },
+        api::wire::MemberChange::SetAddress { id, address } => MemberChange::Move { id, address },
+        api::wire::MemberChange::Drain { id, end } => MemberChange::Drain { id, on: !end },
+        api::wire::MemberChange::TransferLeadership { to } => MemberChange::Lead(to),
     }
 }

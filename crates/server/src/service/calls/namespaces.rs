@@ -56,7 +56,7 @@ impl Service {
     /// On the leader, copies settings from legacy spellings to normalized names that have none.
     pub(in crate::service) fn copy_namespaces(&self) {
         let mut is_any = false;
-        self.backend.look(&mut |table, _| is_any = !missing(table.settings()).is_empty());
+        self.backend.peek(&mut |table, _| is_any = !missing(table.settings()).is_empty());
         if is_any && self.status().leads {
             let update = SettingsUpdate {
                 backend: Arc::clone(&self.backend),

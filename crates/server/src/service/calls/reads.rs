@@ -2,20 +2,20 @@
 
 use std::sync::Arc;
 
-use api::Stale;
+use api::wire::Stale;
 use lease::{DEADLINE_DEFAULT, RETRY_AFTER_MIN, Table, Ttl};
 use replica::{Read, Reading, Unavailable};
 
 use crate::service::replies::page;
-use crate::service::search::{Found, Search};
+use crate::service::search::Found;
 use crate::service::{CallResult, Responder, Service, parse};
 
 /// The `stale` argument of a linearizable read.
 pub(in crate::service) const LINEARIZABLE: bool = false;
 
 impl Service {
-    pub(in crate::service) fn get(&self, get: &api::Get, responder: impl Responder) {
-        let stored = Arc::clone(&self.legacy_keys);
+    pub(in crate::service) fn get(&self, get: &api::wire::Get, responder: impl Responder) {
+        let stored = Arc::clone(&self.legacy.keys);
         match parse::key(&get.namespace, &get.name) {
             Ok(key) => self.read(get.stale, responder, move |table, at| {
                 let view = stored.get(table, &key).map(Box::new);
@@ -26,46 +26,46 @@ impl Service {
         }
     }
 
-    pub(in crate::service) fn list(&self, list: &api::List, responder: impl Responder) {
+    pub(in crate::service) fn list(&self, list: &api::wire::List, responder: impl Responder) {
         let request = || {
             let filter =
                 parse::filter(list.namespace.as_deref(), list.prefix.as_deref(), list.holder.as_deref())?;
             let after = list.after.as_deref().map(page::parse).transpose()?;
             Ok((filter, after, page::limit(list.limit)?))
         };
-        let stored = Arc::clone(&self.legacy_keys);
+        let stored = Arc::clone(&self.legacy.keys);
         match request() {
             Ok((filter, after, limit)) => self.search(
                 list.stale,
                 responder,
                 // One extra lease shows whether there is a next page.
-                move |table| Search::new(&stored, table, filter).list(table, after, limit + 1),
+                move |table| stored.list(table, filter, after, limit + 1),
                 move |views, at| CallResult::Page { views, limit, at },
             ),
             Err(problem) => responder.reject(problem),
         }
     }
 
-    pub(in crate::service) fn count(&self, count: &api::Count, responder: impl Responder) {
-        let stored = Arc::clone(&self.legacy_keys);
+    pub(in crate::service) fn count(&self, count: &api::wire::Count, responder: impl Responder) {
+        let stored = Arc::clone(&self.legacy.keys);
         match parse::filter(count.namespace.as_deref(), count.prefix.as_deref(), count.holder.as_deref()) {
             Ok(filter) => self.search(
                 count.stale,
                 responder,
-                move |table| Search::new(&stored, table, filter).count(table),
+                move |table| stored.count(table, filter),
                 |held, at| CallResult::Counted { held, at },
             ),
             Err(problem) => responder.reject(problem),
         }
     }
 
-    pub(in crate::service) fn history(&self, history: &api::History, responder: impl Responder) {
+    pub(in crate::service) fn history(&self, history: &api::wire::History, responder: impl Responder) {
         let request = || {
             let namespace = parse::namespace(&history.namespace)?;
             let name = history.name.as_deref().map(parse::name).transpose()?;
             Ok((namespace, name, page::newest(history.limit)?))
         };
-        let stored = Arc::clone(&self.legacy_keys);
+        let stored = Arc::clone(&self.legacy.keys);
         match request() {
             Ok((namespace, name, limit)) => self.read(LINEARIZABLE, responder, move |table, at| {
                 CallResult::Ends { ends: stored.history(table, &namespace, name.as_ref(), limit), at }
@@ -120,7 +120,7 @@ impl Service {
     ) {
         // Take the age before reading, so that the state is never older than reported.
         let from = stale.then(|| self.stale());
-        let known = Arc::clone(&self.legacy_keys);
+        let known = Arc::clone(&self.legacy.keys);
         self.backend.read(Read {
             stale,
             deadline: DEADLINE_DEFAULT,

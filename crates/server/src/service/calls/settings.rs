@@ -9,9 +9,10 @@
 
 use std::sync::Arc;
 
-use api::{Code, Problem};
+use api::Code;
+use api::wire::Problem;
 use lease::{Change, Command, CredentialId, Outcome, Refusal, Settings, Ttl};
-use replica::{Answer, MemberChange, MemberChangeError, Proposal, Read, TransferPolicy};
+use replica::{Answer, MemberChange, MemberChangeError, Proposal, Read};
 
 use crate::service::replies::refusals::token_revoked;
 use crate::service::replies::unavailable;
@@ -119,14 +120,7 @@ impl<R: Responder> SettingsUpdate<R> {
             _ => self.responder.reject(unavailable::unknown()),
         });
         let command = Command::Set { version, changes };
-        backend.propose(Proposal {
-            command,
-            named: None,
-            heir: TransferPolicy::Wait,
-            credential,
-            deadline,
-            reply,
-        });
+        backend.propose(Proposal { credential, ..Proposal::new(command, deadline, reply) });
     }
 }
 

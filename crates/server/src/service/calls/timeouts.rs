@@ -11,7 +11,8 @@
 
 use std::sync::Arc;
 
-use api::{Code, Problem};
+use api::Code;
+use api::wire::Problem;
 use lease::{Key, LeaseView, Quoted, Revision, Table, Ttl};
 use replica::{Read, Reading, Unavailable};
 
@@ -78,14 +79,14 @@ impl Service {
         at: Reading,
         responder: impl Responder,
     ) {
-        let known = Arc::clone(&self.legacy_keys);
+        let known = Arc::clone(&self.legacy.keys);
         let explain = move |table: &Table, at| match slots {
             Some(slots) => pool(&key, slots, table, &known, at),
             None => acquire(&key, known.get(table, &key), at),
         };
         let mut problem = None;
         self.backend
-            .look(&mut |table, own| problem = (at.revision <= own.revision).then(|| explain(table, own)));
+            .peek(&mut |table, own| problem = (at.revision <= own.revision).then(|| explain(table, own)));
         if let Some(problem) = problem {
             return responder.reject(problem);
         }

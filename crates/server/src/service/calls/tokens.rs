@@ -4,12 +4,13 @@
 
 use std::sync::Arc;
 
-use api::{ChangeTokens, Code, Problem, TokenChange};
+use api::Code;
+use api::wire::{ChangeTokens, Problem, TokenChange};
 use lease::{CREDENTIALS_SINCE, Change, Credential, CredentialId, Quoted, Role, SecretHash, Settings, Ttl};
 
 use super::settings::{SettingsUpdate, show};
+use crate::os::clock::wall_seconds;
 use crate::service::{CallResult, Responder, Service, parse};
-use crate::tls::wall_seconds;
 
 /// The longest delay after which a repeated create still counts as a retry: a few request
 /// deadlines.

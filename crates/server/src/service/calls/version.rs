@@ -4,12 +4,11 @@
 
 use std::sync::Arc;
 
-use api::wire::{Hello, LOCKS_CLUSTER_VERSION, Reply, Revoke, Upgrade, Upgraded, Welcome};
+use api::wire::{Hello, LOCKS_CLUSTER_VERSION, Reply, Upgrade, Upgraded, Welcome};
 use lease::{CLUSTER_VERSION_KNOWN, CredentialId, DEADLINE_DEFAULT, LOCKS_SINCE, Table};
 use replica::Read;
 
 use super::settings::SettingsUpdate;
-use crate::service::prepare::{self, Draft, PrepareResult};
 use crate::service::replies::refusals::version_too_low;
 use crate::service::{CallResult, Responder, Service, parse};
 
@@ -20,7 +19,7 @@ impl Service {
     /// never lower.
     pub(in crate::service) fn cluster_version(&self) -> u32 {
         let mut version = 0;
-        self.backend.look(&mut |table, _| version = table.settings().cluster_version);
+        self.backend.peek(&mut |table, _| version = table.settings().cluster_version);
         version
     }
 
@@ -68,21 +67,5 @@ impl Service {
             .begin(),
             Err(problem) => responder.reject(problem),
         }
-    }
-
-    /// Prepares a revoke. An old cluster cannot end a cooldown, and refuses such a revoke with
-    /// `lost`. The request is then marked, so that the message names the remedy.
-    pub(in crate::service) fn prepare_revoke(&self, revoke: Revoke) -> PrepareResult<Draft> {
-        let may_end_cooldown = revoke.now && revoke.heir.is_none();
-        let (mut request, draft) = prepare::revoke(revoke)?;
-        if may_end_cooldown && self.cluster_version() < LOCKS_SINCE {
-            let key = parse::key(&request.namespace, &request.name)?;
-            self.backend.look(&mut |table, _| {
-                let lease = self.legacy_keys.get(table, &key).filter(|lease| lease.cooldown.is_some());
-                request.needs_upgrade =
-                    lease.and_then(|lease| lease.last_end).map(|end| end.token) == request.action.token();
-            });
-        }
-        Ok((request, draft))
     }
 }

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::Problem;
+use api::wire::Problem;
 use lease::{Claim, DEADLINE_DEFAULT, Key, Revision};
 use replica::{Absence, Answer, PoolRequest};
 
 use super::timeouts;
 use crate::identity::{self, Caller, Scope};
-use crate::service::legacy_spelling::deferred::{EndReason, Registration};
+use crate::service::registration::{EndReason, Registration};
 use crate::service::responder::AuditedResponder;
 use crate::service::{CallResult, LeaseRequest, Responder, Service, parse, prepare, stopping};
 
@@ -61,7 +61,7 @@ impl Service {
     pub(crate) fn wait(
         self: &Arc<Self>,
         caller: &Caller,
-        wait: &api::Wait,
+        wait: &api::wire::Wait,
         responder: impl Responder,
     ) -> Result<(PendingWait, Option<Duration>), Problem> {
         if self.is_stopping() {
@@ -73,7 +73,11 @@ impl Service {
         let timeout = parse::timeout(wait.timeout_ms)?;
         let reply = Box::new(move |waited| responder.respond(CallResult::Waited(waited)));
         let after = wait.after.map(Revision);
-        let registration = self.wait_for(key.clone(), after, reply);
+        let registration = if self.legacy.may_affect_wait(&key) {
+            self.legacy.wait(key.clone(), after, reply)
+        } else {
+            Registration::Begun(self.backend.wait(key.clone(), after, reply))
+        };
         Ok((
             PendingWait { service: Arc::clone(self), registration, key, what: WaitKind::Wait { after } },
             timeout,
@@ -108,25 +112,30 @@ impl Service {
         let key = claim.key.clone();
         let (service, asks) = (Arc::downgrade(self), key.clone());
         let reply = move |answer| match (answer, service.upgrade()) {
-            (Answer::NotItsTurn { at }, Some(service)) => {
+            (Answer::NotGranted { at }, Some(service)) => {
                 service.respond_timed_out(asks, pool.map(|pool| pool.slots), at, responder)
             }
             (answer, _) => responder.respond(CallResult::Answered { request, answer }),
         };
+        let (credential, reply) = (caller.credential(), Box::new(reply));
         let registration = match pool {
-            Some(pool) => self.acquire_slot_for(caller.credential(), claim, pool, Box::new(reply)),
-            None => self.acquire_for(caller.credential(), claim, Box::new(reply)),
+            Some(pool) if self.legacy.may_affect_wait(&key) => {
+                self.legacy.acquire_slot(credential, claim, pool, reply)
+            }
+            None if self.legacy.may_affect_acquire(&claim) => self.legacy.acquire(credential, claim, reply),
+            _ => Registration::Begun(self.backend.acquire(credential, claim, pool, reply)),
         };
         Ok((PendingWait { service: Arc::clone(self), registration, key, what }, timeout))
     }
 
-    fn look(
+    /// Builds an error from this member's view of a lease.
+    fn problem_from_view(
         &self,
         key: &Key,
         to_problem: impl Fn(Option<lease::LeaseView>, replica::Reading) -> Problem,
     ) -> Problem {
         let mut problem = None;
-        self.backend.look(&mut |table, at| problem = Some(to_problem(self.legacy_keys.get(table, key), at)));
+        self.backend.peek(&mut |table, at| problem = Some(to_problem(self.legacy.keys.get(table, key), at)));
         problem.unwrap_or_else(|| to_problem(None, replica::Reading::default()))
     }
 }
@@ -135,10 +144,10 @@ impl PendingWait {
     /// Lets an acquire keep its queue position for a while, however it ends. Call it directly before
     /// ending the call.
     pub(crate) fn keep_place(&self, absence: Absence) {
-        if let (WaitKind::Acquire { can_return: true }, Registration::Begun(ticket)) =
+        if let (WaitKind::Acquire { can_return: true }, Registration::Begun(id)) =
             (self.what, &self.registration)
         {
-            self.service.backend.keep_place(*ticket, absence);
+            self.service.backend.keep_place(*id, absence);
         }
     }
 
@@ -159,12 +168,15 @@ impl PendingWait {
     /// Cancels the call at its timeout. For a wait, returns the error to send.
     ///
     /// Returns `None` for an acquire, because its responder gets the result. If no result arrives
-    /// within [`crate::service::TURN_SLACK`], the outcome is unknown.
+    /// within [`crate::service::CANCEL_SLACK`], the outcome is unknown.
     pub(crate) fn time_out(&self) -> Option<Problem> {
         self.cancel();
         let WaitKind::Wait { after } = self.what else { return None };
         let trouble = self.service.backend.status().trouble;
-        Some(self.service.look(&self.key, |view, at| timeouts::wait(&self.key, after, trouble, view, at)))
+        Some(
+            self.service
+                .problem_from_view(&self.key, |view, at| timeouts::wait(&self.key, after, trouble, view, at)),
+        )
     }
 
     /// Whether this is an acquire rather than a wait.

@@ -2,20 +2,21 @@
 
 use std::sync::Arc;
 
-use api::Problem;
+use api::wire::Problem;
 use lease::{Event, Key, Revision};
 use replica::WatchTarget;
 
 use crate::identity::{self, Caller};
 use crate::service::replies::{convert, responses};
-use crate::service::{CallResult, Responder, Service, Ticket, prepare, rights, stopping};
+use crate::service::{CallResult, Responder, Service, prepare, rights, stopping};
 use crate::spelling::{composed, decomposed, invariant_prefix, is_same};
+use replica::WaitId;
 
 /// A handle to a watch. Dropping it ends the watch.
 pub(crate) struct WatchHandle {
     service: Arc<Service>,
     caller: Arc<Caller>,
-    ticket: Ticket,
+    id: WaitId,
     /// Filters the events if the replica watches a wider prefix than the caller requested.
     only: Option<WatchTarget>,
 }
@@ -29,7 +30,7 @@ impl Service {
     pub(crate) fn watch(
         self: &Arc<Self>,
         caller: &Arc<Caller>,
-        watch: &api::Watch,
+        watch: &api::wire::Watch,
         wake: replica::Wake,
         responder: impl Responder,
     ) -> Result<WatchHandle, Problem> {
@@ -43,8 +44,8 @@ impl Service {
         )?;
         let (watched, only) = self.widened(prepare::watched(watch)?);
         let reply = Box::new(move |begun| responder.respond(CallResult::Watching(begun)));
-        let ticket = self.backend.watch(watched, watch.after.map(Revision), wake, reply);
-        Ok(WatchHandle { service: Arc::clone(self), caller: Arc::clone(caller), ticket, only })
+        let id = self.backend.watch(watched, watch.after.map(Revision), wake, reply);
+        Ok(WatchHandle { service: Arc::clone(self), caller: Arc::clone(caller), id, only })
     }
 
     /// Widens a watch to the common prefix of all stored spellings, so that it covers legacy keys.
@@ -54,21 +55,21 @@ impl Service {
             WatchTarget::Lease(key) => (&key.namespace, key.name.as_str()),
             WatchTarget::Prefix(namespace, prefix) => (namespace, prefix.as_str()),
         };
-        if self.legacy_keys.is_plain(start) {
+        if self.legacy.keys.is_plain(start) {
             return (watched, None);
         }
         let mut is_stored = false;
-        self.backend.look(&mut |table, _| {
+        self.backend.peek(&mut |table, _| {
             is_stored = match &watched {
-                WatchTarget::Lease(key) => !self.legacy_keys.other_keys(table, key).is_empty(),
+                WatchTarget::Lease(key) => !self.legacy.keys.other_keys(table, key).is_empty(),
                 WatchTarget::Prefix(..) => {
-                    self.legacy_keys.with_prefix(table, Some(namespace), start, 0).is_none()
+                    self.legacy.keys.with_prefix(table, Some(namespace), start, 0).is_none()
                 }
             };
         });
         let common = if is_stored {
             invariant_prefix(start)
-        } else if self.legacy_keys.is_loaded() {
+        } else if self.legacy.keys.is_loaded() {
             start
         } else {
             // The table may still be behind.
@@ -100,9 +101,9 @@ impl WatchHandle {
     ///
     /// # Errors
     /// The watch has ended.
-    pub(crate) fn pull(&self, limit: usize) -> Result<(Vec<api::Event>, bool), Problem> {
+    pub(crate) fn pull(&self, limit: usize) -> Result<(Vec<api::wire::Event>, bool), Problem> {
         self.service.reauthenticate(&self.caller)?;
-        let pulled = self.service.backend.pull(self.ticket, limit);
+        let pulled = self.service.backend.pull(self.id, limit);
         let pulled = pulled.map_err(|why| responses::unwatchable(why, rand::random()))?;
         let is_wanted = |event: &&Event| {
             self.only.as_ref().is_none_or(|only| event.what.key().is_none_or(|key| is_of(only, key)))
@@ -114,7 +115,7 @@ impl WatchHandle {
 
 impl Drop for WatchHandle {
     fn drop(&mut self) {
-        self.service.backend.unwatch(self.ticket);
+        self.service.backend.unwatch(self.id);
     }
 }
 

@@ -13,25 +13,18 @@ use lease::{
     Claim, Command, CredentialId, DEADLINE_DEFAULT, Key, Name, Namespace, Outcome, RETRY_AFTER_MIN, Refusal,
     Revision, Table,
 };
-use replica::{Answer, PoolRequest, Proposal, Reading, ReplyFn, TransferPolicy, Unavailable, WaitOutcome};
+use replica::{Answer, PoolRequest, Proposal, Reading, ReplyFn, Unavailable, WaitOutcome};
 
+use super::LegacySpelling;
 use super::legacy_keys::{self, LegacyKeys};
 use super::respell::move_pins;
-use crate::service::{Backend, Service, Ticket};
+use crate::service::Backend;
+use crate::service::registration::{Deferred, EndReason, Registration, end};
 use crate::spelling::decomposed;
+use replica::WaitId;
 
 /// Nothing was done, and the client should retry shortly.
 const RETRY: Answer = Answer::NotBegun(Unavailable::Overloaded { retry_after: RETRY_AFTER_MIN });
-
-/// Where a wait or an acquire is registered.
-pub(in crate::service) enum Registration {
-    /// At the replica.
-    Begun(Ticket),
-    /// Deferred until the legacy keys are free.
-    Deferred(Arc<DeferredWait>),
-    /// Not registered, because the call completes without waiting.
-    Answered,
-}
 
 /// The normalized keys that an acquire may be granted, and that are in force under legacy keys.
 /// `slots` is the size of the pool, if `key` names one.
@@ -59,7 +52,7 @@ fn take_over(
     slots: Option<u32>,
 ) {
     let mut pins = Vec::new();
-    backend.look(&mut |table, _| {
+    backend.peek(&mut |table, _| {
         for key in contested(known, table, key, slots) {
             pins.extend(move_pins(backend, credential, &key, &known.in_force(table, &key)));
         }
@@ -89,19 +82,8 @@ fn as_acquire_result(answer: Answer) -> Answer {
     }
 }
 
-/// How a wait or an acquire ends early.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::service) enum EndReason {
-    /// A wait was cancelled.
-    Cancelled,
-    /// An acquire was cancelled. It gets a response and loses its queue position.
-    GivenUp,
-    /// The connection of an acquire closed. Its queue position is kept for a while.
-    Disconnected,
-}
-
 /// A wait or an acquire that is deferred until the legacy keys are free.
-pub(in crate::service) struct DeferredWait {
+struct DeferredWait {
     backend: Arc<dyn Backend>,
     known: Arc<LegacyKeys>,
     stage: Mutex<Stage>,
@@ -113,36 +95,44 @@ enum Stage {
         left: Vec<Key>,
         /// The normalized key, if its legacy keys must be looked up again once `left` is empty.
         unchecked: Option<Key>,
-        /// Numbers the waits, so that the ticket of a completed one is not kept.
+        /// Numbers the waits, so that the id of a completed one is not kept.
         round: usize,
-        waits: Option<Ticket>,
+        waits: Option<WaitId>,
         begin: StartFn,
     },
     /// The call is being started at the replica. Holds any cancellation that arrives meanwhile.
     Beginning(Option<EndReason>),
-    Begun(Ticket),
+    Begun(WaitId),
     Over,
 }
 
 /// Starts the call on `Ok`. `Err(Some(_))` reports a failure and `Err(None)` a cancellation.
-type StartFn = Box<dyn FnOnce(Result<(), Option<Unavailable>>) -> Option<Ticket> + Send>;
+type StartFn = Box<dyn FnOnce(Result<(), Option<Unavailable>>) -> Option<WaitId> + Send>;
 
-impl Service {
+impl LegacySpelling {
+    /// Whether the lease of a wait may be stored under another spelling.
+    pub(in crate::service) fn may_affect_wait(&self, key: &Key) -> bool {
+        !self.keys.is_plain_key(key)
+    }
+
+    /// Whether the lease or the holder of an acquire may be stored under another spelling.
+    pub(in crate::service) fn may_affect_acquire(&self, claim: &Claim) -> bool {
+        self.may_affect_wait(&claim.key) || !claim.holder.as_str().is_ascii()
+    }
+
     /// Registers a wait.
-    pub(in crate::service) fn wait_for(
+    pub(in crate::service) fn wait(
         &self,
         key: Key,
         after: Option<Revision>,
         reply: ReplyFn<WaitOutcome>,
     ) -> Registration {
         let (mut old, mut unchecked) = (Vec::new(), None);
-        if !self.legacy_keys.is_plain_key(&key) {
-            self.backend.look(&mut |table, _| old = held_elsewhere(&self.legacy_keys, table, &key));
-            if !self.legacy_keys.is_loaded() {
-                // The table may still be behind. It has caught up once any wait has completed.
-                old.extend(decomposed_key(&key));
-                unchecked = Some(key.clone());
-            }
+        self.backend.peek(&mut |table, _| old = held_elsewhere(&self.keys, table, &key));
+        if !self.keys.is_loaded() {
+            // The table may still be behind. It has caught up once any wait has completed.
+            old.extend(decomposed_key(&key));
+            unchecked = Some(key.clone());
         }
         let backend = Arc::clone(&self.backend);
         if old.is_empty() {
@@ -164,7 +154,7 @@ impl Service {
     }
 
     /// Registers an acquire.
-    pub(in crate::service) fn acquire_for(
+    pub(in crate::service) fn acquire(
         &self,
         credential: Option<CredentialId>,
         mut claim: Claim,
@@ -175,37 +165,35 @@ impl Service {
             return Registration::Answered;
         }
         let (mut old, mut is_spelt) = (Vec::new(), false);
-        if !self.legacy_keys.is_plain_key(&claim.key) || !claim.holder.as_str().is_ascii() {
-            let mut is_own = false;
-            self.backend.look(&mut |table, _| {
-                let stored = self.legacy_keys.in_force(table, &claim.key);
-                (old, is_spelt) = (held_elsewhere(&self.legacy_keys, table, &claim.key), !stored.is_empty());
-                is_own = stored.iter().any(|lease| {
-                    let holder = legacy_keys::holder(Some(lease), &claim.holder);
-                    let is_kept_for_it =
-                        || lease.cooldown.as_ref().is_some_and(|it| it.admitted.as_ref() == Some(&holder));
-                    match &lease.grant {
-                        Some(grant) => grant.holder == holder && grant.instance == claim.instance,
-                        None => is_kept_for_it(),
-                    }
-                });
-                legacy_keys::respell_holder(table, &mut claim);
+        let mut is_own = false;
+        self.backend.peek(&mut |table, _| {
+            let stored = self.keys.in_force(table, &claim.key);
+            (old, is_spelt) = (held_elsewhere(&self.keys, table, &claim.key), !stored.is_empty());
+            is_own = stored.iter().any(|lease| {
+                let holder = legacy_keys::holder(Some(lease), &claim.holder);
+                let is_kept_for_it =
+                    || lease.cooldown.as_ref().is_some_and(|it| it.admitted.as_ref() == Some(&holder));
+                match &lease.grant {
+                    Some(grant) => grant.holder == holder && grant.instance == claim.instance,
+                    None => is_kept_for_it(),
+                }
             });
-            if is_own {
-                // The caller holds the lease, or the lease is in a cooldown that admits the caller.
-                // An ordinary claim handles both cases without queuing.
-                self.send_proposals(vec![Proposal {
-                    command: Command::Claim(claim),
-                    named: None,
-                    heir: TransferPolicy::Wait,
-                    credential,
-                    deadline: DEADLINE_DEFAULT,
-                    reply: Box::new(move |answer| reply(as_acquire_result(answer))),
-                }]);
-                return Registration::Answered;
-            }
+            legacy_keys::respell_holder(table, &mut claim);
+        });
+        if is_own {
+            // The caller holds the lease, or the lease is in a cooldown that admits the caller.
+            // An ordinary claim handles both cases without queuing.
+            self.propose_all(vec![Proposal {
+                credential,
+                ..Proposal::new(
+                    Command::Claim(claim),
+                    DEADLINE_DEFAULT,
+                    Box::new(move |answer| reply(as_acquire_result(answer))),
+                )
+            }]);
+            return Registration::Answered;
         }
-        let (backend, known) = (Arc::clone(&self.backend), Arc::clone(&self.legacy_keys));
+        let (backend, known) = (Arc::clone(&self.backend), Arc::clone(&self.keys));
         self.acquire_after(old, reply, move |reply| {
             if is_spelt {
                 take_over(&backend, &known, credential, &claim.key, None);
@@ -216,7 +204,7 @@ impl Service {
 
     /// Registers an acquire of a slot. The leader may grant any slot, so the call is deferred until
     /// no slot is held under a legacy key.
-    pub(in crate::service) fn acquire_slot_for(
+    pub(in crate::service) fn acquire_slot(
         &self,
         credential: Option<CredentialId>,
         claim: Claim,
@@ -228,15 +216,13 @@ impl Service {
             return Registration::Answered;
         }
         let (mut old, mut is_spelt) = (Vec::new(), false);
-        if !self.legacy_keys.is_plain_key(&claim.key) {
-            self.backend.look(&mut |table, _| {
-                for slot in self.legacy_keys.slots_in_force(table, &claim.key, pool.slots) {
-                    old.extend(held_elsewhere(&self.legacy_keys, table, &slot));
-                    is_spelt = true;
-                }
-            });
-        }
-        let (backend, known) = (Arc::clone(&self.backend), Arc::clone(&self.legacy_keys));
+        self.backend.peek(&mut |table, _| {
+            for slot in self.keys.slots_in_force(table, &claim.key, pool.slots) {
+                old.extend(held_elsewhere(&self.keys, table, &slot));
+                is_spelt = true;
+            }
+        });
+        let (backend, known) = (Arc::clone(&self.backend), Arc::clone(&self.keys));
         self.acquire_after(old, reply, move |reply| {
             if is_spelt {
                 take_over(&backend, &known, credential, &claim.key, Some(pool.slots));
@@ -247,11 +233,11 @@ impl Service {
 
     /// Whether all legacy keys of `key` are known. If not, starts loading them.
     fn knows_spellings(&self, key: &Key) -> bool {
-        if self.legacy_keys.is_plain_key(key) {
+        if self.keys.is_plain_key(key) {
             return true;
         }
-        self.load_legacy_keys();
-        self.legacy_keys.is_loaded()
+        self.load_keys();
+        self.keys.is_loaded()
     }
 
     /// Calls `begin` once the legacy keys in `old` are free.
@@ -259,7 +245,7 @@ impl Service {
         &self,
         old: Vec<Key>,
         reply: ReplyFn<Answer>,
-        begin: impl FnOnce(ReplyFn<Answer>) -> Ticket + Send + 'static,
+        begin: impl FnOnce(ReplyFn<Answer>) -> WaitId + Send + 'static,
     ) -> Registration {
         if old.is_empty() {
             return Registration::Begun(begin(reply));
@@ -270,7 +256,7 @@ impl Service {
             Box::new(move |go| match go {
                 Ok(()) => Some(begin(reply)),
                 Err(why) => {
-                    let over = Answer::NotItsTurn { at: Reading::default() };
+                    let over = Answer::NotGranted { at: Reading::default() };
                     reply(why.map_or(over, Answer::NotBegun));
                     None
                 }
@@ -280,29 +266,10 @@ impl Service {
 
     fn deferred(&self, left: Vec<Key>, unchecked: Option<Key>, begin: StartFn) -> Registration {
         let stage = Mutex::new(Stage::Before { left, unchecked, round: 0, waits: None, begin });
-        let known = Arc::clone(&self.legacy_keys);
+        let known = Arc::clone(&self.keys);
         let deferred = Arc::new(DeferredWait { backend: Arc::clone(&self.backend), known, stage });
         deferred.advance();
         Registration::Deferred(deferred)
-    }
-}
-
-impl Registration {
-    /// Ends the wait or acquire early.
-    pub(in crate::service) fn end(&self, backend: &dyn Backend, how: EndReason) {
-        match self {
-            Registration::Begun(ticket) => end(backend, *ticket, how),
-            Registration::Deferred(deferred) => deferred.end(how),
-            Registration::Answered => {}
-        }
-    }
-}
-
-fn end(backend: &dyn Backend, ticket: Ticket, how: EndReason) {
-    match how {
-        EndReason::Cancelled => drop(backend.cancel(ticket)),
-        EndReason::GivenUp => backend.give_up(ticket),
-        EndReason::Disconnected => backend.leave(ticket),
     }
 }
 
@@ -321,7 +288,7 @@ impl DeferredWait {
         if let Some(key) = unchecked.take_if(|_| left.is_empty()) {
             drop(stage);
             let mut held = Vec::new();
-            self.backend.look(&mut |table, _| held = held_elsewhere(&self.known, table, &key));
+            self.backend.peek(&mut |table, _| held = held_elsewhere(&self.known, table, &key));
             if let Stage::Before { left, .. } = &mut *self.stage() {
                 *left = held;
             }
@@ -338,11 +305,11 @@ impl DeferredWait {
             WaitOutcome::Unavailable(why) => next.begin(Err(why)),
             WaitOutcome::Free(_) | WaitOutcome::Ahead { .. } => next.advance(),
         };
-        let ticket = self.backend.wait(key, None, Box::new(reply));
+        let id = self.backend.wait(key, None, Box::new(reply));
         match &mut *self.stage() {
-            Stage::Before { round, waits, .. } if *round == this_round => *waits = Some(ticket),
+            Stage::Before { round, waits, .. } if *round == this_round => *waits = Some(id),
             Stage::Before { .. } | Stage::Beginning(_) | Stage::Begun(_) => {}
-            Stage::Over => drop(self.backend.cancel(ticket)),
+            Stage::Over => drop(self.backend.cancel(id)),
         }
     }
 
@@ -360,15 +327,17 @@ impl DeferredWait {
         let ended = if let Stage::Beginning(ended) = *stage { ended } else { None };
         *stage = begun.map_or(Stage::Over, Stage::Begun);
         drop(stage);
-        if let Some((ticket, how)) = begun.zip(ended) {
-            end(&*self.backend, ticket, how);
+        if let Some((id, how)) = begun.zip(ended) {
+            end(&*self.backend, id, how);
         }
     }
+}
 
+impl Deferred for DeferredWait {
     fn end(&self, how: EndReason) {
         let mut stage = self.stage();
-        let ticket = match &mut *stage {
-            Stage::Begun(ticket) => *ticket,
+        let id = match &mut *stage {
+            Stage::Begun(id) => *id,
             Stage::Beginning(ended) => {
                 *ended = Some(how);
                 return;
@@ -379,14 +348,14 @@ impl DeferredWait {
                     return;
                 };
                 drop(stage);
-                if let Some(ticket) = waits {
-                    self.backend.cancel(ticket);
+                if let Some(id) = waits {
+                    self.backend.cancel(id);
                 }
                 begin(Err(None));
                 return;
             }
         };
         drop(stage);
-        end(&*self.backend, ticket, how);
+        end(&*self.backend, id, how);
     }
 }

@@ -28,10 +28,11 @@ use std::sync::Arc;
 use lease::{
     Claim, ClaimAll, Command, CredentialId, DEADLINE_DEFAULT, Key, LeaseView, Outcome, Refusal, Table,
 };
-use replica::{Answer, Proposal, Read, Reading, ReplyFn, TransferPolicy};
+use replica::{Answer, Proposal, Read, Reading, ReplyFn};
 
+use super::LegacySpelling;
 use super::legacy_keys::{self, LegacyKeys};
-use crate::service::{Backend, Service};
+use crate::service::Backend;
 
 const VALUE: &str = "this lease is stored under an older spelling of its name, so its value cannot be changed. Nothing \
      was done; release it and claim it again";
@@ -50,32 +51,20 @@ enum Decision {
     Answer(ReplyFn<Answer>, Answer),
 }
 
-impl Service {
-    /// Proposes a command, using the spelling under which its lease is stored.
-    pub(in crate::service) fn send_proposal(&self, proposal: Proposal) {
-        if is_plain(&self.legacy_keys, &proposal) {
-            self.backend.propose(proposal)
-        } else {
-            self.send_proposals(vec![proposal])
-        }
+impl LegacySpelling {
+    /// Whether a name in the proposal may be stored under another spelling.
+    pub(in crate::service) fn may_affect(&self, proposal: &Proposal) -> bool {
+        !is_plain(&self.keys, proposal)
     }
 
-    /// Like [`Service::send_proposal`], for several commands.
-    pub(in crate::service) fn send_proposals(&self, proposals: Vec<Proposal>) {
-        let (plain, spelt): (Vec<_>, Vec<_>) =
-            proposals.into_iter().partition(|proposal| is_plain(&self.legacy_keys, proposal));
-        if !plain.is_empty() {
-            self.backend.propose_all(plain);
-        }
-        if spelt.is_empty() {
-            return;
-        }
-        let mut unclear = spelt;
-        if self.legacy_keys.is_loaded() {
+    /// Proposes commands, each with the spelling under which its lease is stored.
+    pub(in crate::service) fn propose_all(&self, proposals: Vec<Proposal>) {
+        let mut unclear = proposals;
+        if self.keys.is_loaded() {
             let mut clear = Vec::new();
-            self.backend.look(&mut |table, _| {
+            self.backend.peek(&mut |table, _| {
                 let proposals = std::mem::take(&mut unclear).into_iter().map(|mut proposal| {
-                    let is_clear = respell(&self.legacy_keys, table, &mut proposal);
+                    let is_clear = respell(&self.keys, table, &mut proposal);
                     (proposal, is_clear)
                 });
                 let (known, others): (Vec<_>, Vec<_>) = proposals.partition(|(_, is_clear)| *is_clear);
@@ -92,7 +81,7 @@ impl Service {
     }
 
     fn propose_after_barrier(&self, proposals: Vec<Proposal>) {
-        let (backend, known) = (Arc::clone(&self.backend), Arc::clone(&self.legacy_keys));
+        let (backend, known) = (Arc::clone(&self.backend), Arc::clone(&self.keys));
         let deadline = proposals.iter().map(|proposal| proposal.deadline).max().unwrap_or(DEADLINE_DEFAULT);
         let reply = Box::new(move |table: Result<(&Table, Reading), _>| {
             let (table, at) = match table {
@@ -112,26 +101,12 @@ impl Service {
         });
         self.backend.read(Read { stale: false, deadline, reply });
     }
-
-    /// Loads the legacy keys after a read barrier, unless they are already loaded.
-    pub(in crate::service) fn load_legacy_keys(&self) {
-        if self.legacy_keys.is_loaded() || !self.status().serving {
-            return;
-        }
-        let known = Arc::clone(&self.legacy_keys);
-        let reply = Box::new(move |table: Result<(&Table, Reading), _>| {
-            if let Ok((table, _)) = table {
-                known.load(table);
-            }
-        });
-        self.backend.read(Read { stale: false, deadline: DEADLINE_DEFAULT, reply });
-    }
 }
 
 /// Whether each name in the proposal has only one possible spelling.
 fn is_plain(known: &LegacyKeys, proposal: &Proposal) -> bool {
     let of = |key: &Key| known.is_plain_key(key);
-    let is_named_plainly = proposal.named.as_ref().is_none_or(|named| {
+    let is_named_plainly = proposal.expected_grant.as_ref().is_none_or(|named| {
         of(&named.key) && named.holder.as_ref().is_none_or(|holder| holder.as_str().is_ascii())
     });
     is_named_plainly
@@ -167,7 +142,7 @@ fn respell(known: &LegacyKeys, table: &Table, proposal: &mut Proposal) -> bool {
         Command::Revoke { token, heir, .. } => (*token, heir.is_some()),
         Command::GrantNext(_) | Command::Set { .. } | Command::Initialize { .. } => return true,
     };
-    let Some(named) = &mut proposal.named else { return true };
+    let Some(named) = &mut proposal.expected_grant else { return true };
     legacy_keys::respell(table, named, token);
     // Waiters queue under the normalized key, so a transfer or a cooldown under a legacy key would
     // not reach them.
@@ -302,22 +277,11 @@ pub(in crate::service) fn move_pins(
             (Arc::clone(backend), Command::Unpin { key: old.clone(), entity: entity.clone() });
         let then = move |answer| {
             if matches!(answer, Answer::Decided { outcome: Outcome::Done, .. }) {
-                backend.propose(silent(unpin, Box::new(drop)));
+                backend.propose(Proposal::new(unpin, DEADLINE_DEFAULT, Box::new(drop)));
             }
         };
         let pin = Command::Pin { key: key.clone(), entity: entity.clone(), why: why.clone() };
-        Proposal { credential, ..silent(pin, Box::new(then)) }
+        Proposal { credential, ..Proposal::new(pin, DEADLINE_DEFAULT, Box::new(then)) }
     });
     moved.collect()
-}
-
-fn silent(command: Command, reply: ReplyFn<Answer>) -> Proposal {
-    Proposal {
-        command,
-        named: None,
-        credential: None,
-        heir: TransferPolicy::Wait,
-        deadline: DEADLINE_DEFAULT,
-        reply,
-    }
 }

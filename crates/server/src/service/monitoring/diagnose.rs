@@ -11,7 +11,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::Problem;
+use api::wire::Problem;
 use futures_util::future::{OptionFuture, join_all};
 use replica::MemberView;
 use replica::metrics::{BUCKET_BOUNDS, Distribution};
@@ -19,10 +19,10 @@ use replica::metrics::{BUCKET_BOUNDS, Distribution};
 use super::peer_query::{PeerQuery, admit};
 use crate::diagnostics::{CertificateState, Diagnostics, PeerState, Reachability, millis_rounded_up};
 use crate::metrics::{QueryError, Store};
+use crate::os::clock::wall_seconds;
 use crate::peers::QUERY_MARK;
 use crate::service::Service;
 use crate::store::DatabaseProbe;
-use crate::tls::wall_seconds;
 
 /// Shorter than the timeout of a query, so that the result of a `CallBack` query arrives in time.
 const CALL_BACK_WITHIN: Duration = Duration::from_millis(700);

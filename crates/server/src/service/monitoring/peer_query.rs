@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::{Code, GetQueue, Problem};
+use api::Code;
+use api::wire::{GetQueue, Problem};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 

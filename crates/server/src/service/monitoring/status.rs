@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use api::{ClusterStatus, Problem};
+use api::wire::{ClusterStatus, Problem};
 use futures_util::future::join_all;
 use lease::Ttl;
 use replica::{MemberChange, MemberView};
@@ -10,8 +10,8 @@ use tokio::sync::oneshot;
 
 use super::peer_query::{PeerQuery, admit};
 use crate::metrics::{self, Process, Resources, Sample, SelfReport, Store};
+use crate::os::clock::wall_seconds;
 use crate::service::Service;
-use crate::tls::wall_seconds;
 
 /// How long to wait for the leader's list of members.
 const LIST_WITHIN: Ttl = Ttl::from_millis(500);
@@ -31,7 +31,7 @@ impl Service {
         };
         let (status, now) = (self.status(), wall_seconds());
         let (mut credentials, mut cluster_version) = (Arc::default(), 0);
-        self.backend.look(&mut |table, _| {
+        self.backend.peek(&mut |table, _| {
             credentials = Arc::clone(&table.settings().credentials);
             cluster_version = table.settings().cluster_version;
         });
@@ -41,7 +41,7 @@ impl Service {
             cluster_version,
             now,
             uptime: self.started.elapsed(),
-            history: self.workers.observe(status.leads),
+            history: self.leadership.observe(status.leads),
             status,
             heard_ago: self.backend.age().heard_ago,
             replica: self.backend.metrics(),

@@ -1,6 +1,7 @@
 //! The errors for calls that the cluster refused. Each names the value, the limit and the remedy.
 
-use api::{Code, Problem, Span};
+use api::Code;
+use api::wire::{Problem, Span};
 use lease::{Holder, Quoted, Refusal, Resource, Token, Ttl};
 use replica::{Reading, TokenMismatch};
 
@@ -128,7 +129,7 @@ fn cooldown_too_long(request: &LeaseRequest, cooldown: Ttl, max: Ttl) -> Problem
 }
 
 /// The error for a lease that was released with a cooldown.
-fn done(lease: &str, remaining: Ttl, end: api::End) -> Problem {
+fn done(lease: &str, remaining: Ttl, end: api::wire::End) -> Problem {
     let remaining_ms = remaining.as_millis();
     let message = format!(
         "{lease} is done: {} released it {} ago, and it can be claimed again in {}; to run it earlier, \

@@ -52,7 +52,7 @@ impl CallResult {
             }
             CallResult::Members(changed, info) => members(changed, info, random()),
             CallResult::Tokens(credentials) => {
-                let now = u64::try_from(crate::tls::wall_seconds()).unwrap_or_default();
+                let now = u64::try_from(crate::os::clock::wall_seconds()).unwrap_or_default();
                 Reply::Tokens(tokens_of(&credentials, now))
             }
             CallResult::Watching(Ok(revision)) => Reply::Watching(Watching { revision: revision.0 }),
@@ -125,7 +125,7 @@ fn command_reply(request: LeaseRequest, answer: Answer, random: &mut dyn FnMut()
         Answer::NotWaiting { at } => at_revision(not_waiting(&request), at),
         // `Service::respond_timed_out` normally handles this answer. It arrives here only if the
         // service was dropped.
-        Answer::NotItsTurn { .. } => Reply::Error(stopping(random())),
+        Answer::NotGranted { .. } => Reply::Error(stopping(random())),
         Answer::Replaced { at } => at_revision(replaced(&request), at),
         Answer::Unavailable(why) | Answer::NotBegun(why) => Reply::Error(unavailable(why, random())),
         Answer::Unauthenticated => Reply::Error(token_revoked()),

@@ -1,6 +1,7 @@
 //! The errors for calls that were not served, or whose outcome is unknown.
 
-use api::{Code, Problem, Span};
+use api::Code;
+use api::wire::{Problem, Span};
 use lease::Ttl;
 use replica::Unavailable;
 

@@ -1,7 +1,7 @@
 //! Quotas, visibility and auditing, on a fake replica.
 
 use std::path::Path;
-use std::sync::mpsc;
+use std::sync::{Arc, mpsc};
 
 use api::wire::{Acquire, Check, Claim, Extend, Grant, Release, Reply};
 use futures_util::FutureExt;
@@ -10,7 +10,7 @@ use replica::{Answer, Unavailable};
 use serde_json::Value;
 
 use super::*;
-use crate::identity::{Audit, Source};
+use crate::identity::{AccessControl, Audit, AuthFailure, Principal, Source};
 use crate::service::fake::Fake;
 
 /// A service with authentication and an audit log.

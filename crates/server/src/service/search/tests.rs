@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use api::wire::{Call, Code, Count, List, Reply};
 use lease::{Claim, Command, Holder, Instance, Key, Name, Namespace, Seq, TTL_DEFAULT};
-use replica::{Proposal, TransferPolicy};
+use replica::Proposal;
 
 use crate::identity::Caller;
 use crate::service::fake::Fake;
@@ -26,8 +26,8 @@ fn store(fake: &Fake, [namespace, name, holder]: [&str; 3]) {
     let key = Key { namespace: Namespace::parse(namespace).unwrap(), name: Name::parse(name).unwrap() };
     let (holder, instance) = (Holder::parse(holder).unwrap(), Instance(1));
     let command = Command::Claim(Claim { key, holder, instance, seq: Seq(1), ttl: TTL_DEFAULT, value: None });
-    let (heir, reply) = (TransferPolicy::Wait, Box::new(drop));
-    fake.propose(Proposal { command, named: None, heir, credential: None, deadline: TTL_DEFAULT, reply });
+    let reply = Box::new(drop);
+    fake.propose(Proposal::new(command, TTL_DEFAULT, reply));
 }
 
 fn start(service: &Service, call: Call) -> impl FnOnce() -> (Reply, bool) + use<> {

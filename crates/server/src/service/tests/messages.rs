@@ -112,7 +112,7 @@ fn checks_and_timeouts() -> Vec<Problem> {
 
     let (sender, results) = mpsc::channel();
     let acquire = serde_json::from_value(json!({"name": "held", "holder": "g"})).unwrap();
-    bench.fake.answer_next(Answer::NotItsTurn { at: Reading::default() });
+    bench.fake.answer_next(Answer::NotGranted { at: Reading::default() });
     bench.service.acquire(&Caller::anyone(), acquire, sender.clone()).unwrap();
     problems.push(problem_of(results.try_recv().unwrap()));
 

@@ -12,7 +12,8 @@ use time::{Duration, OffsetDateTime};
 use x509_parser::prelude::{FromDer, ParsedExtension, X509Certificate};
 
 use super::{Host, InitError};
-use crate::tls::{Leaf, Name, Role, wall_seconds};
+use crate::os::clock::wall_seconds;
+use crate::tls::{Leaf, Name, Role};
 
 /// The validity period of a CA.
 const CA_DAYS: i64 = 3_653;

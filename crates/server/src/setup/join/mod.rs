@@ -75,7 +75,7 @@ pub struct JoinOutcome {
 
 /// The Unix time in seconds. Use it only for the expiry of tokens.
 pub fn wall_seconds() -> u64 {
-    u64::try_from(tls::wall_seconds()).unwrap_or(0)
+    u64::try_from(crate::os::clock::wall_seconds()).unwrap_or(0)
 }
 
 /// Asks the cluster to add a member, and prepares its data folder.

@@ -17,8 +17,8 @@ const STUCK: &str = "TENURE_TEST_STUCK";
 /// Proposes a claim and waits for the response.
 fn claim(handle: &Handle, name: &str, deadline_ms: u64) -> Answer {
     let (told, answer) = std::sync::mpsc::channel();
-    handle.propose(Proposal {
-        command: lease::Command::Claim(Claim {
+    handle.propose(Proposal::new(
+        lease::Command::Claim(Claim {
             key: Key { namespace: Namespace::parse("n").unwrap(), name: Name::parse(name).unwrap() },
             holder: Holder::parse("h").unwrap(),
             instance: Instance(1),
@@ -26,12 +26,9 @@ fn claim(handle: &Handle, name: &str, deadline_ms: u64) -> Answer {
             ttl: Ttl::from_millis(60_000),
             value: None,
         }),
-        named: None,
-        credential: None,
-        heir: replica::TransferPolicy::Wait,
-        deadline: Ttl::from_millis(deadline_ms),
-        reply: Box::new(move |answer| drop(told.send(answer))),
-    });
+        Ttl::from_millis(deadline_ms),
+        Box::new(move |answer| drop(told.send(answer))),
+    ));
     answer.recv().unwrap()
 }
 

@@ -7,9 +7,9 @@ use std::path::{Path, PathBuf};
 use std::process::Child;
 use std::time::Duration;
 
-use client::{Endpoint, OwnFiles, Tls, TlsFiles, fetch};
 use nix::sched::{CloneFlags, setns};
 use serde_json::Value;
+use tenure_client::{ClientCertFiles, Endpoint, Tls, TlsFiles, fetch};
 
 use super::{endpoint, find};
 use crate::rig::RunError;
@@ -97,7 +97,7 @@ impl Cluster {
     pub(super) fn reach(&self) -> Result<ClientSettings, RunError> {
         let first = self.folder.join("1");
         let own = |end: &str| first.join("operator").join(format!("admin.{end}"));
-        let own = OwnFiles { cert: own("crt"), key: own("key") };
+        let own = ClientCertFiles { cert: own("crt"), key: own("key") };
         let tls = Tls::load(TlsFiles { ca: first.join("ca/client.crt"), own: Some(own) });
         let endpoints = self.nodes().map(|node| endpoint(node).parse()).collect::<Result<_, _>>();
         let rig = |why: String| RunError::Rig(why);

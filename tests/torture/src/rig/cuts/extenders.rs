@@ -8,8 +8,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use client::{Claim, Options, Outcome, Session};
 use nix::sched::{CloneFlags, setns};
+use tenure_client::{Claim, Error, Options, Session};
 
 use super::cluster::ClientSettings;
 use crate::rig::RunError;
@@ -123,18 +123,18 @@ async fn extend(
     let session =
         Session::connect(options).await.map_err(|failure| io::Error::other(format!("{failure}")))?;
     let claim = Claim { ttl, ..Claim::new(format!("cuts/{number}"), "holder") };
-    let grant = session.claim(claim).await.into_result();
+    let grant = session.claim(claim).await;
     let grant = grant.map_err(|failure| io::Error::other(format!("{failure}")))?;
     beat.gaps().answered = Instant::now();
     while !stop.load(Ordering::Acquire) {
         match session.extend(&grant, ttl).await {
-            Outcome::Done(_) => beat.gaps().beat(),
-            Outcome::Refused(_) => {
+            Ok(_) => beat.gaps().beat(),
+            Err(Error::Refused(_)) => {
                 beat.gaps().is_lost = true;
                 return Ok(());
             }
             // The next extend shows whether the grant is still live.
-            Outcome::Unavailable(_) | Outcome::Unknown(_) => {}
+            Err(Error::Unavailable(_) | Error::Unknown(_)) => {}
         }
         tokio::time::sleep(PAUSE).await;
     }

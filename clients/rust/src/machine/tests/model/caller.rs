@@ -52,12 +52,12 @@ impl World {
     fn claim_of(&self, name: &str) -> Call {
         let ttl_ms = if self.op_last.is_multiple_of(2) { 600_000 } else { 3_000 + self.op_last % 7 * 1_000 };
         let (namespace, holder) = ("default".to_owned(), "h".to_owned());
-        Call::Claim(api::Claim {
+        Call::Claim(wire::Claim {
             namespace,
             name: name.to_owned(),
             holder,
             ttl_ms: Some(ttl_ms),
-            ..api::Claim::default()
+            ..wire::Claim::default()
         })
     }
 

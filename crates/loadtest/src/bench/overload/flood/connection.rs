@@ -6,10 +6,10 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use client::Endpoint;
 use futures_util::stream::SplitStream;
 use futures_util::{SinkExt as _, StreamExt as _};
 use serde::Deserialize;
+use tenure_client::Endpoint;
 use tokio::net::TcpStream;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
@@ -134,14 +134,14 @@ struct Frame {
 #[serde(rename_all = "snake_case")]
 enum Reply {
     Bulk(Vec<Step>),
-    Error(api::Problem),
+    Error(api::wire::Problem),
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Step {
     Granted(Grant),
-    Error(api::Problem),
+    Error(api::wire::Problem),
 }
 
 #[derive(Deserialize)]
@@ -163,7 +163,7 @@ impl FrameOutcome {
         answered
     }
 
-    fn refused(&mut self, problem: &api::Problem) {
+    fn refused(&mut self, problem: &api::wire::Problem) {
         match problem.code {
             api::Code::Overloaded => {
                 self.overloaded += 1;

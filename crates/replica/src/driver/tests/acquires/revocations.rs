@@ -34,12 +34,12 @@ fn submit_claim(rig: &Rig, name: &str) -> oneshot::Receiver<Answer> {
     let (sender, answered) = oneshot::channel();
     let key = Key { name: Name::parse(name).unwrap(), ..claim().key };
     rig.shared.submit([Proposal {
-        command: Command::Claim(Claim { key, ..claim() }),
-        named: None,
-        heir: TransferPolicy::Wait,
         credential: Some(ID),
-        deadline: WANTED,
-        reply: Box::new(move |answer| _ = sender.send(answer)),
+        ..Proposal::new(
+            Command::Claim(Claim { key, ..claim() }),
+            WANTED,
+            Box::new(move |answer| _ = sender.send(answer)),
+        )
     }]);
     answered
 }

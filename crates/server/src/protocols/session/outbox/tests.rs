@@ -15,9 +15,9 @@ fn done() -> CallResult {
 #[test]
 fn a_call_is_answered_once() {
     let outbox = Outbox::new();
-    let ticket = outbox.begin(7, Kind::Read, None).unwrap();
-    outbox.finish(7, ticket, done());
-    outbox.finish(7, ticket, done());
+    let serial = outbox.begin(7, Kind::Read, None).unwrap();
+    outbox.finish(7, serial, done());
+    outbox.finish(7, serial, done());
     assert!(outbox.pop().is_some());
     assert!(outbox.pop().is_none());
 }
@@ -43,13 +43,13 @@ fn late_result_does_not_complete_a_reused_id() {
 #[test]
 fn duplicate_id_is_rejected_and_results_arrive_in_any_order() {
     let outbox = Outbox::new();
-    let tickets: Vec<u64> = [5, 1, 3].map(|id| outbox.begin(id, Kind::Read, None).unwrap()).to_vec();
+    let serials: Vec<u64> = [5, 1, 3].map(|id| outbox.begin(id, Kind::Read, None).unwrap()).to_vec();
     let problem = outbox.begin(3, Kind::Read, None).unwrap_err();
     assert_eq!((problem.code, problem.field.as_deref()), (Code::BadRequest, Some("id")));
-    outbox.finish(3, tickets[2], done());
-    outbox.finish(5, tickets[0], done());
+    outbox.finish(3, serials[2], done());
+    outbox.finish(5, serials[0], done());
     assert!(!outbox.is_idle());
-    outbox.finish(1, tickets[1], done());
+    outbox.finish(1, serials[1], done());
     let order: Vec<u64> = std::iter::from_fn(|| outbox.pop()).map(|(id, _)| id).collect();
     assert_eq!(order, [3, 5, 1]);
     assert!(outbox.is_idle());
@@ -98,10 +98,10 @@ fn the_next_due_time_is_the_earliest() {
 #[test]
 fn reads_are_limited_and_stray_wakeups_are_ignored() {
     let outbox = Outbox::new();
-    let tickets: Vec<u64> =
+    let serials: Vec<u64> =
         (0..SESSION_READS_MAX as u64).map(|id| outbox.begin(id, Kind::Read, None).unwrap()).collect();
     assert_eq!(outbox.begin(1_000, Kind::Read, None).unwrap_err().code, Code::Overloaded);
-    outbox.finish(0, tickets[0], done());
+    outbox.finish(0, serials[0], done());
     outbox.begin(1_000, Kind::Read, None).unwrap();
     outbox.begin(1_001, Kind::Watch, None).unwrap();
     outbox.ready(1_001);
@@ -112,10 +112,10 @@ fn reads_are_limited_and_stray_wakeups_are_ignored() {
 #[test]
 fn drained_outbox_frees_its_memory() {
     let outbox = Outbox::new();
-    let tickets: Vec<u64> =
+    let serials: Vec<u64> =
         (0..1_000).map(|id| outbox.begin(id, Kind::Command { steps: 1 }, None).unwrap()).collect();
-    for (id, ticket) in tickets.into_iter().enumerate() {
-        outbox.finish(id as u64, ticket, done());
+    for (id, serial) in serials.into_iter().enumerate() {
+        outbox.finish(id as u64, serial, done());
     }
     while outbox.pop().is_some() {}
     let inner = outbox.inner();
@@ -140,17 +140,17 @@ fn acquire(service: &Arc<Service>) -> PendingWait {
 fn overdue_acquire_is_cancelled_once_and_still_answered() {
     let (service, outbox, now) = (mute(), Outbox::new(), Instant::now());
     for id in [1, 2] {
-        let ticket = outbox.begin(id, Kind::Wait, None).unwrap();
-        outbox.attach(id, ticket, acquire(&service), Some(now));
+        let serial = outbox.begin(id, Kind::Wait, None).unwrap();
+        outbox.attach(id, serial, acquire(&service), Some(now));
         let (over, next) = outbox.overdue(now);
         assert!(matches!(over.as_slice(), [OverdueCall { what: OverdueState::Wait(_), .. }]));
-        assert_eq!(next, Some(now + TURN_SLACK));
+        assert_eq!(next, Some(now + CANCEL_SLACK));
         if id == 1 {
-            outbox.finish(id, ticket, done());
+            outbox.finish(id, serial, done());
             assert!(outbox.pop().is_some(), "the result is delivered");
         }
     }
-    let (over, next) = outbox.overdue(now + TURN_SLACK);
+    let (over, next) = outbox.overdue(now + CANCEL_SLACK);
     assert!(matches!(over.as_slice(), [OverdueCall { id: 2, what: OverdueState::GivenUp }]));
     assert_eq!(next, None);
 }
@@ -160,21 +160,21 @@ fn overdue_acquire_is_cancelled_once_and_still_answered() {
 fn closing_session_awaits_its_cancelled_acquires() {
     let (service, outbox, now) = (mute(), Outbox::new(), Instant::now());
     for id in [1, 2] {
-        let ticket = outbox.begin(id, Kind::Wait, None).unwrap();
-        outbox.attach(id, ticket, acquire(&service), None);
+        let serial = outbox.begin(id, Kind::Wait, None).unwrap();
+        outbox.attach(id, serial, acquire(&service), None);
     }
     assert!(outbox.is_idle(), "active waits do not delay closing");
-    assert_eq!(outbox.give_up_acquires(now + TURN_SLACK).len(), 2);
+    assert_eq!(outbox.give_up_acquires(now + CANCEL_SLACK).len(), 2);
     assert!(outbox.cancel_all().is_empty(), "cancelled acquires stay registered");
     assert!(!outbox.is_idle(), "cancelled acquires delay closing");
     let (over, next) = outbox.overdue(now);
-    assert!(over.is_empty() && next == Some(now + TURN_SLACK));
-    let (over, _) = outbox.overdue(now + TURN_SLACK);
+    assert!(over.is_empty() && next == Some(now + CANCEL_SLACK));
+    let (over, _) = outbox.overdue(now + CANCEL_SLACK);
     assert!(over.iter().all(|over| matches!(over.what, OverdueState::GivenUp)) && over.len() == 2);
     // If the client only moves to another member, its acquire is removed at once. The client
     // repeats it there.
-    let ticket = outbox.begin(3, Kind::Wait, None).unwrap();
-    outbox.attach(3, ticket, acquire(&service), None);
+    let serial = outbox.begin(3, Kind::Wait, None).unwrap();
+    outbox.attach(3, serial, acquire(&service), None);
     assert_eq!(outbox.cancel_all().len(), 1);
     assert!(outbox.is_idle());
 }
@@ -182,11 +182,11 @@ fn closing_session_awaits_its_cancelled_acquires() {
 #[test]
 fn advisory_go_away_does_not_replace_a_mandatory_one() {
     let outbox = Outbox::new();
-    outbox.go(&GoAway::Unauthenticated);
-    outbox.go(&GoAway::Advisory("this member drains".into()));
+    outbox.drain(&GoAway::Unauthenticated);
+    outbox.drain(&GoAway::Advisory("this member drains".into()));
     assert_eq!(outbox.register(Waker::noop()), Some(GoAway::Unauthenticated));
-    outbox.go(&GoAway::Advisory("this member drains".into()));
-    outbox.go(&GoAway::Graceful("this member is stopping".into()));
+    outbox.drain(&GoAway::Advisory("this member drains".into()));
+    outbox.drain(&GoAway::Graceful("this member is stopping".into()));
     assert!(matches!(outbox.register(Waker::noop()), Some(GoAway::Graceful(_))));
     assert_eq!(outbox.register(Waker::noop()), None);
 }

@@ -39,7 +39,7 @@ fn timeout_errors_name_the_lease() {
         holder: "h2".into(),
         ..Default::default()
     };
-    bench.fake.answer_next(Answer::NotItsTurn { at: Reading::default() });
+    bench.fake.answer_next(Answer::NotGranted { at: Reading::default() });
     let (sender, receiver) = mpsc::channel();
     bench.service.acquire(&Caller::anyone(), acquire, sender).unwrap();
     let Reply::Error(problem) = receiver.try_recv().unwrap().reply(&mut || 0) else { panic!("no problem") };
@@ -51,7 +51,7 @@ fn timeout_errors_name_the_lease() {
 #[test]
 fn timeout_on_a_free_lease_is_unavailable_not_held() {
     let bench = Bench::new();
-    bench.fake.answer_next(Answer::NotItsTurn { at: Reading::default() });
+    bench.fake.answer_next(Answer::NotGranted { at: Reading::default() });
     let (sender, receiver) = mpsc::channel();
     let acquire = api::wire::Acquire {
         namespace: "default".into(),

@@ -5,8 +5,8 @@ use std::sync::{Arc, mpsc};
 
 use api::wire::{Acquire, Call, Claim, ClaimAll, Code, Count, Get, List, Reply, Wait};
 use lease::{Command, Holder, Instance, Key, Name, Namespace, Seq, TTL_DEFAULT};
+use replica::Proposal;
 
-use super::silent;
 use crate::identity::Caller;
 use crate::service::fake::Fake;
 use crate::service::{Backend, Service};
@@ -24,18 +24,22 @@ fn store(backend: &dyn Backend, text: &str) {
     let key = Key { namespace: Namespace::parse("n").unwrap(), name: Name::parse(text).unwrap() };
     let (holder, instance) = (Holder::parse(text).unwrap(), Instance(1));
     let claim = lease::Claim { key, holder, instance, seq: Seq(1), ttl: TTL_DEFAULT, value: None };
-    backend.propose(silent(Command::Claim(claim), Box::new(drop)));
+    backend.propose(Proposal::new(Command::Claim(claim), lease::DEADLINE_DEFAULT, Box::new(drop)));
 }
 
 /// A service that has caught up, with these grants.
 fn service(stored: &[String]) -> Arc<Service> {
     let fake = Arc::new(Fake::new());
-    fake.propose(silent(Command::Initialize { cluster_version: lease::LOCKS_SINCE }, Box::new(drop)));
+    fake.propose(Proposal::new(
+        Command::Initialize { cluster_version: lease::LOCKS_SINCE },
+        lease::DEADLINE_DEFAULT,
+        Box::new(drop),
+    ));
     for text in stored {
         store(&*fake, text);
     }
     let service = Arc::new(Service::new(fake, 7, 1));
-    service.look_at_lead(&service.status());
+    service.run_upkeep(&service.status());
     service
 }
 
@@ -70,10 +74,18 @@ fn allocations(service: &Arc<Service>, text: &str) -> Vec<(&'static str, u64)> {
             submit(Call::Count(Count { namespace, prefix, holder, ..Count::default() }));
         }),
         ("history", &|| {
-            submit(Call::History(api::History { namespace: namespace(), name: Some(name()), limit: None }));
+            submit(Call::History(api::wire::History {
+                namespace: namespace(),
+                name: Some(name()),
+                limit: None,
+            }));
         }),
         ("watch", &|| {
-            let watch = api::Watch { namespace: namespace(), prefix: Some(name()), ..api::Watch::default() };
+            let watch = api::wire::Watch {
+                namespace: namespace(),
+                prefix: Some(name()),
+                ..api::wire::Watch::default()
+            };
             drop(service.watch(&caller, &watch, Arc::new(|| {}), sender.clone()).unwrap());
         }),
         ("claim of several", &|| submit(Call::ClaimAll(several()))),

@@ -6,7 +6,7 @@ use api::wire::{
     Acquire, Call, Claim, Code, Extend, Get, List, Pin, Problem, Release, Reply, Revoke, Unpin, Wait,
 };
 use lease::{Command, Filter, Holder, Instance, Key, Name, Namespace, Seq, Token, Ttl};
-use replica::{Answer, Proposal, TransferPolicy};
+use replica::{Answer, Proposal};
 
 use crate::identity::Caller;
 use crate::service::fake::Fake;
@@ -52,14 +52,11 @@ impl Bench {
     /// Applies a command without normalization, as an earlier version did.
     fn stored(&self, command: Command) -> Answer {
         let (sender, receiver) = mpsc::channel();
-        self.fake.propose(Proposal {
+        self.fake.propose(Proposal::new(
             command,
-            named: None,
-            credential: None,
-            heir: TransferPolicy::Wait,
-            deadline: Ttl::from_millis(1_000),
-            reply: Box::new(move |answer| sender.send(answer).unwrap()),
-        });
+            Ttl::from_millis(1_000),
+            Box::new(move |answer| sender.send(answer).unwrap()),
+        ));
         receiver.try_recv().unwrap()
     }
 
@@ -76,7 +73,7 @@ impl Bench {
     /// The stored names of the held leases.
     fn held(&self) -> Vec<String> {
         let mut held = Vec::new();
-        self.fake.look(&mut |table, _| {
+        self.fake.peek(&mut |table, _| {
             let leases = table.list(&Filter::default(), None, 100);
             held = leases
                 .iter()
@@ -145,12 +142,12 @@ fn stored_spelling_is_held_found_and_ended_by_either() {
         let list = List { namespace: Some(text("n")), prefix, ..List::default() };
         assert!(matches!(bench.call(Call::List(list)), Reply::Page(page) if page.leases.len() == 1));
         assert_eq!(bench.code(Call::Claim(claim(spelling, "h2"))), Some(Code::Held));
-        let check = api::Check { namespace: text("n"), name: text(spelling), token };
+        let check = api::wire::Check { namespace: text("n"), name: text(spelling), token };
         assert!(matches!(bench.call(Call::Check(check)), Reply::Checked(_)));
         let extend = Extend { namespace: text("n"), name: text(spelling), token, ..Extend::default() };
         assert!(matches!(bench.call(Call::Extend(extend)), Reply::Granted(it) if it.token == token));
         assert!(matches!(bench.call(release(spelling, token)), Reply::Released(_)));
-        let history = api::History { namespace: text("n"), name: Some(text(spelling)), limit: None };
+        let history = api::wire::History { namespace: text("n"), name: Some(text(spelling)), limit: None };
         assert!(matches!(bench.call(Call::History(history)), Reply::Ends(it) if it.ends.len() == 1));
         assert!(matches!(bench.claim(spelling, "h2"), Reply::Granted(_)));
         assert_eq!(bench.held(), [COMPOSED], "a legacy key is not granted again");
@@ -271,7 +268,7 @@ fn acquire_moves_legacy_pins() {
     let acquiring = bench.service.acquire(&Caller::anyone(), acquire, sender).unwrap();
     assert!(matches!(receiver.try_recv().unwrap().reply(&mut || 0), Reply::Granted(_)));
     let (mut pins, mut is_held) = (0, false);
-    bench.fake.look(&mut |table, _| {
+    bench.fake.peek(&mut |table, _| {
         let lease = table.get(&key(COMPOSED)).unwrap();
         (pins, is_held) = (lease.pins.len(), lease.grant.is_some());
     });
@@ -285,13 +282,13 @@ fn moved_pin_carries_the_callers_credential() {
     let bench = Bench::new();
     let (entity, why) = (lease::Entity::parse("m").unwrap(), lease::Reason::parse("").unwrap());
     bench.stored(Command::Pin { key: key(DECOMPOSED), entity, why });
-    bench.service.load_legacy_keys();
+    bench.service.legacy.load_keys();
     bench.fake.fall_silent();
     let (holder, ttl) = (Holder::parse("h").unwrap(), lease::TTL_DEFAULT);
     let claim =
         lease::Claim { key: key(COMPOSED), holder, instance: Instance(1), seq: Seq(1), ttl, value: None };
     let credential = Some(lease::CredentialId(7));
-    bench.service.acquire_for(credential, claim, Box::new(drop));
+    bench.service.legacy.acquire(credential, claim, Box::new(drop));
     let pins = bench.fake.kept().into_iter().filter(|it| matches!(it.command, Command::Pin { .. }));
     assert_eq!(Vec::from_iter(pins.map(|pin| pin.credential)), [credential]);
 }
@@ -328,7 +325,7 @@ fn two_spellings_are_never_held_at_once() {
                 0 | 1 => drop(bench.claim(spelling, &holder)),
                 2 => {
                     let mut token = Token::from_u64(0);
-                    bench.fake.look(&mut |table, _| token = table.newest_token().unwrap_or_default());
+                    bench.fake.peek(&mut |table, _| token = table.newest_token().unwrap_or_default());
                     bench.call(release(spelling, token.as_u64()));
                 }
                 _ => bench.fake.pass(Ttl::from_millis(9_000)),

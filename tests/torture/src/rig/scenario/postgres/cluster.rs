@@ -4,8 +4,8 @@ use std::fs::File;
 use std::io;
 use std::time::Duration;
 
-use client::{Claim, Outcome, Session};
 use nix::sched::{CloneFlags, setns};
+use tenure_client::{Claim, Error, Session};
 
 use super::progress::Progress;
 use crate::clock;
@@ -52,7 +52,7 @@ impl Cluster {
     /// Waits until every server is ready, and its watch has delivered the current revision.
     pub(super) fn until_caught_up(&self) -> Result<(), RunError> {
         let revision =
-            self.call("a count", async |session| session.count(api::Count::default()).await)?.revision;
+            self.call("a count", async |session| session.count(api::wire::Count::default()).await)?.revision;
         for node in self.stage.world.numbers() {
             wait_until(&format!("server {node} to be ready and deliver revision {revision}"), || {
                 let view = self.stage.world.observers.seen.look(node);
@@ -95,7 +95,7 @@ impl Cluster {
     pub(super) fn call<T: Send>(
         &self,
         what: &str,
-        call: impl AsyncFn(Session) -> Outcome<T> + Sync,
+        call: impl AsyncFn(Session) -> Result<T, Error> + Sync,
     ) -> Result<T, RunError> {
         wait_for(what, || self.call_once(self.leader()?.1, &call))
     }
@@ -104,7 +104,7 @@ impl Cluster {
     pub(super) fn call_once<T: Send>(
         &self,
         node: NodeId,
-        call: &(impl AsyncFn(Session) -> Outcome<T> + Sync),
+        call: &(impl AsyncFn(Session) -> Result<T, Error> + Sync),
     ) -> Result<Option<T>, RunError> {
         let namespace = File::open(format!("/run/netns/{}", self.stage.world.network.namespace(CLIENTS)))?;
         let in_namespace = || -> io::Result<Option<T>> {
@@ -112,7 +112,7 @@ impl Cluster {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
             Ok(runtime.block_on(async {
                 let session = Session::connect(session_options(node)).await.ok()?;
-                call(session).await.into_result().ok()
+                call(session).await.ok()
             }))
         };
         let result = std::thread::scope(|scope| scope.spawn(in_namespace).join());

@@ -103,9 +103,10 @@ fn cut_replication(cluster: &mut Cluster) -> Result<Option<(u64, LostCommits)>, 
             .find(|sample| matches!(sample.response, Readiness::Ready { applied, .. } if applied == index)))
     })?;
     let Some(current) = current else { return Ok(None) };
-    let stale = api::Count { stale: true, ..api::Count::default() };
-    let count = cluster
-        .call_once(current.node, &async |session: client::Session| session.count(stale.clone()).await)?;
+    let stale = api::wire::Count { stale: true, ..api::wire::Count::default() };
+    let count = cluster.call_once(current.node, &async |session: tenure_client::Session| {
+        session.count(stale.clone()).await
+    })?;
     let Some(count) = count else { return Ok(None) };
     wait_until("the standby to catch up", || Ok(standby.last_index()? == index))?;
     let cut = Drop::between(cluster.database.primary.node, cluster.database.standby.node);
@@ -140,7 +141,7 @@ fn recover(cluster: &mut Cluster) -> Result<(), RunError> {
 /// events before it. The cluster's list of ended grants has the missing ends, but not their
 /// revisions. This function assigns them the first unobserved revisions after `revision`.
 fn record_missed_ends(cluster: &Cluster, revision: u64) -> Result<(), RunError> {
-    let request = api::History { namespace: NAMESPACE.to_owned(), name: None, limit: Some(1_000) };
+    let request = api::wire::History { namespace: NAMESPACE.to_owned(), name: None, limit: Some(1_000) };
     let listed = cluster.call("the ended grants", async |session| session.history(request.clone()).await)?;
     cluster.until_caught_up()?;
     let world = &cluster.stage.world;

@@ -39,8 +39,9 @@ pub(super) fn check(cluster: &mut Cluster) -> Result<(), RunError> {
     Ok(())
 }
 
-fn leases(cluster: &Cluster) -> Result<Vec<api::Lease>, RunError> {
-    let (mut leases, mut list) = (Vec::new(), api::List { limit: Some(1_000), ..api::List::default() });
+fn leases(cluster: &Cluster) -> Result<Vec<api::wire::Lease>, RunError> {
+    let (mut leases, mut list) =
+        (Vec::new(), api::wire::List { limit: Some(1_000), ..api::wire::List::default() });
     loop {
         let page = cluster.call("a list", async |session| session.list(list.clone()).await)?;
         leases.extend(page.leases);
@@ -52,8 +53,8 @@ fn leases(cluster: &Cluster) -> Result<Vec<api::Lease>, RunError> {
 }
 
 /// The row that [`ROWS`] must return for this lease, if it is held.
-fn row(lease: &api::Lease) -> Option<String> {
-    let api::Held { holder, token, ttl_ms, value, .. } = lease.held.as_ref()?;
+fn row(lease: &api::wire::Lease) -> Option<String> {
+    let api::wire::Held { holder, token, ttl_ms, value, .. } = lease.held.as_ref()?;
     let value = value.as_ref().map(|value| format!(" {value}")).unwrap_or_default();
     Some(format!("{} {} {holder} {token} {ttl_ms}{value}", lease.namespace, lease.name))
 }

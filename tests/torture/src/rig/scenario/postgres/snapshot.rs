@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use client::{Claim, Outcome, Session, Step};
+use tenure_client::{Claim, Error, Session, Step};
 
 use super::cluster::Cluster;
 use super::leader;
@@ -32,7 +32,7 @@ pub(super) fn force(cluster: &mut Cluster) -> Result<(), RunError> {
     Ok(())
 }
 
-async fn pad(session: Session) -> Outcome<()> {
+async fn pad(session: Session) -> Result<(), Error> {
     let prefix = format!("padding-{}", clock::now());
     let step = |number: usize| {
         Step::Claim(Claim {
@@ -42,5 +42,5 @@ async fn pad(session: Session) -> Outcome<()> {
             ..Claim::new(format!("{prefix}-{number}"), "rig")
         })
     };
-    Outcome::from(session.bulk((0..LEASES).map(step).collect()).await.map(drop))
+    session.bulk((0..LEASES).map(step).collect()).await.map(drop)
 }

@@ -1,0 +1,74 @@
+//! Authenticates tokens, and refreshes the credentials from the local state.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use api::wire::{Code, Problem};
+
+use super::Service;
+use crate::identity::{AccessControl, AuthFailure, Caller, Principal};
+
+impl Service {
+    /// Sets the access control. By default, authentication is disabled.
+    pub(crate) fn with_access_control(self, access_control: AccessControl) -> Service {
+        Service { access_control: Arc::new(access_control), ..self }
+    }
+
+    /// Authenticates a token against this member's applied state.
+    ///
+    /// # Errors
+    /// The cause of the failure, which only the audit log may show.
+    pub(crate) fn authenticate(&self, token: &str) -> Result<Arc<Principal>, AuthFailure> {
+        match self.access_control.cache.authenticate(token) {
+            Err(AuthFailure::NoSuch(_)) => {
+                self.refresh_credentials();
+                self.access_control.cache.authenticate(token)
+            }
+            known => known,
+        }
+    }
+
+    /// Whether the first operator token is still being installed. During that time, a token that
+    /// this member does not know may turn out to be valid.
+    pub(crate) fn waits_for_first_token(&self) -> bool {
+        self.first_token.load(Ordering::Acquire)
+    }
+
+    /// Sets whether the first operator token is still being installed.
+    pub(crate) fn set_first_token_waits(&self, waits: bool) {
+        self.first_token.store(waits, Ordering::Release);
+    }
+
+    /// Refreshes the credential cache from this member's applied state.
+    ///
+    /// Reads are authorized only by this cache. For a change, the leader checks again that the token
+    /// is not revoked, and who holds the grant.
+    pub(crate) fn refresh_credentials(&self) {
+        let now = u64::try_from(crate::os::clock::wall_seconds()).unwrap_or_default();
+        let mut seen = None;
+        self.backend.peek(&mut |table, _| {
+            seen =
+                Some((Arc::clone(&table.settings().credentials), self.access_control.cache.next_sequence()));
+        });
+        // This runs outside the table's lock, so a later refresh may finish first. The cache then
+        // ignores this one.
+        if let Some((credentials, sequence)) = seen {
+            self.access_control.cache.refresh(&credentials, sequence, now);
+        }
+    }
+
+    /// Checks that the caller's credential is still valid.
+    ///
+    /// # Errors
+    /// `unauthenticated`.
+    pub(crate) fn reauthenticate(&self, caller: &Caller) -> Result<(), Problem> {
+        if self.access_control.is_authenticated(caller) { Ok(()) } else { Err(unauthenticated()) }
+    }
+}
+
+/// The uniform error for a failed authentication.
+pub(crate) fn unauthenticated() -> Problem {
+    let message = "authentication required: send a valid token (--token-file, TENURE_TOKEN, or Authorization: \
+         Bearer) or client certificate; the cause is in the member's audit log";
+    Problem::new(Code::Unauthenticated, message)
+}
