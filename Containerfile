@@ -3,8 +3,8 @@
 FROM docker.io/library/rust:1.95-bookworm AS build
 WORKDIR /source
 COPY . .
-RUN cargo build --release --locked --package tenure \
- && deploy/container/rootfs target/release/tenure /rootfs \
+RUN cargo build --profile optimized --locked --package tenure \
+ && deploy/container/rootfs target/optimized/tenure /rootfs \
  && chown 65532:65532 /rootfs/var/lib/tenure
 
 FROM scratch

@@ -6,7 +6,7 @@ verify:
 fix:
     cargo fmt --all
     cargo clippy --workspace --all-targets --fix --allow-dirty --allow-staged
-    UPDATE_GOLDENFILES=1 cargo nextest run --workspace -E 'binary_id(lease::scripts) + binary_id(server::juju) + binary_id(server::openapi) + test(golden_file) + test(introspection::engine) + test(page_matches)'
+    UPDATE_GOLDENFILES=1 cargo nextest run --workspace -E 'binary(main) & (test(/^scripts::/) + package(server) & test(/^(juju|openapi)::/)) + test(golden_file) + test(introspection::engine) + test(page_matches)'
     tests/monitoring/run fix
     clients/go/run fix
     clients/node/run fix

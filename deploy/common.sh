@@ -12,8 +12,8 @@ out=${OUT:+$(realpath -m "$OUT")}
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 if [ -z "$program" ]; then
-  cargo build --release --locked --package tenure --target-dir target
-  program=$PWD/target/release/tenure
+  cargo build --profile optimized --locked --package tenure --target-dir target
+  program=$PWD/target/optimized/tenure
 fi
 : "${out:=target/dist}" "${COMPRESSION:=6}"
 : "${SOURCE_DATE_EPOCH:=$(git log -1 --format=%ct 2>/dev/null || date +%s)}"

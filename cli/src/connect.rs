@@ -181,7 +181,7 @@ impl Failure {
 /// If an old server rejected a field as unknown, returns a `version` error that names the
 /// unsupported flag.
 fn explain_old_server(problem: api::wire::Problem) -> api::wire::Problem {
-    let feature = match problem.field.as_deref().filter(|_| problem.code == api::Code::BadRequest) {
+    let feature = match problem.field.as_deref().filter(|_| problem.code == api::wire::Code::BadRequest) {
         Some("call.acquire.slots") => "--slots",
         Some("call.claim.names") => "a claim of several leases",
         Some("call.release.cooldown_ms") => "--cooldown",
@@ -192,7 +192,7 @@ fn explain_old_server(problem: api::wire::Problem) -> api::wire::Problem {
         "the server is too old for {feature}. Nothing was done; install this release on every member, \
          then run `tenure members upgrade`"
     );
-    api::wire::Problem::new(api::Code::Version, message)
+    api::wire::Problem::new(api::wire::Code::Version, message)
 }
 
 /// Describes a call with an unknown outcome.

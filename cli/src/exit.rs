@@ -227,7 +227,7 @@ mod tests {
 
     #[test]
     fn every_problem_has_the_exit_code_of_its_kind() {
-        for code in api::Code::ALL {
+        for code in api::wire::Code::ALL {
             let failure = Failure::from(api::wire::Problem::new(*code, "why"));
             assert_eq!(failure.exit, Exit::from(code.kind()));
             assert_eq!(failure.to_string(), format!("error[{code}]: why"));

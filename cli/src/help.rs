@@ -18,7 +18,9 @@ const GROUPS: [(&str, &[&str]); 8] = [
 
 const EXAMPLE: &str = "Example:
   $ tenure serve --dev &                       # a server on this machine
-  $ tenure run nightly-backup -- ./backup.sh   # runs on one machine at a time";
+  $ tenure run nightly-backup -- ./backup.sh   # runs on one machine at a time
+
+Connection flags such as --endpoints and -n may come before the command. `ls` is short for `list`.";
 
 /// Whether the command line asks for the top-level help.
 pub(crate) fn is_requested(args: &[OsString]) -> bool {

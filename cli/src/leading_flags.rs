@@ -12,13 +12,20 @@ use clap::CommandFactory;
 const FLAGS: [&str; 8] =
     ["--endpoints", "--namespace", "-n", "--patience", "--ca", "--cert", "--key", "--token-file"];
 
+/// These need no connection, and ignore the flags, so that they work through an alias.
+const LOCAL: [&str; 6] = ["help", "-h", "--help", "version", "-V", "--version"];
+
 /// Moves the connection flags at the start of `args` behind the command and its subcommand.
-pub(crate) fn move_behind_command<T: CommandFactory>(args: &mut [OsString]) {
+pub(crate) fn move_behind_command<T: CommandFactory>(args: &mut Vec<OsString>) {
     let mut end = 1;
     while let Some(words) = args.get(end).and_then(words_of_flag) {
         end += words;
     }
     if end == 1 || end > args.len() {
+        return;
+    }
+    if args.get(end).is_none_or(|next| LOCAL.iter().any(|local| next == local)) {
+        args.drain(1..end);
         return;
     }
     let tenure = T::command();
@@ -53,7 +60,9 @@ mod tests {
             ("--ca f typo x", "typo --ca f x"),
             ("get --endpoints a:1 x", "get --endpoints a:1 x"),
             ("--cafile f get", "--cafile f get"),
-            ("--endpoints a:1", "--endpoints a:1"),
+            ("--endpoints a:1", ""),
+            ("--endpoints a:1 -n prod version", "version"),
+            ("--endpoints a:1 --help", "--help"),
             ("--endpoints", "--endpoints"),
         ] {
             let mut args: Vec<_> =

@@ -9,7 +9,8 @@ use crate::exit::{Failure, quoted};
 /// Before the deadline, pins have no effect, so the read is skipped.
 pub(crate) async fn with_pins(failure: Failure, session: &Session, namespace: &str, name: &str) -> Failure {
     let is_overdue = failure.problem.as_ref().is_some_and(|problem| {
-        matches!(problem.code, api::Code::Held | api::Code::StillHeld) && problem.remaining_ms == Some(0)
+        matches!(problem.code, api::wire::Code::Held | api::wire::Code::StillHeld)
+            && problem.remaining_ms == Some(0)
     });
     if !is_overdue {
         return failure;
@@ -35,7 +36,7 @@ pub(crate) async fn explain_timeout(
     (session, namespace, name): (&Session, &str, &str),
     goal: &str,
 ) -> Failure {
-    let Some(problem) = failure.problem.as_ref().filter(|problem| problem.code == api::Code::StillHeld)
+    let Some(problem) = failure.problem.as_ref().filter(|problem| problem.code == api::wire::Code::StillHeld)
     else {
         return failure;
     };
@@ -51,7 +52,7 @@ pub(crate) async fn explain_timeout(
 
 /// Like [`explain_timeout`], for a pool.
 pub(crate) fn explain_pool_timeout(failure: Failure, namespace: &str, pool: &str, slots: u32) -> Failure {
-    if failure.code != api::Code::StillHeld.as_str() {
+    if failure.code != api::wire::Code::StillHeld.as_str() {
         return failure;
     }
     failure.with_message(format!(

@@ -1,15 +1,12 @@
 //! `tenure backup` and `tenure restore`, with real processes.
 
-#![allow(clippy::expect_used, reason = "tests panic on unexpected errors")]
-
-mod node;
-
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
-use node::Node;
+use crate::node;
+use crate::node::Node;
 use serde_json::Value;
 use tempfile::TempDir;
 

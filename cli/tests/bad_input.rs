@@ -1,8 +1,6 @@
 //! Invalid command lines, with the real binary and no server. Each must exit with code 2, and name
 //! the value, the limit and the remedy on stderr.
 
-#![allow(clippy::expect_used, reason = "tests panic on unexpected errors")]
-
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
 use std::process::{Command, Output, Stdio};

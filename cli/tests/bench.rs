@@ -1,12 +1,8 @@
 //! The output of `tenure bench`, on temporary and on existing servers. Speed is not tested.
 
-#![allow(clippy::expect_used, reason = "tests panic on unexpected errors")]
-
-mod node;
-
 use std::process::{Command, Stdio};
 
-use node::Node;
+use crate::node::Node;
 use serde_json::{Value, json};
 
 /// Runs a benchmark, and returns its text and JSON output.

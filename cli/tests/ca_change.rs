@@ -1,16 +1,12 @@
 //! Rotates both CAs of three running members while holders extend. A member restarts in each phase,
 //! and no lease may be lost.
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests panic on unexpected errors")]
-
-mod extends;
-mod secured;
 
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use extends::wait_for_extends;
-use secured::{Member, PATIENCE, hold, init, said, tenure};
+use crate::extends::wait_for_extends;
+use crate::secured::{Member, PATIENCE, hold, init, said, tenure};
 use tempfile::TempDir;
 use tenure_client::{Acquire, ClientCertFiles, Endpoint, Guard, Options, Session, Tls, TlsFiles};
 use tokio::net::TcpSocket;

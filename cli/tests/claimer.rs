@@ -1,14 +1,10 @@
 //! End-to-end tests of `tenure claimer` against a real server.
 
-#![allow(clippy::expect_used, reason = "tests panic on unexpected errors")]
-
-mod node;
-
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
 
-use node::Node;
+use crate::node::Node;
 use serde_json::Value;
 
 fn run(args: &[&str]) -> (Value, String) {

@@ -1,15 +1,11 @@
 //! The output and exit codes of the basic commands, against a real server.
 
-#![allow(clippy::expect_used, reason = "tests panic on unexpected errors")]
-
-mod node;
-
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::os::unix::process::ExitStatusExt;
 use std::process::Stdio;
 
-use node::Node;
+use crate::node::Node;
 use serde_json::Value;
 
 fn columns(line: &str) -> Vec<&str> {

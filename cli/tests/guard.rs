@@ -1,8 +1,6 @@
 //! `tenure bench guard`: its timed rounds, exit codes and errors. Instruction counts need a release
 //! build, so `tests/guard/run` tests them.
 
-#![allow(clippy::unwrap_used, reason = "tests panic on unexpected errors")]
-
 use std::process::Command;
 
 use serde_json::Value;

@@ -1,16 +1,13 @@
 //! End-to-end tests of Juju support: snapshot import and export, the load tool, and reports.
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a failing test should stop and show where")]
-
-mod node;
-mod secured;
 
 use std::fs;
 use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use node::Node;
-use secured::{Member, said, tenure};
+use crate::node;
+use crate::node::Node;
+use crate::secured::{Member, said, tenure};
 use serde_json::Value;
 
 const MODEL: &str = "8e6e52a5-6aca-4bd4-8e1f-3b0c6e9a7a11";
@@ -257,7 +254,7 @@ wait
     );
 }
 
-/// Juju's acceptance case 14, for its leadership tracker.
+/// Juju's leadership tracker behaves like this.
 #[test]
 fn holder_renews_at_half_time_and_reclaims_after_loss() {
     let (node, port) = juju_node();

@@ -1,17 +1,12 @@
 //! Kills `init`, `restore`, `recover` and a first start before each of their steps. The resulting
 //! folder must either work or be rejected with a reason. Repeating the command must then succeed.
 
-#![allow(clippy::expect_used, reason = "tests panic on unexpected errors")]
-
-mod node;
-mod steps;
-
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
-use node::Node;
-use steps::{
+use crate::node::Node;
+use crate::steps::{
     StartOutcome, assert_synced_before_commit, begins, killed_at_each_step, killed_server, run, tenure,
 };
 use tempfile::TempDir;

@@ -1,15 +1,11 @@
 //! `tenure list` and `tenure juju export` print a list of several pages as they read it.
 
-#![allow(clippy::expect_used, reason = "tests panic on unexpected errors")]
-
-mod node;
-
 use std::io::Read;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
+use crate::node::{BUSY, Node};
 use juju::snapshot::Snapshot;
-use node::{BUSY, Node};
 use serde_json::Value;
 use tenure_client::{Claim, Endpoint, Options, Session, Step};
 

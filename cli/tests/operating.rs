@@ -1,13 +1,9 @@
 //! Runs the commands of docs/operating.md as they are written.
 
-#![allow(clippy::expect_used, reason = "tests panic on unexpected errors")]
-
-mod secured;
-
 use std::path::Path;
 use std::process::{Command, Output};
 
-use secured::{Member, hold, init};
+use crate::secured::{Member, hold, init};
 use tempfile::TempDir;
 
 /// The step of a rolling restart that waits for a member, with this port in its URL.

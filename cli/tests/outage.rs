@@ -1,16 +1,12 @@
 //! Server outages that last longer than the ttl. Downtime does not count towards expiry, so holders
 //! resume with the same grants. A session never switches to another cluster.
 
-#![allow(clippy::expect_used, clippy::panic, reason = "tests panic on unexpected errors")]
-
-mod node;
-
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::node::Node;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use node::Node;
 use tenure_client::{Acquire, Claim, ClusterBinding, ForeignEndpoint, Grant, Options, Session};
 
 /// The default minimum ttl.

@@ -1,15 +1,13 @@
 //! Mutual TLS between three member processes, with folders from `tenure init`.
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests panic on unexpected errors")]
-
-mod secured;
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
+use crate::secured;
+use crate::secured::{Member, hold, init, said, serve};
 use rcgen::string::Ia5String;
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, SanType};
-use secured::{Member, hold, init, said, serve};
 use tempfile::TempDir;
 use tokio::net::TcpSocket;
 

@@ -1,7 +1,5 @@
 //! `tenure plot` and `tenure compare`, with real servers. Speed is not tested.
 
-#![allow(clippy::unwrap_used, reason = "tests panic on unexpected errors")]
-
 use std::fs;
 use std::process::{Command, Stdio};
 

@@ -1,8 +1,4 @@
 //! `tenure serve` as a process: startup output, signals, exit codes and restarts.
-#![allow(clippy::unwrap_used, reason = "tests panic on unexpected errors")]
-
-#[path = "../../crates/server/tests/support/mod.rs"]
-mod support;
 
 use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};

@@ -1,13 +1,9 @@
 //! `acquire`, `transfer`, `revoke`, `pin`, `watch` and `check` against a real server.
 
-#![allow(clippy::expect_used, reason = "tests panic on unexpected errors")]
-
-mod node;
-
 use std::io::{BufRead, BufReader};
 use std::process::{Child, ChildStdout, Stdio};
 
-use node::{Node, until};
+use crate::node::{Node, until};
 use serde_json::Value;
 
 fn columns(line: &str) -> Vec<&str> {

@@ -1,16 +1,12 @@
 //! Recovery and restore of a TLS cluster with one command. Clients keep their CA, certificates and
 //! bearer tokens.
 
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests panic on unexpected errors")]
-
-mod secured;
-
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Instant;
 
-use secured::{Member, PATIENCE, hold, init, said, tenure};
+use crate::secured::{Member, PATIENCE, hold, init, said, tenure};
 use tempfile::TempDir;
 use tokio::net::TcpSocket;
 

@@ -1,5 +1,5 @@
 //! Runs the Rust programs of earlier releases against a real server.
-//! `tests/released/test_rust.py` also compiles them as projects outside this workspace.
+//! `tests/released/projects.py` also compiles them as projects outside this workspace.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on must stop")]
 #![allow(unreachable_pub, reason = "the programs are libraries in their own projects")]

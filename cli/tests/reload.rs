@@ -1,18 +1,15 @@
 //! Certificate reload: new connections get the new certificate, open ones continue, and invalid
 //! files are ignored.
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests panic on unexpected errors")]
-
-mod secured;
 
 use std::fs;
 use std::net::TcpStream;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::secured::{Member, PATIENCE, init};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ClientConfig, ClientConnection, RootCertStore};
-use secured::{Member, PATIENCE, init};
 use tenure_client::{Claim, ClientCertFiles, Endpoint, Options, Session, Tls, TlsFiles};
 
 /// The certificate that the member presents to a new connection.

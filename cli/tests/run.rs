@@ -1,16 +1,12 @@
 //! `tenure run` against a real server. A command's process tree must be gone before the next
 //! holder's command starts, even if `tenure` fails.
 
-#![allow(clippy::expect_used, reason = "tests panic on unexpected errors")]
-
 mod locks;
-mod node;
 mod runs;
-mod secured;
 
+use crate::node::{Node, until};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use node::{Node, until};
 use runs::{Journal, RunProcess, is_alive};
 
 fn sh(script: &str) -> Vec<&str> {

@@ -1,8 +1,5 @@
 //! Passes damaged keys and tokens to every flag and setting that takes a file or value. No part of
 //! a secret may appear on stdout, on stderr or in a member's log.
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests panic on unexpected errors")]
-
-mod secured;
 
 use std::ffi::OsStr;
 use std::fs;
@@ -10,7 +7,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use secured::{Member, init, serve, tenure};
+use crate::secured::{Member, init, serve, tenure};
 use tempfile::TempDir;
 
 /// This many consecutive characters of a secret count as a leak.

@@ -1,13 +1,10 @@
 //! `tenure status` against real servers.
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test stops at its first failure")]
-
-mod node;
-mod secured;
 
 use std::io::{BufRead, BufReader};
 use std::process::Stdio;
 
-use node::{Node, until};
+use crate::node::{Node, until};
+use crate::secured;
 use serde_json::Value;
 
 fn cells(text: &str) -> Vec<&str> {

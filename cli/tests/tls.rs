@@ -1,9 +1,5 @@
 //! Client TLS with real processes: the files from `init`, accepted clients, and the errors for
 //! rejected ones.
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests panic on unexpected errors")]
-
-mod node;
-mod secured;
 
 use std::fs;
 use std::io::{Read, Write};
@@ -11,8 +7,10 @@ use std::net::TcpStream;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
+use crate::node;
+use crate::secured;
+use crate::secured::{Member, PATIENCE, init, said, serve, tenure};
 use rcgen::{CertificateParams, Issuer, KeyPair, date_time_ymd};
-use secured::{Member, PATIENCE, init, said, serve, tenure};
 use tenure_client::{Claim, ClientCertFiles, Options, Session, Tls, TlsFiles};
 
 /// Runs a command that must fail to connect, and returns its stderr.

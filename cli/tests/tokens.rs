@@ -1,16 +1,14 @@
 //! Bearer tokens with real processes: the documented setup, and the permissions of each role.
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests panic on unexpected errors")]
-
-mod secured;
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
+use crate::secured;
+use crate::secured::{Member, said, tenure};
 use rcgen::string::Ia5String;
 use rcgen::{CertificateParams, Issuer, KeyPair, SanType, date_time_ymd};
-use secured::{Member, said, tenure};
 
 /// Builds a command that authenticates with the token in `file`.
 fn by_token(member: &Member, file: &str, args: &[&str]) -> Command {

@@ -2,7 +2,7 @@
 
 data/ holds the stored data of each format version and release (see write_data.py). programs/ holds
 each release's recorded requests, responses and names (see record.py). test_clients.py and
-test_rust.py check the programs that use the client libraries.
+projects.py check the programs that use the client libraries.
 """
 
 from __future__ import annotations

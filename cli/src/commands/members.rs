@@ -184,7 +184,8 @@ pub(crate) fn members(args: &Members) -> Result<Exit, Failure> {
     let call = Call::Members(ChangeMembers { change, deadline_ms: None, stale });
     let done = admin.cluster.call_with_remedy(call, ". Check with `tenure members list`");
     let done = done.map_err(|mut failure| {
-        if failure.code == api::Code::NoLeader.as_str() && matches!(args.command, Command::List { .. }) {
+        if failure.code == api::wire::Code::NoLeader.as_str() && matches!(args.command, Command::List { .. })
+        {
             failure.message.push_str("; or use --stale for one member's local view");
         }
         failure

@@ -68,7 +68,7 @@ async fn watch(args: &Status) -> Result<Exit, Failure> {
 
 async fn fetch(cluster: &ClusterArgs) -> Result<ClusterStatus, Failure> {
     let body = cluster.download("/v1/status").await.map_err(|failure| {
-        if failure.code == api::Code::NotFound.as_str() {
+        if failure.code == api::wire::Code::NotFound.as_str() {
             failure
                 .with_message("this member is too old for `status`: upgrade it, or use `tenure members list`")
         } else {

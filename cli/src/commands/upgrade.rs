@@ -43,7 +43,7 @@ fn versions(admin: &AdminArgs) -> Result<(u32, u32), Failure> {
              every member, and retry",
             welcome.member
         );
-        Failure::new(Exit::Refused, api::Code::Members.as_str(), message)
+        Failure::new(Exit::Refused, api::wire::Code::Members.as_str(), message)
     })
 }
 

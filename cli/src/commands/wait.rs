@@ -65,7 +65,7 @@ fn check_free(lease: &api::wire::Lease) -> Result<Free, Failure> {
     }
     let message = format!("lease {} is {}", quoted(&lease.name), wait_notice::describe_holder(lease));
     let holder = lease.held.as_ref().map(|held| held.holder.clone());
-    Err(api::wire::Problem { holder, ..api::wire::Problem::new(api::Code::StillHeld, message) }.into())
+    Err(api::wire::Problem { holder, ..api::wire::Problem::new(api::wire::Code::StillHeld, message) }.into())
 }
 
 fn interrupted(name: &str, signal: Signal) -> Failure {

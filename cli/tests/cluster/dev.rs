@@ -8,7 +8,7 @@ use std::process::{Child, ChildStdout, Command, Stdio};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use crate::support::{http, until};
+use support::{http, until};
 
 /// A cluster that runs until this is dropped.
 pub(crate) struct DevCluster {

@@ -7,8 +7,9 @@ use std::process::Command;
 use serde_json::Value;
 use tokio::net::TcpSocket;
 
-use crate::dev::{DevCluster, ServerProcess, tenure};
-use crate::{steps, support};
+use super::dev::{DevCluster, ServerProcess, tenure};
+use crate::steps;
+use support;
 
 /// A new member's data folder and reserved peer port.
 pub(crate) struct Newcomer {

@@ -8,10 +8,10 @@ use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 use tenure_client::{Acquire, Claim, Error};
 
-use crate::dev::{DevCluster, Member, ServerProcess};
-use crate::support::juju::{Juju, MODEL, model_path};
-use crate::support::{PATIENCE, http, until};
-use crate::{TTL, connect, is_extended};
+use super::dev::{DevCluster, Member, ServerProcess};
+use super::{TTL, connect, is_extended};
+use support::juju::{Juju, MODEL, model_path};
+use support::{PATIENCE, http, until};
 
 fn start(folder: &Path) -> DevCluster {
     DevCluster::start(folder, &["--juju"])
@@ -109,7 +109,7 @@ fn unit_keeps_leadership_when_the_raft_leader_dies() {
     cluster.end(Signal::SIGTERM);
 }
 
-/// Juju's acceptance case 14, with Tenure's client competing against a Juju agent. `hold`
+/// Tenure's client competes against a Juju agent, as a second leadership tracker would. `hold`
 /// corresponds to the leader ticket of Juju's tracker, and completes only when the client leads.
 /// `lost` corresponds to the minion ticket, and completes when the lease is lost. `claim` is
 /// refused immediately.

@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
-use crate::dev::{DevCluster, tenure};
-use crate::support;
+use super::dev::{DevCluster, tenure};
+use support;
 
 /// Runs a command and returns the members in its output, as `1v` for a voter and `4` for an
 /// observer.

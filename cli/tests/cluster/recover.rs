@@ -5,9 +5,9 @@ use std::path::Path;
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
-use crate::dev::{DevCluster, ServerProcess, tenure};
-use crate::join::{Newcomer, invite_at};
-use crate::support::{Session, until};
+use super::dev::{DevCluster, ServerProcess, tenure};
+use super::join::{Newcomer, invite_at};
+use support::{Session, until};
 
 /// Runs a recovery, and returns its exit code, stdout and stderr.
 fn recover(survivor: &Path, data: &Path, more: &[&str]) -> (Option<i32>, String, String) {

@@ -4,8 +4,8 @@ use std::process::Stdio;
 
 use nix::sys::signal::Signal;
 
-use crate::dev::{DevCluster, tenure};
-use crate::support::{http, until};
+use super::dev::{DevCluster, tenure};
+use support::{http, until};
 
 /// The endpoints of all members but these.
 fn endpoints_without(cluster: &DevCluster, gone: &[u64]) -> String {

@@ -15,7 +15,7 @@ use tenure_client::{Acquire, Session};
 use super::connect;
 use super::dev::{DevCluster, ServerProcess, TENURE, tenure, tenure_as};
 use crate::extends::wait_for_extends;
-use crate::support::until;
+use support::until;
 
 /// The number of leases held throughout the test.
 const LEASES: usize = 50;

@@ -4,9 +4,9 @@ use std::net::SocketAddr;
 
 use tempfile::TempDir;
 
-use crate::dev::DevCluster;
-use crate::postgres::{Database, Folder, Server};
-use crate::support::{Answer, http, until};
+use crate::cluster::dev::DevCluster;
+use crate::postgres::support::{Database, Folder, Server};
+use support::{Answer, http, until};
 
 /// The members are numbered from 0 to 2. A member keeps its number when it restarts.
 #[allow(clippy::large_enum_variant, reason = "a test has one cluster")]
@@ -85,7 +85,7 @@ impl Cluster {
     pub(crate) fn drain(&self, member: usize) {
         let (id, endpoint) = (self.id(member), self.address(member).to_string());
         let words = ["members", "drain", &id, "--patience", "60s", "--endpoints", &endpoint];
-        crate::postgres::done(crate::steps::tenure(&words));
+        crate::postgres::support::done(crate::steps::tenure(&words));
     }
 
     /// Waits until a member leads and is ready.

@@ -5,8 +5,8 @@ use std::net::TcpStream;
 
 use serde_json::{Value, json};
 
-use crate::cluster::{Cluster, post};
-use crate::support::{Session, answer, call, connect, token, until};
+use super::cluster::{Cluster, post};
+use support::{Session, answer, call, connect, token, until};
 
 /// A waiter with an odd number uses a session, and one with an even number uses HTTP.
 pub(crate) struct Waiter {

@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 
 use database::temporary::{Options, Replication};
 
-use crate::support::{Database, Folder, exits, leader_and_follower, until};
+use super::support::{Database, Folder, exits, leader_and_follower, until};
 
 /// Expects that a server does not start, and that its error mentions `remedy`.
 #[track_caller]

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::support::{Database, Folder, exits, finding, leader_and_follower, until};
+use super::support::{Database, Folder, exits, finding, leader_and_follower, until};
 
 #[test]
 fn servers_write_nothing_until_a_restore_has_finished() {

@@ -2,7 +2,7 @@
 
 use database::temporary::Replication;
 
-use crate::support::{
+use super::support::{
     Database, Folder, Process, done, exits, leader_and_follower, token, until, url_of_both,
 };
 

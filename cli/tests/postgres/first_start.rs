@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::support::{Database, Folder, done, exits, finding};
+use super::support::{Database, Folder, done, exits, finding};
 
 /// Expects that a server refuses to start, and returns its message.
 #[track_caller]

@@ -1,6 +1,6 @@
 //! The table `leaseholders`, in both stores.
 
-use crate::support::{Database, Folder, Server, done, exits, token, until};
+use super::support::{Database, Folder, Server, done, exits, token, until};
 
 #[track_caller]
 fn wait_for_names(database: &Database, names: &str) {

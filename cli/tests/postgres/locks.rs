@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use crate::support::{Database, Folder, Process, Server, done, exits, leader_and_follower, until};
+use super::support::{Database, Folder, Process, Server, done, exits, leader_and_follower, until};
 
 /// Builds `tenure run ARGS -- sh -c SCRIPT`. In the script, `$T` is the program.
 fn run(server: &Server, args: &str, script: &str) -> Command {

@@ -2,8 +2,8 @@
 
 use std::fs;
 
+use super::support::{Database, Folder, Server, done, exits};
 use crate::steps::killed_at_each_step;
-use crate::support::{Database, Folder, Server, done, exits};
 
 /// Expects that the restore has ended the grant of `name`, and still protects its holder.
 #[track_caller]

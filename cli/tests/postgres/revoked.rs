@@ -5,7 +5,7 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 
-use crate::support::{Database, Folder, Server, done, until};
+use super::support::{Database, Folder, Server, done, until};
 
 /// Sends one HTTP request. A session would leave a server that has lost its database.
 fn post(folder: &Folder, server: &Server, token_file: &str, path: &str, body: &Value) -> Value {

@@ -4,7 +4,7 @@ use std::fs;
 
 use database::temporary::Options;
 
-use crate::support::{Database, Folder, done, exits, until};
+use super::support::{Database, Folder, done, exits, until};
 
 #[test]
 fn servers_share_certificates_and_tokens() {

@@ -11,7 +11,7 @@ use rustls::{
     ServerConnection,
 };
 
-use crate::support::{Database, Folder, Process, done, exits, finding, until};
+use super::support::{Database, Folder, Process, done, exits, finding, until};
 
 const FALLBACK: &str = "fell back to plain text";
 

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::support::{Folder, done, exits};
+use super::support::{Folder, done, exits};
 
 /// A Unix socket that does not exist.
 const URL: &str = "postgres://app:hunter2@%2Fnonexistent/app";

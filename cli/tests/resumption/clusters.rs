@@ -8,9 +8,9 @@ use tempfile::TempDir;
 use tenure_client::{Claim, ClientCertFiles, Options, Session, Tls, TlsFiles};
 use tokio::net::TcpSocket;
 
-use crate::openssl::{Outcome, Ticket, resumed_handshakes};
+use super::openssl::{Outcome, Ticket, resumed_handshakes};
+use super::{operate, until};
 use crate::secured::{Member, PATIENCE, hold, init};
-use crate::{operate, until};
 
 /// Creates the folders of three members. Each has the operator's certificate.
 fn folders(parent: &Path, store: [&str; 2]) -> [PathBuf; 3] {

@@ -13,8 +13,8 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 use rustls::time_provider::TimeProvider;
 use rustls::{ClientConfig, ClientConnection, HandshakeKind, RootCertStore, StreamOwned};
 
+use super::until;
 use crate::secured::{Member, PATIENCE};
-use crate::until;
 
 /// What expires first.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -11,7 +11,10 @@ use crate::source::{files, relative, root};
 
 fn pages() -> Vec<PathBuf> {
     let mut pages = files(&root().join("docs"), "md");
-    pages.extend(["README.md", "CHANGELOG.md", "ARCHITECTURE.md"].map(|page| root().join(page)));
+    pages.extend(
+        ["README.md", "ARCHITECTURE.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md"]
+            .map(|page| root().join(page)),
+    );
     pages
 }
 
@@ -33,7 +36,7 @@ fn mentioned_commands_exist() {
     let mut checked = 0;
     for file in pages().into_iter().chain(sources) {
         let text = fs::read_to_string(&file).unwrap();
-        for rest in ["`tenure ", "release/tenure "].iter().flat_map(|start| text.split(start).skip(1)) {
+        for rest in ["`tenure ", "optimized/tenure "].iter().flat_map(|start| text.split(start).skip(1)) {
             let word = rest.split(|c: char| !c.is_ascii_alphabetic() && c != '-').next().unwrap_or_default();
             if !word.is_empty() && !word.starts_with('-') {
                 assert!(commands.contains(word), "{}: `tenure {word}` does not exist", relative(&file));
@@ -48,13 +51,13 @@ fn mentioned_commands_exist() {
 fn exists(path: &str) -> bool {
     let Some((start, _)) = path.split_once('*') else { return root().join(path).exists() };
     let (folder, start) = start.rsplit_once('/').unwrap();
-    let mut entries = fs::read_dir(root().join(folder)).unwrap();
+    let Ok(mut entries) = fs::read_dir(root().join(folder)) else { return false };
     entries.any(|entry| entry.unwrap().file_name().to_string_lossy().starts_with(start))
 }
 
 #[test]
 fn mentioned_paths_exist() {
-    let folders = || CRATES.iter().map(|(folder, _)| *folder).chain(["docs"]);
+    let folders = || CRATES.iter().map(|(folder, _)| *folder).chain(["crates", "docs"]);
     let is_path = |word: &&str| folders().any(|folder| word.starts_with(&format!("{folder}/")));
     let (mut checked, mut missing) = (0, Vec::new());
     for page in pages() {

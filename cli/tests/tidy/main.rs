@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test stops at its first failure")]
 
+mod contract;
 mod cycles;
 mod docs;
 mod source;
@@ -50,6 +51,7 @@ const CRATES: &[(&str, &[&str])] = &[
         ],
     ),
     ("tests/sim", &["crates/api", "clients/rust", "crates/lease", "crates/replica"]),
+    ("tests/support", &["crates/server"]),
     ("tests/torture", &["crates/api", "clients/rust"]),
 ];
 
@@ -186,6 +188,27 @@ fn own_code_uses_no_compatibility_types() {
             assert_eq!(old, None, "{}: import it from api::wire", relative(&file));
         }
     }
+}
+
+/// Cargo does not look for test files in these crates, so a file without a `mod` would never run.
+#[test]
+fn every_test_file_is_compiled() {
+    let mut checked = 0;
+    for (folder, _) in CRATES {
+        let Ok(main) = fs::read_to_string(root().join(folder).join("tests/main.rs")) else { continue };
+        let manifest = fs::read_to_string(root().join(folder).join("Cargo.toml")).unwrap();
+        for entry in fs::read_dir(root().join(folder).join("tests")).unwrap() {
+            let path = entry.unwrap().path();
+            let is_module = path.extension().is_some_and(|end| end == "rs")
+                || ["mod.rs", "main.rs"].iter().any(|file| path.join(file).exists());
+            let name = path.file_stem().unwrap().to_string_lossy();
+            let is_compiled = main.contains(&format!("mod {name};"))
+                || manifest.contains(&format!("[[test]]\nname = \"{name}\""));
+            assert!(!is_module || is_compiled, "add `mod {name};` to {folder}/tests/main.rs");
+            checked += 1;
+        }
+    }
+    assert!(checked > 50, "only {checked} files were found");
 }
 
 #[test]

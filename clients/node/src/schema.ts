@@ -35,7 +35,7 @@ export interface components {
             /**
              * Format: int64
              * @description Treats `name` as a pool of 1 to 1,024 slots, and requests the lowest free lease of `NAME/0`
-             *     to `NAME/(slots - 1)`. A slot is always granted unconfirmed. Needs cluster version 3.
+             *     to `NAME/(slots - 1)`. A slot is always granted unconfirmed.
              */
             slots?: number | null;
             /**
@@ -103,7 +103,7 @@ export interface components {
             /** @description A value that readers of the lease see, up to 1 KiB. */
             value?: string | null;
         };
-        /** @description Claim several leases in one step: all are granted, or none. Needs cluster version 3. */
+        /** @description Claim several leases in one step: all are granted, or none. */
         ClaimAll: {
             /**
              * Format: int64
@@ -253,7 +253,7 @@ export interface components {
              * @description The new ttl in milliseconds. Default: the grant's current ttl.
              */
             ttl_ms?: number | null;
-            /** @description A new value for the grant, up to 1 KiB. Default: the value is kept. Needs cluster version 3. */
+            /** @description A new value for the grant, up to 1 KiB. Default: the value is kept. */
             value?: string | null;
         };
         /** @description The response to a successful claim, acquire or extend. */
@@ -307,8 +307,8 @@ export interface components {
             ending_heir?: string;
             /**
              * Format: int64
-             * @description Milliseconds since it was granted, on the lease clock. Absent if it was granted below
-             *     cluster version 3.
+             * @description Milliseconds since it was granted, on the lease clock. It can be absent after an upgrade:
+             *     see docs/upgrade.md.
              */
             held_for_ms?: number;
             /** @description The holder. */
@@ -419,8 +419,7 @@ export interface components {
             /**
              * Format: int64
              * @description Marks the work as done: for this many milliseconds, every claim and acquire is refused with
-             *     `cooldown`. At most 366 days, unless the namespace has a lower limit. Default 0. Any other
-             *     value needs cluster version 3.
+             *     `cooldown`. At most 366 days, unless the namespace has a lower limit. Default 0.
              */
             cooldown_ms?: number | null;
             /**

@@ -3,8 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use api::Code;
-use api::wire::Problem;
+use api::wire::{Code, Problem};
 
 /// Why a call failed, and whether it may have taken effect.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -3,8 +3,7 @@
 //! A `pthread_atfork` handler counts forks, so a check needs no system call. Check before taking a
 //! lock: its owner may be a thread that exists only in the parent.
 
-use api::Code;
-use api::wire::Problem;
+use api::wire::{Code, Problem};
 
 use crate::Error;
 

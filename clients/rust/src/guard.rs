@@ -110,7 +110,7 @@ impl Guard {
                 self.grant.name(),
                 self.token()
             );
-            return Err(Error::Refused(wire::Problem::new(api::Code::Lost, message)));
+            return Err(Error::Refused(wire::Problem::new(wire::Code::Lost, message)));
         }
         let extend = self.grant.extend_call(self.session.instance(), self.grant.ttl());
         let call = wire::Call::Extend(wire::Extend { value: Some(value.into()), ..extend });

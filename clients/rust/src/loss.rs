@@ -112,7 +112,7 @@ mod tests {
                 ago_ms: 0,
                 remained_ms: 1,
             };
-            let problem = api::wire::Problem::new(api::Code::Lost, "gone");
+            let problem = api::wire::Problem::new(api::wire::Code::Lost, "gone");
             let why = LossReason::Ended(api::wire::Problem { end: Some(Box::new(end)), ..problem });
             Loss { token: 7, why }.to_string()
         };

@@ -7,8 +7,7 @@
 use std::ops::Deref;
 use std::time::Duration;
 
-use api::Code;
-use api::wire::{LOCKS_CLUSTER_VERSION, Problem};
+use api::wire::{Code, LOCKS_CLUSTER_VERSION, Problem};
 
 use crate::period::is_done;
 use crate::{Acquire, Error, Guard, Instant, Period, Session};

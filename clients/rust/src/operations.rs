@@ -92,12 +92,12 @@ impl Session {
         let hello = wire::Hello { version: api::VERSION, agent: String::new(), needs: Some(version) };
         match self.answer(wire::Call::Hello(hello)).await {
             // An old server does not know the field `needs`.
-            Err(Error::Refused(problem)) if problem.code == api::Code::BadRequest => {
+            Err(Error::Refused(problem)) if problem.code == wire::Code::BadRequest => {
                 let message = format!(
                     "this call needs cluster version {version}, and the server is too old for it. Nothing \
                      was done; upgrade all members, then run `tenure members upgrade`"
                 );
-                Err(Error::Refused(wire::Problem::new(api::Code::Version, message)))
+                Err(Error::Refused(wire::Problem::new(wire::Code::Version, message)))
             }
             result => result.map(|_| ()),
         }

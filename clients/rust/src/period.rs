@@ -7,7 +7,7 @@
 
 use std::time::Duration;
 
-use api::Code;
+use api::wire::Code;
 use api::wire::{self, Problem, Span};
 
 use crate::clock::millis;

@@ -220,7 +220,7 @@ impl Session {
     pub async fn call(&self, call: wire::Call, deadline: Duration) -> Result<wire::Reply, Error> {
         if matches!(call, wire::Call::Watch(_)) {
             let message = "a watch has more than one answer: use Session::watch";
-            return Err(Error::Refused(wire::Problem::new(api::Code::BadRequest, message)));
+            return Err(Error::Refused(wire::Problem::new(wire::Code::BadRequest, message)));
         }
         let claims_all = matches!(call, wire::Call::ClaimAll(_));
         Ok(match self.ask(Request::Call(call), Some(deadline)).await? {
@@ -393,7 +393,7 @@ fn part_grant(part: Result<Response, Error>) -> Result<wire::Grant, Error> {
 
 // Converts the result of a bulk step back to its wire format, for `Session::call`.
 fn part_reply(part: Result<Response, Error>) -> wire::Reply {
-    let unknown = |text: String| wire::Reply::Error(wire::Problem::new(api::Code::Unknown, text));
+    let unknown = |text: String| wire::Reply::Error(wire::Problem::new(wire::Code::Unknown, text));
     match part {
         Ok(Response::Granted { grant, .. }) => wire::Reply::Granted(grant),
         Ok(Response::Reply(reply)) => reply,
@@ -405,7 +405,7 @@ fn part_reply(part: Result<Response, Error>) -> wire::Reply {
         Err(Error::Unavailable(cause @ Unavailable::LetGo { token })) => wire::Reply::Error(wire::Problem {
             token: Some(token),
             by_you: Some(true),
-            ..wire::Problem::new(api::Code::Held, cause.to_string())
+            ..wire::Problem::new(wire::Code::Held, cause.to_string())
         }),
         // The other causes end the whole call, and never one of its steps.
         Err(Error::Unavailable(cause)) => unknown(cause.to_string()),
@@ -421,7 +421,7 @@ mod tests {
     fn pending_release_is_reported_as_held() {
         let reply = part_reply(Err(Error::Unavailable(Unavailable::LetGo { token: 7 })));
         let wire::Reply::Error(problem) = reply else { panic!("{reply:?}") };
-        assert_eq!((problem.code, problem.token, problem.by_you), (api::Code::Held, Some(7), Some(true)));
+        assert_eq!((problem.code, problem.token, problem.by_you), (wire::Code::Held, Some(7), Some(true)));
         assert!(problem.message.contains("token 7"), "{problem}");
     }
 

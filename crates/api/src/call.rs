@@ -68,7 +68,7 @@ pub struct Extend {
     /// The new ttl in milliseconds. Default: the grant's current ttl.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ttl_ms: Option<u64>,
-    /// A new value for the grant, up to 1 KiB. Default: the value is kept. Needs cluster version 3.
+    /// A new value for the grant, up to 1 KiB. Default: the value is kept.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value: Option<String>,
     /// The request timeout in milliseconds: 1 to 60,000. Default 5,000.
@@ -95,8 +95,7 @@ pub struct Release {
     #[cfg_attr(feature = "openapi", schema(value_type = Option<String>))]
     pub instance: Option<u64>,
     /// Marks the work as done: for this many milliseconds, every claim and acquire is refused with
-    /// `cooldown`. At most 366 days, unless the namespace has a lower limit. Default 0. Any other
-    /// value needs cluster version 3.
+    /// `cooldown`. At most 366 days, unless the namespace has a lower limit. Default 0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cooldown_ms: Option<u64>,
     /// The request timeout in milliseconds: 1 to 60,000. Default 5,000.
@@ -122,7 +121,7 @@ pub struct Acquire {
     /// The lease's name, 1 to 256 bytes.
     pub name: String,
     /// Treats `name` as a pool of 1 to 1,024 slots, and requests the lowest free lease of `NAME/0`
-    /// to `NAME/(slots - 1)`. A slot is always granted unconfirmed. Needs cluster version 3.
+    /// to `NAME/(slots - 1)`. A slot is always granted unconfirmed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub slots: Option<u32>,
     /// The holder's name, 1 to 256 bytes.
@@ -204,8 +203,8 @@ pub struct Revoke {
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub why: String,
     /// End the grant immediately. The holder may keep acting for up to one ttl, and only fencing
-    /// protects the resource during that time. From cluster version 3, this also ends the cooldown
-    /// that followed the grant.
+    /// protects the resource during that time. This also ends the cooldown that followed the
+    /// grant.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub now: bool,
     /// The successor: the holder that gets the lease when the grant ends, through its first

@@ -8,7 +8,7 @@ use crate::debug::debug_without_instance;
 use crate::reply::Grant;
 use crate::{Problem, decimal, namespace_default};
 
-/// Claim several leases in one step: all are granted, or none. Needs cluster version 3.
+/// Claim several leases in one step: all are granted, or none.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]

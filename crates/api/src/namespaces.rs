@@ -45,7 +45,7 @@ pub struct NamespaceChange {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub history_max: Option<u32>,
     /// The longest cooldown that a release may start, in milliseconds: 0 to 366 days, which is the
-    /// default. A lower limit needs cluster version 4.
+    /// default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub release_cooldown_ms_max: Option<u64>,
 }

@@ -1,7 +1,5 @@
 //! Binary frames: fixed bytes, round trips, and damaged input.
 
-#![allow(clippy::unwrap_used, reason = "a panic fails the test")]
-
 use allocation_counter::measure;
 use proptest::collection::vec;
 use proptest::prelude::*;

@@ -1,8 +1,6 @@
 //! Parsing of session frames: any text is either rejected or survives a round trip, within bounded
 //! memory. The server's tests cover the validation of parsed frames.
 
-#![allow(clippy::unwrap_used, reason = "a panic fails the test")]
-
 use allocation_counter::measure;
 use proptest::prelude::*;
 use proptest::sample::{Index, select};

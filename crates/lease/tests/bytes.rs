@@ -1,8 +1,6 @@
 //! Tests the encoding of batches and snapshots. Valid bytes round-trip. Corrupt bytes are either
 //! rejected or *canonical*: they decode to a valid value that encodes to exactly those bytes.
 
-#![allow(clippy::unwrap_used, reason = "tests may panic")]
-
 use allocation_counter::measure;
 use lease::*;
 use proptest::prelude::{BoxedStrategy, Just, Strategy, any, prop_oneof};
@@ -415,7 +413,6 @@ fn missing_or_duplicate_section_is_rejected() {
 
 #[test]
 fn newer_snapshot_version_is_rejected() {
-    // Juju's acceptance case 6, for our format.
     for at in 0..6 {
         let mut newer = sections(&rich());
         let known = newer[at][1];

@@ -1,7 +1,5 @@
 //! Tests credentials in the settings: version gating, validation, snapshots and recovery.
 
-#![allow(clippy::unwrap_used, reason = "tests may panic")]
-
 use lease::*;
 
 fn credential(role: Role, namespace: Option<&str>) -> Credential {

@@ -1,8 +1,6 @@
 //! Repeated operations must not grow the table. `Table::check` bounds the deadline index by the
 //! number of records.
 
-#![allow(clippy::unwrap_used, reason = "tests may panic")]
-
 use lease::*;
 
 fn key() -> Key {

@@ -2,9 +2,6 @@
 //! batches, and must agree on everything. So must a table that was loaded from a snapshot at a
 //! random moment.
 
-#![allow(clippy::unwrap_used, reason = "tests may panic")]
-
-#[path = "model/twin.rs"]
 mod twin;
 
 use lease::*;

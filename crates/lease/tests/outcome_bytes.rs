@@ -1,7 +1,5 @@
 //! Tests the encoding of the requests and outcomes that members exchange.
 
-#![allow(clippy::unwrap_used, reason = "tests may panic")]
-
 use lease::*;
 use proptest::prelude::*;
 

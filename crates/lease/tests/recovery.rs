@@ -1,8 +1,6 @@
 //! Tests how a restore protects holders that may still believe in their grants. `model.rs` covers
 //! the rest of recovery.
 
-#![allow(clippy::unwrap_used, reason = "tests may panic")]
-
 use lease::*;
 
 const SECOND: u64 = 1_000_000_000;

@@ -8,8 +8,6 @@
 //! `just fix` sets `UPDATE_GOLDENFILES=1`, which rewrites the expected output. Review that diff
 //! carefully.
 
-#![allow(clippy::unwrap_used, reason = "tests may panic")]
-
 #[path = "script/parse.rs"]
 mod parse;
 #[path = "script/show.rs"]

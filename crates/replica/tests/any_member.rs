@@ -1,13 +1,10 @@
 //! Tests that each of three members answers requests as the leader would.
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on must stop")]
-
-mod common;
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use common::cluster::Cluster;
-use common::{acquire, ask, ask_named, claim, extend, key, read, token};
+use crate::common::cluster::Cluster;
+use crate::common::{acquire, ask, ask_named, claim, extend, key, read, token};
 use lease::{Command, EventKind, Instance, Outcome, Refusal, Revision, Token, Ttl};
 use replica::{
     Answer, GrantIdentity, Handle, TokenMismatch, Unavailable, WaitOutcome, WatchError, WatchTarget,

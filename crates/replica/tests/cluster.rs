@@ -1,10 +1,8 @@
 //! Tests elections, replication, bootstrap and membership changes.
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on must stop")]
 
-mod common;
-
-use common::cluster::Cluster;
-use common::{ask, claim, extend, read, token};
+use crate::common;
+use crate::common::cluster::Cluster;
+use crate::common::{ask, claim, extend, read, token};
 use lease::Ttl;
 use replica::{Answer, MemberChange, MemberChangeError, MemberView};
 

@@ -1,12 +1,9 @@
 //! Tests how members detect and report network partitions.
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on must stop")]
-
-mod common;
 
 use std::time::{Duration, Instant};
 
-use common::cluster::Cluster;
-use common::{ask, ask_named, claim, extend, token};
+use crate::common::cluster::Cluster;
+use crate::common::{ask, ask_named, claim, extend, token};
 use lease::Ttl;
 use replica::{Answer, Handle, MemberChange, MemberChangeError, MemberView, Proposal, Read, Unavailable};
 use tokio::sync::oneshot;

@@ -1,17 +1,13 @@
 //! Tests one replica on a faulty disk: no acknowledged change is lost, and damaged data is
 //! rejected.
 
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on must stop")]
-
-mod common;
-
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
-use common::*;
+use crate::common::*;
 use lease::{Command, Outcome, Token, Ttl};
 use replica::log::{DiskOperation, UnsyncedChange};
 use replica::{Answer, Clock, Mono, Options, Unavailable};

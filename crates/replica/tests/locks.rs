@@ -1,12 +1,9 @@
 //! Tests cluster version 3 on three members: its start, its upgrade, pools and finished jobs.
-#![allow(clippy::unwrap_used, reason = "tests may panic")]
-
-mod common;
 
 use std::time::Duration;
 
-use common::cluster::{Cluster, FIRST_VERSION};
-use common::{Disks, acquire, ask, claim, key, options, read, token};
+use crate::common::cluster::{Cluster, FIRST_VERSION};
+use crate::common::{Disks, acquire, ask, claim, key, options, read, token};
 use lease::{CLUSTER_VERSION_KNOWN, Change, ClaimAll, Command, LOCKS_SINCE, Outcome, Refusal, Ttl};
 use replica::{Answer, Handle, PoolRequest};
 use tokio::sync::oneshot;

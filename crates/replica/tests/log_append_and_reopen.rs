@@ -1,5 +1,4 @@
 //! Acknowledged entries, votes, commit marks, truncations and purges survive a restart.
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests may panic")]
 
 use std::sync::{Arc, mpsc};
 

@@ -1,14 +1,11 @@
 //! Flips every bit of a log with three segments and a spare, one at a time. Each flip is reported
 //! with file and offset, is harmless, or is reported as an unprovable tail. None loses data
 //! silently.
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests may panic")]
-
-mod log_support;
 
 use std::collections::BTreeMap;
 use std::thread;
 
-use log_support::{Harness, Model, cutting, entry, id, model_of, open_memory, segment, small, vote};
+use crate::log_support::{Harness, Model, cutting, entry, id, model_of, open_memory, segment, small, vote};
 use replica::log::{CutKind, Disk, MemoryDisk, OpenError, Record};
 
 /// The result of opening the log after a flip.

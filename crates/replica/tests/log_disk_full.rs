@@ -1,14 +1,11 @@
 //! A full disk is not fatal. The log reports it as soon as preallocation fails. Records wait once
 //! the current segment is full, and writing resumes automatically.
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests may panic")]
-
-mod log_support;
 
 use std::io;
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
-use log_support::{Harness, entry, model_of, open_memory, small};
+use crate::log_support::{Harness, entry, model_of, open_memory, small};
 use replica::log::{Disk, DiskOperation, Folder, Log, MemoryDisk, Options, WriteOutcome};
 
 #[test]

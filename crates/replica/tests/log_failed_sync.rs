@@ -1,15 +1,12 @@
 //! A failed write or sync stops the log. The fatal hook is called once, then every pending append
 //! gets the error, and nothing more is written. Acknowledged records survive a following kill or
 //! power cut.
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests may panic")]
-
-mod log_support;
 
 use std::io;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, mpsc};
 
-use log_support::{Harness, check_between, cutting, entry, history, model_of, open_memory, small};
+use crate::log_support::{Harness, check_between, cutting, entry, history, model_of, open_memory, small};
 use replica::log::{DiskOperation, FatalError, Log, MemoryDisk, Step};
 
 /// Fails the `nth` operation that matches `which`, and counts the operations after it.

@@ -1,8 +1,5 @@
 //! Tests a real process on a real folder. A kill at any moment loses no acknowledged record, and a
 //! failed sync ends the process. The test binary runs itself as the child process (the *victim*).
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests may panic")]
-
-mod log_support;
 
 use std::io::{self, BufRead, BufReader, Write};
 use std::path::Path;
@@ -10,7 +7,7 @@ use std::process::{Child, Command, ExitStatus, Stdio, exit};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use log_support::{IDENTITY, Model, entry, id, model_of, vote};
+use crate::log_support::{IDENTITY, Model, entry, id, model_of, vote};
 use replica::log::{Disk, Folder, Log, LogFile, Options, Record, open};
 
 const FOLDER: &str = "TENURE_TEST_LOG_VICTIM";
@@ -156,7 +153,7 @@ fn the_victim() {
 
 fn start(folder: &Path, syncs: Option<u64>) -> Child {
     let mut command = Command::new(std::env::current_exe().unwrap());
-    command.args(["--exact", "the_victim", "--nocapture", "--test-threads=1"]).env(FOLDER, folder);
+    command.args(["--exact", "log_kill::the_victim", "--nocapture", "--test-threads=1"]).env(FOLDER, folder);
     if let Some(syncs) = syncs {
         command.env(SYNCS, syncs.to_string());
     }

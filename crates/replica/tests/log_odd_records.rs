@@ -1,12 +1,9 @@
 //! Tests invalid, very large and empty appends.
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests may panic")]
-
-mod log_support;
 
 use std::io::ErrorKind;
 use std::sync::{Arc, mpsc};
 
-use log_support::{Harness, entry, id, model_of, open_memory, small, vote};
+use crate::log_support::{Harness, entry, id, model_of, open_memory, small, vote};
 use replica::log::{Log, MemoryDisk, Payload, Record, Vote};
 
 fn refused(before: Vec<Record>, bad: Vec<Record>) {

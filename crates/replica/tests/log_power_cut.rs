@@ -1,14 +1,11 @@
 //! Writes random records, cuts the power at a random moment, and loses a random part of the
 //! unsynced data. The recovered state must lie between the acknowledged and the submitted state.
 //! The test then repeats on the recovered log.
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests may panic")]
-
-mod log_support;
 
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
-use log_support::{
+use crate::log_support::{
     Harness, Model, Progress, check_between, cutting, entry, id, model_of, open_memory, small, vote,
 };
 use proptest::prelude::*;

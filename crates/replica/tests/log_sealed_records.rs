@@ -1,10 +1,7 @@
 //! A seal follows every vote, truncation, purge and orderly stop. Damage before a seal is reported,
 //! and never cut off as an unprovable tail.
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests may panic")]
 
-mod log_support;
-
-use log_support::{Harness, cutting, entry, id, model_of, open_memory, segment, vote};
+use crate::log_support::{Harness, cutting, entry, id, model_of, open_memory, segment, vote};
 use replica::log::{Log, MemoryDisk, OpenError, Record};
 
 /// Flips every bit from `from` on, with cutting allowed. The log must refuse to open or keep all

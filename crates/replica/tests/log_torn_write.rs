@@ -1,12 +1,9 @@
 //! Interrupts every write at every byte. The torn write is cut off, no acknowledged record is lost,
 //! and the log stays writable.
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests may panic")]
-
-mod log_support;
 
 use std::sync::{Arc, Mutex};
 
-use log_support::{Harness, Progress, check_between, entry, history, model_of, open_memory, small};
+use crate::log_support::{Harness, Progress, check_between, entry, history, model_of, open_memory, small};
 use replica::log::{CutKind, DiskOperation, MemoryDisk};
 
 /// The disk right before a write, and the write.

@@ -1,12 +1,11 @@
 //! Tests segments that are missing, short, swapped, foreign or too new. The error names the file,
 //! the found and expected values, and the remedy. The files stay unchanged.
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests may panic")]
-
-mod log_support;
 
 use std::sync::Arc;
 
-use log_support::{Harness, IDENTITY, entry, history, id, model_of, open_memory, segment, small, vote};
+use crate::log_support::{
+    Harness, IDENTITY, entry, history, id, model_of, open_memory, segment, small, vote,
+};
 use replica::log::format::SegmentHeader;
 use replica::log::{Disk, ExpectedContents, Identity, MemoryDisk, OpenError, Options, Record, open};
 

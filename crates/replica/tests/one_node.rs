@@ -1,12 +1,10 @@
 //! Tests a single replica, from the request to the disk and back.
 
-mod common;
-
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use common::*;
+use crate::common::*;
 use lease::{Command, Holder, Instance, Outcome, QUEUE_MAX, Refusal, Revision};
 use replica::{Answer, GrantIdentity, Proposal, Read, ReplyFn, TokenMismatch, Unavailable, WaitOutcome};
 use tokio::sync::oneshot;

@@ -1,12 +1,8 @@
 //! Tests queues, transfers and watches on a single replica.
 
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on must stop")]
-
-mod common;
-
 use std::sync::Arc;
 
-use common::*;
+use crate::common::*;
 use lease::{Command, EventKind, Holder, Instance, Outcome, Revision, RevokeWhen, Successor, Token, Ttl};
 use replica::{Answer, Handle, Proposal, TransferPolicy, WatchError, WatchTarget};
 use tokio::sync::{Notify, oneshot};

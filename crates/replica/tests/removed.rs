@@ -1,11 +1,8 @@
 //! Tests that a removed member learns of its removal from the others and stops.
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on must stop")]
-
-mod common;
 
 use std::time::Duration;
 
-use common::cluster::Cluster;
+use crate::common::cluster::Cluster;
 use lease::Ttl;
 use replica::{Handle, MemberChange, MemberChangeError, MemberView};
 

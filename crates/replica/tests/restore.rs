@@ -1,12 +1,8 @@
 //! Backs up a running replica, restores a new cluster from the backup, and rejects invalid backups.
 
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests may panic")]
-
-mod common;
-
 use std::sync::Arc;
 
-use common::*;
+use crate::common::*;
 use lease::{Command, EndReason, Outcome, Recovery, Refusal, Token, Ttl};
 use replica::log::{Disk, MemoryDisk};
 use replica::{Answer, Backup, BackupError, Handle, MemberStorage, Options, RestoreSummary};

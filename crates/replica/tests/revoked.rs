@@ -1,10 +1,7 @@
 //! Tests that a member that cannot follow the log executes nothing for a revoked credential.
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on must stop")]
 
-mod common;
-
-use common::cluster::{Cluster, FIRST_VERSION};
-use common::{ask, claim, extend, token};
+use crate::common::cluster::{Cluster, FIRST_VERSION};
+use crate::common::{ask, claim, extend, token};
 use lease::{Change, Command, Credential, CredentialId, Holder, Role, SecretHash, Ttl};
 use replica::{Answer, Handle, MemberChange, MemberChangeError, Proposal};
 use tokio::sync::oneshot;

@@ -1,7 +1,4 @@
 //! The HTTP protocol, as curl sees it.
-#![allow(clippy::unwrap_used, reason = "tests may panic")]
-
-mod support;
 
 use std::io::Write;
 

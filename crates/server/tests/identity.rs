@@ -1,8 +1,5 @@
 //! Tests every role, operation and scope over HTTP and sessions against an independent permission
 //! table. A denial must not depend on whether the lease exists.
-#![allow(clippy::unwrap_used, reason = "tests may panic")]
-
-mod support;
 
 use std::collections::{BTreeMap, BTreeSet};
 

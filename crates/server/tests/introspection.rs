@@ -1,7 +1,4 @@
 //! Tests Juju's introspection endpoints on a real server.
-#![allow(clippy::unwrap_used, reason = "a failing test should stop and show where")]
-
-mod support;
 
 use serde_json::{Value, json};
 use server::{Config, Flags, Secret, Server};

@@ -15,9 +15,6 @@
 //!
 //! `$MODEL`, `$CONTROLLER` and `$PORT` are placeholders. `UPDATE_GOLDENFILES=1` rewrites the files;
 //! review the diff.
-#![allow(clippy::unwrap_used, reason = "a failing test should stop and show where")]
-
-mod support;
 
 use std::collections::BTreeMap;
 use std::fmt::Write;

@@ -1,7 +1,4 @@
 //! Authentication and authorization in Juju's API, where the password is a Tenure token.
-#![allow(clippy::unwrap_used, reason = "a failing test should stop and show where")]
-
-mod support;
 
 use std::fs;
 use std::io::{Read, Write};

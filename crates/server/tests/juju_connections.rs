@@ -1,7 +1,4 @@
 //! Juju connections: limits, timeouts, waits, and leases shared with other protocols.
-#![allow(clippy::unwrap_used, reason = "a failing test should stop and show where")]
-
-mod support;
 
 use std::time::{Duration, Instant};
 

@@ -1,9 +1,4 @@
 //! The leader's lease log records the start and end of every grant, for all protocols.
-#![allow(clippy::unwrap_used, reason = "a failing test should stop and show where")]
-
-mod support;
-#[path = "support/three.rs"]
-mod three;
 
 use std::fs;
 use std::os::unix::fs::OpenOptionsExt;
@@ -14,8 +9,8 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 use server::Config;
 use support::juju::{Juju, MODEL};
+use support::three::three_with;
 use support::{Node, ask, token, until};
-use three::three_with;
 
 /// Enables the lease log next to the data folder.
 fn log_it(config: &mut Config) {

@@ -1,7 +1,4 @@
 //! Cooldowns, pools, claims of several leases and the cluster version, over HTTP and sessions.
-#![allow(clippy::unwrap_used, reason = "tests may panic")]
-
-mod support;
 
 use serde_json::{Value, json};
 use support::guarded::Guarded;

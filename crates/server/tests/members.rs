@@ -1,12 +1,7 @@
 //! Three members in this process, over real sockets.
-#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
-mod support;
-#[path = "support/three.rs"]
-mod three;
-
+use support::three::three_with;
 use support::{Node, token, until};
-use three::three_with;
 
 #[test]
 fn members_elect_a_leader_and_replicate() {

@@ -1,17 +1,12 @@
 //! The metrics, the overview and the queue, on real members and under real faults.
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests may panic")]
-
-mod support;
-#[path = "support/three.rs"]
-mod three;
 
 use std::process::Command;
 
 use api::{ClusterStatus, Severity};
 use serde_json::{Value, json};
 use support::guarded::Guarded;
+use support::three::three_with;
 use support::{Node, ask, call, token, until};
-use three::three_with;
 
 fn value(text: &str, series: &str) -> Option<f64> {
     text.lines().find_map(|line| line.strip_prefix(series)?.strip_prefix(' ')?.parse().ok())

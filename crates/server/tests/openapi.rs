@@ -1,7 +1,4 @@
 //! The served OpenAPI document is complete and matches docs/openapi.json.
-#![allow(clippy::unwrap_used, reason = "tests may panic")]
-
-mod support;
 
 use serde_json::Value;
 

@@ -1,7 +1,4 @@
 //! Overload: the errors, the priority of commands, and recovery.
-#![allow(clippy::unwrap_used, reason = "tests may panic")]
-
-mod support;
 
 use serde_json::{Value, json};
 use support::{Node, Session, ask, call, token};

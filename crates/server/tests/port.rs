@@ -1,8 +1,4 @@
 //! The client port: invalid input, the connection limit, the end of connections, and bind errors.
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests may panic")]
-
-mod connections;
-mod support;
 
 use std::io::{Read, Write};
 

@@ -1,7 +1,4 @@
 //! Queues, transfers, revokes, watches and fencing, as clients see them.
-#![allow(clippy::unwrap_used, reason = "tests may panic")]
-
-mod support;
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::TcpStream;

@@ -1,7 +1,4 @@
 //! The session protocol, as a client sees it.
-#![allow(clippy::unwrap_used, reason = "tests may panic")]
-
-mod support;
 
 use std::io::{Read, Write};
 use std::time::{Duration, Instant};

@@ -1,7 +1,4 @@
 //! Client tokens: creation, listing, quotas, revocation and failed authentication.
-#![allow(clippy::unwrap_used, reason = "tests may panic")]
-
-mod support;
 
 use std::fs;
 use std::io::{Read, Write};

@@ -4,9 +4,6 @@
 //! The test reruns itself in a private network namespace and takes the loopback interface down. It
 //! needs `unshare`, `ip` and permission to create namespaces. Without them it is skipped, and
 //! `./test` lists it.
-#![allow(clippy::unwrap_used, reason = "tests may panic")]
-
-mod support;
 
 use std::io::Write;
 use std::process::{Command, Stdio};
@@ -45,7 +42,7 @@ fn unreachable_client_is_detected_and_its_waits_end() {
     }
     let mut again = Command::new("unshare");
     again.args(["--user", "--map-root-user", "--net"]).arg(std::env::current_exe().unwrap());
-    again.args(["--exact", "unreachable_client_is_detected_and_its_waits_end", "--nocapture"]);
+    again.args(["--exact", "vanished::unreachable_client_is_detected_and_its_waits_end", "--nocapture"]);
     let ended = again.env(INSIDE, "1").output().unwrap();
     assert!(ended.status.success(), "{}", String::from_utf8_lossy(&ended.stderr));
 }

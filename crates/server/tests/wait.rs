@@ -1,7 +1,4 @@
-//! When a wait completes. These are Juju's acceptance cases for blocking until a lease expires.
-#![allow(clippy::unwrap_used, reason = "tests may panic")]
-
-mod support;
+//! When a wait completes. Juju's agents depend on this to learn that a lease has expired.
 
 use serde_json::{Value, json};
 use support::{Node, Session, ask, call, token, until};

@@ -114,8 +114,8 @@ fn check_determinism(run: Run) {
     assert_ne!(run(4, Trace::On).0.trace, first.trace);
 }
 
-/// Juju's acceptance case 17: Juju restarts its Raft worker after 60 s without a leader. Tenure's
-/// members need no restart, and serve within 15 s after the partition heals.
+/// Juju restarts its Raft worker after 60 s without a leader. Tenure's members need no restart,
+/// and serve within 15 s after the partition heals.
 #[test]
 fn members_recover_from_a_long_outage_without_restart() {
     let (summary, checked) = run_outage(1, Trace::Off);

@@ -27,6 +27,6 @@ pub(crate) fn seen(lease: &api::wire::Lease) -> Answer {
 
 fn refused(problem: &api::wire::Problem) -> Answer {
     // The token names a conflicting live grant only if the code is `held`.
-    let token = problem.token.filter(|_| problem.code == api::Code::Held);
+    let token = problem.token.filter(|_| problem.code == api::wire::Code::Held);
     Answer::Refused { code: problem.code.as_str().to_owned(), token }
 }

@@ -129,7 +129,7 @@ impl Request<'_> {
         if let Some(slots) = args.slots {
             return explain_pool_timeout(failure, namespace, &name, slots);
         }
-        if failure.code != api::Code::StillHeld.as_str() {
+        if failure.code != api::wire::Code::StillHeld.as_str() {
             return with_pins(failure, session, namespace, &name).await;
         }
         let longest_wait = args.once_per.map(|period| period.cooldown(Duration::ZERO));

@@ -64,7 +64,7 @@ mod wire;
 use std::ffi::{CString, OsString};
 use std::process::ExitCode;
 
-use api::Code;
+use api::wire::Code;
 use nix::unistd::Pid;
 use rustix::process::WaitStatus;
 use tenure_client::{Guard, Session};

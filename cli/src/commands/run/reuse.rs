@@ -43,7 +43,7 @@ pub(crate) async fn reuse(
             None => "add --reuse to continue under the same grant",
         };
         let message = format!("an enclosing run already holds {} (token {token}): {remedy}", quoted(&name));
-        return Err(Failure::new(Exit::Usage, api::Code::Held.as_str(), message));
+        return Err(Failure::new(Exit::Usage, api::wire::Code::Held.as_str(), message));
     }
     let holder = session.check(&namespace, &name, token).await?.holder;
     if args.value.is_some() {

@@ -28,7 +28,7 @@ pub(crate) fn loss(session: &Session, guard: &Guard) -> impl Future<Output = (St
 async fn ended(session: Session, grant: Grant) -> LossReason {
     if let Some(end) = watch_until_end(&session, &grant).await {
         let message = format!("token {} has ended", end.token);
-        let problem = api::wire::Problem::new(api::Code::Lost, message);
+        let problem = api::wire::Problem::new(api::wire::Code::Lost, message);
         return LossReason::Ended(api::wire::Problem { end: Some(Box::new(end)), ..problem });
     }
     std::future::pending().await

@@ -83,7 +83,7 @@ mod tests {
                 ago_ms: 1,
                 remained_ms: 1,
             };
-            let problem = api::wire::Problem::new(api::Code::Lost, "gone");
+            let problem = api::wire::Problem::new(api::wire::Code::Lost, "gone");
             LossReason::Ended(api::wire::Problem { end: Some(Box::new(end)), ..problem })
         };
         assert_eq!(exit_of(&LossReason::Expired), Exit::Unavailable);

@@ -94,7 +94,7 @@ async fn loss_reaches_current_and_later_waiters() {
     let (mailbox, validity, guard) = held(9_000);
     let waiting: Vec<_> = (0..3).map(|_| tokio::spawn(guard.lost())).collect();
     tokio::time::sleep(Duration::from_secs(1)).await;
-    let why = LossReason::Ended(wire::Problem::new(api::Code::Lost, "gone"));
+    let why = LossReason::Ended(wire::Problem::new(wire::Code::Lost, "gone"));
     validity.end(why.clone());
     for lost in waiting {
         assert!(lost.await.is_ok_and(|lost| lost.why == why));

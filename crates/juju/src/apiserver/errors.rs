@@ -1,7 +1,6 @@
 //! The error messages and codes of Juju's API.
 
-use api::Code;
-use api::wire::Problem;
+use api::wire::{Code, Problem};
 use lease::JUJU_ITEMS_MAX;
 use serde_json::{Value, json};
 

@@ -2,7 +2,6 @@
 
 use plotters::coord::Shift;
 use plotters::prelude::*;
-use plotters::style::register_font;
 use plotters::style::text_anchor::{HPos, Pos, VPos};
 
 use super::axis::abbreviate;
@@ -36,8 +35,6 @@ impl Chart {
         area: &DrawingArea<B, Shift>,
         zoom: u32,
     ) -> DrawResult<(), B> {
-        // If the font were invalid, drawing the first text would fail.
-        let _ = register_font(FONT, FontStyle::Normal, dejavu::sans::regular());
         let zoom = zoom.cast_signed();
         let all: Vec<Series> = self.visible().collect();
         let (events, data): (Vec<_>, Vec<_>) = all.iter().partition(|series| series.kind == Kind::Events);

@@ -6,6 +6,7 @@
 mod axis;
 mod draw;
 mod style;
+mod text;
 
 use std::path::Path;
 
@@ -13,6 +14,7 @@ use plotters::prelude::{BitMapBackend, IntoDrawingArea, SVGBackend};
 
 pub(crate) use axis::Axis;
 
+use self::text::{Glyphs, WithFont};
 use crate::{RunError, broken};
 
 /// Replaces black and white if the reader prefers a dark theme.
@@ -93,15 +95,17 @@ impl Chart {
 
     fn svg(&self) -> Result<String, RunError> {
         let mut svg = String::new();
-        self.draw(&SVGBackend::with_string(&mut svg, self.size(1)).into_drawing_area(), 1).map_err(broken)?;
+        let backend = WithFont::new(SVGBackend::with_string(&mut svg, self.size(1)), Glyphs::ByViewer)?;
+        self.draw(&backend.into_drawing_area(), 1).map_err(broken)?;
         Ok(svg.replace("</svg>", &format!("{DARK_THEME}\n</svg>")))
     }
 
     fn png(&self) -> Result<Vec<u8>, RunError> {
         let (width, height) = self.size(PNG_ZOOM);
         let (mut pixels, mut file) = (vec![0; 3 * width as usize * height as usize], Vec::new());
-        self.draw(&BitMapBackend::with_buffer(&mut pixels, (width, height)).into_drawing_area(), PNG_ZOOM)
-            .map_err(broken)?;
+        let backend =
+            WithFont::new(BitMapBackend::with_buffer(&mut pixels, (width, height)), Glyphs::AsPixels)?;
+        self.draw(&backend.into_drawing_area(), PNG_ZOOM).map_err(broken)?;
         let mut encoder = png::Encoder::new(&mut file, width, height);
         encoder.set_color(png::ColorType::Rgb);
         // Flat areas compress well without a filter, and choosing one takes most of the time.

@@ -4,8 +4,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use api::Code;
-use api::wire::{Kind, Problem};
+use api::wire::{Code, Kind, Problem};
 use tenure_client::{Claim, Error, Grant, Options, Tls, Unavailable};
 
 use crate::connector::Connector;
@@ -136,7 +135,7 @@ fn again(problem: &Problem) -> CallError {
 
 #[cfg(test)]
 mod tests {
-    use api::Code;
+    use api::wire::Code;
     use api::wire::Problem;
 
     use super::refused;

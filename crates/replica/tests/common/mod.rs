@@ -1,5 +1,4 @@
 #![allow(unreachable_pub, dead_code, reason = "each test binary uses a part of it")]
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on must stop")]
 //! A replica on one disk, in this process, for tests.
 
 pub mod cluster;

@@ -1,7 +1,6 @@
 //! Shared helpers for the log tests: record constructors, a manually stepped writer, and a
 //! reference model.
 #![allow(dead_code, unreachable_pub, reason = "each test crate uses only some of the helpers")]
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests may panic")]
 
 use std::collections::VecDeque;
 use std::io;

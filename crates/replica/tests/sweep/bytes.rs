@@ -13,8 +13,8 @@ use lease::Recovery;
 use replica::log::{self, Disk, Folder, Identity, Log, LogId, MemoryDisk, Record, Vote};
 use replica::{Backup, MemberStorage, Options};
 
+use super::folder::{Data, ExpectedState, File, incarnation, is_written, place, place_in_log};
 use crate::common::*;
-use crate::folder::{Data, ExpectedState, File, incarnation, is_written, place, place_in_log};
 
 const SEGMENT: u64 = 4096;
 
@@ -73,7 +73,7 @@ async fn restored() -> (File, LogId) {
 
 /// Creates the files of a restore, but with small segments.
 fn begin(data: &Data, ((name, bytes), last): (File, LogId)) {
-    for subfolder in crate::folder::SUBFOLDERS {
+    for subfolder in super::folder::SUBFOLDERS {
         std::fs::create_dir_all(data.root.join(subfolder)).unwrap();
     }
     data.put(&name, &bytes);

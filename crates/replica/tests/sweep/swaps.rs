@@ -5,8 +5,8 @@ use std::path::Path;
 
 use replica::Options;
 
+use super::folder::{Data, ExpectedState, incarnation};
 use crate::common::*;
-use crate::folder::{Data, ExpectedState, incarnation};
 
 /// More entries than the log retains after a snapshot.
 const ENTRIES: usize = 550;

@@ -5,8 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use api::Code;
-use api::wire::Problem;
+use api::wire::{Code, Problem};
 use lease::Token;
 
 use super::audit::{Audit, Entry};

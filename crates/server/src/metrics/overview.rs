@@ -1,7 +1,6 @@
 //! Combines the members' reports into the overview of the cluster. This module is pure.
 
-use api::Code;
-use api::wire::{ClusterStatus, HealthReason, MemberReport, MemberStatus, Severity};
+use api::wire::{ClusterStatus, Code, HealthReason, MemberReport, MemberStatus, Severity};
 use lease::Ttl;
 use replica::MemberView;
 use replica::metrics::BUCKET_BOUNDS;

@@ -1,7 +1,6 @@
 //! A member's report about itself: its figures, and the problems that it sees in them.
 
-use api::Code;
-use api::wire::{HealthReason, LatencyHistogram, MemberReport, Problem, Severity};
+use api::wire::{Code, HealthReason, LatencyHistogram, MemberReport, Problem, Severity};
 use lease::Role;
 use replica::metrics::Distribution;
 use serde::{Deserialize, Serialize};

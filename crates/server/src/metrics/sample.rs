@@ -2,8 +2,7 @@
 
 use std::time::Duration;
 
-use api::Code;
-use api::wire::DiskUsage;
+use api::wire::{Code, DiskUsage};
 use juju::introspection::History;
 use lease::{Credential, Role, Ttl};
 use replica::metrics::{Distribution, END_REASONS, Metrics};

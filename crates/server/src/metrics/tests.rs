@@ -145,7 +145,7 @@ fn recording_does_not_allocate() {
     let requests = RequestMetrics::default();
     let allocations = allocation_counter::measure(|| {
         requests.extend.record(Duration::from_millis(3));
-        requests.count_rejection(api::Code::Unknown);
+        requests.count_rejection(api::wire::Code::Unknown);
     });
     assert_eq!((allocations.count_total, requests.extend.read().count()), (0, 1));
 }

@@ -4,8 +4,7 @@
 //! transport replaces hyper's response. Over HTTP/2, hyper accepts more than the limit, so that the
 //! server can reject the request itself.
 
-use api::Code;
-use api::wire::Problem;
+use api::wire::{Code, Problem};
 use axum::http::{Request, StatusCode};
 use axum::response::Response;
 

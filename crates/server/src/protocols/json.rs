@@ -1,8 +1,7 @@
 //! Parses client JSON for the HTTP and session protocols. Errors name the fault, the field and the
 //! remedy.
 
-use api::Code;
-use api::wire::Problem;
+use api::wire::{Code, Problem};
 use input::message::clean;
 use lease::FRAME_DEPTH_MAX;
 use serde::Deserialize;

@@ -3,8 +3,7 @@
 //! A web page can make a browser send requests to any address, including loopback. The browser
 //! reports the page's site in `Origin` and the name it resolved in `Host`.
 
-use api::Code;
-use api::wire::Problem;
+use api::wire::{Code, Problem};
 use axum::extract::{Request, State};
 use axum::http::uri::Authority;
 use axum::http::{HeaderMap, StatusCode, Uri, header};

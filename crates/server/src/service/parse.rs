@@ -3,8 +3,7 @@
 
 use std::time::Duration;
 
-use api::Code;
-use api::wire::{Problem, Span};
+use api::wire::{Code, Problem, Span};
 use lease::{
     DEADLINE_DEFAULT, DEADLINE_MAX, Entity, Filter, Holder, Instance, InvalidName, Key, NAME_BYTES_MAX,
     NAMESPACE_BYTES_MAX, Name, Namespace, PAGE_LEASES_MAX, POOL_SLOTS_MAX, Quoted, RELEASE_COOLDOWN_MAX,

@@ -16,7 +16,7 @@ use serde_json::Value;
 use server::{Config, Flags, Init, Server};
 use tokio_tungstenite::tungstenite::{self, Message, WebSocket};
 
-use crate::support::{Answer, Node, answer, connect, until};
+use support::{Answer, Node, answer, connect, until};
 
 /// Long enough for every timeout of the server, on a busy machine.
 const READ_WITHIN: Duration = Duration::from_secs(35);

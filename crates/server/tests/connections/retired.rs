@@ -5,7 +5,7 @@ use serde_json::json;
 use server::{Renew, add_authorities, init_operator, retire_authorities, switch_authorities};
 
 use super::*;
-use crate::support::juju::{MODEL, model_path};
+use support::juju::{MODEL, model_path};
 
 /// The connections of one certificate, each with a request that has succeeded or is waiting.
 struct Connections {

@@ -2,7 +2,7 @@
 //! from the tests of `lease`.
 
 // A crate cannot import another crate's tests, so the model is included by path.
-#[path = "../../../../crates/lease/tests/model/twin.rs"]
+#[path = "../../../../crates/lease/tests/model/twin/mod.rs"]
 #[allow(
     clippy::unwrap_used,
     clippy::expect_used,

@@ -138,7 +138,7 @@ impl Observer {
                 failure = self.watch_once(watch, &mut after) => {
                     match failure {
                         // The history lacks the skipped events, unless another member delivers them.
-                        Error::Refused(problem) if problem.code == api::Code::Compacted => {
+                        Error::Refused(problem) if problem.code == api::wire::Code::Compacted => {
                             after = after.max(problem.revision.unwrap_or(0).saturating_sub(1));
                             watch += 1;
                         }

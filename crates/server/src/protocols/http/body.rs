@@ -2,8 +2,7 @@
 
 use std::time::Duration;
 
-use api::Code;
-use api::wire::Problem;
+use api::wire::{Code, Problem};
 use axum::body::Bytes;
 use axum::extract::rejection::BytesRejection;
 use axum::extract::{FromRequest, Request};

@@ -1,7 +1,6 @@
 //! The liveness and readiness probes.
 
-use api::Code;
-use api::wire::Problem;
+use api::wire::{Code, Problem};
 use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::{HeaderValue, StatusCode, header};

@@ -15,7 +15,7 @@ use axum::http::{HeaderValue, header};
 use axum::response::{IntoResponse, Response};
 use utoipa::OpenApi;
 
-use super::{backup, health, hello, inspect, introspection, leases as http, members, status, tokens, watch};
+use super::{backup, health, hello, inspect, introspection, leases, members, status, tokens, watch};
 use crate::protocols::session;
 
 #[derive(OpenApi)]
@@ -29,8 +29,9 @@ use crate::protocols::session;
         license(name = "Apache-2.0", identifier = "Apache-2.0"),
     ),
     paths(
-        http::claim, http::extend, http::release, http::acquire, http::transfer, http::revoke, http::pin, http::unpin,
-        http::get, http::list, http::count, http::wait, http::history, http::check, watch::watch, backup::backup,
+        leases::claim, leases::extend, leases::release, leases::acquire, leases::transfer,
+        leases::revoke, leases::pin, leases::unpin, leases::get, leases::list, leases::count,
+        leases::wait, leases::history, leases::check, watch::watch, backup::backup,
         members::list, members::change, members::upgrade, hello::hello,
         tokens::list, tokens::change, tokens::namespaces, tokens::change_namespace,
         session::session, health::healthz, health::readyz, introspection::depengine, introspection::leases,

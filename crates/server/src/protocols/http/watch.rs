@@ -17,8 +17,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::Code;
-use api::wire::{ErrorBody, Event, Problem, Watch, What};
+use api::wire::{Code, ErrorBody, Event, Problem, Watch, What};
 use axum::extract::State;
 use axum::http::{HeaderMap, Uri};
 use axum::response::sse::{self, KeepAlive, Sse};

@@ -23,8 +23,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use api::Code;
-use api::wire::Problem;
+use api::wire::{Code, Problem};
 use futures_util::FutureExt;
 use lease::{HANDSHAKES_MAX, HANDSHAKES_OF_SOURCE_MAX};
 use rustls::ServerConfig;

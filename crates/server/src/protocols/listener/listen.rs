@@ -64,7 +64,7 @@ pub(crate) async fn accept(
                     .enter()
                     .or_else(|| connection_admission.gate.enter_overflow(OVERFLOW_MAX))
                 else {
-                    connection_admission.service.requests.count_rejection(api::Code::Overloaded);
+                    connection_admission.service.requests.count_rejection(api::wire::Code::Overloaded);
                     reject(
                         stream,
                         peer,

@@ -18,8 +18,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use api::Code;
-use api::wire::{Problem, Span};
+use api::wire::{Code, Problem, Span};
 use axum::extract::{Request, State};
 use axum::middleware::Next;
 use axum::response::Response;

@@ -24,8 +24,8 @@ mod task;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use api::wire::Problem;
-use api::{Code, binary};
+use api::binary;
+use api::wire::{Code, Problem};
 use axum::Extension;
 use axum::extract::State;
 use axum::extract::ws::rejection::WebSocketUpgradeRejection;

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use api::Code;
-use api::wire::{GetQueue, GrantAge, LeaseQueue, NamespaceUsage, NamespacesInUse, Problem, QueuedWaiter};
+use api::wire::{
+    Code, GetQueue, GrantAge, LeaseQueue, NamespaceUsage, NamespacesInUse, Problem, QueuedWaiter,
+};
 use lease::Key;
 use replica::Unavailable;
 

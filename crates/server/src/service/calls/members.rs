@@ -3,8 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use api::Code;
-use api::wire::{ChangeMembers, Problem};
+use api::wire::{ChangeMembers, Code, Problem};
 use lease::CredentialId;
 use replica::{MemberChange, MemberChangeError, MemberView, ReplyFn};
 

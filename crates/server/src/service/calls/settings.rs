@@ -9,8 +9,7 @@
 
 use std::sync::Arc;
 
-use api::Code;
-use api::wire::Problem;
+use api::wire::{Code, Problem};
 use lease::{Change, Command, CredentialId, Outcome, Refusal, Settings, Ttl};
 use replica::{Answer, MemberChange, MemberChangeError, Proposal, Read};
 

@@ -11,8 +11,7 @@
 
 use std::sync::Arc;
 
-use api::Code;
-use api::wire::Problem;
+use api::wire::{Code, Problem};
 use lease::{Key, LeaseView, Quoted, Revision, Table, Ttl};
 use replica::{Read, Reading, Unavailable};
 

@@ -4,8 +4,7 @@
 
 use std::sync::Arc;
 
-use api::Code;
-use api::wire::{ChangeTokens, Problem, TokenChange};
+use api::wire::{ChangeTokens, Code, Problem, TokenChange};
 use lease::{CREDENTIALS_SINCE, Change, Credential, CredentialId, Quoted, Role, SecretHash, Settings, Ttl};
 
 use super::settings::{SettingsUpdate, show};

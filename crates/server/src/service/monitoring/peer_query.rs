@@ -3,8 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::Code;
-use api::wire::{GetQueue, Problem};
+use api::wire::{Code, GetQueue, Problem};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 

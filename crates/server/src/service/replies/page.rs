@@ -3,8 +3,7 @@
 //! The format is the namespace's length, the namespace and the name, all in hexadecimal, so that it
 //! needs no escaping in a URL.
 
-use api::Code;
-use api::wire::Problem;
+use api::wire::{Code, Problem};
 use data_encoding::HEXLOWER_PERMISSIVE;
 use lease::{Key, Name, Namespace, PAGE_LEASES_DEFAULT, PAGE_LEASES_MAX, Quoted};
 

@@ -1,7 +1,6 @@
 //! The errors for calls that the cluster refused. Each names the value, the limit and the remedy.
 
-use api::Code;
-use api::wire::{Problem, Span};
+use api::wire::{Code, Problem, Span};
 use lease::{Holder, Quoted, Refusal, Resource, Token, Ttl};
 use replica::{Reading, TokenMismatch};
 

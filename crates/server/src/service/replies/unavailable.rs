@@ -1,7 +1,6 @@
 //! The errors for calls that were not served, or whose outcome is unknown.
 
-use api::Code;
-use api::wire::{Problem, Span};
+use api::wire::{Code, Problem, Span};
 use lease::Ttl;
 use replica::Unavailable;
 

@@ -56,7 +56,6 @@ fn alone(log: &MemoryDisk) -> (Options, Parts<Process>) {
     (options, parts)
 }
 
-/// Juju's acceptance case 17: startup has a timeout, even if the disk hangs.
 #[test]
 fn start_on_a_hung_disk_times_out_and_cleans_up() {
     let (log, hangs) = (MemoryDisk::new(), Arc::new(AtomicBool::new(true)));

@@ -165,7 +165,7 @@ impl FrameOutcome {
 
     fn refused(&mut self, problem: &api::wire::Problem) {
         match problem.code {
-            api::Code::Overloaded => {
+            api::wire::Code::Overloaded => {
                 self.overloaded += 1;
                 self.without_retry_after += u64::from(problem.retry_after_ms.is_none());
             }

@@ -51,7 +51,7 @@ pub(super) fn full_disk(cluster: &mut Cluster) -> Result<(), RunError> {
     cluster.database.primary.connect()?.run("SELECT pg_switch_wal(); CHECKPOINT")?;
     cluster.database.primary.disk.fill_completely()?;
     cluster.sample("a server to report the full disk", |sample| match &sample.response {
-        Readiness::NotReady(why) => why.starts_with(api::Code::DiskFull.as_str()).then_some(()),
+        Readiness::NotReady(why) => why.starts_with(api::wire::Code::DiskFull.as_str()).then_some(()),
         _ => None,
     })?;
     cluster.stage.rest(FULL_FOR)?;

@@ -2,7 +2,7 @@
 
 use super::{JOB, finish, holder, is_free, json, start, waiter, words};
 use crate::node::{Node, until};
-use crate::runs::{Journal, RunProcess};
+use crate::run::runs::{Journal, RunProcess};
 
 #[test]
 fn nested_run_is_refused_at_once() {

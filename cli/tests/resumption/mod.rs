@@ -1,17 +1,15 @@
 //! TLS session resumption with real members. The clients are OpenSSL, rustls and the Rust client.
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests panic on unexpected errors")]
 
 mod clusters;
 mod deadlines;
 mod openssl;
-#[path = "../secured/mod.rs"]
-mod secured;
 
 use std::fs;
 use std::time::{Duration, Instant};
 
+use crate::secured;
+use crate::secured::{Member, PATIENCE, said, tenure};
 use openssl::{Outcome, Ticket};
-use secured::{Member, PATIENCE, said, tenure};
 use serde_json::Value;
 
 #[track_caller]

@@ -14,7 +14,7 @@ import unittest
 
 from checkout import ROOT, run
 
-PROJECTS = sorted(ROOT.glob("tests/released/programs/*/rust"))
+PROJECTS = sorted(it.parent for it in ROOT.glob("tests/released/programs/*/*/Cargo.toml"))
 # A fixed folder lets Cargo reuse its results, and its clone of the repository.
 WORK = ROOT / "target/released"
 
@@ -22,10 +22,10 @@ WORK = ROOT / "target/released"
 class RustProjects(unittest.TestCase):
     def check(self, kind: str, source: str) -> None:
         """Checks each project, with `source` in place of its relative paths."""
-        self.assertGreaterEqual(len(PROJECTS), 2)
+        self.assertGreaterEqual(len(PROJECTS), 3)
         for project in PROJECTS:
-            with self.subTest(release=project.parent.name):
-                copy = WORK / f"{project.parent.name}-{kind}"
+            with self.subTest(release=project.parent.name, project=project.name):
+                copy = WORK / f"{project.parent.name}-{project.name}-{kind}"
                 shutil.rmtree(copy, ignore_errors=True)
                 shutil.copytree(project / "src", copy / "src")
                 manifest = (project / "Cargo.toml").read_text()

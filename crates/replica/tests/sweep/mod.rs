@@ -4,11 +4,6 @@
 //! Opening the folder must either keep all acknowledged data, or fail and name the file and, if
 //! possible, the offset. docs/contract.md lists the exceptions.
 
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests may panic")]
-
-#[path = "../common/mod.rs"]
-mod common;
-
 mod bytes;
 mod folder;
 mod swaps;

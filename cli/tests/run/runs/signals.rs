@@ -6,7 +6,7 @@ use nix::sys::signal::{Signal, kill};
 
 use super::{Journal, RunProcess, family};
 use crate::node::{Node, until};
-use crate::sh;
+use crate::run::sh;
 
 #[test]
 fn signals_are_forwarded() {

@@ -1,8 +1,9 @@
-//! Checks that the tests and files named in docs/contract.md exist.
-#![allow(clippy::unwrap_used, reason = "tests may panic")]
+//! Checks that the tests and files named in docs/contract.md and docs/testing.md exist.
 
 use std::fs;
 use std::path::{Path, PathBuf};
+
+use crate::source::root;
 
 /// Lists every file of the crates, with the text of Rust files.
 fn sources(root: &Path) -> Vec<(PathBuf, String)> {
@@ -12,7 +13,9 @@ fn sources(root: &Path) -> Vec<(PathBuf, String)> {
     while let Some(folder) = folders.pop() {
         for entry in fs::read_dir(&folder).unwrap() {
             let path = entry.unwrap().path();
-            if path.is_dir() {
+            if path.ends_with("node_modules") || path.ends_with("target") {
+                continue;
+            } else if path.is_dir() {
                 folders.push(path);
             } else if path.extension().is_some_and(|end| end == "rs") {
                 let text = fs::read_to_string(&path).unwrap();
@@ -38,8 +41,9 @@ fn is_a_tests_name(word: &str) -> bool {
 
 #[test]
 fn named_tests_and_files_exist() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-    let contract = fs::read_to_string(root.join("docs/contract.md")).unwrap();
+    let root = root();
+    let read = |page| fs::read_to_string(root.join(page)).unwrap();
+    let contract = ["docs/contract.md", "docs/testing.md"].map(read).concat();
     let sources = sources(&root);
     let is_there = |name: &str| {
         let (function, script) = (format!("fn {name}("), Path::new(name));
@@ -47,20 +51,20 @@ fn named_tests_and_files_exist() {
     };
     let missing: Vec<&str> =
         quoted(&contract).filter(|word| is_a_tests_name(word) && !is_there(word)).collect();
-    assert!(missing.is_empty(), "docs/contract.md names missing tests: {missing:?}");
+    assert!(missing.is_empty(), "these tests do not exist: {missing:?}");
     // The contract names invariants by a suffix of their path.
     let ends = |word: &&str| word.ends_with(".rs") && !word.contains([' ', '*']);
     let missing: Vec<&str> = quoted(&contract)
         .filter(ends)
         .filter(|file| !sources.iter().any(|(path, _)| path.ends_with(file)))
         .collect();
-    assert!(missing.is_empty(), "docs/contract.md names missing files: {missing:?}");
+    assert!(missing.is_empty(), "these files do not exist: {missing:?}");
 }
 
 /// A paragraph that says "always" or "never" must name the test for that guarantee.
 #[test]
 fn every_guarantee_names_a_test() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    let root = root();
     let contract = fs::read_to_string(root.join("docs/contract.md")).unwrap();
     for paragraph in contract.split("\n\n") {
         let words = || paragraph.split(|it: char| !it.is_alphanumeric() && it != '_').map(str::to_lowercase);

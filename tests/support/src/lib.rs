@@ -1,8 +1,10 @@
-#![allow(unreachable_pub, dead_code, reason = "each test binary uses a part of it")]
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test stops at its first failure")]
+#![allow(missing_docs, reason = "only tests use this crate")]
 //! A real server on a free port, and blocking clients. Reads time out, so that tests cannot hang.
 
 pub mod guarded;
 pub mod juju;
+pub mod three;
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};

@@ -1,17 +1,10 @@
 //! Clusters of real processes: a holder keeps its lease when any member dies.
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests panic on unexpected errors")]
 
-mod dev;
-#[path = "../extends/mod.rs"]
-mod extends;
+pub(crate) mod dev;
 mod join;
 mod juju;
 mod members;
 mod recover;
-#[path = "../steps/mod.rs"]
-mod steps;
-#[path = "../../../crates/server/tests/support/mod.rs"]
-mod support;
 mod timeouts;
 mod upgrade;
 

@@ -1,17 +1,6 @@
 //! Waiters keep their places across clean stops and leadership transfers, with both stores.
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests panic on unexpected errors")]
 
 mod cluster;
-#[allow(dead_code, reason = "these tests use a part of it")]
-#[path = "../cluster/dev.rs"]
-mod dev;
-#[allow(dead_code, reason = "these tests use a part of it")]
-#[path = "../postgres/support.rs"]
-mod postgres;
-#[path = "../steps/mod.rs"]
-mod steps;
-#[path = "../../../crates/server/tests/support/mod.rs"]
-mod support;
 mod waiter;
 
 use cluster::Cluster;

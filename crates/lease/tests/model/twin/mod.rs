@@ -1,9 +1,7 @@
 //! The reference model: a second implementation of the lease rules, with plain maps and full scans
 //! instead of indexes.
 
-#[path = "twin_locks.rs"]
 mod locks;
-#[path = "twin_lookup.rs"]
 mod lookup;
 
 use std::collections::BTreeMap;

@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use server::Config;
 use socket2::{Domain, Socket, Type};
 
-use crate::support::Node;
+use crate::Node;
 
 /// Reserves a free port with a socket that is bound but not listening.
 fn reserve() -> (Socket, SocketAddr) {
@@ -18,7 +18,7 @@ fn reserve() -> (Socket, SocketAddr) {
 }
 
 /// Starts all three voters, which bootstrap requires. Also returns their port reservations.
-pub(crate) fn three_with(change: impl Fn(&mut Config)) -> (Vec<Socket>, Vec<Node>) {
+pub fn three_with(change: impl Fn(&mut Config)) -> (Vec<Socket>, Vec<Node>) {
     let (reserved, ports): (Vec<_>, Vec<_>) = (0..3).map(|_| reserve()).unzip();
     let voters: BTreeMap<u64, String> =
         (1..).zip(&ports).map(|(id, address)| (id, address.to_string())).collect();

@@ -3,8 +3,8 @@
 use nix::sys::signal::Signal;
 use serde_json::Value;
 
+use super::runs::{RunProcess, RunResult};
 use crate::node::{Node, until};
-use crate::runs::{RunProcess, RunResult};
 
 mod commands;
 mod nested;

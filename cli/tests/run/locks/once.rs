@@ -6,7 +6,7 @@ use nix::sys::signal::{Signal, killpg};
 
 use super::{finish, holder, is_free, json, start, waiter};
 use crate::node::{Node, until};
-use crate::runs::RunProcess;
+use crate::run::runs::RunProcess;
 use crate::secured::{Member, said};
 
 const NIGHTLY: &str = "--once-per 24h nightly";
@@ -94,7 +94,7 @@ fn cooldown_is_set_after_an_outage_at_the_end_of_the_job() {
     let first = holder(&node, "--once-per 24h --ttl 1m nightly");
     node.kill();
     first.signal(Signal::SIGUSR1);
-    until("the job has ended", || !crate::runs::is_alive(first.guardian()));
+    until("the job has ended", || !crate::run::runs::is_alive(first.guardian()));
     node.start_again();
     first.ends_as("succeeded", 0);
     start(&node, NIGHTLY, "true").ends_as("skipped", 0);

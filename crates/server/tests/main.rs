@@ -1,0 +1,26 @@
+//! The tests of a server in this process, through its sockets.
+//!
+//! They form one binary, because each binary compiles and links its generic code again. A new file
+//! needs a line below.
+
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test stops at its first failure")]
+
+mod connections;
+mod http;
+mod identity;
+mod introspection;
+mod juju;
+mod juju_agents;
+mod juju_connections;
+mod lease_log;
+mod locks;
+mod members;
+mod monitoring;
+mod openapi;
+mod overload;
+mod port;
+mod queue;
+mod session;
+mod tokens;
+mod vanished;
+mod wait;

@@ -1,0 +1,293 @@
+# shellcheck shell=bash disable=SC2034,SC2154
+# The stages of ./test. Each is a function `stage_NAME`, which first installs what it needs.
+
+skip() { echo "$*" | tee -a "$TENURE_SKIPPED" | sed 's/^/SKIPPED /'; }
+
+# All stages use the binaries of the test build. Another build would compile the dependencies again, with other features.
+export TENURE_BIN="$PWD/target/debug/tenure"
+without_test_build=(lints book deny publish guard source seeds planted)
+build_tests() {
+  [ ! -s "$work/binaries.json" ] || return 0
+  need gcc libc6-dev
+  need_nextest
+  cargo nextest list --workspace --list-type binaries-only --message-format json >"$work/binaries.json"
+  cargo metadata --format-version 1 --no-deps >"$work/packages.json"
+}
+
+# Runs tests of that build without Cargo, which another stage may be using.
+rust_tests() {
+  cargo nextest run --binaries-metadata "$work/binaries.json" --cargo-metadata "$work/packages.json" \
+    --no-fail-fast --status-level "${NEXTEST_STATUS_LEVEL:-slow}" -E "$1"
+}
+
+# The tests that start a program other than `tenure`, and those of the binary's commands.
+slow_tests='package(tenure) & binary(main) + package(database) & kind(test)
+  + package(server) & test(/^vanished::|promtool|on_postgresql|only_a_registered_certificate/)'
+# The stage `simulations` runs these, with optimization.
+simulations='package(sim) & kind(test)'
+
+torture_packages=(e2fsprogs faketime iproute2 nftables procps)
+# For stages with limits on latency: unoptimized members saturate two cores.
+torture_release() {
+  need_as_root "${torture_packages[@]}" postgresql
+  cargo build --quiet --profile optimized
+  target/debug/torture "$@" --tenure target/optimized/tenure
+}
+# The simulations are optimized, and have every assertion, openraft's too. They contain the planted bugs, which are off unless
+# --planted turns one on, so that one build serves all stages.
+with_planted_bugs=(env RUSTC_WORKSPACE_WRAPPER="$PWD/tests/sim/rustc-with-planted-bugs")
+simulation_tests=(--cargo-profile checked -p sim --test leader_sim --test cluster_sim)
+build_simulations=("${with_planted_bugs[@]}" cargo nextest list "${simulation_tests[@]}" --list-type binaries-only --cargo-quiet)
+
+# Each store and workload, with the number of seeds that two cores run in about 20 s.
+simulated=(ideal:20000 ideal+locks:3000 ideal+stops:1500 raft:30 raft+locks:24 raft+stops:40 postgres:60 postgres+locks:60 postgres+stops:110)
+simulate() { # first seed, multiple of those numbers
+  local entry program
+  for entry in "${simulated[@]}"; do
+    [[ $entry == ideal* ]] && program=leader_sim || program=cluster_sim
+    "target/checked/$program" --store "${entry%:*}" --seeds "$1..$(($1 + $2 * ${entry#*:}))"
+  done
+}
+
+python_tests() { # environment, folder
+  PYTHONPATH=clients/python "$1/bin/python" -m unittest discover --start-directory "$2" 2>&1 | tee "$1/tests.log"
+  # Discovery succeeds even if it finds no test.
+  grep -q '^Ran [1-9][0-9]* tests' "$1/tests.log"
+}
+
+# Exit code 4 means that this machine lacks a prerequisite, which the rig has printed.
+torture() {
+  local code=0
+  target/debug/torture "$@" || code=$?
+  [ $code -eq 4 ] || return $code
+  skip "torture $*: a prerequisite is missing"
+}
+
+stage_quick() {
+  cargo fmt --all --check
+  build_tests
+  rust_tests "not ($slow_tests + $simulations)"
+}
+
+# The linters and type checkers of all languages but Rust.
+stage_lints() {
+  need gcc git golang-github-lib-pq-dev npm shellcheck
+  need_python
+  "$python/bin/ruff" format --check --quiet .
+  "$python/bin/ruff" check --quiet .
+  (cd clients/python && "$python/bin/mypy")
+  (cd tests/released && MYPYPATH=../../clients/python "$python/bin/mypy" --strict .)
+  "$python/bin/mypy" --strict --cache-dir target/python/mypy docs/book.py
+  for suite in clients/{go,node} tests/{conformance,examples,install,monitoring,openapi,peers}; do
+    "$suite/run" lint
+  done
+  shellcheck --external-sources test tests/{stages,tools}.sh docs/build examples/shell/*.sh tests/guard/*
+}
+
+stage_clippy() {
+  cargo clippy --workspace --all-targets --quiet -- -D warnings
+  # With the examples, the dependencies have the same features as for clippy, and are not checked again.
+  RUSTDOCFLAGS='-D warnings' cargo doc --workspace --lib --bins --examples --no-deps --quiet
+}
+
+# Builds the book, and checks its links.
+stage_book() {
+  need python3
+  need_program mdbook 0.5
+  docs/build
+}
+
+# The Rust tests that `quick` leaves out. curl runs the README's examples, and etcd and Redis are peers in benchmarks.
+stage_rust() {
+  need ca-certificates curl etcd-server iproute2 openssl pgbouncer postgresql procps prometheus redis-server strace valgrind
+  rust_tests "$slow_tests"
+}
+
+stage_doctests() {
+  cargo test --workspace --doc --quiet
+}
+
+# The crates that can be published, and the programs that depend on them under each of their names.
+published=(--allow-dirty -p tenure-lease -p tenure-api -p tenure-input -p tenure-clock -p tenure-client)
+stage_packages() {
+  cargo package --quiet --no-verify "${published[@]}"
+  python3 tests/released/projects.py
+}
+
+# Compiles each of those crates from its package alone.
+stage_publish() {
+  cargo package --quiet "${published[@]}"
+}
+
+# The licences and sources of the dependencies. `just deny` also checks advisories, which needs the internet.
+stage_deny() {
+  need_program cargo-deny 0.19
+  cargo deny check --hide-inclusion-graph licenses bans sources
+}
+
+stage_python() {
+  need git openssl procps
+  need_python
+  python_tests "$python" clients/python/tests
+}
+
+stage_go() {
+  need openssl python3-venv
+  clients/go/run
+}
+
+stage_node() {
+  need npm openssl
+  clients/node/run
+}
+
+# Each client against a fake member that misbehaves, and their order in a queue behind HAProxy.
+stage_conformance() {
+  need golang-github-lib-pq-dev npm haproxy python3-venv
+  tests/conformance/run rust python go node
+  tests/conformance/run order rust python go node
+}
+
+# The blocking Python client too, and planted bugs, which show that the conformance tests can fail.
+stage_clients() {
+  need golang-github-lib-pq-dev npm haproxy python3-venv
+  tests/conformance/run python-sync
+  tests/conformance/run order python-sync
+  tests/conformance/run planted
+}
+
+# Five jobs in five languages, with a killed and a stopped holder.
+stage_examples() {
+  need golang-github-lib-pq-dev npm postgresql procps python3-venv
+  tests/examples/run
+}
+
+# The same jobs with etcd, ZooKeeper and Redis.
+stage_peers() {
+  need default-jre-headless etcd-server libzookeeper-java postgresql python3-venv redis-server
+  tests/peers/run
+}
+
+stage_openapi() {
+  need python3-venv
+  tests/openapi/run
+}
+
+# Data that earlier versions wrote, and programs that were written against the first release.
+stage_released() {
+  need git golang-github-lib-pq-dev npm postgresql
+  need_python
+  python_tests "$python" tests/released
+}
+
+# Juju's own client, in the last version that knows leaderships.
+stage_juju() {
+  need python3-venv
+  juju="$PWD/target/juju"
+  if ! "$juju/bin/python" -c 'import juju' 2>/dev/null; then
+    python3 -m venv --clear "$juju"
+    "$juju/bin/pip" install --quiet --disable-pip-version-check 'juju==3.5.2.1' || rm -rf "$juju"
+  fi
+  if [ -d "$juju" ]; then
+    python_tests "$juju" tests/juju
+  else
+    skip "juju: pip could not install juju==3.5.2.1"
+  fi
+}
+
+# Builds the releases for the stage `upgrade`.
+stage_previous() {
+  tests/released/upgrade --only-build 1 43a86c7
+}
+
+# Upgrades a loaded cluster from each release, and rolls back. The stage `rust` does so within the current version.
+stage_upgrade() {
+  tests/released/upgrade 1 43a86c7
+}
+
+# The same from the first commit of every format version too.
+stage_formats() {
+  tests/released/upgrade
+}
+
+# The Debian package, the archive, the image, the Kubernetes manifests and the clients' packages.
+stage_install() {
+  need binutils curl dpkg-dev git npm openssl procps python3-venv strace umoci
+  need_as_root debootstrap faketime iproute2 nftables
+  tests/install/run
+}
+
+# From `git clone` to a first lease, with `cargo install`.
+stage_source() {
+  need curl gcc git libc6-dev python3-venv
+  need_as_root iproute2
+  tests/install/run source
+}
+
+# These check correctness only. Speed means nothing on a shared machine.
+stage_benches() {
+  need etcd-server
+  target/debug/tenure bench storm --leases 300 --holders 3 --ttl 10 --seconds 5
+  target/debug/tenure bench storm --leases 300 --holders 3 --ttl 10 --seconds 5 --tls
+  target/debug/tenure bench extend --seconds 2 --vs etcd --runs 1
+}
+
+# The regression guard finds a slower binary, and only that.
+stage_guard() {
+  need valgrind
+  cargo build --quiet --profile optimized
+  tests/guard/run target/optimized/tenure
+}
+
+stage_monitoring() {
+  need chromium fonts-dejavu-core npm openssl postgresql prometheus
+  tests/monitoring/run --quick
+}
+
+# An operator's twelve questions, each while its fault is present.
+stage_questions() {
+  need chromium fonts-dejavu-core npm openssl postgresql prometheus strace
+  tests/monitoring/run questions
+}
+
+# Three members and their clients in network namespaces, with each kind of fault once. A failed run is kept in target/torture.
+stage_torture() {
+  need_as_root "${torture_packages[@]}" golang-github-lib-pq-dev npm python3-venv
+  torture --each 4
+}
+
+# The same seeds each time.
+stage_simulations() {
+  need_nextest
+  "${with_planted_bugs[@]}" cargo nextest run "${simulation_tests[@]}" --no-fail-fast --status-level slow
+  simulate 0 1
+}
+
+stage_scenarios() {
+  torture_release --scenarios
+}
+
+# Firewalls that cut a member off.
+stage_cuts() {
+  torture_release cuts --runs 3
+}
+
+# 200 killed connections and 50 crashes of the database.
+stage_database() {
+  torture_release postgres --full
+}
+
+# New seeds. A seed that fails is printed: add it to tests/sim/regressions.
+stage_seeds() {
+  need_nextest
+  "${build_simulations[@]}" >/dev/null
+  simulate $(($(date +%s) * 100000)) 5
+}
+
+# Shows that the simulations can find bugs.
+stage_planted() {
+  need_nextest
+  "${build_simulations[@]}" >/dev/null
+  target/checked/leader_sim --planted
+  target/checked/cluster_sim --planted
+}
