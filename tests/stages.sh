@@ -8,7 +8,6 @@ export TENURE_BIN="$PWD/target/debug/tenure"
 without_test_build=(lints book deny publish guard source seeds planted)
 build_tests() {
   [ ! -s "$work/binaries.json" ] || return 0
-  need gcc libc6-dev
   need_nextest
   cargo nextest list --workspace --list-type binaries-only --message-format json >"$work/binaries.json"
   cargo metadata --format-version 1 --no-deps >"$work/packages.json"
@@ -22,7 +21,8 @@ rust_tests() {
 
 # The tests that start a program other than `tenure`, and those of the binary's commands.
 slow_tests='package(tenure) & binary(main) + package(database) & kind(test)
-  + package(server) & test(/^vanished::|promtool|on_postgresql|only_a_registered_certificate/)'
+  + package(server) & test(/^vanished::|promtool|on_postgresql|only_a_registered_certificate/)
+  + package(loadtest) & test(/^(redis::server|postgres::rows)::/)'
 # The stage `simulations` runs these, with optimization.
 simulations='package(sim) & kind(test)'
 
@@ -36,7 +36,7 @@ torture_release() {
 # The simulations are optimized, and have every assertion, openraft's too. They contain the planted bugs, which are off unless
 # --planted turns one on, so that one build serves all stages.
 with_planted_bugs=(env RUSTC_WORKSPACE_WRAPPER="$PWD/tests/sim/rustc-with-planted-bugs")
-simulation_tests=(--cargo-profile checked -p sim --test leader_sim --test cluster_sim)
+simulation_tests=(--cargo-profile checked -p sim --test '*')
 build_simulations=("${with_planted_bugs[@]}" cargo nextest list "${simulation_tests[@]}" --list-type binaries-only --cargo-quiet)
 
 # Each store and workload, with the number of seeds that two cores run in about 20 s.
@@ -71,7 +71,7 @@ stage_quick() {
 
 # The linters and type checkers of all languages but Rust.
 stage_lints() {
-  need gcc git golang-github-lib-pq-dev npm shellcheck
+  need golang-github-lib-pq-dev npm shellcheck
   need_python
   "$python/bin/ruff" format --check --quiet .
   "$python/bin/ruff" check --quiet .
@@ -92,7 +92,6 @@ stage_clippy() {
 
 # Builds the book, and checks its links.
 stage_book() {
-  need python3
   need_program mdbook 0.5
   docs/build
 }
@@ -126,7 +125,7 @@ stage_deny() {
 }
 
 stage_python() {
-  need git openssl procps
+  need openssl procps
   need_python
   python_tests "$python" clients/python/tests
 }
@@ -175,7 +174,7 @@ stage_openapi() {
 
 # Data that earlier versions wrote, and programs that were written against the first release.
 stage_released() {
-  need git golang-github-lib-pq-dev npm postgresql
+  need golang-github-lib-pq-dev npm postgresql
   need_python
   python_tests "$python" tests/released
 }
@@ -212,14 +211,14 @@ stage_formats() {
 
 # The Debian package, the archive, the image, the Kubernetes manifests and the clients' packages.
 stage_install() {
-  need binutils curl dpkg-dev git npm openssl procps python3-venv strace umoci
+  need binutils curl dpkg-dev npm openssl procps python3-venv strace umoci
   need_as_root debootstrap faketime iproute2 nftables
   tests/install/run
 }
 
 # From `git clone` to a first lease, with `cargo install`.
 stage_source() {
-  need curl gcc git libc6-dev python3-venv
+  need curl python3-venv
   need_as_root iproute2
   tests/install/run source
 }
@@ -252,7 +251,8 @@ stage_questions() {
 
 # Three members and their clients in network namespaces, with each kind of fault once. A failed run is kept in target/torture.
 stage_torture() {
-  need_as_root "${torture_packages[@]}" golang-github-lib-pq-dev npm python3-venv
+  need_as_root "${torture_packages[@]}" golang-github-lib-pq-dev npm
+  need_python
   torture --each 4
 }
 

@@ -12,7 +12,7 @@ has_package() {
     faketime) compgen -G '/usr/lib/*/faketime/libfaketimeMT.so.1' ;;
     libzookeeper-java) [ -e /usr/share/java/zookeeper.jar ] ;;
     fonts-dejavu-core) [ -d /usr/share/fonts/truetype/dejavu ] ;;
-    ca-certificates) [ -d /etc/ssl/certs ] ;;
+    ca-certificates) [ -e /etc/ssl/certs/ca-certificates.crt ] ;;
     libc6-dev) [ -e /usr/include/stdio.h ] ;;
     gcc) command -v cc ;;
     binutils) command -v strip ;;
@@ -63,7 +63,8 @@ need_python() {
   fi
 }
 
-# Installs a Rust program of this version: from conda-forge if micromamba is there, or else from source.
+# If a Rust program is missing, installs this version of it: from conda-forge if micromamba is
+# there, or else from source.
 need_program() {
   if command -v "$1" >/dev/null; then
     return

@@ -73,7 +73,7 @@ impl Service {
         let timeout = parse::timeout(wait.timeout_ms)?;
         let reply = Box::new(move |waited| responder.respond(CallResult::Waited(waited)));
         let after = wait.after.map(Revision);
-        let registration = if self.legacy.may_affect_wait(&key) {
+        let registration = if self.legacy.may_affect_key(&key) {
             self.legacy.wait(key.clone(), after, reply)
         } else {
             Registration::Begun(self.backend.wait(key.clone(), after, reply))
@@ -119,7 +119,7 @@ impl Service {
         };
         let (credential, reply) = (caller.credential(), Box::new(reply));
         let registration = match pool {
-            Some(pool) if self.legacy.may_affect_wait(&key) => {
+            Some(pool) if self.legacy.may_affect_key(&key) => {
                 self.legacy.acquire_slot(credential, claim, pool, reply)
             }
             None if self.legacy.may_affect_acquire(&claim) => self.legacy.acquire(credential, claim, reply),

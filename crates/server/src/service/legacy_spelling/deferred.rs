@@ -110,14 +110,14 @@ enum Stage {
 type StartFn = Box<dyn FnOnce(Result<(), Option<Unavailable>>) -> Option<WaitId> + Send>;
 
 impl LegacySpelling {
-    /// Whether the lease of a wait may be stored under another spelling.
-    pub(in crate::service) fn may_affect_wait(&self, key: &Key) -> bool {
+    /// Whether a lease or a pool may be stored under another spelling.
+    pub(in crate::service) fn may_affect_key(&self, key: &Key) -> bool {
         !self.keys.is_plain_key(key)
     }
 
     /// Whether the lease or the holder of an acquire may be stored under another spelling.
     pub(in crate::service) fn may_affect_acquire(&self, claim: &Claim) -> bool {
-        self.may_affect_wait(&claim.key) || !claim.holder.as_str().is_ascii()
+        self.may_affect_key(&claim.key) || !claim.holder.as_str().is_ascii()
     }
 
     /// Registers a wait.

@@ -1,8 +1,10 @@
 //! Compatibility with leases that the first release stored under names that are not normalized.
 //!
 //! The service asks [`LegacySpelling::may_affect`] before each proposal, and likewise before each
-//! wait and acquire. For ASCII names, the answer is no once the member has caught up, and the call
-//! goes directly to the replica. Reads go through [`LegacyKeys`], which adds the other spellings.
+//! wait and acquire. For ASCII names, the answer is no once the member has caught up, unless a
+//! legacy key normalizes to ASCII. The call then goes directly to the replica.
+//!
+//! Reads go through [`LegacyKeys`], which adds the other spellings.
 
 mod deferred;
 pub(super) mod legacy_keys;
