@@ -9,7 +9,6 @@ import warnings
 from juju import errors
 from juju.client import client
 from juju.client.connection import Connection
-
 from server import Server
 
 MODEL = "a9b1c2d3-0000-4000-8000-00000000000a"
