@@ -6,25 +6,27 @@ skip() { echo "$*" | tee -a "$TENURE_SKIPPED" | sed 's/^/SKIPPED /'; }
 # All stages use the binaries of the test build. Another build would compile the dependencies again, with other features.
 export TENURE_BIN="$PWD/target/debug/tenure"
 without_test_build=(lints book deny publish guard source seeds planted)
-build_tests() {
-  [ ! -s "$work/binaries.json" ] || return 0
+# The stage `simulations` builds and tests the crate `sim`, with optimization.
+build_tests() { # name, targets
+  [ ! -s "$work/$1.json" ] || return 0
   need_nextest
-  cargo nextest list --workspace --list-type binaries-only --message-format json >"$work/binaries.json"
+  cargo nextest list --workspace --exclude sim "${@:2}" --list-type binaries-only --message-format json >"$work/$1.json"
   cargo metadata --format-version 1 --no-deps >"$work/packages.json"
 }
 
-# Runs tests of that build without Cargo, which another stage may be using.
-rust_tests() {
-  cargo nextest run --binaries-metadata "$work/binaries.json" --cargo-metadata "$work/packages.json" \
-    --no-fail-fast --status-level "${NEXTEST_STATUS_LEVEL:-slow}" -E "$1"
+# Runs tests without Cargo, which another stage may be using.
+rust_tests() { # name of the build, filter
+  cargo nextest run --binaries-metadata "$work/$1.json" --cargo-metadata "$work/packages.json" \
+    --no-fail-fast --status-level "${NEXTEST_STATUS_LEVEL:-slow}" -E "$2"
 }
 
-# The tests that start a program other than `tenure`, and those of the binary's commands.
-slow_tests='package(tenure) & binary(main) + package(database) & kind(test)
-  + package(server) & test(/^vanished::|promtool|on_postgresql|only_a_registered_certificate/)
-  + package(loadtest) & test(/^(redis::server|postgres::rows)::/)'
-# The stage `simulations` runs these, with optimization.
-simulations='package(sim) & kind(test)'
+# `quick` runs the unit tests and these test binaries, except for `slow_tests`. `rust` runs all other tests.
+quick_binaries=(main session fork released tidy)
+# These start another program, or damage the log at every byte.
+slow_tests='package(server) & test(/^vanished::|promtool|on_postgresql|only_a_registered_certificate/)
+  + package(loadtest) & test(/^(redis::server|postgres::rows)::/)
+  + package(replica) & test(/^(log_(bit_flips|power_cut|sealed_records|torn_write|wrong_files)|sweep|faults)::/)'
+quick_tests="(not kind(test)$(printf ' + binary(%s)' "${quick_binaries[@]}")) - ($slow_tests)"
 
 torture_packages=(e2fsprogs faketime iproute2 nftables procps)
 # For stages with limits on latency: unoptimized members saturate two cores.
@@ -36,7 +38,7 @@ torture_release() {
 # The simulations are optimized, and have every assertion, openraft's too. They contain the planted bugs, which are off unless
 # --planted turns one on, so that one build serves all stages.
 with_planted_bugs=(env RUSTC_WORKSPACE_WRAPPER="$PWD/tests/sim/rustc-with-planted-bugs")
-simulation_tests=(--cargo-profile checked -p sim --test '*')
+simulation_tests=(--cargo-profile checked -p sim)
 build_simulations=("${with_planted_bugs[@]}" cargo nextest list "${simulation_tests[@]}" --list-type binaries-only --cargo-quiet)
 
 # Each store and workload, with the number of seeds that two cores run in about 20 s.
@@ -65,8 +67,8 @@ torture() {
 
 stage_quick() {
   cargo fmt --all --check
-  build_tests
-  rust_tests "not ($slow_tests + $simulations)"
+  build_tests quick --lib --bins "${quick_binaries[@]/#/--test=}"
+  rust_tests quick "$quick_tests"
 }
 
 # The linters and type checkers of all languages but Rust.
@@ -99,11 +101,11 @@ stage_book() {
 # The Rust tests that `quick` leaves out. curl runs the README's examples, and etcd and Redis are peers in benchmarks.
 stage_rust() {
   need ca-certificates curl etcd-server iproute2 openssl pgbouncer postgresql procps prometheus redis-server strace valgrind
-  rust_tests "$slow_tests"
+  rust_tests all "not ($quick_tests)"
 }
 
 stage_doctests() {
-  cargo test --workspace --doc --quiet
+  cargo test --workspace --exclude sim --doc --quiet
 }
 
 # The crates that can be published, and the programs that depend on them under each of their names.

@@ -202,7 +202,8 @@ fn every_test_file_is_compiled() {
             let is_module = path.extension().is_some_and(|end| end == "rs")
                 || ["mod.rs", "main.rs"].iter().any(|file| path.join(file).exists());
             let name = path.file_stem().unwrap().to_string_lossy();
-            let is_compiled = main.contains(&format!("mod {name};"))
+            let is_compiled = name == "main"
+                || main.contains(&format!("mod {name};"))
                 || manifest.contains(&format!("[[test]]\nname = \"{name}\""));
             assert!(!is_module || is_compiled, "add `mod {name};` to {folder}/tests/main.rs");
             checked += 1;

@@ -1,5 +1,5 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test stops at its first failure")]
-#![allow(missing_docs, reason = "only tests use this crate")]
+#![allow(missing_docs, clippy::should_implement_trait, reason = "only tests use this crate")]
 //! A real server on a free port, and blocking clients. Reads time out, so that tests cannot hang.
 
 pub mod guarded;
