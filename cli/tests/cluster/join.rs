@@ -9,7 +9,6 @@ use tokio::net::TcpSocket;
 
 use super::dev::{DevCluster, ServerProcess, tenure};
 use crate::steps;
-use support;
 
 /// A new member's data folder and reserved peer port.
 pub(crate) struct Newcomer {

@@ -3,7 +3,6 @@
 use serde_json::{Value, json};
 
 use super::dev::{DevCluster, tenure};
-use support;
 
 /// Runs a command and returns the members in its output, as `1v` for a voter and `4` for an
 /// observer.

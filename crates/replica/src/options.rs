@@ -14,7 +14,7 @@ pub struct Options {
     pub member: u64,
     /// How the member bootstraps. Ignored once it has a log.
     pub first: BootstrapMode,
-    /// Whether [`WriteMark`] has written the bootstrap mark. If so, the member may have voted. It
+    /// Whether [`WriteMark`](crate::WriteMark) has written the bootstrap mark. If so, the member may have voted. It
     /// must then have its log, because without it the member could vote twice.
     pub begun: bool,
     /// What to do with damage in the last batch, which may have been acknowledged.

@@ -39,7 +39,7 @@ pub trait World: 'static {
     /// Hook that observes each installed snapshot, with its last entry and its table.
     fn installed(_member: u64, _last: Option<log::LogId>, _: &lease::Table) {}
 
-    /// Hook that observes the first entry of each term in [`postgres`], with the table after it.
+    /// Hook that observes the first entry of each term in [`crate::postgres`], with the table after it.
     /// `lost` says whether the entry reports lost history.
     fn term_begun(_member: u64, _id: log::LogId, _lost: bool, _: &lease::Table) {}
 
@@ -67,7 +67,7 @@ pub struct Parts<W: World> {
     pub snapshot_disk: Arc<dyn log::Disk>,
     /// How members reach each other.
     pub network: W::Network,
-    /// Called before the member's first vote. It must durably record [`Options::begun`].
+    /// Called before the member's first vote. It must durably record [`crate::Options::begun`].
     pub on_begun: WriteMark,
     /// Called when a write or sync of the log fails. It should end the process at once. In any
     /// case, nothing is acknowledged afterwards.

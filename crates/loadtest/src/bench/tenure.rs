@@ -142,7 +142,7 @@ impl Holder for TenureHolder {
 
     async fn claim_all(&mut self, names: Vec<String>) -> Result<(), RunError> {
         let claims = names.into_iter().map(|name| self.new_claim(name));
-        let grants = claim_all(&Session::clone(&self.session).into(), claims, FRAME_STEPS).await?;
+        let grants = claim_all(&self.session, claims, FRAME_STEPS).await?;
         self.grants.extend(grants);
         Ok(())
     }
