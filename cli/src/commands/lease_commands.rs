@@ -128,6 +128,7 @@ pub(crate) fn extend(args: &Extend) -> Result<Exit, Failure> {
         ttl_ms: args.ttl.map(millis),
         value: args.value.clone(),
         deadline_ms: None,
+        patience_ms: None,
     }))?;
     print_grant(reply, args.json, "extended")
 }

@@ -132,6 +132,7 @@ impl Grant {
             ttl_ms: Some(millis(ttl)),
             value: None,
             deadline_ms: None,
+            patience_ms: None,
         }
     }
 

@@ -165,7 +165,12 @@ impl Task {
                 tracing::debug!(link = link.0, cause, "link lost");
                 self.drop_transport(*link, cause);
             }
-            Input::Opened { link } => tracing::debug!(link = link.0, "link open"),
+            Input::Opened { link } => {
+                tracing::debug!(link = link.0, "link open");
+                if self.transport(*link).and_then(Transport::socket).is_some_and(|it| it.offers.patience) {
+                    self.machine.allow_patience(*link);
+                }
+            }
             _ => {}
         }
         let is_welcome = matches!(&input, Input::Answer { frame, .. } if is_welcome(frame));

@@ -28,11 +28,13 @@ const EXTEND: u8 = 2;
 const RELEASE: u8 = 3;
 const GRANTED: u8 = 4;
 const RELEASED: u8 = 5;
+const PATIENT_EXTEND: u8 = 6;
 
-// These lists are the wire format. A message that uses a newer field must be sent as JSON.
+// These lists are the wire format. A message that uses a newer field needs a new tag, or
+// must be sent as JSON.
 records! {
     Claim { namespace, name, holder, instance, seq, ttl_ms, value, deadline_ms }
-    Extend { namespace, name, token, instance, ttl_ms, value, deadline_ms }
+    Extend { namespace, name, token, instance, ttl_ms, value, deadline_ms; lacks patience_ms }
     Release { namespace, name, token, instance, cooldown_ms, deadline_ms }
     Grant { namespace, name, slot, token, ttl_ms, hold_ms, extend_after_ms, confirmed }
     Released { token }
@@ -42,7 +44,7 @@ records! {
 pub fn encode_call(id: u64, call: &Call, output: &mut Vec<u8>) -> bool {
     write_frame(id, output, |output| match call {
         Call::Claim(claim) => write_tagged(CLAIM, claim, output),
-        Call::Extend(extend) => write_tagged(EXTEND, extend, output),
+        Call::Extend(extend) => write_extend(extend, output),
         Call::Release(release) => write_tagged(RELEASE, release, output),
         Call::Bulk(steps) => write_bulk(steps, write_step, output),
         _ => false,
@@ -67,6 +69,7 @@ pub fn decode_call(mut bytes: &[u8]) -> Result<ClientFrame, DecodeError> {
     let call = match read(input)? {
         CLAIM => Call::Claim(read(input)?),
         EXTEND => Call::Extend(read(input)?),
+        PATIENT_EXTEND => Call::Extend(read_patient_extend(input)?),
         RELEASE => Call::Release(read(input)?),
         BULK => Call::Bulk(read_bulk(read_step, input)?),
         tag => return Err(DecodeError::UnknownTag(tag)),
@@ -106,6 +109,18 @@ fn write_tagged(tag: u8, record: &impl Field, output: &mut Vec<u8>) -> bool {
     true
 }
 
+fn write_extend(extend: &Extend, output: &mut Vec<u8>) -> bool {
+    let Some(patience_ms) = extend.patience_ms else { return write_tagged(EXTEND, extend, output) };
+    write_tagged(PATIENT_EXTEND, extend, output);
+    patience_ms.write(output);
+    true
+}
+
+fn read_patient_extend(input: &mut &[u8]) -> Result<Extend, DecodeError> {
+    let extend = read(input)?;
+    Ok(Extend { patience_ms: Some(read(input)?), ..extend })
+}
+
 fn write_bulk<T>(items: &[T], write: impl Fn(&T, &mut Vec<u8>) -> bool, output: &mut Vec<u8>) -> bool {
     write_tagged(BULK, &(items.len() as u32), output) && items.iter().all(|item| write(item, output))
 }
@@ -113,7 +128,7 @@ fn write_bulk<T>(items: &[T], write: impl Fn(&T, &mut Vec<u8>) -> bool, output: 
 fn write_step(step: &Step, output: &mut Vec<u8>) -> bool {
     match step {
         Step::Claim(claim) => write_tagged(CLAIM, claim, output),
-        Step::Extend(extend) => write_tagged(EXTEND, extend, output),
+        Step::Extend(extend) => write_extend(extend, output),
         Step::Release(release) => write_tagged(RELEASE, release, output),
     }
 }
@@ -138,6 +153,7 @@ fn read_step(tag: u8, input: &mut &[u8]) -> Result<Step, DecodeError> {
     match tag {
         CLAIM => read(input).map(Step::Claim),
         EXTEND => read(input).map(Step::Extend),
+        PATIENT_EXTEND => read_patient_extend(input).map(Step::Extend),
         RELEASE => read(input).map(Step::Release),
         _ => Err(DecodeError::UnknownTag(tag)),
     }

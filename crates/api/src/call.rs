@@ -7,7 +7,7 @@ use crate::{decimal, namespace_default};
 
 debug_without_instance! {
     Claim { namespace, name, holder, seq, ttl_ms, value, deadline_ms }
-    Extend { namespace, name, token, ttl_ms, value, deadline_ms }
+    Extend { namespace, name, token, ttl_ms, value, deadline_ms, patience_ms }
     Release { namespace, name, token, cooldown_ms, deadline_ms }
     Acquire { namespace, name, slots, holder, seq, ttl_ms, value, timeout_ms }
     Transfer { namespace, name, token, to, force, ttl_ms, deadline_ms }
@@ -74,6 +74,11 @@ pub struct Extend {
     /// The request timeout in milliseconds: 1 to 60,000. Default 5,000.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deadline_ms: Option<u64>,
+    /// For a background keep-alive: how many milliseconds the member may delay this extend, so that
+    /// it shares a log entry with others. The member waits at most 250 ms, 2 % of `ttl_ms`, and a
+    /// quarter of `deadline_ms`. An extend with a value never waits. Default 0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub patience_ms: Option<u64>,
 }
 
 /// End a grant, so that the lease can be granted again.

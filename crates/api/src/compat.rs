@@ -41,7 +41,7 @@ frozen_request! {
     Extend {
         namespace: String, name: String, token: u64, instance: Option<u64>, ttl_ms: Option<u64>,
         deadline_ms: Option<u64>
-    } lacks value
+    } lacks value, patience_ms
 }
 
 frozen_request! {

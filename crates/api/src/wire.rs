@@ -11,3 +11,7 @@ pub use crate::{
     NAMESPACE_DEFAULT, Span, VERSION, call::*, claim_all::*, event::*, frame::*, inspect::*, members::*,
     namespaces::*, problem::*, read::*, reply::*, status::*, timing::*, tokens::*, upgrade::*,
 };
+
+/// The header with which a session's handshake offers [`Extend::patience_ms`]. Without it, the
+/// member refuses that field.
+pub const PATIENCE_OFFER_HEADER: &str = "tenure-patience";

@@ -25,7 +25,16 @@ fn step() -> impl Strategy<Value = Step> {
         let ([namespace, name, holder], token, [instance, seq, ttl_ms, deadline_ms], value) = fields;
         match kind {
             0 => Step::Claim(Claim { namespace, name, holder, instance, seq, ttl_ms, value, deadline_ms }),
-            1 => Step::Extend(Extend { namespace, name, token, instance, ttl_ms, value, deadline_ms }),
+            1 => Step::Extend(Extend {
+                namespace,
+                name,
+                token,
+                instance,
+                ttl_ms,
+                value,
+                deadline_ms,
+                patience_ms: seq,
+            }),
             _ => {
                 Step::Release(Release { namespace, name, token, instance, cooldown_ms: ttl_ms, deadline_ms })
             }

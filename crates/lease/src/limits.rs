@@ -134,6 +134,8 @@ pub const WAIT_DEFAULT: Ttl = Ttl::from_millis(30_000);
 /// How far one batch may advance the lease clock. A command has no effect once the lease clock is
 /// more than this past the command's deadline.
 pub const CLAMP: Ttl = Ttl::from_millis(500);
+/// The longest time that a keep-alive may wait for others, so that they share a log entry.
+pub const PATIENCE_MAX: Ttl = Ttl::from_millis(250);
 /// The default ttl of a claim.
 pub const TTL_DEFAULT: Ttl = Ttl::from_millis(15_000);
 /// Rho: the maximum drift rate of any clock, in parts per thousand.
@@ -227,6 +229,13 @@ pub const fn surely_around(length: Ttl) -> Ttl {
     let fast = (1_000 + RHO_PER_MILLE) as u128;
     let around = (length.as_nanos() as u128 * fast).div_ceil(slow);
     Ttl::from_nanos(if around > u64::MAX as u128 { u64::MAX } else { around as u64 })
+}
+
+/// By how much a keep-alive of a grant with this ttl may be moved, so that it shares a log entry with
+/// others: 2 % of the ttl, and at most [`PATIENCE_MAX`].
+pub const fn patience_for(ttl: Ttl) -> Ttl {
+    let share = ttl.as_nanos() / 50;
+    if share < PATIENCE_MAX.as_nanos() { Ttl::from_nanos(share) } else { PATIENCE_MAX }
 }
 
 #[cfg(test)]

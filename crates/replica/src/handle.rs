@@ -49,6 +49,12 @@ impl Handle {
         self.shared.relay.run(|| self.shared.poke()).await;
     }
 
+    /// Waits until `leads`, `trouble` or `drains` of the [`Status`] has changed since the last call
+    /// returned. At most one task may wait.
+    pub async fn health_changed(&self) {
+        std::future::poll_fn(|cx| self.shared.poll_health_change(cx)).await;
+    }
+
     /// Raises the election timeout to at least `min`, and the other timeouts for silence by the
     /// same factor, up to 100. A lower value takes effect gradually.
     pub fn set_election_timeout_min(&self, min: Duration) {

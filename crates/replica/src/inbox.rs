@@ -11,6 +11,7 @@ use crate::clock::Mono;
 use crate::events::{Wake, WatchError, WatchTarget};
 use crate::membership::members::{ChangeResult, MemberChange, MemberChangeError};
 use crate::network::ResponseFuture;
+use crate::patience::PatientGroup;
 use crate::peer::peer_messages::{ForwardedCommand, SyncRequest, SyncResponse};
 use crate::queue::{Place, RemoteAcquire};
 use crate::request::Read;
@@ -21,6 +22,8 @@ use crate::waiter_sync::leader::Registration;
 #[derive(Default)]
 pub(crate) struct Inbox {
     pub(crate) proposals: Vec<PendingCommand>,
+    /// Those of `proposals` that may wait for others.
+    pub(crate) patient: PatientGroup,
     pub(crate) wake_thresholds: WakeThresholds,
     pub(crate) reads: Vec<(Read, Mono)>,
     pub(crate) waits: Vec<u64>,
@@ -41,11 +44,21 @@ pub(crate) struct Inbox {
 pub(crate) struct WakeThresholds {
     pub(crate) extend: usize,
     pub(crate) claim: usize,
+    /// When the driver's timer fires. Patient extends that can wait until then do not wake it.
+    pub(crate) timer: Option<Mono>,
 }
 
 impl Inbox {
+    /// Until when the proposals may stay here, if all of them are patient.
+    pub(crate) fn held_back_until(&self) -> Option<Mono> {
+        self.patient.waits_until(self.proposals.len()).filter(|_| self.stage == Stage::Running)
+    }
+
     /// Whether any proposal from position `first` on must wake the driver.
     pub(crate) fn must_wake(&self, first: usize) -> bool {
+        if let Some(until) = self.held_back_until() {
+            return self.wake_thresholds.timer.is_none_or(|timer| until < timer);
+        }
         self.proposals[first..].iter().any(|pending| match pending.request.command {
             Command::Extend { .. } => self.proposals.len() >= self.wake_thresholds.extend,
             Command::Claim(_) => self.proposals.len() >= self.wake_thresholds.claim,

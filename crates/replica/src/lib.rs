@@ -44,6 +44,7 @@ mod options;
 #[cfg(any(test, feature = "parsers"))]
 #[doc(hidden)]
 pub mod parsers;
+mod patience;
 mod peer;
 mod peer_requests;
 pub mod postgres;
@@ -75,6 +76,7 @@ pub use membership::members::{
 pub use membership::roster::Peer;
 pub use network::{Link, Network, NoNetwork, ReplyFuture, ResponseFuture, SendError};
 pub use options::{BootstrapMode, Options};
+pub use patience::Patience;
 pub use peer::frame::{PEER_FRAME_BYTES_MAX, WireError};
 pub use peer::join::{JoinAttempt, ask_to_join};
 pub use queue::{Absence, TICKET_RETENTION, WaiterView};

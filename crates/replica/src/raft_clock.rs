@@ -8,6 +8,9 @@
 //! | runs slower by the [`Slowdown`] | always | far members have time to answer |
 //! | runs slower still | an election is undecided | voters have time to sync their votes |
 //!
+//! openraft also checks its timers every 10 ms, which would be most of an idle member's work. Except
+//! in an election, its sleeps therefore end only at a [`BEAT`], together with the probes.
+//!
 //! This is safe only because no read relies on openraft's leader lease. The lease clock is another
 //! clock, and counts paused time.
 //!
@@ -26,6 +29,12 @@ use crate::timing::{Slowdown, Stopwatch, Timing};
 
 /// The first reading. openraft subtracts timeouts from instants.
 const ORIGIN: Duration = Duration::from_secs(1 << 20);
+/// The interval of heartbeats, of probes, and of the checks of the election timeout.
+pub(crate) const BEAT: Duration = Duration::from_millis(100);
+/// A member that has just started is about to elect a leader, and waits for no beat for this long.
+const STARTUP: Duration = Duration::from_secs(1);
+/// The most that a pause counts: a beat, and the usual delay of a timer.
+const LAP_MAX: Duration = Duration::from_millis(110);
 /// How often the timeouts of an election can double, once for each term without a leader.
 const DOUBLINGS_MAX: u32 = 3;
 
@@ -72,7 +81,7 @@ impl Drop for Standstill {
 
 impl RaftClock {
     pub(crate) fn new<R: AsyncRuntime>(timing: Arc<Timing>) -> Arc<RaftClock> {
-        let (start, stopwatch) = (R::Instant::now(), Stopwatch::new(Duration::ZERO));
+        let (start, stopwatch) = (R::Instant::now(), Stopwatch::with_lap_max(Duration::ZERO, LAP_MAX));
         let state = Mutex::new(State { stopwatch, reading: ORIGIN, standstills: 0, election: None });
         Arc::new(RaftClock { timing, real: Box::new(move || start.elapsed()), state })
     }
@@ -114,10 +123,18 @@ impl RaftClock {
 
     /// The real time to sleep before `deadline` is checked again; `None` once it has passed.
     fn next_check(&self, deadline: RaftInstant) -> Option<Duration> {
-        let (state, _) = self.advanced();
+        let (state, real) = self.advanced();
         let left = deadline.reading.checked_sub(state.reading).filter(|left| !left.is_zero())?;
+        if state.election.is_none() && real > STARTUP {
+            return Some(until_beat(real));
+        }
         let least = if state.standstills > 0 { Duration::from_millis(10) } else { Duration::from_micros(1) };
         Some(self.slowdown(&state).stretch(left).clamp(least, Stopwatch::INTERVAL))
+    }
+
+    /// The real time until the next beat that is at least half a beat away.
+    pub(crate) fn until_round_ends(&self) -> Duration {
+        BEAT / 2 + until_beat((self.real)() + BEAT / 2)
     }
 
     /// The real time since `instant` was read.
@@ -136,6 +153,10 @@ impl RaftClock {
         let failed_terms = state.election.map_or(0, |last| last.failed_terms + u32::from(last.term < term));
         state.election = (!has_leader).then_some(Election { term, failed_terms, sync_time });
     }
+}
+
+fn until_beat(real: Duration) -> Duration {
+    BEAT - Duration::from_nanos((real.as_nanos() % BEAT.as_nanos()) as u64)
 }
 
 /// A reading of a [`RaftClock`].
@@ -222,6 +243,18 @@ mod tests {
         assert_eq!(second(), 0);
         drop(standstill);
         assert_eq!(second(), 1_000);
+    }
+
+    #[test]
+    fn sleeps_end_at_a_beat_except_in_an_election() {
+        let (clock, second) = clock();
+        let sleep = || clock.next_check(clock.now() + Duration::from_millis(10)).unwrap().as_millis();
+        assert_eq!(sleep(), 10, "at startup");
+        second();
+        second();
+        assert_eq!(sleep(), 100);
+        clock.record_vote(1, false, Duration::ZERO);
+        assert_eq!(sleep(), 10);
     }
 
     #[test]

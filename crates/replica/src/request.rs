@@ -2,6 +2,7 @@
 
 use lease::{Command, CredentialId, Holder, Instance, Key, Table, Ttl};
 
+use crate::patience::Patience;
 use crate::response::{Answer, Reading, ReplyFn, Unavailable};
 
 /// A command to be proposed.
@@ -18,6 +19,8 @@ pub struct Proposal {
     /// The timeout for the answer. The command has no effect once the lease clock passes its
     /// arrival time + this timeout + 500 ms.
     pub deadline: Ttl,
+    /// Set for a keep-alive that may wait for other commands.
+    pub patience: Option<Patience>,
     /// Where the answer goes.
     pub reply: ReplyFn<Answer>,
 }
@@ -27,7 +30,15 @@ impl Proposal {
     /// waiting.
     pub fn new(command: Command, deadline: Ttl, reply: ReplyFn<Answer>) -> Proposal {
         let transfer_policy = TransferPolicy::Wait;
-        Proposal { command, expected_grant: None, transfer_policy, credential: None, deadline, reply }
+        Proposal {
+            command,
+            expected_grant: None,
+            transfer_policy,
+            credential: None,
+            deadline,
+            patience: None,
+            reply,
+        }
     }
 }
 

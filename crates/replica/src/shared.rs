@@ -16,7 +16,7 @@ mod submit;
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::task::Context;
+use std::task::{Context, Poll};
 
 use futures_util::task::AtomicWaker;
 use lease::{Batch, BatchResult, Command, QUEUE_MAX, Table};
@@ -48,6 +48,9 @@ pub(crate) struct Shared {
     pub(crate) timing: Arc<Timing>,
     driver: AtomicWaker,
     poked: AtomicBool,
+    /// Wakes the task that follows this member's health, if `health_changed` is set.
+    health_watcher: AtomicWaker,
+    health_changed: AtomicBool,
     inbox: Mutex<Inbox>,
     state: Mutex<State>,
     status: Mutex<Status>,
@@ -92,6 +95,8 @@ impl Shared {
             timing: Arc::default(),
             driver: AtomicWaker::new(),
             poked: AtomicBool::new(false),
+            health_watcher: AtomicWaker::new(),
+            health_changed: AtomicBool::new(false),
             inbox: Mutex::new(Inbox::default()),
             state: Mutex::new(state),
             status: Mutex::new(Status::default()),
@@ -250,7 +255,21 @@ impl Shared {
     }
 
     pub(crate) fn publish(&self, change: impl FnOnce(&mut Status)) {
-        change(&mut self.status.lock().unwrap_or_else(PoisonError::into_inner));
+        let health = |status: &Status| (status.leads, status.trouble, status.drains);
+        let mut status = self.status.lock().unwrap_or_else(PoisonError::into_inner);
+        let before = health(&status);
+        change(&mut status);
+        if health(&status) != before {
+            drop(status);
+            self.health_changed.store(true, Ordering::Release);
+            self.health_watcher.wake();
+        }
+    }
+
+    /// Ready if the status's `leads`, `trouble` or `drains` has changed since it was last ready.
+    pub(crate) fn poll_health_change(&self, cx: &Context<'_>) -> Poll<()> {
+        self.health_watcher.register(cx.waker());
+        if self.health_changed.swap(false, Ordering::AcqRel) { Poll::Ready(()) } else { Poll::Pending }
     }
 
     /// Starts the shutdown. New requests are rejected from now on.

@@ -262,27 +262,34 @@ impl Timing {
     }
 }
 
-/// Measures how long this process has run, without its pauses. The owner must read it at least every
-/// [`Stopwatch::INTERVAL`].
+/// Measures how long this process has run, without its pauses. The owner must read it regularly:
+/// by default, every [`Stopwatch::INTERVAL`].
 #[derive(Debug)]
 pub(crate) struct Stopwatch {
     last: Duration,
+    /// The most that the time between two readings counts.
+    lap_max: Duration,
 }
 
 impl Stopwatch {
     pub(crate) const INTERVAL: Duration = Duration::from_millis(50);
 
-    /// `now` is the time since any origin.
+    /// `now` is the time since any origin. A pause counts as two intervals.
     pub(crate) fn new(now: Duration) -> Stopwatch {
-        Stopwatch { last: now }
+        Stopwatch::with_lap_max(now, Stopwatch::INTERVAL * 2)
     }
 
-    /// The running time since the previous reading. A pause counts as two intervals.
+    /// A stopwatch for which a pause counts as `lap_max`.
+    pub(crate) fn with_lap_max(now: Duration, lap_max: Duration) -> Stopwatch {
+        Stopwatch { last: now, lap_max }
+    }
+
+    /// The running time since the previous reading.
     pub(crate) fn lap(&mut self, now: Duration) -> Duration {
         let elapsed = now.saturating_sub(self.last);
         self.last += elapsed;
         lease::planted!(PauseCountsAsSilence => return elapsed);
-        elapsed.min(Stopwatch::INTERVAL * 2)
+        elapsed.min(self.lap_max)
     }
 }
 

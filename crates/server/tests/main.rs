@@ -12,6 +12,7 @@ mod introspection;
 mod juju;
 mod juju_agents;
 mod juju_connections;
+mod keep_alives;
 mod lease_log;
 mod locks;
 mod members;

@@ -9,8 +9,8 @@ use lease::{
     Token, Ttl, Value,
 };
 use replica::{
-    Absence, Answer, GrantIdentity, Handle, PoolRequest, Reading, ReplyFn, TransferPolicy, Unavailable,
-    WaitId, WaitOutcome,
+    Absence, Answer, GrantIdentity, Handle, Patience, PoolRequest, Reading, ReplyFn, TransferPolicy,
+    Unavailable, WaitId, WaitOutcome,
 };
 
 use crate::workload::{NAMES, index};
@@ -157,6 +157,12 @@ impl Leases {
     fn named(&self, name: &str, instance: Option<u64>) -> GrantIdentity {
         GrantIdentity { key: self.key(name), instance: instance.map(Instance), holder: None }
     }
+}
+
+/// How long the call may wait for others.
+pub(crate) fn patience(call: &Call) -> Option<Patience> {
+    let Call::Extend(extend) = call else { return None };
+    extend.patience_ms.map(|millis| Patience::new(Ttl::from_millis(millis)))
 }
 
 pub(crate) fn acquire(

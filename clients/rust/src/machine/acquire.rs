@@ -192,6 +192,7 @@ fn confirming(acquire: &wire::Acquire, grant: &wire::Grant) -> Call {
             ttl_ms: Some(acquire.ttl_ms.unwrap_or(api::rules::TTL_DEFAULT.as_millis())),
             value: value.clone(),
             deadline_ms: None,
+            patience_ms: None,
         }),
     }
 }

@@ -69,6 +69,8 @@ struct Connection {
     pinged_at: Option<Instant>,
     /// The frame id of the unanswered hello.
     hello: Option<u64>,
+    /// Whether the member accepts `patience_ms` in an extend.
+    accepts_patience: bool,
 }
 
 impl Connections {
@@ -92,6 +94,11 @@ impl Connections {
         self.current.as_ref().map(|link| link.id)
     }
 
+    /// Whether the member of the current connection accepts `patience_ms` in an extend.
+    pub(super) fn accepts_patience(&self) -> bool {
+        self.current.as_ref().is_some_and(|link| link.accepts_patience)
+    }
+
     /// The index of the current endpoint, or of the next one to try.
     pub(super) fn endpoint(&self) -> usize {
         self.current.as_ref().map_or(self.cursor, |link| link.endpoint)
@@ -112,7 +119,14 @@ impl Connections {
         self.link_last += 1;
         let (id, endpoint) = (LinkId(self.link_last), self.cursor);
         self.cursor = (self.cursor + 1) % self.causes.len();
-        self.candidate = Some(Connection { id, endpoint, heard_at: now, pinged_at: None, hello: None });
+        self.candidate = Some(Connection {
+            id,
+            endpoint,
+            heard_at: now,
+            pinged_at: None,
+            hello: None,
+            accepts_patience: false,
+        });
         (id, endpoint)
     }
 
@@ -196,6 +210,14 @@ impl Machine {
     /// The connection on which calls are sent, if any.
     pub fn link(&self) -> Option<LinkId> {
         self.connections.current()
+    }
+
+    /// Reports that the handshake of this link had [`wire::PATIENCE_OFFER_HEADER`]. Keep-alives on it
+    /// may then wait for others. Call this before [`Input::Opened`](super::Input::Opened).
+    pub fn allow_patience(&mut self, link: LinkId) {
+        if let Some(candidate) = self.connections.candidate.as_mut().filter(|it| it.id == link) {
+            candidate.accepts_patience = true;
+        }
     }
 
     /// Why the machine closed this link in its last step.

@@ -192,7 +192,14 @@ impl Machine {
             Purpose::Confirm { .. } => Some(now.after(op.confirmation_deadline(self.config.endpoints.len()))),
             _ => op.ends,
         };
-        let (call, deadline) = with_deadline(call, now, op.began, ends);
+        let (mut call, deadline) = with_deadline(call, now, op.began, ends);
+        let mut patience = Duration::ZERO;
+        if let Call::Extend(extend) = &mut call {
+            // An older member would refuse the field, even if the caller has set it.
+            let wanted = extend.patience_ms.or_else(|| op.patience_ms(now));
+            extend.patience_ms = wanted.filter(|_| self.connections.accepts_patience());
+            patience = Duration::from_millis(extend.patience_ms.unwrap_or(0));
+        }
         let not_after = match call {
             Call::Acquire(_) => NEVER,
             _ => not_after(now, deadline),
@@ -200,7 +207,7 @@ impl Machine {
         if !call.has_effect() {
             op.attempts.clear();
         }
-        op.attempts.push(Attempt { frame, sent_at: now, not_after });
+        op.attempts.push(Attempt { frame, sent_at: now, not_after, patience });
         let give_up_at =
             op.attempt_timeout(&self.response_times, self.config.endpoints.len()).map(|it| now.after(it));
         op.stage = Stage::InFlight { frame, link, give_up_at };

@@ -125,6 +125,7 @@ impl Machine {
             ttl_ms: Some(millis(belief.ttl())),
             value: None,
             deadline_ms: None,
+            patience_ms: None,
         });
         // Stop trying when the belief ends. A later extend would restore a grant that the caller
         // already treats as lost.

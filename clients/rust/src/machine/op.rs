@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::rules::{Ttl, patience_for};
 use api::wire::{self, Call};
 use smallvec::SmallVec;
 
@@ -10,6 +11,7 @@ use super::deadlines::{ACQUIRE_DEADLINE, tries_pool_once};
 use super::lease_name::{LeaseName, Names};
 use super::response_times::ResponseTimes;
 use super::{LinkId, OpId, Request};
+use crate::clock::millis;
 use crate::{Instant, Unknown};
 
 /// The longest timeout of one attempt while the cluster is fast. The call is then sent to another
@@ -89,6 +91,8 @@ pub(super) struct Attempt {
     pub(super) sent_at: Instant,
     /// After this time, the attempt can no longer take effect.
     pub(super) not_after: Instant,
+    /// How long the member may hold the attempt back.
+    pub(super) patience: Duration,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -152,6 +156,17 @@ impl Op {
             _ => ACQUIRE_DEADLINE,
         };
         Some(slow.min(most).max(base))
+    }
+
+    /// How many milliseconds the next attempt may wait for other keep-alives. Only the first attempt
+    /// of an automatic extend may, while the belief lasts for more than half of the ttl.
+    pub(super) fn patience_ms(&self, now: Instant) -> Option<u64> {
+        let (Purpose::AutoExtend(_), Some(ttl), Some(ends)) = (&self.purpose, self.ttl, self.ends) else {
+            return None;
+        };
+        let is_first = self.attempts.is_empty() && self.settled == 0 && self.last.is_none();
+        let patience_ms = patience_for(Ttl::from_millis(millis(ttl))).as_millis();
+        (is_first && now.until(ends) > ttl / 2).then_some(patience_ms)
     }
 
     /// The deadline of the next attempt of a confirmation. It doubles after each round of failed

@@ -66,7 +66,7 @@ impl Machine {
             ReplyClass::Done(reply) => {
                 let attempt = op.attempts.remove(at);
                 if op.base_timeout().is_some() {
-                    self.response_times.record(attempt.sent_at.until(now));
+                    self.response_times.record(attempt.sent_at.until(now).saturating_sub(attempt.patience));
                 }
                 self.done(now, id, &attempt, reply, others_since);
             }

@@ -10,6 +10,7 @@ mod cooldowns;
 mod late_responses;
 mod lease_sets;
 mod model;
+mod patience;
 mod pools;
 mod rejoining;
 mod releases;

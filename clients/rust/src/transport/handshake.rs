@@ -10,7 +10,7 @@ use tokio::net::TcpStream;
 use tokio_tungstenite::tungstenite::handshake::client::generate_key;
 use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
 
-use super::socket::{Socket, poll_append};
+use super::socket::{Offers, Socket, poll_append};
 use crate::dial::dial;
 use crate::tls::{self, Tls};
 use crate::token::require_private;
@@ -40,8 +40,7 @@ impl From<String> for ConnectError {
 /// A response that accepts the WebSocket.
 struct Upgrade {
     head_bytes: usize,
-    /// Whether the member accepts [`api::binary`].
-    binary: bool,
+    offers: Offers,
 }
 
 pub(super) async fn connect(
@@ -75,8 +74,8 @@ async fn handshake(
         // In TLS 1.3, the rejection of a client certificate arrives only now, after the client has
         // finished its TLS handshake.
         poll_fn(|cx| poll_append(&mut stream, cx, &mut received)).await.map_err(cause)?;
-        if let Some(Upgrade { head_bytes, binary }) = parse_response(&received, &key)? {
-            return Ok(Socket::new(stream, binary, received.split_off(head_bytes)));
+        if let Some(Upgrade { head_bytes, offers }) = parse_response(&received, &key)? {
+            return Ok(Socket::new(stream, offers, received.split_off(head_bytes)));
         }
     }
 }
@@ -119,7 +118,11 @@ fn parse_response(received: &[u8], key: &str) -> Result<Option<Upgrade>, Connect
     if !is_valid {
         return Err(wrong_protocol("its upgrade headers do not match the request"));
     }
-    Ok(Some(Upgrade { head_bytes, binary: header(api::binary::HEADER) == api::binary::VERSION.as_bytes() }))
+    let offers = Offers {
+        binary: header(api::binary::HEADER) == api::binary::VERSION.as_bytes(),
+        patience: !header(api::wire::PATIENCE_OFFER_HEADER).is_empty(),
+    };
+    Ok(Some(Upgrade { head_bytes, offers }))
 }
 
 fn rejection(status: StatusCode, body: &[u8]) -> ConnectError {

@@ -21,11 +21,19 @@ const READ_BYTES: usize = 8 * 1024;
 /// Enough for most calls, so that encoding does not grow the buffer.
 const CALL_BYTES: usize = 256;
 
+/// What the member accepts beyond the protocol of the first version.
+#[derive(Clone, Copy)]
+pub(crate) struct Offers {
+    /// The frames of [`api::binary`].
+    pub(super) binary: bool,
+    /// `patience_ms` in an extend.
+    pub(crate) patience: bool,
+}
+
 pub(crate) struct Socket {
     stream: Stream,
     decoder: Decoder,
-    /// Whether the member accepts [`api::binary`].
-    binary: bool,
+    pub(crate) offers: Offers,
     input: Buffer,
     output: Buffer,
     /// The payload of the latest unanswered ping. Older pings need no pong (RFC 6455, 5.5.3), so a
@@ -39,11 +47,11 @@ pub(crate) struct Socket {
 
 impl Socket {
     /// `received` contains the bytes that followed the handshake's response.
-    pub(super) fn new(stream: Stream, binary: bool, received: Vec<u8>) -> Socket {
+    pub(super) fn new(stream: Stream, offers: Offers, received: Vec<u8>) -> Socket {
         Socket {
             stream,
             decoder: Decoder::new(Role::Client, REPLY_BYTES_MAX),
-            binary,
+            offers,
             input: Buffer { bytes: received, start: 0 },
             output: Buffer::default(),
             ping: None,
@@ -58,7 +66,7 @@ impl Socket {
     /// The call is too large or cannot be encoded. Nothing was queued.
     pub(crate) fn send(&mut self, frame: &ClientFrame) -> Result<(), Problem> {
         let mut payload = Vec::with_capacity(CALL_BYTES);
-        let is_binary = self.binary
+        let is_binary = self.offers.binary
             && api::binary::encode_call(frame.id, &frame.call, &mut payload)
             && fits_as_json(&frame.call, payload.len());
         if !is_binary {
@@ -135,7 +143,7 @@ impl Socket {
             };
             let frame = match message {
                 Message::Text(text) => serde_json::from_str(&text).map(Some).map_err(unreadable),
-                Message::Binary(bytes) if self.binary => {
+                Message::Binary(bytes) if self.offers.binary => {
                     api::binary::decode_reply(&bytes).map(Some).map_err(unreadable)
                 }
                 Message::Binary(_) => Err("an unexpected binary frame".to_owned()),

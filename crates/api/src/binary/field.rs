@@ -49,16 +49,16 @@ macro_rules! integers {
 
 integers!(u8, u32, u64);
 
-/// Encodes each struct as its fields, in the given order.
+/// Encodes each struct as its fields, in the given order. The field after `lacks` is not encoded.
 macro_rules! records {
-    ($($type:ident { $($field:ident),* })*) => {$(
+    ($($type:ident { $($field:ident),* $(; lacks $added:ident)? })*) => {$(
         impl Field for $type {
             fn write(&self, output: &mut Vec<u8>) {
                 $(self.$field.write(output);)*
             }
 
             fn read(input: &mut &[u8]) -> Result<Self, DecodeError> {
-                Ok(Self { $($field: read(input)?),* })
+                Ok(Self { $($field: read(input)?,)* $($added: None)? })
             }
         }
     )*};

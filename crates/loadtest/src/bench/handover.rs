@@ -234,6 +234,7 @@ impl Queue {
             instance: Some(*instance),
             ttl_ms: Some(TTL_MS),
             deadline_ms: None,
+            patience_ms: None,
         });
         let grant = granted(session.call(extend, TIMEOUT).await)?;
         if grant.confirmed {

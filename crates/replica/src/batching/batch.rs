@@ -47,7 +47,7 @@ pub(crate) struct PendingCommand {
 impl PendingCommand {
     /// The command of a local client, which arrived at `now`.
     pub(crate) fn new(proposal: Proposal, now: Mono) -> PendingCommand {
-        let Proposal { command, expected_grant, transfer_policy, credential, deadline, reply } = proposal;
+        let Proposal { command, expected_grant, transfer_policy, credential, deadline, reply, .. } = proposal;
         let (request, due) = (Request { not_after: None, command }, now.after(deadline));
         let origin = Origin::Client(reply);
         PendingCommand {

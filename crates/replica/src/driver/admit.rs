@@ -326,11 +326,11 @@ fn check_claim(state: &State, lease_now: Time, in_grace: bool, claim: &mut Claim
     let queue = &state.queue;
     // A claim overtakes no waiter if its holder already has the grant, or is the only holder
     // allowed to claim during a cooldown.
-    let is_open = state.table.is_open(lease_now, &claim.key);
+    let is_open = || state.table.is_open(lease_now, &claim.key);
     match origin {
         // An acquire with a ticket from an earlier leader keeps its position instead of claiming.
         // An abandoned acquire is answered when it tries to join.
-        Origin::Acquire(id) if is_open => {
+        Origin::Acquire(id) if is_open() => {
             if in_grace
                 || queue.ticket(*id).is_some()
                 || queue.is_abandoned(*id)
@@ -340,7 +340,7 @@ fn check_claim(state: &State, lease_now: Time, in_grace: bool, claim: &mut Claim
             }
             claim.ttl = first_claim_ttl(state, claim);
         }
-        Origin::Client(_) | Origin::Follower(_) if is_open && queue.would_overtake(claim) => {
+        Origin::Client(_) | Origin::Follower(_) if queue.would_overtake(claim) && is_open() => {
             return Check::Queued;
         }
         _ => {}

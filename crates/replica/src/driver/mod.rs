@@ -70,7 +70,7 @@ use crate::batching::batch::{Batcher, Origin, PendingCommand};
 use crate::batching::batch_delay::BatchDelay;
 use crate::clock::{LeaseClock, Mono, duration, ttl};
 use crate::engine::{Engine, Leadership, ProposeResult};
-use crate::inbox::{OutboundFrame, Stage};
+use crate::inbox::{InboundRequest, OutboundFrame, Stage};
 use crate::queue::Queue;
 use crate::relay::Answers;
 use crate::request::{Read, TransferPolicy};
@@ -273,7 +273,7 @@ impl<E: Engine> Driver<E> {
             if self.is_finished() {
                 break;
             }
-            self.set_wake_thresholds();
+            self.set_wake_thresholds(wake_at);
             self.sleep::<R>(wake_at).await;
         }
         self.finish();
@@ -313,8 +313,18 @@ impl<E: Engine> Driver<E> {
         self.wake_at(now, tick_at)
     }
 
-    fn take_inbox(&mut self, now: Mono) {
+    /// Takes the proposals from the inbox, unless all are patient and no entry is due anyway.
+    fn take_proposals(&mut self, now: Mono, has_forwarded: bool) {
         let mut inbox = self.shared.inbox();
+        if inbox.held_back_until().is_some_and(|until| now < until) && !has_forwarded {
+            // `tick_at` locks the state, which comes first in the lock order.
+            drop(inbox);
+            if self.tick_at().is_none_or(|at| now < at) {
+                return;
+            }
+            inbox = self.shared.inbox();
+        }
+        inbox.patient.release(now);
         if self.unchecked.is_empty() {
             // Both buffers are reused, and no command is copied.
             self.unchecked.shrink_to(BATCH_COMMANDS_MAX);
@@ -322,6 +332,10 @@ impl<E: Engine> Driver<E> {
         } else {
             self.unchecked.append(&mut inbox.proposals);
         }
+    }
+
+    fn take_inbox(&mut self, now: Mono) {
+        let mut inbox = self.shared.inbox();
         let reads = std::mem::take(&mut inbox.reads);
         let waits = std::mem::take(&mut inbox.waits);
         let acquires = std::mem::take(&mut inbox.acquires);
@@ -331,6 +345,8 @@ impl<E: Engine> Driver<E> {
         let outgoing = std::mem::take(&mut inbox.outgoing);
         let stage = inbox.stage;
         drop(inbox);
+        // After `stage` was read, so that a stop leaves no proposal behind.
+        self.take_proposals(now, incoming.iter().any(|it| matches!(it, InboundRequest::Commands(..))));
         for OutboundFrame { member, frame, timeout, response } in outgoing {
             drop(response.send(self.engine.ask_transport(member, frame, timeout)));
         }

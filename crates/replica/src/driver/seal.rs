@@ -193,7 +193,7 @@ impl<E: Engine> Driver<E> {
 
     /// When the next tick is due, if anything can expire: 1 ns after the next deadline, and at
     /// least every 250 ms.
-    fn tick_at(&self) -> Option<Mono> {
+    pub(super) fn tick_at(&self) -> Option<Mono> {
         let clock = self.clock.as_ref()?;
         let mut state = self.shared.state();
         if !state.table.needs_ticks() {

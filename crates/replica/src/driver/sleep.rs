@@ -43,7 +43,8 @@ impl<E: Engine> Driver<E> {
             [self.waiters_at(now), self.handovers.retry_at(now), self.behind_at(now), self.changes_at(now)];
         let others = [turn_at, absent_at, tick_at, self.stop_by].into_iter().chain(timers);
         let forward_at = self.forward_at(now);
-        let all = [scan_at, append_at, barrier_at, forward_at].into_iter().chain(others);
+        let patient_at = self.shared.inbox().held_back_until();
+        let all = [scan_at, append_at, barrier_at, forward_at, patient_at].into_iter().chain(others);
         all.flatten().fold(idle, Mono::min)
     }
 
@@ -67,7 +68,7 @@ impl<E: Engine> Driver<E> {
 
     /// While the next batch is delayed, a new extend or claim could only wait for it. The command
     /// stays in the inbox until the driver wakes for that batch, which saves two thread switches.
-    pub(super) fn set_wake_thresholds(&self) {
+    pub(super) fn set_wake_thresholds(&self, wake_at: Mono) {
         let missing = |lane| match self.role {
             // A completed entry wakes the driver. So does the timeout scan, if the entry is slow.
             Role::Leader if self.batcher.len() > 0 || !self.in_flight.is_empty() => {
@@ -81,8 +82,11 @@ impl<E: Engine> Driver<E> {
         // Deferred commands must not fill the inbox.
         let threshold = |lane| missing(lane).min(self.shared.capacity() / 2);
         let mut inbox = self.shared.inbox();
-        inbox.wake_thresholds =
-            WakeThresholds { extend: threshold(Lane::Priority), claim: threshold(Lane::Others) };
+        inbox.wake_thresholds = WakeThresholds {
+            extend: threshold(Lane::Priority),
+            claim: threshold(Lane::Others),
+            timer: Some(wake_at),
+        };
         // Commands that arrived during the step saw the previous thresholds.
         if inbox.must_wake(0) {
             drop(inbox);

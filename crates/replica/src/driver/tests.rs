@@ -205,8 +205,8 @@ fn extends_wake_the_driver_only_to_start_or_end_a_delay() {
         flood.ask(count, || command.clone());
         let is_poked = driver.shared.poll_poked(&Context::from_waker(std::task::Waker::noop()));
         if is_poked {
-            step(&mut driver);
-            driver.set_wake_thresholds();
+            let wake_at = step(&mut driver);
+            driver.set_wake_thresholds(wake_at);
         }
         is_poked
     };

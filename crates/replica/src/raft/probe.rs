@@ -19,6 +19,7 @@ use crate::clock::duration;
 use crate::engine::Engine as _;
 use crate::membership::contact::{Contacts, PROBE_TIMEOUT, ROUND};
 use crate::peer::peer_messages::{PeerRequest, encode_request};
+use crate::raft_clock::BEAT;
 use crate::timing::RoundMerger;
 
 /// An observer is probed in one of this many rounds. After regular probes, an observer of an older
@@ -26,6 +27,8 @@ use crate::timing::RoundMerger;
 const OBSERVER_ROUNDS: u64 = 5;
 /// How often the only voter checks for new voters.
 const ALONE: Duration = Duration::from_secs(1);
+
+const _: () = assert!(ROUND.as_nanos() == BEAT.as_nanos(), "a round ends at each beat");
 
 impl<W: World> Raft<W> {
     /// Probes the voters until the member stops.
@@ -39,7 +42,8 @@ impl<W: World> Raft<W> {
             let is_due = |id: &u64| voters.contains(id) || rounds.is_multiple_of(OBSERVER_ROUNDS);
             let due = targets.iter().filter(|(id, _)| is_due(id));
             asked.extend(due.map(|(id, address)| self.probe(*id, address)));
-            let mut timer = pin!(W::Runtime::sleep(if targets.is_empty() { ALONE } else { ROUND }));
+            let round = if targets.is_empty() { ALONE } else { self.clock.until_round_ends() };
+            let mut timer = pin!(W::Runtime::sleep(round));
             let mut round_trips = BTreeMap::new();
             poll_fn(|cx| {
                 // A later answer is for a later probe, and so has waited least.

@@ -30,7 +30,7 @@ impl Shared {
         }
         let (backlog, is_full) = (self.backlog.load(Ordering::Relaxed), self.is_full());
         let (first, mut refused) = (inbox.proposals.len(), Vec::new());
-        for proposal in proposals {
+        for mut proposal in proposals {
             // The priorities match the batcher's: extends are rejected last, and claims first.
             let capacity = match &proposal.command {
                 Command::Extend { .. } | Command::ExtendWithValue { .. } => 2 * self.capacity,
@@ -39,6 +39,9 @@ impl Shared {
                 _ => self.capacity + self.capacity / 2,
             };
             if inbox.proposals.len() + backlog < capacity {
+                if let Some(patience) = proposal.patience.take() {
+                    inbox.patient.push(patience, now);
+                }
                 inbox.proposals.push(PendingCommand::new(proposal, now));
             } else {
                 refused.push(proposal)

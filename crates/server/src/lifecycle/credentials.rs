@@ -15,8 +15,6 @@ use crate::config::FirstToken;
 use crate::protocols::{GoAway, RouterState};
 use crate::service::{CallResult, CredentialChange, Service};
 
-/// The refresh interval of the credential cache. A revoked token may stay valid for this long.
-const REFRESH_EVERY: Duration = Duration::from_millis(250);
 /// The initial delay between attempts to install the first token.
 const TRY_EVERY: Duration = Duration::from_millis(20);
 /// The longest delay after a rejected attempt. An attempt queries every member, and a member of an
@@ -45,7 +43,7 @@ async fn refresh(protocols: RouterState) {
             protocols.sessions.end_where(&GoAway::Unauthenticated, |caller| !access.is_authenticated(caller));
         }
         access.audit_omitted();
-        tokio::time::sleep(REFRESH_EVERY).await;
+        crate::os::upkeep::due().await;
     }
 }
 

@@ -1,23 +1,27 @@
 //! Sends sessions to other members while this one cannot serve them well.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
+use replica::Handle;
+
+use crate::os::upkeep;
 use crate::protocols::{self, GoAway, RouterState};
 
 /// The go-away reason of a partitioned member.
 const BEHIND: &str = "this member has no contact with the store (Raft quorum or database)";
 /// The go-away reason of a member that cannot reach its leader.
 const UNANSWERED: &str = "this member receives the leader's heartbeats, but its own requests get no response";
-/// How often a member checks whether it should ask its sessions to move to another member.
-const HEALTH_CHECK_EVERY: Duration = Duration::from_millis(50);
-/// The go-away notice is repeated after this many checks.
-const CHECKS_PER_NOTICE: u32 = 100;
+/// How often the go-away notice is repeated.
+const NOTICE_EVERY: Duration = Duration::from_secs(5);
 
 /// Asks all sessions to move to another member while this one is partitioned or draining.
-pub(crate) async fn redirect_while_unhealthy(protocols: RouterState) {
-    let (mut announced, mut checks): (Option<GoAway>, u32) = (None, 0);
+pub(crate) async fn redirect_while_unhealthy(protocols: RouterState, replica: Handle) {
+    let (mut announced, mut announced_at): (Option<GoAway>, _) = (None, Instant::now());
     loop {
-        tokio::time::sleep(HEALTH_CHECK_EVERY).await;
+        tokio::select! {
+            () = replica.health_changed() => {}
+            () = upkeep::due() => {}
+        }
         if protocols.service.is_stopping() {
             return;
         }
@@ -36,12 +40,12 @@ pub(crate) async fn redirect_while_unhealthy(protocols: RouterState) {
                 (going.clone(), going)
             }),
         };
-        checks += 1;
         let is_new = announced.as_ref() != going.as_ref().map(|(_, newcomers)| newcomers);
         // Repeat the notice: a client that found no other member earlier may find one now.
-        if !is_new && !checks.is_multiple_of(CHECKS_PER_NOTICE) {
+        if !is_new && announced_at.elapsed() < NOTICE_EVERY {
             continue;
         }
+        announced_at = Instant::now();
         if let Some(announced) = &announced {
             protocols.sessions.stay(announced);
         }

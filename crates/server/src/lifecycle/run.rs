@@ -140,7 +140,7 @@ impl Server {
             &protocols.times,
         );
         runtime.spawn(protocols::listener::listen::accept(listener, router, connection_admission, stopping));
-        runtime.spawn(redirect_while_unhealthy(protocols.clone()));
+        runtime.spawn(redirect_while_unhealthy(protocols.clone(), replica.handle()));
         if let Some(queries) = replica.queries.take() {
             runtime.spawn(protocols::http::status::answer_queries(protocols.clone(), key_exchange, queries));
         }

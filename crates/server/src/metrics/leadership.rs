@@ -6,8 +6,8 @@ use juju::introspection::History;
 
 use crate::tls;
 
-/// The history of this member's leadership. It is updated by polling, and so misses a period of
-/// leadership that starts and ends between two polls.
+/// The history of this member's leadership. Another thread than the replica's updates it, and so
+/// can miss a very short period of leadership.
 #[derive(Debug)]
 pub(crate) struct LeadershipTracker(Mutex<History>);
 

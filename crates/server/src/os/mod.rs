@@ -1,4 +1,4 @@
-//! Thin layers over the operating system: files, clocks, memory, threads and systemd.
+//! Thin layers over the operating system: files, clocks, memory, threads, timers and systemd.
 
 pub(crate) mod clock;
 pub(crate) mod failpoints;
@@ -7,3 +7,4 @@ pub(crate) mod memory;
 pub(crate) mod rotating_file;
 pub(crate) mod systemd;
 pub(crate) mod thread_join;
+pub(crate) mod upkeep;

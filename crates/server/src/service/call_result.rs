@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use api::wire::{Problem, Reply, Stale};
 use lease::{Credential, CredentialId, End, GrantView, Key, LeaseView, Refusal, Revision, Token, Ttl};
-use replica::{Answer, Reading, Unavailable, WaitOutcome, WatchError};
+use replica::{Answer, Patience, Reading, Unavailable, WaitOutcome, WatchError};
 
 use super::backend::MembershipResult;
 use crate::identity::Caller;
@@ -117,12 +117,29 @@ pub(crate) struct LeaseRequest {
     pub(crate) is_restricted: bool,
     /// Whether this revoke would end a cooldown if the cluster version were higher.
     pub(crate) needs_upgrade: bool,
+    /// Set for an extend that may wait for others.
+    pub(crate) patience: Option<Patience>,
+    /// About how many leases are held. `None` if the time of the next extend is not to be aligned.
+    pub(crate) held: Option<u64>,
 }
 
 impl LeaseRequest {
     /// A request of a caller who may see all leases.
     pub(super) fn of(namespace: String, name: String, action: LeaseAction) -> LeaseRequest {
-        LeaseRequest { namespace, name, action, is_restricted: false, needs_upgrade: false }
+        LeaseRequest {
+            namespace,
+            name,
+            action,
+            is_restricted: false,
+            needs_upgrade: false,
+            patience: None,
+            held: None,
+        }
+    }
+
+    /// How long the request waited for others, with its client's consent.
+    pub(super) fn waited(&self) -> Ttl {
+        self.patience.as_ref().map_or(Ttl::ZERO, Patience::waited)
     }
 
     /// Restricts the reply to what `caller` may see.

@@ -38,12 +38,12 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::{
     Arc,
-    atomic::{AtomicBool, Ordering},
+    atomic::{AtomicBool, AtomicU64, Ordering},
 };
 use std::time::{Duration, Instant};
 
 use api::wire::{Call, Code, Problem, Welcome};
-use lease::{DEADLINE_DEFAULT, DEADLINE_MAX, Ttl};
+use lease::{DEADLINE_DEFAULT, DEADLINE_MAX, Holder, Ttl};
 use replica::{Proposal, Status};
 
 pub(crate) use authentication::unauthenticated;
@@ -83,6 +83,8 @@ pub(crate) struct Service {
     stopping: AtomicBool,
     /// The first operator token is still being installed.
     first_token: AtomicBool,
+    /// The number of held leases at the last upkeep.
+    held: AtomicU64,
     legacy: LegacySpelling,
     scans: search::ScanThread,
     cluster: u128,
@@ -125,6 +127,7 @@ impl Service {
             welcome,
             stopping,
             first_token,
+            held: AtomicU64::new(0),
             scans: search::ScanThread::default(),
             cluster,
             joins: false,
@@ -171,6 +174,7 @@ impl Service {
     pub(crate) fn run_upkeep(&self, status: &Status) {
         self.maintain_legacy_spellings();
         self.leadership.observe(status.leads);
+        self.held.store(status.held, Ordering::Relaxed);
     }
 
     /// Rejects all further calls with `stopping`.
@@ -231,10 +235,24 @@ impl Service {
         match prepared {
             Ok((request, draft)) => {
                 let responder = TimedResponder::new(&self.requests, Instant::now(), responder);
-                self.send_proposal(draft.into_proposal(caller, caller.only(), request, responder))
+                self.send_proposal(self.proposal(draft, caller, caller.only(), request, responder))
             }
             Err(problem) => responder.reject(problem),
         }
+    }
+
+    /// Completes a proposal, and records what the timing of the next extend depends on.
+    fn proposal(
+        &self,
+        draft: Draft,
+        caller: &Caller,
+        only_holder: Option<Holder>,
+        request: LeaseRequest,
+        responder: impl Responder,
+    ) -> Proposal {
+        let held = Some(self.held.load(Ordering::Relaxed));
+        let request = LeaseRequest { patience: draft.patience.clone(), held, ..request };
+        draft.into_proposal(caller, only_holder, request, responder)
     }
 
     fn send_proposal(&self, proposal: Proposal) {

@@ -2,7 +2,7 @@
 
 use api::wire::{Code, Problem, Step};
 use lease::{Claim, Command, Holder, Instance, Key, LOCKS_SINCE, RevokeWhen, Seq, Successor, Ttl};
-use replica::{GrantIdentity, Proposal, TransferPolicy, WatchTarget};
+use replica::{GrantIdentity, Patience, Proposal, TransferPolicy, WatchTarget};
 
 use super::{CallResult, LeaseAction, LeaseRequest, Responder, Service, parse};
 use crate::identity::Caller;
@@ -13,6 +13,7 @@ pub(super) struct Draft {
     expected_grant: Option<GrantIdentity>,
     transfer_policy: TransferPolicy,
     deadline: Ttl,
+    pub(super) patience: Option<Patience>,
 }
 
 pub(super) type PrepareResult<T> = Result<(LeaseRequest, T), Problem>;
@@ -24,6 +25,7 @@ impl Draft {
             expected_grant: None,
             transfer_policy: TransferPolicy::Wait,
             deadline: parse::deadline(deadline_ms)?,
+            patience: None,
         })
     }
 
@@ -48,7 +50,7 @@ impl Draft {
         request: LeaseRequest,
         responder: impl Responder,
     ) -> Proposal {
-        let Draft { command, expected_grant, transfer_policy, deadline } = self;
+        let Draft { command, expected_grant, transfer_policy, deadline, patience } = self;
         let expected_grant =
             expected_grant.map(|expected_grant| GrantIdentity { holder: only_holder, ..expected_grant });
         let request = request.seen_by(caller);
@@ -59,6 +61,7 @@ impl Draft {
             transfer_policy,
             credential: caller.credential(),
             deadline,
+            patience,
             reply,
         }
     }
@@ -83,7 +86,16 @@ pub(super) fn extend(extend: api::wire::Extend) -> PrepareResult<Draft> {
         None => Command::Extend { token, ttl },
     };
     let draft = Draft::of(&request, extend.instance, command, extend.deadline_ms)?;
-    Ok((request, draft))
+    let wanted_ms = extend.patience_ms.filter(|_| extend.value.is_none());
+    let patience = wanted_ms.and_then(|wanted_ms| patience(wanted_ms, ttl, draft.deadline));
+    Ok((request, Draft { patience, ..draft }))
+}
+
+/// The patience of an extend that asks for `wanted_ms`. `ttl` is zero if the extend names none.
+fn patience(wanted_ms: u64, ttl: Ttl, deadline: Ttl) -> Option<Patience> {
+    let most = if ttl == Ttl::ZERO { lease::PATIENCE_MAX } else { lease::patience_for(ttl) };
+    let limit_ms = wanted_ms.min(most.as_millis()).min(deadline.as_millis() / 4);
+    (limit_ms > 0).then(|| Patience::new(Ttl::from_millis(limit_ms)))
 }
 
 pub(super) fn release(release: api::wire::Release) -> PrepareResult<Draft> {

@@ -14,7 +14,7 @@
 //! boundary to the replica (`Draft::into_proposal`).
 
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use lease::{Outcome, Token};
 use replica::{Answer, Unavailable};
@@ -76,9 +76,12 @@ impl<R: Responder> Responder for TimedResponder<R> {
         if let CallResult::Answered { request, answer } = &result
             && !matches!(answer, Answer::Unavailable(_))
         {
+            // A keep-alive that waits for others does not show a slow member.
+            let took =
+                || self.began.elapsed().saturating_sub(Duration::from_nanos(request.waited().as_nanos()));
             match request.action {
-                LeaseAction::Claim => self.metrics.claim.record(self.began.elapsed()),
-                LeaseAction::Extend(_) => self.metrics.extend.record(self.began.elapsed()),
+                LeaseAction::Claim => self.metrics.claim.record(took()),
+                LeaseAction::Extend(_) => self.metrics.extend.record(took()),
                 _ => {}
             }
         } else if let CallResult::ClaimedAll { answer, .. } = &result

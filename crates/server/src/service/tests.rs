@@ -66,13 +66,25 @@ fn grant_reports_hold_and_extend_times() {
     let grant = bench.granted(Call::Claim(claim("a", "h1", 1)));
     assert_eq!(
         (grant.ttl_ms, grant.hold_ms, grant.extend_after_ms, grant.confirmed),
-        (15_000, 14_702, 4_999, true)
+        (15_000, 14_702, 4_750, true)
     );
+    bench.fake.pass(Ttl::from_millis(4_760));
     let again = bench.granted(Call::Extend(extend(&grant, 1)));
+    assert_eq!(again.extend_after_ms, 9_750 - 4_760, "the next extend is aligned to the lease clock");
     assert_eq!(again.token, grant.token);
     assert!(
         matches!(bench.call(Call::Release(release(&grant, 1))), Reply::Released(r) if r.token == grant.token)
     );
+}
+
+#[test]
+fn extend_with_a_value_or_little_time_does_not_wait() {
+    let patient = Extend { name: "a".to_owned(), token: 1, patience_ms: Some(250), ..Extend::default() };
+    let patient = Extend { namespace: "default".to_owned(), ..patient };
+    let waits = |extend| prepare::extend(extend).is_ok_and(|(_, draft)| draft.patience.is_some());
+    assert!(waits(patient.clone()));
+    assert!(!waits(Extend { value: Some("v".to_owned()), ..patient.clone() }));
+    assert!(!waits(Extend { deadline_ms: Some(3), ..patient }));
 }
 
 #[test]
@@ -172,7 +184,7 @@ fn check_reports_why_a_token_is_not_current() {
 fn release_of_a_foreign_grant_is_refused() {
     let bench = Bench::new();
     let grant = bench.granted(Call::Claim(claim("a", "h1", 1)));
-    let held = Some((lease::Holder::parse("h1").unwrap(), lease::Token::from_u64(grant.token)));
+    let held = Some((Holder::parse("h1").unwrap(), lease::Token::from_u64(grant.token)));
     let not_yours = |mismatch| Answer::NotYours { mismatch, held: held.clone(), at: Reading::default() };
     bench.fake.answer_next(not_yours(TokenMismatch::OtherInstance));
     let problem = bench.problem(Call::Release(release(&grant, 2)));

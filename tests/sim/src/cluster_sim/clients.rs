@@ -212,6 +212,7 @@ impl Client {
         match self.cluster.handle_of(member) {
             Some((incarnation, _)) => {
                 self.links.insert(link, (member, incarnation));
+                self.machine.allow_patience(link);
                 self.later(Input::Opened { link });
                 self.watch_incarnation(link, member, incarnation);
             }

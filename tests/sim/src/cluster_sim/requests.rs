@@ -41,6 +41,7 @@ pub(crate) fn submit(
         let by = by.map(|by| now() + by.as_nanos());
         Responder::new(checker::record_request(incarnation, what.clone(), by), subject.clone(), to.clone())
     };
+    let patience = front_end::patience(&frame.call);
     match leases.request(frame.call) {
         ReplicaRequest::Immediate(reply) => to.reply(reply),
         ReplicaRequest::Cancel(_) => to.reply(Reply::Cancelled),
@@ -55,6 +56,7 @@ pub(crate) fn submit(
             handle.propose(Proposal {
                 expected_grant: named,
                 transfer_policy: heir,
+                patience,
                 ..Proposal::new(command, deadline, reply)
             });
         }

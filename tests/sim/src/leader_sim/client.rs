@@ -207,6 +207,7 @@ impl World {
         let up = self.members[m].leader.is_some() && !self.rng.one_in(20);
         let after = self.latency().unwrap_or(50 * MILLI);
         self.clients[c].links.insert(link, (m, false));
+        self.clients[c].machine.allow_patience(link);
         let input = if up { Input::Opened { link } } else { Input::Lost { link, cause: String::new() } };
         self.after(after, Event::Link { c, input: Box::new(input) });
     }

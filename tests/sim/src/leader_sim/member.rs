@@ -216,8 +216,9 @@ impl World {
             return self.answer(m, from, front_end::error_reply(Code::NoLeader, Some(50)));
         }
         let subject = Subject::of(&frame.call);
+        let patience = front_end::patience(&frame.call);
         let request = self.leases.request(frame.call);
-        self.submit(m, from, sent, subject, request);
+        self.submit(m, from, sent, subject, request, patience);
     }
 
     pub(crate) fn submit(
@@ -227,6 +228,7 @@ impl World {
         sent: u64,
         subject: Subject,
         request: ReplicaRequest,
+        patience: Option<replica::Patience>,
     ) {
         let Some(leader) = &self.members[m].leader else { return };
         let handle = leader.handle();
@@ -246,6 +248,7 @@ impl World {
                 handle.propose(Proposal {
                     expected_grant: named,
                     transfer_policy: heir,
+                    patience,
                     ..Proposal::new(command, deadline, reply)
                 });
             }

@@ -55,6 +55,7 @@ impl World {
             self.now,
             Subject { keys: vec![key], transferred: None },
             ReplicaRequest::Command(command, named, TransferPolicy::Claim, deadline),
+            None,
         );
     }
 

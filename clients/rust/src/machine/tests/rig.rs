@@ -14,7 +14,7 @@ pub(super) const HOME_AFTER: Duration = Duration::from_secs(30);
 pub(super) struct Rig {
     pub(super) machine: Machine,
     now: Instant,
-    seen: Vec<Effect>,
+    pub(super) seen: Vec<Effect>,
     op_last: u64,
 }
 
@@ -283,6 +283,7 @@ pub(super) fn extend(token: u64) -> Call {
         instance: Some(INSTANCE),
         ttl_ms: Some(12_000),
         deadline_ms: None,
+        patience_ms: None,
         value: None,
     })
 }

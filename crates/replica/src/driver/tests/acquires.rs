@@ -1,5 +1,6 @@
 //! Tests a leader's claims: their batches, and acquires that lose their caller before the grant.
 
+mod patience;
 mod revocations;
 
 use tokio::sync::oneshot;
@@ -278,7 +279,7 @@ fn commands_that_arrive_during_an_entry_share_the_next() {
     };
     assert!(wakes());
     rig.step();
-    rig.driver.set_wake_thresholds();
+    rig.driver.set_wake_thresholds(Mono(u64::MAX));
     assert!(!wakes());
     rig.step();
     assert!(!wakes());
@@ -289,7 +290,7 @@ fn commands_that_arrive_during_an_entry_share_the_next() {
 
     rig.commit();
     assert!(!wakes(), "this claim arrives before the thresholds are lowered");
-    rig.driver.set_wake_thresholds();
+    rig.driver.set_wake_thresholds(Mono(u64::MAX));
     assert!(rig.shared.poll_poked(&Context::from_waker(std::task::Waker::noop())));
 }
 

@@ -20,6 +20,7 @@
 mod acknowledgements;
 mod commit_notices;
 mod incoming;
+mod pacing;
 #[cfg(any(test, feature = "parsers"))]
 pub(crate) mod parsers;
 mod remote;

@@ -5,6 +5,7 @@ use std::future::Future;
 use std::marker::PhantomData;
 use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures_util::{Stream, StreamExt as _};
@@ -24,10 +25,12 @@ use openraft_rt::Select2;
 
 use super::acknowledgements::Acknowledgements;
 use super::commit_notices::defer_notices;
+use super::pacing::pace;
 use super::tie_break::TieBreak;
 use super::wire::{Chunk, Lane, Reply, Request};
 use crate::network::{Link, Network};
 use crate::peer::peer_messages::{PeerRequest, PeerResponse, encode_request};
+use crate::raft::ENTRIES_MAX;
 use crate::raft::links::{Links, Route};
 use crate::raft::read_rounds::{ReadRound, ReadRounds};
 use crate::raft::removal::RemovalHandler;
@@ -103,6 +106,7 @@ impl<N: Network> Remotes<N> {
             tie_break: Arc::clone(&self.tie_break),
             lane,
             acknowledged,
+            is_surplus: AtomicBool::new(false),
             runtime: PhantomData,
         }
     }
@@ -118,6 +122,8 @@ pub(crate) struct Remote<R, L> {
     tie_break: Arc<TieBreak>,
     lane: Lane,
     acknowledged: Arc<Acknowledgements>,
+    /// Whether the member's last acknowledgement arrived after the commit: see [`super::pacing`].
+    is_surplus: AtomicBool,
     runtime: PhantomData<fn() -> R>,
 }
 
@@ -180,22 +186,28 @@ impl<R: AsyncRuntime, L: Link> NetStreamAppend<Types<R>> for Remote<R, L> {
         let remote = &*self;
         // Each append is sent as soon as it is taken from the input. Replies are returned in the
         // same order.
-        let answers = defer_notices(input, remote.target, &remote.shared.commit_demand)
-            .map(move |append| {
-                let round = remote.read_rounds.current(append.vote.leader_id.term);
-                let had = remote.acknowledged.in_term(round.term);
-                // A new leader searches for the end of each member's log, with a round trip for each
-                // step. The member's vote has already answered most of those steps.
-                let last = append.entries.last().map(|entry| entry.log_id);
-                let is_known = last.is_some_and(|last| Some(last.index) <= had);
-                let send = || remote.ask(&Request::Append(remote.lane, append), remote.append_timeout());
-                let asked = (!is_known).then(send);
-                async move {
-                    let Some(asked) = asked else { return Ok(Ok(last)) };
-                    remote.appended(asked.await?, round, had).await
-                }
-            })
-            .buffered(APPENDS_MAX);
+        let demand = &remote.shared.commit_demand;
+        let answers =
+            pace(defer_notices(input, remote.target, demand), remote.target, demand, &remote.is_surplus)
+                .map(move |append| {
+                    let round = remote.read_rounds.current(append.vote.leader_id.term);
+                    let had = remote.acknowledged.in_term(round.term);
+                    // A new leader searches for the end of each member's log, with a round trip for each
+                    // step. The member's vote has already answered most of those steps.
+                    let last = append.entries.last().map(|entry| entry.log_id);
+                    let is_known = last.is_some_and(|last| Some(last.index) <= had);
+                    let send = || remote.ask(&Request::Append(remote.lane, append), remote.append_timeout());
+                    let asked = (!is_known).then(send);
+                    async move {
+                        let Some(asked) = asked else { return Ok(Ok(last)) };
+                        let reply = asked.await?;
+                        if let Some(last) = last {
+                            remote.note_acknowledgement(last.index);
+                        }
+                        remote.appended(reply, round, had).await
+                    }
+                })
+                .buffered(APPENDS_MAX);
         // End the stream at the first failure or conflict, because later appends cannot succeed.
         let answers = answers.scan(false, |over, answer| {
             let before = std::mem::replace(over, !matches!(answer, Ok(Ok(_))));
@@ -212,6 +224,13 @@ impl<R: AsyncRuntime, L: Link> Remote<R, L> {
             Lane::Entries => timing.request_timeout(timing.write_timeout(APPEND_TIMEOUT)),
             Lane::Heartbeats => CONTROL_TIMEOUT,
         }
+    }
+
+    /// Records whether the quorum needed this member for the entry `index`. A member that is
+    /// catching up is not surplus, because delays would slow it down.
+    fn note_acknowledgement(&self, index: u64) {
+        let applied = self.shared.state().applied.map_or(0, |id| id.index);
+        self.is_surplus.store((index..index + ENTRIES_MAX).contains(&applied), Ordering::Relaxed);
     }
 
     /// Handles the reply to an append. The member must still have the entries up to `had`, which it

@@ -9,6 +9,7 @@ use axum::extract::{Path, State};
 use axum::http::{HeaderMap, Uri};
 use axum::response::Response;
 use input::message::clean;
+use lease::Quoted;
 use serde::Deserialize;
 
 use super::body::Body;
@@ -45,14 +46,38 @@ pub(super) async fn claim(context: RequestContext, Body(claim): Body<AnyClaim>) 
 /// Move a grant's deadline to at least its ttl from now.
 #[utoipa::path(
     post, path = "/v1/extend", tag = "leases", request_body = Extend,
+    params(
+        ("Tenure-Patience-Ms" = Option<u64>, Header, description = "The default of `patience_ms`. Older members ignore this header, but refuse that field"),
+    ),
     responses(
         (status = 200, description = "Extended", body = Grant),
         (status = 400, description = "`bad_request`, `bad_name`, `bad_ttl`", body = ErrorBody),
         (status = 409, description = "`lost`, `stale_token`, `ending`, `not_yours`, `version`", body = ErrorBody),
     )
 )]
-pub(super) async fn extend(context: RequestContext, Body(extend): Body<Extend>) -> Response {
-    answer(&context, Call::Extend(extend)).await
+pub(super) async fn extend(
+    context: RequestContext,
+    headers: HeaderMap,
+    Body(extend): Body<Extend>,
+) -> Response {
+    match patience_ms(&headers) {
+        Ok(default) => {
+            answer(&context, Call::Extend(Extend { patience_ms: extend.patience_ms.or(default), ..extend }))
+                .await
+        }
+        Err(error) => problem(error),
+    }
+}
+
+fn patience_ms(headers: &HeaderMap) -> Result<Option<u64>, Problem> {
+    const HEADER: &str = "Tenure-Patience-Ms";
+    let Some(value) = headers.get(HEADER) else { return Ok(None) };
+    let text = String::from_utf8_lossy(value.as_bytes());
+    text.parse().map(Some).map_err(|_| {
+        let message =
+            format!("{HEADER} is {}: give a whole number of milliseconds, or omit the header", Quoted(&text));
+        Problem::new(Code::BadRequest, message).in_field(HEADER)
+    })
 }
 
 /// End a grant, so that the next holder can claim the lease.

@@ -95,5 +95,5 @@ pub(super) async fn session(
     let response = websocket::serve(upgrade, protocols.times.stall_after, move |socket| {
         task::Session::new(socket, &protocols, context.caller, permit.map(|Extension(permit)| permit))
     });
-    ([(binary::HEADER, binary::VERSION)], response).into_response()
+    ([(binary::HEADER, binary::VERSION), (api::wire::PATIENCE_OFFER_HEADER, "1")], response).into_response()
 }

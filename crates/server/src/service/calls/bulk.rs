@@ -53,7 +53,7 @@ pub(in crate::service) fn begin(
         match prepare::step(step) {
             Ok((request, draft)) => {
                 let responder = TimedResponder::new(&service.requests, began, responder);
-                proposals.push(draft.into_proposal(caller, only.clone(), request, responder))
+                proposals.push(service.proposal(draft, caller, only.clone(), request, responder))
             }
             Err(problem) => responder.reject(problem),
         }

@@ -6,7 +6,6 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use futures_util::future::join_all;
 use rustls::pki_types::UnixTime;
@@ -14,9 +13,6 @@ use rustls::pki_types::UnixTime;
 use super::peer_query::PeerQuery;
 use crate::service::Service;
 use crate::tls::{KeySet, TicketKeys};
-
-/// The interval between checks for new keys, expired keys and changed members.
-const CHECK_EVERY: Duration = Duration::from_millis(250);
 
 /// Maintains this member's ticket keys.
 #[derive(Clone)]
@@ -38,7 +34,7 @@ impl KeyExchange {
             let due = peers.into_iter().filter(|peer| !delivered.contains_key(peer));
             let reached = join_all(due.map(|peer| self.exchange(peer, &own))).await;
             delivered.extend(reached.into_iter().flatten().map(|peer| (peer, own.clone())));
-            tokio::time::sleep(CHECK_EVERY).await;
+            crate::os::upkeep::due().await;
         }
     }
 
@@ -72,6 +68,8 @@ impl KeyExchange {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use super::*;
     use crate::service::fake::Fake;
 

@@ -3,7 +3,7 @@
 use api::wire::{
     Blocked, Code, Counted, Ending, Free, Grant, Members, Problem, Released, Reply, Stale, Watching,
 };
-use lease::{GrantInfo, Outcome, Refusal, Revision};
+use lease::{GrantInfo, Outcome, Refusal, Revision, Time};
 use replica::{
     Answer, MemberChangeError, MemberView, Reading, TokenMismatch, Unavailable, WaitOutcome, WatchError,
 };
@@ -13,7 +13,7 @@ use super::convert::{
 };
 use super::refusals::token_revoked;
 use super::refusals::{foreign_token, hidden_token, not_waiting, not_yours, queued, refused, replaced};
-use super::time::{extend_after_ms, hold_ms};
+use super::time::{aligned_ms, extend_after_ms, hold_ms};
 use super::unavailable::{stopping, unavailable, unknown};
 use crate::service::call_result::ClusterInfo;
 use crate::service::{CallResult, CheckFailure, LeaseAction, LeaseRequest};
@@ -95,8 +95,14 @@ fn command_reply(request: LeaseRequest, answer: Answer, random: &mut dyn FnMut()
             let LeaseAction::Transfer(token) = request.action else { return Reply::Error(unknown()) };
             Reply::Released(Released { token: token.as_u64() })
         }
-        Answer::Decided { outcome: Outcome::Granted(granted) | Outcome::Extended(granted), .. } => {
-            Reply::Granted(grant(request, granted, random()))
+        Answer::Decided { outcome: Outcome::Granted(granted) | Outcome::Extended(granted), at } => {
+            let (held, waited) = (request.held, request.waited());
+            let mut grant = grant(request, granted, random());
+            if let Some(held) = held.filter(|_| granted.confirmed) {
+                let arrived = Time::from_nanos(at.now.as_nanos().saturating_sub(waited.as_nanos()));
+                grant.extend_after_ms = aligned_ms(grant.extend_after_ms, arrived, granted.ttl, held);
+            }
+            Reply::Granted(grant)
         }
         Answer::Decided { outcome: Outcome::Released { token }, .. } => {
             Reply::Released(Released { token: token.as_u64() })

@@ -110,6 +110,7 @@ fn extend_of(name: &str, token: u64) -> Call {
         instance: Some(INSTANCE),
         ttl_ms: Some(8_000),
         deadline_ms: None,
+        patience_ms: None,
         value: None,
     })
 }

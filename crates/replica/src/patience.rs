@@ -1,0 +1,69 @@
+//! Holds back *patient* extends, so that they share a log entry. docs/adr/0026 gives the reasons.
+//!
+//! A patient extend is a keep-alive that no program waits for. It stays in the inbox of the member
+//! that received it until one of these happens:
+//!
+//! * another command arrives, or the leader's tick is due, and so causes an entry anyway;
+//! * [`GROUP_MAX`] patient extends have collected;
+//! * the patience of one of them ends;
+//! * the member stops.
+//!
+//! After that it is an ordinary command. A leader therefore never holds back a forwarded extend.
+
+use std::sync::{Arc, OnceLock};
+
+use lease::Ttl;
+
+use crate::clock::Mono;
+
+/// This many patient extends are worth an entry.
+const GROUP_MAX: usize = 64;
+
+/// Allows a proposal to wait for others. Clones share the record of how long it waited.
+#[derive(Clone, Debug)]
+pub struct Patience {
+    limit: Ttl,
+    waited: Arc<OnceLock<Ttl>>,
+}
+
+impl Patience {
+    /// Allows a wait of up to `limit`.
+    pub fn new(limit: Ttl) -> Patience {
+        Patience { limit, waited: Arc::default() }
+    }
+
+    /// How long the proposal was held back. It is final once the proposal is answered.
+    pub fn waited(&self) -> Ttl {
+        self.waited.get().copied().unwrap_or(Ttl::ZERO)
+    }
+}
+
+/// The patient proposals in the inbox.
+#[derive(Default)]
+pub(crate) struct PatientGroup {
+    /// The arrival and the patience of each.
+    members: Vec<(Mono, Patience)>,
+    /// When the first patience ends. `None` if and only if `members` is empty.
+    ends: Option<Mono>,
+}
+
+impl PatientGroup {
+    pub(crate) fn push(&mut self, patience: Patience, now: Mono) {
+        let ends = now.after(patience.limit);
+        self.ends = Some(self.ends.map_or(ends, |earlier| earlier.min(ends)));
+        self.members.push((now, patience));
+    }
+
+    /// Until when an inbox with this many `proposals` in all may hold them back. `None` if it may not.
+    pub(crate) fn waits_until(&self, proposals: usize) -> Option<Mono> {
+        self.ends.filter(|_| proposals == self.members.len() && proposals < GROUP_MAX)
+    }
+
+    /// Records that the driver has taken the proposals.
+    pub(crate) fn release(&mut self, now: Mono) {
+        self.ends = None;
+        for (arrived, patience) in self.members.drain(..) {
+            patience.waited.get_or_init(|| now.since(arrived).min(patience.limit));
+        }
+    }
+}

@@ -1,0 +1,45 @@
+//! Keep-alives that share log entries.
+
+use std::time::{Duration, Instant};
+
+use serde_json::{Value, json};
+use support::{Node, ask, token};
+
+/// Claims a lease, and returns the body of its extend.
+fn claim(node: &Node) -> Value {
+    let grant = node.post("/v1/claim", r#"{"name":"a","holder":"h","instance":"7","ttl_ms":60000}"#).json();
+    json!({ "name": "a", "token": token(&grant), "instance": "7" })
+}
+
+/// Each of three extends in turn joins the next tick, and ticks are 250 ms apart.
+fn assert_waits_for_ticks(mut extend: impl FnMut() -> Value) {
+    let began = Instant::now();
+    (0..3).for_each(|_| assert_eq!(extend()["confirmed"], true));
+    assert!(began.elapsed() >= Duration::from_millis(490), "{:?}", began.elapsed());
+}
+
+fn post_extend(node: &Node, body: &Value, patience: &str) -> support::Answer {
+    let (address, body) = (node.address(), body.to_string());
+    let head = format!("host: {address}\r\ncontent-type: application/json\r\ncontent-length: {}", body.len());
+    let request = format!(
+        "POST /v1/extend HTTP/1.1\r\n{head}\r\ntenure-patience-ms: {patience}\r\nconnection: close\r\n\r\n{body}"
+    );
+    support::http(address, &request)
+}
+
+#[test]
+fn patient_extend_on_a_session_waits_for_a_tick() {
+    let node = Node::start();
+    let (mut body, mut session) = (claim(&node), node.session());
+    body["patience_ms"] = json!(u64::MAX);
+    assert_waits_for_ticks(|| ask(&mut session, 1, "extend", body.clone())["granted"].clone());
+}
+
+#[test]
+fn header_makes_an_extend_patient() {
+    let node = Node::start();
+    let body = claim(&node);
+    assert_waits_for_ticks(|| post_extend(&node, &body, "250").json());
+    let refused = post_extend(&node, &body, "250ms");
+    assert_eq!((refused.status, refused.field().as_deref()), (400, Some("Tenure-Patience-Ms")));
+}
