@@ -281,6 +281,37 @@ fn rate_counts_leases_even_if_a_request_extends_many() {
 }
 
 #[test]
+fn hold_keeps_leases_alive_beyond_their_ttl() {
+    // The check follows each lease's claim by more than the ttl.
+    let report = compared("hold --leases 30 --ttl 3 --seconds 2", &["etcd-mux", "redis"]);
+    for form in ["tenure", "etcd-mux", "redis"] {
+        let [rate, percent, each] =
+            figures(&report, form, ["keep_alives_per_s", "server_cpu_percent", "server_cpu_us_per_op"]);
+        assert!((15.0..45.0).contains(&rate), "one a second for each lease: {report}");
+        assert!((each * rate / 1e4 / percent - 1.0).abs() < 0.05, "{report}");
+    }
+    let [[ours, syncs], [theirs, _]] =
+        ["tenure", "etcd-mux"].map(|form| figures(&report, form, ["server_cpu_percent", "syncs_per_s"]));
+    assert!(syncs > 0.0 && report["results"]["redis"]["syncs_per_s"].is_null(), "{report}");
+    let ratio = column(&report, "/ratios/server_cpu")[1].as_f64().expect("a number");
+    assert!((ratio * ours / theirs - 1.0).abs() < 0.01, "{report}");
+}
+
+#[test]
+fn hold_measures_an_idle_cluster_of_another_binary() {
+    let other = concat!("tenure@", env!("CARGO_BIN_EXE_tenure"));
+    let args = ["hold", "--leases", "1", "--ttl", "60", "--seconds", "1", "--runs", "1", "--vs", other];
+    let (text, report) = measured(&args);
+    assert!(text.contains("of 1 leases, all but 0 are held"), "{text}");
+    for form in ["tenure", other] {
+        let [rate, percent] = figures(&report, form, ["keep_alives_per_s", "server_cpu_percent"]);
+        assert!(rate == 0.0 && percent > 0.0, "{report}");
+        assert!(report["results"][form]["server_cpu_us_per_op"].is_null(), "{report}");
+    }
+    assert_eq!(column(&report, "/ratios/baseline"), json!([null, "tenure"]));
+}
+
+#[test]
 fn unreachable_rate_shows_in_the_latency() {
     let args = ["extend", "--members", "1", "--holders", "1", "--rate", "200000", "--seconds", "1"];
     let (text, report) = measured(&args);
@@ -304,6 +335,8 @@ fn unusable_comparison_is_rejected() {
         (&["tenure-bulk"], 2, "only to extends"),
         (&["etcd", "--connections", "2"], 2, "etcd-mux"),
         (&["tenure-leader", "--endpoints", &node.address], 2, "omit --endpoints"),
+        (&["tenure@old", "--store", "postgres"], 2, "temporary Raft cluster"),
+        (&["tenure@/nonexistent/tenure"], 3, "not a usable tenure binary"),
         (&["etcd@/nonexistent/etcd"], 3, "apt-get install etcd-server"),
         (&["redis@/nonexistent/redis"], 3, "apt-get install redis-server"),
     ] {

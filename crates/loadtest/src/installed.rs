@@ -17,11 +17,11 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Returns the word after `label` in the output of `program --version`.
+/// Returns the first word in the output of `program --version`, and the word after `label`.
 ///
 /// # Errors
 /// The program or `setpriv` is missing. The message names the Debian package.
-pub(crate) fn version(program: &str, package: &str, label: &str) -> Result<String, RunError> {
+pub(crate) fn version(program: &str, package: &str, label: &str) -> Result<(String, String), RunError> {
     let run = |program: &str, package: &str| {
         Command::new(program).arg("--version").output().map_err(|error| {
             broken(format!(
@@ -33,7 +33,8 @@ pub(crate) fn version(program: &str, package: &str, label: &str) -> Result<Strin
     run("setpriv", "util-linux")?;
     let output = String::from_utf8_lossy(&output.stdout);
     let version = output.split_once(label).and_then(|(_, rest)| rest.split_whitespace().next());
-    Ok(version.unwrap_or("of unknown version").to_owned())
+    let name = output.split_whitespace().next().unwrap_or(program);
+    Ok((name.to_owned(), version.unwrap_or("of unknown version").to_owned()))
 }
 
 /// A command whose process is killed when the calling thread exits, so that a killed benchmark

@@ -8,11 +8,12 @@ use std::process::{Child, Command, Stdio};
 use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
+use nix::time::clock_getcpuclockid;
+use nix::unistd::Pid;
 use serde::Serialize;
 
-/// Clock ticks per second in `/proc/PID/stat`. Linux reports 100 regardless of the kernel's tick
-/// rate.
-const TICKS_PER_SECOND: f64 = 100.0;
+/// The unit of times in `/proc/PID/stat`, regardless of the kernel's tick rate.
+const TICK_MS: u64 = 10;
 
 /// The resource usage of a server process and its children. PostgreSQL has a child for each
 /// connection.
@@ -46,15 +47,33 @@ fn sample(pids: &[u32], child_memory: fn(u32) -> Option<u64>) -> Vec<Usage> {
     }
     let stats: BTreeMap<u32, Stat> = stats().collect();
     let of_family = |&pid: &u32| {
-        let mut ticks = stats.get(&pid)?.ticks;
+        let mut cpu = cpu_time(pid)? + stats.get(&pid)?.reaped_cpu;
         let mut rss_bytes = memory(pid, "status", "VmRSS:")?;
         for (child, stat) in stats.iter().filter(|(_, stat)| stat.parent == pid) {
-            ticks += stat.ticks;
+            cpu += cpu_time(*child).unwrap_or_default() + stat.reaped_cpu;
             rss_bytes += child_memory(*child).unwrap_or(0);
         }
-        Some(Usage { pid, rss_bytes, cpu_seconds: ticks as f64 / TICKS_PER_SECOND })
+        Some(Usage { pid, rss_bytes, cpu_seconds: cpu.as_secs_f64() })
     };
     pids.iter().filter_map(of_family).collect()
+}
+
+/// The user and kernel time of all threads of a process. Its CPU clock counts nanoseconds; the
+/// ticks of `/proc/PID/stat` are too coarse for an idle server.
+fn cpu_time(pid: u32) -> Option<Duration> {
+    Some(clock_getcpuclockid(Pid::from_raw(pid.try_into().ok()?)).ok()?.now().ok()?.into())
+}
+
+/// The bytes of page cache that these processes and their children have dirtied. `None` if a count
+/// is unreadable.
+pub(crate) fn dirtied_bytes(pids: &[u32]) -> Option<u64> {
+    let of = |pid| {
+        read(pid, "io")?.lines().find_map(|line| line.strip_prefix("write_bytes: ")?.parse::<u64>().ok())
+    };
+    let parents: u64 = pids.iter().map(|pid| of(*pid)).sum::<Option<_>>()?;
+    // The count of a child that has exited is part of its parent's.
+    let children = stats().filter(|(_, stat)| pids.contains(&stat.parent));
+    Some(parents + children.filter_map(|(pid, _)| of(pid)).sum::<u64>())
 }
 
 /// The id and the `stat` of every process.
@@ -104,8 +123,8 @@ fn bytes(text: &str, field: &str) -> Option<u64> {
 #[derive(Debug, PartialEq)]
 struct Stat {
     parent: u32,
-    /// User and kernel time, including that of children that have exited.
-    ticks: u64,
+    /// User and kernel time of the children that have exited.
+    reaped_cpu: Duration,
 }
 
 impl Stat {
@@ -113,8 +132,8 @@ impl Stat {
         // The program name is in parentheses and may contain spaces and parentheses. Count fields
         // from the last `)`.
         let fields: Vec<&str> = stat.rsplit_once(')')?.1.split_whitespace().collect();
-        let ticks = fields.get(11..15)?.iter().map(|field| field.parse::<u64>().ok()).sum::<Option<u64>>()?;
-        Some(Stat { parent: fields[1].parse().ok()?, ticks })
+        let ticks = fields.get(13..15)?.iter().map(|field| field.parse::<u64>().ok()).sum::<Option<u64>>()?;
+        Some(Stat { parent: fields[1].parse().ok()?, reaped_cpu: Duration::from_millis(ticks * TICK_MS) })
     }
 }
 
@@ -168,7 +187,7 @@ mod tests {
     #[test]
     fn cpu_time_is_parsed_after_any_program_name() {
         let stat = "42 (odd ) name) S 1 42 42 0 -1 4194304 100 0 0 0 150 50 7 3 20 0 1 0 100 1000 10";
-        assert_eq!(Stat::parse(stat), Some(Stat { parent: 1, ticks: 210 }));
+        assert_eq!(Stat::parse(stat), Some(Stat { parent: 1, reaped_cpu: Duration::from_millis(100) }));
         assert_eq!(Stat::parse("42"), None);
     }
 
@@ -189,8 +208,9 @@ mod tests {
             .spawn()
             .unwrap();
         io::Read::read_exact(parent.stdout.as_mut().unwrap(), &mut [0]).unwrap();
-        let own = Stat::parse(&read(parent.id(), "stat").unwrap()).unwrap().ticks;
-        assert!(usage(&[parent.id()])[0].cpu_seconds > own as f64 / TICKS_PER_SECOND);
+        let own = cpu_time(parent.id()).unwrap();
+        assert!(own > Duration::ZERO, "less than a tick is visible");
+        assert!(usage(&[parent.id()])[0].cpu_seconds > 2.0 * own.as_secs_f64());
         parent.wait().unwrap();
     }
 }

@@ -21,7 +21,7 @@ pub(super) struct Binary {
     pub(super) role: &'static str,
     /// An absolute path, so that a bare file name is not looked up in the PATH.
     pub(super) path: String,
-    version: String,
+    pub(super) version: String,
 }
 
 impl Binary {

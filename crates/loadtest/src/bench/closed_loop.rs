@@ -18,6 +18,7 @@ use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 use futures_util::stream::{self, StreamExt, TryStreamExt};
+use tenure_client::Grant;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, sleep_until, timeout_at};
 
@@ -27,6 +28,8 @@ use super::rounds::Round;
 use super::window::Window;
 use crate::RunError;
 
+/// The default ttl. It is long enough that no lease expires between two extends.
+const TTL: Duration = Duration::from_secs(3_600);
 /// How long the loop runs before it is measured.
 const WARM_UP: Duration = Duration::from_secs(1);
 /// With a rate: how long after the window holders may still send overdue requests.
@@ -39,8 +42,14 @@ pub(super) trait Service {
     /// Its client.
     type Holder: Holder;
 
-    /// Creates holder `number`. It uses the connection of `shared`, or else opens its own.
-    async fn connect(&self, number: usize, shared: Option<&Self::Holder>) -> Result<Self::Holder, RunError>;
+    /// Creates holder `number`, whose leases have this ttl. It uses the connection of `shared`, or
+    /// else opens its own.
+    async fn connect(
+        &self,
+        number: usize,
+        ttl: Duration,
+        shared: Option<&Self::Holder>,
+    ) -> Result<Self::Holder, RunError>;
 
     /// Lists the held leases under `prefix`, with their tokens.
     async fn held(&self, prefix: &str) -> Result<BTreeMap<String, u64>, RunError>;
@@ -57,6 +66,12 @@ pub(super) trait Holder: Sized + 'static {
             self.claim(name).await?;
         }
         Ok(())
+    }
+
+    /// Starts the client's own keep-alive for the newest lease, and returns its grant. Returns
+    /// `None` if the client has no such feature.
+    fn keep_newest(&self) -> Option<Grant> {
+        None
     }
 
     /// Number of requests needed to extend each of its leases once.
@@ -79,6 +94,8 @@ pub(super) enum Operation {
     Extend(usize),
     /// Claim new leases, at most this many per holder.
     Claim(usize),
+    /// Keep this many leases alive. `keep_alive` runs this load instead of the closed loop.
+    Hold(usize),
 }
 
 /// The parameters of a round.
@@ -90,6 +107,8 @@ pub(super) struct Load {
     pub(super) connections: usize,
     /// Leases to extend each second. Without it, holders do not pause.
     pub(super) rate: Option<u32>,
+    /// The ttl of every lease.
+    pub(super) ttl: Duration,
     /// Length of the measured window.
     pub(super) seconds: u64,
     /// If set, each extend request to Tenure is a bulk frame of this many leases.
@@ -99,7 +118,7 @@ pub(super) struct Load {
 impl Load {
     /// A load at full speed, with a connection for each holder and a request for each operation.
     pub(super) fn new(operation: Operation, holders: usize, seconds: u64) -> Load {
-        Load { operation, holders, connections: holders, rate: None, seconds, frame: None }
+        Load { operation, holders, connections: holders, rate: None, ttl: TTL, seconds, frame: None }
     }
 
     /// Runs one round: the setup, the loop, the final check against the service, and the cleanup.
@@ -114,18 +133,19 @@ impl Load {
             stream::iter(claims).buffer_unordered(CONCURRENCY).try_collect::<()>().await?;
         }
         let (holders, mut round) = self.run(holders, &prefix, pids).await?;
-        check(service, &holders, &prefix, &mut round).await?;
+        round.check(&service.held(&prefix).await?, holders.iter().flat_map(Holder::held_leases));
         for holder in holders {
             holder.leave().await;
         }
         Ok(round)
     }
 
-    async fn connect<S: Service>(self, service: &S) -> Result<Vec<S::Holder>, RunError> {
-        let owners = stream::iter(0..self.connections).map(|number| service.connect(number, None));
+    /// Connects all holders.
+    pub(super) async fn connect<S: Service>(self, service: &S) -> Result<Vec<S::Holder>, RunError> {
+        let owners = stream::iter(0..self.connections).map(|number| service.connect(number, self.ttl, None));
         let mut holders: Vec<_> = owners.buffered(CONCURRENCY).try_collect().await?;
         let others = stream::iter(self.connections..self.holders)
-            .map(|number| service.connect(number, Some(&holders[number % self.connections])));
+            .map(|number| service.connect(number, self.ttl, Some(&holders[number % self.connections])));
         let others: Vec<_> = others.buffered(CONCURRENCY).try_collect().await?;
         holders.extend(others);
         Ok(holders)
@@ -200,9 +220,9 @@ impl LoopState {
     async fn work<H: Holder>(self: Rc<Self>, mut holder: H, number: usize, prefix: String) -> H {
         let each = holder.turns();
         let turns = match self.operation {
-            Operation::Extend(_) if each == 0 => 0,
-            Operation::Extend(_) => usize::MAX,
             Operation::Claim(most) => most,
+            _ if each == 0 => 0,
+            _ => usize::MAX,
         };
         for turn in 0..turns {
             let mut sent = Instant::now();
@@ -219,7 +239,7 @@ impl LoopState {
                 sent = Instant::now();
             }
             let response = match self.operation {
-                Operation::Extend(_) => holder.extend(turn % each).await,
+                Operation::Extend(_) | Operation::Hold(_) => holder.extend(turn % each).await,
                 Operation::Claim(_) => holder.claim(format!("{prefix}{turn}")).await.map(|()| 1),
             };
             match response {
@@ -232,19 +252,4 @@ impl LoopState {
         }
         holder
     }
-}
-
-/// Counts a lease as lost unless the service lists it under its holder's token.
-async fn check<S: Service>(
-    service: &S,
-    holders: &[S::Holder],
-    prefix: &str,
-    round: &mut Round,
-) -> Result<(), RunError> {
-    let held = service.held(prefix).await?;
-    for (name, token) in holders.iter().flat_map(Holder::held_leases) {
-        round.leases_checked += 1;
-        round.lost += u64::from(held.get(&name) != Some(&token));
-    }
-    Ok(())
 }

@@ -7,7 +7,7 @@ use crate::process::{Usage, cpu_usage, usage};
 /// A sample of the resource usage of all server processes.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Cost {
-    /// Total user and kernel time since the processes started. The resolution is 10 ms per process.
+    /// Total user and kernel time since the processes started.
     cpu_seconds: f64,
     /// Resident memory of each process, in bytes.
     pub(crate) rss_bytes: Vec<u64>,

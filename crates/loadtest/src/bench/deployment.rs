@@ -1,5 +1,7 @@
 //! The servers of a benchmark: external, or started for the run.
 
+use database::Url;
+
 use super::cluster::Cluster;
 use super::{Environment, ServerOptions, broken};
 use crate::RunError;
@@ -29,15 +31,15 @@ impl Deployment {
                 Connector::new(options.endpoints.clone(), options.trust.clone(), options.token.clone())?;
             return Ok(Deployment { connector, protocol: options.protocol, processes: Processes::Nothing });
         }
-        let (connector, processes) =
-            if members > 1 || options.tls || options.observers > 0 || options.store.is_some() {
-                let cluster = Cluster::start(members, options)?;
-                (cluster.connector().clone(), Processes::Cluster(Box::new(cluster)))
-            } else {
-                let node = EmbeddedServer::start(options.protocol, None, 0)?;
-                let endpoint = node.endpoint.parse().map_err(|_| broken("the node has no address"))?;
-                (Connector::new(vec![endpoint], None, None)?, Processes::Node(node))
-            };
+        let is_plain = !options.tls && options.store.is_none() && options.program.is_none();
+        let (connector, processes) = if members > 1 || options.observers > 0 || !is_plain {
+            let cluster = Cluster::start(members, options)?;
+            (cluster.connector().clone(), Processes::Cluster(Box::new(cluster)))
+        } else {
+            let node = EmbeddedServer::start(options.protocol, None, 0)?;
+            let endpoint = node.endpoint.parse().map_err(|_| broken("the node has no address"))?;
+            (Connector::new(vec![endpoint], None, None)?, Processes::Node(node))
+        };
         Ok(Deployment { connector, protocol: options.protocol, processes })
     }
 
@@ -53,6 +55,12 @@ impl Deployment {
     pub(crate) fn leader_port(&self) -> Result<Option<u16>, RunError> {
         let Processes::Cluster(cluster) = &self.processes else { return Ok(None) };
         Ok(Some(cluster.leader()?.address.port()))
+    }
+
+    /// The database of temporary servers, unless they use Raft.
+    pub(crate) fn database(&self) -> Option<&Url> {
+        let Processes::Cluster(cluster) = &self.processes else { return None };
+        cluster.database()
     }
 
     /// Whether the servers are external.

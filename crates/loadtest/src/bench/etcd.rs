@@ -1,16 +1,15 @@
 //! etcd as a closed-loop service. Holders make the same gRPC calls as etcd's client libraries.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use futures_util::future::try_join_all;
 
+use super::broken;
 use super::closed_loop::{Holder, Service};
-use super::{broken, tenure};
 use crate::RunError;
 use crate::etcd::client::{Client, KeepAlive};
 
-/// The same ttl as for Tenure.
-const TTL_S: i64 = tenure::TTL.as_secs().cast_signed();
 /// Keys that a holder creates at once during setup. At most `CONCURRENCY` holders do so together,
 /// which stays below the 5,000 unapplied entries at which etcd rejects requests.
 const SETUP_KEYS: usize = 32;
@@ -28,7 +27,12 @@ pub(super) struct Etcd {
 impl Service for Etcd {
     type Holder = EtcdHolder;
 
-    async fn connect(&self, number: usize, shared: Option<&EtcdHolder>) -> Result<EtcdHolder, RunError> {
+    async fn connect(
+        &self,
+        number: usize,
+        ttl: Duration,
+        shared: Option<&EtcdHolder>,
+    ) -> Result<EtcdHolder, RunError> {
         let mut client = match shared {
             Some(other) => other.client.clone(),
             None => Client::connect(&self.urls[number % self.urls.len()]).await.map_err(broken)?,
@@ -37,8 +41,16 @@ impl Service for Etcd {
             Some(other) if self.shares_stream => other.keep_alive.clone(),
             _ => client.keep_alive().await.map_err(broken)?,
         };
-        let session = if self.shares_lease { Some(client.grant(TTL_S).await.map_err(broken)?) } else { None };
-        Ok(EtcdHolder { client, keep_alive, session, holder: format!("holder-{number}"), keys: Vec::new() })
+        let ttl_s = ttl.as_secs().cast_signed();
+        let session = if self.shares_lease { Some(client.grant(ttl_s).await.map_err(broken)?) } else { None };
+        Ok(EtcdHolder {
+            client,
+            keep_alive,
+            session,
+            ttl_s,
+            holder: format!("holder-{number}"),
+            keys: Vec::new(),
+        })
     }
 
     async fn held(&self, prefix: &str) -> Result<BTreeMap<String, u64>, RunError> {
@@ -54,6 +66,7 @@ pub(super) struct EtcdHolder {
     keep_alive: KeepAlive,
     /// The etcd lease of all keys, if they share one.
     session: Option<i64>,
+    ttl_s: i64,
     holder: String,
     /// Each key, and the id of its etcd lease.
     keys: Vec<(String, i64)>,
@@ -64,7 +77,7 @@ impl EtcdHolder {
     async fn with_lease(&self, key: String) -> Result<(String, i64), RunError> {
         match self.session {
             Some(id) => Ok((key, id)),
-            None => Ok((key, self.client.clone().grant(TTL_S).await.map_err(broken)?)),
+            None => Ok((key, self.client.clone().grant(self.ttl_s).await.map_err(broken)?)),
         }
     }
 

@@ -41,8 +41,11 @@ pub mod failover;
 pub mod growth;
 pub mod guard;
 pub mod handover;
+pub mod hold;
+mod keep_alive;
 mod lineup;
 pub mod memory;
+mod meter;
 pub mod million;
 pub mod overload;
 mod pace;
@@ -78,6 +81,8 @@ pub struct ServerOptions {
     pub protocol: Protocol,
     /// The database of temporary servers and of `postgres-rows`. Without it, servers use Raft.
     pub store: Option<Store>,
+    /// The binary of temporary Raft members. Without it, they run this process's binary.
+    pub program: Option<String>,
 }
 
 /// Parses the value of a flag that counts something.

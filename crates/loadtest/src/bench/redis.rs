@@ -2,9 +2,9 @@
 //! number.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use super::closed_loop::{Holder, Service};
-use super::tenure::TTL;
 use crate::redis::client::Client;
 use crate::redis::server::RedisServer;
 use crate::{RunError, broken};
@@ -12,12 +12,17 @@ use crate::{RunError, broken};
 impl Service for RedisServer {
     type Holder = RedisHolder;
 
-    async fn connect(&self, number: usize, shared: Option<&RedisHolder>) -> Result<RedisHolder, RunError> {
+    async fn connect(
+        &self,
+        number: usize,
+        ttl: Duration,
+        shared: Option<&RedisHolder>,
+    ) -> Result<RedisHolder, RunError> {
         let client = match shared {
             Some(other) => other.client.clone(),
             None => self.client().await?,
         };
-        Ok(RedisHolder { client, owner: number as u64, keys: Vec::new() })
+        Ok(RedisHolder { client, owner: number as u64, ttl, keys: Vec::new() })
     }
 
     async fn held(&self, prefix: &str) -> Result<BTreeMap<String, u64>, RunError> {
@@ -29,12 +34,13 @@ impl Service for RedisServer {
 pub(super) struct RedisHolder {
     client: Client,
     owner: u64,
+    ttl: Duration,
     keys: Vec<String>,
 }
 
 impl Holder for RedisHolder {
     async fn claim(&mut self, name: String) -> Result<(), RunError> {
-        if !self.client.claim(&name, self.owner, TTL).await? {
+        if !self.client.claim(&name, self.owner, self.ttl).await? {
             return Err(broken(format!("{name} is already held")));
         }
         self.keys.push(name);
@@ -47,7 +53,7 @@ impl Holder for RedisHolder {
 
     async fn extend(&mut self, turn: usize) -> Result<usize, RunError> {
         let key = &self.keys[turn];
-        let is_held = self.client.extend(key, self.owner, TTL).await?;
+        let is_held = self.client.extend(key, self.owner, self.ttl).await?;
         is_held.then_some(1).ok_or_else(|| broken(format!("holder {} has lost {key}", self.owner)))
     }
 

@@ -103,7 +103,7 @@ pub struct Report<P> {
     /// The factor by which Tenure beats the first compared service in the main result.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ratio: Option<f64>,
-    /// The table of a comparison of extends or claims.
+    /// The table of a comparison of extends, claims or held leases.
     #[serde(rename = "comparison", skip_serializing_if = "Vec::is_empty")]
     pub(super) standings: Vec<Standing>,
     /// The correctness checks that were made.

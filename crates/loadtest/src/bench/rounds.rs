@@ -53,6 +53,18 @@ impl Round {
         self.why.get_or_insert_with(|| error.to_string());
     }
 
+    /// Counts each of the holders' leases as lost unless `held` lists it under the same token.
+    pub(super) fn check(
+        &mut self,
+        held: &BTreeMap<String, u64>,
+        leases: impl Iterator<Item = (String, u64)>,
+    ) {
+        for (name, token) in leases {
+            self.leases_checked += 1;
+            self.lost += u64::from(held.get(&name) != Some(&token));
+        }
+    }
+
     /// Adds four percentiles, with names from `percentile_names!`.
     pub(super) fn add_percentiles(&mut self, names: [&'static str; 4], times: &Latencies) {
         let q = times.quantiles();

@@ -2,17 +2,22 @@
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
+use std::time::Duration;
 
 use super::closed_loop::{Holder, Service};
-use super::tenure::TTL;
 use crate::postgres::rows::Pool;
 use crate::{RunError, broken};
 
 impl Service for Rc<Pool> {
     type Holder = RowsHolder;
 
-    async fn connect(&self, number: usize, _: Option<&RowsHolder>) -> Result<RowsHolder, RunError> {
-        Ok(RowsHolder { pool: Rc::clone(self), holder: format!("holder-{number}"), leases: Vec::new() })
+    async fn connect(
+        &self,
+        number: usize,
+        ttl: Duration,
+        _: Option<&RowsHolder>,
+    ) -> Result<RowsHolder, RunError> {
+        Ok(RowsHolder { pool: Rc::clone(self), holder: format!("holder-{number}"), ttl, leases: Vec::new() })
     }
 
     async fn held(&self, prefix: &str) -> Result<BTreeMap<String, u64>, RunError> {
@@ -24,12 +29,13 @@ impl Service for Rc<Pool> {
 pub(super) struct RowsHolder {
     pool: Rc<Pool>,
     holder: String,
+    ttl: Duration,
     leases: Vec<(String, u64)>,
 }
 
 impl Holder for RowsHolder {
     async fn claim(&mut self, name: String) -> Result<(), RunError> {
-        let token = self.pool.claim(&name, &self.holder, TTL).await?;
+        let token = self.pool.claim(&name, &self.holder, self.ttl).await?;
         let token = token.ok_or_else(|| broken(format!("{name} is already held")))?;
         self.leases.push((name, token));
         Ok(())
@@ -41,7 +47,7 @@ impl Holder for RowsHolder {
 
     async fn extend(&mut self, turn: usize) -> Result<usize, RunError> {
         let (name, token) = &self.leases[turn];
-        let is_held = self.pool.extend(name, *token, TTL).await?;
+        let is_held = self.pool.extend(name, *token, self.ttl).await?;
         is_held.then_some(1).ok_or_else(|| broken(format!("{name} has lost token {token}")))
     }
 

@@ -5,7 +5,7 @@ use std::fmt;
 
 use serde::Serialize;
 
-const HEADINGS: [&str; 11] = [
+const THROUGHPUT_HEADINGS: [&str; 11] = [
     "service",
     "version",
     "on disk at the answer",
@@ -19,6 +19,32 @@ const HEADINGS: [&str; 11] = [
     "ratios: rate / CPU / p50",
 ];
 
+const HOLDING_HEADINGS: [&str; 14] = [
+    "service",
+    "version",
+    "on disk at the answer",
+    "connections",
+    "keep-alives/s",
+    "server CPU, % of a core",
+    "us/keep-alive",
+    "log syncs/s",
+    "disk, KB/s",
+    "disk, GB/day",
+    "dirtied, KB/s",
+    "lost / errors",
+    "baseline",
+    "ratios: CPU / syncs / disk",
+];
+
+/// Selects the columns.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Table {
+    /// Extends or claims.
+    Throughput,
+    /// The cost of held leases.
+    Holding,
+}
+
 /// One row of the table.
 #[derive(Clone, Debug, Serialize)]
 pub(super) struct Standing {
@@ -27,8 +53,11 @@ pub(super) struct Standing {
     pub(super) profile: Profile,
     /// Each figure's value in each round.
     pub(super) rounds: BTreeMap<&'static str, Vec<f64>>,
-    /// `None` for the forms of Tenure.
+    /// `None` for the forms of this build of Tenure.
     pub(super) ratios: Option<Ratios>,
+    /// The same for all rows.
+    #[serde(skip)]
+    pub(super) table: Table,
 }
 
 /// The facts that a reader needs to interpret a row.
@@ -61,35 +90,65 @@ impl Copies {
 pub(super) struct Ratios {
     /// The form of Tenure that the row is compared with.
     pub(super) baseline: &'static str,
-    pub(super) rate: Option<f64>,
-    pub(super) server_cpu: Option<f64>,
-    pub(super) p50: Option<f64>,
+    #[serde(flatten)]
+    pub(super) factors: Factors,
+}
+
+/// The ratios of each kind of [`Table`].
+#[derive(Clone, Copy, Debug, Serialize)]
+#[serde(untagged)]
+pub(super) enum Factors {
+    Throughput { rate: Option<f64>, server_cpu: Option<f64>, p50: Option<f64> },
+    Holding { server_cpu: Option<f64>, syncs: Option<f64>, disk: Option<f64> },
 }
 
 impl Standing {
-    fn cells(&self) -> [String; 11] {
+    fn cells(&self) -> Vec<String> {
         let Profile { version, connections, on_disk, copies } = &self.profile;
         let sum = |figure| self.rounds.get(figure).into_iter().flatten().sum::<f64>();
         let factor = |ratio: Option<f64>| ratio.map_or("-".to_owned(), |ratio| format!("{ratio:.2}"));
-        [
-            // The version identifies a program better than its path does.
-            self.name.split('@').next().unwrap_or_default().to_owned(),
+        // Each figure, and its decimals.
+        let figures: &[_] = match self.table {
+            Table::Throughput => {
+                &[("ops_per_s", 0), ("server_cpu_us_per_op", 1), ("p50_ms", 2), ("p99_ms", 1)]
+            }
+            Table::Holding => &[
+                ("keep_alives_per_s", 0),
+                ("server_cpu_percent", 2),
+                ("server_cpu_us_per_op", 0),
+                ("syncs_per_s", 1),
+                ("disk_kb_per_s", 0),
+                ("disk_gb_per_day", 1),
+                ("dirtied_kb_per_s", 0),
+            ],
+        };
+        let mut cells = vec![
+            // The version identifies a program better than its path does, but builds of Tenure may
+            // have the same version.
+            match self.name.split_once('@') {
+                Some((form, _)) if !form.starts_with("tenure") => form.to_owned(),
+                _ => self.name.to_owned(),
+            },
             version.clone(),
             match copies {
                 Some(Copies { synced, members }) => format!("{on_disk}, {synced} of {members}"),
                 None => format!("{on_disk}, as configured"),
             },
             connections.to_string(),
-            self.median_and_range("ops_per_s", 0),
-            self.median_and_range("server_cpu_us_per_op", 1),
-            self.median_and_range("p50_ms", 2),
-            self.median_and_range("p99_ms", 1),
+        ];
+        cells.extend(figures.iter().map(|(figure, decimals)| self.median_and_range(figure, *decimals)));
+        cells.extend([
             format!("{} / {}", sum("lost"), sum("errors")),
             self.ratios.map_or("", |ratios| ratios.baseline).to_owned(),
             self.ratios.map_or_else(String::new, |ratios| {
-                [ratios.rate, ratios.server_cpu, ratios.p50].map(factor).join(" / ")
+                let factors = match ratios.factors {
+                    Factors::Throughput { rate, server_cpu, p50 } => [rate, server_cpu, p50],
+                    Factors::Holding { server_cpu, syncs, disk } => [server_cpu, syncs, disk],
+                };
+                factors.map(factor).join(" / ")
             }),
-        ]
+        ]);
+        cells
     }
 
     fn median_and_range(&self, figure: &str, decimals: usize) -> String {
@@ -108,9 +167,26 @@ impl Standing {
 
 /// Writes the table and its legend.
 pub(super) fn write(f: &mut fmt::Formatter<'_>, standings: &[Standing]) -> fmt::Result {
+    const LEGEND: &str = "figures: median (range) of the rounds; a ratio above 1 favours the baseline";
     writeln!(f)?;
-    crate::table::write(f, HEADINGS, standings.iter().map(Standing::cells))?;
-    writeln!(f, "\n  figures: median (range) of the rounds; a ratio above 1 favours the baseline")
+    if let Some(Standing { table: Table::Holding, .. }) = standings.first() {
+        write_rows(f, HOLDING_HEADINGS, standings)?;
+        writeln!(f, "\n  {LEGEND}; -: not measured")?;
+        writeln!(f, "  log syncs: of the busiest member, by its own counter; CPU: of all servers")?;
+        writeln!(f, "  disk: written to the device by all programs; dirtied: page cache, by the servers")
+    } else {
+        write_rows(f, THROUGHPUT_HEADINGS, standings)?;
+        writeln!(f, "\n  {LEGEND}")
+    }
+}
+
+fn write_rows<const N: usize>(
+    f: &mut fmt::Formatter<'_>,
+    headings: [&str; N],
+    standings: &[Standing],
+) -> fmt::Result {
+    let rows = standings.iter().map(|standing| standing.cells().try_into().map_err(|_| fmt::Error));
+    crate::table::write(f, headings, rows.collect::<Result<Vec<_>, _>>()?)
 }
 
 #[cfg(test)]
@@ -123,7 +199,8 @@ mod tests {
         let profile = Profile { version: "1".into(), connections: 6, on_disk: "log entry", copies };
         let rounds =
             [("ops_per_s", vec![9.0, 2.0, 7.0, 5.0]), ("lost", vec![1.0, 2.0]), ("errors", vec![0.0])];
-        let cells = Standing { name: "etcd@/opt/etcd", profile, rounds: rounds.into(), ratios: None }.cells();
+        let (name, table) = ("etcd@/opt/etcd", Table::Throughput);
+        let cells = Standing { name, profile, rounds: rounds.into(), ratios: None, table }.cells();
         assert_eq!(cells[..9], ["etcd", "1", "log entry, 3 of 5", "6", "5 (2-9)", "-", "-", "-", "3 / 0"]);
     }
 }

@@ -13,8 +13,6 @@ use super::{Deployment, broken};
 use crate::RunError;
 use crate::connector::Connector;
 
-/// The ttl of every lease. It is long enough that none expires between two extends.
-pub(super) const TTL: Duration = Duration::from_secs(3_600);
 /// Steps per bulk frame, unless `bench bulk` sets another number.
 pub(super) const FRAME_STEPS: usize = 1_000;
 /// Leases per page of a list: the maximum allowed.
@@ -77,7 +75,12 @@ impl Tenure {
 impl Service for Tenure {
     type Holder = TenureHolder;
 
-    async fn connect(&self, number: usize, shared: Option<&TenureHolder>) -> Result<TenureHolder, RunError> {
+    async fn connect(
+        &self,
+        number: usize,
+        ttl: Duration,
+        shared: Option<&TenureHolder>,
+    ) -> Result<TenureHolder, RunError> {
         let session = match shared {
             Some(other) => Rc::clone(&other.session),
             None => Rc::new(
@@ -88,6 +91,7 @@ impl Service for Tenure {
         Ok(TenureHolder {
             session,
             holder,
+            ttl,
             grants: Vec::new(),
             release_at_end: self.release_at_end,
             frame: self.frame,
@@ -105,6 +109,7 @@ pub(super) struct TenureHolder {
     /// The last holder to leave closes it.
     session: Rc<Session>,
     holder: String,
+    ttl: Duration,
     grants: Vec<Grant>,
     release_at_end: bool,
     /// If set, each extend request is a bulk frame of this many leases.
@@ -113,13 +118,13 @@ pub(super) struct TenureHolder {
 
 impl TenureHolder {
     fn new_claim(&self, name: String) -> Claim {
-        Claim { ttl: TTL, ..Claim::new(name, self.holder.as_str()) }
+        Claim { ttl: self.ttl, ..Claim::new(name, self.holder.as_str()) }
     }
 
     /// Extends up to `count` leases in one frame, starting at index `first`.
     async fn extend_many(&mut self, first: usize, count: usize) -> Result<usize, RunError> {
         let grants = &self.grants[first..self.grants.len().min(first + count)];
-        let steps = grants.iter().map(|grant| Step::Extend(grant.clone(), TTL)).collect();
+        let steps = grants.iter().map(|grant| Step::Extend(grant.clone(), self.ttl)).collect();
         let done = self.session.bulk(steps).await.map_err(broken)?;
         for (grant, step) in grants.iter().zip(done) {
             match step.map_err(broken)? {
@@ -147,6 +152,10 @@ impl Holder for TenureHolder {
         Ok(())
     }
 
+    fn keep_newest(&self) -> Option<Grant> {
+        Some(self.session.guard(self.grants.last()?.clone()).into_grant())
+    }
+
     fn turns(&self) -> usize {
         self.grants.len().div_ceil(self.frame.unwrap_or(1))
     }
@@ -156,7 +165,7 @@ impl Holder for TenureHolder {
             return self.extend_many(turn * frame, frame).await;
         }
         let grant = &self.grants[turn];
-        let extended = self.session.extend(grant, TTL).await.map_err(broken)?;
+        let extended = self.session.extend(grant, self.ttl).await.map_err(broken)?;
         check_token(grant, &extended).map(|()| 1)
     }
 

@@ -20,7 +20,8 @@ pub(crate) const MEMBERS: usize = 3;
 /// # Errors
 /// It is not installed.
 pub(crate) fn version(program: &str) -> Result<String, RunError> {
-    Ok(format!("etcd {} x{MEMBERS}", installed::version(program, "etcd-server", "etcd Version:")?))
+    let (_, version) = installed::version(program, "etcd-server", "etcd Version:")?;
+    Ok(format!("etcd {version} x{MEMBERS}"))
 }
 
 /// The command of member number `at` of a new cluster. The member listens at the URLs `client` and

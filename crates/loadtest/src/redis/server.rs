@@ -1,5 +1,5 @@
-//! A temporary Redis server without replicas, on a free port. It syncs its append-only file before
-//! it responds to a write.
+//! A temporary Redis or Valkey server without replicas, on a free port. It syncs its append-only
+//! file before it responds to a write.
 
 use tempfile::TempDir;
 
@@ -7,15 +7,22 @@ use super::client::Client;
 use crate::RunError;
 use crate::installed::{self, ServerProcess};
 
-/// The default server program.
-pub(crate) const PROGRAM: &str = "redis-server";
+/// The default server programs, in order of preference.
+const PROGRAMS: [&str; 2] = ["redis-server", "valkey-server"];
 
-/// Returns the name and version of the software.
+/// The server program to run if the user names none.
+pub(crate) fn default_program() -> &'static str {
+    PROGRAMS.into_iter().find(|program| version(program).is_ok()).unwrap_or(PROGRAMS[0])
+}
+
+/// Returns the name and version that the software reports. Valkey may be installed as
+/// `redis-server`.
 ///
 /// # Errors
 /// It is not installed.
 pub(crate) fn version(program: &str) -> Result<String, RunError> {
-    Ok(format!("Redis {}", installed::version(program, "redis-server", " v=")?))
+    let (name, version) = installed::version(program, "redis-server", " v=")?;
+    Ok(format!("{name} {version}"))
 }
 
 /// The Redis process. Dropping this kills it.
@@ -63,8 +70,8 @@ mod tests {
 
     #[test]
     fn only_the_owner_extends_and_pipelined_replies_keep_their_order() {
-        version(PROGRAM).unwrap();
-        let server = RedisServer::start(PROGRAM).unwrap();
+        version(default_program()).unwrap();
+        let server = RedisServer::start(default_program()).unwrap();
         crate::on_one_thread(async {
             let client = server.client().await?;
             assert!(client.claim("a", 300, HOUR).await?);

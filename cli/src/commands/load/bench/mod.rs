@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 use loadtest::RunError;
 use loadtest::bench::{
-    Report, ServerOptions, bulk, claim, conditions, expiry, extend, failover, growth, guard, handover,
+    Report, ServerOptions, bulk, claim, conditions, expiry, extend, failover, growth, guard, handover, hold,
     memory, million, overload, storm,
 };
 use serde::Serialize;
@@ -41,6 +41,11 @@ enum Benchmark {
     ///
     /// Each holder claims new leases, with one request in flight.
     Claim(Invocation<claim::Claim, ServerArgs>),
+    /// Measure the server cost of holding leases: CPU time, disk syncs and bytes written.
+    ///
+    /// The client keeps each lease alive in the background, as in a real program. With --leases 1
+    /// --ttl 3600, this is the cost of an idle cluster. Runs on temporary servers.
+    Hold(Invocation<hold::Hold, ClusterArgs>),
     /// Measure a fleet that starts all at once.
     ///
     /// Reports the time until every lease is held, the latency of claims and extends during and after
@@ -85,6 +90,7 @@ pub(crate) fn bench(args: &Bench) -> Result<Exit, Failure> {
         Benchmark::Expiry(args) => args.run(expiry::measure),
         Benchmark::Extend(args) => args.run(extend::measure),
         Benchmark::Claim(args) => args.run(claim::measure),
+        Benchmark::Hold(args) => args.run(hold::measure),
         Benchmark::Storm(args) => args.run(storm::measure),
         Benchmark::Bulk(args) => args.run(bulk::measure),
         Benchmark::Memory(args) => args.run(memory::measure),

@@ -7,6 +7,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use database::Url;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde::Deserialize;
@@ -15,9 +16,9 @@ use tenure_client::{Endpoint, Tls, fetch};
 pub(super) use self::raft::DevCluster;
 use self::stateless::StatelessServers;
 use super::{Environment, ServerOptions};
-use crate::RunError;
 use crate::connector::Connector;
 use crate::workload::Trust;
+use crate::{RunError, process};
 
 /// Timeout for the cluster to start, for a member to catch up, and for an election.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -81,7 +82,8 @@ impl Cluster {
                 processes: Processes::Stateless(servers),
             }
         } else {
-            let raft = DevCluster::start(crate::process::tenure()?, members, options)?;
+            let tenure = options.program.as_ref().map(process::server).map_or_else(process::tenure, Ok)?;
+            let raft = DevCluster::start(tenure, members, options)?;
             let members = ids.map(|_| raft.next()).collect::<Result<Vec<_>, _>>()?;
             let connector = connector(&members, options.tls.then_some(raft.data.as_path()))?;
             Cluster { connector, members, processes: Processes::Raft(raft) }
@@ -108,6 +110,12 @@ impl Cluster {
                 Err(RunError::Invalid("this benchmark needs Raft: omit --store".into()))
             }
         }
+    }
+
+    /// The members' database, unless they use Raft.
+    pub(crate) fn database(&self) -> Option<&Url> {
+        let Processes::Stateless(servers) = &self.processes else { return None };
+        Some(&servers.database.url)
     }
 
     pub(crate) fn environment(&self) -> Environment {

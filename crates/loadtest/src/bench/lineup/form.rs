@@ -5,8 +5,8 @@ use std::str::FromStr;
 
 use serde::{Serialize, Serializer};
 
-const SYNTAX: &str = "tenure[-leader][-mux][-bulk], etcd[-leader][-mux|-pipeline][-session][@PROGRAM], \
-                      postgres or redis[-mux][@PROGRAM]";
+const SYNTAX: &str = "tenure[-leader][-mux][-bulk][@PROGRAM], \
+                      etcd[-leader][-mux|-pipeline][-session][@PROGRAM], postgres or redis[-mux][@PROGRAM]";
 
 /// The software behind a form.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,7 +38,7 @@ pub(super) struct Form {
     pub(super) sharing: Sharing,
     /// `-bulk` or `-session`: one request extends many leases of a holder.
     pub(super) is_grouped: bool,
-    /// `@PROGRAM`: the server to run instead of the one in `PATH`.
+    /// `@PROGRAM`: the server to run instead of the one in `PATH`, or instead of this binary.
     pub(super) program: Option<&'static str>,
 }
 
@@ -60,7 +60,7 @@ impl Form {
         let (words, program) = name.split_once('@').map_or((name, None), |(words, path)| (words, Some(path)));
         let mut words = words.split('-').peekable();
         let (software, suffixes): (_, &[&str]) = match words.next()? {
-            "tenure" if program.is_none() => (Software::Tenure, &["leader", "mux", "bulk"]),
+            "tenure" => (Software::Tenure, &["leader", "mux", "bulk"]),
             "etcd" => (Software::Etcd, &["leader", "mux", "pipeline", "session"]),
             "redis" => (Software::Redis, &["mux"]),
             _ => return None,
@@ -98,6 +98,11 @@ impl Form {
         self.sharing == Sharing::Stream || (self.software == Software::Tenure && self.is_grouped)
     }
 
+    /// Whether the form runs the servers of this binary. Other forms are compared with such a one.
+    pub(super) fn is_ours(self) -> bool {
+        self.software == Software::Tenure && self.program.is_none()
+    }
+
     /// The form of Tenure to compare this one with: the most similar among `forms` that uses no
     /// technique which this one lacks.
     pub(super) fn baseline(self, forms: &[Form]) -> Form {
@@ -105,7 +110,7 @@ impl Form {
         let techniques = |form: &Form| [form.is_grouped, form.sharing != Sharing::Nothing, form.is_at_leader];
         let is_fair = |form: &Form| {
             let mut pairs = techniques(form).into_iter().zip(techniques(&self));
-            form.software == Software::Tenure && pairs.all(|(ours, theirs)| theirs || !ours)
+            form.is_ours() && pairs.all(|(ours, theirs)| theirs || !ours)
         };
         forms.iter().copied().filter(is_fair).max_by_key(techniques).unwrap_or(Form::TENURE)
     }
@@ -157,8 +162,7 @@ mod tests {
 
     #[test]
     fn invalid_lists_are_rejected() {
-        let unknown =
-            ["", "etcd,", "etcd@", "etcd-bulk", "etcd-mux-pipeline", "redis-leader", "tenure-mux@x"];
+        let unknown = ["", "etcd,", "etcd@", "etcd-bulk", "etcd-mux-pipeline", "redis-leader", "postgres@x"];
         for list in unknown.into_iter().chain(["tenure", "postgres,postgres-rows"]) {
             assert!(Form::parse_list(list).is_err(), "{list}");
         }
@@ -166,13 +170,15 @@ mod tests {
 
     #[test]
     fn baseline_has_no_advantage() {
-        let forms = Form::parse_list("tenure-leader,tenure-leader-mux,tenure-bulk,etcd-mux").unwrap();
+        let forms =
+            Form::parse_list("tenure-leader,tenure-leader-mux,tenure-bulk,tenure-mux@old,etcd-mux").unwrap();
         for (name, baseline) in [
             ("etcd-mux", "tenure"),
             ("etcd-leader", "tenure-leader"),
             ("etcd-leader-pipeline", "tenure-leader-mux"),
             ("etcd-leader-session", "tenure-bulk"),
             ("postgres", "tenure"),
+            ("tenure-mux@old", "tenure"),
         ] {
             assert_eq!(Form::parse(name).unwrap().baseline(&forms).name, baseline, "{name}");
         }

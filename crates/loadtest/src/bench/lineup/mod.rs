@@ -18,8 +18,8 @@ use self::round::Setup;
 use super::closed_loop::{Load, Operation};
 use super::comparison::Schedule;
 use super::rounds::{Rounds, alternate};
-use super::standings::{Ratios, Standing};
-use super::{Environment, Report, ServerOptions, count};
+use super::standings::{Factors, Ratios, Standing, Table};
+use super::{Environment, Figure, Report, ServerOptions, count};
 use crate::{RunError, broken};
 
 /// `--vs all` for extends.
@@ -28,10 +28,12 @@ const ALL_EXTENDS: &str = "etcd,tenure-leader,etcd-leader,tenure-leader-mux,etcd
 /// `--vs all` for claims.
 const ALL_CLAIMS: &str = "etcd,etcd-session,tenure-leader-mux,etcd-leader-mux,etcd-leader-mux-session,\
                           postgres,redis,tenure-mux,redis-mux";
+/// `--vs all` for held leases.
+const ALL_HOLDS: &str = "etcd,postgres,redis";
 /// The default of `--connections`: two for each of three members.
 const CONNECTIONS: usize = 6;
 
-/// The services of a throughput benchmark, and their rounds.
+/// The services of a benchmark, and their rounds.
 #[derive(Clone, Copy, Debug, Args, Serialize)]
 pub struct Lineup {
     /// Also measure these services, in alternating rounds: a comma-separated list of etcd, postgres,
@@ -47,7 +49,8 @@ pub struct Lineup {
     /// -session (etcd): a holder's keys share one etcd lease. -bulk (tenure): a holder extends its
     /// leases in one frame.
     ///
-    /// @PROGRAM (etcd, redis): run this server instead of the one in PATH.
+    /// @PROGRAM (etcd, redis): run this server instead of the one in PATH. With tenure, run the
+    /// servers of another build. The service redis may also be Valkey.
     #[arg(long, value_name = "SERVICES", conflicts_with = "tls")]
     vs: Option<Selection>,
     /// With a -mux or -pipeline form: the number of connections that holders share [default: 6].
@@ -77,6 +80,10 @@ impl Lineup {
     ) -> Result<Report<P>, RunError> {
         let forms = self.forms(load.operation)?;
         self.validate(&forms, load.operation, options)?;
+        let (table, main_figure) = match load.operation {
+            Operation::Hold(_) => (Table::Holding, "server_cpu_percent"),
+            Operation::Extend(_) | Operation::Claim(_) => (Table::Throughput, "ops_per_s"),
+        };
         let (mut setting, mut profiles) = (Environment::unknown(), BTreeMap::new());
         let rounds = alternate(self.schedule.runs, &forms, |form| {
             let connections = match form.sharing {
@@ -93,8 +100,12 @@ impl Lineup {
             profiles.insert(form.name, profile);
             if forms.len() > 2 {
                 // Such a run takes minutes, so show its progress.
-                let rate = round.figures["ops_per_s"].size();
-                let _ = writeln!(std::io::stderr(), "{}: {rate:.0} a second", form.name);
+                let progress = match (round.figures.get(main_figure).map(Figure::size), table) {
+                    (Some(rate), Table::Throughput) => format!("{rate:.0} a second"),
+                    (Some(percent), Table::Holding) => format!("{percent:.2} % of a core"),
+                    (None, _) => "done".to_owned(),
+                };
+                let _ = writeln!(std::io::stderr(), "{}: {progress}", form.name);
             }
             Ok(round)
         })?;
@@ -102,18 +113,22 @@ impl Lineup {
         let check = match load.operation {
             Operation::Extend(_) => "each extend returned its own token",
             Operation::Claim(_) => "each claim was granted",
+            Operation::Hold(_) => "each claim was granted, and a lease whose belief ended counts as lost",
         };
         let Some(&first) = forms.get(1) else { return Ok(rounds.report(bench, run, setting, check)) };
         let standing = |form: &Form| Standing {
             name: form.name,
             profile: profiles[form.name].clone(),
             rounds: rounds.series(form.name),
-            ratios: (form.software != Software::Tenure)
-                .then(|| ratios(&rounds, form.baseline(&forms), *form)),
+            ratios: (!form.is_ours()).then(|| ratios(&rounds, table, form.baseline(&forms), *form)),
+            table,
         };
         let standings: Vec<Standing> = forms.iter().map(standing).collect();
         let setting = setting.beside(other_versions(&standings));
-        let ratio = rounds.quotient(Form::TENURE.name, first.name, "ops_per_s");
+        let ratio = match table {
+            Table::Throughput => rounds.quotient(Form::TENURE.name, first.name, main_figure),
+            Table::Holding => rounds.quotient(first.name, Form::TENURE.name, main_figure),
+        };
         Ok(Report { ratio, standings, ..rounds.report(bench, run, setting, check) })
     }
 
@@ -124,6 +139,7 @@ impl Lineup {
             (Some(Selection::List(forms)), _) => Ok(forms.to_vec()),
             (Some(Selection::All), Operation::Extend(_)) => Form::parse_list(ALL_EXTENDS),
             (Some(Selection::All), Operation::Claim(_)) => Form::parse_list(ALL_CLAIMS),
+            (Some(Selection::All), Operation::Hold(_)) => Form::parse_list(ALL_HOLDS),
         };
         Ok([vec![Form::TENURE], others.map_err(RunError::Invalid)?].concat())
     }
@@ -142,6 +158,17 @@ impl Lineup {
             if form.software == Software::Tenure && form.is_at_leader && !options.endpoints.is_empty() {
                 return invalid("it needs a temporary cluster; omit --endpoints, or omit -leader");
             }
+            if form.is_grouped && matches!(operation, Operation::Hold(_)) {
+                return invalid(
+                    "each lease has its own keep-alive in this benchmark; omit -bulk and -session",
+                );
+            }
+            let is_raft = options.endpoints.is_empty() && options.store.is_none();
+            if form.software == Software::Tenure && form.program.is_some() && !is_raft {
+                return invalid(
+                    "it needs a temporary Raft cluster; omit --endpoints and --store, or omit it",
+                );
+            }
             round::check_installed(*form)
                 .map_err(|error| broken(format!("{error}, or omit it from --vs")))?;
         }
@@ -149,16 +176,24 @@ impl Lineup {
     }
 }
 
-fn ratios(rounds: &Rounds, ours: Form, theirs: Form) -> Ratios {
-    Ratios {
-        baseline: ours.name,
-        rate: rounds.quotient(ours.name, theirs.name, "ops_per_s"),
-        server_cpu: rounds.quotient(theirs.name, ours.name, "server_cpu_us_per_op"),
-        p50: rounds.quotient(theirs.name, ours.name, "p50_ms"),
-    }
+fn ratios(rounds: &Rounds, table: Table, ours: Form, theirs: Form) -> Ratios {
+    let cost = |figure| rounds.quotient(theirs.name, ours.name, figure);
+    let factors = match table {
+        Table::Throughput => Factors::Throughput {
+            rate: rounds.quotient(ours.name, theirs.name, "ops_per_s"),
+            server_cpu: cost("server_cpu_us_per_op"),
+            p50: cost("p50_ms"),
+        },
+        Table::Holding => Factors::Holding {
+            server_cpu: cost("server_cpu_percent"),
+            syncs: cost("syncs_per_s"),
+            disk: cost("disk_kb_per_s"),
+        },
+    };
+    Ratios { baseline: ours.name, factors }
 }
 
-/// The distinct versions of the services other than Tenure.
+/// The distinct versions of the services other than this build.
 fn other_versions(standings: &[Standing]) -> Option<String> {
     let others = standings.iter().filter(|standing| standing.ratios.is_some());
     let mut versions: Vec<&str> = others.map(|standing| standing.profile.version.as_str()).collect();

@@ -1,29 +1,44 @@
 //! One round of a form: starts its servers, runs the load, and describes their durability.
 
+use std::path::Path;
 use std::rc::Rc;
 
+use database::Url;
+
 use super::form::{Form, Sharing, Software};
-use crate::bench::closed_loop::{Load, Operation};
+use crate::bench::binary::Binary;
+use crate::bench::closed_loop::{Load, Operation, Service};
 use crate::bench::comparison::Schedule;
 use crate::bench::etcd::Etcd;
+use crate::bench::meter::{Meter, SyncCounter};
 use crate::bench::rounds::Round;
 use crate::bench::standings::{Copies, Profile};
 use crate::bench::tenure::{FRAME_STEPS, Tenure};
-use crate::bench::{Deployment, Environment, ServerOptions};
+use crate::bench::{Deployment, Environment, ServerOptions, keep_alive};
+use crate::connector::Connector;
 use crate::etcd::servers::{self as etcd, EtcdCluster};
 use crate::postgres::rows::{self, Pool};
 use crate::redis::server::{self as redis, RedisServer};
-use crate::{RunError, Store, on_one_thread};
+use crate::{RunError, Store, broken, on_one_thread};
 
 const LEADER_CHANGED: &str = "the leader changed during a round, so its holders ended at a follower";
+/// The metrics that count the syncs of a member's log.
+const TENURE_SYNCS: &str = "tenure_disk_sync_duration_seconds_count";
+const ETCD_SYNCS: &str = "etcd_disk_wal_fsync_duration_seconds_count";
 
-/// Fails if the form's etcd or Redis cannot be run.
+/// Fails if the form's server program cannot be run.
 pub(super) fn check_installed(form: Form) -> Result<(), RunError> {
     match form.software {
         Software::Etcd => etcd::version(form.program.unwrap_or(etcd::PROGRAM)).map(drop),
-        Software::Redis => redis::version(form.program.unwrap_or(redis::PROGRAM)).map(drop),
-        Software::Tenure | Software::Postgres => Ok(()),
+        Software::Redis => redis::version(form.program.unwrap_or_else(redis::default_program)).map(drop),
+        Software::Tenure => other_binary(form).map(drop),
+        Software::Postgres => Ok(()),
     }
+}
+
+/// The binary of `tenure@PROGRAM`.
+fn other_binary(form: Form) -> Result<Option<Binary>, RunError> {
+    form.program.map(|program| Binary::open("the program", Path::new(program))).transpose()
 }
 
 /// The parameters of a round.
@@ -46,15 +61,22 @@ impl Setup<'_> {
     }
 
     fn tenure(&self, setting: &mut Environment) -> Result<(Round, Profile), RunError> {
-        let mut deployment = Deployment::find(self.options, self.schedule.members)?;
+        let binary = other_binary(self.form)?;
+        let program = binary.as_ref().map(|binary| binary.path.clone());
+        let options = ServerOptions { program, ..self.options.clone() };
+        let mut deployment = Deployment::find(&options, self.schedule.members)?;
         *setting = deployment.environment();
+        let syncs = match deployment.database() {
+            Some(url) => self.wal_syncs(url),
+            None => SyncCounter::Metric(Box::new(deployment.connector.clone()), TENURE_SYNCS),
+        };
         let leader = if self.form.is_at_leader { deployment.leader_port()? } else { None };
         if let Some(port) = leader {
             deployment.connector.endpoints.retain(|endpoint| endpoint.port() == port);
         }
         let frame = self.load.frame.or(self.form.is_grouped.then_some(FRAME_STEPS));
         let service = Tenure::at(&deployment).with_frame(frame);
-        let mut round = on_one_thread(self.load.round(&service, &deployment.pids()))?;
+        let mut round = on_one_thread(self.measure(&service, deployment.pids(), syncs))?;
         if leader.is_some() && deployment.leader_port()? != leader {
             round.why.get_or_insert(LEADER_CHANGED.into());
         }
@@ -63,7 +85,8 @@ impl Setup<'_> {
         } else if let Some(store) = &self.options.store {
             self.profile(setting.software(), "log entry in the WAL", postgres_copies(store))
         } else {
-            self.profile(setting.software(), "log entry", Some(Copies::majority(self.schedule.members)))
+            let version = binary.map_or_else(|| setting.software(), |binary| binary.version);
+            self.profile(version, "log entry", Some(Copies::majority(self.schedule.members)))
         };
         Ok((round, profile))
     }
@@ -74,13 +97,15 @@ impl Setup<'_> {
         let mut cluster = EtcdCluster::start(program)?;
         let urls = if is_at_leader { vec![cluster.leader()?] } else { cluster.urls.clone() };
         let service = Etcd { urls, shares_stream: sharing == Sharing::Stream, shares_lease: is_grouped };
-        let mut round = on_one_thread(self.load.round(&service, &cluster.pids()))?;
+        let members = cluster.urls.iter().map(|url| url.parse().map_err(broken)).collect::<Result<_, _>>()?;
+        let syncs = SyncCounter::Metric(Box::new(Connector::new(members, None, None)?), ETCD_SYNCS);
+        let mut round = on_one_thread(self.measure(&service, cluster.pids(), syncs))?;
         if is_at_leader && service.urls != [cluster.leader()?] {
             round.why.get_or_insert(LEADER_CHANGED.into());
         }
         let majority = Copies::majority(etcd::MEMBERS as u64);
         let (on_disk, copies) = match self.load.operation {
-            Operation::Extend(_) => ("nothing", Copies { synced: 0, ..majority }),
+            Operation::Extend(_) | Operation::Hold(_) => ("nothing", Copies { synced: 0, ..majority }),
             Operation::Claim(_) if is_grouped => ("log entry", majority),
             Operation::Claim(_) => ("two log entries", majority),
         };
@@ -92,7 +117,7 @@ impl Setup<'_> {
         let (database, connections) = (rows::create(&store)?, self.schedule.pool.unwrap_or(rows::POOL));
         let round = on_one_thread(async {
             let pool = Rc::new(Pool::open(&database.url, connections).await?);
-            self.load.round(&pool, database.pid().as_slice()).await
+            self.measure(&pool, Vec::from_iter(database.pid()), self.wal_syncs(&database.url)).await
         })?;
         let profile =
             self.profile(rows::version(&database, connections)?, "WAL record", postgres_copies(&store));
@@ -100,10 +125,33 @@ impl Setup<'_> {
     }
 
     fn redis(&self) -> Result<(Round, Profile), RunError> {
-        let program = self.form.program.unwrap_or(redis::PROGRAM);
+        let program = self.form.program.unwrap_or_else(redis::default_program);
         let server = RedisServer::start(program)?;
-        let round = on_one_thread(self.load.round(&server, &[server.pid()]))?;
+        let round = on_one_thread(self.measure(&server, vec![server.pid()], SyncCounter::Missing))?;
         Ok((round, self.profile(redis::version(program)?, "AOF record", Some(Copies::majority(1)))))
+    }
+
+    /// Runs the load against the servers with these process ids.
+    async fn measure(
+        &self,
+        service: &impl Service,
+        pids: Vec<u32>,
+        syncs: SyncCounter,
+    ) -> Result<Round, RunError> {
+        match self.load.operation {
+            Operation::Hold(leases) => {
+                keep_alive::round(self.load, leases, service, &Meter { pids, syncs }).await
+            }
+            Operation::Extend(_) | Operation::Claim(_) => self.load.round(service, &pids).await,
+        }
+    }
+
+    /// The syncs of an external database may include those of other programs.
+    fn wal_syncs(&self, url: &Url) -> SyncCounter {
+        match self.options.store {
+            Some(Store::External(_)) => SyncCounter::Missing,
+            Some(Store::Temporary) | None => SyncCounter::Wal(Box::new(url.clone())),
+        }
     }
 
     fn profile(&self, version: String, on_disk: &'static str, copies: Option<Copies>) -> Profile {
