@@ -16,7 +16,7 @@
 //! reject new claims. The queue has *headroom* beyond its capacity for the claims that have already
 //! passed that check, here or at a follower. Rejecting those would take time from the driver, which
 //! also serves the extends. A follower whose claims wait at the leader fills its own queue, and then
-//! rejects new claims itself.
+//! rejects new claims itself. The leader measures local and forwarded claims separately.
 //!
 //! The measured rate is too high for a while after service slows down. Claims that were admitted
 //! then are *shed* by their age: see [`sheds`].
@@ -109,15 +109,6 @@ impl Admission {
         claims < (self.claim_capacity() + HEADROOM).min(self.limit) && in_time
     }
 
-    /// How many of the `claims` waiting claims may join a batch that has `extends` extends.
-    pub(crate) fn claims_in_batch(&self, claims: usize, extends: usize) -> usize {
-        if extends > 0 && self.load(claims) >= Load::UnderPressure {
-            claims.min(CLAIMS_BESIDE_EXTENDS)
-        } else {
-            claims
-        }
-    }
-
     /// The retry hint while `claims` claims wait.
     pub(crate) fn retry_after(&self, claims: usize) -> Ttl {
         self.wait_behind(claims).clamp(RETRY_AFTER_MIN, RETRY_AFTER_MAX)
@@ -132,6 +123,11 @@ impl Admission {
             _ => Load::Light,
         }
     }
+}
+
+/// How many of the `claims` waiting claims may join a batch that has `extends` extends.
+pub(crate) fn claims_in_batch(load: Load, claims: usize, extends: usize) -> usize {
+    if extends > 0 && load >= Load::UnderPressure { claims.min(CLAIMS_BESIDE_EXTENDS) } else { claims }
 }
 
 /// Whether to reject a claim in a long queue: its time `left` is under both 2 s and the time that

@@ -9,6 +9,9 @@
 //! command that does not fit, or that cannot be done in time, is refused at once (`admission`).
 //! Otherwise its caller would wait behind the whole backlog, only to be refused.
 //!
+//! The claims of followers have a queue of their own, and get two thirds of the claims' room. In one
+//! queue, the leader's own clients would crowd them out, because a follower has few frames in flight.
+//!
 //! This module reads no clock and sends nothing: it returns the batches to its caller.
 
 use std::collections::VecDeque;
@@ -18,7 +21,7 @@ use lease::{
     Request, Time, Ttl,
 };
 
-use super::admission::{Admission, Load, sheds};
+use super::admission::{Admission, Load, claims_in_batch, sheds};
 use super::frame_answers::AnswerSlot;
 use crate::clock::Mono;
 use crate::request::{GrantIdentity, Proposal, TransferPolicy};
@@ -28,6 +31,9 @@ use crate::response::{Answer, ReplyFn};
 /// leader answers a frame as a whole, so a newer claim could delay the answers to older ones past
 /// their deadlines.
 const FRAME_SPAN_MAX: Ttl = Ttl::from_millis(250);
+
+/// While both queues of claims have some, this many forwarded ones are served for each local one.
+const FORWARDED_PER_LOCAL: usize = 2;
 
 /// A command that has not been answered yet.
 pub(crate) struct PendingCommand {
@@ -110,8 +116,12 @@ pub(crate) enum Origin {
 
 /// The commands that wait for a batch, or for a frame to the leader.
 pub(crate) struct Batcher {
-    classes: [VecDeque<PendingCommand>; 4],
+    classes: [VecDeque<PendingCommand>; 5],
+    /// For the commands of every class except [`FORWARDED_CLAIM`].
     admission: Admission,
+    forwarded_admission: Admission,
+    /// The forwarded claims that were served since the last local one.
+    forwarded_run: usize,
 }
 
 /// A group of command classes that are forwarded to the leader in the same frames. Separate lanes
@@ -153,7 +163,8 @@ pub(crate) enum GrantPlacement {
 impl Batcher {
     /// Creates a batcher in which `limit` commands of each class may wait.
     pub(crate) fn new(limit: usize) -> Batcher {
-        Batcher { classes: Default::default(), admission: Admission::new(limit) }
+        let (admission, forwarded_admission) = (Admission::new(limit), Admission::new(limit));
+        Batcher { classes: Default::default(), admission, forwarded_admission, forwarded_run: 0 }
     }
 
     /// The number of waiting commands.
@@ -166,14 +177,21 @@ impl Batcher {
         lane.classes().map(|class| self.classes[class].len()).sum()
     }
 
-    /// The current load level.
+    /// The number of waiting claims, local and forwarded.
+    fn claims(&self) -> usize {
+        self.classes[CLAIM].len() + self.classes[FORWARDED_CLAIM].len()
+    }
+
+    /// The current load level. Forwarded claims never cause the rejection of local ones.
     pub(crate) fn load(&self) -> Load {
-        self.admission.load(self.classes[CLAIM].len())
+        let forwarded = self.forwarded_admission.load(self.classes[FORWARDED_CLAIM].len());
+        self.admission.load(self.classes[CLAIM].len()).max(forwarded.min(Load::UnderPressure))
     }
 
     /// The retry hint for a command that is rejected now.
     pub(crate) fn retry_after(&self) -> Ttl {
-        self.admission.retry_after(self.classes[CLAIM].len())
+        let forwarded = self.forwarded_admission.retry_after(self.classes[FORWARDED_CLAIM].len());
+        self.admission.retry_after(self.classes[CLAIM].len()).max(forwarded)
     }
 
     /// Enqueues a command. Returns it if its class is full, or if it is a claim that could not be
@@ -184,6 +202,7 @@ impl Batcher {
         let waiting = self.classes[class].len();
         let room = match class {
             CLAIM => self.admission.admits(waiting, pending.due.since(now)),
+            FORWARDED_CLAIM => self.forwarded_admission.admits(waiting, pending.due.since(now)),
             _ => waiting < self.admission.limit(),
         };
         if room {
@@ -222,13 +241,13 @@ impl Batcher {
             let Some(extend) = self.classes[EXTEND].pop_front() else { break };
             builder.push(extend);
         }
-        let claims = self.classes[CLAIM].len();
+        let claims = self.claims();
         // Claims are served last, so only claims remain once the length falls to this number.
-        let held_back = claims - self.admission.claims_in_batch(claims, builder.pending.len());
+        let held_back = claims - claims_in_batch(self.load(), claims, builder.pending.len());
         grants.into_iter().map(pending_grant).for_each(|grant| builder.push(grant));
         // Keep one slot free, because a command and its `GrantNext` must share an entry.
         while builder.has_room(BATCH_COMMANDS_MAX - 1) && self.len() > held_back {
-            let Some(next) = self.classes.iter_mut().find_map(VecDeque::pop_front) else { break };
+            let Some(next) = self.pop() else { break };
             // A claim of several names may need a `GrantNext` for each.
             if !builder.has_room(BATCH_COMMANDS_MAX - next.request.command.claims().len()) {
                 self.put_back(vec![next]);
@@ -253,9 +272,23 @@ impl Batcher {
         SealedBatch { batch: Batch { term, stamp, sweep, requests }, pending, later }
     }
 
+    /// Removes the command that is served next.
+    fn pop(&mut self) -> Option<PendingCommand> {
+        let is_local_turn = self.forwarded_run >= FORWARDED_PER_LOCAL;
+        let [first, second] = if is_local_turn { [CLAIM, FORWARDED_CLAIM] } else { [FORWARDED_CLAIM, CLAIM] };
+        let order = [EXTEND, RELEASE, WAIT, first, second];
+        let class = order.into_iter().find(|class| !self.classes[*class].is_empty())?;
+        match class {
+            CLAIM => self.forwarded_run = 0,
+            FORWARDED_CLAIM => self.forwarded_run += 1,
+            _ => {}
+        }
+        self.classes[class].pop_front()
+    }
+
     /// Whether more claims wait than one batch or frame can take.
     fn has_long_queue(&self) -> bool {
-        self.classes[CLAIM].len() > BATCH_COMMANDS_MAX
+        self.claims() > BATCH_COMMANDS_MAX
     }
 
     /// Removes the commands for one frame to the leader.
@@ -277,8 +310,12 @@ impl Batcher {
     }
 
     fn record_batch(&mut self, at: Mono, gone: &[PendingCommand]) {
-        let claims = gone.iter().filter(|pending| class_of(pending) == CLAIM).count();
-        self.admission.record_batch(at, claims, self.classes[CLAIM].len());
+        for (class, admission) in
+            [(CLAIM, &mut self.admission), (FORWARDED_CLAIM, &mut self.forwarded_admission)]
+        {
+            let claims = gone.iter().filter(|pending| class_of(pending) == class).count();
+            admission.record_batch(at, claims, self.classes[class].len());
+        }
     }
 
     /// Removes the commands that have timed out by `now`, and sheds claims from a long queue.
@@ -293,7 +330,7 @@ impl Batcher {
         let mut late = Vec::new();
         for (class, queue) in self.classes.iter_mut().enumerate() {
             let is_late =
-                |pending: &PendingCommand| pending.due <= now || (class == CLAIM && is_shed(pending));
+                |pending: &PendingCommand| pending.due <= now || (class >= CLAIM && is_shed(pending));
             // Scanning is cheap, but rebuilding a long queue every few milliseconds is not. With
             // equal timeouts, all late commands are at the front.
             late.extend(std::iter::from_fn(|| queue.pop_front_if(|pending| is_late(pending))));
@@ -318,6 +355,9 @@ impl Batcher {
     fn note_idle(&mut self) {
         if self.classes[CLAIM].is_empty() {
             self.admission.record_idle();
+        }
+        if self.classes[FORWARDED_CLAIM].is_empty() {
+            self.forwarded_admission.record_idle();
         }
     }
 }
@@ -364,6 +404,8 @@ const EXTEND: usize = 0;
 const RELEASE: usize = 1;
 const WAIT: usize = 2;
 const CLAIM: usize = 3;
+/// Only a leader has this class.
+const FORWARDED_CLAIM: usize = 4;
 
 impl Lane {
     fn classes(self) -> std::ops::RangeInclusive<usize> {
@@ -380,7 +422,8 @@ fn class_of(pending: &PendingCommand) -> usize {
         (Command::Release { .. } | Command::ReleaseWithCooldown { .. } | Command::Transfer { .. }, _) => {
             RELEASE
         }
-        (Command::Claim(_) | Command::ClaimAll(_), Origin::Client(_) | Origin::Follower(_)) => CLAIM,
+        (Command::Claim(_) | Command::ClaimAll(_), Origin::Client(_)) => CLAIM,
+        (Command::Claim(_) | Command::ClaimAll(_), Origin::Follower(_)) => FORWARDED_CLAIM,
         // Acquires of free leases and operators' commands are rare, and a caller is blocked on
         // each.
         _ => WAIT,

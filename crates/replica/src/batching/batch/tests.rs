@@ -64,6 +64,21 @@ fn commands_are_ordered_by_class_then_arrival() {
 }
 
 #[test]
+fn forwarded_claims_get_two_thirds_of_a_batch() {
+    let mut batcher = Batcher::default();
+    (0..5_000).for_each(|_| push(&mut batcher, claim("local")));
+    for slot in crate::batching::frame_answers::answer_slots(1_000).0 {
+        let forwarded = PendingCommand { origin: Origin::Follower(slot), ..pending(claim("other"), 100) };
+        assert!(batcher.push(forwarded, Mono(0)).is_none());
+    }
+    let mut shares = || {
+        let pending = seal(&mut batcher, 1, 0).pending;
+        (pending.iter().filter(|it| it.is_forwarded()).count(), pending.len())
+    };
+    assert_eq!([shares(), shares()], [(682, 1_023), (318, 1_023)]);
+}
+
+#[test]
 fn batch_respects_the_command_limit() {
     let mut batcher = Batcher::default();
     for token in 0..2_000 {
