@@ -8,8 +8,8 @@
 //! | runs slower by the [`Slowdown`] | always | far members have time to answer |
 //! | runs slower still | an election is undecided | voters have time to sync their votes |
 //!
-//! openraft also checks its timers every 10 ms, which would be most of an idle member's work. Except
-//! in an election, its sleeps therefore end only at a [`BEAT`], together with the probes.
+//! openraft also checks its timers every 10 ms, which would be most of an idle member's work. Its sleeps
+//! therefore end only at a [`BEAT`], together with the probes, unless an election is near.
 //!
 //! This is safe only because no read relies on openraft's leader lease. The lease clock is another
 //! clock, and counts paused time.
@@ -31,8 +31,10 @@ use crate::timing::{Slowdown, Stopwatch, Timing};
 const ORIGIN: Duration = Duration::from_secs(1 << 20);
 /// The interval of heartbeats, of probes, and of the checks of the election timeout.
 pub(crate) const BEAT: Duration = Duration::from_millis(100);
-/// A member that has just started is about to elect a leader, and waits for no beat for this long.
-const STARTUP: Duration = Duration::from_secs(1);
+/// After this much silence of the leader, an election is near. It is below the election timeout.
+const ALERT_AFTER: Duration = Duration::from_millis(500);
+/// The election timeout has passed this much later. The member may lead by then.
+const ALERT_FOR: Duration = Duration::from_secs(1);
 /// The most that a pause counts: a beat, and the usual delay of a timer.
 const LAP_MAX: Duration = Duration::from_millis(110);
 /// How often the timeouts of an election can double, once for each term without a leader.
@@ -54,6 +56,8 @@ struct State {
     stopwatch: Stopwatch,
     /// The last reading. It never decreases.
     reading: Duration,
+    /// The reading from which an election is near: the start, or [`ALERT_AFTER`] after an append.
+    alert_from: Duration,
     /// The number of [`Standstill`]s.
     standstills: u32,
     /// `Some` while this member's vote names no established leader.
@@ -82,7 +86,13 @@ impl Drop for Standstill {
 impl RaftClock {
     pub(crate) fn new<R: AsyncRuntime>(timing: Arc<Timing>) -> Arc<RaftClock> {
         let (start, stopwatch) = (R::Instant::now(), Stopwatch::with_lap_max(Duration::ZERO, LAP_MAX));
-        let state = Mutex::new(State { stopwatch, reading: ORIGIN, standstills: 0, election: None });
+        let state = Mutex::new(State {
+            stopwatch,
+            reading: ORIGIN,
+            alert_from: ORIGIN,
+            standstills: 0,
+            election: None,
+        });
         Arc::new(RaftClock { timing, real: Box::new(move || start.elapsed()), state })
     }
 
@@ -125,7 +135,8 @@ impl RaftClock {
     fn next_check(&self, deadline: RaftInstant) -> Option<Duration> {
         let (state, real) = self.advanced();
         let left = deadline.reading.checked_sub(state.reading).filter(|left| !left.is_zero())?;
-        if state.election.is_none() && real > STARTUP {
+        let is_alert = (state.alert_from..state.alert_from + ALERT_FOR).contains(&state.reading);
+        if state.election.is_none() && !is_alert {
             return Some(until_beat(real));
         }
         let least = if state.standstills > 0 { Duration::from_millis(10) } else { Duration::from_micros(1) };
@@ -145,6 +156,12 @@ impl RaftClock {
     pub(crate) fn stand_still(self: Arc<Self>) -> Standstill {
         self.advanced().0.standstills += 1;
         Standstill(self)
+    }
+
+    /// Records an append or a heartbeat.
+    pub(crate) fn hear_leader(&self) {
+        let (mut state, _) = self.advanced();
+        state.alert_from = state.reading + ALERT_AFTER;
     }
 
     /// Records this member's new vote. `sync_time` is the usual duration of its syncs.
@@ -246,11 +263,14 @@ mod tests {
     }
 
     #[test]
-    fn sleeps_end_at_a_beat_except_in_an_election() {
+    fn sleeps_end_at_a_beat_unless_an_election_is_near() {
         let (clock, second) = clock();
         let sleep = || clock.next_check(clock.now() + Duration::from_millis(10)).unwrap().as_millis();
         assert_eq!(sleep(), 10, "at startup");
+        clock.hear_leader();
+        assert_eq!(sleep(), 100);
         second();
+        assert_eq!(sleep(), 10, "the leader is silent");
         second();
         assert_eq!(sleep(), 100);
         clock.record_vote(1, false, Duration::ZERO);

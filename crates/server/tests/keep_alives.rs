@@ -7,7 +7,8 @@ use support::{Node, ask, token};
 
 /// Claims a lease, and returns the body of its extend.
 fn claim(node: &Node) -> Value {
-    let grant = node.post("/v1/claim", r#"{"name":"a","holder":"h","instance":"7","ttl_ms":60000}"#).json();
+    let grant =
+        node.post("/v1/claim", r#"{"name":"a","holder":"h","instance":"7","seq":"1","ttl_ms":60000}"#).json();
     json!({ "name": "a", "token": token(&grant), "instance": "7" })
 }
 

@@ -25,7 +25,7 @@ const LEADER_FOR: Ttl = Ttl::from_millis(750);
 /// are closed, so clients resend unanswered commands to another member at once. A rejection would
 /// make them back off first.
 const REFUSE_AFTER: Ttl = Ttl::from_millis(400);
-/// A leader counts as heard for this long after a heartbeat. It sends one every 50 ms.
+/// A leader counts as heard for this long after a heartbeat. It sends one every 100 ms.
 ///
 /// A leader that receives nothing stops its heartbeats at least 200 ms before its followers find it
 /// silent. With a longer time here, the followers would assume that they are cut off, and redirect

@@ -37,7 +37,7 @@ const LEASES: &[Metric] = &[
 const LATENCY: &[Metric] = &[
     Histogram.of(
         "tenure_extend_duration_seconds",
-        "Time from receiving an extend until its result, at the member that the client called.",
+        "Time from receiving an extend until its result, at the member that the client called. The time that a keep-alive waits for others is left out.",
         |it| one(it.extend),
     ),
     Histogram.of(

@@ -176,6 +176,7 @@ impl<W: World> Connection<W> {
             }
             Request::Append(lane, append) => {
                 peers.shared.hear_leader(append.vote.leader_id.term);
+                peers.clock.hear_leader();
                 if lane == Lane::Heartbeats && append.entries.is_empty() {
                     return Ok(answering(async move { peers.take_heartbeat(append).await }));
                 }

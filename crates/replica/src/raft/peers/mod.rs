@@ -12,6 +12,7 @@
 //!
 //! * Appends are pipelined: up to 32 are in flight to a member, which handles them in order.
 //! * The commit index of extends travels with the next entry or heartbeat ([`commit_notices`]).
+//! * A member that the quorum does not need gets fewer, larger appends ([`pacing`]).
 //! * Heartbeats have their own lane, and their replies wait for no sync.
 //! * [`tie_break`] keeps two members from becoming candidates together.
 //! * A failed link fails all its requests, and openraft retries. Any request may therefore arrive

@@ -17,15 +17,12 @@ use std::time::Duration;
 use futures_util::{Stream, StreamExt as _};
 use openraft::async_runtime::AsyncRuntime;
 use openraft::raft::AppendEntriesRequest;
-use openraft_rt::Instant as _;
 
 use crate::commit_demand::CommitDemand;
 use crate::raft::ENTRIES_MAX;
 use crate::raft_types::Types;
 
 type Append<R> = AppendEntriesRequest<Types<R>>;
-/// An append, and the timer that ends its delay.
-type HeldAppend<R> = (Append<R>, Pin<Box<<R as AsyncRuntime>::Sleep>>);
 
 /// The least time between two appends of entries to a surplus member.
 const INTERVAL: Duration = Duration::from_millis(10);
@@ -38,36 +35,32 @@ pub(super) fn pace<R: AsyncRuntime>(
     is_surplus: &AtomicBool,
 ) -> impl Stream<Item = Append<R>> {
     let mut input = input.peekable();
-    let mut held: Option<HeldAppend<R>> = None;
-    let (mut next_at, mut sent_commit) = (R::Instant::now(), 0);
+    let mut held: Option<Append<R>> = None;
+    // Ends an interval after the last entries were sent to a surplus member.
+    let mut interval: Option<Pin<Box<R::Sleep>>> = None;
+    let mut sent_commit = 0;
     futures_util::stream::poll_fn(move |cx| {
-        let append = loop {
-            if let Some((_, timer)) = &mut held
-                && demand.poll_above(member, sent_commit, cx).is_pending()
-            {
-                ready!(timer.as_mut().poll(cx));
-            }
-            if let Some((mut append, _)) = held.take() {
-                while let Poll::Ready(Some(next)) = Pin::new(&mut input).poll_peek(cx)
-                    && continues(&append, next)
-                    && let Poll::Ready(Some(next)) = input.poll_next_unpin(cx)
-                {
-                    append.entries.extend(next.entries);
-                    append.leader_commit = next.leader_commit;
-                }
-                break append;
-            }
-            let Some(append) = ready!(input.poll_next_unpin(cx)) else { return Poll::Ready(None) };
-            if append.entries.is_empty()
-                || !is_surplus.load(Ordering::Relaxed)
-                || next_at <= R::Instant::now()
-            {
-                break append;
-            }
-            held = Some((append, Box::pin(R::sleep_until(next_at))));
-        };
-        if !append.entries.is_empty() {
-            next_at = R::Instant::now() + INTERVAL;
+        if held.is_none() {
+            held = ready!(input.poll_next_unpin(cx));
+        }
+        let has_entries = held.as_ref().is_some_and(|append| !append.entries.is_empty());
+        let is_paced = has_entries && is_surplus.load(Ordering::Relaxed);
+        if let Some(interval) = interval.as_mut().filter(|_| is_paced)
+            && demand.poll_above(member, sent_commit, cx).is_pending()
+        {
+            ready!(interval.as_mut().poll(cx));
+        }
+        let Some(mut append) = held.take() else { return Poll::Ready(None) };
+        while is_paced
+            && let Poll::Ready(Some(next)) = Pin::new(&mut input).poll_peek(cx)
+            && continues(&append, next)
+            && let Poll::Ready(Some(next)) = input.poll_next_unpin(cx)
+        {
+            append.entries.extend(next.entries);
+            append.leader_commit = next.leader_commit;
+        }
+        if has_entries {
+            interval = is_paced.then(|| Box::pin(R::sleep(INTERVAL)));
         }
         sent_commit = append.leader_commit.map_or(0, |id| id.index);
         Poll::Ready(Some(append))
@@ -109,11 +102,11 @@ mod tests {
             let indexes: Vec<u64> = append.entries.iter().map(|entry| entry.log_id.index).collect();
             Some((indexes, append.leader_commit?.index))
         };
-        assert_eq!((sent(&[1]), sent(&[2])), (Some((vec![1], 0)), Some((vec![2], 1))));
+        assert_eq!((sent(&[1, 2]), sent(&[])), (Some((vec![1], 0)), Some((vec![2], 1))));
         is_surplus.store(true, Ordering::Relaxed);
-        assert_eq!(sent(&[3, 4]), None);
+        assert_eq!((sent(&[3]), sent(&[4])), (Some((vec![3], 2)), None));
         tokio::time::advance(INTERVAL).await;
-        assert_eq!(sent(&[5, 7]), Some((vec![3, 4, 5], 4)), "entry 7 does not follow entry 5");
+        assert_eq!(sent(&[5, 7]), Some((vec![4, 5], 4)), "entry 7 does not follow entry 5");
         assert_eq!(sent(&[8]), None);
         demand.raise(7);
         assert_eq!(sent(&[]), Some((vec![7, 8], 7)));
