@@ -83,6 +83,11 @@ impl Permit {
     pub(crate) fn beyond(&self) -> Option<usize> {
         self.is_overflow.then_some(self.gate.limit)
     }
+
+    /// Whether at least nine tenths of the regular permits are in use.
+    pub(crate) fn is_scarce(&self) -> bool {
+        self.gate.inside() >= self.gate.limit - self.gate.limit / 10
+    }
 }
 
 impl Drop for Permit {

@@ -17,6 +17,8 @@ struct State {
     is_blocked: bool,
     /// When the connection was last active.
     last: Instant,
+    /// Whether the newest request has authenticated.
+    is_authenticated: bool,
 }
 
 /// A request in progress. It ends on drop.
@@ -24,7 +26,8 @@ pub(super) struct RequestGuard(Arc<Activity>);
 
 impl Activity {
     pub(super) fn new() -> Arc<Activity> {
-        Arc::new(Activity(Mutex::new(State { requests: 0, is_blocked: false, last: Instant::now() })))
+        let state = State { requests: 0, is_blocked: false, last: Instant::now(), is_authenticated: false };
+        Arc::new(Activity(Mutex::new(state)))
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -32,8 +35,21 @@ impl Activity {
     }
 
     pub(super) fn begin_request(self: &Arc<Self>) -> RequestGuard {
-        self.state().requests += 1;
+        let mut state = self.state();
+        state.requests += 1;
+        state.is_authenticated = false;
         RequestGuard(Arc::clone(self))
+    }
+
+    /// Records that the newest request has authenticated.
+    pub(super) fn record_authentication(&self) {
+        self.state().is_authenticated = true;
+    }
+
+    /// Whether the newest request has authenticated, and the connection was active within `period`.
+    pub(super) fn is_authenticated_within(&self, period: Duration) -> bool {
+        let state = self.state();
+        state.is_authenticated && state.last.elapsed() < period
     }
 
     pub(super) fn has_requests(&self) -> bool {

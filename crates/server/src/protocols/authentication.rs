@@ -23,6 +23,7 @@ use axum::middleware::Next;
 use axum::response::Response;
 
 use super::RouterState;
+use super::activity::Activity;
 use super::reply::{problem, problem_as};
 use crate::identity::{AuthFailure, Caller, LookupRateExceeded, Principal};
 use crate::os::clock::wall_seconds;
@@ -102,6 +103,9 @@ pub(super) async fn authenticate(
             // This second check registers the credential's expiry with the cache.
             if !protocols.service.access_control.is_authenticated(&caller) {
                 return refused();
+            }
+            if let Some(activity) = request.extensions().get::<Arc<Activity>>() {
+                activity.record_authentication();
             }
             request.extensions_mut().insert(Arc::new(caller));
         }

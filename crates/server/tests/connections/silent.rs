@@ -15,6 +15,8 @@ fn stages(connect: &dyn Fn() -> Link, operator: &dyn Fn() -> Link) -> Vec<(&'sta
         ("half a preface", sent(connect(), "P")),
         ("half a head", sent(connect(), "GET /healthz HTTP/1.1\r\n")),
         ("after a response", sent(connect(), get("/healthz"))),
+        ("after a public request that followed another", sent(served(operator()), get("/healthz"))),
+        ("HTTP/2 after an authenticated request", Http2::open(operator()).get("/v1/whoami", &[]).0),
         ("half a body", sent(operator(), half_body("/v1/claim"))),
         ("half a form", sent(operator(), half_body("/leases/revoke"))),
         ("half a body without a credential", sent(connect(), half_body("/v1/claim"))),
@@ -22,6 +24,13 @@ fn stages(connect: &dyn Fn() -> Link, operator: &dyn Fn() -> Link) -> Vec<(&'sta
         ("a response that HTTP/2 may not send", Http2::with_window(connect(), 0).get("/healthz", &[]).0),
         ("Juju's WebSocket", websocket_link(connect())),
     ]
+}
+
+/// Makes a request that needs authentication.
+fn served(link: Link) -> Link {
+    let mut link = sent(link, get("/v1/whoami"));
+    assert_eq!(response(&mut link).status, 200);
+    link
 }
 
 fn websocket_link(link: Link) -> Link {
@@ -66,11 +75,16 @@ fn silent_connections_are_closed_and_waiting_ones_stay() {
     read_through(&mut watching, "\r\n\r\n");
     watching_2.next(Http2::HEADERS).unwrap();
     let mut session = websocket(operator(), "/v1/session");
+    let authenticated = [served(operator()), served(Box::new(tcp(&plain)))];
     let (slow, is_slow) = (operator(), AtomicBool::new(true));
 
     let mut silent = stages(&|| tls(&node, &nobody), &operator);
     silent.extend(stages(&|| Box::new(tcp(&plain)), &|| Box::new(tcp(&plain))));
     silent.push(("no TLS hello", Box::new(tcp(&node))));
+    let refused = "GET /v1/whoami HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer revoked\r\n\r\n";
+    silent.push(("after a refused token", sent(served(operator()), refused)));
+    let full = Node::start_with(|config| config.connections = 1);
+    silent.push(("authenticated, at the connection limit", served(Box::new(tcp(&full)))));
     let mut pinged = Http2::open(tls(&node, &nobody));
     scope(|threads| {
         let downloaded = threads.spawn(|| download(slow, &is_slow));
@@ -89,6 +103,9 @@ fn silent_connections_are_closed_and_waiting_ones_stay() {
         assert!(downloaded.join().unwrap()["paths"].is_object());
     });
 
+    for link in authenticated {
+        served(link);
+    }
     let release = json!({"id": 1, "call": {"release": {"name": "a", "token": token}}});
     session.send(Message::text(release.to_string())).unwrap();
     assert!(next(&mut session)["reply"]["released"].is_object());

@@ -1,8 +1,12 @@
 //! Serves HTTP on one connection, until it closes, is upgraded, or has been idle for too long.
 //!
 //! ```text
-//! serving ── idle for 10 s, or the member stops ──▶ closing ── idle for 5 s ──▶ dropped
+//! serving ── idle for too long, or the member stops ──▶ closing ── idle for 5 s ──▶ dropped
 //! ```
+//!
+//! A connection may be idle for 10 s. After an authenticated HTTP/1 request, it may be idle for
+//! 5 minutes, so that a holder needs no TLS handshake for each extend. That gives it no rights:
+//! each request authenticates again.
 //!
 //! A closing connection still answers its pending requests. HTTP/2 also announces the end, and
 //! serves a request that was already on its way.
@@ -35,6 +39,9 @@ use crate::tls::Issuer;
 
 /// How long a connection stays open without a request.
 const IDLE_MAX: Duration = Duration::from_secs(10);
+/// How long it stays open after an authenticated request. A holder extends after a third of its
+/// ttl, so this covers ttls of up to 13 minutes. The Go and Node.js clients rely on this value.
+const AUTHENTICATED_IDLE_MAX: Duration = Duration::from_secs(300);
 /// How long a closing connection waits for a client that does not acknowledge the end.
 const CLOSE_WITHIN: Duration = Duration::from_secs(5);
 
@@ -85,13 +92,14 @@ impl Connection {
         if let Some(issuer) = issuer {
             transport.end_with(issuer, peer);
         }
-        let requests = Requests { router, permit, info, activity: Arc::clone(&activity) };
+        let requests =
+            Requests { router, permit: Arc::clone(&permit), info, activity: Arc::clone(&activity) };
         let mut connection = Box::pin(http.serve_connection_with_upgrades(TokioIo::new(transport), requests));
         let mut ended = tokio::select! {
             biased;
             ended = connection.as_mut() => Some(ended),
             () = tokio::time::sleep(overflow::WITHIN), if is_overflow => None,
-            () = activity.idle_for(IDLE_MAX) => None,
+            () = idle_too_long(&activity, &permit) => None,
             _ = stop.wait_for(|stop| *stop) => None,
         };
         if ended.is_none() {
@@ -112,6 +120,17 @@ impl Connection {
     }
 }
 
+/// Completes when an idle connection must close. Near the connection limit, authenticated
+/// connections get no extra time, so that they do not keep other clients out.
+async fn idle_too_long(activity: &Activity, permit: &Permit) {
+    loop {
+        activity.idle_for(IDLE_MAX).await;
+        if permit.is_scarce() || !activity.is_authenticated_within(AUTHENTICATED_IDLE_MAX) {
+            return;
+        }
+    }
+}
+
 impl hyper::service::Service<hyper::Request<Incoming>> for Requests {
     type Response = Response;
     type Error = Infallible;
@@ -125,6 +144,10 @@ impl hyper::service::Service<hyper::Request<Incoming>> for Requests {
         }
         request.extensions_mut().insert(Arc::clone(&self.permit));
         request.extensions_mut().insert(self.info.clone());
+        // HTTP/2 gets no extra time: its idle connection can hold responses that were never read.
+        if request.version() != Version::HTTP_2 {
+            request.extensions_mut().insert(Arc::clone(&self.activity));
+        }
         let guard = self.activity.begin_request();
         Box::pin(self.router.call(request).map_ok(|response| with_guard(response, guard)))
     }
@@ -144,4 +167,19 @@ fn with_guard(response: Response, guard: RequestGuard) -> Response {
             let _held = &guard;
         }))
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::connection_limit::ConcurrencyLimit;
+
+    #[tokio::test(start_paused = true)]
+    async fn authenticated_connection_is_closed_after_five_minutes() {
+        let (activity, permit) = (Activity::new(), ConcurrencyLimit::new(10).enter().unwrap());
+        activity.record_authentication();
+        let mut closed = std::pin::pin!(idle_too_long(&activity, &permit));
+        assert!(tokio::time::timeout(Duration::from_secs(299), &mut closed).await.is_err());
+        assert!(tokio::time::timeout(IDLE_MAX, closed).await.is_ok());
+    }
 }
