@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"net/http/httptrace"
 	"sync/atomic"
 	"time"
 
@@ -21,6 +20,9 @@ type request struct {
 	patience time.Duration // when to try another member too; 0 means patienceMax
 	pauseMax time.Duration // the longest pause between attempts; 0 means no limit
 	nextSeq  func() uint64 // set for claims and acquires
+
+	// isKeepAlive marks the first attempt of a background extend. No caller waits for its response.
+	isKeepAlive bool
 
 	// slowPatience limits the growth of patience in a slow cluster; 0 means slowPatienceDefault.
 	slowPatience time.Duration
@@ -67,8 +69,10 @@ func (a *attempt) run(ctx context.Context, cluster *cluster, r request) error {
 		a.lifetime = left + effectMargin
 		a.notAfter = a.sentAt + a.lifetime
 	}
-	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { a.sent.Store(true) }}
-	err = a.member.exchange(httptrace.WithClientTrace(a.remote.Track(ctx), trace), id, r.path, r.body, &a.data)
+	err = a.member.exchange(a.remote.Track(ctx), httpRequest{
+		clusterID: id, path: r.path, body: r.body, isKeepAlive: r.isKeepAlive,
+		onConnection: func() { a.sent.Store(true) },
+	}, &a.data)
 	switch {
 	case !cluster.hasID(id):
 		return errSuperseded

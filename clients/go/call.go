@@ -111,7 +111,7 @@ func (c *call) start(callerDeadline clock.Instant) {
 		body := *r.body
 		r.body = &body
 	}
-	c.newest = a
+	c.newest, c.isKeepAlive = a, false
 	c.inFlight = append(c.inFlight, a)
 	go func() {
 		a.err = a.run(ctx, c.cluster, r)

@@ -41,7 +41,9 @@ func (l *Lease) keepAlive() {
 			clock.SleepUntil(ctx, min(due, b.safeUntil))
 			continue
 		}
-		err = l.extend(ctx, b.safeUntil, nil)
+		r := l.claimant.extendRequest(b.safeUntil, nil)
+		r.isKeepAlive = l.failure == nil // Only this goroutine writes the field.
+		err = l.extend(ctx, r)
 		l.mu.Lock()
 		l.failure = err
 		l.mu.Unlock()
@@ -53,8 +55,8 @@ func (l *Lease) keepAlive() {
 	}
 }
 
-func (l *Lease) extend(ctx context.Context, deadline clock.Instant, value *string) error {
-	a, err := l.claimant.send(ctx, l.claimant.extendRequest(deadline, value))
+func (l *Lease) extend(ctx context.Context, r request) error {
+	a, err := l.claimant.send(ctx, r)
 	if problemOf(err).isGone() {
 		return l.end(l.lostBy(err), handover{})
 	}

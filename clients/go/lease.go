@@ -89,7 +89,7 @@ func (l *Lease) SetValue(ctx context.Context, value string) error {
 	}
 	ctx, cancel := whileHeld(ctx, l)
 	defer cancel()
-	return l.extend(ctx, min(b.safeUntil, l.claimant.client.deadline()), &value)
+	return l.extend(ctx, l.claimant.extendRequest(min(b.safeUntil, l.claimant.client.deadline()), &value))
 }
 
 // Unlock cancels the lease's context, and then releases the lease. If ctx ends or the cluster does

@@ -10,6 +10,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptrace"
 	"net/url"
 	"time"
 
@@ -26,6 +27,15 @@ type member struct {
 	transport *http.Transport
 }
 
+// httpRequest is one request to a member.
+type httpRequest struct {
+	clusterID    string // empty for a hello
+	path         string
+	body         *command // nil for a GET
+	isKeepAlive  bool     // the request may use a stale connection
+	onConnection func()   // if set, it is called before the first byte is sent
+}
+
 type welcome struct {
 	Cluster      string   `json:"cluster"`
 	Predecessors []string `json:"predecessors"`
@@ -34,8 +44,8 @@ type welcome struct {
 func newMember(endpoint *url.URL, token string, tlsSource func() *tls.Config) *member {
 	dialer := dial.New(connectTimeout)
 	return &member{url: endpoint.String(), token: token, dialer: dialer, transport: &http.Transport{
-		DialContext: dialer.Dial,
-		DialTLSContext: func(ctx context.Context, network, address string) (net.Conn, error) {
+		DialContext: dial.Timed(dialer.Dial),
+		DialTLSContext: dial.Timed(func(ctx context.Context, network, address string) (net.Conn, error) {
 			config := tlsSource().Clone()
 			config.ServerName = cmp.Or(config.ServerName, endpoint.Hostname())
 			ctx, cancel := context.WithTimeout(ctx, connectTimeout)
@@ -50,24 +60,16 @@ func newMember(endpoint *url.URL, token string, tlsSource func() *tls.Config) *m
 				return nil, err
 			}
 			return secured, nil
-		},
+		}),
 		IdleConnTimeout:     idleTimeout,
 		MaxIdleConnsPerHost: 64,
 	}}
 }
 
-// open posts body, or sends a GET if body is nil. It returns the body of a successful response.
-// The error is an *Error only if the member has sent an error response.
-func (m *member) open(ctx context.Context, clusterID, path string, body *command) (io.ReadCloser, error) {
-	request, err := m.newRequest(ctx, path, body)
-	if err != nil {
-		return nil, err
-	}
-	if clusterID != "" {
-		// The transport reconnects unnoticed, and another cluster may have taken over the address.
-		request.Header.Set("Tenure-Cluster", clusterID)
-	}
-	response, err := m.transport.RoundTrip(request)
+// open sends a request, and returns the body of a successful response. The error is an *Error only
+// if the member has sent an error response.
+func (m *member) open(ctx context.Context, r httpRequest) (io.ReadCloser, error) {
+	response, err := m.roundTrip(ctx, r)
 	if err != nil {
 		return nil, err
 	}
@@ -84,23 +86,50 @@ func (m *member) open(ctx context.Context, clusterID, path string, body *command
 	return nil, &Error{Kind: failure.Error.kind(), Problem: failure.Error}
 }
 
-func (m *member) newRequest(ctx context.Context, path string, body *command) (*http.Request, error) {
+// roundTrip sends r once. If the transport chooses a stale connection, roundTrip closes that before
+// anything is written to it, and asks for another.
+func (m *member) roundTrip(ctx context.Context, r httpRequest) (*http.Response, error) {
+	for {
+		isStale := false
+		trace := &httptrace.ClientTrace{GotConn: func(info httptrace.GotConnInfo) {
+			isStale = !r.isKeepAlive && dial.Silence(info.Conn) > staleAfter
+			if isStale {
+				info.Conn.Close()
+			} else if r.onConnection != nil {
+				r.onConnection()
+			}
+		}}
+		request, err := m.newRequest(httptrace.WithClientTrace(ctx, trace), r)
+		if err != nil {
+			return nil, err
+		}
+		if response, err := m.transport.RoundTrip(request); err == nil || !isStale {
+			return response, err
+		}
+	}
+}
+
+func (m *member) newRequest(ctx context.Context, r httpRequest) (*http.Request, error) {
 	method, header := http.MethodGet, http.Header{"User-Agent": {"tenure-go"}}
 	var content bytes.Buffer
-	if body != nil {
+	if r.body != nil {
 		method = http.MethodPost
 		header.Set("Content-Type", "application/json")
-		if err := json.NewEncoder(&content).Encode(body); err != nil {
+		if err := json.NewEncoder(&content).Encode(r.body); err != nil {
 			return nil, err
 		}
 	}
-	if path == pathAcquire {
+	if r.clusterID != "" {
+		// The transport reconnects unnoticed, and another cluster may have taken over the address.
+		header.Set("Tenure-Cluster", r.clusterID)
+	}
+	if r.path == pathAcquire {
 		header.Set("Tenure-Heartbeat", fmt.Sprint(heartbeatInterval.Milliseconds()))
 	}
 	if m.token != "" {
 		header.Set("Authorization", "Bearer "+m.token)
 	}
-	request, err := http.NewRequestWithContext(ctx, method, m.url+path, &content)
+	request, err := http.NewRequestWithContext(ctx, method, m.url+r.path, &content)
 	if err == nil {
 		request.Header = header
 	}
@@ -108,12 +137,12 @@ func (m *member) newRequest(ctx context.Context, path string, body *command) (*h
 }
 
 // exchange is open for a response in JSON.
-func (m *member) exchange(ctx context.Context, clusterID, path string, body *command, result any) error {
-	stream, err := m.open(ctx, clusterID, path, body)
+func (m *member) exchange(ctx context.Context, r httpRequest, result any) error {
+	stream, err := m.open(ctx, r)
 	if err != nil {
 		return err
 	}
-	if path != pathAcquire {
+	if r.path != pathAcquire {
 		return decode(stream, result)
 	}
 	// After a heartbeat, an error has status 200 too.
@@ -132,10 +161,10 @@ func (m *member) hello(ctx context.Context, timeout time.Duration) (welcome, err
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no response within %v", timeout))
 	defer cancel()
 	var w welcome
-	err := m.exchange(ctx, "", pathHello, nil, &w)
+	err := m.exchange(ctx, httpRequest{path: pathHello}, &w)
 	if problemOf(err).is("not_found") {
 		// Servers without this path report their cluster in the list of members.
-		err = m.exchange(ctx, "", "/v1/members?stale=true", nil, &w)
+		err = m.exchange(ctx, httpRequest{path: "/v1/members?stale=true"}, &w)
 	}
 	return w, err
 }

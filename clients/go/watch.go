@@ -115,7 +115,7 @@ func (w *watcher) stream(ctx context.Context, m *member) error {
 	silence := time.AfterFunc(patienceMax<<w.silences[m], func() { cancel(errSilent) })
 	defer silence.Stop()
 	w.query.Set("after", fmt.Sprint(w.after))
-	body, err := m.open(ctx, id, "/v1/watch?"+w.query.Encode(), nil)
+	body, err := m.open(ctx, httpRequest{clusterID: id, path: "/v1/watch?" + w.query.Encode()})
 	if err != nil {
 		return cmp.Or(context.Cause(ctx), err)
 	}

@@ -20,6 +20,8 @@ export interface Request extends Patience {
   waitEnd?: number;
   /** The longest pause between attempts. */
   pauseMax?: number;
+  /** Marks the first attempt of a background extend. No caller waits for its response. */
+  isKeepAlive?: boolean;
   /** Set for claims and acquires. */
   nextSeq?: () => bigint;
 }
@@ -92,7 +94,7 @@ export class Attempt {
 
   async #send(cluster: Cluster): Promise<object> {
     const { signal } = this.#scope;
-    const { command, read, deadline } = this.request;
+    const { command, read, deadline, isKeepAlive } = this.request;
     const clusterId = await cluster.verify(this.member, signal, this.remote);
     const path = command?.path ?? read;
     if (!path) return {};
@@ -110,6 +112,7 @@ export class Attempt {
         clusterId,
         signal: scope.signal,
         remote: this.remote,
+        isKeepAlive,
         onConnection: (socket) => {
           this.wasSent = true;
           this.#socket = socket;

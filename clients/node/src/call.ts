@@ -50,7 +50,7 @@ export class Call {
 
   constructor(
     private readonly cluster: Cluster,
-    private readonly request: Request,
+    private request: Request,
   ) {
     this.#deadline = request.deadline;
   }
@@ -111,6 +111,7 @@ export class Call {
       this.#unanswered = this.#unanswered.filter((attempt) => attempt.notAfter > now());
     }
     this.#newest = new Attempt(this.cluster, this.cluster.current, this.request);
+    this.request = { ...this.request, isKeepAlive: false };
     this.open.add(this.#newest);
     void this.#newest.ended.then(() => this.#wake?.[Symbol.dispose]());
   }

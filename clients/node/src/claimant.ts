@@ -26,6 +26,8 @@ import type { Command, Grant, Schemas } from "./wire.js";
 
 type GrantId = Pick<Grant, "name" | "token">;
 
+export type ExtendOptions = { value?: string } & Pick<Request, "isKeepAlive">;
+
 /** Whether another try may win the lease after this error. */
 export function canRetry(error: unknown): boolean {
   return isTransient(error) || isGone(problemOf(error)) || isLocked(problemOf(error));
@@ -92,9 +94,9 @@ export class Claimant {
     grant: GrantId,
     deadline: number,
     signal: AbortSignal,
-    value?: string,
+    { value, isKeepAlive }: ExtendOptions,
   ): Promise<Belief> {
-    const timing = { deadline, pauseMax: this.terms.ttlMs / 8 };
+    const timing = { deadline, isKeepAlive, pauseMax: this.terms.ttlMs / 8 };
     return beliefOf(await this.#send(this.#extendCommand(grant, value), timing, signal));
   }
 

@@ -1,5 +1,5 @@
 import type { Belief } from "./belief.js";
-import type { Claimant } from "./claimant.js";
+import type { Claimant, ExtendOptions } from "./claimant.js";
 import { now, sleepUntil } from "./clock.js";
 import { LeaseLostError, RefusedError, isGone, problemOf, refusalOf, warn } from "./errors.js";
 import { BACKOFF_MIN } from "./limits.js";
@@ -57,13 +57,13 @@ export class Keeper {
     return this.#belief.safeUntil;
   }
 
-  async extend(deadline: number, signal: AbortSignal, value?: string): Promise<void> {
+  async extend(deadline: number, signal: AbortSignal, options: ExtendOptions): Promise<void> {
     try {
       const belief = await this.claimant.extend(
         this.grant,
         Math.min(deadline, this.safeUntil),
         signal,
-        value,
+        options,
       );
       if (this.check() && belief.safeUntil > this.safeUntil) this.#belief = belief;
     } catch (error) {
@@ -94,7 +94,11 @@ export class Keeper {
         await sleepUntil(Math.min(due, this.safeUntil), scope.signal);
         continue;
       }
-      this.#refusal = await this.extend(Infinity, scope.signal).then(() => undefined, refusalOf);
+      const options = { isKeepAlive: !this.#refusal };
+      this.#refusal = await this.extend(Infinity, scope.signal, options).then(
+        () => undefined,
+        refusalOf,
+      );
       if (this.#refusal && this.#refusal.code !== "unauthenticated") {
         retryAt = Infinity;
       } else if (this.#belief.extendAt <= now()) {

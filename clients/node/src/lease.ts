@@ -56,7 +56,7 @@ export class Lease implements AsyncDisposable {
 
   /** Changes the text that readers of the lease see. Needs cluster version 3. */
   setValue(value: string): Promise<void> {
-    return this.#keeper.extend(this.#keeper.claimant.session.deadline(), this.signal, value);
+    return this.#keeper.extend(this.#keeper.claimant.session.deadline(), this.signal, { value });
   }
 
   /**

@@ -22,8 +22,15 @@ export const PLACE_KEPT = 5_000;
 // Timeouts of the client; see docs/writing-a-client.md.
 export const REQUEST_TIMEOUT_DEFAULT = 5_000;
 export const CONNECT_TIMEOUT = 2_000;
-/** A member closes an idle connection after 10 s. A request sent at that moment is lost. */
-export const IDLE_TIMEOUT = 8_000;
+/** A member closes an authenticated connection that has been idle for 5 minutes. */
+export const IDLE_TIMEOUT = 290_000;
+/**
+ * An older or nearly full member closes it after 10 s, and a proxy may drop it without notice. A
+ * request on such a connection is lost, so only a keep-alive uses one that is idle for longer.
+ */
+export const STALE_AFTER = 8_000;
+/** The silence before a TCP keepalive probe. By default, Node.js would send one every second. */
+export const TCP_PROBE_AFTER = 15_000;
 export const PATIENCE_MAX = 2_000;
 /** The longest timeout of an attempt in a slow cluster, for a confirmation or a call without a ttl. */
 export const SLOW_PATIENCE_DEFAULT = 5_000;

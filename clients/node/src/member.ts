@@ -1,9 +1,16 @@
 import http from "node:http";
 import type net from "node:net";
+import { now } from "./clock.js";
 import type { TlsSource } from "./credentials.js";
 import { Dialer } from "./dial.js";
 import { UnavailableError, errorFor, problemOf } from "./errors.js";
-import { HEARTBEAT_INTERVAL, IDLE_TIMEOUT, RESPONSE_MAX } from "./limits.js";
+import {
+  HEARTBEAT_INTERVAL,
+  IDLE_TIMEOUT,
+  RESPONSE_MAX,
+  STALE_AFTER,
+  TCP_PROBE_AFTER,
+} from "./limits.js";
 import { Scope } from "./scope.js";
 import { type Schemas, decode, encode } from "./wire.js";
 
@@ -29,6 +36,8 @@ interface HttpRequest {
   clusterId?: string;
   signal: AbortSignal;
   remote: Remote;
+  /** The request may use a stale connection. */
+  isKeepAlive?: boolean;
   /** Called before the first byte is sent. */
   onConnection?: (socket: net.Socket) => void;
 }
@@ -38,7 +47,14 @@ export type ClusterIdentity = Pick<Schemas["Welcome"], "cluster" | "predecessors
 /** Sends HTTP requests to one endpoint. It throws a TenureError only for an error response. */
 export class Member {
   readonly dialer: Dialer;
-  readonly #agent = new http.Agent({ keepAlive: true, timeout: IDLE_TIMEOUT, maxFreeSockets: 64 });
+  readonly #agent = new http.Agent({
+    keepAlive: true,
+    keepAliveMsecs: TCP_PROBE_AFTER,
+    timeout: IDLE_TIMEOUT,
+    maxFreeSockets: 64,
+  });
+  /** When each connection last became idle. */
+  readonly #idleSince = new WeakMap<net.Socket, number>();
   readonly #token: string | undefined;
 
   constructor(
@@ -48,6 +64,7 @@ export class Member {
   ) {
     this.#token = token;
     const dialer = (this.dialer = new Dialer(endpoint.host, endpoint.port, tlsSource));
+    this.#agent.on("free", (socket: net.Socket) => this.#idleSince.set(socket, now()));
     // The HTTP agent gets only connected sockets, so a request without a socket has sent nothing.
     Object.assign(this.#agent, {
       createConnection(_: unknown, done: (error: unknown, socket?: net.Socket) => void): void {
@@ -63,6 +80,7 @@ export class Member {
     clusterId,
     signal,
     remote,
+    isKeepAlive,
     onConnection,
   }: HttpRequest): Promise<AsyncIterable<string>> {
     signal.throwIfAborted();
@@ -74,6 +92,7 @@ export class Member {
     if (this.#token) headers.authorization = `Bearer ${this.#token}`;
     // The agent reconnects unnoticed, and another cluster may have taken over the address.
     if (clusterId) headers["tenure-cluster"] = clusterId;
+    if (!isKeepAlive) this.closeIdleConnections(now() - STALE_AFTER);
     const request = http.request({
       agent: this.#agent,
       host,
@@ -131,8 +150,11 @@ export class Member {
     }
   }
 
-  closeIdleConnections(): void {
-    for (const socket of Object.values(this.#agent.freeSockets).flat()) socket?.destroy();
+  /** Closes the connections that have been idle since `instant` or earlier; by default, all. */
+  closeIdleConnections(instant = Infinity): void {
+    for (const socket of Object.values(this.#agent.freeSockets).flat()) {
+      if (socket && (this.#idleSince.get(socket) ?? -Infinity) <= instant) socket.destroy();
+    }
   }
 }
 

@@ -32,6 +32,11 @@ export interface Servers extends AsyncDisposable {
   members: [Member, ...Member[]];
 }
 
+/** Runs a command of the binary. */
+export async function tenure(...args: string[]): Promise<void> {
+  await promisify(execFile)(BINARY, args);
+}
+
 /** Starts `tenure dev-cluster`, which also stops if the tests crash. */
 export async function start(members: number): Promise<Servers> {
   const folder = await mkdtemp(`${tmpdir()}/tenure-node-`);
@@ -49,7 +54,7 @@ export async function start(members: number): Promise<Servers> {
 /** Starts a server that requires TLS and a credential. */
 export async function startSecured(): Promise<Servers> {
   const folder = await mkdtemp(`${tmpdir()}/tenure-node-`);
-  await promisify(execFile)(BINARY, ["init", folder, "--listen", "127.0.0.1:0"]);
+  await tenure("init", folder, "--listen", "127.0.0.1:0");
   const args = ["serve", "--config", `${folder}/tenure.toml`, "--allow-volatile-data"];
   return launch(folder, args, (line, pid) => [{ clients: line.replace("listening on ", ""), pid }]);
 }
@@ -96,14 +101,7 @@ export class Namespace {
   }
 
   async revoke(...args: string[]): Promise<void> {
-    await promisify(execFile)(BINARY, [
-      "revoke",
-      ...args,
-      "--namespace",
-      this.#name,
-      "--endpoints",
-      this.#endpoint,
-    ]);
+    await tenure("revoke", ...args, "--namespace", this.#name, "--endpoints", this.#endpoint);
   }
 }
 

@@ -1,0 +1,78 @@
+// A TCP relay, a server's TLS metrics, and simulated suspends.
+
+import { once } from "node:events";
+import { readFile } from "node:fs/promises";
+import type { IncomingMessage } from "node:http";
+import https from "node:https";
+import net from "node:net";
+import os from "node:os";
+import { text } from "node:stream/consumers";
+import type { TestContext } from "node:test";
+import type { ConnectOptions } from "tenure-client";
+import { PATIENCE, type Servers } from "./servers.js";
+
+/** Advances the client's clock, as a suspend of the machine does. */
+export function suspend(ms: number): void {
+  const { uptime } = os;
+  os.uptime = () => uptime() + ms / 1000;
+}
+
+interface Relay {
+  port: number;
+  /** Drops the data of all open connections from now on, without closing them. */
+  drop(): void;
+  /** Refuses new connections. */
+  close(): void;
+}
+
+/** Forwards TCP connections, as a NAT does. */
+export async function startRelay(
+  context: TestContext,
+  host: string,
+  { members }: Servers,
+): Promise<Relay> {
+  let generation = 0;
+  const forward = (from: net.Socket, to: net.Socket, own = generation): void => {
+    from.on("data", (data) => own === generation && to.write(data));
+    from.on("error", () => {}).on("close", () => to.destroy());
+  };
+  const listener = net.createServer((client) => {
+    const server = net.connect(Number(members[0].clients.split(":")[1]), "127.0.0.1");
+    forward(client, server);
+    forward(server, client);
+  });
+  context.after(() => listener.close());
+  await once(listener.listen(0, host), "listening");
+  const { port } = listener.address() as net.AddressInfo;
+  return { port, drop: () => (generation += 1), close: () => listener.close() };
+}
+
+/** The operator's view of a server from `startSecured`. */
+export class Operator {
+  readonly options;
+  #scrapes = 0;
+
+  constructor({ folder, members }: Servers) {
+    this.options = {
+      endpoints: `https://${members[0].clients}`,
+      caFile: `${folder}/ca/client.crt`,
+      certFile: `${folder}/operator/admin.crt`,
+      keyFile: `${folder}/operator/admin.key`,
+      requestTimeoutMs: PATIENCE,
+    } satisfies ConnectOptions;
+  }
+
+  /** Reads the server's metrics. It does not count its own connections. */
+  async handshakes(): Promise<{ full: number; resumed: number }> {
+    const { endpoints, caFile, certFile, keyFile } = this.options;
+    const [ca, cert, key] = await Promise.all(
+      [caFile, certFile, keyFile].map((path) => readFile(path)),
+    );
+    const request = https.get(`${endpoints}/metrics`, { ca, cert, key, agent: false });
+    const [response] = (await once(request, "response")) as [IncomingMessage];
+    const metrics = await text(response);
+    const count = (kind: string): number =>
+      Number(metrics.split(`tenure_tls_handshakes_total{kind="${kind}"} `)[1]!.split("\n")[0]);
+    return { full: count("full") - ++this.#scrapes, resumed: count("resumed") };
+  }
+}
