@@ -37,7 +37,7 @@ type Config struct {
 	// CAFile, CertFile and KeyFile are paths of PEM files, which are read for each new connection.
 	// The defaults are TENURE_CA, TENURE_CERT and TENURE_KEY.
 	CAFile, CertFile, KeyFile string
-	// TLS replaces the three files.
+	// TLS replaces the three files. Set its ClientSessionCache to resume TLS sessions.
 	TLS *tls.Config
 	// RequestTimeout limits each call that does not wait for a lease. The default is 5 s.
 	RequestTimeout time.Duration

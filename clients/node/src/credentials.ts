@@ -44,16 +44,25 @@ function parseToken(source: string, text: string): string {
   throw new Error(`${source} has no valid token: create one with \`tenure token create\``);
 }
 
-/** While the files are unusable, as during a renewal, the source returns its previous result. */
+/** A context, and the PEM data that it was made from. */
+interface LoadedTls {
+  context: SecureContext;
+  pem: (string | undefined)[];
+}
+
+/**
+ * The source returns its previous result, which has the session ticket, while the files are the
+ * same. It also does so while they are unusable, as during a renewal.
+ */
 export async function reloadingTls(files: TlsFiles): Promise<TlsSource> {
   let current = await loadTls(files);
   let isLoading = false;
   let hasWarned = false;
   return async () => {
-    if (isLoading) return current; // A file system that hangs blocks only one connection.
+    if (isLoading) return current.context; // A file system that hangs blocks only one connection.
     isLoading = true;
     try {
-      current = await loadTls(files);
+      current = await loadTls(files, current);
       hasWarned = false;
     } catch (error) {
       if (!hasWarned)
@@ -61,11 +70,14 @@ export async function reloadingTls(files: TlsFiles): Promise<TlsSource> {
       hasWarned = true;
     }
     isLoading = false;
-    return current;
+    return current.context;
   };
 }
 
-async function loadTls({ caFile, certFile, keyFile }: TlsFiles): Promise<SecureContext> {
+async function loadTls(
+  { caFile, certFile, keyFile }: TlsFiles,
+  previous?: LoadedTls,
+): Promise<LoadedTls> {
   if (!caFile) throw new Error("an https endpoint needs the cluster's CA: set caFile or TENURE_CA");
   if (!certFile !== !keyFile) {
     throw new Error(
@@ -75,9 +87,11 @@ async function loadTls({ caFile, certFile, keyFile }: TlsFiles): Promise<SecureC
   const ca = repairPem(caFile, await readText(caFile));
   const cert = certFile && repairPem(certFile, await readText(certFile));
   const key = keyFile && repairPem(keyFile, await readSecret(keyFile));
+  const pem = [ca, cert, key];
+  if (previous?.pem.every((text, i) => text === pem[i])) return previous;
   try {
     new X509Certificate(ca); // createSecureContext ignores a damaged CA.
-    return createSecureContext({ ca, cert, key, minVersion: "TLSv1.3" });
+    return { context: createSecureContext({ ca, cert, key, minVersion: "TLSv1.3" }), pem };
   } catch (error) {
     const paths = [caFile, certFile, keyFile].filter(Boolean).join(", ");
     throw new Error(`cannot use ${paths} for TLS: ${messageOf(error)}`);

@@ -4,10 +4,11 @@
 import dns from "node:dns/promises";
 import { once } from "node:events";
 import net from "node:net";
-import tls from "node:tls";
+import type tls from "node:tls";
 import type { TlsSource } from "./credentials.js";
 import { CONNECT_TIMEOUT } from "./limits.js";
 import { Scope } from "./scope.js";
+import { connectTls } from "./tickets.js";
 
 /** Connects to a host that may have several addresses, some of them silent. */
 export class Dialer {
@@ -67,7 +68,7 @@ export class Dialer {
     const { port } = this;
     const servername = net.isIP(this.host) ? undefined : this.host;
     const socket = secureContext
-      ? tls.connect({ host, port, secureContext, servername })
+      ? connectTls({ host, port, secureContext, servername })
       : net.connect({ host, port });
     // Between two requests, an error would be unhandled. A request has a listener of its own.
     socket.on("error", () => {});

@@ -20,6 +20,7 @@ from websockets.exceptions import InvalidStatus, WebSocketException
 
 from .dial import dial
 from .outcome import STANDING
+from .tickets import keep_ticket
 
 AGENT = "tenure-python 0.1.1"
 HELLO = {"version": 1, "agent": AGENT}
@@ -124,6 +125,7 @@ class Link:
                 socket = await dial(
                     host.strip("[]"), int(port), within, upgrade, lambda one: one.transport.abort()
                 )
+                keep_ticket(socket.transport.get_extra_info("ssl_object"))
                 link = Link(socket, lost, going)
                 try:
                     await link._greet()

@@ -9,6 +9,7 @@ import ssl
 import threading
 
 from . import pem
+from .tickets import ResumingContext
 
 #: The variables that the `tenure` binary reads, too.
 CA, CERT, KEY = "TENURE_CA", "TENURE_CERT", "TENURE_KEY"
@@ -29,7 +30,7 @@ def context(
     """A context for TLS 1.3 that trusts only the cluster's CA. Each argument is the path of a PEM
     file; the default is the one in TENURE_CA, TENURE_CERT or TENURE_KEY. ValueError if a file is
     missing or unusable. A session checks the files before each connection, and uses them if they
-    have changed."""
+    have changed. Connections with the same context resume each other's TLS sessions."""
     ca, cert, key = (
         ca or os.environ.get(CA),
         cert or os.environ.get(CERT),
@@ -46,8 +47,9 @@ def context(
     return _load((ca, cert, key))
 
 
-class _FileContext(ssl.SSLContext):
-    """A context that remembers its files, to detect when they change."""
+class _FileContext(ResumingContext):
+    """A context that remembers its files, to detect when they change. Changed files get a new
+    context, which has no session ticket."""
 
     last_error: str | None = None
     reloader: threading.Thread | None = None

@@ -8,6 +8,8 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
+
+	"tenure/internal/clock"
 )
 
 // Files has the paths of the cluster's CA and, optionally, of a client certificate and its key.
@@ -15,6 +17,7 @@ type Files struct{ CA, Cert, Key string }
 
 // Reloader loads the files, and returns a function that loads them again for a new connection.
 // While the files are unusable, as in the middle of a renewal, it returns the previous result.
+// Results with the same certificates share their session tickets.
 func (f Files) Reloader(log *slog.Logger) (func() *tls.Config, error) {
 	first, err := f.load(log)
 	if err != nil {
@@ -24,19 +27,26 @@ func (f Files) Reloader(log *slog.Logger) (func() *tls.Config, error) {
 		current atomic.Pointer[tls.Config]
 		loading sync.Mutex
 		warned  bool
+		since   = clock.Now() // when the ticket cache of current was created
 	)
+	first.ClientSessionCache = new(ticketCache)
 	current.Store(first)
 	return func() *tls.Config {
 		// A file system that hangs blocks only one connection.
 		if loading.TryLock() {
 			defer loading.Unlock()
 			config, err := f.load(log)
-			if err == nil {
-				current.Store(config)
-			} else if !warned {
-				log.Warn("tenure: the changed certificates are unusable; keeping the previous ones", "error", err)
+			if err != nil {
+				config = current.Load().Clone()
+				if !warned {
+					log.Warn("tenure: the changed certificates are unusable; keeping the previous ones", "error", err)
+				}
 			}
 			warned = err != nil
+			if !haveSameCertificates(config, current.Load()) || clock.Now()-since >= ticketsMaxAge {
+				config.ClientSessionCache, since = new(ticketCache), clock.Now()
+				current.Store(config)
+			}
 		}
 		return current.Load()
 	}, nil
