@@ -43,6 +43,7 @@ type attempt struct {
 	sentAt   clock.Instant // read before sending; belief counts from here
 	notAfter clock.Instant // the attempt can have no effect after this
 	lifetime time.Duration // how long after its arrival a command can take effect; 0 for an acquire
+	delayMax time.Duration // how long the member may delay it
 	data     json.RawMessage
 	reply    reply // data, decoded, if the request is a command
 	err      error
@@ -69,8 +70,9 @@ func (a *attempt) run(ctx context.Context, cluster *cluster, r request) error {
 		a.lifetime = left + effectMargin
 		a.notAfter = a.sentAt + a.lifetime
 	}
+	a.delayMax = r.allowedDelay(a.sentAt)
 	err = a.member.exchange(a.remote.Track(ctx), httpRequest{
-		clusterID: id, path: r.path, body: r.body, isKeepAlive: r.isKeepAlive,
+		clusterID: id, path: r.path, body: r.body, isKeepAlive: r.isKeepAlive, delayMax: a.delayMax,
 		onConnection: func() { a.sent.Store(true) },
 	}, &a.data)
 	switch {

@@ -59,7 +59,7 @@ func (c *call) run(ctx context.Context) *attempt {
 			c.inFlight = slices.DeleteFunc(c.inFlight, func(other *attempt) bool { return other == a })
 			if a.err == nil {
 				if c.path != "" && c.path != pathAcquire {
-					c.cluster.responses.record(clock.Now() - a.sentAt)
+					c.cluster.responses.record(max(clock.Now()-a.sentAt-a.delayMax, 0))
 				}
 				return a
 			}
@@ -99,6 +99,7 @@ func (c *call) start(callerDeadline clock.Instant) {
 		c.timeouts++
 	}
 	c.nextAt = clock.Now() + c.timeout(c.cluster.responses.usual(), c.timeouts/len(c.cluster.members))
+	c.nextAt += c.allowedDelay(clock.Now())
 	if c.path == pathAcquire {
 		c.nextAt = clock.Never
 		// Forget the expired attempts. If one of them has won a grant, the new attempt returns it.

@@ -18,6 +18,8 @@ const (
 
 	confirmationMin = 500 * time.Millisecond
 	confirmationMax = 2 * time.Second
+	// The longest time that a member may delay a keep-alive.
+	keepAliveDelayMax = 250 * time.Millisecond
 	// How long after its deadline an attempt can still take effect.
 	effectMargin = 1500 * time.Millisecond
 	// How long after its connection has closed an acquire can still take effect.

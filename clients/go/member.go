@@ -31,9 +31,10 @@ type member struct {
 type httpRequest struct {
 	clusterID    string // empty for a hello
 	path         string
-	body         *command // nil for a GET
-	isKeepAlive  bool     // the request may use a stale connection
-	onConnection func()   // if set, it is called before the first byte is sent
+	body         *command      // nil for a GET
+	isKeepAlive  bool          // the request may use a stale connection
+	delayMax     time.Duration // how long the member may delay an extend
+	onConnection func()        // if set, it is called before the first byte is sent
 }
 
 type welcome struct {
@@ -125,6 +126,9 @@ func (m *member) newRequest(ctx context.Context, r httpRequest) (*http.Request, 
 	}
 	if r.path == pathAcquire {
 		header.Set("Tenure-Heartbeat", fmt.Sprint(heartbeatInterval.Milliseconds()))
+	}
+	if r.delayMax > 0 {
+		header.Set("Tenure-Patience-Ms", fmt.Sprint(r.delayMax.Milliseconds()))
 	}
 	if m.token != "" {
 		header.Set("Authorization", "Bearer "+m.token)

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"sync"
 	"time"
+
+	"tenure/internal/clock"
 )
 
 // responseTimes has the durations of the last two successful attempts that did not wait for a lease.
@@ -23,6 +25,19 @@ func (r *responseTimes) usual() time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return min(r.last[0], r.last[1])
+}
+
+// allowedDelay returns how long the member may delay an attempt, so that it shares a log entry with
+// others. The delay is at most a quarter of the attempt's timeout, and of the time to its deadline.
+func (r request) allowedDelay(now clock.Instant) time.Duration {
+	if !r.isKeepAlive {
+		return 0
+	}
+	ttl := time.Duration(r.body.TTL) * time.Millisecond
+	if r.deadline-now < ttl/2 {
+		return 0
+	}
+	return min(keepAliveDelayMax, ttl/50).Truncate(time.Millisecond)
 }
 
 // timeout returns how long to wait for an attempt before trying another member too. rounds is the

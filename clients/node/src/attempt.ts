@@ -26,6 +26,16 @@ export interface Request extends Patience {
   nextSeq?: () => bigint;
 }
 
+/**
+ * How long the member may delay an attempt, so that it shares a log entry with others. The delay is
+ * at most a quarter of the attempt's timeout, and of the time to its deadline.
+ */
+export function allowedDelay({ command, deadline, isKeepAlive }: Request, sentAt: number): number {
+  const ttl = isKeepAlive && command?.path === "/v1/extend" ? command.body.ttl_ms : undefined;
+  if (!ttl || deadline - sentAt < ttl / 2) return 0;
+  return Math.min(limits.KEEP_ALIVE_DELAY_MAX, Math.floor(ttl / 50));
+}
+
 /** One HTTP request of a call. */
 export class Attempt {
   /** The request got a connection, so the member may have received it. */
@@ -105,6 +115,7 @@ export class Attempt {
     this.sentAt = now();
     if (this.sentAt >= deadline) throw new Error("no connection before the deadline");
     const body = command && this.#withTimeLeft(command);
+    const delayMax = allowedDelay(this.request, this.sentAt);
     const response = await this.member
       .exchange<object>({
         path,
@@ -113,6 +124,7 @@ export class Attempt {
         signal: scope.signal,
         remote: this.remote,
         isKeepAlive,
+        delayMax,
         onConnection: (socket) => {
           this.wasSent = true;
           this.#socket = socket;
@@ -121,7 +133,8 @@ export class Attempt {
       .finally(() => cluster.throwIfSuperseded(clusterId));
     if (!response || (command && !fits(command, response)))
       throw new Error("the response does not match the request");
-    if (path !== "/v1/acquire") cluster.responses.record(now() - this.sentAt);
+    if (path !== "/v1/acquire")
+      cluster.responses.record(Math.max(now() - this.sentAt - delayMax, 0));
     return response;
   }
 

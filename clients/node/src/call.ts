@@ -1,4 +1,4 @@
-import { Attempt, type Request } from "./attempt.js";
+import { Attempt, type Request, allowedDelay } from "./attempt.js";
 import { now, sleepUntil } from "./clock.js";
 import type { Cluster } from "./cluster.js";
 import {
@@ -105,6 +105,7 @@ export class Call {
     }
     const rounds = Math.floor(this.#timeouts / this.cluster.members.length);
     this.#nextAt = now() + this.cluster.responses.timeout(this.request, rounds);
+    this.#nextAt += allowedDelay(this.request, now());
     if (this.request.command?.path === "/v1/acquire") {
       this.#nextAt = Infinity;
       // Forget the expired attempts. If one of them has won a grant, the new attempt returns it.

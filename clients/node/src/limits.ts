@@ -12,6 +12,8 @@ export const NAMESPACE_MAX = 64;
 export const RESPONSE_MAX = 16 * 1024 * 1024;
 export const CONFIRMATION_MIN = 500;
 export const CONFIRMATION_MAX = 2_000;
+/** The longest time that a member may delay a keep-alive. */
+export const KEEP_ALIVE_DELAY_MAX = 250;
 /** How long after its deadline an attempt can still take effect. */
 export const EFFECT_MARGIN = 1_500;
 /** How long after its connection has closed an acquire can still take effect. */

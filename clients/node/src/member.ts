@@ -38,6 +38,8 @@ interface HttpRequest {
   remote: Remote;
   /** The request may use a stale connection. */
   isKeepAlive?: boolean;
+  /** How long the member may delay an extend. */
+  delayMax?: number;
   /** Called before the first byte is sent. */
   onConnection?: (socket: net.Socket) => void;
 }
@@ -81,6 +83,7 @@ export class Member {
     signal,
     remote,
     isKeepAlive,
+    delayMax,
     onConnection,
   }: HttpRequest): Promise<AsyncIterable<string>> {
     signal.throwIfAborted();
@@ -89,6 +92,7 @@ export class Member {
     const headers: http.OutgoingHttpHeaders = { "user-agent": "tenure-node" };
     if (body) headers["content-type"] = "application/json";
     if (path === "/v1/acquire") headers["tenure-heartbeat"] = HEARTBEAT_INTERVAL;
+    if (delayMax) headers["tenure-patience-ms"] = delayMax;
     if (this.#token) headers.authorization = `Bearer ${this.#token}`;
     // The agent reconnects unnoticed, and another cluster may have taken over the address.
     if (clusterId) headers["tenure-cluster"] = clusterId;

@@ -30,6 +30,8 @@ DEADLINE_MS_MAX = 60_000
 #: How long after its deadline an attempt can still take effect: the member adds 500 ms, and the
 #: lease clock can lag behind ours by a second.
 NOT_AFTER_MARGIN_MS = 1_500
+#: The longest time that a member may delay a keep-alive.
+KEEP_ALIVE_DELAY_MS_MAX = 250
 NEVER = 1 << 63
 
 
@@ -39,6 +41,8 @@ class Attempt:
 
     sent_at: int
     not_after: int
+    #: How long the member may delay it.
+    delay_max: int = 0
 
 
 @dataclass(frozen=True)
@@ -55,7 +59,7 @@ class Call:
 
     `ends` is the deadline, in ns of holder time. `ttl` is the grant's ttl in seconds. `patience`
     is the timeout of one attempt in seconds while the cluster is fast, by default a sixth of the
-    ttl.
+    ttl. `is_keep_alive` marks a background extend, whose first attempt the member may delay.
     """
 
     def __init__(
@@ -68,10 +72,12 @@ class Call:
         ends: int | None,
         ttl: float | None = None,
         patience: float | None = None,
+        is_keep_alive: bool = False,
     ) -> None:
         self.verb, self.body = verb, body
         self._links, self._clock = links, clock
         self._began, self._ends = clock.now(), ends
+        self._is_keep_alive = is_keep_alive
         # Shorten the backoff only if an existing grant could expire.
         self._at_stake = ttl if verb == "extend" or patience is not None else None
         self._slow_patience = SLOW_PATIENCE_DEFAULT
@@ -151,7 +157,19 @@ class Call:
 
     def _record(self, attempt: Attempt) -> None:
         if self.verb not in ("acquire", "wait"):
-            self._links.responses.record((self._clock.now() - attempt.sent_at) / SECOND)
+            took = self._clock.now() - attempt.sent_at - attempt.delay_max
+            self._links.responses.record(max(took, 0) / SECOND)
+
+    # How long the member may delay the next attempt, so that it shares a log entry with others. The
+    # delay is at most a quarter of the attempt's timeout, and of the time to its deadline.
+    def _allowed_delay_ms(self, link: Link, now: int) -> int:
+        is_first = self.frame is None
+        if not (self._is_keep_alive and is_first and link.offers_patience):
+            return 0
+        ttl_ms: int = self.body["ttl_ms"]
+        if (self._ends or NEVER) - now < ttl_ms * MS // 2:
+            return 0
+        return min(KEEP_ALIVE_DELAY_MS_MAX, ttl_ms // 50)
 
     # The timeout of the next attempt, in ns.
     def _timeout(self) -> int:
@@ -171,14 +189,17 @@ class Call:
         # Read the clock before sending, because belief counts from this time.
         sent_at = self._clock.now()
         body, not_after = self._timed(sent_at)
-        attempt = Attempt(sent_at, not_after)
+        if delay_ms := self._allowed_delay_ms(link, sent_at):
+            body["patience_ms"] = delay_ms
+        attempt = Attempt(sent_at, not_after, delay_ms * MS)
         self._settle(sent_at)
         self._unanswered.append(attempt)
         frame, reply = link.send(self.verb, body)
         self.frame = (link, frame)
         if "seq" in body:
             self._unjudged[attempt] = Abandoned(link.listen(frame), not_after - sent_at)
-        overdue = NEVER if self.verb in ("acquire", "wait") else sent_at + self._timeout()
+        timeout = attempt.delay_max + self._timeout()
+        overdue = NEVER if self.verb in ("acquire", "wait") else sent_at + timeout
         try:
             while not reply.done():
                 self._check_time()

@@ -92,11 +92,16 @@ class Grant:
         self.end(Lost(self.belief.token, "released" if verb == "release" else "transferred"))
         return self.channel.spawn(self._send_end(verb, fields))
 
-    async def extend(self, ends: int, value: str | None = None) -> None:
+    async def extend(
+        self, ends: int, value: str | None = None, *, is_keep_alive: bool = False
+    ) -> None:
         """Sends one extend, with its retries."""
         body = self.key.body(self.belief.token) | {"ttl_ms": self.belief.ttl_ms, "value": value}
         # An extend after `safe_until` would prolong a grant that its holder already saw as lost.
-        call = self.channel.call("extend", body, ttl=self.ttl, ends=min(ends, self.safe_until))
+        ends = min(ends, self.safe_until)
+        call = self.channel.call(
+            "extend", body, ttl=self.ttl, ends=ends, is_keep_alive=is_keep_alive
+        )
         try:
             grant, sent_at = await call.run()
         except TenureError as error:
@@ -135,7 +140,7 @@ class Grant:
         return None
 
     async def _keep(self) -> None:
-        belief = self.belief
+        belief, is_retry = self.belief, False
         while self.lost() is None:
             now = self.channel.clock.now()
             if belief.doom is not None:
@@ -145,8 +150,10 @@ class Grant:
             else:
                 self._extend_started = now
                 try:
-                    await self.extend(self.safe_until)
+                    await self.extend(self.safe_until, is_keep_alive=not is_retry)
+                    is_retry = False
                 except TenureError as error:
+                    is_retry = True
                     await self._extend_failed(refusal_of(error))
         self.settle()
 

@@ -89,6 +89,10 @@ class Link:
         self.away_after: float | None = None
         #: The member's answer to `hello`.
         self.welcome: dict[str, Any] = {}
+        #: Whether the member accepts `patience_ms` in an extend. Older ones refuse the field.
+        self.offers_patience = (
+            socket.response is not None and "tenure-patience" in socket.response.headers
+        )
 
     @staticmethod
     async def open(

@@ -28,6 +28,8 @@ class Call:
     #: The index of the member that received it.
     member: int
     is_http: bool
+    #: How long the member may delay this extend: the field of a session, or the header of HTTP.
+    patience_ms: int | None = None
     #: On `time.monotonic()`. The client's `sent_at` cannot be later.
     arrived_at: float = field(default_factory=time.monotonic)
 
@@ -49,6 +51,8 @@ class Cluster:
         self.id = secrets.token_hex(16)
         self.predecessors: list[str] = []
         self.version = 3
+        #: Whether new sessions are offered `patience_ms`.
+        self.offers_patience = True
         self.table = Table()
         #: Fields that replace those of every grant in a reply.
         self.grant_fields: Json = {}

@@ -9,6 +9,7 @@ from .cluster import Call, Cluster, Disconnect, ProxyTimeout
 from .table import Json, error
 
 CLUSTER_HEADER = "Tenure-Cluster"
+PATIENCE_HEADER = "Tenure-Patience-Ms"
 #: The HTTP status of each code that the tests use. Refusals have 409.
 STATUSES = {
     "unauthenticated": 401,
@@ -54,6 +55,8 @@ class Member:
             return web.json_response(error("bad_request", field=CLUSTER_HEADER), status=421)
         try:
             call = Call(body.pop("verb", "get"), body, self.index, is_http=True)
+            if PATIENCE_HEADER in request.headers:
+                call.patience_ms = int(request.headers[PATIENCE_HEADER])
             reply = await self.cluster.receive(call)
         except ProxyTimeout:
             return web.Response(
@@ -70,6 +73,8 @@ class Member:
     async def _session(self, request: web.Request) -> web.WebSocketResponse:
         cluster, socket = self.cluster, web.WebSocketResponse(compress=False)
         self._sessions.append(request)
+        if cluster.offers_patience:
+            socket.headers["Tenure-Patience"] = "1"
         await socket.prepare(request)
         tasks: dict[int, asyncio.Task[None]] = {}
 
@@ -94,6 +99,7 @@ class Member:
                     frame = message.json()
                     [(verb, body)] = frame["call"].items()
                     call = Call(verb, body, self.index, is_http=False)
+                    call.patience_ms = body.get("patience_ms")
                     tasks[frame["id"]] = asyncio.create_task(serve(frame["id"], call))
         finally:
             for task in tasks.values():
