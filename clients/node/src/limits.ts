@@ -27,7 +27,7 @@ export const CONNECT_TIMEOUT = 2_000;
 /** A member closes an authenticated connection that has been idle for 5 minutes. */
 export const IDLE_TIMEOUT = 290_000;
 /**
- * An older or nearly full member closes it after 10 s, and a proxy may drop it without notice. A
+ * An older or crowded member closes it after 10 s, and a proxy may drop it without notice. A
  * request on such a connection is lost, so only a keep-alive uses one that is idle for longer.
  */
 export const STALE_AFTER = 8_000;

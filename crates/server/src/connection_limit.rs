@@ -84,9 +84,9 @@ impl Permit {
         self.is_overflow.then_some(self.gate.limit)
     }
 
-    /// Whether at least nine tenths of the regular permits are in use.
+    /// Whether more than half of the regular permits are in use.
     pub(crate) fn is_scarce(&self) -> bool {
-        self.gate.inside() >= self.gate.limit - self.gate.limit / 10
+        self.gate.inside() > self.gate.limit / 2
     }
 }
 

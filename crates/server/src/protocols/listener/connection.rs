@@ -120,8 +120,9 @@ impl Connection {
     }
 }
 
-/// Completes when an idle connection must close. Near the connection limit, authenticated
-/// connections get no extra time, so that they do not keep other clients out.
+/// Completes when an idle connection must close. Above half of the connection limit, authenticated
+/// connections get no extra time. They would keep other clients out, and could exhaust the memory:
+/// an idle one takes 25 KB with TLS, and the default limit is made for sessions of 7 KB.
 async fn idle_too_long(activity: &Activity, permit: &Permit) {
     loop {
         activity.idle_for(IDLE_MAX).await;
