@@ -76,7 +76,8 @@ pub struct Extend {
     pub deadline_ms: Option<u64>,
     /// For a background keep-alive: how many milliseconds the member may delay this extend, so that
     /// it shares a log entry with others. The member waits at most 250 ms, 2 % of `ttl_ms`, and a
-    /// quarter of `deadline_ms`. An extend with a value never waits. Default 0.
+    /// quarter of `deadline_ms`. An extend with a `value`, or without `ttl_ms`, never waits.
+    /// Default 0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub patience_ms: Option<u64>,
 }

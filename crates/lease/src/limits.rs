@@ -231,8 +231,8 @@ pub const fn surely_around(length: Ttl) -> Ttl {
     Ttl::from_nanos(if around > u64::MAX as u128 { u64::MAX } else { around as u64 })
 }
 
-/// By how much a keep-alive of a grant with this ttl may be moved, so that it shares a log entry with
-/// others: 2 % of the ttl, and at most [`PATIENCE_MAX`].
+/// By how much a keep-alive of a grant with this ttl may be moved, so that it shares a log entry
+/// with others: 2 % of the ttl, and at most [`PATIENCE_MAX`].
 pub const fn patience_for(ttl: Ttl) -> Ttl {
     let share = ttl.as_nanos() / 50;
     if share < PATIENCE_MAX.as_nanos() { Ttl::from_nanos(share) } else { PATIENCE_MAX }

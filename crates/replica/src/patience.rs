@@ -54,7 +54,8 @@ impl PatientGroup {
         self.members.push((now, patience));
     }
 
-    /// Until when an inbox with this many `proposals` in all may hold them back. `None` if it may not.
+    /// Until when an inbox with this many `proposals` in all may hold them back. `None` if it may
+    /// not.
     pub(crate) fn waits_until(&self, proposals: usize) -> Option<Mono> {
         self.ends.filter(|_| proposals == self.members.len() && proposals < GROUP_MAX)
     }

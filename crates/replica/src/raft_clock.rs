@@ -8,8 +8,9 @@
 //! | runs slower by the [`Slowdown`] | always | far members have time to answer |
 //! | runs slower still | an election is undecided | voters have time to sync their votes |
 //!
-//! openraft also checks its timers every 10 ms, which would be most of an idle member's work. Its sleeps
-//! therefore end only at a [`BEAT`], together with the probes, unless an election is near.
+//! openraft also checks its timers every 10 ms, which would be most of an idle member's work. Its
+//! sleeps therefore end only at a [`BEAT`], together with the probes, unless an election is near.
+//! This also rounds up its request timeouts and its backoff.
 //!
 //! This is safe only because no read relies on openraft's leader lease. The lease clock is another
 //! clock, and counts paused time.

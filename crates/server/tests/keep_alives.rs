@@ -9,7 +9,7 @@ use support::{Node, ask, token};
 fn claim(node: &Node) -> Value {
     let grant =
         node.post("/v1/claim", r#"{"name":"a","holder":"h","instance":"7","seq":"1","ttl_ms":60000}"#).json();
-    json!({ "name": "a", "token": token(&grant), "instance": "7" })
+    json!({ "name": "a", "token": token(&grant), "instance": "7", "ttl_ms": 60_000 })
 }
 
 /// Each of three extends in turn joins the next tick, and ticks are 250 ms apart.

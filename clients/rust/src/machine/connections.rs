@@ -212,8 +212,8 @@ impl Machine {
         self.connections.current()
     }
 
-    /// Reports that the handshake of this link had [`wire::PATIENCE_OFFER_HEADER`]. Keep-alives on it
-    /// may then wait for others. Call this before [`Input::Opened`](super::Input::Opened).
+    /// Reports that the handshake of this link had [`wire::PATIENCE_OFFER_HEADER`]. Keep-alives on
+    /// it may then wait for others. Call this before [`Input::Opened`](super::Input::Opened).
     pub fn allow_patience(&mut self, link: LinkId) {
         if let Some(candidate) = self.connections.candidate.as_mut().filter(|it| it.id == link) {
             candidate.accepts_patience = true;

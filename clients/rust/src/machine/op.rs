@@ -158,8 +158,8 @@ impl Op {
         Some(slow.min(most).max(base))
     }
 
-    /// How many milliseconds the next attempt may wait for other keep-alives. Only the first attempt
-    /// of an automatic extend may, while the belief lasts for more than half of the ttl.
+    /// How many milliseconds the next attempt may wait for other keep-alives. Only the first
+    /// attempt of an automatic extend may, while the belief lasts for more than half of the ttl.
     pub(super) fn patience_ms(&self, now: Instant) -> Option<u64> {
         let (Purpose::AutoExtend(_), Some(ttl), Some(ends)) = (&self.purpose, self.ttl, self.ends) else {
             return None;

@@ -10,8 +10,8 @@
 //! The *period* is a third of the ttl. The *ramp* spreads the claims evenly over one period, so
 //! keep-alives arrive at a steady rate, and a window of any length is representative.
 //!
-//! Tenure's client sends its own keep-alives. For the other services, each holder sends one for each
-//! of its leases in each period, with one request in flight.
+//! Tenure's client sends its own keep-alives. For the other services, each holder sends one for
+//! each of its leases in each period, with one request in flight.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -140,10 +140,10 @@ impl Fleet {
             return Ok(());
         }
         for cycle in 1.. {
-            for (turn, lease) in leases.clone().enumerate() {
+            for (turn, lease) in leases.clone().take(holder.turns()).enumerate() {
                 self.wait_until_due(lease, cycle).await;
                 match holder.extend(turn).await {
-                    Ok(_) => self.keep_alives.update(|count| count + 1),
+                    Ok(leases) => self.keep_alives.update(|count| count + leases as u64),
                     Err(error) => self.round.borrow_mut().add_error(&error),
                 }
             }

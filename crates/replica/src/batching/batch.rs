@@ -9,8 +9,9 @@
 //! command that does not fit, or that cannot be done in time, is refused at once (`admission`).
 //! Otherwise its caller would wait behind the whole backlog, only to be refused.
 //!
-//! The claims of followers have a queue of their own, and get two thirds of the claims' room. In one
-//! queue, the leader's own clients would crowd them out, because a follower has few frames in flight.
+//! The claims of followers have a queue of their own, and get two thirds of the claims' room. In
+//! one queue, the leader's own clients would crowd them out, because a follower has few frames in
+//! flight.
 //!
 //! This module reads no clock and sends nothing: it returns the batches to its caller.
 

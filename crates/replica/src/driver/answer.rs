@@ -126,6 +126,8 @@ impl<E: Engine> Driver<E> {
         // plain one there, and could win the full ttl for a caller that is gone.
         if !self.leadership.leads {
             others.retain(|pending| !matches!(pending.origin, Origin::Acquire(_)));
+            // Commands are forwarded at most once, so `forward` rejects these.
+            self.unchecked.extend(others.extract_if(.., |pending| pending.is_forwarded()));
         }
         self.batcher.put_back(others);
     }

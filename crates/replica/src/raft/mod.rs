@@ -58,7 +58,7 @@ use crate::membership::bootstrap::BootstrapStage;
 use crate::membership::members::{HEARD_LATELY, MemberChange, MemberChangeError, MemberView};
 use crate::network::{ResponseFuture, SendError, response_within};
 use crate::peer::peer_messages::says_removed;
-use crate::raft_clock::{BEAT, RaftClock};
+use crate::raft_clock::RaftClock;
 use crate::raft_types::{CommittedLeaderId, Data, Peer, Types};
 use crate::shared::Shared;
 use crate::snapshot::Snapshots;
@@ -122,7 +122,7 @@ impl<W: World> Future for ProposeFuture<W> {
 /// The most entries in one append. This many full entries fit into a frame.
 pub(crate) const ENTRIES_MAX: u64 = 512;
 
-/// Below a [`BEAT`], so that a leader sends a heartbeat at each beat.
+/// Below a beat of the [`RaftClock`], so that a leader sends a heartbeat at each beat.
 const HEARTBEAT_MS: u64 = 50;
 /// A follower refuses votes for `ELECTION_MAX_MS` after a heartbeat. It starts an election after a
 /// further random time between these two.
@@ -403,7 +403,7 @@ impl<W: World> Raft<W> {
     /// counts from the sending of the last answered heartbeat, and sends one at a time.
     fn silence(&self, member: u64, heard_ago: Duration) -> Duration {
         let (timing, interval) = (&self.shared.timing, Duration::from_millis(HEARTBEAT_MS));
-        let added_interval = timing.slowdown().stretch(interval) + BEAT - interval * 2;
+        let added_interval = timing.slowdown().stretch(interval) - interval;
         heard_ago.saturating_sub(timing.round_trip(member) * 2 + added_interval)
     }
 

@@ -12,8 +12,9 @@ use super::{CURRENT, RaftClock, RaftInstant};
 
 /// openraft gives up on a heartbeat after one heartbeat interval, and on a vote after the shortest
 /// election timeout. A late answer is still an answer, so its requests get this many times longer.
-/// A lost heartbeat is then still repeated before any follower starts an election.
-const REQUEST_TIMEOUT_FACTOR: u32 = 12;
+/// A lost heartbeat is then repeated 700 ms after the last good one, before any follower starts an
+/// election.
+const REQUEST_TIMEOUT_FACTOR: u32 = 10;
 
 /// Runs openraft on `R`.
 #[derive(Debug)]

@@ -39,7 +39,9 @@ impl Shared {
                 _ => self.capacity + self.capacity / 2,
             };
             if inbox.proposals.len() + backlog < capacity {
-                if let Some(patience) = proposal.patience.take() {
+                // Commands that are held back must not fill the inbox.
+                let has_room = inbox.proposals.len() < self.capacity / 4;
+                if let Some(patience) = proposal.patience.take().filter(|_| has_room) {
                     inbox.patient.push(patience, now);
                 }
                 inbox.proposals.push(PendingCommand::new(proposal, now));

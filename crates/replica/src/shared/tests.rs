@@ -38,6 +38,22 @@ fn wait_over_the_limit_is_rejected() {
 }
 
 #[test]
+fn patient_extends_do_not_fill_a_small_inbox() {
+    let shared = Shared::new(Arc::new(StoppedClock), Table::new(0), Window::default()).with_capacity(8);
+    let is_held_back = || {
+        let ttl = lease::TTL_DEFAULT;
+        let extend = crate::Proposal::new(
+            Command::Extend { token: lease::Token::from_u64(1), ttl },
+            ttl,
+            Box::new(drop),
+        );
+        shared.submit([crate::Proposal { patience: Some(crate::Patience::new(ttl)), ..extend }]);
+        shared.inbox().held_back_until().is_some()
+    };
+    assert_eq!([is_held_back(), is_held_back(), is_held_back()], [true, true, false]);
+}
+
+#[test]
 fn watch_over_the_limit_is_rejected() {
     let shared = Shared::new(Arc::new(StoppedClock), Table::new(0), Window::default());
     shared.state().events.set_capacity(2);

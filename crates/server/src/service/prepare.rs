@@ -91,9 +91,10 @@ pub(super) fn extend(extend: api::wire::Extend) -> PrepareResult<Draft> {
     Ok((request, Draft { patience, ..draft }))
 }
 
-/// The patience of an extend that asks for `wanted_ms`. `ttl` is zero if the extend names none.
+/// The patience of an extend that asks for `wanted_ms`. `ttl` is zero if the extend names none, and
+/// the extend then does not wait.
 fn patience(wanted_ms: u64, ttl: Ttl, deadline: Ttl) -> Option<Patience> {
-    let most = if ttl == Ttl::ZERO { lease::PATIENCE_MAX } else { lease::patience_for(ttl) };
+    let most = lease::patience_for(ttl);
     let limit_ms = wanted_ms.min(most.as_millis()).min(deadline.as_millis() / 4);
     (limit_ms > 0).then(|| Patience::new(Ttl::from_millis(limit_ms)))
 }

@@ -80,10 +80,11 @@ fn grant_reports_hold_and_extend_times() {
 #[test]
 fn extend_with_a_value_or_little_time_does_not_wait() {
     let patient = Extend { name: "a".to_owned(), token: 1, patience_ms: Some(250), ..Extend::default() };
-    let patient = Extend { namespace: "default".to_owned(), ..patient };
+    let patient = Extend { namespace: "default".to_owned(), ttl_ms: Some(15_000), ..patient };
     let waits = |extend| prepare::extend(extend).is_ok_and(|(_, draft)| draft.patience.is_some());
     assert!(waits(patient.clone()));
     assert!(!waits(Extend { value: Some("v".to_owned()), ..patient.clone() }));
+    assert!(!waits(Extend { ttl_ms: None, ..patient.clone() }));
     assert!(!waits(Extend { deadline_ms: Some(3), ..patient }));
 }
 

@@ -158,10 +158,9 @@ impl Lineup {
             if form.software == Software::Tenure && form.is_at_leader && !options.endpoints.is_empty() {
                 return invalid("it needs a temporary cluster; omit --endpoints, or omit -leader");
             }
-            if form.is_grouped && matches!(operation, Operation::Hold(_)) {
-                return invalid(
-                    "each lease has its own keep-alive in this benchmark; omit -bulk and -session",
-                );
+            if form.is_grouped && form.software == Software::Tenure && matches!(operation, Operation::Hold(_))
+            {
+                return invalid("Tenure's client sends its own keep-alives in this benchmark; omit -bulk");
             }
             let is_raft = options.endpoints.is_empty() && options.store.is_none();
             if form.software == Software::Tenure && form.program.is_some() && !is_raft {

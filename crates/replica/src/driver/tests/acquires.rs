@@ -230,6 +230,27 @@ fn failed_second_claim_yields_an_unconfirmed_grant() {
 }
 
 #[test]
+fn deposed_leader_rejects_a_forwarded_claim_that_was_not_appended() {
+    let mut rig = Rig::leading();
+    let (slots, answers) = crate::batching::frame_answers::answer_slots(1);
+    let forwarded = crate::peer::peer_messages::ForwardedCommand {
+        request: Request { not_after: None, command: Command::Claim(claim()) },
+        expected_grant: None,
+        transfer_policy: TransferPolicy::Wait,
+        credential: None,
+        deadline: WANTED,
+    };
+    rig.shared.inbox().incoming.push(InboundRequest::Commands(vec![forwarded], slots));
+    rig.step();
+    (rig.driver.engine.leads, rig.driver.engine.follows) = (false, Some(2));
+    let (_, sender) = rig.proposals.lock().unwrap().remove(0);
+    assert!(sender.send(ProposeResult::NotAppended).is_ok(), "the driver waits for it");
+    rig.step();
+    let answers = futures_util::FutureExt::now_or_never(answers);
+    assert_eq!(answers, Some(vec![Answer::Unavailable(Unavailable::NoLeader)]));
+}
+
+#[test]
 fn abandoned_acquire_makes_no_claim() {
     for leaves in [false, true] {
         let mut rig = Rig::leading();

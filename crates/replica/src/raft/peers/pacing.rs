@@ -1,12 +1,12 @@
 //! Sends fewer, larger appends to a member that the quorum does not need.
 //!
-//! An append costs a member a wake-up and a sync, whatever its size. A member is *surplus* while its
-//! acknowledgements arrive after the commit. It then gets at most one append in each [`INTERVAL`],
-//! unless it must learn of a commit at once ([`CommitDemand`]).
+//! An append costs a member a wake-up and a sync, whatever its size. A member is *surplus* while
+//! its acknowledgements arrive after the commit. It then gets at most one append in each
+//! [`INTERVAL`], unless it must learn of a commit at once ([`CommitDemand`]).
 //!
-//! The member whose acknowledgement commits an entry is not surplus, so a quorum always gets the next
-//! entry at once. If that member stalls, the commit is delayed by at most the interval, and the two
-//! members swap roles.
+//! The member whose acknowledgement commits an entry is not surplus, so a quorum always gets the
+//! next entry at once. If that member stalls, the commit is delayed by at most the interval, and
+//! the two members swap roles.
 
 use std::future::Future as _;
 use std::pin::Pin;

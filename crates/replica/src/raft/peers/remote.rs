@@ -192,8 +192,8 @@ impl<R: AsyncRuntime, L: Link> NetStreamAppend<Types<R>> for Remote<R, L> {
                 .map(move |append| {
                     let round = remote.read_rounds.current(append.vote.leader_id.term);
                     let had = remote.acknowledged.in_term(round.term);
-                    // A new leader searches for the end of each member's log, with a round trip for each
-                    // step. The member's vote has already answered most of those steps.
+                    // A new leader searches for the end of each member's log, with a round trip for
+                    // each step. The member's vote has already answered most of those steps.
                     let last = append.entries.last().map(|entry| entry.log_id);
                     let is_known = last.is_some_and(|last| Some(last.index) <= had);
                     let send = || remote.ask(&Request::Append(remote.lane, append), remote.append_timeout());
