@@ -9,7 +9,7 @@
 //! | runs slower still | an election is undecided | voters have time to sync their votes |
 //!
 //! openraft also checks its timers every 10 ms, which would be most of an idle member's work. Its
-//! sleeps therefore end only at a [`BEAT`], together with the probes, unless an election is near.
+//! sleeps therefore end only at a [`Beat`], together with the probes, unless an election is near.
 //! This also rounds up its request timeouts and its backoff.
 //!
 //! This is safe only because no read relies on openraft's leader lease. The lease clock is another
@@ -18,6 +18,7 @@
 //! openraft reads the time through static functions, so [`runtime`] finds a member's clock through
 //! the current task.
 
+mod beat;
 pub(crate) mod runtime;
 
 use std::ops::{Add, AddAssign, Sub, SubAssign};
@@ -27,17 +28,16 @@ use std::time::Duration;
 use openraft_rt::{AsyncRuntime, Instant as _};
 
 use crate::timing::{Slowdown, Stopwatch, Timing};
+use beat::Beat;
 
 /// The first reading. openraft subtracts timeouts from instants.
 const ORIGIN: Duration = Duration::from_secs(1 << 20);
-/// The interval of heartbeats, of probes, and of the checks of the election timeout.
-pub(crate) const BEAT: Duration = Duration::from_millis(100);
 /// After this much silence of the leader, an election is near. It is below the election timeout.
 const ALERT_AFTER: Duration = Duration::from_millis(500);
 /// The election timeout has passed this much later. The member may lead by then.
 const ALERT_FOR: Duration = Duration::from_secs(1);
-/// The most that a pause counts: a beat, and the usual delay of a timer.
-const LAP_MAX: Duration = Duration::from_millis(110);
+/// The most that a pause counts: the wait for a beat, and the usual delay of a timer.
+const LAP_MAX: Duration = beat::AWAITED_FOR.saturating_add(Duration::from_millis(5));
 /// How often the timeouts of an election can double, once for each term without a leader.
 const DOUBLINGS_MAX: u32 = 3;
 
@@ -51,6 +51,14 @@ pub(crate) struct RaftClock {
     /// The real time since this clock was created.
     real: Box<dyn Fn() -> Duration + Send + Sync>,
     state: Mutex<State>,
+    pub(crate) beat: Beat,
+}
+
+/// When a sleep checks its deadline again.
+#[derive(Debug, PartialEq, Eq)]
+enum Check {
+    AtBeat,
+    After(Duration),
 }
 
 struct State {
@@ -94,7 +102,7 @@ impl RaftClock {
             standstills: 0,
             election: None,
         });
-        Arc::new(RaftClock { timing, real: Box::new(move || start.elapsed()), state })
+        Arc::new(RaftClock { timing, real: Box::new(move || start.elapsed()), state, beat: Beat::default() })
     }
 
     /// The clock of the current task, if openraft or [`RaftClock::scope`] runs it.
@@ -132,21 +140,16 @@ impl RaftClock {
         RaftInstant { reading: state.reading, real }
     }
 
-    /// The real time to sleep before `deadline` is checked again; `None` once it has passed.
-    fn next_check(&self, deadline: RaftInstant) -> Option<Duration> {
-        let (state, real) = self.advanced();
+    /// When `deadline` is checked again; `None` once it has passed.
+    fn next_check(&self, deadline: RaftInstant) -> Option<Check> {
+        let (state, _) = self.advanced();
         let left = deadline.reading.checked_sub(state.reading).filter(|left| !left.is_zero())?;
         let is_alert = (state.alert_from..state.alert_from + ALERT_FOR).contains(&state.reading);
         if state.election.is_none() && !is_alert {
-            return Some(until_beat(real));
+            return Some(Check::AtBeat);
         }
         let least = if state.standstills > 0 { Duration::from_millis(10) } else { Duration::from_micros(1) };
-        Some(self.slowdown(&state).stretch(left).clamp(least, Stopwatch::INTERVAL))
-    }
-
-    /// The real time until the next beat that is at least half a beat away.
-    pub(crate) fn until_round_ends(&self) -> Duration {
-        BEAT / 2 + until_beat((self.real)() + BEAT / 2)
+        Some(Check::After(self.slowdown(&state).stretch(left).clamp(least, Stopwatch::INTERVAL)))
     }
 
     /// The real time since `instant` was read.
@@ -171,10 +174,6 @@ impl RaftClock {
         let failed_terms = state.election.map_or(0, |last| last.failed_terms + u32::from(last.term < term));
         state.election = (!has_leader).then_some(Election { term, failed_terms, sync_time });
     }
-}
-
-fn until_beat(real: Duration) -> Duration {
-    BEAT - Duration::from_nanos((real.as_nanos() % BEAT.as_nanos()) as u64)
 }
 
 /// A reading of a [`RaftClock`].
@@ -266,16 +265,17 @@ mod tests {
     #[test]
     fn sleeps_end_at_a_beat_unless_an_election_is_near() {
         let (clock, second) = clock();
-        let sleep = || clock.next_check(clock.now() + Duration::from_millis(10)).unwrap().as_millis();
-        assert_eq!(sleep(), 10, "at startup");
+        let tick = Duration::from_millis(10);
+        let sleep = || clock.next_check(clock.now() + tick).unwrap();
+        assert_eq!(sleep(), Check::After(tick), "at startup");
         clock.hear_leader();
-        assert_eq!(sleep(), 100);
+        assert_eq!(sleep(), Check::AtBeat);
         second();
-        assert_eq!(sleep(), 10, "the leader is silent");
+        assert_eq!(sleep(), Check::After(tick), "the leader is silent");
         second();
-        assert_eq!(sleep(), 100);
+        assert_eq!(sleep(), Check::AtBeat);
         clock.record_vote(1, false, Duration::ZERO);
-        assert_eq!(sleep(), 10);
+        assert_eq!(sleep(), Check::After(tick));
     }
 
     #[test]

@@ -33,8 +33,6 @@ use crate::clock::Mono;
 const WEIGHT: u64 = 8;
 /// Room for claims beyond the capacity: one bulk frame.
 const HEADROOM: usize = FRAME_OPERATIONS_MAX;
-/// The queueing delay above which a slow member's capacity falls below one bulk frame.
-const SLOW_WAIT_MAX: Ttl = Ttl::from_nanos(2 * CLAIMS_WAIT_MAX.as_nanos());
 /// A queued claim may be shed once it has less than this time left. Before then, the service rate
 /// may still recover.
 const SHED_WITHIN: Ttl = Ttl::from_millis(2_000);
@@ -91,9 +89,7 @@ impl Admission {
     fn claim_capacity(&self) -> usize {
         let most = self.limit.saturating_sub(HEADROOM).max(FRAME_OPERATIONS_MAX).min(self.limit);
         let Some(each) = self.claim_nanos else { return most };
-        let served_in = |time: Ttl| (time.as_nanos() / each.max(1)) as usize;
-        let least = served_in(SLOW_WAIT_MAX).clamp(BATCH_COMMANDS_MAX, FRAME_OPERATIONS_MAX);
-        served_in(CLAIMS_WAIT_MAX).max(least).min(most)
+        ((CLAIMS_WAIT_MAX.as_nanos() / each.max(1)) as usize).max(BATCH_COMMANDS_MAX).min(most)
     }
 
     /// The expected wait of a claim behind `claims` others.
@@ -184,8 +180,7 @@ mod tests {
     #[test]
     fn slow_member_admits_one_bulk_frame_within_deadlines() {
         let slow = measured(2);
-        assert_eq!(slow.claim_capacity(), 2_000, "2 a millisecond, for 1 s");
-        assert_eq!(measured(15).claim_capacity(), FRAME_OPERATIONS_MAX);
+        assert_eq!(slow.claim_capacity(), BATCH_COMMANDS_MAX, "never less than one batch");
         assert!(slow.admits(FRAME_OPERATIONS_MAX, PATIENT));
         assert!(!slow.admits(9_000, Ttl::from_millis(4_500)), "its turn comes in 4.5 s");
     }

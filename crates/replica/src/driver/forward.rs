@@ -15,7 +15,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use lease::{CREDENTIALS_SINCE, Ttl};
+use lease::{BATCH_COMMANDS_MAX, CREDENTIALS_SINCE, Ttl};
 
 use super::admit::BarrierWaiter;
 use super::role::Role;
@@ -34,6 +34,9 @@ use crate::response::{Answer, Unavailable};
 
 /// The most frames of each lane in flight to the leader.
 const FRAMES_MAX: usize = 4;
+/// No further frame of [`Lane::Others`] is sent while this many of its commands are in flight. They
+/// keep the leader busy, and more would only wait in its queue.
+const OTHERS_MAX: usize = BATCH_COMMANDS_MAX * 3 / 2;
 const LANES: [Lane; 2] = [Lane::Priority, Lane::Others];
 /// Under load, a lane sends about three frames in each round trip.
 const FRAME_DELAY: DelayRule =
@@ -140,7 +143,8 @@ impl Forwarding {
     /// Whether another frame may be sent. Frames to a former leader do not count against the limit.
     fn has_room(&self, lane: Lane, leader: u64) -> bool {
         let in_flight = |frame: &&Frame| frame.lane == lane && frame.to == leader;
-        self.frames.iter().filter(in_flight).count() < FRAMES_MAX
+        let sizes = self.frames.iter().filter(in_flight).map(|frame| frame.pending.len());
+        sizes.clone().count() < FRAMES_MAX && (lane == Lane::Priority || sizes.sum::<usize>() < OTHERS_MAX)
     }
 
     /// Removes the extends in flight to former leaders, so that they can be resent. The new leader

@@ -17,18 +17,15 @@ use super::Raft;
 use crate::World;
 use crate::clock::duration;
 use crate::engine::Engine as _;
-use crate::membership::contact::{Contacts, PROBE_TIMEOUT, ROUND};
+use crate::membership::contact::{Contacts, PROBE_TIMEOUT};
 use crate::peer::peer_messages::{PeerRequest, encode_request};
-use crate::raft_clock::BEAT;
 use crate::timing::RoundMerger;
 
 /// An observer is probed in one of this many rounds. After regular probes, an observer of an older
 /// version would take their end for a partition.
 const OBSERVER_ROUNDS: u64 = 5;
-/// How often the only voter checks for new voters.
-const ALONE: Duration = Duration::from_secs(1);
-
-const _: () = assert!(ROUND.as_nanos() == BEAT.as_nanos(), "a round ends at each beat");
+/// The only member checks for new members after this time and a round.
+const ALONE: Duration = Duration::from_millis(900);
 
 impl<W: World> Raft<W> {
     /// Probes the voters until the member stops.
@@ -42,8 +39,13 @@ impl<W: World> Raft<W> {
             let is_due = |id: &u64| voters.contains(id) || rounds.is_multiple_of(OBSERVER_ROUNDS);
             let due = targets.iter().filter(|(id, _)| is_due(id));
             asked.extend(due.map(|(id, address)| self.probe(*id, address)));
-            let round = if targets.is_empty() { ALONE } else { self.clock.until_round_ends() };
-            let mut timer = pin!(W::Runtime::sleep(round));
+            let leader = self.leadership().leader.filter(|_| voters.contains(&me));
+            let mut timer = pin!(async {
+                if targets.is_empty() {
+                    W::Runtime::sleep(ALONE).await;
+                }
+                self.clock.beat.round::<W::Runtime>(leader, &*self.shared.clock).await;
+            });
             let mut round_trips = BTreeMap::new();
             poll_fn(|cx| {
                 // A later answer is for a later probe, and so has waited least.

@@ -8,12 +8,13 @@ use std::time::Duration;
 
 use openraft_rt::{AsyncRuntime, BoxFuture, Instant as _, OptionalSend};
 
-use super::{CURRENT, RaftClock, RaftInstant};
+use super::beat::AWAITED_FOR;
+use super::{CURRENT, Check, RaftClock, RaftInstant};
 
 /// openraft gives up on a heartbeat after one heartbeat interval, and on a vote after the shortest
 /// election timeout. A late answer is still an answer, so its requests get this many times longer.
-/// A lost heartbeat is then repeated 700 ms after the last good one, before any follower starts an
-/// election.
+/// A lost heartbeat is then repeated within 700 ms of the last good one, before any follower starts
+/// an election.
 const REQUEST_TIMEOUT_FACTOR: u32 = 10;
 
 /// Runs openraft on `R`.
@@ -67,8 +68,12 @@ impl<R: AsyncRuntime> AsyncRuntime for RaftRuntime<R> {
             return Box::pin(R::sleep(deadline - RaftInstant::now()));
         };
         Box::pin(async move {
-            while let Some(duration) = clock.next_check(deadline) {
-                R::sleep(duration).await;
+            while let Some(check) = clock.next_check(deadline) {
+                match check {
+                    // The only member of a cluster has few beats, because it probes no other.
+                    Check::AtBeat => drop(R::timeout(AWAITED_FOR, clock.beat.next()).await),
+                    Check::After(duration) => R::sleep(duration).await,
+                }
             }
         })
     }

@@ -212,6 +212,7 @@ impl<W: World> Connection<W> {
             Request::Peer(request) => {
                 if request == PeerRequest::Version {
                     peers.shared.note_probe(self.caller);
+                    peers.clock.beat.note_probe(self.caller);
                 }
                 let response = peers.shared.serve(request);
                 answering(async move { Reply::<W::Runtime>::Peer(response.await) })
