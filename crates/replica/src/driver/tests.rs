@@ -363,5 +363,5 @@ fn late_claims_are_rejected_instead_of_sent() {
 
     flood.ask(6 * BATCH_COMMANDS_MAX, || Command::Claim(claim()));
     assert_eq!([5_000, 8_000].map(&mut rejected_at), [0, 0]);
-    assert_eq!(rejected_at(8_010), 2 * BATCH_COMMANDS_MAX, "all but four frames are shed");
+    assert_eq!(rejected_at(8_010), 4 * BATCH_COMMANDS_MAX, "all but two full frames are shed");
 }
