@@ -44,11 +44,11 @@ pub(super) async fn claim(context: RequestContext, Body(claim): Body<AnyClaim>) 
 }
 
 /// Move a grant's deadline to at least its ttl from now.
+///
+/// The request header `Tenure-Patience-Ms` sets the default of `patience_ms`. Older members ignore
+/// that header, but refuse the field.
 #[utoipa::path(
     post, path = "/v1/extend", tag = "leases", request_body = Extend,
-    params(
-        ("Tenure-Patience-Ms" = Option<u64>, Header, description = "The default of `patience_ms`. Older members ignore this header, but refuse that field"),
-    ),
     responses(
         (status = 200, description = "Extended", body = Grant),
         (status = 400, description = "`bad_request`, `bad_name`, `bad_ttl`", body = ErrorBody),
