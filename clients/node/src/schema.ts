@@ -244,7 +244,7 @@ export interface components {
             /** @description The lease's namespace. */
             namespace?: string;
             /**
-             * Format: int64
+             * Format: uint64
              * @description For a background keep-alive: how many milliseconds the member may delay this extend, so that
              *     it shares a log entry with others. The member waits at most 250 ms, 2 % of `ttl_ms`, and a
              *     quarter of `deadline_ms`. An extend with a `value`, or without `ttl_ms`, never waits.

@@ -50,7 +50,7 @@ fn limits(owner: &str, field: &str) -> Value {
         (_, "cooldown_ms" | "release_cooldown_ms_max") => range(0, RELEASE_COOLDOWN_MAX.as_millis()),
         (_, "deadline_ms") => range(1, DEADLINE_MAX.as_millis()),
         (_, "timeout_ms") => range(1, WAIT_MAX.as_millis()),
-        (_, "valid_for_ms") => range(0, u64::MAX),
+        (_, "valid_for_ms" | "patience_ms") => range(0, u64::MAX),
         (_, "limit") => range(1, PAGE_LEASES_MAX as u64),
         (_, "slots") => range(1, POOL_SLOTS_MAX.into()),
         (_, "history_max") => range(0, HISTORY_MAX as u64),
