@@ -28,6 +28,8 @@ class Names(Case):
     def test_server_error_at_another_address_does_not_end_a_slow_request(self) -> None:
         """A member rejects a second backup, so the race must not prefer that response."""
         member = self.serve(f"tenure serve --dev --listen {self.first}:7400")
+        # A member listens before it is ready, and `status` fails until then.
+        self.sh.until(f"tenure status --endpoints {self.first}:7400")
         busy = self.enterContext(socket.create_server((self.second, 7400)))
         busy.settimeout(PATIENCE)
         run("kill", "-STOP", str(member.pid))
