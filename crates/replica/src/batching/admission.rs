@@ -31,6 +31,9 @@ use crate::clock::Mono;
 
 /// Each sample has a weight of 1/8 in the moving average.
 const WEIGHT: u64 = 8;
+/// The rate is forgotten after this long without a backlog. It may stem from a time when the queue
+/// had only a share of each batch.
+const RATE_VALID_FOR: Ttl = Ttl::from_millis(10_000);
 /// Room for claims beyond the capacity: one bulk frame.
 const HEADROOM: usize = FRAME_OPERATIONS_MAX;
 /// A queued claim may be shed once it has less than this time left. Before then, the service rate
@@ -52,11 +55,13 @@ pub(crate) struct Admission {
     claim_nanos: Option<u64>,
     /// When the last batch left claims behind; `None` if there is no backlog.
     busy: Option<Mono>,
+    /// When the newest sample was taken.
+    measured_at: Mono,
 }
 
 impl Admission {
     pub(crate) fn new(limit: usize) -> Admission {
-        Admission { limit, recent: None, claim_nanos: None, busy: None }
+        Admission { limit, recent: None, claim_nanos: None, busy: None, measured_at: Mono(0) }
     }
 
     /// The most commands that may wait in each class.
@@ -74,6 +79,7 @@ impl Admission {
             let claims_sum = claims_sum - claims_sum / WEIGHT + claims;
             self.recent = Some((nanos_sum, claims_sum));
             self.claim_nanos = Some(nanos_sum / claims_sum);
+            self.measured_at = at;
         }
         if claims > 0 || left == 0 {
             self.busy = (left > 0).then_some(at);
@@ -83,6 +89,13 @@ impl Admission {
     /// Records that the backlog of claims is gone, served or not.
     pub(crate) fn record_idle(&mut self) {
         self.busy = None;
+    }
+
+    /// Forgets a rate that is too old to judge a new claim by.
+    pub(crate) fn expire_rate(&mut self, now: Mono) {
+        if self.busy.is_none() && now.since(self.measured_at) > RATE_VALID_FOR {
+            (self.recent, self.claim_nanos) = (None, None);
+        }
     }
 
     /// The number of waiting claims at which the member is full.

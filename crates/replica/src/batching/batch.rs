@@ -183,7 +183,7 @@ impl Batcher {
         self.classes[CLAIM].len() + self.classes[FORWARDED_CLAIM].len()
     }
 
-    /// The current load level. Forwarded claims never cause the rejection of local ones.
+    /// The current load level. Forwarded claims cause pressure, but never make the member full.
     pub(crate) fn load(&self) -> Load {
         let forwarded = self.forwarded_admission.load(self.classes[FORWARDED_CLAIM].len());
         self.admission.load(self.classes[CLAIM].len()).max(forwarded.min(Load::UnderPressure))
@@ -201,6 +201,10 @@ impl Batcher {
     pub(crate) fn push(&mut self, pending: PendingCommand, now: Mono) -> Option<PendingCommand> {
         let class = class_of(&pending);
         let waiting = self.classes[class].len();
+        if waiting == 0 {
+            self.admission.expire_rate(now);
+            self.forwarded_admission.expire_rate(now);
+        }
         let room = match class {
             CLAIM => self.admission.admits(waiting, pending.due.since(now)),
             FORWARDED_CLAIM => self.forwarded_admission.admits(waiting, pending.due.since(now)),

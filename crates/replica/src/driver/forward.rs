@@ -31,12 +31,15 @@ use crate::peer::peer_messages::{
     encode_request, put_forwarded,
 };
 use crate::response::{Answer, Unavailable};
+use crate::timing::Timing;
 
 /// The most frames of each lane in flight to the leader.
 const FRAMES_MAX: usize = 4;
-/// No further frame of [`Lane::Others`] is sent while this many of its commands are in flight. They
-/// keep the leader busy, and more would only wait in its queue.
+/// A near leader gets no further frame of [`Lane::Others`] while this many of its commands are in
+/// flight. They keep the leader busy, and more would only wait in its queue.
 const OTHERS_MAX: usize = BATCH_COMMANDS_MAX * 3 / 2;
+/// A leader is near below this round trip. A farther one needs all frames to stay busy.
+const NEAR: Duration = Duration::from_millis(50);
 const LANES: [Lane; 2] = [Lane::Priority, Lane::Others];
 /// Under load, a lane sends about three frames in each round trip.
 const FRAME_DELAY: DelayRule =
@@ -141,10 +144,13 @@ impl Forwarding {
     }
 
     /// Whether another frame may be sent. Frames to a former leader do not count against the limit.
-    fn has_room(&self, lane: Lane, leader: u64) -> bool {
+    fn has_room(&self, lane: Lane, leader: u64, timing: &Timing) -> bool {
         let in_flight = |frame: &&Frame| frame.lane == lane && frame.to == leader;
         let sizes = self.frames.iter().filter(in_flight).map(|frame| frame.pending.len());
-        sizes.clone().count() < FRAMES_MAX && (lane == Lane::Priority || sizes.sum::<usize>() < OTHERS_MAX)
+        sizes.clone().count() < FRAMES_MAX
+            && (lane == Lane::Priority
+                || sizes.sum::<usize>() < OTHERS_MAX
+                || timing.round_trip(leader) >= NEAR)
     }
 
     /// Removes the extends in flight to former leaders, so that they can be resent. The new leader
@@ -208,7 +214,7 @@ impl<E: Engine> Driver<E> {
         let Some(checks_credentials) = self.leader_checks_credentials(leader, now) else { return };
         for lane in LANES {
             while self.batcher.len_of(lane) > 0
-                && self.forwarding.has_room(lane, leader)
+                && self.forwarding.has_room(lane, leader, &self.shared.timing)
                 && now >= self.forwarding.next_at(lane, self.batcher.len_of(lane))
             {
                 let pending = self.batcher.take_frame(lane, now);

@@ -346,6 +346,16 @@ fn resent_extend_times_out_as_unknown() {
 
 #[test]
 fn late_claims_are_rejected_instead_of_sent() {
+    assert_eq!(frames_of_claims_sent(Duration::from_millis(1)), 2);
+}
+
+#[test]
+fn far_follower_sends_more_claims_at_a_time() {
+    assert_eq!(frames_of_claims_sent(Duration::from_millis(60)), 4);
+}
+
+/// How many of six full frames of claims go to a leader that never responds. The others are shed.
+fn frames_of_claims_sent(round_trip: Duration) -> usize {
     let clock = Arc::new(ManualClock(Mutex::new(Mono(0))));
     let shared = Arc::new(Shared::new(Arc::clone(&clock) as _, Table::new(0), Window::default()));
     let leadership = Leadership { term: 1, leader: Some(2), leads: false };
@@ -353,6 +363,9 @@ fn late_claims_are_rejected_instead_of_sent() {
     let me = MemberIdentity { member: 1, incarnation: 1 };
     let mut driver = Driver::new(Arc::clone(&shared), engine, me, SnapshotTrigger::never());
     let flood = Flood { handle: Handle { shared }, overloaded: Arc::default() };
+    let timing = &flood.handle.shared.timing;
+    timing.set_election_timeout_floor(Duration::from_millis(750));
+    (0..2).for_each(|_| timing.end_round(&[(2, round_trip)].into(), |_| true));
     let mut rejected_at = |millis| {
         *clock.0.lock().unwrap() = Mono(0).after(Ttl::from_millis(millis));
         step(&mut driver);
@@ -363,5 +376,7 @@ fn late_claims_are_rejected_instead_of_sent() {
 
     flood.ask(6 * BATCH_COMMANDS_MAX, || Command::Claim(claim()));
     assert_eq!([5_000, 8_000].map(&mut rejected_at), [0, 0]);
-    assert_eq!(rejected_at(8_010), 4 * BATCH_COMMANDS_MAX, "all but two full frames are shed");
+    let shed = rejected_at(8_010);
+    assert_eq!(shed % BATCH_COMMANDS_MAX, 0, "only full frames are sent");
+    6 - shed / BATCH_COMMANDS_MAX
 }

@@ -63,7 +63,7 @@ impl Beat {
     }
 
     /// Waits for the end of a round, and gives the beat. `leader` is the member to keep step with.
-    /// A round lasts between a half and one and a half [`ROUND`]s while the two get into step.
+    /// A round lasts between 0.5 and 1.6 [`ROUND`]s while the two get into step.
     pub(crate) async fn round<R: AsyncRuntime>(&self, leader: Option<u64>, clock: &dyn Clock) {
         let began = clock.now();
         let mut limit = {

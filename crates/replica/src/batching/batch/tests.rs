@@ -79,6 +79,20 @@ fn forwarded_claims_get_two_thirds_of_a_batch() {
 }
 
 #[test]
+fn rate_of_an_old_backlog_rejects_no_bulk_frame() {
+    let at = |seconds: u64| Mono(seconds * 1_000_000_000);
+    let admitted_at = |seconds| {
+        let mut batcher = Batcher::default();
+        // 1,000 claims a second.
+        batcher.admission.record_batch(at(0), 1_000, 1);
+        batcher.admission.record_batch(at(1), 1_000, 0);
+        let frame = (0..10_000).map(|_| pending(claim("a"), at(seconds + 5).0));
+        frame.filter_map(|claim| batcher.push(claim, at(seconds)).is_none().then_some(())).count()
+    };
+    assert_eq!([admitted_at(2), admitted_at(12)], [5_000, 10_000]);
+}
+
+#[test]
 fn batch_respects_the_command_limit() {
     let mut batcher = Batcher::default();
     for token in 0..2_000 {
