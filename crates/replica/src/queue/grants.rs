@@ -1,5 +1,7 @@
 //! Proposes grants to waiters, and answers the waiters once a batch is applied.
 
+use std::collections::BTreeSet;
+
 use lease::{
     BatchResult, Claim, EndReason, EventKind, GrantInfo, GrantNext, GrantView, Key, Outcome, Refusal, Table,
     Token,
@@ -49,6 +51,7 @@ impl Queue {
             return due;
         }
         applied.freed.iter().for_each(|key| self.queues.mark_freed(key));
+        let mut confirmed_tokens = BTreeSet::new();
         for event in &applied.events {
             match &event.what {
                 EventKind::Granted { key, token, confirmed, .. } => {
@@ -59,9 +62,20 @@ impl Queue {
                         self.on_confirmed(key, *token, table);
                     }
                 }
-                EventKind::Confirmed { key, token } => self.on_confirmed(key, *token, table),
-                EventKind::Ended { key, end } if end.why == EndReason::Released => {
-                    due.extend(self.dismiss_if_done(key, table, at))
+                EventKind::Confirmed { key, token } => {
+                    confirmed_tokens.insert(*token);
+                    self.on_confirmed(key, *token, table);
+                }
+                EventKind::Ended { key, end } => {
+                    // The table no longer has a grant that was confirmed and ended in one batch.
+                    if confirmed_tokens.contains(&end.token) {
+                        for (id, _) in self.queues.of(key) {
+                            self.drop_place(id, (end.holder.clone(), end.instance));
+                        }
+                    }
+                    if end.why == EndReason::Released {
+                        due.extend(self.dismiss_if_done(key, table, at));
+                    }
                 }
                 _ => {}
             }

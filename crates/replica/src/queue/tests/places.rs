@@ -82,6 +82,19 @@ fn waiter_that_was_granted_in_its_absence_is_no_longer_awaited() {
 }
 
 #[test]
+fn grant_that_is_confirmed_and_released_in_one_batch_uses_up_the_place() {
+    let mut rig = two_waiters();
+    rig.release();
+    let grant = rig.queue.next_ready_grant(&rig.table).unwrap();
+    rig.send_away(1);
+    rig.commit(grant);
+    let token = rig.table.get(&key("a")).unwrap().grant.unwrap().token;
+    rig.apply(vec![Command::Extend { token, ttl: Ttl::from_millis(10_000) }, Command::Release { token }]);
+    rig.join(3, claim("h1", 1, 2));
+    assert_eq!(rig.order(), ["h2", "h1"]);
+}
+
+#[test]
 fn handover_restores_the_order_before_or_after_a_return() {
     let places = two_waiters().queue.places(START);
     let mut rig = next_leader();
