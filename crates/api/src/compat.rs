@@ -68,7 +68,7 @@ debug_without_instance! {
 frozen_response! {
     Welcome {
         version: u32, server: String, cluster: String, member: u64
-    } lacks predecessors, cluster_version, cluster_version_max
+    } lacks predecessors, cluster_version, cluster_version_max, holder
 }
 
 frozen_response! {
@@ -142,6 +142,7 @@ frozen_enum! {
         Bulk(Vec<Step>) => each | try_each;
     } lacks {
         current::Call::ClaimAll(_) => Err(NewerMessage("names")),
+        current::Call::Queue(_) => Err(NewerMessage("queue")),
         current::Call::Upgrade(_) => Err(NewerMessage("upgrade")),
     }
 }
@@ -156,6 +157,7 @@ frozen_enum! {
     } lacks {
         current::Reply::Blocked(blocked) => Ok(Reply::Error(blocked.problem)),
         current::Reply::Grants(_) => Err(NewerMessage("grants")),
+        current::Reply::Queue(_) => Err(NewerMessage("queue")),
         current::Reply::Upgraded(_) => Err(NewerMessage("upgraded")),
     }
 }

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::call::{Acquire, Claim, Extend, Pin, Release, Revoke, Transfer, Unpin};
 use crate::claim_all::{AnyClaim, Blocked, ClaimAll};
+use crate::inspect::{GetQueue, LeaseQueue};
 use crate::namespaces::{ChangeNamespaces, Namespaces};
 use crate::read::{Check, Count, Get, History, List, Wait, Watch};
 use crate::reply::{Checked, Counted, Ending, Ends, Free, Grant, Lease, Page, Released, Watching, Welcome};
@@ -62,6 +63,8 @@ pub enum Call {
     Count(Count),
     /// Answered by `ends`.
     History(History),
+    /// Answered by `queue`.
+    Queue(GetQueue),
     /// Answered by `checked`. Refused with `stale_token` or `lost` if the token does not belong to
     /// the current grant.
     Check(Check),
@@ -105,6 +108,7 @@ impl Call {
             | Call::List(_)
             | Call::Count(_)
             | Call::History(_)
+            | Call::Queue(_)
             | Call::Check(_)
             | Call::Cancel(_) => false,
         }
@@ -212,6 +216,8 @@ pub enum Reply {
     Watching(Watching),
     /// The reply to history.
     Ends(Ends),
+    /// The reply to queue.
+    Queue(LeaseQueue),
     /// The reply to members.
     Members(Members),
     /// The reply to tokens: the tokens after the change.

@@ -1,5 +1,5 @@
-//! Reads that exist only over HTTP: a lease's queue, the namespaces in use, and the caller's
-//! identity.
+//! Reads of a lease's queue, of the namespaces in use, and of the caller's identity. The last two
+//! exist only over HTTP.
 
 use serde::{Deserialize, Serialize};
 
@@ -7,7 +7,7 @@ use crate::{decimal, namespace_default};
 
 /// Read the queue of a lease.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::IntoParams), into_params(parameter_in = Query))]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema, utoipa::IntoParams), into_params(parameter_in = Query))]
 #[serde(deny_unknown_fields)]
 pub struct GetQueue {
     /// The lease's namespace.

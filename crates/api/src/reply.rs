@@ -294,6 +294,9 @@ pub struct Welcome {
     /// The newest cluster version that this member supports. Older servers omit it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster_version_max: Option<u32>,
+    /// The only holder name that the caller's credential may use, if it is a unit's.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub holder: Option<String>,
 }
 
 /// The body of every HTTP error response.

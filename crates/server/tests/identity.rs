@@ -140,15 +140,7 @@ fn of_one(namespace: &'static str, name: &'static str) -> Vec<Case> {
     );
     put("read", None, (format!("GET /v1/history?{query}"), None), "history", of.clone());
     put("read", None, (format!("GET /v1/watch?{query}"), None), "watch", of.clone());
-    let http = (format!("GET /v1/queue?{query}"), None);
-    cases.push(Case {
-        verb: "read",
-        namespace: Some(namespace),
-        name: Some(name),
-        holder: None,
-        http,
-        session: None,
-    });
+    put("read", None, (format!("GET /v1/queue?{query}"), None), "queue", of.clone());
     cases
 }
 

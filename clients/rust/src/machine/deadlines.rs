@@ -78,6 +78,7 @@ pub(super) fn with_deadline(
         | Call::List(_)
         | Call::Count(_)
         | Call::History(_)
+        | Call::Queue(_)
         | Call::Check(_)
         | Call::Watch(_)
         | Call::Cancel(_) => {}

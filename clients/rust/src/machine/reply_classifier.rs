@@ -90,6 +90,7 @@ fn fits_whole(call: &Call, reply: &Reply) -> bool {
         | (Call::Get(_), Reply::Lease(_))
         | (Call::List(_), Reply::Page(_))
         | (Call::Count(_), Reply::Counted(_))
+        | (Call::Queue(_), Reply::Queue(_))
         | (Call::Pin(_) | Call::Unpin(_), Reply::Done)
         | (Call::Watch(_), Reply::Watching(_))
         | (Call::History(_), Reply::Ends(_))

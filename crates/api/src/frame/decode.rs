@@ -31,7 +31,7 @@ tags! {
         Transfer(Transfer), Revoke(Revoke), Pin(Pin), Unpin(Unpin), Wait(Wait), Watch(Watch), Get(Get),
         List(List), Count(Count), History(History), Check(Check), Members(ChangeMembers),
         Tokens(ChangeTokens), Namespaces(ChangeNamespaces), Upgrade(Upgrade), Bulk(Vec<Step>),
-        Cancel(Cancel);
+        Cancel(Cancel), Queue(GetQueue);
     }
 }
 
@@ -40,7 +40,7 @@ tags! {
         Welcome(Welcome), Granted(Grant), Grants(Vec<Grant>), Released(Released), Ending(Ending),
         Free(Free), Lease(Box<Lease>), Page(Page), Counted(Counted), Watching(Watching), Ends(Ends),
         Members(Members), Tokens(Tokens), Namespaces(Namespaces), Upgraded(Upgraded), Checked(Checked),
-        Bulk(Vec<Reply>), Error(ErrorJson) => error_reply;
+        Queue(LeaseQueue), Bulk(Vec<Reply>), Error(ErrorJson) => error_reply;
         Done, Cancelled
     }
 }

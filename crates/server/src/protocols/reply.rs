@@ -16,6 +16,7 @@ pub(super) fn reply(reply: Reply) -> Response {
         Reply::Counted(counted) => Json(counted).into_response(),
         Reply::Ending(ending) => Json(ending).into_response(),
         Reply::Ends(ends) => Json(ends).into_response(),
+        Reply::Queue(queue) => Json(queue).into_response(),
         Reply::Members(members) => Json(members).into_response(),
         Reply::Tokens(tokens) => Json(tokens).into_response(),
         Reply::Namespaces(namespaces) => Json(namespaces).into_response(),

@@ -182,8 +182,8 @@ impl Service {
         self.stopping.store(true, Ordering::Release);
     }
 
-    /// Starts a call and sends its result to `responder`. Waits, acquires, watches and cancels have
-    /// their own entry points.
+    /// Starts a call and sends its result to `responder`. Waits, acquires, watches, cancels and
+    /// reads of a queue have their own entry points.
     pub(crate) fn submit(&self, caller: &Arc<Caller>, call: Call, responder: impl Responder) {
         if self.is_stopping() {
             return responder.reject(stopping());
@@ -216,11 +216,11 @@ impl Service {
             Call::Tokens(tokens) => self.tokens(caller.credential(), tokens, responder),
             Call::Namespaces(namespaces) => self.namespaces(caller.credential(), namespaces, responder),
             Call::Upgrade(upgrade) => self.upgrade(caller.credential(), &upgrade, responder),
-            Call::Hello(hello) => self.hello_with_needs(&hello, responder),
-            Call::Wait(_) | Call::Acquire(_) | Call::Watch(_) | Call::Cancel(_) => {
+            Call::Hello(hello) => self.hello_with_needs(caller, &hello, responder),
+            Call::Wait(_) | Call::Acquire(_) | Call::Watch(_) | Call::Cancel(_) | Call::Queue(_) => {
                 responder.reject(Problem::new(
                     Code::NotFound,
-                    "wait, acquire, watch and cancel cannot be submitted as ordinary calls",
+                    "wait, acquire, watch, cancel and queue cannot be submitted as ordinary calls",
                 ));
             }
         }

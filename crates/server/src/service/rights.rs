@@ -28,6 +28,7 @@ pub(super) fn operation_of(call: &Call) -> Option<(Operation, Scope<'_>)> {
         Call::Unpin(it) => (Operation::Unpin, lease(&it.namespace, &it.name, None)),
         Call::Wait(it) => (Operation::Wait, lease(&it.namespace, &it.name, None)),
         Call::Get(it) => (Operation::Get, lease(&it.namespace, &it.name, None)),
+        Call::Queue(it) => (Operation::Get, lease(&it.namespace, &it.name, None)),
         Call::Check(it) => (Operation::Check, lease(&it.namespace, &it.name, None)),
         Call::Watch(it) => (Operation::Watch, one_or_all(&it.namespace, it.name.as_deref())),
         Call::History(it) => (Operation::History, one_or_all(&it.namespace, it.name.as_deref())),

@@ -428,9 +428,9 @@ fn unsupported_hello_names_the_supported_version() {
     let bench = Bench::new();
     let hello = |version| Hello { version, agent: "test".into(), needs: None };
     assert!(
-        matches!(bench.service.hello(&hello(1)), Reply::Welcome(welcome) if welcome.cluster.ends_with("07"))
+        matches!(bench.service.hello(&Caller::anyone(), &hello(1)), Reply::Welcome(welcome) if welcome.cluster.ends_with("07"))
     );
-    let Reply::Error(problem) = bench.service.hello(&hello(2)) else { panic!("welcomed") };
+    let Reply::Error(problem) = bench.service.hello(&Caller::anyone(), &hello(2)) else { panic!("welcomed") };
     assert!(problem.message.contains("use version 1"), "{problem}");
 }
 

@@ -25,7 +25,7 @@ pub(super) fn begin(
     let id = frame.id;
     let begun = match frame.call {
         Call::Hello(hello) if hello.needs.is_none() => {
-            return Some(ServerFrame::reply(id, service.hello(&hello)));
+            return Some(ServerFrame::reply(id, service.hello(caller, &hello)));
         }
         Call::Cancel(cancel) => return Some(ServerFrame::reply(id, give_up(outbox, cancel))),
         Call::Wait(wait) => outbox.begin(id, Kind::Wait, None).and_then(|serial| {
@@ -68,7 +68,17 @@ fn begin_call(
     let due = now + response_timeout(&call);
     let serial = outbox.begin(id, kind, Some(due));
     let serial = serial.inspect_err(|problem| service.audit_rejection(caller, &call, problem))?;
-    service.submit(caller, call, SessionResponder { outbox: Arc::clone(outbox), id, serial });
+    let responder = SessionResponder { outbox: Arc::clone(outbox), id, serial };
+    if let Call::Queue(request) = call {
+        // This is the only call with a task of its own, because a follower must ask the leader.
+        let (service, caller) = (Arc::clone(service), Arc::clone(caller));
+        tokio::spawn(async move {
+            let reply = service.queue(&caller, request).await.map_or_else(Reply::Error, Reply::Queue);
+            responder.respond(CallResult::Reply(reply));
+        });
+    } else {
+        service.submit(caller, call, responder);
+    }
     Ok(Some(due))
 }
 

@@ -7,6 +7,7 @@
 
 use api::wire::{Code, Hello, Problem, Reply, Welcome};
 
+use crate::identity::Caller;
 use crate::service::Service;
 
 impl Service {
@@ -16,11 +17,12 @@ impl Service {
     }
 
     /// Responds to `hello` from local state, without checking `needs`.
-    pub(crate) fn hello(&self, hello: &Hello) -> Reply {
+    pub(crate) fn hello(&self, caller: &Caller, hello: &Hello) -> Reply {
         if hello.version == api::VERSION {
             let predecessors = self.predecessors().iter().map(|id| format!("{id:032x}")).collect();
             return Reply::Welcome(Welcome {
                 predecessors,
+                holder: caller.only().map(|holder| holder.to_string()),
                 cluster_version: Some(self.cluster_version()),
                 ..self.welcome.clone()
             });

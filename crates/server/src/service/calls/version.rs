@@ -9,6 +9,7 @@ use lease::{CLUSTER_VERSION_KNOWN, CredentialId, DEADLINE_DEFAULT, LOCKS_SINCE, 
 use replica::Read;
 
 use super::settings::SettingsUpdate;
+use crate::identity::Caller;
 use crate::service::replies::refusals::version_too_low;
 use crate::service::{CallResult, Responder, Service, parse};
 
@@ -25,9 +26,14 @@ impl Service {
 
     /// Responds to `hello`, and checks `needs`. This member may lag behind an upgrade, so it refuses
     /// only after a read barrier.
-    pub(in crate::service) fn hello_with_needs(&self, hello: &Hello, responder: impl Responder) {
+    pub(in crate::service) fn hello_with_needs(
+        &self,
+        caller: &Caller,
+        hello: &Hello,
+        responder: impl Responder,
+    ) {
         let needs = hello.needs.unwrap_or_default();
-        let welcome = match self.hello(hello) {
+        let welcome = match self.hello(caller, hello) {
             Reply::Welcome(welcome) if welcome.cluster_version < Some(needs) => welcome,
             reply => return responder.respond(CallResult::Reply(reply)),
         };
