@@ -57,9 +57,10 @@ need_nextest() {
 python=$PWD/target/python
 need_python() {
   need python3-venv
-  if ! "$python/bin/python" -c 'import mypy, ruff, websockets' 2>/dev/null; then
+  if ! "$python/bin/python" -c 'import gevent, mypy, pytest, ruff, websockets' 2>/dev/null; then
     python3 -m venv --clear "$python"
-    "$python/bin/pip" install --quiet --disable-pip-version-check 'websockets>=15' mypy==2.4.1 ruff==0.17.7
+    "$python/bin/pip" install --quiet --disable-pip-version-check 'websockets>=15' mypy==2.4.1 ruff==0.17.7 \
+      'gevent>=24' 'pytest>=8'
   fi
 }
 
