@@ -21,6 +21,12 @@ type request struct {
 	pauseMax time.Duration // the longest pause between attempts; 0 means no limit
 	nextSeq  func() uint64 // set for claims and acquires
 
+	// waits marks a request of a call that waits for a lease. It ends with ErrOtherCluster.
+	waits bool
+
+	// triesAllMembers makes "unauthenticated" final only if every member rejects the client.
+	triesAllMembers bool
+
 	// isKeepAlive marks the first attempt of a background extend. No caller waits for its response.
 	isKeepAlive bool
 
@@ -53,6 +59,9 @@ func (a *attempt) run(ctx context.Context, cluster *cluster, r request) error {
 	id, err := cluster.verify(a.remote.Track(ctx), a.member)
 	if err != nil || r.path == "" {
 		return err
+	}
+	if r.nextSeq != nil && r.body.Holder == "" {
+		r.body.Holder = cluster.defaultHolder()
 	}
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)

@@ -30,13 +30,15 @@ type call struct {
 	refusal    *Problem      // once set, no further attempt starts
 	last       Problem       // the last error response
 	faults     map[*member]error
+	rejecting  map[*member]bool // members whose last response was "unauthenticated"
+	foreign    error            // set if the call has ended because of another cluster
 }
 
 // send makes a call, and returns its successful attempt. Other attempts can take effect until
 // doubtUntil, which is 0 if all were answered.
 func (c *cluster) send(ctx context.Context, r request) (_ *attempt, doubtUntil clock.Instant, _ error) {
 	call := call{
-		request: r, cluster: c, faults: map[*member]error{},
+		request: r, cluster: c, faults: map[*member]error{}, rejecting: map[*member]bool{},
 		finished: make(chan *attempt), ended: make(chan struct{}),
 	}
 	success := call.run(ctx)
@@ -66,6 +68,11 @@ func (c *call) run(ctx context.Context) *attempt {
 			c.onFailure(a)
 			// The end of a grant must reach its holder at once.
 			if c.refusal != nil && (len(c.inFlight) == 0 || c.path == pathExtend || c.isConclusive()) {
+				return nil
+			}
+		}
+		if c.waits && c.failures > 0 {
+			if c.foreign = c.cluster.otherCluster(); c.foreign != nil {
 				return nil
 			}
 		}
@@ -145,6 +152,7 @@ func (c *call) onFailure(a *attempt) {
 		c.last = problem
 		delete(c.faults, a.member)
 	}
+	c.rejecting[a.member] = problem.is("unauthenticated")
 	switch {
 	case problem.isRefusal() && !c.keepsWaiting(problem):
 		if problem.is("unauthenticated") {
@@ -157,8 +165,13 @@ func (c *call) onFailure(a *attempt) {
 	}
 }
 
-// keepsWaiting reports whether an acquire must be sent again despite this refusal.
+// keepsWaiting reports whether the request must be sent again despite this refusal.
 func (c *call) keepsWaiting(problem Problem) bool {
+	if c.triesAllMembers && problem.is("unauthenticated") {
+		return slices.ContainsFunc(c.cluster.members, func(m *member) bool {
+			return !c.rejecting[m] && !c.cluster.isForeign(m)
+		})
+	}
 	if c.path != pathAcquire {
 		return false
 	}
@@ -176,6 +189,7 @@ func (c *call) scheduleRetry(a *attempt, problem Problem) {
 	}
 	if a.sent.Load() && clock.Now()-a.sentAt > patienceMax {
 		c.failures = 0 // The member has served a waiting call for a while.
+		clear(c.rejecting)
 	}
 	c.failures++
 	pause := cmp.Or(problem.RetryAfter.Duration(), c.cluster.backoff(c.failures, a.sent.Load()))

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"slices"
+	"time"
 
 	"tenure/internal/clock"
 )
@@ -37,6 +38,14 @@ func (c *Client) newClaimant(name string, o options) *claimant {
 	return &claimant{options: o, client: c, name: name, instance: max(binary.BigEndian.Uint64(random[:]), 1)}
 }
 
+// holderName is empty if the default holder applies, and no member has responded yet.
+func (c *claimant) holderName() string {
+	if c.holder != nil {
+		return *c.holder
+	}
+	return c.client.cluster.defaultHolder()
+}
+
 // win claims or acquires the lease until it has a confirmed grant.
 func (c *claimant) win(ctx context.Context) (belief, error) {
 	deadline := c.waitEnd + waitSlack
@@ -51,7 +60,7 @@ func (c *claimant) win(ctx context.Context) (belief, error) {
 		if c.slots != nil {
 			r.body.Slots, r.body.Value = *c.slots, nil
 		}
-		a, err := c.send(ctx, r)
+		a, err := c.send(ctx, c.waiting(r))
 		if err != nil {
 			return belief{}, err
 		}
@@ -77,7 +86,7 @@ func (c *claimant) confirm(ctx context.Context, sentAt, deadline clock.Instant) 
 		r = c.claimRequest(deadline) // Unlike an extend, a claim sets the value in every cluster version.
 	}
 	r.patience, r.slowPatience, r.pauseMax = window/3, slowPatienceDefault, min(window, c.ttl)/8
-	a, err := c.send(ctx, r)
+	a, err := c.send(ctx, c.waiting(r))
 	if err != nil {
 		return belief{}, err
 	}
@@ -86,6 +95,12 @@ func (c *claimant) confirm(ctx context.Context, sentAt, deadline clock.Instant) 
 		return b, nil
 	}
 	return belief{}, errLateGrant
+}
+
+// waiting marks a request as part of the lock call.
+func (c *claimant) waiting(r request) request {
+	r.waits, r.triesAllMembers = c.timeout != 0, c.workEnded != nil
+	return r
 }
 
 func (c *claimant) send(ctx context.Context, r request) (*attempt, error) {
@@ -109,7 +124,7 @@ func (c *claimant) nextSeq() uint64 {
 
 func (c *claimant) claimRequest(deadline clock.Instant) request {
 	return request{path: pathClaim, deadline: deadline, patience: c.ttl / 6, slowPatience: c.ttl / 4, nextSeq: c.nextSeq, body: &command{
-		Namespace: c.client.namespace, Name: c.name, Holder: c.holder,
+		Namespace: c.client.namespace, Name: c.name, Holder: c.holderName(),
 		Instance: c.instance, Seq: c.nextSeq(), TTL: c.ttl.Milliseconds(), Value: c.value,
 	}}
 }
@@ -127,10 +142,10 @@ func (c *claimant) extendRequest(deadline clock.Instant, value *string) request 
 	return r
 }
 
-// release releases the grant, with a cooldown if cooldownEnd is in the future.
-func (c *claimant) release(cooldownEnd clock.Instant) error {
+// release releases the grant, with a cooldown unless that is 0.
+func (c *claimant) release(cooldown time.Duration) error {
 	r := c.grantRequest(pathRelease)
-	r.body.Cooldown = max(cooldownEnd-clock.Now(), 0).Milliseconds()
+	r.body.Cooldown = cooldown.Milliseconds()
 	_, err := c.send(c.client.cleanup, r)
 	return err
 }

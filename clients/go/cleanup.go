@@ -49,7 +49,7 @@ func (c *claimant) releaseStrayGrant(doubtUntil clock.Instant) {
 	clock.SleepUntil(c.client.open, doubtUntil) // A closing client cannot wait, and looks at once.
 	var state State
 	c.insist(func() error { return c.client.fetch(c.client.cleanup, c.client.leasePath(c.name), &state) })
-	if state.Held != nil && mayEqual(c.holder, state.Held.Holder) {
+	if state.Held != nil && mayEqual(c.holderName(), state.Held.Holder) {
 		// The cluster refuses this release if the grant belongs to another instance.
 		c.releaseIfNewer(state.Held.Token)
 	}

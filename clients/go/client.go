@@ -11,25 +11,44 @@ import (
 	"tenure/internal/clock"
 )
 
-// Client uses the leases of one namespace in one cluster. Create it with [Connect].
+// Client uses the leases of one namespace in one cluster. Create it with [Connect] or [Open].
 type Client struct {
 	cluster   *cluster
 	namespace string
-	holder    string
+	holder    string // empty for the cluster's default holder
 	timeout   time.Duration
 	log       *slog.Logger
+	isLazy    bool // Open has created the client, so the cluster may never have responded
 
-	open        context.Context // ends when Close begins
+	leading     context.Context // ends when Close begins
+	stopLeading context.CancelFunc
+	open        context.Context // ends when Close stops waiting for terms
 	beginClose  context.CancelFunc
 	cleanup     context.Context // ends when Close stops waiting for releases
 	stopCleanup context.CancelFunc
-	mu          sync.Mutex     // orders beginClose and the first tasks.Add of a call
+	mu          sync.Mutex     // orders the end of leading and open with additions to terms and tasks
+	terms       sync.WaitGroup // terms of Lead whose work runs
 	tasks       sync.WaitGroup // calls, leases and cleanups
 	warnedPools sync.Map       // names of pools whose size the log has reported
 }
 
 // Connect returns a client once a member has responded. ctx limits only this call.
 func Connect(ctx context.Context, config Config) (*Client, error) {
+	c, err := Open(config)
+	if err != nil {
+		return nil, err
+	}
+	c.isLazy = false
+	if _, _, err := c.cluster.send(ctx, request{deadline: c.deadline()}); err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+// Open returns a client without contacting the cluster, so that a service can start during an
+// outage. It fails only with [ErrInvalid]. Calls that wait for a lease also wait for the cluster.
+// Other calls retry until the request timeout.
+func Open(config Config) (*Client, error) {
 	if config.RequestTimeout != 0 && config.RequestTimeout < time.Millisecond {
 		return nil, invalid("bad_request", "RequestTimeout %v is below the minimum of 1ms", config.RequestTimeout)
 	}
@@ -37,29 +56,36 @@ func Connect(ctx context.Context, config Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
+	holder, err := config.holder()
+	if err != nil {
+		return nil, err
+	}
 	config.Logger = cmp.Or(config.Logger, slog.Default())
-	cluster, err := newCluster(config)
+	members, err := config.members()
 	if err != nil {
 		return nil, &Error{Kind: ErrInvalid, cause: err}
 	}
-	c := &Client{
-		cluster:   cluster,
-		namespace: namespace,
-		holder:    cmp.Or(config.Holder, defaultHolder()),
-		timeout:   min(cmp.Or(config.RequestTimeout, requestTimeoutDefault), waitMax),
-		log:       config.Logger,
-	}
-	if _, _, err := cluster.send(ctx, request{deadline: c.deadline()}); err != nil {
-		return nil, err
-	}
+	c := newClient(newCluster(members, config.Logger))
+	c.namespace, c.holder, c.isLazy = namespace, holder, true
+	c.timeout = min(cmp.Or(config.RequestTimeout, c.timeout), waitMax)
+	return c, nil
+}
+
+func newClient(cluster *cluster) *Client {
+	c := &Client{cluster: cluster, namespace: "default", timeout: requestTimeoutDefault, log: cluster.log}
+	c.leading, c.stopLeading = context.WithCancel(context.Background())
 	c.open, c.beginClose = context.WithCancel(context.Background())
 	c.cleanup, c.stopCleanup = context.WithCancel(context.Background())
-	return c, nil
+	return c
 }
 
 // Close ends all calls, cancels the contexts of all leases, and releases the leases. It waits for
 // the releases for at most the request timeout. Stop the work under the leases first.
+//
+// Before that, Close cancels the work of each [Election.Lead], and waits up to 3 s for it. The
+// lease of a work that still runs is not released, and ends after its ttl.
 func (c *Client) Close() error {
+	c.endTerms()
 	c.mu.Lock()
 	c.beginClose()
 	c.mu.Unlock()
@@ -77,14 +103,33 @@ func (c *Client) Close() error {
 	return nil
 }
 
+// beginTerm registers a term with Close. It returns false if Close has begun.
+func (c *Client) beginTerm() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.leading.Err() != nil {
+		return false
+	}
+	c.terms.Add(1)
+	return true
+}
+
+func (c *Client) endTerms() {
+	c.mu.Lock()
+	c.stopLeading()
+	c.mu.Unlock()
+	waiting, cancel := context.WithTimeout(c.open, workStopMax)
+	defer cancel()
+	go func() {
+		c.terms.Wait()
+		cancel()
+	}()
+	<-waiting.Done()
+}
+
 // untilClose returns a context that also ends when the client closes.
 func (c *Client) untilClose(ctx context.Context) (context.Context, func()) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	if c.open.Err() != nil {
-		cancel(ErrClosed)
-	}
-	stop := context.AfterFunc(c.open, func() { cancel(ErrClosed) })
-	return ctx, func() { stop(); cancel(nil) }
+	return endingWith(ctx, c.open, ErrClosed)
 }
 
 // enter registers a call that may win a grant, so that Close waits until it calls leave.

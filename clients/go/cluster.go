@@ -1,12 +1,15 @@
 package tenure
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 )
@@ -23,27 +26,44 @@ type cluster struct {
 	current  int                // the index of the member in use
 	id       string             // the first cluster that responded, or one recovered from it
 	verified map[*member]bool   // members that have named id since their last failure
-	foreign  map[*member]string // other clusters that the log has reported
+	holder   string             // the default holder; set once, with the first id
+	reported map[*member]string // other clusters that the log has reported
+
+	// foreign has the members whose latest response named another cluster, with its id. It is cleared
+	// by every sign of the client's own cluster.
+	foreign map[*member]string
 }
 
-func newCluster(config Config) (*cluster, error) {
-	endpoints, err := config.endpoints()
-	if err != nil {
-		return nil, err
+func newCluster(members []*member, log *slog.Logger) *cluster {
+	return &cluster{
+		members: members, log: log,
+		verified: map[*member]bool{}, reported: map[*member]string{}, foreign: map[*member]string{},
 	}
-	token, err := config.token(endpoints)
-	if err != nil {
-		return nil, err
+}
+
+// defaultHolder is empty until a member has responded.
+func (c *cluster) defaultHolder() string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.holder
+}
+
+func (c *cluster) isForeign(m *member) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.foreign[m] != ""
+}
+
+// otherCluster returns an error if every endpoint belongs to another cluster.
+func (c *cluster) otherCluster() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.foreign) < len(c.members) {
+		return nil
 	}
-	tlsSource, err := config.tlsSource(endpoints)
-	if err != nil {
-		return nil, err
-	}
-	c := &cluster{log: config.Logger, verified: map[*member]bool{}, foreign: map[*member]string{}}
-	for _, endpoint := range endpoints {
-		c.members = append(c.members, newMember(endpoint, token, tlsSource))
-	}
-	return c, nil
+	ids := strings.Join(slices.Compact(slices.Sorted(maps.Values(c.foreign))), " or ")
+	return &Error{Kind: ErrOtherCluster, cause: fmt.Errorf("this client uses cluster %s, but its endpoints now "+
+		"belong to cluster %s, as after a restore. A client never switches clusters: restart the program", c.id, ids)}
 }
 
 func (c *cluster) pick() *member {
@@ -56,6 +76,9 @@ func (c *cluster) pick() *member {
 // address of m that has failed.
 func (c *cluster) avoid(m *member, address string) {
 	c.mu.Lock()
+	if c.verified[m] {
+		clear(c.foreign) // The client's cluster may have responded until now.
+	}
 	delete(c.verified, m)
 	if c.members[c.current] == m {
 		c.current = (c.current + 1) % len(c.members)
@@ -80,6 +103,11 @@ func (c *cluster) verify(ctx context.Context, m *member) (string, error) {
 		return id, nil
 	}
 	w, err := m.hello(ctx, connectTimeout)
+	if err != nil && ctx.Err() == nil {
+		c.mu.Lock()
+		delete(c.foreign, m) // An unreachable endpoint may be ours.
+		c.mu.Unlock()
+	}
 	if problem := problemOf(err); problem.isRefusal() && !problem.is("unauthenticated") {
 		// This is a fault of the endpoint, and must not count as a refusal of the call.
 		return "", fmt.Errorf("cannot read the cluster's id: %s", problem.Message)
@@ -97,17 +125,19 @@ func (c *cluster) bind(m *member, w welcome) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.id == "" || slices.Contains(w.Predecessors, c.id) {
-		c.id = w.Cluster
+		c.id, c.holder = w.Cluster, cmp.Or(c.holder, w.Holder, generateHolder())
 		clear(c.verified)
 	}
 	if w.Cluster == c.id {
 		c.verified[m] = true
+		clear(c.foreign)
 		return nil
 	}
+	c.foreign[m] = w.Cluster
 	err := fmt.Errorf("it belongs to cluster %s, but this client uses cluster %s: "+
 		"list only members of one cluster, and connect again after a restore", w.Cluster, c.id)
-	if c.foreign[m] != w.Cluster {
-		c.foreign[m] = w.Cluster
+	if c.reported[m] != w.Cluster {
+		c.reported[m] = w.Cluster
 		// A blocked log must not delay extends.
 		go c.log.Warn("tenure: ignoring an endpoint", "endpoint", m.url, "error", err)
 	}

@@ -29,7 +29,8 @@ type Config struct {
 	// Namespace contains all leases of this client. The default is TENURE_NAMESPACE, or else
 	// "default".
 	Namespace string
-	// Holder is the name that readers of a lease see. The default is HOST:PID:RANDOM.
+	// Holder is the name that readers of a lease see. The default is the first of TENURE_HOLDER,
+	// the only name that the credential may use, and HOST:PID:RANDOM.
 	Holder string
 	// Credential is a bearer token. The default is the first of TENURE_CREDENTIAL, the file
 	// TENURE_TOKEN_FILE, and TENURE_TOKEN.
@@ -45,26 +46,53 @@ type Config struct {
 	Logger *slog.Logger
 }
 
-// badNamespace matches white space at either end, a path segment "." or "..", or an invisible
-// character.
-var badNamespace = regexp.MustCompile(`^\pZ|\pZ$|(^|/)\.\.?(/|$)|` +
+// badName matches white space at either end, a path segment "." or "..", or an invisible character.
+var badName = regexp.MustCompile(`^\pZ|\pZ$|(^|/)\.\.?(/|$)|` +
 	`[\p{Cc}\x{61c}\x{200b}-\x{200f}\x{2028}-\x{202e}\x{2060}-\x{206f}\x{feff}]`)
 
 func (c Config) namespace() (string, error) {
-	value, isSet := os.LookupEnv("TENURE_NAMESPACE")
-	if c.Namespace != "" || !isSet {
-		return cmp.Or(c.Namespace, "default"), nil
+	namespace, err := nameOrVariable(c.Namespace, "TENURE_NAMESPACE", namespaceMax)
+	return cmp.Or(namespace, "default"), err
+}
+
+func (c Config) holder() (string, error) { return nameOrVariable(c.Holder, "TENURE_HOLDER", holderMax) }
+
+// nameOrVariable returns the given name, or else that of the variable, or else "".
+func nameOrVariable(given, variable string, limit int) (string, error) {
+	value, isSet := os.LookupEnv(variable)
+	if given != "" || !isSet {
+		return given, nil
 	}
-	// An empty value is often a failed substitution. With "default" instead, this program could run
-	// beside the holder in the intended namespace.
+	// An empty value is often a failed substitution. With the default namespace instead, this program
+	// could run beside the holder in the intended one.
 	shown := strconv.Quote(value)
-	if len(value) > namespaceMax {
+	if len(value) > limit {
 		shown = fmt.Sprint(len(value), " bytes long") // It may be a misplaced secret.
-	} else if value != "" && utf8.ValidString(value) && !badNamespace.MatchString(value) {
+	} else if value != "" && utf8.ValidString(value) && !badName.MatchString(value) {
 		return value, nil
 	}
-	return "", invalid("bad_name", "TENURE_NAMESPACE is %s: give 1 to %d bytes of UTF-8 without surrounding "+
-		`white space, invisible characters or the segments "." and "..", or unset it`, shown, namespaceMax)
+	return "", invalid("bad_name", "%s is %s: give 1 to %d bytes of UTF-8 without surrounding "+
+		`white space, invisible characters or the segments "." and "..", or unset it`, variable, shown, limit)
+}
+
+func (c Config) members() ([]*member, error) {
+	endpoints, err := c.endpoints()
+	if err != nil {
+		return nil, err
+	}
+	token, err := c.token(endpoints)
+	if err != nil {
+		return nil, err
+	}
+	tlsSource, err := c.tlsSource(endpoints)
+	if err != nil {
+		return nil, err
+	}
+	var members []*member
+	for _, endpoint := range endpoints {
+		members = append(members, newMember(endpoint, token, tlsSource))
+	}
+	return members, nil
 }
 
 func (c Config) endpoints() ([]*url.URL, error) {
@@ -140,7 +168,7 @@ func (c Config) tlsSource(endpoints []*url.URL) (func() *tls.Config, error) {
 
 func usesTLS(endpoint *url.URL) bool { return endpoint.Scheme == "https" }
 
-func defaultHolder() string {
+func generateHolder() string {
 	host, _ := os.Hostname()
 	return fmt.Sprintf("%.64s:%d:%08x", cmp.Or(host, "localhost"), os.Getpid(), rand.Uint32())
 }

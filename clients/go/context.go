@@ -27,6 +27,16 @@ func whileHeld(parent context.Context, leases ...*Lease) (context.Context, conte
 	return ctx, func() { ctx.check(); cancel(nil) }
 }
 
+// endingWith returns a context that ends with parent, or with this cause when other ends.
+func endingWith(parent, other context.Context, cause error) (context.Context, func()) {
+	ctx, cancel := context.WithCancelCause(parent)
+	if other.Err() != nil {
+		cancel(cause)
+	}
+	stop := context.AfterFunc(other, func() { cancel(cause) })
+	return ctx, func() { stop(); cancel(nil) }
+}
+
 func (c *leaseContext) check() {
 	for _, lease := range c.leases {
 		if err := lease.Err(); err != nil {

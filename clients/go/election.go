@@ -1,6 +1,7 @@
 package tenure
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync/atomic"
@@ -14,7 +15,9 @@ type Election struct {
 	name        string
 	opts        []Option
 	campaigning atomic.Bool
-	lease       atomic.Pointer[Lease] // the latest term; nil after Resign
+	lease       atomic.Pointer[Lease]     // the latest term; nil after Resign
+	lead        atomic.Pointer[leadState] // nil before the first Lead
+	observeErr  atomic.Pointer[error]
 }
 
 // Leader is the leader of an election. The zero value means that there is none.
@@ -33,16 +36,14 @@ func NewElection(client *Client, name string, opts ...Option) *Election {
 // ends with the context of the returned lease. If the candidate already leads, Campaign only
 // publishes the value.
 func (e *Election) Campaign(ctx context.Context, value string) (*Lease, error) {
-	o, err := e.client.options([]string{e.name}, e.opts)
-	switch {
-	case err != nil:
+	if err := e.beginCampaign(); err != nil {
 		return nil, err
-	case o.slots != nil:
-		return nil, invalid("bad_request", "an election cannot use a pool: remove WithSlots")
-	case !e.campaigning.CompareAndSwap(false, true):
-		return nil, invalid("bad_request", "a campaign for %q is in progress: use one Election for each candidate", e.name)
 	}
 	defer e.campaigning.Store(false)
+	o, err := e.options()
+	if err != nil {
+		return nil, err
+	}
 	if lease := e.lease.Load(); lease != nil && lease.Held() {
 		return lease, lease.SetValue(ctx, value)
 	}
@@ -54,6 +55,21 @@ func (e *Election) Campaign(ctx context.Context, value string) (*Lease, error) {
 	return lease, err
 }
 
+func (e *Election) beginCampaign() error {
+	if !e.campaigning.CompareAndSwap(false, true) {
+		return invalid("bad_request", "a campaign for %q is in progress: use one Election for each candidate", e.name)
+	}
+	return nil
+}
+
+func (e *Election) options() (options, error) {
+	o, err := e.client.options([]string{e.name}, e.opts)
+	if err == nil && o.slots != nil {
+		err = invalid("bad_request", "an election cannot use a pool: remove WithSlots")
+	}
+	return o, err
+}
+
 // Proclaim publishes a new value without an election, or returns [ErrNotLeader].
 func (e *Election) Proclaim(ctx context.Context, value string) error {
 	if lease := e.lease.Load(); lease != nil && lease.Held() {
@@ -63,8 +79,13 @@ func (e *Election) Proclaim(ctx context.Context, value string) error {
 }
 
 // Resign ends this candidate's term, as [Lease.Unlock] does. Without a term, it does nothing. To
-// withdraw a campaign that still waits, cancel its context.
+// withdraw a campaign that still waits, cancel its context. While [Election.Lead] runs, Resign
+// returns [ErrInvalid].
 func (e *Election) Resign(ctx context.Context) error {
+	if state := e.lead.Load(); state != nil && state.isRunning {
+		return invalid("bad_request", "Lead runs for %q, and releases only after its work has ended. "+
+			"The term is unchanged: cancel the context of Lead, or return from the work", e.name)
+	}
 	if lease := e.lease.Swap(nil); lease != nil {
 		return lease.Unlock(ctx)
 	}
@@ -82,8 +103,9 @@ func (e *Election) Leader(ctx context.Context) (Leader, error) {
 }
 
 // Observe sends the current leader, and then each new leader or value. It sends the zero Leader
-// when there is none. It may skip intermediate states. The channel closes when ctx
-// ends, the client closes, or the cluster refuses the read; [Election.Leader] then returns why.
+// when there is none. It may skip intermediate states. The channel closes when ctx ends, the client
+// closes, the cluster refuses the read, or every endpoint belongs to another cluster.
+// [Election.ObserveErr] then returns why.
 func (e *Election) Observe(ctx context.Context) <-chan Leader {
 	leaders := make(chan Leader)
 	go func() {
@@ -104,6 +126,8 @@ func (e *Election) Observe(ctx context.Context) <-chan Leader {
 			err := e.follow(ctx, publish)
 			canResume := isTransient(err) || problemOf(err).is("compacted", "index_ahead")
 			if !canResume || !clock.SleepUntil(ctx, clock.Now()+backoffMin) {
+				err = cmp.Or(contextError(ctx), err)
+				e.observeErr.Store(&err)
 				return
 			}
 		}
@@ -111,16 +135,25 @@ func (e *Election) Observe(ctx context.Context) <-chan Leader {
 	return leaders
 }
 
+// ObserveErr returns why the channel of [Election.Observe] was closed. With several channels, it
+// reports on the one that was closed last. It returns nil if none was closed.
+func (e *Election) ObserveErr() error {
+	if err := e.observeErr.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
 // follow reads the leader now and after each change, until an error occurs.
 func (e *Election) follow(ctx context.Context, publish func(Leader)) error {
-	state, err := e.client.Get(ctx, e.name)
+	state, err := e.client.awaitState(ctx, e.name)
 	if err != nil {
 		return err
 	}
 	publish(leaderOf(state))
 	for event, err := range e.client.Watch(ctx, e.name, state.Revision) {
 		if err == nil && event.Revision > state.Revision {
-			state, err = e.client.Get(ctx, e.name)
+			state, err = e.client.awaitState(ctx, e.name)
 		}
 		if err != nil {
 			return err

@@ -17,6 +17,9 @@ var (
 	// ErrUnknown means that the call may have taken effect, or may still do so. If a failed lock
 	// call has won a grant, the client releases it.
 	ErrUnknown = errors.New("tenure: outcome unknown")
+	// ErrOtherCluster means that every endpoint belongs to another cluster, as after a restore. Only
+	// calls that wait return it. A retry cannot succeed: restart the program.
+	ErrOtherCluster = errors.New("tenure: another cluster")
 )
 
 var (
@@ -26,6 +29,8 @@ var (
 	ErrLost = errors.New("tenure: the lease is lost")
 	// ErrReleased is the cause of a lease's context after Unlock or Transfer.
 	ErrReleased = errors.New("tenure: the lease was released")
+	// ErrRevoked is the cause of the work's context when [Election.Lead] learns of a revoke.
+	ErrRevoked = errors.New("tenure: the lease was revoked")
 	// ErrClosed matches the errors of calls and leases that [Client.Close] has ended.
 	ErrClosed = errors.New("tenure: the client is closed")
 	// ErrNoLeader means that no candidate leads the election.
@@ -36,7 +41,7 @@ var (
 
 // Error is the failure of a call.
 type Error struct {
-	// Kind is ErrRefused, ErrInvalid, ErrUnavailable or ErrUnknown.
+	// Kind is ErrRefused, ErrInvalid, ErrUnavailable, ErrUnknown or ErrOtherCluster.
 	Kind error
 	// Problem is the last error response, if any. With ErrUnknown, it describes only one attempt.
 	Problem

@@ -16,6 +16,7 @@ var errMixedGrants = &Error{Kind: ErrUnknown, cause: errors.New(
 type Group struct {
 	leases map[string]*Lease // by the caller's spelling
 	ctx    context.Context
+	ending context.Context // a child of ctx
 }
 
 // Lease returns the lease for one of the names of the lock call, or nil for another name.
@@ -24,6 +25,12 @@ func (g *Group) Lease(name string) *Lease { return g.leases[name] }
 // Context returns a context that is cancelled when the first of the leases ends. The other leases
 // stay held until Unlock.
 func (g *Group) Context() context.Context { return g.ctx }
+
+// Ending returns a channel that is closed as soon as [Lease.Ending] of any of the leases is.
+func (g *Group) Ending() <-chan struct{} {
+	_ = g.ctx.Err() // This reads the clock.
+	return g.ending.Done()
+}
 
 // Unlock unlocks all leases, and joins the errors of [Lease.Unlock].
 func (g *Group) Unlock(ctx context.Context) error {
@@ -42,7 +49,7 @@ func (c *Client) LockAll(ctx context.Context, names []string, opts ...Option) (*
 	case o.slots != nil:
 		return nil, invalid("bad_request", "a group cannot contain pools: remove WithSlots")
 	}
-	spellings, err := c.normalize(ctx, names)
+	spellings, err := c.normalize(ctx, names, o)
 	if err != nil {
 		return nil, err
 	}
@@ -51,12 +58,21 @@ func (c *Client) LockAll(ctx context.Context, names []string, opts ...Option) (*
 	if err != nil {
 		return nil, err
 	}
-	group := &Group{leases: map[string]*Lease{}}
-	group.ctx, _ = whileHeld(context.WithoutCancel(ctx), leases...) // Unlock ends it.
+	bySpelling := map[string]*Lease{}
 	for i, lease := range leases {
-		group.leases[spellings[sorted[i]]] = lease
+		bySpelling[spellings[sorted[i]]] = lease
 	}
-	return group, nil
+	return newGroup(ctx, bySpelling), nil
+}
+
+func newGroup(ctx context.Context, leases map[string]*Lease) *Group {
+	ctx, _ = whileHeld(context.WithoutCancel(ctx), slices.Collect(maps.Values(leases))...) // Unlock ends it.
+	ending, announce := context.WithCancel(ctx)
+	context.AfterFunc(ctx, announce)
+	for _, lease := range leases {
+		context.AfterFunc(lease.ending, announce)
+	}
+	return &Group{leases: leases, ctx: ctx, ending: ending}
 }
 
 // TryLockAll takes up to 16 leases in one step if all are free. Otherwise it takes none, and the
@@ -67,13 +83,13 @@ func (c *Client) TryLockAll(ctx context.Context, names []string, opts ...Option)
 
 // normalize maps the NFC form of each name to the caller's spelling. The standard library cannot
 // normalize, but the response to a read has the normalized name.
-func (c *Client) normalize(ctx context.Context, names []string) (map[string]string, error) {
+func (c *Client) normalize(ctx context.Context, names []string, o options) (map[string]string, error) {
 	spellings := map[string]string{}
 	for _, name := range names {
 		normalized := name
 		if !isASCII(name) {
-			state, err := c.Get(ctx, name)
-			if err != nil {
+			var state State
+			if err := c.readBeforeWait(ctx, o, c.leasePath(name), &state); err != nil {
 				return nil, err
 			}
 			normalized = state.Name
@@ -129,7 +145,7 @@ func (c *Client) claimAll(ctx context.Context, names []string, o options) ([]*Le
 		r.deadline = min(r.deadline, o.waitEnd+waitSlack)
 	}
 	r.body.Names = names
-	a, err := joint.send(ctx, r)
+	a, err := joint.send(ctx, joint.waiting(r))
 	if err == nil && joint.doubtUntil != 0 && !a.reply.isOneStep() {
 		err = errMixedGrants
 	}

@@ -10,12 +10,13 @@ import (
 
 // startLease starts the goroutine that extends a confirmed grant, and later releases it.
 func startLease(ctx context.Context, c *claimant, b belief) *Lease {
-	l := &Lease{claimant: c, since: clock.Now(), belief: b, settled: make(chan struct{})}
-	l.ctx, l.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
+	l := newLease(ctx, c, b)
 	c.client.spawn(func() {
 		l.keepAlive()
-		for dependent := range l.dependents.Range {
-			dependent.(*leaseContext).check()
+		l.cancelDependents()
+		if !l.awaitWork() {
+			go c.client.log.Warn("tenure: the work has not stopped; leaving its lease to expire", "lease", l.Name())
+			return
 		}
 		// An attempt that expired while we held the lease cannot have won a second grant.
 		mayHaveStray := c.doubtUntil > min(clock.Now(), l.belief.safeUntil)
@@ -25,6 +26,35 @@ func startLease(ctx context.Context, c *claimant, b belief) *Lease {
 		}
 	})
 	return l
+}
+
+func (l *Lease) cancelDependents() {
+	for dependent := range l.dependents.Range {
+		dependent.(*leaseContext).check()
+	}
+}
+
+// awaitWork delays the release of a lost term until the work of Lead has returned, so that no
+// successor starts early. It returns false if the client closes first.
+func (l *Lease) awaitWork() bool {
+	ended := l.claimant.workEnded
+	if ended == nil || l.Err() == ErrReleased {
+		return true
+	}
+	select {
+	case <-ended:
+	case <-l.claimant.client.open.Done():
+	}
+	return isClosed(ended)
+}
+
+func isClosed(channel <-chan struct{}) bool {
+	select {
+	case <-channel:
+		return true
+	default:
+		return false
+	}
 }
 
 // keepAlive extends the lease until belief ends.
@@ -57,10 +87,13 @@ func (l *Lease) keepAlive() {
 
 func (l *Lease) extend(ctx context.Context, r request) error {
 	a, err := l.claimant.send(ctx, r)
-	if problemOf(err).isGone() {
+	switch problem := problemOf(err); {
+	case problem.isGone():
 		return l.end(l.lostBy(err), handover{})
-	}
-	if err != nil {
+	case problem.is("ending"):
+		l.noteRevoke("")
+		return err
+	case err != nil:
 		return err
 	}
 	l.mu.Lock()
@@ -77,16 +110,16 @@ func (l *Lease) handOver() {
 		return
 	}
 	c := l.claimant
-	cooldownEnd := l.handover.cooldownEnd
+	how := l.handover
 	var refusal error // of the cooldown
 	release := func() error {
-		err := c.release(cooldownEnd)
+		err := c.release(how.cooldownLeft())
 		problem := problemOf(err)
-		if cooldownEnd == 0 || !problem.isRefusal() || problem.isGone() || problem.is("unauthenticated") {
+		if !how.hasCooldown() || !problem.isRefusal() || problem.isGone() || problem.is("unauthenticated") {
 			return err
 		}
 		// The grant still exists, and would block the lease for its ttl.
-		refusal, cooldownEnd = err, 0
+		refusal, how = err, handover{}
 		c.client.log.Warn("tenure: releasing a lease without its cooldown", "lease", l.Name(), "error", err)
 		return c.release(0)
 	}

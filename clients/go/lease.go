@@ -17,13 +17,18 @@ type Lease struct {
 	ctx      context.Context // its cause says why belief has ended
 	cancel   context.CancelCauseFunc
 
+	ending   context.Context // a child of ctx that also ends at the notice of a revoke
+	announce context.CancelFunc
+
 	// dependents has the contexts of whileHeld as keys. They are cancelled before the release.
 	dependents sync.Map
 
 	mu       sync.Mutex // held to cancel ctx, so that an extend cannot revive an expired belief
 	belief   belief
-	failure  error    // why the last extend failed; nil after a success
-	handover handover // does not change once ctx has ended
+	failure  error         // why the last extend failed; nil after a success
+	handover handover      // does not change once ctx has ended
+	endedAt  clock.Instant // when belief ended; set with the cause of ctx
+	reason   string        // the operator's reason for a revoke, if known
 
 	settled chan struct{} // closed when result is set
 	result  error         // the outcome of the release or transfer
@@ -32,14 +37,26 @@ type Lease struct {
 // handover says how the holder gives up a grant. The zero value is a plain release.
 type handover struct {
 	successor   string
-	cooldownEnd clock.Instant
+	cooldown    time.Duration // counts from the release
+	cooldownEnd clock.Instant // the alternative to cooldown
+}
+
+func (h handover) hasCooldown() bool { return h.cooldown != 0 || h.cooldownEnd != 0 }
+
+func (h handover) cooldownLeft() time.Duration { return max(h.cooldown, h.cooldownEnd-clock.Now()) }
+
+func newLease(ctx context.Context, c *claimant, b belief) *Lease {
+	l := &Lease{claimant: c, since: clock.Now(), belief: b, settled: make(chan struct{})}
+	l.ctx, l.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
+	l.ending, l.announce = context.WithCancel(l.ctx)
+	return l
 }
 
 // Name returns the lease's name. For a slot of a pool, that is POOL/SLOT.
 func (l *Lease) Name() string { return l.claimant.grant.Name }
 
 // Holder returns the holder's name.
-func (l *Lease) Holder() string { return l.claimant.holder }
+func (l *Lease) Holder() string { return l.claimant.holderName() }
 
 // Token returns the fencing token, which is higher than that of every earlier grant. Show it to
 // each protected resource before the first read, and with every write.
@@ -84,7 +101,7 @@ func (l *Lease) HeldFor() time.Duration {
 // SetValue changes the text that readers of the lease see. It needs cluster version 3.
 func (l *Lease) SetValue(ctx context.Context, value string) error {
 	b, err := l.state()
-	if err != nil {
+	if err != nil || l.isFake() {
 		return err
 	}
 	ctx, cancel := whileHeld(ctx, l)
@@ -96,6 +113,16 @@ func (l *Lease) SetValue(ctx context.Context, value string) error {
 // not respond, the release continues in the background. Unlock returns a [*LostError] if the lease
 // was lost before. A second call sends nothing, and returns the outcome of the first.
 func (l *Lease) Unlock(ctx context.Context) error { return l.giveUp(ctx, handover{}) }
+
+// UnlockWithCooldown is like Unlock, but no client can take the lease until the cooldown has passed.
+// If the cluster refuses the cooldown, the client releases the lease without it, and returns the
+// refusal. It needs cluster version 3.
+func (l *Lease) UnlockWithCooldown(ctx context.Context, cooldown time.Duration) error {
+	if cooldown < 0 || cooldown > periodMax || cooldown != 0 && cooldown < time.Millisecond {
+		return invalid("bad_request", "cooldown %v is out of range: use 0, or 1ms to 366 days; the lease is unchanged", cooldown)
+	}
+	return l.giveUp(ctx, handover{cooldown: cooldown})
+}
 
 // Transfer is like Unlock, but hands the lease to a holder that waits in its queue. If the cluster
 // refuses the transfer, the client releases the lease.
@@ -127,7 +154,7 @@ func (l *Lease) end(cause error, how handover) error {
 	defer l.mu.Unlock()
 	if l.checkLocked() == nil {
 		l.handover = how
-		l.cancel(cause)
+		l.cancelLocked(cause)
 	}
 	return context.Cause(l.ctx)
 }
@@ -141,23 +168,21 @@ func (l *Lease) state() (belief, error) {
 	return l.belief, nil
 }
 
-// isEnding reports whether the lease has ended, or was revoked and is about to end.
-func (l *Lease) isEnding() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.checkLocked() != nil || problemOf(l.failure).is("ending")
-}
-
 // checkLocked ends belief if it has expired or the client is closed, and returns why it has ended.
 func (l *Lease) checkLocked() error {
 	switch {
 	case l.ctx.Err() != nil:
 	case !l.belief.isValid():
-		l.cancel(l.lostBy(l.failure))
+		l.cancelLocked(l.lostBy(l.failure))
 	case l.claimant.client.open.Err() != nil:
-		l.cancel(l.lostBy(ErrClosed))
+		l.cancelLocked(l.lostBy(ErrClosed))
 	}
 	return context.Cause(l.ctx)
+}
+
+func (l *Lease) cancelLocked(cause error) {
+	l.endedAt = min(clock.Now(), l.belief.safeUntil)
+	l.cancel(cause)
 }
 
 func (l *Lease) lostBy(cause error) *LostError {

@@ -12,9 +12,11 @@ const (
 	periodMax   = 366 * 24 * time.Hour
 	slotsMax    = 1024
 	groupMax    = 16
+	pageMax     = 1000
 	responseMax = 16 << 20
 
-	namespaceMax = 64 // bytes
+	namespaceMax = 64  // bytes
+	holderMax    = 256 // bytes
 
 	confirmationMin = 500 * time.Millisecond
 	confirmationMax = 2 * time.Second
@@ -60,6 +62,10 @@ const (
 	listenMax = 10 * time.Minute
 	// How long after its timeout the response to an acquire may arrive.
 	waitSlack = 2 * time.Second
+	// How long Close waits for the work of Lead.
+	workStopMax = 3 * time.Second
+	// The longest pause of Lead after a refusal. An operator can end a cooldown early.
+	campaignPauseMax = 5 * time.Second
 )
 
 // discountDrift shortens d by the largest allowed drift between two clocks.

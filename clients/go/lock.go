@@ -47,7 +47,7 @@ func (l *Lease) run(ctx context.Context, work Work, onSuccess, onFailure handove
 	defer func() {
 		// Wait for the release, because a panic or a cancelled ctx is about to end the process.
 		ended := l.giveUp(context.Background(), how)
-		matters := errors.Is(ended, ErrLost) || ended != nil && how.cooldownEnd != 0
+		matters := errors.Is(ended, ErrLost) || ended != nil && how.hasCooldown()
 		if matters && !errors.Is(err, ended) {
 			err = errors.Join(err, ended)
 		}
@@ -63,7 +63,7 @@ func (l *Lease) run(ctx context.Context, work Work, onSuccess, onFailure handove
 func (c *Client) lock(ctx context.Context, name string, o options) (*Lease, error) {
 	if outer := c.enclosingLease(ctx, name, o); outer != nil && o.timeout != 0 {
 		return nil, invalid("held", "this call already runs under lease %q (token %d), and would wait for itself: "+
-			"pass the lease on instead of locking it again", outer.Name(), outer.Token())
+			"pass the lease on, or give an independent task a context that is not derived from the lease's", outer.Name(), outer.Token())
 	}
 	ctx, leave, err := c.enter(ctx)
 	if err != nil {

@@ -40,6 +40,7 @@ type httpRequest struct {
 type welcome struct {
 	Cluster      string   `json:"cluster"`
 	Predecessors []string `json:"predecessors"`
+	Holder       string   `json:"holder"` // the only holder that the credential may use, if any
 }
 
 func newMember(endpoint *url.URL, token string, tlsSource func() *tls.Config) *member {

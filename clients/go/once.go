@@ -31,7 +31,7 @@ func (c *Client) Once(ctx context.Context, name string, period time.Duration, jo
 	case o.slots != nil:
 		return false, invalid("bad_request", "Once cannot use a pool: remove WithSlots")
 	}
-	if err := c.requireCooldowns(ctx); err != nil {
+	if err := c.requireCooldowns(ctx, o, validity); err != nil {
 		return false, err
 	}
 	lease, err := c.lockUnlessDone(ctx, name, period, o)
@@ -50,8 +50,11 @@ func (c *Client) Once(ctx context.Context, name string, period time.Duration, jo
 }
 
 // requireCooldowns rejects an old cluster before the job runs, instead of at the release after it.
-func (c *Client) requireCooldowns(ctx context.Context) error {
-	err := c.read(ctx, pathHello+"?needs=3", &welcome{})
+func (c *Client) requireCooldowns(ctx context.Context, o options, validity time.Duration) error {
+	if o.waitEnd == clock.Never {
+		o.waitEnd = clock.Now() + validity
+	}
+	err := c.readBeforeWait(ctx, o, pathHello+"?needs=3", &welcome{})
 	if problemOf(err).is("not_found") {
 		message := "Once needs cluster version 3: upgrade all servers, then run `tenure members upgrade`"
 		return &Error{Kind: ErrRefused, Problem: Problem{Code: "version", Message: message}}
@@ -69,7 +72,7 @@ func (c *Client) checkCooldownLimit(ctx context.Context, lease *Lease, period ti
 	}
 	// An overloaded member rejects reads first, so try for as long as the caller would wait.
 	deadline := max(lease.claimant.waitEnd, c.deadline())
-	if err := c.fetchUntil(ctx, deadline, c.leasePath(lease.Name()), &state); err != nil {
+	if err := c.fetchWith(ctx, request{path: c.leasePath(lease.Name()), deadline: deadline, waits: true}, &state); err != nil {
 		return err
 	}
 	if state.Limit != nil && period > state.Limit.Duration() {

@@ -11,13 +11,16 @@ import (
 type Option func(*options)
 
 type options struct {
-	holder        string
+	holder        *string // nil for the cluster's default holder
 	ttl           time.Duration
 	value         *string
 	slots         *int
 	timeout       time.Duration
 	countFailures bool
 	waitEnd       clock.Instant // the start of the call plus timeout, or Never
+
+	// workEnded is set for a term of Lead, and is closed when its work has returned.
+	workEnded chan struct{}
 }
 
 // WithTTL sets how long the lease lasts after its last extend. The default is 15 s. The minimum is
@@ -25,7 +28,7 @@ type options struct {
 func WithTTL(ttl time.Duration) Option { return func(o *options) { o.ttl = ttl } }
 
 // WithHolder replaces [Config.Holder].
-func WithHolder(holder string) Option { return func(o *options) { o.holder = holder } }
+func WithHolder(holder string) Option { return func(o *options) { o.holder = &holder } }
 
 // WithValue sets a text of up to 1 KiB that readers of the lease see.
 func WithValue(value string) Option { return func(o *options) { o.value = &value } }
@@ -45,7 +48,10 @@ func WithTimeout(timeout time.Duration) Option {
 func CountFailures() Option { return func(o *options) { o.countFailures = true } }
 
 func (c *Client) options(names []string, opts []Option) (options, error) {
-	o := options{holder: c.holder, ttl: ttlDefault, timeout: clock.Never, waitEnd: clock.Never}
+	o := options{ttl: ttlDefault, timeout: clock.Never, waitEnd: clock.Never}
+	if c.holder != "" {
+		o.holder = &c.holder
+	}
 	for _, apply := range opts {
 		apply(&o)
 	}
@@ -59,13 +65,20 @@ func (c *Client) options(names []string, opts []Option) (options, error) {
 	if o.slots != nil && (*o.slots < 1 || *o.slots > slotsMax) {
 		return o, invalid("bad_request", "a pool has 1 to %d slots, not %d", slotsMax, *o.slots)
 	}
-	for _, name := range append([]string{c.namespace, o.holder}, names...) {
+	if o.holder != nil {
+		names = append([]string{*o.holder}, names...)
+	}
+	return o, c.checkNames(names...)
+}
+
+func (c *Client) checkNames(names ...string) error {
+	for _, name := range append([]string{c.namespace}, names...) {
 		// The JSON encoder would replace invalid bytes, and so merge different names.
 		if name == "" || !utf8.ValidString(name) {
-			return o, invalid("bad_name", "the name %q is invalid: use 1 to 256 bytes of UTF-8", name)
+			return invalid("bad_name", "the name %q is invalid: use 1 to 256 bytes of UTF-8", name)
 		}
 	}
-	return o, nil
+	return nil
 }
 
 // plus appends an option without writing to the caller's slice.

@@ -13,6 +13,9 @@ import (
 // outcome judges a call without a successful attempt. It returns nil if a refusal proves that an
 // unanswered attempt has succeeded.
 func (c *call) outcome(ctx context.Context) error {
+	if c.foreign != nil {
+		return c.foreign
+	}
 	if c.refusal == nil {
 		failure := &Error{Kind: ErrUnavailable, Problem: c.last, cause: contextError(ctx)}
 		if len(c.unanswered) > 0 {
@@ -34,13 +37,13 @@ func (c *call) outcome(ctx context.Context) error {
 	return &Error{Kind: c.refusal.kind(), Problem: *c.refusal, isClaim: c.nextSeq != nil}
 }
 
-var requestedEnds = map[string]string{pathRelease: "released", pathTransfer: "transferred"}
+var requestedEnds = map[string]string{pathRelease: "released", pathTransfer: "transferred", pathRevoke: "revoked"}
 
 // isConclusive reports whether the refusal decides the call, whatever its other attempts did.
 func (c *call) isConclusive() bool {
 	return c.body == nil || c.refusal.isMalformed() ||
 		c.path == pathAcquire && c.refusal.isDone() ||
-		requestedEnds[c.path] != "" && c.ownEnd() != nil
+		(c.path == pathRelease || c.path == pathTransfer) && c.ownEnd() != nil
 }
 
 // ownEnd returns how the command's grant ended, if the refusal says so.

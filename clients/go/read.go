@@ -20,7 +20,7 @@ func (c *Client) Get(ctx context.Context, name string) (State, error) {
 // revision of the first page: a watch after that revision misses no change.
 func (c *Client) List(ctx context.Context, prefix string) (leases []State, revision uint64, err error) {
 	query := c.query("prefix", prefix)
-	query.Set("limit", "1000")
+	query.Set("limit", fmt.Sprint(pageMax))
 	for {
 		var page struct {
 			Leases   []State
@@ -49,19 +49,61 @@ func (c *Client) Check(ctx context.Context, name string, token uint64) error {
 	return c.read(ctx, "/v1/check?"+query.Encode(), &struct{}{})
 }
 
+// History returns how the last 1,000 grants of a lease ended, newest first.
+func (c *Client) History(ctx context.Context, name string) ([]End, error) {
+	query := c.query("name", name)
+	query.Set("limit", fmt.Sprint(pageMax))
+	var history struct{ Ends []struct{ End End } }
+	if err := c.read(ctx, "/v1/history?"+query.Encode(), &history); err != nil {
+		return nil, err
+	}
+	var ends []End
+	for _, entry := range history.Ends {
+		ends = append(ends, entry.End)
+	}
+	return ends, nil
+}
+
+// Queue reads the waiters of a lease.
+func (c *Client) Queue(ctx context.Context, name string) (Queue, error) {
+	query := c.query("name", name)
+	query.Set("limit", fmt.Sprint(pageMax))
+	var queue Queue
+	err := c.read(ctx, "/v1/queue?"+query.Encode(), &queue)
+	return queue, err
+}
+
 func (c *Client) read(ctx context.Context, path string, result any) error {
 	ctx, cancel := c.untilClose(ctx)
 	defer cancel()
 	return c.fetch(ctx, path, result)
 }
 
-// fetch is a read that also works while the client closes.
-func (c *Client) fetch(ctx context.Context, path string, result any) error {
-	return c.fetchUntil(ctx, c.deadline(), path, result)
+// readBeforeWait is a read that prepares a lock call. If the call waits, and the client is from
+// Open, the read waits for the cluster as long as the call does.
+func (c *Client) readBeforeWait(ctx context.Context, o options, path string, result any) error {
+	ctx, cancel := c.untilClose(ctx)
+	defer cancel()
+	r := request{path: path, deadline: c.deadline(), waits: o.timeout != 0}
+	if c.isLazy {
+		r.deadline = max(r.deadline, o.waitEnd)
+	}
+	return c.fetchWith(ctx, r, result)
 }
 
-func (c *Client) fetchUntil(ctx context.Context, deadline clock.Instant, path string, result any) error {
-	a, _, err := c.cluster.send(ctx, request{path: path, deadline: deadline})
+// awaitState is Get without a timeout.
+func (c *Client) awaitState(ctx context.Context, name string) (state State, err error) {
+	err = c.fetchWith(ctx, request{path: c.leasePath(name), deadline: clock.Never, waits: true}, &state)
+	return state, err
+}
+
+// fetch is a read that also works while the client closes.
+func (c *Client) fetch(ctx context.Context, path string, result any) error {
+	return c.fetchWith(ctx, request{path: path, deadline: c.deadline()}, result)
+}
+
+func (c *Client) fetchWith(ctx context.Context, r request, result any) error {
+	a, _, err := c.cluster.send(ctx, r)
 	if err != nil {
 		return err
 	}

@@ -48,6 +48,19 @@ type End struct {
 	Ago    Millis `json:"ago_ms"`
 }
 
+// Queue lists the waiters of a lease.
+type Queue struct {
+	Waiters []Waiter `json:"waiters"` // the first 1,000, in order
+	Total   int      `json:"total"`   // the number of all waiters
+}
+
+// Waiter is a holder in the queue of a lease.
+type Waiter struct {
+	Holder string `json:"holder"`
+	// Connected is false while the waiter is skipped. It keeps its place if it returns within 5 s.
+	Connected bool `json:"connected"`
+}
+
 // Problem is an error response of the cluster. docs/api.md lists the codes and their fields.
 type Problem struct {
 	Code       string `json:"code"`

@@ -35,7 +35,7 @@ type Event struct {
 // Watch yields each change of a lease after a revision, once and in order. Take the revision from
 // [Client.Get]. The watch resumes after a lost connection. It ends with an error when ctx ends or
 // the cluster refuses it. After the code "compacted", read the lease again. It also ends, with
-// [ErrUnavailable], if a proxy holds its events back.
+// [ErrUnavailable], if a proxy holds its events back, and with [ErrOtherCluster].
 func (c *Client) Watch(ctx context.Context, name string, after uint64) iter.Seq2[Event, error] {
 	return c.watch(ctx, c.query("name", name), after)
 }
@@ -86,10 +86,23 @@ func (c *Client) watch(ctx context.Context, query url.Values, after uint64) iter
 				}
 				w.retries++
 				pause := cmp.Or(problem.RetryAfter.Duration(), c.cluster.backoff(w.retries, true))
-				clock.SleepUntil(ctx, clock.Now()+pause)
+				if err := w.pause(ctx, clock.Now()+pause); err != nil {
+					yield(Event{}, err)
+					return
+				}
 			}
 		}
 		yield(Event{}, contextError(ctx))
+	}
+}
+
+// pause waits until end, unless some call finds that every endpoint belongs to another cluster.
+func (w *watcher) pause(ctx context.Context, end clock.Instant) error {
+	for {
+		if err := w.cluster.otherCluster(); err != nil || clock.Now() >= end || ctx.Err() != nil {
+			return err
+		}
+		clock.SleepUntil(ctx, min(end, clock.Now()+backoffMin))
 	}
 }
 

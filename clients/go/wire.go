@@ -14,6 +14,7 @@ const (
 	pathExtend   = "/v1/extend"
 	pathRelease  = "/v1/release"
 	pathTransfer = "/v1/transfer"
+	pathRevoke   = "/v1/revoke"
 )
 
 // command is the body of a call that changes state.
@@ -22,12 +23,14 @@ type command struct {
 	Name      string   `json:"name,omitempty"`
 	Names     []string `json:"names,omitempty"`
 	Holder    string   `json:"holder,omitempty"`
-	Instance  uint64   `json:"instance,string"`
+	Instance  uint64   `json:"instance,string,omitempty"`
 	Seq       uint64   `json:"seq,string,omitempty"`
 	Token     uint64   `json:"token,string,omitempty"`
 	Slots     int      `json:"slots,omitempty"`
 	Value     *string  `json:"value,omitempty"`
 	To        string   `json:"to,omitempty"`
+	Why       string   `json:"why,omitempty"`
+	Now       bool     `json:"now,omitempty"`
 	TTL       int64    `json:"ttl_ms,omitempty"`
 	Cooldown  int64    `json:"cooldown_ms,omitempty"`
 	Deadline  int64    `json:"deadline_ms,omitempty"`

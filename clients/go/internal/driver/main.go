@@ -16,32 +16,38 @@ import (
 )
 
 type request struct {
-	ID, Guard, Slots     int
-	Op, Name, Holder, To string
-	After                uint64 `json:",string"`
-	Names                []string
-	Ms                   tenure.Millis
-	TTL                  tenure.Millis  `json:"ttl_ms"`
-	Timeout              *tenure.Millis `json:"timeout_ms"`
-	Block                tenure.Millis  `json:"block_ms"`
-	Period               tenure.Millis  `json:"period_ms"`
+	ID, Guard, Call, Slots           int
+	Op, Name, To, Prefix, Value, Why string
+	Holder                           *string
+	Now, Fail                        bool
+	After, Token                     uint64        `json:",string"`
+	Cooldown                         tenure.Millis `json:"cooldown_ms"`
+	Linger                           tenure.Millis `json:"linger_ms"`
+	Names                            []string
+	Ms                               tenure.Millis
+	TTL                              tenure.Millis  `json:"ttl_ms"`
+	Timeout                          *tenure.Millis `json:"timeout_ms"`
+	Block                            tenure.Millis  `json:"block_ms"`
+	Period                           tenure.Millis  `json:"period_ms"`
 }
 
 type response map[string]any
 
 type guard struct {
-	lease   *tenure.Lease // nil for a group
-	release func(context.Context) error
+	lease    *tenure.Lease // nil for a group
+	release  func(context.Context) error
+	election *tenure.Election // set for a campaign
 }
 
 type driver struct {
 	client *tenure.Client
 	guards sync.Map // by request id
+	leads  sync.Map // by request id
 }
 
 func main() {
 	ctx := context.Background()
-	client, err := tenure.Connect(ctx, tenure.Config{})
+	client, err := newClient(ctx)
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -52,29 +58,51 @@ func main() {
 		if err := input.Decode(&r); err != nil {
 			log.Fatal(err)
 		}
+		if r.Op == "lead" {
+			d.prepareLead(r)
+		}
 		go func() {
 			result, err := d.handle(ctx, r)
 			if err != nil {
 				result = describe(err)
 			}
 			result["id"] = r.ID
-			if err := json.NewEncoder(os.Stdout).Encode(result); err != nil {
-				log.Fatal(err)
-			}
+			write(result)
 		}()
 	}
 }
 
-func (d *driver) handle(ctx context.Context, r request) (response, error) {
-	opts := []tenure.Option{tenure.WithHolder(r.Holder), tenure.WithTTL(r.TTL.Duration())}
+func newClient(ctx context.Context) (*tenure.Client, error) {
+	if os.Getenv("DRIVER_OPEN") == "1" {
+		return tenure.Open(tenure.Config{})
+	}
+	return tenure.Connect(ctx, tenure.Config{})
+}
+
+func write(line response) {
+	if err := json.NewEncoder(os.Stdout).Encode(line); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func (r request) options() []tenure.Option {
+	opts := []tenure.Option{tenure.WithTTL(r.TTL.Duration())}
+	if r.Holder != nil {
+		opts = append(opts, tenure.WithHolder(*r.Holder))
+	}
 	if r.Timeout != nil {
 		opts = append(opts, tenure.WithTimeout(r.Timeout.Duration()))
 	}
+	return opts
+}
+
+func (d *driver) handle(ctx context.Context, r request) (response, error) {
+	opts := r.options()
 	keep := func(lease *tenure.Lease, err error) (response, error) {
 		if err != nil {
 			return nil, err
 		}
-		return d.keep(r, guard{lease, lease.Unlock}), nil
+		return d.keep(r, guard{lease: lease, release: lease.Unlock}), nil
 	}
 	stored, _ := d.guards.Load(r.Guard)
 	g, _ := stored.(guard)
@@ -95,7 +123,21 @@ func (d *driver) handle(ctx context.Context, r request) (response, error) {
 	case "lost":
 		<-g.lease.Context().Done()
 		return response{}, nil
+	case "ending":
+		<-g.lease.Ending()
+		return response{"held": g.lease.Held()}, nil
+	case "revoke":
+		return response{}, d.client.Revoke(ctx, r.Name, r.Token, tenure.RevokeOptions{Now: r.Now, Reason: r.Why})
+	case "get", "list", "history", "queue":
+		return d.read(ctx, r)
+	case "campaign", "proclaim", "resign", "leader", "observe":
+		return d.elect(ctx, r, g)
+	case "lead", "stop", "health":
+		return d.lead(r)
 	case "release":
+		if r.Cooldown != 0 {
+			return response{}, g.lease.UnlockWithCooldown(ctx, r.Cooldown.Duration())
+		}
 		return response{}, g.release(ctx)
 	case "transfer":
 		return response{}, g.lease.Transfer(ctx, r.To)
@@ -130,7 +172,7 @@ func (d *driver) once(ctx context.Context, r request, opts []tenure.Option) (res
 	}()
 	select {
 	case lease := <-started:
-		return d.keep(r, guard{lease, func(context.Context) error { close(finish); return <-ended }}), nil
+		return d.keep(r, guard{lease: lease, release: func(context.Context) error { close(finish); return <-ended }}), nil
 	case err := <-ended:
 		return response{"error": "refused", "code": "cooldown"}, err
 	}
@@ -159,6 +201,8 @@ func describe(err error) response {
 			result["error"] = "unknown"
 		case tenure.ErrUnavailable:
 			result["error"] = "unavailable"
+		case tenure.ErrOtherCluster:
+			result["error"] = "other_cluster"
 		}
 	}
 	return result

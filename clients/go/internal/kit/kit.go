@@ -1,0 +1,12 @@
+// Package kit gives package tenuretest the constructors that package tenure does not export. Package
+// tenure sets them. It imports this package, so its types appear here as any.
+package kit
+
+var (
+	// Open returns a *tenure.Client for a loopback endpoint, and ignores the environment.
+	Open func(endpoint string) any
+	// NewLease returns a *tenure.Lease without a cluster, and the functions that end it.
+	NewLease func(name string, token uint64) (lease any, lose func(), revoke func(reason string))
+	// NewGroup turns a map[string]*tenure.Lease into a *tenure.Group.
+	NewGroup func(leases any) any
+)

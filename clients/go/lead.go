@@ -1,0 +1,160 @@
+package tenure
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"tenure/internal/clock"
+)
+
+// leadState is a snapshot of the latest call of Lead.
+type leadState struct {
+	isRunning bool   // Lead has not returned
+	term      *Lease // set while a work runs
+	failure   error  // why Lead has returned; nil after a shutdown or a successful work
+}
+
+// Health is the result of [Election.Health].
+type Health struct {
+	// Healthy is false if the process should be restarted.
+	Healthy bool
+	// Leading is true while this candidate holds the lease.
+	Leading bool
+	// Reason says why the candidate is unhealthy, and is otherwise empty.
+	Reason string
+}
+
+// Lead campaigns, and runs work for each term, until ctx ends or the client closes. It then returns
+// nil. Use [WithValue] for the leader's value. [WithTimeout] has no effect.
+//
+// Lead cancels the context of work after a loss, a revoke or a shutdown, and waits for work to
+// return. Only then does it release the lease and campaign again, so two works never overlap. It
+// logs the error of a cancelled work. If work returns by itself, or after it has unlocked the lease,
+// Lead releases the lease and returns the error of work.
+//
+// Lead waits through outages and cooldowns. It fails with [ErrInvalid], with [ErrOtherCluster], and
+// with [ErrRefused] if the credential is forbidden or every endpoint rejects it.
+func (e *Election) Lead(ctx context.Context, work Work) error {
+	if err := e.beginCampaign(); err != nil {
+		return err
+	}
+	defer e.campaigning.Store(false)
+	ctx, cancel := endingWith(ctx, e.client.leading, ErrClosed)
+	defer cancel()
+	e.lead.Store(&leadState{isRunning: true})
+	err := errors.New("the work has panicked")
+	defer func() { e.lead.Store(&leadState{failure: err}) }()
+	err = e.runTerms(ctx, work)
+	return err
+}
+
+func (e *Election) runTerms(ctx context.Context, work Work) error {
+	o, err := e.options()
+	switch lease := e.lease.Load(); {
+	case err != nil:
+		return err
+	case work == nil:
+		return invalid("bad_request", "Lead needs a function, but got nil")
+	case lease != nil && lease.Held():
+		return invalid("bad_request", "this candidate already leads %q after Campaign: call Resign before Lead", e.name)
+	}
+	o.timeout, o.waitEnd = clock.Never, clock.Never
+	for nextAt := clock.Now(); clock.SleepUntil(ctx, nextAt); {
+		nextAt = clock.Now() + backoffMin
+		o.workEnded = make(chan struct{})
+		lease, err := e.client.lock(ctx, e.name, o)
+		switch problem := problemOf(err); {
+		case err == nil:
+			if isFinal, err := e.runTerm(ctx, lease, work); isFinal {
+				return err
+			}
+		case ctx.Err() != nil || errors.Is(err, ErrClosed):
+			return nil
+		case errors.Is(err, ErrInvalid) || errors.Is(err, ErrOtherCluster):
+			return err
+		case problem.kind() == ErrInvalid || problem.is("forbidden", "unauthenticated"):
+			// The outcome may be unknown, but the client releases whatever the campaign has won.
+			return &Error{Kind: problem.kind(), Problem: problem}
+		case problem.is("cooldown"):
+			nextAt = max(nextAt, clock.Now()+min(problem.Remaining.Duration(), campaignPauseMax))
+		default:
+			e.client.log.Warn("tenure: a campaign has failed; still trying", "lease", e.name, "error", err)
+			nextAt = clock.Now() + campaignPauseMax
+		}
+	}
+	return nil
+}
+
+// runTerm runs work, and releases the lease. isFinal is true if Lead must return err.
+func (e *Election) runTerm(ctx context.Context, lease *Lease, work Work) (isFinal bool, err error) {
+	// Wait for the release, because the process may be about to end.
+	defer lease.Unlock(context.Background())
+	isAdmitted := e.client.beginTerm()
+	defer func() {
+		close(lease.claimant.workEnded)
+		e.lease.Store(nil)
+		e.lead.Store(&leadState{isRunning: true})
+		if isAdmitted {
+			e.client.terms.Done()
+		}
+	}()
+	if !isAdmitted || ctx.Err() != nil {
+		return true, nil
+	}
+	e.lease.Store(lease)
+	e.lead.Store(&leadState{isRunning: true, term: lease})
+
+	term, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	context.AfterFunc(lease.ending, func() {
+		if lease.Held() {
+			cancel(ErrRevoked)
+		}
+	})
+	term, stop := whileHeld(term, lease)
+	defer stop()
+	go lease.watchGrant(term)
+
+	err = work(term, lease)
+	wasCancelled := ctx.Err() != nil || lease.isEnding() && lease.Err() != ErrReleased
+	if term.Err() != nil && (errors.Is(err, term.Err()) || errors.Is(err, context.Cause(term))) {
+		err = nil
+	}
+	if !wasCancelled {
+		return true, err
+	}
+	if err != nil {
+		e.client.log.Warn("tenure: the cancelled work has failed", "lease", e.name, "token", lease.Token(), "error", err)
+	}
+	return false, nil
+}
+
+// Health is for a liveness probe, and makes no request. The candidate is unhealthy if
+// [Election.Lead] has failed, or if its work still runs one ttl after the lease was lost. A follower
+// is healthy, also during an outage of the cluster: a restart would not help.
+func (e *Election) Health() Health {
+	lease := e.lease.Load()
+	health := Health{Leading: lease != nil && lease.Held()}
+	switch state := e.lead.Load(); {
+	case state == nil:
+	case state.failure != nil:
+		health.Reason = "Lead has failed: " + state.failure.Error()
+	case state.term != nil && state.term.lostFor() >= state.term.claimant.ttl:
+		health.Reason = fmt.Sprintf("the work still runs %v after the loss of lease %q: it must stop when its "+
+			"context is cancelled", state.term.lostFor().Round(time.Millisecond), e.name)
+	}
+	health.Healthy = health.Reason == ""
+	return health
+}
+
+// lostFor returns the time since the lease was lost, or 0.
+func (l *Lease) lostFor() time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !errors.Is(l.checkLocked(), ErrLost) {
+		return 0
+	}
+	return clock.Now() - l.endedAt
+}
