@@ -4,8 +4,10 @@ use std::ffi::OsString;
 use std::fmt;
 use std::path::{Path, PathBuf};
 
+use api::wire::{Code, Problem};
+
 use crate::{
-    BEARER_START, Bearer, ClientCertFiles, Endpoint, Namespace, Options, Tls, TlsFiles, namespace_warning,
+    BEARER_START, Bearer, ClientCertFiles, Endpoint, Error, Namespace, Options, Tls, TlsFiles, namespace_warning,
     secret_file,
 };
 
@@ -14,6 +16,7 @@ mod tests;
 
 const ENDPOINTS: &str = "TENURE_ENDPOINTS";
 const NAMESPACE: &str = "TENURE_NAMESPACE";
+const HOLDER: &str = "TENURE_HOLDER";
 const CA: &str = "TENURE_CA";
 const CERT: &str = "TENURE_CERT";
 const KEY: &str = "TENURE_KEY";
@@ -67,6 +70,11 @@ impl Namespace {
     }
 }
 
+/// Reads `TENURE_HOLDER`.
+pub(crate) fn holder() -> Result<Option<String>, EnvError> {
+    Environment(&|name| std::env::var_os(name)).holder()
+}
+
 /// An environment variable is missing or invalid. The error never contains a secret.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{variable}: {reason}")]
@@ -79,6 +87,11 @@ impl EnvError {
     /// The name of the variable to correct.
     pub fn variable(&self) -> &str {
         self.variable
+    }
+
+    /// The error of a call that needs the name in this variable.
+    pub(crate) fn refusal(&self) -> Error {
+        Error::Refused(Problem::new(Code::BadName, self.to_string()).in_field(self.variable))
     }
 }
 
@@ -97,11 +110,23 @@ impl Environment<'_> {
     }
 
     fn namespace(&self) -> Result<Option<Namespace>, EnvError> {
-        let Some(value) = (self.0)(NAMESPACE) else { return Ok(None) };
-        let name = value.into_string().map_err(|_| invalid(NAMESPACE, "is not UTF-8: encode it as UTF-8"))?;
-        api::rules::Namespace::parse(&name)
-            .map_err(|error| invalid(NAMESPACE, format!("{error}; correct it, or unset it")))?;
-        Ok(Some(Namespace(name)))
+        Ok(self.name(NAMESPACE, api::rules::Namespace::parse)?.map(Namespace))
+    }
+
+    fn holder(&self) -> Result<Option<String>, EnvError> {
+        self.name(HOLDER, api::rules::Holder::parse)
+    }
+
+    /// Does not trim the value: the `tenure` command would then use a different name.
+    fn name<T, E: fmt::Display>(
+        &self,
+        variable: &'static str,
+        parse: impl Fn(&str) -> Result<T, E>,
+    ) -> Result<Option<String>, EnvError> {
+        let Some(value) = (self.0)(variable) else { return Ok(None) };
+        let name = value.into_string().map_err(|_| invalid(variable, "is not UTF-8: encode it as UTF-8"))?;
+        parse(&name).map_err(|error| invalid(variable, format!("{error}; correct it, or unset it")))?;
+        Ok(Some(name))
     }
 
     fn tls(&self, endpoints: &[Endpoint]) -> Result<Option<Tls>, EnvError> {

@@ -84,6 +84,7 @@ mod fetch;
 mod fork;
 mod grant;
 mod guard;
+mod holder;
 mod lease_set;
 mod loss;
 pub mod machine;

@@ -2,7 +2,7 @@
 
 use std::fmt;
 use std::future::poll_fn;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::task::Poll;
 use std::time::Duration;
 
@@ -35,12 +35,17 @@ use crate::{
 pub struct Session {
     pub(crate) shared: Arc<SessionState>,
     pub(crate) deadline: Duration,
+    /// This handle's default holder, if the program has set one.
+    pub(crate) holder: Option<Arc<str>>,
 }
 
 pub(crate) struct SessionState {
     pub(crate) mailbox: Arc<Mailbox>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) instance: u64,
+    /// The field `holder` of a welcome, once a caller has asked for it.
+    pub(crate) credential_holder: OnceLock<Option<Box<str>>>,
+    pub(crate) generated_holder: OnceLock<Box<str>>,
 }
 
 impl Drop for SessionState {
@@ -113,12 +118,24 @@ impl Session {
             clock.clone(),
             mailbox.clone(),
         ));
-        Ok(Session { shared: Arc::new(SessionState { mailbox, clock, instance }), deadline })
+        Ok(Session::new(mailbox, clock, instance, deadline))
+    }
+
+    /// The first handle to the task that reads `mailbox`.
+    pub(crate) fn new(mailbox: Arc<Mailbox>, clock: Arc<dyn Clock>, instance: u64, deadline: Duration) -> Session {
+        let state = SessionState {
+            mailbox,
+            clock,
+            instance,
+            credential_holder: OnceLock::new(),
+            generated_holder: OnceLock::new(),
+        };
+        Session { shared: Arc::new(state), deadline, holder: None }
     }
 
     /// Returns a handle to the same session with a different timeout for its calls.
     pub fn with_deadline(&self, deadline: Duration) -> Session {
-        Session { shared: self.shared.clone(), deadline }
+        Session { deadline, ..self.clone() }
     }
 
     /// The random, nonzero number that distinguishes this session from others with the same holder

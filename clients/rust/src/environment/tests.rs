@@ -29,6 +29,16 @@ fn endpoints_default_to_the_development_server() {
 }
 
 #[test]
+fn invalid_holder_names_its_variable() {
+    let holder = |value: &str| Environment(&|_| Some(value.into())).holder();
+    assert_eq!(holder("pod-1"), Ok(Some("pod-1".to_owned())));
+    for value in ["", "pod\n", &"h".repeat(257)] {
+        let Error::Refused(problem) = holder(value).unwrap_err().refusal() else { panic!("{value:?}") };
+        assert_eq!((problem.code, problem.field.as_deref()), (Code::BadName, Some(HOLDER)));
+    }
+}
+
+#[test]
 fn invalid_namespace_is_an_error_and_not_the_default() {
     let namespace = |value: &str| Environment(&|_| Some(value.into())).namespace();
     assert_eq!(namespace("prod").unwrap().unwrap().as_str(), "prod");

@@ -64,7 +64,7 @@ impl Machine {
     ) -> Result<Names, Problem> {
         spelling::compose(call);
         self.number_claims(call);
-        if let Call::Hello(wire::Hello { needs: Some(_), agent, .. }) = call
+        if let Call::Hello(wire::Hello { agent, .. }) = call
             && agent.is_empty()
         {
             *agent = self.config.agent.clone().unwrap_or_default();

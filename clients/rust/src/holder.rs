@@ -1,0 +1,63 @@
+//! The holder name for a program that chooses none.
+
+use api::wire;
+
+use crate::session::unexpected;
+use crate::{Error, Session, environment};
+
+impl Session {
+    /// Returns a handle to the same session with this [default holder](Session::default_holder).
+    pub fn with_holder(&self, holder: impl Into<String>) -> Session {
+        Session { holder: Some(holder.into().into()), ..self.clone() }
+    }
+
+    /// The holder name for a program that has none of its own. It is the first of:
+    ///
+    /// 1. the name given to [`Session::with_holder`];
+    /// 2. `TENURE_HOLDER`;
+    /// 3. the [name that the credential requires](Session::credential_holder);
+    /// 4. `HOST:PID:RANDOM`, which is generated once for each session.
+    ///
+    /// Without the first two, the first call waits for the cluster without a limit.
+    ///
+    /// # Errors
+    /// `bad_name` if `TENURE_HOLDER` is empty or invalid, and `unauthenticated` if every endpoint
+    /// rejects the credential.
+    pub async fn default_holder(&self) -> Result<String, Error> {
+        if let Some(holder) = &self.holder {
+            return Ok(holder.to_string());
+        }
+        if let Some(holder) = environment::holder().map_err(|error| error.refusal())? {
+            return Ok(holder);
+        }
+        let required = self.read_credential_holder(true).await?;
+        Ok(required.unwrap_or_else(|| self.shared.generated_holder.get_or_init(generate).to_string()))
+    }
+
+    /// The only holder name that the session's credential may use, as with the role `unit`. `None`
+    /// if it may use several, or if the server is too old to say. The first call asks a member,
+    /// within the session's deadline.
+    pub async fn credential_holder(&self) -> Result<Option<String>, Error> {
+        self.read_credential_holder(false).await
+    }
+
+    async fn read_credential_holder(&self, waits: bool) -> Result<Option<String>, Error> {
+        self.shared.mailbox.origin.check()?;
+        if let Some(known) = self.shared.credential_holder.get() {
+            return Ok(known.as_deref().map(str::to_owned));
+        }
+        // The state machine fills in the field `agent`.
+        let hello = wire::Hello { version: api::VERSION, agent: String::new(), needs: None };
+        let reply = self.reply(wire::Call::Hello(hello), (!waits).then_some(self.deadline)).await?;
+        let wire::Reply::Welcome(welcome) = reply else { return Err(unexpected()) };
+        self.shared.credential_holder.get_or_init(|| welcome.holder.as_deref().map(Box::from));
+        Ok(welcome.holder)
+    }
+}
+
+fn generate() -> Box<str> {
+    let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
+    let host: String = host.chars().filter(char::is_ascii_graphic).take(64).collect();
+    let host = if host.is_empty() { "localhost" } else { &host };
+    format!("{host}:{}:{:08x}", std::process::id(), rand::random::<u32>()).into()
+}
