@@ -6,12 +6,13 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use api::wire::Watch;
 use futures_util::future::{BoxFuture, FutureExt, Shared};
 use serde_json::{Value, json};
 use tenure_client::{
-    Acquire, Error, Grant, Guard, Guards, Job, Loss, Namespace, Once, Options, Period, Session, Transfer,
+    Acquire, Election, Error, GetQueue, Grant, Guard, Guards, History, Job, Leader, List, Loss, LossReason,
+    Namespace, Once, Options, Period, Revoke, Session, Term, Transfer, Watch,
 };
+use tokio_util::sync::CancellationToken;
 
 /// The object that a release consumes.
 enum Lock {
@@ -25,21 +26,42 @@ enum Lock {
 struct Handle {
     grant: Grant,
     lost: Shared<BoxFuture<'static, Loss>>,
+    ending: Shared<BoxFuture<'static, LossReason>>,
 }
 
-/// Both maps use the id of the request that won the lock.
+/// The election of a `campaign` or `lead`.
+#[derive(Clone)]
+struct Candidate {
+    election: Election,
+    shutdown: CancellationToken,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum Failure {
+    #[error(transparent)]
+    Client(#[from] Error),
+    #[error("the work failed")]
+    Work,
+    #[error("unknown operation")]
+    Unsupported,
+}
+
+/// The maps use the id of the request that created the object.
 struct Driver {
     session: Session,
     namespace: Namespace,
     locks: Mutex<BTreeMap<u64, Lock>>,
     handles: Mutex<BTreeMap<u64, Handle>>,
+    candidates: Mutex<BTreeMap<u64, Candidate>>,
 }
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    // This constructor does not connect, so DRIVER_OPEN changes nothing.
     let session = Session::open(Options::from_env()?)?;
     let namespace = Namespace::from_env()?;
-    let driver = Arc::new(Driver { session, namespace, locks: Mutex::default(), handles: Mutex::default() });
+    let (locks, handles, candidates) = Default::default();
+    let driver = Arc::new(Driver { session, namespace, locks, handles, candidates });
     while let Some(line) = tokio::task::spawn_blocking(|| std::io::stdin().lines().next()).await? {
         let (driver, request): (_, Value) = (driver.clone(), serde_json::from_str(&line?)?);
         tokio::spawn(async move {
@@ -52,52 +74,34 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
 }
 
 impl Driver {
-    async fn perform(&self, request: &Value) -> Result<Value, Error> {
-        let guard = || request["guard"].as_u64().unwrap();
-        let handle = || self.handles.lock().unwrap()[&guard()].clone();
+    async fn perform(&self, request: &Value) -> Result<Value, Failure> {
         match text(&request["op"]) {
-            "held" => {
-                std::thread::sleep(duration(&request["block_ms"]).unwrap_or_default());
-                return Ok(json!({"held": handle().grant.is_held()}));
+            "claim" | "acquire" | "slot" | "once" | "all" => {
+                Ok(self.store(request, self.take(request).await?))
             }
-            "lost" => drop(handle().lost.await),
-            "watch" => {
-                let (name, after) =
-                    (Some(text(&request["name"]).to_owned()), text(&request["after"]).parse().ok());
-                let namespace = self.namespace.as_str().to_owned();
-                let mut watcher = self.session.watch(Watch { namespace, name, prefix: None, after }).await?;
-                return Ok(json!({"revision": watcher.next().await.unwrap()?.revision.to_string()}));
+            "held" | "lost" | "ending" | "transfer" | "release" => Ok(self.use_guard(request).await?),
+            "get" | "list" | "history" | "queue" | "revoke" | "watch" => Ok(self.inspect(request).await?),
+            "campaign" | "proclaim" | "resign" | "leader" | "observe" | "stop" | "health" => {
+                Ok(self.use_election(request).await?)
             }
-            "transfer" => self.session.transfer(&handle().grant, Transfer::to(text(&request["to"]))).await?,
-            "release" => {
-                let lock = self.locks.lock().unwrap().remove(&guard());
-                match lock {
-                    Some(Lock::One(guard)) => guard.release().await?,
-                    Some(Lock::Job(job)) => job.finish().await?,
-                    Some(Lock::All(guards)) => guards.release().await?,
-                    None => self.session.release(&handle().grant).await?,
-                }
+            "lead" => {
+                let Candidate { election, shutdown } = self.add_candidate(request);
+                election.lead(shutdown.cancelled(), |term| work(request, term)).await.map(|_| json!({}))
             }
-            _ => {
-                let Some(lock) = self.take(request).await? else {
-                    return Ok(json!({"error": "unsupported"}));
-                };
-                return Ok(self.store(request["id"].as_u64().unwrap(), lock));
-            }
+            _ => Err(Failure::Unsupported),
         }
-        Ok(json!({}))
     }
 
-    /// Takes a lock. `None` if the operation is unknown.
-    async fn take(&self, request: &Value) -> Result<Option<Lock>, Error> {
-        let (session, holder) = (&self.session, text(&request["holder"]));
+    async fn take(&self, request: &Value) -> Result<Lock, Error> {
+        let (session, holder) = (&self.session, self.holder(request).await?);
         let (ttl, timeout) =
             (duration(&request["ttl_ms"]).unwrap_or_default(), duration(&request["timeout_ms"]));
-        let acquire = Acquire { ttl, timeout, ..self.namespace.acquire(text(&request["name"]), holder) };
-        Ok(Some(match text(&request["op"]) {
+        let acquire = Acquire { ttl, timeout, ..self.namespace.acquire(text(&request["name"]), &holder) };
+        Ok(match text(&request["op"]) {
             "claim" => Lock::One(session.try_hold(acquire).await?),
+            "acquire" if request["queued"] == true => Lock::One(session.hold_queued(acquire).await?),
             "acquire" => Lock::One(session.hold(acquire).await?),
-            "slot" => Lock::One(session.hold_slot(acquire, request["slots"].as_u64().unwrap() as u32).await?),
+            "slot" => Lock::One(session.hold_slot(acquire, number(&request["slots"]) as u32).await?),
             "once" => {
                 let period = Period::new(duration(&request["period_ms"]).unwrap()).unwrap();
                 match session.once(acquire, period).await? {
@@ -105,45 +109,212 @@ impl Driver {
                     Once::Done(refusal) => return Err(Error::Refused(refusal)),
                 }
             }
-            "all" => {
+            _ => {
                 let names = request["names"].as_array().unwrap().iter().map(text);
                 let leases = self.namespace.lease_set(names, holder).ttl(ttl).timeout(timeout);
                 Lock::All(session.hold_all(leases).await?)
             }
-            _ => return Ok(None),
-        }))
+        })
     }
 
-    fn store(&self, id: u64, lock: Lock) -> Value {
+    async fn holder(&self, request: &Value) -> Result<String, Error> {
+        if let Some(holder) = request["holder"].as_str() {
+            return Ok(holder.to_owned());
+        }
+        // `default_holder` would wait for the cluster without a limit.
+        let is_limited = request["op"] == "claim" || !request["timeout_ms"].is_null();
+        if is_limited && std::env::var_os("TENURE_HOLDER").is_none() {
+            self.session.credential_holder().await?;
+        }
+        self.session.default_holder().await
+    }
+
+    fn store(&self, request: &Value, lock: Lock) -> Value {
         let guards: &[Guard] = match &lock {
             Lock::One(guard) => std::slice::from_ref(guard),
             Lock::Job(job) => std::slice::from_ref(&**job),
             Lock::All(guards) => guards,
         };
-        let tokens: Value =
+        let mut response = self.add_handle(request, &guards[0]);
+        response["tokens"] =
             guards.iter().map(|guard| (guard.grant().name(), guard.token().to_string())).collect();
-        let first = &guards[0];
-        let response = json!({"token": first.token().to_string(), "slot": first.slot(), "tokens": tokens});
-        let handle = Handle { grant: first.grant().clone(), lost: first.lost().boxed().shared() };
-        self.handles.lock().unwrap().insert(id, handle);
-        self.locks.lock().unwrap().insert(id, lock);
+        self.locks.lock().unwrap().insert(number(&request["id"]), lock);
         response
     }
+
+    fn add_handle(&self, request: &Value, guard: &Guard) -> Value {
+        let (lost, ending) = (guard.lost().boxed().shared(), guard.until_ending().boxed().shared());
+        let handle = Handle { grant: guard.grant().clone(), lost, ending };
+        self.handles.lock().unwrap().insert(number(&request["id"]), handle);
+        json!({"token": guard.token().to_string(), "slot": guard.slot()})
+    }
+
+    async fn use_guard(&self, request: &Value) -> Result<Value, Error> {
+        let id = number(&request["guard"]);
+        let Handle { grant, lost, ending } = self.handles.lock().unwrap()[&id].clone();
+        match text(&request["op"]) {
+            "held" => std::thread::sleep(duration(&request["block_ms"]).unwrap_or_default()),
+            "lost" => drop(lost.await),
+            "ending" => drop(ending.await),
+            "transfer" => self.session.transfer(&grant, Transfer::to(text(&request["to"]))).await?,
+            _ => {
+                let lock = self.locks.lock().unwrap().remove(&id);
+                let cooldown = duration(&request["cooldown_ms"]);
+                match (lock, cooldown) {
+                    (Some(Lock::One(guard)), None) => guard.release().await?,
+                    (Some(Lock::One(guard)), Some(cooldown)) => guard.release_with_cooldown(cooldown).await?,
+                    (Some(Lock::Job(job)), _) => job.finish().await?,
+                    (Some(Lock::All(guards)), _) => guards.release().await?,
+                    (None, _) => {
+                        self.session.release_with_cooldown(&grant, cooldown.unwrap_or_default()).await?
+                    }
+                }
+            }
+        }
+        let reports_held = matches!(text(&request["op"]), "held" | "ending");
+        Ok(if reports_held { json!({"held": grant.is_held()}) } else { json!({}) })
+    }
+
+    async fn inspect(&self, request: &Value) -> Result<Value, Error> {
+        let session = &self.session;
+        let (namespace, name) = (self.namespace.as_str().to_owned(), text(&request["name"]).to_owned());
+        Ok(match text(&request["op"]) {
+            "get" => {
+                let held = session.get(&namespace, &name).await?.held;
+                held.map_or(json!({}), |held| describe_holder(held.holder, held.token, held.value))
+            }
+            "list" => {
+                let prefix = request["prefix"].as_str().map(str::to_owned);
+                let page =
+                    session.list(List { namespace: Some(namespace), prefix, ..List::default() }).await?;
+                json!({"names": page.leases.into_iter().map(|lease| lease.name).collect::<Value>()})
+            }
+            "history" => {
+                let ends = session.history(History { namespace, name: Some(name), limit: None }).await?.ends;
+                let ends =
+                    ends.into_iter().map(|it| json!({"token": it.end.token.to_string(), "why": it.end.why}));
+                json!({"ends": ends.collect::<Value>()})
+            }
+            "queue" => {
+                let queue = session.queue(GetQueue { namespace, name, ..GetQueue::default() }).await?;
+                json!({"waiters": queue.waiters.into_iter().map(|waiter| waiter.holder).collect::<Value>()})
+            }
+            "revoke" => {
+                let (token, why) =
+                    (text(&request["token"]).parse().unwrap(), text(&request["why"]).to_owned());
+                let now = request["now"] == true;
+                session.revoke(Revoke { namespace, name, token, why, now, ..Revoke::default() }).await?;
+                json!({})
+            }
+            _ => {
+                let after = text(&request["after"]).parse().ok();
+                let mut watcher =
+                    session.watch(Watch { namespace, name: Some(name), prefix: None, after }).await?;
+                json!({"revision": watcher.next().await.unwrap()?.revision.to_string()})
+            }
+        })
+    }
+
+    async fn use_election(&self, request: &Value) -> Result<Value, Error> {
+        let candidate = |field: &str| self.candidates.lock().unwrap()[&number(&request[field])].clone();
+        match text(&request["op"]) {
+            "campaign" => {
+                let term = self.add_candidate(request).election.campaign().await?;
+                return Ok(self.add_handle(request, &term));
+            }
+            "proclaim" => candidate("guard").election.proclaim(text(&request["value"])).await?,
+            "resign" => candidate("guard").election.resign().await?,
+            "leader" => {
+                return Ok(json!({"leader": describe_leader(self.election(request).leader().await?)}));
+            }
+            "observe" => {
+                let mut observer = self.election(request).observe();
+                loop {
+                    emit(request, "leader", describe_leader(observer.next().await?));
+                }
+            }
+            "stop" => candidate("call").shutdown.cancel(),
+            _ => {
+                let health = candidate("call").election.health();
+                return Ok(json!({"healthy": health.healthy, "leading": health.leading}));
+            }
+        }
+        Ok(json!({}))
+    }
+
+    fn election(&self, request: &Value) -> Election {
+        let mut election = self.session.election(text(&request["name"]));
+        if let Some(ttl) = duration(&request["ttl_ms"]) {
+            election = election.ttl(ttl);
+        }
+        if let Some(holder) = request["holder"].as_str() {
+            election = election.holder(holder);
+        }
+        if let Some(value) = request["value"].as_str() {
+            election = election.value(value);
+        }
+        election
+    }
+
+    fn add_candidate(&self, request: &Value) -> Candidate {
+        let candidate = Candidate { election: self.election(request), shutdown: CancellationToken::new() };
+        self.candidates.lock().unwrap().insert(number(&request["id"]), candidate.clone());
+        candidate
+    }
+}
+
+async fn work(request: &Value, term: Term) -> Result<(), Failure> {
+    let report = |stage| emit(request, stage, term.token().to_string().into());
+    report("started");
+    if request["fail"] == true {
+        return Err(Failure::Work);
+    }
+    term.cancelled().await;
+    report("cancelled");
+    tokio::time::sleep(duration(&request["linger_ms"]).unwrap_or_default()).await;
+    report("stopped");
+    Ok(())
+}
+
+fn emit(request: &Value, field: &str, value: Value) {
+    println!("{}", json!({"event": request["id"], field: value}));
 }
 
 fn text(field: &Value) -> &str {
     field.as_str().unwrap_or_default()
 }
 
+fn number(field: &Value) -> u64 {
+    field.as_u64().unwrap()
+}
+
 fn duration(field: &Value) -> Option<Duration> {
     field.as_u64().map(Duration::from_millis)
 }
 
-fn describe(error: &Error) -> Value {
-    let message = error.to_string();
-    match error {
-        Error::Refused(problem) => json!({"error": "refused", "code": problem.code, "message": message}),
-        Error::Unavailable(_) => json!({"error": "unavailable", "message": message}),
-        Error::Unknown(_) => json!({"error": "unknown", "message": message}),
+fn describe_leader(leader: Option<Leader>) -> Value {
+    leader.map_or(Value::Null, |leader| describe_holder(leader.holder, leader.token, leader.value))
+}
+
+fn describe_holder(holder: String, token: u64, value: Option<String>) -> Value {
+    let mut fields = json!({"holder": holder, "token": token.to_string()});
+    if let Some(value) = value {
+        fields["value"] = value.into();
     }
+    fields
+}
+
+fn describe(failure: &Failure) -> Value {
+    let message = failure.to_string();
+    let error = match failure {
+        Failure::Client(error) if error.is_other_cluster() => "other_cluster",
+        Failure::Client(Error::Refused(problem)) => {
+            return json!({"error": "refused", "code": problem.code, "message": message});
+        }
+        Failure::Client(Error::Unavailable(_)) => "unavailable",
+        Failure::Client(Error::Unknown(_)) => "unknown",
+        Failure::Work => "work",
+        Failure::Unsupported => "unsupported",
+    };
+    json!({"error": error, "message": message})
 }

@@ -8,25 +8,24 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
-use tokio::net::{TcpStream, lookup_host};
+use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout_at};
 
+use crate::resolver::Resolver;
 use crate::{Endpoint, tls};
 
 /// Connects and runs `handshake`, for at most `within`. If all addresses fail, the error of a
 /// handshake takes precedence over that of a connection, because it says more.
 pub(crate) async fn dial<T, E: From<String>, F: Future<Output = Result<T, E>>>(
     endpoint: &Endpoint,
+    resolver: &Resolver,
     within: Duration,
     handshake: impl Fn(TcpStream) -> F,
 ) -> Result<T, E> {
     // An `Instant` cannot hold every `Duration`.
     let deadline = Instant::now() + within.min(Duration::from_secs(u32::MAX.into()));
-    let addresses = match timeout_at(deadline, lookup_host((endpoint.host(), endpoint.port()))).await {
-        Ok(Ok(addresses)) => addresses.collect(),
-        Ok(Err(error)) => return Err(tls::cause(&error, None).into()),
-        Err(_) => return Err(timed_out(within).into()),
-    };
+    let resolved = timeout_at(deadline, resolver.resolve(endpoint.host(), endpoint.port())).await;
+    let addresses = resolved.unwrap_or_else(|_| Err(timed_out(within)))?;
     race(addresses, within, deadline, handshake).await
 }
 

@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use api::wire::{Code, Problem};
 
 use crate::{
-    BEARER_START, Bearer, ClientCertFiles, Endpoint, Error, Namespace, Options, Tls, TlsFiles, namespace_warning,
-    secret_file,
+    BEARER_START, Bearer, ClientCertFiles, Endpoint, Error, Namespace, Options, Tls, TlsFiles,
+    namespace_warning, secret_file,
 };
 
 #[cfg(test)]

@@ -29,6 +29,39 @@ impl Error {
         };
         matches!(problem.code, Code::BadTtl | Code::BadRequest | Code::Version)
     }
+
+    /// Whether a waiting call ended because every endpoint belongs to another cluster, as after a
+    /// restore. The session never switches clusters, so the program must restart.
+    ///
+    /// The error is a refusal with the code `conflict`. It is [`Error::Unknown`] instead if the
+    /// session's own cluster had received the call, and left it unanswered.
+    pub fn is_other_cluster(&self) -> bool {
+        match self {
+            Error::Refused(problem) | Error::Unknown(Unknown { last: Some(problem), .. }) => {
+                is_other_cluster(problem)
+            }
+            _ => false,
+        }
+    }
+}
+
+/// With the code `conflict`, this field marks [`Error::is_other_cluster`]. No request has it.
+const CLUSTER_FIELD: &str = "cluster";
+
+pub(crate) fn other_cluster(own: &str, other: &str) -> Problem {
+    let message = format!(
+        "every endpoint belongs to cluster {other}, but this session belongs to cluster {own} and never \
+         switches. If the cluster was restored, restart the program; otherwise correct the endpoints"
+    );
+    Problem::new(Code::Conflict, message).in_field(CLUSTER_FIELD)
+}
+
+fn is_other_cluster(problem: &Problem) -> bool {
+    problem.code == Code::Conflict && problem.field.as_deref() == Some(CLUSTER_FIELD)
+}
+
+pub(crate) fn authentication_failed(tries: &[EndpointError]) -> Problem {
+    Problem::new(Code::Unauthenticated, format!("authentication failed at {}", Tries(tries)))
 }
 
 /// Why a call could not be served.
@@ -91,9 +124,10 @@ pub struct EndpointError {
 }
 
 /// Selects the behaviour of this crate, or the one that the package `client` promises.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ApiVersion {
-    /// HTTP 401 at every endpoint is a refusal with the code `unauthenticated`.
+    /// HTTP 401 at every endpoint is a refusal with the code `unauthenticated`. It also ends
+    /// waiting calls, and so does another cluster at every endpoint.
     Current,
     /// HTTP 401 is an ordinary failure to connect, and a download sends its token even without TLS.
     FirstRelease,
@@ -104,10 +138,7 @@ impl ApiVersion {
     pub(crate) fn connect_error(self, tries: Vec<EndpointError>, rejected: &[String]) -> Error {
         let all_rejected = !tries.is_empty() && tries.iter().all(|it| rejected.contains(&it.endpoint));
         match self {
-            ApiVersion::Current if all_rejected => {
-                let message = format!("authentication failed at {}", Tries(&tries));
-                Error::Refused(Problem::new(Code::Unauthenticated, message))
-            }
+            ApiVersion::Current if all_rejected => Error::Refused(authentication_failed(&tries)),
             _ => Error::Unavailable(Unavailable::Unreachable(tries)),
         }
     }
@@ -137,10 +168,14 @@ pub struct Unknown {
 
 impl fmt::Display for Unknown {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(problem) = self.last.as_ref().filter(|problem| is_other_cluster(problem)) {
+            return write!(f, "{problem}. The call may have taken effect in the session's own cluster");
+        }
         write!(f, "unknown: {} of the call's attempts ", self.unanswered)?;
         f.write_str(if self.unanswered == 1 { "was not answered" } else { "were not answered" })?;
         if let Some(problem) = &self.last {
-            write!(f, " (the last response was {problem})")?;
+            // Its message would say that nothing was done, which is true only of that attempt.
+            write!(f, " (the last response was {})", problem.code)?;
         }
         f.write_str("; the call may have taken effect, or may still do so: repeat it, or check with get")
     }

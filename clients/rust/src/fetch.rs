@@ -17,6 +17,7 @@ use tokio::net::TcpStream;
 
 use crate::dial::dial;
 use crate::error::{ApiVersion, EndpointError, Error, Unavailable};
+use crate::resolver::Resolver;
 use crate::tls::{self, Tls};
 use crate::token::require_private;
 use crate::{Bearer, Endpoint};
@@ -148,7 +149,7 @@ async fn ask(
         let response = sender.send_request(request).await.map_err(|error| cause(&error, tls))?;
         if response.status().is_server_error() { Err(AddressError::Response(response)) } else { Ok(response) }
     };
-    let response = match dial(endpoint, within, request).await {
+    let response = match dial(endpoint, &Resolver::default(), within, request).await {
         Ok(response) | Err(AddressError::Response(response)) => response,
         Err(AddressError::Unreachable(cause)) => return Err(unreachable(cause)),
     };

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use api::wire;
 
-use crate::machine::{Instance, slot_number};
+use crate::machine::Instance;
 use crate::validity::Validity;
 use crate::{Clock, Instant};
 
@@ -19,8 +19,9 @@ pub struct Grant {
     lease: Arc<(String, String)>,
     token: u64,
     session_instance: u64,
-    /// Set only for a pool slot.
-    pub(crate) slot_instance: Option<Instance>,
+    /// Set only for a pool slot, and for a grant from `hold_queued`.
+    pub(crate) own_instance: Option<Instance>,
+    slot: Option<u32>,
     since: Instant,
     ttl: Duration,
     extend_after: Duration,
@@ -32,7 +33,7 @@ impl Grant {
     pub(crate) fn new(
         grant: wire::Grant,
         session_instance: u64,
-        slot_instance: Option<Instance>,
+        own_instance: Option<Instance>,
         validity: Arc<Validity>,
         clock: Arc<dyn Clock>,
     ) -> Grant {
@@ -40,7 +41,8 @@ impl Grant {
             lease: Arc::new((grant.namespace, grant.name)),
             token: grant.token,
             session_instance,
-            slot_instance,
+            own_instance,
+            slot: validity.slot(grant.slot),
             since: validity.since(&*clock),
             ttl: Duration::from_millis(grant.ttl_ms),
             extend_after: Duration::from_millis(grant.extend_after_ms),
@@ -67,17 +69,18 @@ impl Grant {
 
     /// The slot's number, if the grant comes from [`Session::hold_slot`](crate::Session::hold_slot).
     pub fn slot(&self) -> Option<u32> {
-        self.slot_instance.and_then(|_| slot_number(self.name()))
+        self.slot
     }
 
-    /// The instance that holds the grant: the session's, or a separate one for a pool slot. Keep it
-    /// secret: it proves that a call comes from the holder.
+    /// The instance that holds the grant: the session's, or a separate one for a pool slot and for
+    /// [`Session::hold_queued`](crate::Session::hold_queued). Keep it secret: it proves that a call
+    /// comes from the holder.
     pub fn instance(&self) -> u64 {
         self.instance_or(self.session_instance)
     }
 
     pub(crate) fn instance_or(&self, session_instance: u64) -> u64 {
-        self.slot_instance.map_or(session_instance, |instance| instance.0)
+        self.own_instance.map_or(session_instance, |instance| instance.0)
     }
 
     /// The time since the program received the grant, on the session's clock. An extend does not

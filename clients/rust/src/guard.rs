@@ -16,7 +16,8 @@ use std::time::Duration;
 
 use api::wire;
 
-use crate::mailbox::Command;
+use crate::machine::Request;
+use crate::mailbox::{CallMode, Command};
 use crate::session::{SessionState, WAIT_SLACK};
 use crate::{Acquire, Claim, Error, Grant, Instant, Loss, LossReason, PoolSizeWarning, Session};
 
@@ -35,6 +36,8 @@ pub struct Guard {
     grant: Grant,
     /// Set by `into_grant`: dropping the guard must not release the lease.
     detached: bool,
+    /// Whether noticing an expiry releases the grant, which may still exist in the cluster.
+    pub(crate) releases_on_expiry: bool,
     pub(crate) pool_warning: Option<Box<PoolSizeWarning>>,
 }
 
@@ -49,9 +52,20 @@ impl Session {
         self.grant(wire::Call::Acquire(acquire.into_call()), within, None).await
     }
 
-    /// Acquires a lease, and extends it automatically until the guard is dropped.
+    /// Acquires a lease, and extends it automatically until the guard is dropped. Refused with
+    /// `held` if this session already holds or awaits the lease; see [`Session::hold_queued`].
     pub async fn hold(&self, acquire: Acquire) -> Result<Guard, Error> {
         self.acquire(acquire).await.map(|grant| self.guard(grant))
+    }
+
+    /// Like [`Session::hold`], but each call is a separate client of the cluster. The tasks of one
+    /// session therefore queue for a lease like separate processes. A task that already holds the
+    /// lease waits for itself.
+    pub async fn hold_queued(&self, acquire: Acquire) -> Result<Guard, Error> {
+        let within = acquire.timeout.map(|timeout| timeout.saturating_add(WAIT_SLACK));
+        let request = Request::Call(wire::Call::Acquire(acquire.into_call()));
+        let response = self.ask_as(CallMode::OwnInstance, request, within).await?;
+        Ok(self.guard(self.grant_in(response, None)?))
     }
 
     /// Like [`Session::hold`], but never waits, so it ignores the timeout. If the lease is not
@@ -65,7 +79,7 @@ impl Session {
     /// releasing or dropping one ends the grant for all.
     pub fn guard(&self, grant: Grant) -> Guard {
         self.keep(&grant);
-        Guard { session: self.clone(), grant, detached: false, pool_warning: None }
+        Guard { session: self.clone(), grant, detached: false, releases_on_expiry: true, pool_warning: None }
     }
 }
 
@@ -114,7 +128,11 @@ impl Guard {
         }
         let extend = self.grant.extend_call(self.session.instance(), self.grant.ttl());
         let call = wire::Call::Extend(wire::Extend { value: Some(value.into()), ..extend });
-        self.session.grant(call, Some(within), Some(self.grant.validity.clone())).await.map(|_| ())
+        let result = self.session.grant(call, Some(within), Some(self.grant.validity.clone())).await;
+        if matches!(&result, Err(Error::Refused(problem)) if problem.code == wire::Code::Ending) {
+            self.grant.validity.set_extend_refusal(LossReason::Revoked { reason: None });
+        }
+        result.map(|_| ())
     }
 
     /// Whether the program may act as the holder now. See [`Grant::is_held`].
@@ -139,11 +157,27 @@ impl Guard {
         self.grant.validity.extend_refusal()
     }
 
+    /// Resolves when the program should stop its work: when [`Guard::ending`] is set, or when the
+    /// lease is lost. After a revoke, the lease is still held, so the program can finish a step and
+    /// release it. The operator's reason may reach [`Guard::ending`] a moment later.
+    ///
+    /// Like [`Guard::lost`], the future is cancel safe and does not borrow the guard.
+    pub fn until_ending(&self) -> impl Future<Output = LossReason> + Send + use<> {
+        let (lost, grant) = (self.lost(), self.grant.clone());
+        async move {
+            tokio::select! {
+                biased;
+                loss = lost => loss.why,
+                why = grant.validity.until_extend_refusal() => why,
+            }
+        }
+    }
+
     /// Resolves with the reason once the lease is lost, or immediately if it is already lost. The
     /// future is cancel safe and does not borrow the guard. Any number of these futures may wait at
     /// once.
     pub fn lost(&self) -> impl Future<Output = Loss> + Send + use<> {
-        lost(self.session.shared.clone(), self.grant.clone())
+        lost(self.session.shared.clone(), self.grant.clone(), self.releases_on_expiry)
     }
 
     /// Returns the grant without releasing it. The session keeps extending it until the session
@@ -163,17 +197,21 @@ impl Guard {
     pub async fn release_with_cooldown(self, cooldown: Duration) -> Result<(), Error> {
         self.session.release_with_cooldown(&self.grant, cooldown).await
     }
-}
 
-impl Drop for Guard {
-    fn drop(&mut self) {
-        if self.detached {
-            return;
-        }
+    /// Ends the belief, and releases the lease in the background.
+    pub(crate) fn give_up(&self) {
         let gone = matches!(self.grant.validity.over(), Some(LossReason::Released | LossReason::Ended(_)));
         self.grant.validity.end(LossReason::Released);
         if !gone {
             release_in_background(&self.session.shared, &self.grant);
+        }
+    }
+}
+
+impl Drop for Guard {
+    fn drop(&mut self) {
+        if !self.detached {
+            self.give_up();
         }
     }
 }
@@ -185,7 +223,7 @@ impl std::fmt::Debug for Guard {
 }
 
 // Cancel safe: the future holds nothing that other futures wait for.
-async fn lost(session: Arc<SessionState>, grant: Grant) -> Loss {
+async fn lost(session: Arc<SessionState>, grant: Grant, releases_on_expiry: bool) -> Loss {
     let token = grant.token();
     loop {
         // Register before checking, so that a change in between is not missed.
@@ -200,7 +238,7 @@ async fn lost(session: Arc<SessionState>, grant: Grant) -> Loss {
         let now = session.clock.now();
         if until <= now {
             grant.validity.expire(now);
-            if grant.validity.is_over() {
+            if grant.validity.is_over() && releases_on_expiry {
                 // An extend may have succeeded at this very moment. Release the grant, because the
                 // caller no longer uses it.
                 release_in_background(&session, &grant);
@@ -223,7 +261,7 @@ fn release_in_background(session: &SessionState, grant: &Grant) {
         namespace,
         name,
         token: grant.token(),
-        instance: grant.slot_instance,
+        instance: grant.own_instance,
     });
 }
 

@@ -2,6 +2,7 @@
 
 use api::wire;
 
+use crate::mailbox::CallMode;
 use crate::session::unexpected;
 use crate::{Error, Session, environment};
 
@@ -21,8 +22,8 @@ impl Session {
     /// Without the first two, the first call waits for the cluster without a limit.
     ///
     /// # Errors
-    /// `bad_name` if `TENURE_HOLDER` is empty or invalid, and `unauthenticated` if every endpoint
-    /// rejects the credential.
+    /// `bad_name` if `TENURE_HOLDER` is empty or invalid, `unauthenticated` if every endpoint
+    /// rejects the credential, and [another cluster](Error::is_other_cluster).
     pub async fn default_holder(&self) -> Result<String, Error> {
         if let Some(holder) = &self.holder {
             return Ok(holder.to_string());
@@ -30,7 +31,7 @@ impl Session {
         if let Some(holder) = environment::holder().map_err(|error| error.refusal())? {
             return Ok(holder);
         }
-        let required = self.read_credential_holder(true).await?;
+        let required = self.read_credential_holder(CallMode::Waiting).await?;
         Ok(required.unwrap_or_else(|| self.shared.generated_holder.get_or_init(generate).to_string()))
     }
 
@@ -38,17 +39,18 @@ impl Session {
     /// if it may use several, or if the server is too old to say. The first call asks a member,
     /// within the session's deadline.
     pub async fn credential_holder(&self) -> Result<Option<String>, Error> {
-        self.read_credential_holder(false).await
+        self.read_credential_holder(CallMode::Immediate).await
     }
 
-    async fn read_credential_holder(&self, waits: bool) -> Result<Option<String>, Error> {
+    async fn read_credential_holder(&self, mode: CallMode) -> Result<Option<String>, Error> {
         self.shared.mailbox.origin.check()?;
         if let Some(known) = self.shared.credential_holder.get() {
             return Ok(known.as_deref().map(str::to_owned));
         }
         // The state machine fills in the field `agent`.
         let hello = wire::Hello { version: api::VERSION, agent: String::new(), needs: None };
-        let reply = self.reply(wire::Call::Hello(hello), (!waits).then_some(self.deadline)).await?;
+        let within = (mode == CallMode::Immediate).then_some(self.deadline);
+        let reply = self.reply(mode, wire::Call::Hello(hello), within).await?;
         let wire::Reply::Welcome(welcome) = reply else { return Err(unexpected()) };
         self.shared.credential_holder.get_or_init(|| welcome.holder.as_deref().map(Box::from));
         Ok(welcome.holder)

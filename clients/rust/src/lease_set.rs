@@ -9,7 +9,7 @@ use futures_util::future::{join_all, select_all};
 use crate::clock::millis;
 use crate::machine::{Request, Response, normalized};
 use crate::session::unexpected;
-use crate::{Error, Guard, LeaseSetError, Loss, Session};
+use crate::{Error, Guard, LeaseSetError, Loss, LossReason, Session};
 
 /// The arguments of [`Session::hold_all`].
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,7 +61,7 @@ impl LeaseSet {
 /// One [`Guard`] for each name of a [`LeaseSet`], in the same order.
 #[derive(Debug)]
 #[must_use = "guards that are dropped release their leases"]
-pub struct Guards(Vec<Guard>);
+pub struct Guards(pub(crate) Vec<Guard>);
 
 impl Session {
     /// Waits until this session holds all the leases at once. Callers cannot deadlock each other,
@@ -106,6 +106,12 @@ impl Guards {
     /// Resolves when any of the leases is lost. See [`Guard::lost`].
     pub fn lost(&self) -> impl Future<Output = Loss> + Send + use<> {
         let first = select_all(self.iter().map(|guard| Box::pin(guard.lost())));
+        async { first.await.0 }
+    }
+
+    /// Resolves when any of the leases is revoked or lost. See [`Guard::until_ending`].
+    pub fn until_ending(&self) -> impl Future<Output = LossReason> + Send + use<> {
+        let first = select_all(self.iter().map(|guard| Box::pin(guard.until_ending())));
         async { first.await.0 }
     }
 

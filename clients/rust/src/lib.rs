@@ -35,6 +35,7 @@
 //! | [`Namespace`] | builds claims in the namespace that `TENURE_NAMESPACE` names |
 //! | [`Session`] | one connection for many leases and concurrent calls, with retries and failover |
 //! | [`Guard`] | a lease that is extended automatically, and released on drop |
+//! | [`Election`], [`Term`] | leader election; [`Election::lead`] leads for a service's whole life |
 //! | [`Grant`] | a lease that the program extends and releases itself |
 //! | [`LeaseSet`], [`Guards`] | several leases that are held together; see [`Session::hold_all`] |
 //! | [`Period`], [`Job`] | a job that runs once a period; see [`Session::once`] |
@@ -73,9 +74,11 @@ mod backoff;
 mod belief;
 mod call;
 mod clock;
+mod closing;
 #[doc(hidden)]
 pub mod compat;
 mod dial;
+mod election;
 mod endpoint;
 mod environment;
 mod error;
@@ -96,10 +99,14 @@ mod operations;
 mod options;
 mod period;
 mod pool;
+mod rejections;
+mod resolver;
 mod secret_file;
 mod session;
 mod small_map;
 mod task;
+#[cfg(feature = "testing")]
+pub mod testing;
 mod tls;
 mod token;
 mod transport;
@@ -119,11 +126,12 @@ struct Readme;
 
 pub use api;
 pub use api::wire::{
-    Checked, Code, Count, Counted, Ends, Event, Free, History, Kind, Lease, List, NAMESPACE_DEFAULT, Page,
-    Pin, Problem, Revoke, Unpin, Watch, What,
+    Checked, Code, Count, Counted, Ends, Event, Free, GetQueue, History, Kind, Lease, LeaseQueue, List,
+    NAMESPACE_DEFAULT, Page, Pin, Problem, Revoke, Unpin, Watch, What,
 };
 pub use call::*;
 pub use clock::{Clock, HolderClock, Instant};
+pub use election::{Election, Health, Leader, Observer, Term};
 pub use endpoint::{Endpoint, InvalidEndpoint, PORT_DEFAULT};
 pub use environment::EnvError;
 pub use error::*;

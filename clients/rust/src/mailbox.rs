@@ -23,7 +23,13 @@ use crate::{Error, Instant, LossReason};
 /// A message from a caller to the session's task.
 pub(crate) enum Command {
     /// Perform a request and return its result.
-    Ask { op: OpId, ask: Request, ends: Option<Instant>, answer: oneshot::Sender<Result<Response, Error>> },
+    Ask {
+        op: OpId,
+        ask: Request,
+        mode: CallMode,
+        ends: Option<Instant>,
+        answer: oneshot::Sender<Result<Response, Error>>,
+    },
     /// Start a watch. The result reports its start, and the events go to `feed`.
     Watch {
         op: OpId,
@@ -40,6 +46,30 @@ pub(crate) enum Command {
     Disown { namespace: String, name: String, token: u64, instance: Option<Instance> },
     /// Close the session.
     Close { done: oneshot::Sender<()> },
+}
+
+/// How the session's task treats a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum CallMode {
+    /// The call is retried until its deadline.
+    Immediate,
+    /// The call also ends if every endpoint rejects the session (see `rejections`).
+    Waiting,
+    /// The same, for an acquire that gets an instance of its own.
+    OwnInstance,
+}
+
+impl CallMode {
+    pub(crate) fn of(request: &Request) -> CallMode {
+        match request {
+            Request::Call(wire::Call::Acquire(wire::Acquire { timeout_ms: Some(0), .. })) => {
+                CallMode::Immediate
+            }
+            Request::Call(wire::Call::Acquire(_) | wire::Call::Wait(_)) => CallMode::Waiting,
+            Request::HoldAll { timeout, .. } if timeout.is_none_or(|it| !it.is_zero()) => CallMode::Waiting,
+            _ => CallMode::Immediate,
+        }
+    }
 }
 
 /// Which grants in a request's result are new to the caller. An extend also returns a grant, but

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use api::wire::{Code, LOCKS_CLUSTER_VERSION, Problem};
 
+use crate::mailbox::CallMode;
 use crate::period::is_done;
 use crate::{Acquire, Error, Guard, Instant, Period, Session};
 
@@ -56,8 +57,10 @@ impl Session {
     /// The session reads that limit after it has won the lease, and retries until the timeout. If
     /// the read fails, or the period is too long, it releases the lease without a cooldown.
     pub async fn once(&self, acquire: Acquire, period: Period) -> Result<Once, Error> {
+        let mode =
+            if acquire.timeout == Some(Duration::ZERO) { CallMode::Immediate } else { CallMode::Waiting };
         // Otherwise an old cluster would refuse only the release, after the job has run.
-        self.require_cluster_version(LOCKS_CLUSTER_VERSION).await?;
+        self.check_cluster_version(mode, LOCKS_CLUSTER_VERSION).await?;
         let timeout_at = self.now().after(acquire.timeout.unwrap_or(Duration::MAX));
         let queue_until = timeout_at.min(self.now().after(period.counted()));
         loop {
@@ -100,7 +103,7 @@ impl Session {
             }
         };
         let Err(error) = lease.and_then(|lease| period.check_limit(&lease).map_err(Error::Refused)) else {
-            return Ok(Job { held_before: guard.held_for(), guard, period });
+            return Ok(Job::new(guard, period));
         };
         // If this fails, the session retries in the background.
         let _ = guard.release().await;
@@ -109,6 +112,10 @@ impl Session {
 }
 
 impl Job {
+    pub(crate) fn new(guard: Guard, period: Period) -> Job {
+        Job { held_before: guard.held_for(), guard, period }
+    }
+
     /// Records a success: releases the lease with a cooldown until the next run is due.
     ///
     /// # Errors

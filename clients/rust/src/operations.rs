@@ -5,6 +5,7 @@ use std::time::Duration;
 use api::wire;
 
 use crate::machine::Request;
+use crate::mailbox::CallMode;
 use crate::session::unexpected;
 use crate::{Error, Grant, LossReason, Revocation, Session, Transfer};
 
@@ -39,12 +40,17 @@ impl Session {
 
     /// Reads one lease.
     pub async fn get(&self, namespace: &str, name: &str) -> Result<wire::Lease, Error> {
-        let call = wire::Call::Get(wire::Get {
-            namespace: namespace.to_owned(),
-            name: name.to_owned(),
-            stale: false,
-        });
-        self.answer(call).await.and_then(lease)
+        self.answer(get(namespace, name)).await.and_then(lease)
+    }
+
+    /// Like [`Session::get`], as the first step of a waiting call.
+    pub(crate) async fn get_for_watch(&self, namespace: &str, name: &str) -> Result<wire::Lease, Error> {
+        self.reply(CallMode::Waiting, get(namespace, name), Some(self.deadline)).await.and_then(lease)
+    }
+
+    /// Lists the waiters of a lease, in order. An older server refuses with `bad_request`.
+    pub async fn queue(&self, queue: wire::GetQueue) -> Result<wire::LeaseQueue, Error> {
+        self.answer(wire::Call::Queue(queue)).await.and_then(waiters)
     }
 
     /// Reads a page of leases.
@@ -82,15 +88,19 @@ impl Session {
         let timeout_ms = timeout.map(crate::clock::millis);
         let call = wire::Call::Wait(wire::Wait { namespace, name, after, timeout_ms });
         let within = timeout.map(|timeout| timeout.saturating_add(crate::session::WAIT_SLACK));
-        self.reply(call, within).await.and_then(free)
+        self.reply(CallMode::Waiting, call, within).await.and_then(free)
     }
 
     /// Checks that the cluster version is at least `version`. Otherwise the call is refused with
     /// the code `version`.
     pub async fn require_cluster_version(&self, version: u32) -> Result<(), Error> {
+        self.check_cluster_version(CallMode::Immediate, version).await
+    }
+
+    pub(crate) async fn check_cluster_version(&self, mode: CallMode, version: u32) -> Result<(), Error> {
         // The state machine fills in the field `agent`.
         let hello = wire::Hello { version: api::VERSION, agent: String::new(), needs: Some(version) };
-        match self.answer(wire::Call::Hello(hello)).await {
+        match self.reply(mode, wire::Call::Hello(hello), Some(self.deadline)).await {
             // An old server does not know the field `needs`.
             Err(Error::Refused(problem)) if problem.code == wire::Code::BadRequest => {
                 let message = format!(
@@ -104,8 +114,16 @@ impl Session {
     }
 
     async fn answer(&self, call: wire::Call) -> Result<wire::Reply, Error> {
-        self.reply(call, Some(self.deadline)).await
+        self.reply(CallMode::Immediate, call, Some(self.deadline)).await
     }
+}
+
+fn get(namespace: &str, name: &str) -> wire::Call {
+    wire::Call::Get(wire::Get { namespace: namespace.to_owned(), name: name.to_owned(), stale: false })
+}
+
+fn waiters(reply: wire::Reply) -> Result<wire::LeaseQueue, Error> {
+    if let wire::Reply::Queue(queue) = reply { Ok(queue) } else { Err(unexpected()) }
 }
 
 fn free(reply: wire::Reply) -> Result<wire::Free, Error> {

@@ -14,9 +14,10 @@ use rand::rngs::SysRng;
 use tokio::sync::oneshot;
 
 use crate::clock::millis;
+use crate::closing::Closing;
 use crate::error::ApiVersion;
 use crate::machine::{OpId, Request, Response};
-use crate::mailbox::{Command, Mailbox, NewGrants};
+use crate::mailbox::{CallMode, Command, Mailbox, NewGrants};
 use crate::namespace_warning::warn_if_unexpected;
 use crate::task::Task;
 use crate::validity::Validity;
@@ -46,6 +47,7 @@ pub(crate) struct SessionState {
     /// The field `holder` of a welcome, once a caller has asked for it.
     pub(crate) credential_holder: OnceLock<Option<Box<str>>>,
     pub(crate) generated_holder: OnceLock<Box<str>>,
+    pub(crate) closing: Closing,
 }
 
 impl Drop for SessionState {
@@ -122,13 +124,19 @@ impl Session {
     }
 
     /// The first handle to the task that reads `mailbox`.
-    pub(crate) fn new(mailbox: Arc<Mailbox>, clock: Arc<dyn Clock>, instance: u64, deadline: Duration) -> Session {
+    pub(crate) fn new(
+        mailbox: Arc<Mailbox>,
+        clock: Arc<dyn Clock>,
+        instance: u64,
+        deadline: Duration,
+    ) -> Session {
         let state = SessionState {
             mailbox,
             clock,
             instance,
             credential_holder: OnceLock::new(),
             generated_holder: OnceLock::new(),
+            closing: Closing::default(),
         };
         Session { shared: Arc::new(state), deadline, holder: None }
     }
@@ -205,7 +213,7 @@ impl Session {
             namespace,
             name,
             token: grant.token(),
-            instance: grant.slot_instance,
+            instance: grant.own_instance,
         });
     }
 
@@ -253,7 +261,13 @@ impl Session {
 
     /// Closes the session without releasing its grants. Calls in flight fail as unavailable or
     /// unknown.
+    ///
+    /// A running [`Election::lead`](crate::Election::lead) first gets up to 3 s to end its work and
+    /// to release its lease.
     pub async fn close(self) {
+        if !self.shared.mailbox.origin.is_inherited() {
+            self.shared.closing.request().await;
+        }
         let (done, closed) = oneshot::channel();
         self.shared.mailbox.post(Command::Close { done });
         let _ = closed.await;
@@ -304,16 +318,26 @@ impl Session {
 
     pub(crate) async fn reply(
         &self,
+        mode: CallMode,
         call: wire::Call,
         within: Option<Duration>,
     ) -> Result<wire::Reply, Error> {
-        match self.ask(Request::Call(call), within).await? {
+        match self.ask_as(mode, Request::Call(call), within).await? {
             Response::Reply(reply) => Ok(reply),
             _ => Err(unexpected()),
         }
     }
 
     pub(crate) async fn ask(&self, ask: Request, within: Option<Duration>) -> Result<Response, Error> {
+        self.ask_as(CallMode::of(&ask), ask, within).await
+    }
+
+    pub(crate) async fn ask_as(
+        &self,
+        mode: CallMode,
+        ask: Request,
+        within: Option<Duration>,
+    ) -> Result<Response, Error> {
         let origin = &self.shared.mailbox.origin;
         origin.check()?;
         warn_if_unexpected(&ask);
@@ -328,7 +352,7 @@ impl Session {
             Request::Call(call) => call.has_effect(),
             Request::HoldAll { .. } => true,
         };
-        let posted = self.shared.mailbox.post(Command::Ask { op, ask, ends, answer });
+        let posted = self.shared.mailbox.post(Command::Ask { op, ask, mode, ends, answer });
         let result = poll_fn(|cx| {
             if origin.is_inherited() {
                 Poll::Ready(None)

@@ -15,7 +15,9 @@ use crate::alarm::Alarm;
 use crate::error::ApiVersion;
 use crate::feed::Feed;
 use crate::machine::{Config, Effect, End, Input, LinkId, Machine, OpId, Request, Response};
-use crate::mailbox::{Command, Mailbox, NewGrants, Queue};
+use crate::mailbox::{CallMode, Command, Mailbox, NewGrants, Queue};
+use crate::rejections::{Rejection, Rejections};
+use crate::resolver::Resolver;
 use crate::small_map::SmallMap;
 use crate::transport::Transport;
 use crate::{
@@ -33,6 +35,7 @@ pub(crate) struct Task {
     now: Instant,
     mailbox: Arc<Mailbox>,
     endpoints: Vec<Endpoint>,
+    resolver: Resolver,
     tls: Option<Tls>,
     token: Option<Bearer>,
     connect_timeout: Duration,
@@ -41,6 +44,8 @@ pub(crate) struct Task {
     api_version: ApiVersion,
     /// The endpoints at which the latest connection failed with HTTP 401.
     rejected: Vec<String>,
+    /// Empty while the session is connected.
+    rejections: Rejections,
     /// In the order of their ids.
     transports: Vec<Transport>,
     answers: SmallMap<OpId, Caller>,
@@ -55,6 +60,7 @@ pub(crate) struct Task {
 struct Caller {
     answer: oneshot::Sender<Result<Response, Error>>,
     new_grants: NewGrants,
+    mode: CallMode,
 }
 
 struct Shutdown {
@@ -90,6 +96,7 @@ impl Task {
             now: Instant::ZERO,
             mailbox,
             endpoints: options.endpoints,
+            resolver: Resolver::default(),
             tls: options.tls,
             token: options.token,
             connect_timeout: options.connect_timeout,
@@ -97,6 +104,7 @@ impl Task {
             on_foreign: binding.on_foreign,
             api_version,
             rejected: Vec::new(),
+            rejections: Rejections::default(),
             transports: Vec::with_capacity(1),
             answers: SmallMap::default(),
             feeds: BTreeMap::new(),
@@ -121,12 +129,16 @@ impl Task {
     /// Records who waits for a command, and returns its input for the state machine.
     fn accept(&mut self, command: Command) -> Input {
         match command {
-            Command::Ask { op, ask, ends, answer } => {
-                self.answers.insert(op, Caller { answer, new_grants: NewGrants::of(&ask) });
+            Command::Ask { op, mut ask, mode, ends, answer } => {
+                if let (CallMode::OwnInstance, Request::Call(wire::Call::Acquire(acquire))) = (mode, &mut ask)
+                {
+                    self.machine.give_own_instance(acquire);
+                }
+                self.add_caller(op, Caller { answer, new_grants: NewGrants::of(&ask), mode });
                 Input::Ask { op, ask, ends }
             }
             Command::Watch { op, watch, ends, answer, feed } => {
-                self.answers.insert(op, Caller { answer, new_grants: NewGrants::None });
+                self.add_caller(op, Caller { answer, new_grants: NewGrants::None, mode: CallMode::Waiting });
                 self.feeds.insert(op, feed);
                 Input::Ask { op, ask: Request::Call(wire::Call::Watch(watch)), ends }
             }
@@ -142,6 +154,32 @@ impl Task {
                 Input::Disown { namespace, name, token, instance }
             }
             Command::Close { done } => self.end(Some(done)),
+        }
+    }
+
+    fn add_caller(&mut self, op: OpId, caller: Caller) {
+        // The rejections may be 10 s old. A new call gets a new attempt at each endpoint.
+        if caller.mode != CallMode::Immediate && self.rejection().is_some() {
+            self.rejections.clear();
+            self.machine.restart_connecting(self.now);
+        }
+        self.answers.insert(op, caller);
+    }
+
+    /// The error of waiting calls, if every endpoint rejects the session.
+    fn rejection(&self) -> Option<wire::Problem> {
+        let is_enabled = self.api_version == ApiVersion::Current && self.machine.link().is_none();
+        is_enabled.then(|| self.rejections.problem(&self.endpoints, self.machine.cluster()))?
+    }
+
+    fn fail_waiting_calls(&mut self, problem: &wire::Problem, cx: &mut Context<'_>) {
+        let waiting = self.answers.iter().filter(|(_, caller)| caller.mode != CallMode::Immediate);
+        let mut effects = Vec::new();
+        for op in waiting.map(|(op, _)| op).chain(self.feeds.keys()) {
+            self.machine.fail(self.now, *op, problem.clone(), &mut effects);
+        }
+        for effect in effects {
+            self.carry_out(effect, cx);
         }
     }
 
@@ -173,19 +211,30 @@ impl Task {
             }
             _ => {}
         }
-        let is_welcome = matches!(&input, Input::Answer { frame, .. } if is_welcome(frame));
+        let welcome = welcome_of(&input);
+        let may_reject = welcome.is_some() || matches!(input, Input::Lost { .. });
         // One reading is a safe send time for all frames of this step, because they are sent after
         // it.
         self.now = self.clock.now();
         self.machine.step(self.now, input, &mut effects);
+        if let Some((link, cluster)) = &welcome
+            && self.machine.cluster().is_some_and(|own| own != cluster)
+            && let Some(transport) = self.transport(*link)
+        {
+            transport.rejection = Some(Rejection::Foreign(cluster.clone()));
+        }
         for effect in effects {
             self.carry_out(effect, cx);
         }
         if let Some(link) = self.machine.link().filter(|link| Some(*link) != linked) {
+            self.rejections.clear();
             self.report_connected(link);
         }
-        if is_welcome {
+        if welcome.is_some() {
             self.take_cluster();
+        }
+        if may_reject && let Some(problem) = self.rejection() {
+            self.fail_waiting_calls(&problem, cx);
         }
     }
 
@@ -215,7 +264,14 @@ impl Task {
             Effect::Open { link, endpoint } => {
                 let endpoint = self.endpoints[endpoint].clone();
                 let credentials = (self.tls.clone(), self.token.clone());
-                self.transports.push(Transport::open(link, endpoint, credentials, self.connect_timeout));
+                let resolver = self.resolver.clone();
+                self.transports.push(Transport::open(
+                    link,
+                    endpoint,
+                    resolver,
+                    credentials,
+                    self.connect_timeout,
+                ));
             }
             Effect::Send { link, frame } => self.send(link, &frame),
             Effect::Ping { link } => {
@@ -238,7 +294,7 @@ impl Task {
                     }
                     error => error,
                 });
-                if let Some(Caller { answer, new_grants }) = self.answers.remove(&op)
+                if let Some(Caller { answer, new_grants, .. }) = self.answers.remove(&op)
                     && let Err(result) = answer.send(result)
                 {
                     self.mailbox.disown(result, &new_grants);
@@ -269,8 +325,11 @@ impl Task {
         let transport = self.transports.remove(at);
         let endpoint = transport.endpoint.to_string();
         self.rejected.retain(|it| *it != endpoint);
-        if transport.unauthenticated {
+        if matches!(transport.rejection, Some(Rejection::Unauthenticated(_))) {
             self.rejected.push(endpoint.clone());
+        }
+        if self.machine.link().is_none() {
+            self.rejections.record(&transport.endpoint, transport.rejection);
         }
         let is_cut_off = self.machine.link().is_none_or(|linked| linked == link);
         if let Some(callback) = self.on_link.as_ref().filter(|_| is_cut_off) {
@@ -321,8 +380,11 @@ impl Task {
     }
 }
 
-fn is_welcome(frame: &wire::ServerFrame) -> bool {
-    matches!(frame.reply, Some(wire::Reply::Welcome(_)))
+/// The connection and the cluster id of a welcome.
+fn welcome_of(input: &Input) -> Option<(LinkId, String)> {
+    let Input::Answer { link, frame } = input else { return None };
+    let Some(wire::Reply::Welcome(welcome)) = &frame.reply else { return None };
+    Some((*link, welcome.cluster.clone()))
 }
 
 impl Future for Task {

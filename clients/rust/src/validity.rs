@@ -19,6 +19,8 @@ pub(crate) struct Validity {
     pub(crate) origin: Origin,
     /// When a caller first received the grant.
     since: OnceLock<Instant>,
+    /// The number of a pool slot. Only the response to the acquire has it, not those to extends.
+    slot: OnceLock<u32>,
     reasons: Mutex<Reasons>,
     changed: Notify,
 }
@@ -40,6 +42,7 @@ impl Validity {
             until: AtomicU64::new(UNCONFIRMED),
             origin: Origin::default(),
             since: OnceLock::new(),
+            slot: OnceLock::new(),
             reasons: Mutex::new(Reasons::default()),
             changed: Notify::new(),
         })
@@ -57,6 +60,11 @@ impl Validity {
         *self.since.get_or_init(|| clock.now())
     }
 
+    /// The number of the pool slot, if this or an earlier response has `reported` one.
+    pub(crate) fn slot(&self, reported: Option<u32>) -> Option<u32> {
+        reported.map(|slot| self.slot.get_or_init(|| slot)).or(self.slot.get()).copied()
+    }
+
     /// Extends the belief, unless it has ended permanently.
     pub(crate) fn hold(&self, safe_until: Option<Instant>) {
         let Some(until) = safe_until else { return };
@@ -69,10 +77,27 @@ impl Validity {
         }
     }
 
-    /// Records why the grant can no longer be extended.
+    /// Records why the grant can no longer be extended. Keeps the operator's reason, which a watch
+    /// can report before an extend is refused.
     pub(crate) fn set_extend_refusal(&self, why: LossReason) {
-        self.reasons().extend_refusal = Some(why);
+        let mut reasons = self.reasons();
+        if why.reason().is_some() || reasons.extend_refusal.as_ref().and_then(LossReason::reason).is_none() {
+            reasons.extend_refusal = Some(why);
+        }
+        drop(reasons);
         self.changed.notify_waiters();
+    }
+
+    /// Resolves when the grant can no longer be extended.
+    pub(crate) async fn until_extend_refusal(&self) -> LossReason {
+        loop {
+            // Register before checking, so that a change in between is not missed.
+            let changed = self.changed.notified();
+            if let Some(why) = self.extend_refusal() {
+                return why;
+            }
+            changed.await;
+        }
     }
 
     /// Ends the belief permanently. Only the first reason is kept.

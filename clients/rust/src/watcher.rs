@@ -49,6 +49,17 @@ impl Session {
         watcher.revision = after.unwrap_or(watching.revision);
         Ok(watcher)
     }
+
+    /// Watches one lease after a revision.
+    pub(crate) async fn watch_lease(
+        &self,
+        namespace: &str,
+        name: &str,
+        after: u64,
+    ) -> Result<Watcher, Error> {
+        let (namespace, name) = (namespace.to_owned(), Some(name.to_owned()));
+        self.watch(wire::Watch { namespace, name, prefix: None, after: Some(after) }).await
+    }
 }
 
 impl Watcher {

@@ -54,6 +54,11 @@ impl Op {
 }
 
 impl Machine {
+    /// Gives an acquire a new instance, so that it queues like that of another session.
+    pub(crate) fn give_own_instance(&mut self, acquire: &mut wire::Acquire) {
+        (acquire.instance, acquire.seq) = (Some(self.instances.add()), Some(self.next_seq()));
+    }
+
     /// Whether the grant needs a confirmation, because it is unconfirmed or its `safe_until` has
     /// already passed.
     pub(super) fn must_confirm(now: Instant, attempt: &Attempt, grant: &wire::Grant) -> bool {
@@ -65,13 +70,16 @@ impl Machine {
         let by = self.next_own_op();
         let Some(op) = self.ops.get_mut(&id) else { return };
         let Some(Call::Acquire(acquire)) = op.call() else { return };
-        let call = confirming(acquire, grant);
+        let mut call = confirming(acquire, grant);
         if acquire.slots.is_some() {
             op.slot = Part::from(&call).own_lease(self.instances);
         }
         op.stage = Stage::Confirming { by, token: grant.token };
         self.arm_op(id);
         let window = Duration::from_millis(grant.ttl_ms).clamp(WINDOW_MIN, WINDOW_MAX);
+        if let Call::Claim(claim) = &mut call {
+            claim.seq = Some(self.next_seq());
+        }
         self.begin(now, by, Request::Call(call), None, Purpose::Confirm { acquire: id, window });
     }
 
@@ -181,6 +189,7 @@ fn confirming(acquire: &wire::Acquire, grant: &wire::Grant) -> Call {
             holder: acquire.holder.clone(),
             ttl_ms: acquire.ttl_ms,
             value: Some(value.clone()),
+            instance: acquire.instance,
             ..wire::Claim::default()
         }),
         value => Call::Extend(wire::Extend {
@@ -198,7 +207,7 @@ fn confirming(acquire: &wire::Acquire, grant: &wire::Grant) -> Call {
 }
 
 /// The number in a slot's name, `POOL/NUMBER`.
-pub(crate) fn slot_number(name: &str) -> Option<u32> {
+fn slot_number(name: &str) -> Option<u32> {
     name.rsplit_once('/')?.1.parse().ok()
 }
 

@@ -179,6 +179,12 @@ impl Machine {
         }
     }
 
+    /// Ends the backoff, so that all endpoints are tried in turn without a pause.
+    pub(crate) fn restart_connecting(&mut self, now: Instant) {
+        self.connections.failures = 0;
+        self.timers.set(Timer::Connect, Some(now));
+    }
+
     pub(super) fn connect_due(&mut self, now: Instant) {
         if self.connections.candidate.is_none() {
             let (link, endpoint) = self.connections.open(now);

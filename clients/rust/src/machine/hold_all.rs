@@ -42,7 +42,7 @@ pub(super) struct HoldAll {
     /// The grants won so far. The session extends them.
     grants: BTreeMap<LeaseName, wire::Grant>,
     /// The claim or acquire that has no outcome yet.
-    call: Option<OpId>,
+    pub(super) call: Option<OpId>,
     /// The name in the latest acquire. `None` during the claim.
     acquiring: Option<String>,
     /// The result to report, once the request has failed.

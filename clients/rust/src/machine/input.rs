@@ -71,7 +71,8 @@ pub enum Response {
         grant: wire::Grant,
         /// Until when the caller may act as the holder. `None` if it may not.
         safe_until: Option<Instant>,
-        /// For a pool slot: the instance that holds it. Every call about the grant must use it.
+        /// Set if the acquire had an instance of its own, as for a pool slot. Every call about the
+        /// grant must use it.
         instance: Option<Instance>,
     },
     /// The result of any other call. Also the refusal [`wire::Reply::Blocked`], because

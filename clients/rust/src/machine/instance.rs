@@ -1,12 +1,13 @@
 //! The instances under which a session holds leases.
 //!
 //! A pool gives one slot to each holder and instance. Each acquire from a pool therefore gets a new
-//! instance, so that the tasks of one session can hold several slots. These instances follow the
-//! session's random instance in sequence, so the session recognizes them without storing them.
+//! instance, so that the tasks of one session can hold several slots. So does each acquire of
+//! `hold_queued`. These instances follow the session's random instance in sequence, so the session
+//! recognizes them without storing them.
 
 use std::fmt;
 
-/// The instance that holds a pool slot. It is a secret, so `Debug` does not show it.
+/// The instance of one acquire, as for a pool slot. It is a secret, so `Debug` does not show it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Instance(pub u64);
 

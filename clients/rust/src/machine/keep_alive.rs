@@ -218,6 +218,7 @@ impl Machine {
                 // refuses the release, because it carries this session's instance.
                 if let Some(held) = &reported.held
                     && (holders.contains(&held.holder) || held.token == last_ended_token)
+                    && !self.believes_in(held.token, name)
                 {
                     self.release_unwanted(now, name, held.token);
                 }
@@ -226,6 +227,13 @@ impl Machine {
             _ => lease.check_at = Some(now.after(CHECK_RETRY)),
         }
         self.settle(name);
+    }
+
+    /// Whether any instance of this session believes in the grant. Its tasks share a holder name, so
+    /// one task's check can find another task's grant. Releasing that would end the belief in it.
+    fn believes_in(&self, token: u64, name: &LeaseName) -> bool {
+        let (namespace, name) = name.parts();
+        self.beliefs_in(namespace, name).any(|belief| belief.token() == token)
     }
 
     fn finish_release(&mut self, now: Instant, name: &LeaseName, result: &Result<Response, Error>) {

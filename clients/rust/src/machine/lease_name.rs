@@ -8,7 +8,7 @@ use smallvec::SmallVec;
 
 use super::instance::Instance;
 
-/// The namespace and name of a lease, and for a pool slot the instance that acquired it. The
+/// The namespace and name of a lease, and the instance of an acquire that has its own. The
 /// cluster treats each instance as a separate client, so each has its own state. Cheap to clone.
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct LeaseName(Arc<Key>);

@@ -32,7 +32,7 @@
 //! | `connections`, `cluster_binding` | which endpoint and cluster to use |
 //! | `lease_state`, `leases`, `keep_alive` | the state of each lease; how calls change it; automatic extends and cleanup |
 //! | `part`, `lease_name`, `spelling` | the leases that a call names |
-//! | `instance` | the instances of the session and of its pool slots |
+//! | `instance` | the instances of the session and of single acquires |
 //! | `deadlines`, `timers` | the deadlines of attempts; wake-ups |
 
 mod acquire;
@@ -59,7 +59,7 @@ mod watch;
 
 use std::collections::BTreeMap;
 
-pub(crate) use acquire::slot_number;
+use api::wire::Problem;
 use cluster_binding::Clusters;
 pub use cluster_binding::ForeignEndpoint;
 use connections::Connections;
@@ -74,9 +74,10 @@ use op::Op;
 pub use spelling::normalized;
 use timers::{Timer, Timers};
 
-use crate::Instant;
 use crate::backoff::Rng;
+use crate::belief::Belief;
 use crate::small_map::SmallMap;
+use crate::{Error, Instant, Unknown};
 
 /// One session, without its sockets.
 #[derive(Debug)]
@@ -171,9 +172,14 @@ impl Machine {
 
     /// Whether the session's caller may act as the holder of this lease at `now`.
     pub fn is_held(&self, namespace: &str, name: &str, now: Instant) -> bool {
+        self.beliefs_in(namespace, name).any(|belief| belief.is_held(now))
+    }
+
+    /// The beliefs of all the session's instances in one lease.
+    fn beliefs_in(&self, namespace: &str, name: &str) -> impl Iterator<Item = &Belief> {
         let name = LeaseName::new(namespace, name, None);
-        let leases = self.leases.range(&name..).take_while(|(key, _)| key.parts() == name.parts());
-        leases.filter_map(|(_, lease)| lease.belief()).any(|belief| belief.is_held(now))
+        let leases = self.leases.range(&name..).take_while(move |(key, _)| key.parts() == name.parts());
+        leases.filter_map(|(_, lease)| lease.belief())
     }
 
     /// The beliefs behind [`Machine::is_held`], as namespace, name, token and `safe_until`.
@@ -183,6 +189,23 @@ impl Machine {
             let (namespace, name) = name.parts();
             Some((namespace, name, belief.token(), belief.safe_until()?))
         })
+    }
+
+    /// Ends a caller's request with `problem`, because waiting cannot help. The outcome is unknown
+    /// if an earlier attempt may have taken effect.
+    pub(crate) fn fail(&mut self, now: Instant, id: OpId, problem: Problem, effects: &mut Vec<Effect>) {
+        std::mem::swap(&mut self.out, effects);
+        let call = self.hold_alls.get(&id).map_or(Some(id), |request| request.call);
+        let error = match call.and_then(|call| op::in_doubt(self.ops.get(&call)?)) {
+            Some(unknown) => Error::Unknown(Unknown { last: Some(problem), ..unknown }),
+            None => Error::Refused(problem),
+        };
+        if self.hold_alls.contains_key(&id) {
+            self.fail_hold_all(now, id, Err(error));
+        } else {
+            self.finish(now, id, Err(error));
+        }
+        std::mem::swap(&mut self.out, effects);
     }
 
     fn run_due(&mut self, now: Instant) {

@@ -8,7 +8,8 @@
 //! yet, the old configuration stays in use. The next connection tries again.
 //!
 //! One reload runs at a time, on a detached thread. Other connections use the old configuration
-//! meanwhile. A hung file system therefore fails at most one connection attempt per minute.
+//! meanwhile, and so does the connection that started a slow reload. A hung file system therefore
+//! fails no connection attempt.
 
 mod errors;
 mod files;
@@ -34,6 +35,9 @@ use tickets::TicketStore;
 /// A reload is abandoned after this time. A new one may succeed if the file system has been
 /// replaced.
 const RELOAD_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// How long a connection waits for the reload that it has started.
+const RELOAD_WAIT: Duration = Duration::from_millis(250);
 
 /// The paths of the PEM files for TLS.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -124,6 +128,12 @@ impl Tls {
             drop((thread, finished.await));
         }
         Arc::clone(&self.read().config)
+    }
+
+    /// Like [`Tls::config`], but returns the previous configuration if the reload is slow.
+    async fn prompt_config(&self) -> Arc<ClientConfig> {
+        let reloaded = tokio::time::timeout(RELOAD_WAIT, self.config()).await;
+        reloaded.unwrap_or_else(|_| Arc::clone(&self.read().config))
     }
 
     fn begin_reload(&self) -> Option<Reload> {

@@ -32,7 +32,7 @@ pub(crate) async fn secure(tcp: TcpStream, endpoint: &Endpoint, tls: Option<&Tls
         format!("the host {} is not a valid TLS server name: use another of its names", endpoint.host())
     })?;
     let tickets = Arc::new(ConnectionTickets::new(Arc::clone(&tls.tickets)));
-    let mut config = tls.config().await;
+    let mut config = tls.prompt_config().await;
     // This copies the shared configuration.
     Arc::make_mut(&mut config).resumption = Resumption::store(tickets.clone());
     let connected = TlsConnector::from(config).connect(name, tcp).await;

@@ -12,6 +12,7 @@ use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
 
 use super::socket::{Offers, Socket, poll_append};
 use crate::dial::dial;
+use crate::resolver::Resolver;
 use crate::tls::{self, Tls};
 use crate::token::require_private;
 use crate::{Bearer, Endpoint};
@@ -45,11 +46,12 @@ struct Upgrade {
 
 pub(super) async fn connect(
     endpoint: Endpoint,
+    resolver: Resolver,
     (tls, token): Credentials,
     within: Duration,
 ) -> Result<Socket, ConnectError> {
     let (endpoint, tls, token) = (&endpoint, tls.as_ref(), token.as_ref());
-    dial(endpoint, within, move |tcp| handshake(tcp, endpoint, tls, token)).await
+    dial(endpoint, &resolver, within, move |tcp| handshake(tcp, endpoint, tls, token)).await
 }
 
 async fn handshake(

@@ -15,13 +15,15 @@ use socket::Socket;
 
 use crate::Endpoint;
 use crate::machine::{Input, LinkId};
+use crate::rejections::Rejection;
+use crate::resolver::Resolver;
 
 /// One connection, including its handshake.
 pub(crate) struct Transport {
     pub(crate) id: LinkId,
     pub(crate) endpoint: Endpoint,
-    /// Whether the handshake failed with HTTP 401.
-    pub(crate) unauthenticated: bool,
+    /// Set if the server has responded, but cannot serve this session.
+    pub(crate) rejection: Option<Rejection>,
     state: State,
 }
 
@@ -35,11 +37,12 @@ impl Transport {
     pub(crate) fn open(
         id: LinkId,
         endpoint: Endpoint,
+        resolver: Resolver,
         credentials: Credentials,
         within: Duration,
     ) -> Transport {
-        let state = State::Handshake(Box::pin(connect(endpoint.clone(), credentials, within)));
-        Transport { id, endpoint, unauthenticated: false, state }
+        let state = State::Handshake(Box::pin(connect(endpoint.clone(), resolver, credentials, within)));
+        Transport { id, endpoint, rejection: None, state }
     }
 
     /// The socket, while the connection is open.
@@ -57,7 +60,8 @@ impl Transport {
                     Input::Opened { link }
                 }
                 Err(error) => {
-                    self.unauthenticated = error.unauthenticated;
+                    self.rejection =
+                        error.unauthenticated.then(|| Rejection::Unauthenticated(error.cause.clone()));
                     self.fail(error.cause)
                 }
             },

@@ -1,0 +1,67 @@
+//! Lets the running calls of `Election::lead` step down before their session closes.
+
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::time::Duration;
+
+use tokio::sync::Notify;
+
+/// How long closing waits for them. Their leases are then left to expire.
+const STEP_DOWN_TIMEOUT: Duration = Duration::from_secs(3);
+
+#[derive(Default)]
+pub(crate) struct Closing {
+    /// Whether the program has begun to close the session. Never reset.
+    is_requested: AtomicBool,
+    /// The number of live [`Registration`]s.
+    registered: AtomicUsize,
+    /// Notified when the request is made, and when a registration ends.
+    changed: Notify,
+}
+
+/// Delays the closing of a session until it is dropped.
+pub(crate) struct Registration<'a>(&'a Closing);
+
+impl Closing {
+    pub(crate) fn register(&self) -> Registration<'_> {
+        self.registered.fetch_add(1, Ordering::SeqCst);
+        Registration(self)
+    }
+
+    /// Resolves when the program begins to close the session.
+    pub(crate) async fn requested(&self) {
+        self.until(|| self.is_requested.load(Ordering::SeqCst)).await;
+    }
+
+    /// Asks the registered calls to end, and waits for them.
+    pub(crate) async fn request(&self) {
+        self.is_requested.store(true, Ordering::SeqCst);
+        self.changed.notify_waiters();
+        let ended = self.until(|| self.registered.load(Ordering::SeqCst) == 0);
+        // The timer is created only if it is needed, so that other programs can close a session
+        // outside the runtime.
+        let timeout = async { tokio::time::sleep(STEP_DOWN_TIMEOUT).await };
+        tokio::select! {
+            biased;
+            () = ended => {}
+            () = timeout => {}
+        }
+    }
+
+    async fn until(&self, condition: impl Fn() -> bool) {
+        loop {
+            // Register before checking, so that a change in between is not missed.
+            let changed = self.changed.notified();
+            if condition() {
+                return;
+            }
+            changed.await;
+        }
+    }
+}
+
+impl Drop for Registration<'_> {
+    fn drop(&mut self) {
+        self.0.registered.fetch_sub(1, Ordering::SeqCst);
+        self.0.changed.notify_waiters();
+    }
+}

@@ -1,0 +1,190 @@
+//! Leader election: the holder of one lease is the leader.
+//!
+//! | module | purpose |
+//! |---|---|
+//! | `term` | one period of leadership |
+//! | `candidate` | what the clones of an election share; the health check |
+//! | `lead` | campaigning and working for a service's whole life |
+//! | `observer` | following the leader |
+//! | `revocation` | a leader's watch of its own lease |
+//! | `retry` | which errors waiting can cure |
+
+mod candidate;
+mod lead;
+mod observer;
+mod retry;
+mod revocation;
+mod term;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use api::wire::{Code, Problem};
+
+pub use candidate::Health;
+use candidate::{Activity, Candidate};
+pub use observer::{Leader, Observer};
+use retry::Retry;
+pub use term::Term;
+
+use crate::{Acquire, EnvError, Error, Namespace, Session};
+
+/// A candidate or observer in the election for one lease. Clones are the same candidate; separate
+/// elections of one session compete like separate processes.
+#[derive(Clone, Debug)]
+#[must_use]
+pub struct Election {
+    session: Session,
+    /// An invalid `TENURE_NAMESPACE` fails each call, unless the program sets a namespace.
+    namespace: Result<String, EnvError>,
+    name: String,
+    /// `None` stands for the session's default holder.
+    holder: Option<String>,
+    ttl: Duration,
+    value: Option<String>,
+    candidate: Arc<Candidate>,
+}
+
+impl Session {
+    /// The election for the lease `name`, in the namespace of `TENURE_NAMESPACE`, with the
+    /// [default holder](Session::default_holder), a ttl of 15 s and no value. Makes no request.
+    pub fn election(&self, name: impl Into<String>) -> Election {
+        Election {
+            session: self.clone(),
+            namespace: Namespace::from_env().map(|namespace| namespace.0),
+            name: name.into(),
+            holder: None,
+            ttl: Duration::from_millis(api::rules::TTL_DEFAULT.as_millis()),
+            value: None,
+            candidate: Arc::default(),
+        }
+    }
+}
+
+impl Election {
+    /// Sets the lease's namespace.
+    pub fn namespace(self, namespace: impl Into<String>) -> Election {
+        Election { namespace: Ok(namespace.into()), ..self }
+    }
+
+    /// Sets the candidate's name.
+    pub fn holder(self, holder: impl Into<String>) -> Election {
+        Election { holder: Some(holder.into()), ..self }
+    }
+
+    /// Sets the ttl of each term.
+    pub fn ttl(self, ttl: Duration) -> Election {
+        Election { ttl, ..self }
+    }
+
+    /// Sets the value with which each term begins, such as the candidate's address.
+    pub fn value(self, value: impl Into<String>) -> Election {
+        Election { value: Some(value.into()), ..self }
+    }
+
+    /// Waits until this candidate leads, through any outage. Returns the current term if it already
+    /// leads. Dropping the future withdraws the candidate.
+    ///
+    /// The term lasts until [`Election::resign`], a loss, or the drop of the election and the term.
+    ///
+    /// # Errors
+    /// `cooldown` after a release with a cooldown, `bad_request` while this candidate campaigns in
+    /// another call, and the errors of [`Election::lead`].
+    pub async fn campaign(&self) -> Result<Term, Error> {
+        let _call = self.begin(Activity::Campaign)?;
+        self.win(Activity::Campaign).await
+    }
+
+    /// Replaces the value of the current term. Refused with `lost` if this candidate does not lead.
+    /// See [`Guard::set_value`](crate::Guard::set_value).
+    pub async fn proclaim(&self, value: impl Into<String>) -> Result<(), Error> {
+        self.session.shared.mailbox.origin.check()?;
+        let Some(term) = self.candidate.term() else {
+            let message =
+                format!("this candidate does not lead {:?}. Nothing was done; campaign first", self.name);
+            return Err(Error::Refused(Problem::new(Code::Lost, message)));
+        };
+        term.set_value(value).await
+    }
+
+    /// Ends the current term, if there is one, and releases the lease.
+    ///
+    /// During [`Election::lead`], it only cancels the work and returns. That call then releases the
+    /// lease when the work has ended, and campaigns again.
+    pub async fn resign(&self) -> Result<(), Error> {
+        self.session.shared.mailbox.origin.check()?;
+        match self.candidate.resign() {
+            Some(term) => self.session.release(term.grant()).await,
+            None => Ok(()),
+        }
+    }
+
+    /// Reads the current leader.
+    pub async fn leader(&self) -> Result<Option<Leader>, Error> {
+        Ok(Leader::of(self.session.get(self.valid_namespace()?, &self.name).await?))
+    }
+
+    /// Follows the leader. The first request is made by [`Observer::next`].
+    pub fn observe(&self) -> Observer {
+        Observer::new(self.clone())
+    }
+
+    /// The state of this candidate, for a liveness probe. Makes no request.
+    pub fn health(&self) -> Health {
+        match self.session.shared.mailbox.origin.check() {
+            Ok(()) => self.candidate.health(self.session.now()),
+            Err(error) => Health { healthy: false, leading: false, reason: error.to_string() },
+        }
+    }
+
+    fn valid_namespace(&self) -> Result<&str, Error> {
+        self.namespace.as_deref().map_err(EnvError::refusal)
+    }
+
+    fn begin(&self, activity: Activity) -> Result<candidate::Call<'_>, Error> {
+        self.session.shared.mailbox.origin.check()?;
+        self.candidate.begin(activity).ok_or_else(|| {
+            let message = format!(
+                "this candidate already campaigns for {:?}. Nothing was done; use one election for each candidate",
+                self.name
+            );
+            Error::Refused(Problem::new(Code::BadRequest, message))
+        })
+    }
+
+    /// Returns the current term, or waits for a new one.
+    async fn win(&self, activity: Activity) -> Result<Term, Error> {
+        if let Some(term) = self.candidate.term().filter(|term| !term.is_cancelled()) {
+            return Ok(term);
+        }
+        self.candidate.set_term(None);
+        let mut retry = Retry::default();
+        loop {
+            match self.hold().await {
+                Ok(mut guard) => {
+                    // `lead` releases only after its work has ended.
+                    guard.releases_on_expiry = activity == Activity::Campaign;
+                    let term = Term::new(guard);
+                    self.candidate.set_term(Some(term.clone()));
+                    return Ok(term);
+                }
+                Err(Error::Refused(problem))
+                    if problem.code == Code::Cooldown && activity == Activity::Campaign =>
+                {
+                    return Err(Error::Refused(problem));
+                }
+                Err(error) => retry.pause(error).await?,
+            }
+        }
+    }
+
+    async fn hold(&self) -> Result<crate::Guard, Error> {
+        let namespace = self.valid_namespace()?.to_owned();
+        let holder = match &self.holder {
+            Some(holder) => holder.clone(),
+            None => self.session.default_holder().await?,
+        };
+        let (name, ttl, value) = (self.name.clone(), self.ttl, self.value.clone());
+        self.session.hold_queued(Acquire { namespace, name, holder, ttl, value, timeout: None }).await
+    }
+}
