@@ -79,8 +79,12 @@ impl Driver {
             "claim" | "acquire" | "slot" | "once" | "all" => {
                 Ok(self.store(request, self.take(request).await?))
             }
-            "held" | "lost" | "ending" | "transfer" | "release" => Ok(self.use_guard(request).await?),
-            "get" | "list" | "history" | "queue" | "revoke" | "watch" => Ok(self.inspect(request).await?),
+            "held" | "lost" | "ending" | "set_value" | "transfer" | "release" => {
+                Ok(self.use_guard(request).await?)
+            }
+            "get" | "check" | "list" | "history" | "queue" | "revoke" | "watch" => {
+                Ok(self.inspect(request).await?)
+            }
             "campaign" | "proclaim" | "resign" | "leader" | "observe" | "stop" | "health" => {
                 Ok(self.use_election(request).await?)
             }
@@ -156,6 +160,13 @@ impl Driver {
             "held" => std::thread::sleep(duration(&request["block_ms"]).unwrap_or_default()),
             "lost" => drop(lost.await),
             "ending" => drop(ending.await),
+            "set_value" => {
+                let lock = self.locks.lock().unwrap().remove(&id);
+                let Some(Lock::One(guard)) = lock else { unreachable!("not the guard of one lease") };
+                let result = guard.set_value(text(&request["value"])).await;
+                self.locks.lock().unwrap().insert(id, Lock::One(guard));
+                result?;
+            }
             "transfer" => self.session.transfer(&grant, Transfer::to(text(&request["to"]))).await?,
             _ => {
                 let lock = self.locks.lock().unwrap().remove(&id);
@@ -182,6 +193,10 @@ impl Driver {
             "get" => {
                 let held = session.get(&namespace, &name).await?.held;
                 held.map_or(json!({}), |held| describe_holder(held.holder, held.token, held.value))
+            }
+            "check" => {
+                session.check(&namespace, &name, text(&request["token"]).parse().unwrap()).await?;
+                json!({})
             }
             "list" => {
                 let prefix = request["prefix"].as_str().map(str::to_owned);

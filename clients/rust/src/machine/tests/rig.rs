@@ -48,6 +48,7 @@ impl Rig {
         let hello = sent.iter().rev().find(|(_, _, call)| matches!(call, Call::Hello(_)));
         let (link, frame) = hello.map(|(link, frame, _)| (*link, *frame)).expect("no hello was sent");
         let welcome = wire::Welcome {
+            holder: None,
             version: api::VERSION,
             server: "test".to_owned(),
             cluster: cluster.to_owned(),
