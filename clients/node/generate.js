@@ -3,16 +3,19 @@ import { readFileSync } from "node:fs";
 import openapiTS, { astToString } from "openapi-typescript";
 import ts from "typescript";
 
-const REQUESTS = ["Acquire", "Claim", "ClaimAll", "Extend", "Release", "Transfer"];
+const REQUESTS = ["Acquire", "Claim", "ClaimAll", "Extend", "Release", "Revoke", "Transfer"];
 const RESPONSES = [
   "Checked",
+  "Ends",
   "ErrorBody",
   "Event",
   "Grant",
   "Grants",
   "Lease",
+  "LeaseQueue",
   "Page",
   "Released",
+  "RevokeResponse",
   "Welcome",
 ];
 // These are decimal strings in JSON. src/wire.ts converts them.

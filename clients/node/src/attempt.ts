@@ -22,6 +22,10 @@ export interface Request extends Patience {
   pauseMax?: number;
   /** Marks the first attempt of a background extend. No caller waits for its response. */
   isKeepAlive?: boolean;
+  /** Marks a part of a waiting call, which fails if every endpoint belongs to another cluster. */
+  isWaiting?: boolean;
+  /** Set for claims and acquires. The default holder is known only once a member has responded. */
+  holder?: () => string;
   /** Set for claims and acquires. */
   nextSeq?: () => bigint;
 }
@@ -100,11 +104,12 @@ export class Attempt {
       this.error = error;
     }
     this.endedAt = now();
+    if (!this.#scope.signal.aborted) cluster.record(this.member, this.error);
   }
 
   async #send(cluster: Cluster): Promise<object> {
     const { signal } = this.#scope;
-    const { command, read, deadline, isKeepAlive } = this.request;
+    const { command, read, deadline, isKeepAlive, holder } = this.request;
     const clusterId = await cluster.verify(this.member, signal, this.remote);
     const path = command?.path ?? read;
     if (!path) return {};
@@ -114,6 +119,7 @@ export class Attempt {
       path === "/v1/claim" ? undefined : setInterval(() => this.#ping(scope), limits.PING_INTERVAL);
     this.sentAt = now();
     if (this.sentAt >= deadline) throw new Error("no connection before the deadline");
+    if (command && "holder" in command.body && holder) command.body.holder = holder();
     const body = command && this.#withTimeLeft(command);
     const delayMax = allowedDelay(this.request, this.sentAt);
     const response = await this.member

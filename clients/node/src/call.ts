@@ -2,6 +2,7 @@ import { Attempt, type Request, allowedDelay } from "./attempt.js";
 import { now, sleepUntil } from "./clock.js";
 import type { Cluster } from "./cluster.js";
 import {
+  type OtherClusterError,
   UnavailableError,
   UnknownOutcomeError,
   errorFor,
@@ -45,7 +46,10 @@ export class Call {
   /** Once set, no further attempt starts. */
   #refusal: Problem | undefined;
   #lastProblem: Problem | undefined;
-  readonly #faults = new Map<Member, string>();
+  /** Ends a waiting call. */
+  #otherCluster: OtherClusterError | undefined;
+  /** The error of the latest attempt at each member. */
+  readonly #faults = new Map<Member, unknown>();
   #wake: Scope | undefined;
 
   constructor(
@@ -64,13 +68,13 @@ export class Call {
     if (success) return { response: success.response as T, sentAt: success.sentAt };
     if (!this.#refusal) {
       signal.throwIfAborted();
-      throw this.#timeoutError();
+      throw this.#otherCluster ?? this.#timeoutError();
     }
     const { command } = this.request;
     if (!command || this.#unanswered.length === 0) throw errorFor(this.#refusal);
     const sentAt = Math.min(...this.#unanswered.map((attempt) => attempt.sentAt));
     judgeRetry(command, this.#refusal, now() - sentAt);
-    // Only a release or transfer gets here. Its response is just the token, which `end` has too.
+    // Only a call that ends a grant gets here. Its response is the token, which `end` has too.
     return { response: this.#refusal.end as T, sentAt };
   }
 
@@ -91,7 +95,7 @@ export class Call {
 
   #isDecided(): boolean {
     const { command } = this.request;
-    if (!this.#refusal) return false;
+    if (!this.#refusal) return this.#otherCluster !== undefined;
     // The end of a grant must reach its holder at once.
     if (!command || command.path === "/v1/extend") return true;
     return this.open.size === 0 || isConclusive(command, this.#refusal);
@@ -125,7 +129,8 @@ export class Call {
 
   #onFailure(attempt: Attempt): void {
     this.#noteDoubt(attempt);
-    this.#faults.set(attempt.member, messageOf(attempt.error));
+    this.#faults.set(attempt.member, attempt.error);
+    if (this.request.isWaiting) this.#otherCluster = this.cluster.otherCluster();
     this.#lastProblem = problemOf(attempt.error) ?? this.#lastProblem;
     const refusal = refusalOf(attempt.error);
     if (refusal && !this.#keepsWaiting(refusal)) {
@@ -170,9 +175,14 @@ export class Call {
   }
 
   #timeoutError(): Error {
-    const faults = [...this.#faults].map(([member, fault]) => `${member.endpoint.text}: ${fault}`);
+    const isUnknown = this.#unanswered.length > 0;
+    const faults = [...this.#faults].map(([member, fault]) => {
+      // A member's message states the outcome of one attempt, which can contradict the call's.
+      const code = fault instanceof UnknownOutcomeError !== isUnknown && problemOf(fault)?.code;
+      return `${member.endpoint.text}: ${code ? `error code ${code}` : messageOf(fault)}`;
+    });
     const detail = faults.join("; ") || "no response in time";
-    return this.#unanswered.length > 0
+    return isUnknown
       ? new UnknownOutcomeError(`outcome unknown: ${detail}`, this.#lastProblem)
       : new UnavailableError(`unavailable, nothing was done: ${detail}`, this.#lastProblem);
   }

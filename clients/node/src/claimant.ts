@@ -3,19 +3,11 @@ import type { Attempt, Request } from "./attempt.js";
 import { type Belief, beliefOf } from "./belief.js";
 import { Call, type Success } from "./call.js";
 import { now, sleepUntil } from "./clock.js";
+import { UnknownOutcomeError, isGone, isLocked, isTransient, problemOf } from "./errors.js";
 import {
-  UnknownOutcomeError,
-  isGone,
-  isLocked,
-  isTransient,
-  problemOf,
-  refusalOf,
-} from "./errors.js";
-import {
-  BACKOFF_MIN,
   CONFIRMATION_MAX,
   CONFIRMATION_MIN,
-  LISTEN_MAX,
+  EARLY_LOOKS,
   SLOW_PATIENCE_DEFAULT,
   WAIT_SLACK,
   clamp,
@@ -54,6 +46,10 @@ export class Claimant {
     readonly terms: Terms,
   ) {}
 
+  get holder(): string {
+    return this.terms.holder ?? this.session.holder;
+  }
+
   /** Claims or acquires a lease until it has a confirmed grant. */
   async win(name: string, signal: AbortSignal): Promise<Belief> {
     const { timeoutMs, waitEnd, slots } = this.terms;
@@ -61,7 +57,8 @@ export class Claimant {
     for (;;) {
       const body = { ...this.#claimFields(), name, ...(slots && { slots, value: undefined }) };
       const path = timeoutMs === 0 && !slots ? "/v1/claim" : "/v1/acquire";
-      const belief = this.#note(await this.#send({ path, body }, { deadline, waitEnd }, signal));
+      const timing = { deadline, waitEnd, isWaiting: timeoutMs !== 0 };
+      const belief = this.#note(await this.#send({ path, body }, timing, signal));
       try {
         return await this.#confirm(belief, deadline, signal);
       } catch (error) {
@@ -78,7 +75,8 @@ export class Claimant {
       timeoutMs === 0 ? Infinity : waitEnd + WAIT_SLACK,
     );
     const command: Command = { path: "/v1/claim", body: { ...this.#claimFields(), names } };
-    const { response, sentAt } = await this.#send<Schemas["Grants"]>(command, { deadline }, signal);
+    const timing = { deadline, isWaiting: timeoutMs !== 0 };
+    const { response, sentAt } = await this.#send<Schemas["Grants"]>(command, timing, signal);
     const beliefs = response.grants.map((grant) => this.#note({ response: grant, sentAt }));
     if (this.doubtUntil !== -Infinity && !isOneStep(response.grants)) {
       throw new UnknownOutcomeError(
@@ -100,9 +98,9 @@ export class Claimant {
     return beliefOf(await this.#send(this.#extendCommand(grant, value), timing, signal));
   }
 
-  /** Releases a grant, with a cooldown if `cooldownEnd` is in the future. */
-  release(grant: GrantId, cooldownEnd = -Infinity): Promise<void> {
-    const cooldown = Math.floor(cooldownEnd - now());
+  /** Releases a grant, with a cooldown if `cooldownMs` is at least 1. */
+  release(grant: GrantId, cooldownMs = 0): Promise<void> {
+    const cooldown = Math.floor(cooldownMs);
     const body = { ...this.#grantFields(grant), cooldown_ms: cooldown > 0 ? cooldown : undefined };
     return this.#end({ path: "/v1/release", body });
   }
@@ -112,10 +110,20 @@ export class Claimant {
   }
 
   /** Releases whatever a failed lock call has won. */
-  async abandon(names: string[]): Promise<void> {
+  async abandon(names: string[], wasAborted: boolean): Promise<void> {
     await Promise.all(
-      [...this.#tokens].map(([name, token]) => this.insist(() => this.release({ name, token }))),
+      [...this.#tokens].map(([name, token]) =>
+        this.session.janitor.insist(() => this.release({ name, token })),
+      ),
     );
+    // An aborted acquire has lost its response. If it has won, it has usually done so by now.
+    const mayHaveWon = this.#abandoned.some(
+      ({ attempt }) => attempt.isUnanswered && !attempt.lifetime,
+    );
+    for (const pause of wasAborted && mayHaveWon ? EARLY_LOOKS : []) {
+      if (this.session.open.signal.aborted) break;
+      await Promise.all(names.map((name) => this.releaseStrayGrant(name, now() + pause)));
+    }
     await Promise.all(names.map((name) => this.releaseStrayGrant(name)));
   }
 
@@ -126,16 +134,12 @@ export class Claimant {
   async releaseLateGrants(): Promise<void> {
     await Promise.all(
       this.#abandoned.map(async ({ attempt, names }) => {
-        using scope = this.session.scope();
-        void sleepUntil(now() + LISTEN_MAX, scope.signal, { ref: false }).then(() =>
-          attempt.close(),
-        );
-        await attempt.ended;
+        await this.session.janitor.listen(attempt);
         const response = attempt.response as Grant | Schemas["Grants"] | undefined;
         if (response) {
           const grants = "grants" in response ? response.grants : [response];
           await Promise.all(grants.map((grant) => this.#releaseIfNewer(grant)));
-        } else if (attempt.lifetime && attempt.isUnanswered && !scope.signal.aborted) {
+        } else if (attempt.lifetime && attempt.isUnanswered && !this.session.open.signal.aborted) {
           // The claim may have arrived only now, after the search for its grant.
           const doubtUntil = now() + attempt.lifetime;
           await Promise.all(names.map((name) => this.releaseStrayGrant(name, doubtUntil)));
@@ -149,36 +153,25 @@ export class Claimant {
     if (doubtUntil === -Infinity) return;
     // A closing client cannot wait, and looks at once.
     await sleepUntil(doubtUntil, this.session.open.signal, { ref: false });
-    const held = (await this.insist(() => this.session.get(name, this.session.cleanup.signal)))
-      ?.held;
-    if (held?.holder.normalize() === this.terms.holder) {
+    const held = (
+      await this.session.janitor.insist(() => this.session.get(name, this.session.cleanup.signal))
+    )?.held;
+    if (held?.holder.normalize() === this.holder) {
       // The cluster refuses this release if the grant belongs to another instance.
       await this.#releaseIfNewer({ name, token: held.token });
     }
   }
 
-  /** Repeats a call until the cluster has decided it, or the client has closed. */
-  async insist<T>(call: () => Promise<T>): Promise<T | undefined> {
-    do {
-      try {
-        return await call();
-      } catch (error) {
-        if (refusalOf(error)) break;
-      }
-    } while (await sleepUntil(now() + BACKOFF_MIN, this.session.cleanup.signal, { ref: false }));
-    return undefined;
-  }
-
   /** The program may still hold the latest grant of the lock call, and earlier ones have ended. */
   async #releaseIfNewer(grant: GrantId): Promise<void> {
     if (grant.token > (this.#tokens.get(grant.name.normalize()) ?? 0n))
-      await this.insist(() => this.release(grant));
+      await this.session.janitor.insist(() => this.release(grant));
   }
 
   /** Extends a grant if it came from the queue, or if its response took too long. */
   async #confirm(belief: Belief, deadline: number, signal: AbortSignal): Promise<Belief> {
     if (now() < belief.safeUntil) return belief;
-    const { ttlMs, value, slots } = this.terms;
+    const { ttlMs, value, slots, timeoutMs } = this.terms;
     const { grant } = belief;
     const window = clamp(ttlMs, CONFIRMATION_MIN, CONFIRMATION_MAX);
     // Unlike an extend, a claim sets the value in every cluster version.
@@ -188,6 +181,7 @@ export class Claimant {
         : this.#extendCommand(grant, value);
     const timing = {
       deadline: Math.min(deadline, now() + Math.max(window, ttlMs)),
+      isWaiting: timeoutMs !== 0,
       patience: window / 3,
       slowPatience: SLOW_PATIENCE_DEFAULT,
       pauseMax: Math.min(window, ttlMs) / 8,
@@ -218,6 +212,7 @@ export class Claimant {
       command,
       patience: this.terms.ttlMs / 6,
       slowPatience: this.terms.ttlMs / 4,
+      holder: () => this.holder,
       nextSeq: () => ++this.#seq,
       ...timing,
     });
@@ -235,7 +230,8 @@ export class Claimant {
   }
 
   #claimFields(): Omit<Schemas["Claim"], "name"> {
-    const { holder, ttlMs, value } = this.terms;
+    const { ttlMs, value } = this.terms;
+    const { holder } = this;
     const { namespace } = this.session;
     return { namespace, holder, instance: this.#instance, seq: ++this.#seq, ttl_ms: ttlMs, value };
   }

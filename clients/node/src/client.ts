@@ -1,53 +1,48 @@
-import { randomBytes } from "node:crypto";
-import { hostname } from "node:os";
 import { Call } from "./call.js";
-import { Cluster } from "./cluster.js";
-import {
-  CONNECT_OPTIONS,
-  type ConnectOptions,
-  configureMembers,
-  defaultNamespace,
-} from "./config.js";
+import { type ConnectOptions, configure } from "./config.js";
 import { Election } from "./election.js";
-import { RefusedError, isLocked } from "./errors.js";
-import { type LeaseGroup, lockAll } from "./group.js";
+import { RefusedError, isLocked, usageError } from "./errors.js";
+import { lockAll } from "./group.js";
+import { HeldLease } from "./held.js";
 import type { Keeper } from "./keeper.js";
-import { Lease, type Work } from "./lease.js";
-import { REQUEST_TIMEOUT_DEFAULT, WAIT_MAX } from "./limits.js";
+import type { Lease, LeaseGroup, Work } from "./lease.js";
 import { lock, runUnder } from "./lock.js";
 import { type OnceOptions, type OnceResult, runOnce } from "./once.js";
 import {
   type CallOptions,
   type LeaseOptions,
   type LockOptions,
+  type PageOptions,
+  type RevokeOptions,
   checkCallback,
   checkKeys,
-  checkRange,
   parseName,
   parseTerms,
 } from "./options.js";
 import { Session } from "./session.js";
 import { type WatchOptions, watch } from "./watch.js";
-import { type LeaseEvent, type LeaseState, type Schemas, withQuery } from "./wire.js";
+import {
+  type Command,
+  type LeaseEvent,
+  type LeaseState,
+  type Query,
+  type Schemas,
+  withQuery,
+} from "./wire.js";
 
 /** Returns a client once a member has responded. */
 export async function connect(options: ConnectOptions = {}): Promise<Client> {
-  checkKeys(options, CONNECT_OPTIONS);
-  const {
-    namespace = defaultNamespace(),
-    holder = `${hostname().slice(0, 64)}:${process.pid}:${randomBytes(4).toString("hex")}`,
-    requestTimeoutMs = REQUEST_TIMEOUT_DEFAULT,
-  } = options;
-  checkRange("requestTimeoutMs", requestTimeoutMs, 1, WAIT_MAX);
-  const cluster = new Cluster(await configureMembers(options));
-  const session = new Session(
-    cluster,
-    parseName("namespace", namespace),
-    parseName("holder", holder),
-    requestTimeoutMs,
-  );
-  await new Call(cluster, { deadline: session.deadline() }).run(session.open.signal);
+  const session = new Session({ ...configure(options, process.env), isLazy: false });
+  await new Call(session.cluster, { deadline: session.deadline() }).run(session.open.signal);
   return new Client(session);
+}
+
+/**
+ * Returns a client at once, even if the cluster is down. Its waiting calls wait for the cluster,
+ * and its other calls retry until the request timeout.
+ */
+export function open(options: ConnectOptions = {}): Client {
+  return new Client(new Session({ ...configure(options, process.env), isLazy: true }));
 }
 
 /**
@@ -55,15 +50,12 @@ export async function connect(options: ConnectOptions = {}): Promise<Client> {
  * queue, as separate processes do. Leases are not reentrant.
  */
 export class Client implements AsyncDisposable {
-  readonly #session: Session;
-
-  constructor(session: Session) {
-    this.#session = session;
-  }
+  /** @internal */
+  constructor(private readonly session: Session) {}
 
   /** Waits for a lease in a first-come, first-served queue, also through outages of the cluster. */
-  async lock(name: string, options: LockOptions = {}): Promise<Lease> {
-    return new Lease(await this.#lock(name, options));
+  lock(name: string, options: LockOptions = {}): Promise<Lease> {
+    return this.session.call(async () => new HeldLease(await this.take(name, options)));
   }
 
   /** Takes a lease if it is free. Otherwise returns null. */
@@ -75,18 +67,20 @@ export class Client implements AsyncDisposable {
    * Locks a lease, runs `work`, and releases the lease. Rejects with the error of `work`, or else
    * with a `LeaseLostError` if the lease was lost.
    */
-  async withLock<T>(
+  withLock<T>(
     name: string,
     ...args: [work: Work<T>] | [options: LockOptions, work: Work<T>]
   ): Promise<T> {
     const [options, work] = args.length === 1 ? [{}, args[0]] : args;
-    checkCallback(work);
-    return runUnder(await this.#lock(name, options), work);
+    return this.session.call(async () => {
+      checkCallback(work);
+      return runUnder(await this.take(name, options), work);
+    });
   }
 
   /** Waits for up to 16 leases, and returns all or none. Overlapping calls do not deadlock. */
-  async lockAll(names: readonly string[], options: LeaseOptions = {}): Promise<LeaseGroup> {
-    return lockAll(this.#session, names, parseTerms(options, this.#session.holder));
+  lockAll(names: readonly string[], options: LeaseOptions = {}): Promise<LeaseGroup> {
+    return this.session.call(() => lockAll(this.session, names, parseTerms(options)));
   }
 
   /** Takes up to 16 leases in one step if all are free, or returns null. Needs cluster version 3. */
@@ -108,52 +102,87 @@ export class Client implements AsyncDisposable {
    * If the period exceeds the namespace's limit for the cooldown of a release, the call rejects
    * with a `UsageError`, and does not start the job.
    */
-  async once<T>(name: string, options: OnceOptions, job: Work<T>): Promise<OnceResult<T>> {
-    return runOnce(this.#session, parseName("name", name), options, job);
+  once<T>(name: string, options: OnceOptions, job: Work<T>): Promise<OnceResult<T>> {
+    return this.session.call(() => runOnce(this.session, parseName("name", name), options, job));
   }
 
   /** Creates a candidate or observer in the election for a lease. */
   election(name: string): Election {
-    return new Election(this.#session, parseName("name", name));
+    return new Election(this.session, parseName("name", name));
   }
 
   /** Reads a lease. A lease that was never claimed is free. */
-  async get(name: string, { signal }: CallOptions = {}): Promise<LeaseState> {
-    using scope = this.#session.scope(signal);
-    return await this.#session.get(parseName("name", name), scope.signal);
+  get(name: string, options: CallOptions = {}): Promise<LeaseState> {
+    return this.session.call(
+      (signal) => this.session.get(parseName("name", name), signal),
+      options,
+    );
   }
 
   /** Reads the leases with a prefix, in pages. A watch after `revision` misses no change. */
-  async list(
+  list(
     prefix = "",
-    { signal }: CallOptions = {},
+    options: CallOptions = {},
   ): Promise<{ leases: LeaseState[]; revision: bigint }> {
-    using scope = this.#session.scope(signal);
-    const filter = {
-      namespace: this.#session.namespace,
-      prefix: prefix.normalize() || undefined,
-      limit: 1000,
-    };
-    const readPage = (after?: string): Promise<Schemas["Page"]> =>
-      this.#session.read(withQuery("/v1/leases", { ...filter, after }), scope.signal);
-    let page = await readPage();
-    const { leases, revision } = page;
-    while (page.next) {
-      page = await readPage(page.next);
-      leases.push(...page.leases);
-    }
-    return { leases, revision };
+    return this.session.call(async (signal) => {
+      const { namespace } = this.session;
+      const filter = { namespace, prefix: prefix.normalize() || undefined, limit: 1000 };
+      const readPage = (after?: string): Promise<Schemas["Page"]> =>
+        this.session.read(withQuery("/v1/leases", { ...filter, after }), signal);
+      let page = await readPage();
+      const { leases, revision } = page;
+      while (page.next) {
+        page = await readPage(page.next);
+        leases.push(...page.leases);
+      }
+      return { leases, revision };
+    }, options);
   }
 
   /** Rejects unless `token` belongs to the lease's current grant. Resources use it for fencing. */
-  async check(
+  check(name: string, token: bigint, options: CallOptions = {}): Promise<Schemas["Checked"]> {
+    return this.read("/v1/check", () => ({ name: parseName("name", name), token }), options);
+  }
+
+  /** Reads how the grants of a lease have ended, newest first. Without a name, reads all leases. */
+  history(name?: string, options: PageOptions = {}): Promise<Schemas["Ends"]> {
+    const query = (): Query => ({
+      name: name === undefined ? undefined : parseName("name", name),
+      limit: options.limit,
+    });
+    return this.read("/v1/history", query, options);
+  }
+
+  /** Reads the waiters of a lease, in the order in which they get it. */
+  queue(name: string, options: PageOptions = {}): Promise<Schemas["LeaseQueue"]> {
+    return this.read(
+      "/v1/queue",
+      () => ({ name: parseName("name", name), limit: options.limit }),
+      options,
+    );
+  }
+
+  /**
+   * Takes a grant from its holder: it cannot be extended any more, and ends at its deadline. The
+   * result has the time until then, unless the grant has ended.
+   */
+  revoke(
     name: string,
     token: bigint,
-    { signal }: CallOptions = {},
-  ): Promise<Schemas["Checked"]> {
-    using scope = this.#session.scope(signal);
-    const query = { namespace: this.#session.namespace, name: parseName("name", name), token };
-    return await this.#session.read(withQuery("/v1/check", query), scope.signal);
+    options: RevokeOptions = {},
+  ): Promise<Schemas["RevokeResponse"]> {
+    return this.session.call(async (signal) => {
+      checkKeys(options, ["now", "why", "heir", "signal"]);
+      if (typeof token !== "bigint")
+        throw usageError(`token must be a bigint, not ${typeof token}: use the token from get`);
+      const { cluster, namespace } = this.session;
+      const { now, why, heir } = options;
+      const body = { namespace, name: parseName("name", name), token, now, why, heir };
+      const command: Command = { path: "/v1/revoke", body };
+      const call = new Call(cluster, { command, deadline: this.session.deadline() });
+      const { response } = await call.run<Schemas["RevokeResponse"]>(signal);
+      return { token, remaining_ms: response.remaining_ms };
+    }, options);
   }
 
   /**
@@ -161,26 +190,33 @@ export class Client implements AsyncDisposable {
    * After the error `compacted`, read the leases again.
    */
   watch(options: WatchOptions): AsyncGenerator<LeaseEvent, void> {
-    return watch(this.#session, options);
+    return this.session.stream(watch(this.session, options));
   }
 
   /**
    * Ends all calls, aborts the signals of all leases, and releases the leases. Waits for at most
    * the request timeout; an unreleased lease ends after its ttl. Stop the work under the leases first.
+   * `close` itself stops the work of `lead`, and waits 3 s for it. Calls that `close` has ended reject
+   * only after it has returned, so an unhandled rejection cannot prevent a release.
    */
   close(): Promise<void> {
-    return this.#session.close();
+    return this.session.close();
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
 
-  #lock(name: string, options: LockOptions): Promise<Keeper> {
-    return lock(
-      this.#session,
-      parseName("name", name),
-      parseTerms(options, this.#session.holder, "slots"),
+  private take(name: string, options: LockOptions): Promise<Keeper> {
+    return lock(this.session, parseName("name", name), parseTerms(options, "slots"));
+  }
+
+  /** `query` is a function, so that a wrong argument rejects the call instead of throwing. */
+  private read<T>(path: string, query: () => Query, options: CallOptions): Promise<T> {
+    const { namespace } = this.session;
+    return this.session.call(
+      (signal) => this.session.read<T>(withQuery(path, { namespace, ...query() }), signal),
+      options,
     );
   }
 }

@@ -51,3 +51,15 @@ export function sleepUntil(
     poll();
   });
 }
+
+/** Resolves when `step` has settled, or after `ms`. */
+export function settledWithin(step: Promise<unknown>, ms: number): Promise<void> {
+  return new Promise((resolve) => {
+    const timer = setTimeout(resolve, ms);
+    const finish = (): void => {
+      clearTimeout(timer);
+      resolve();
+    };
+    step.then(finish, finish);
+  });
+}

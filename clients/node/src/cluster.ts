@@ -1,11 +1,23 @@
-import { refusalOf, warn } from "./errors.js";
+import { OtherClusterError, problemOf, refusalOf, warn } from "./errors.js";
 import { BACKOFF_MAX, BACKOFF_MIN, CONNECT_TIMEOUT } from "./limits.js";
 import type { ClusterIdentity, Member, Remote } from "./member.js";
 import { ResponseTimes } from "./patience.js";
 
+/** The failure of an attempt that has reached another cluster. */
+class ForeignEndpoint extends Error {
+  constructor(
+    message: string,
+    readonly clusterId: string,
+  ) {
+    super(message);
+  }
+}
+
 /** Chooses the member for each attempt, and keeps the client with one cluster. */
 export class Cluster {
   readonly responses = new ResponseTimes();
+  /** The only holder name that the credential may use, if the first welcome has named one. */
+  holder: string | undefined;
   #index = 0;
   /** The first cluster that responded, or one recovered from it. */
   #id: string | undefined;
@@ -13,12 +25,35 @@ export class Cluster {
   readonly #verified = new Set<Member>();
   /** Other clusters that a warning has reported. */
   readonly #foreign = new Map<Member, string>();
+  /** Why the latest attempt at a member was turned away, since the own cluster last responded. */
+  readonly #rejections = new Map<Member, ForeignEndpoint | "unauthenticated">();
 
   /** `members` is not empty. */
   constructor(readonly members: readonly Member[]) {}
 
   get current(): Member {
     return this.members[this.#index]!;
+  }
+
+  /** Whether every endpoint rejects the credential, or belongs to another cluster. */
+  get isLockedOut(): boolean {
+    return this.#rejections.size === this.members.length;
+  }
+
+  /** The error for waiting calls, if every endpoint belongs to another cluster. */
+  otherCluster(): OtherClusterError | undefined {
+    const foreign = [...this.#rejections.values()].filter((why) => why instanceof ForeignEndpoint);
+    if (foreign.length < this.members.length) return undefined;
+    return new OtherClusterError(this.#id!, foreign[0]!.clusterId);
+  }
+
+  /** Notes how an attempt has ended. `error` is undefined after a success. */
+  record(member: Member, error: unknown): void {
+    const code = problemOf(error)?.code;
+    if (error instanceof ForeignEndpoint) this.#rejections.set(member, error);
+    else if (code === "unauthenticated") this.#rejections.set(member, code);
+    else if (code || !error) this.#rejections.clear();
+    else this.#rejections.delete(member); // An unreachable endpoint may be ours.
   }
 
   /** Moves on to the next member, unless another call has already done so. */
@@ -56,15 +91,18 @@ export class Cluster {
     return Math.min(BACKOFF_MIN * 2 ** (rounds - 1), BACKOFF_MAX) * (1 - Math.random() / 2);
   }
 
-  #bind(member: Member, { cluster, predecessors }: ClusterIdentity): string {
+  #bind(member: Member, { cluster, predecessors, holder }: ClusterIdentity): string {
     if (!cluster)
       throw new Error("the response names no cluster: check that this is a Tenure server");
+    if (!this.#id) this.holder = holder?.normalize();
     if (!this.#id || predecessors?.includes(this.#id)) {
       this.#id = cluster;
       this.#verified.clear();
     }
     if (cluster === this.#id) {
       this.#verified.add(member);
+      for (const [other, why] of this.#rejections)
+        if (why instanceof ForeignEndpoint) this.#rejections.delete(other);
       return cluster;
     }
     const message =
@@ -74,6 +112,6 @@ export class Cluster {
       this.#foreign.set(member, cluster);
       warn("TENURE_OTHER_CLUSTER", `ignoring endpoint ${member.endpoint.text}: ${message}`);
     }
-    throw new Error(message);
+    throw new ForeignEndpoint(message, cluster);
   }
 }

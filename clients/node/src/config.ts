@@ -2,8 +2,10 @@ import { isIPv4 } from "node:net";
 import type { SecureContext } from "node:tls";
 import { type TlsFiles, type TlsSource, isSecret, loadToken, reloadingTls } from "./credentials.js";
 import { messageOf, usageError } from "./errors.js";
-import { NAMESPACE_MAX } from "./limits.js";
+import { NAMESPACE_MAX, NAME_MAX, REQUEST_TIMEOUT_DEFAULT, WAIT_MAX } from "./limits.js";
 import { type Endpoint, Member } from "./member.js";
+import { checkKeys, checkRange, parseName } from "./options.js";
+import type { Settings } from "./session.js";
 
 /** Without options, the client uses the same environment as the `tenure` command. */
 export interface ConnectOptions extends TlsFiles {
@@ -14,7 +16,10 @@ export interface ConnectOptions extends TlsFiles {
   endpoints?: string | readonly string[];
   /** The namespace of all leases of this client. Default: `TENURE_NAMESPACE`, or else `default`. */
   namespace?: string;
-  /** The name that readers of a lease see. Default: `HOST:PID:RANDOM`. */
+  /**
+   * The name that readers of a lease see. Default: `TENURE_HOLDER`, or else the name of a `unit` credential,
+   * or else `HOST:PID:RANDOM`.
+   */
   holder?: string;
   /** A bearer token. Default: the first of `TENURE_CREDENTIAL`, `TENURE_TOKEN_FILE`, `TENURE_TOKEN`. */
   credential?: string;
@@ -24,7 +29,7 @@ export interface ConnectOptions extends TlsFiles {
   requestTimeoutMs?: number;
 }
 
-export const CONNECT_OPTIONS: (keyof ConnectOptions)[] = [
+const CONNECT_OPTIONS: (keyof ConnectOptions)[] = [
   "endpoints",
   "namespace",
   "holder",
@@ -43,41 +48,62 @@ const ENDPOINT =
  * White space at either end, a path segment `.` or `..`, an invisible character, or U+FFFD, which
  * Node.js substitutes for bytes that are not UTF-8.
  */
-const BAD_NAMESPACE =
+const BAD_NAME =
   /^\s|\s$|(^|\/)\.\.?(\/|$)|[\p{Cc}\u061c\u200b-\u200f\u2028-\u202e\u2060-\u206f\ufeff\ufffd]/u;
 
-export function defaultNamespace(): string {
-  const value = process.env.TENURE_NAMESPACE ?? "default";
+/** @internal */
+export function configure(
+  options: ConnectOptions,
+  env: NodeJS.ProcessEnv,
+): Omit<Settings, "isLazy"> {
+  checkKeys(options, CONNECT_OPTIONS);
+  const {
+    namespace = nameIn(env, "TENURE_NAMESPACE", NAMESPACE_MAX) ?? "default",
+    holder = nameIn(env, "TENURE_HOLDER", NAME_MAX),
+    requestTimeoutMs = REQUEST_TIMEOUT_DEFAULT,
+  } = options;
+  checkRange("requestTimeoutMs", requestTimeoutMs, 1, WAIT_MAX);
+  return {
+    namespace: parseName("namespace", namespace),
+    holder: holder === undefined ? undefined : parseName("holder", holder),
+    timeoutMs: requestTimeoutMs,
+    members: configureMembers(options, env),
+  };
+}
+
+function nameIn(env: NodeJS.ProcessEnv, variable: string, sizeMax: number): string | undefined {
+  const value = env[variable];
+  if (value === undefined) return undefined;
   const size = Buffer.byteLength(value);
-  // An empty value is often a failed substitution. With `default` instead, this program could run
-  // beside the holder in the intended namespace.
-  if (value && size <= NAMESPACE_MAX && !BAD_NAMESPACE.test(value)) return value;
+  // An empty value is often a failed substitution. With the default namespace instead, this program
+  // could run beside the holder in the intended one.
+  if (value && size <= sizeMax && !BAD_NAME.test(value)) return value;
   // A long value may be a misplaced secret.
-  const shown = size <= NAMESPACE_MAX ? JSON.stringify(value) : `${size} bytes long`;
+  const shown = size <= sizeMax && !isSecret(value) ? JSON.stringify(value) : `${size} bytes long`;
   throw usageError(
-    `TENURE_NAMESPACE is ${shown}: give 1 to ${NAMESPACE_MAX} bytes of UTF-8 without ` +
+    `${variable} is ${shown}: give 1 to ${sizeMax} bytes of UTF-8 without ` +
       'surrounding white space, invisible characters or the segments "." and "..", or unset it',
     "bad_name",
   );
 }
 
-export async function configureMembers(options: ConnectOptions): Promise<Member[]> {
+function configureMembers(options: ConnectOptions, env: NodeJS.ProcessEnv): Member[] {
   try {
-    const list = String(options.endpoints ?? (process.env.TENURE_ENDPOINTS || "127.0.0.1:7400"));
+    const list = String(options.endpoints ?? (env.TENURE_ENDPOINTS || "127.0.0.1:7400"));
     if (isSecret(list) || list.includes("@")) {
       throw new Error(
         "an endpoint contains a credential: use the option credential, or TENURE_CREDENTIAL",
       );
     }
     const endpoints = list.split(",").map(parseEndpoint);
-    const token = await loadToken(options.credential);
+    const token = loadToken(options.credential, env);
     const exposed = endpoints.find(({ usesTls, host }) => !usesTls && !isLocal(host));
     if (token && exposed) {
       throw new Error(
         `sending a token to another machine requires TLS: add https:// to ${exposed.host}`,
       );
     }
-    const tls = await tlsSource(options, endpoints);
+    const tls = tlsSource(options, env, endpoints);
     return endpoints.map(
       (endpoint) => new Member(endpoint, token, endpoint.usesTls ? tls : undefined),
     );
@@ -101,11 +127,11 @@ function isLocal(host: string): boolean {
   return host === "localhost" || host === "::1" || (isIPv4(host) && host.startsWith("127."));
 }
 
-async function tlsSource(
+function tlsSource(
   options: ConnectOptions,
+  env: NodeJS.ProcessEnv,
   endpoints: Endpoint[],
-): Promise<TlsSource | undefined> {
-  const { env } = process;
+): TlsSource | undefined {
   const {
     caFile = env.TENURE_CA,
     certFile = env.TENURE_CERT,

@@ -1,9 +1,11 @@
 // Loads bearer tokens and certificates. No error quotes a secret.
 
 import { X509Certificate } from "node:crypto";
+import { type Stats, readFileSync, statSync } from "node:fs";
 import { readFile, stat } from "node:fs/promises";
 import { type SecureContext, createSecureContext } from "node:tls";
 import { messageOf, warn } from "./errors.js";
+import { Refreshed } from "./refreshed.js";
 
 const TOKEN_PREFIX = "tenure-token-";
 const PEM_BLOCK = /-----BEGIN ([^-\r\n]+)-----(.*?)-----END \1-----/gs;
@@ -27,11 +29,11 @@ export function isSecret(text: string): boolean {
 }
 
 /** The given bearer token, or else that of the environment. */
-export async function loadToken(given?: string): Promise<string | undefined> {
-  const { TENURE_CREDENTIAL, TENURE_TOKEN_FILE, TENURE_TOKEN } = process.env;
+export function loadToken(given: string | undefined, env: NodeJS.ProcessEnv): string | undefined {
+  const { TENURE_CREDENTIAL, TENURE_TOKEN_FILE, TENURE_TOKEN } = env;
   if (given !== undefined) return parseToken("the option credential", given);
   if (TENURE_CREDENTIAL) return parseToken("TENURE_CREDENTIAL", TENURE_CREDENTIAL);
-  if (TENURE_TOKEN_FILE) return parseToken(TENURE_TOKEN_FILE, await readSecret(TENURE_TOKEN_FILE));
+  if (TENURE_TOKEN_FILE) return parseToken(TENURE_TOKEN_FILE, secretOf(readNow(TENURE_TOKEN_FILE)));
   // The prefix matters, because `tenure run` puts the fencing token in this variable.
   return TENURE_TOKEN?.includes(TOKEN_PREFIX)
     ? parseToken("TENURE_TOKEN", TENURE_TOKEN)
@@ -54,46 +56,43 @@ interface LoadedTls {
  * The source returns its previous result, which has the session ticket, while the files are the
  * same. It also does so while they are unusable, as during a renewal.
  */
-export async function reloadingTls(files: TlsFiles): Promise<TlsSource> {
-  let current = await loadTls(files);
-  let isLoading = false;
-  let hasWarned = false;
-  return async () => {
-    if (isLoading) return current.context; // A file system that hangs blocks only one connection.
-    isLoading = true;
-    try {
-      current = await loadTls(files, current);
-      hasWarned = false;
-    } catch (error) {
-      if (!hasWarned)
-        warn("TENURE_CERTIFICATES", `keeping the previous certificates: ${messageOf(error)}`);
-      hasWarned = true;
-    }
-    isLoading = false;
-    return current.context;
-  };
-}
-
-async function loadTls(
-  { caFile, certFile, keyFile }: TlsFiles,
-  previous?: LoadedTls,
-): Promise<LoadedTls> {
+export function reloadingTls({ caFile, certFile, keyFile }: TlsFiles): TlsSource {
   if (!caFile) throw new Error("an https endpoint needs the cluster's CA: set caFile or TENURE_CA");
   if (!certFile !== !keyFile) {
     throw new Error(
       "set both the client certificate and its key (TENURE_CERT, TENURE_KEY), or neither",
     );
   }
-  const ca = repairPem(caFile, await readText(caFile));
-  const cert = certFile && repairPem(certFile, await readText(certFile));
-  const key = keyFile && repairPem(keyFile, await readSecret(keyFile));
+  const paths = certFile && keyFile ? [caFile, certFile, keyFile] : [caFile];
+  let current = loadTls(paths.map(readNow));
+  let hasWarned = false;
+  const context = new Refreshed(current.context, async () => {
+    try {
+      current = loadTls(await Promise.all(paths.map(readLater)), current);
+      hasWarned = false;
+    } catch (error) {
+      if (!hasWarned)
+        warn("TENURE_CERTIFICATES", `keeping the previous certificates: ${messageOf(error)}`);
+      hasWarned = true;
+    }
+    return current.context;
+  });
+  return () => context.get();
+}
+
+/** `files` has the CA, and optionally the certificate and its key. */
+function loadTls(files: FileCopy[], previous?: LoadedTls): LoadedTls {
+  const [caFile, certFile, keyFile] = files as [FileCopy, FileCopy?, FileCopy?];
+  const ca = repairPem(caFile.path, textOf(caFile));
+  const cert = certFile && repairPem(certFile.path, textOf(certFile));
+  const key = keyFile && repairPem(keyFile.path, secretOf(keyFile));
   const pem = [ca, cert, key];
   if (previous?.pem.every((text, i) => text === pem[i])) return previous;
   try {
     new X509Certificate(ca); // createSecureContext ignores a damaged CA.
     return { context: createSecureContext({ ca, cert, key, minVersion: "TLSv1.3" }), pem };
   } catch (error) {
-    const paths = [caFile, certFile, keyFile].filter(Boolean).join(", ");
+    const paths = files.map(({ path }) => path).join(", ");
     throw new Error(`cannot use ${paths} for TLS: ${messageOf(error)}`);
   }
 }
@@ -113,12 +112,28 @@ function repairPem(path: string, text: string): string {
   return blocks.join("");
 }
 
-/** Reads a file in UTF-8 or, with a byte-order mark, UTF-16. */
-async function readText(path: string): Promise<string> {
+interface FileCopy {
+  path: string;
+  data: Buffer;
+  info: Stats;
+}
+
+/** The first read is synchronous, so that it needs no thread of libuv. */
+function readNow(path: string): FileCopy {
   if (isSecret(path)) {
     throw new Error("expected a path, but got a file's content: write it to a file with mode 0600");
   }
-  const data = await readFile(path);
+  return { path, data: readFileSync(path), info: statSync(path) };
+}
+
+/** Later reads must not block the event loop, which extends the leases. */
+async function readLater(path: string): Promise<FileCopy> {
+  const [data, info] = await Promise.all([readFile(path), stat(path)]);
+  return { path, data, info };
+}
+
+/** Decodes UTF-8 or, with a byte-order mark, UTF-16. */
+function textOf({ data }: FileCopy): string {
   const encoding = { fffe: "utf-16le", feff: "utf-16be" }[data.toString("hex", 0, 2)];
   return new TextDecoder(encoding).decode(data);
 }
@@ -130,14 +145,13 @@ const reported = new Set<string>();
  * Rejects a file that other users can change. If they can only read it, warns once: Kubernetes and
  * Docker mount secrets with mode 0644 or 0444.
  */
-async function readSecret(path: string): Promise<string> {
-  const text = await readText(path);
-  const info = await stat(path);
+function secretOf(file: FileCopy): string {
+  const { path, info } = file;
   if (info.isFile() && info.mode & 0o037 && process.platform !== "win32") {
     const fault = `${path} (mode 0${(info.mode & 0o777).toString(8)}): use chmod 600`;
     if (info.mode & 0o022) throw new Error(`other users can change ${fault}`);
     if (!reported.has(path)) warn("TENURE_READABLE_SECRET", `other users can read ${fault}`);
     reported.add(path);
   }
-  return text;
+  return textOf(file);
 }

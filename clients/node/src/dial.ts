@@ -5,8 +5,10 @@ import dns from "node:dns/promises";
 import { once } from "node:events";
 import net from "node:net";
 import type tls from "node:tls";
+import { settledWithin } from "./clock.js";
 import type { TlsSource } from "./credentials.js";
 import { CONNECT_TIMEOUT } from "./limits.js";
+import { Refreshed } from "./refreshed.js";
 import { Scope } from "./scope.js";
 import { connectTls } from "./tickets.js";
 
@@ -14,12 +16,22 @@ import { connectTls } from "./tickets.js";
 export class Dialer {
   /** The address that is tried last. */
   #suspect = "";
+  readonly #addresses: Refreshed<string[]>;
 
   constructor(
     private readonly host: string,
     private readonly port: number,
     private readonly tlsSource?: TlsSource,
-  ) {}
+  ) {
+    const known = host === "localhost" ? ["127.0.0.1", "::1"] : undefined;
+    this.#addresses = new Refreshed(net.isIP(host) ? [host] : known, async () =>
+      net.isIP(host)
+        ? [host]
+        : (await dns.lookup(host, { all: true })).map(({ address }) => address),
+    );
+    // A failover may need this endpoint when the program's work has taken all threads.
+    this.#addresses.refresh().catch(() => {});
+  }
 
   /**
    * Makes `address` the last choice. A frozen server accepts connections, so only the caller can
@@ -31,10 +43,12 @@ export class Dialer {
 
   /** Returns the first connection that any address accepts. */
   async dial(): Promise<net.Socket> {
-    const secureContext = await this.tlsSource?.();
     using scope = new Scope();
     using timer = scope.limit(CONNECT_TIMEOUT);
-    const addresses = await this.#resolve(scope.signal);
+    const [secureContext, addresses] = await Promise.all([
+      this.tlsSource?.(),
+      this.#resolve(scope.signal),
+    ]);
     const attempts: Promise<net.Socket>[] = [];
     for (const address of addresses) {
       const attempt = this.#connect(address, secureContext, scope);
@@ -53,9 +67,8 @@ export class Dialer {
 
   async #resolve(signal: AbortSignal): Promise<string[]> {
     const timeout = once(signal, "abort").then(() => undefined);
-    const found = await Promise.race([dns.lookup(this.host, { all: true }), timeout]);
-    if (!found) throw new Error(`no address within ${CONNECT_TIMEOUT} ms`);
-    const addresses = found.map(({ address }) => address);
+    const addresses = await Promise.race([this.#addresses.get(), timeout]);
+    if (!addresses) throw new Error(`no address within ${CONNECT_TIMEOUT} ms`);
     const first = addresses.indexOf(this.#suspect) + 1;
     return [...addresses.slice(first), ...addresses.slice(0, first)];
   }
@@ -82,15 +95,4 @@ export class Dialer {
     race.abort();
     return socket.setNoDelay();
   }
-}
-
-function settledWithin(step: Promise<unknown>, ms: number): Promise<void> {
-  return new Promise((resolve) => {
-    const timer = setTimeout(resolve, ms);
-    const finish = (): void => {
-      clearTimeout(timer);
-      resolve();
-    };
-    step.then(finish, finish);
-  });
 }

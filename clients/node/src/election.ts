@@ -1,7 +1,9 @@
 import { isDeepStrictEqual } from "node:util";
 import { now, sleepUntil } from "./clock.js";
 import { UsageError, hasCode, isTransient, problemOf } from "./errors.js";
-import { Lease } from "./lease.js";
+import { HeldLease } from "./held.js";
+import { type Health, type LeadOptions, Leadership } from "./lead.js";
+import type { Lease, Work } from "./lease.js";
 import { BACKOFF_MIN } from "./limits.js";
 import { lock } from "./lock.js";
 import { type CallOptions, type LeaseOptions, parseTerms } from "./options.js";
@@ -17,99 +19,150 @@ export interface Leader {
 
 /** A candidate or observer in the election for a lease. */
 export class Election {
-  readonly #session: Session;
-  /** The latest term, until `resign`. */
-  #lease: Lease | undefined;
-  #isCampaigning = false;
+  /** The latest term of `campaign`, until `resign`. */
+  private lease: Lease | undefined;
+  /** The latest call of `lead`. */
+  private leadership: Leadership | undefined;
+  /** Whether a campaign waits, or `lead` runs. */
+  private isBusy = false;
 
+  /** @internal */
   constructor(
-    session: Session,
+    private readonly session: Session,
     readonly name: string,
-  ) {
-    this.#session = session;
+  ) {}
+
+  /**
+   * Leads for a service's whole life. It campaigns, and runs `work` in each term. After a loss or a
+   * revoke, it aborts `lease.signal`, waits for the work to end, and campaigns again.
+   *
+   * `options.signal` and `client.close()` shut it down: it aborts `lease.signal`, waits for the
+   * work, releases, and returns undefined. If the work ends by itself, the call releases, and has
+   * the outcome of the work. Otherwise it rejects only with errors that waiting cannot cure.
+   */
+  lead<T>(
+    ...args: [work: Work<T>] | [options: LeadOptions, work: Work<T>]
+  ): Promise<T | undefined> {
+    const [options, work] = args.length === 1 ? [{}, args[0]] : args;
+    return this.session.call(() =>
+      this.occupy(() =>
+        (this.leadership = new Leadership(this.session, this.name)).run(options, work),
+      ),
+    );
+  }
+
+  /**
+   * Reports on `lead` for a liveness probe, without a request. A follower is healthy, also while
+   * the cluster is down, because a restart would not help.
+   */
+  health(): Health {
+    return (
+      this.leadership?.health() ?? { healthy: true, leading: false, reason: "lead has not started" }
+    );
   }
 
   /**
    * Waits until this candidate leads, and publishes `options.value`, such as its address. The term
    * ends with the signal of the returned lease. A candidate that already leads keeps its lease.
    */
-  async campaign(options: LeaseOptions = {}): Promise<Lease> {
-    const terms = parseTerms(options, this.#session.holder);
-    const current = this.#lease;
-    if (current?.held) {
-      if (terms.value !== undefined) await current.setValue(terms.value);
-      return current;
-    }
-    if (this.#isCampaigning) {
-      throw new UsageError(
-        `a campaign for "${this.name}" is in progress: use one Election for each candidate`,
+  campaign(options: LeaseOptions = {}): Promise<Lease> {
+    return this.session.call(async () => {
+      const terms = parseTerms(options);
+      const current = this.lease;
+      if (current?.held) {
+        if (terms.value !== undefined) await current.setValue(terms.value);
+        return current;
+      }
+      return this.occupy(
+        async () => (this.lease = new HeldLease(await lock(this.session, this.name, terms))),
       );
-    }
-    this.#isCampaigning = true;
-    try {
-      return (this.#lease = new Lease(await lock(this.#session, this.name, terms)));
-    } finally {
-      this.#isCampaigning = false;
-    }
+    });
   }
 
   /** Publishes a new value without an election. */
   async proclaim(value: string): Promise<void> {
-    if (!this.#lease)
-      throw new UsageError(`this candidate does not lead "${this.name}": campaign first`);
-    await this.#lease.setValue(value);
+    const lease = this.leadership?.term?.lease ?? this.lease;
+    if (!lease) throw new UsageError(`this candidate does not lead "${this.name}": campaign first`);
+    await lease.setValue(value);
   }
 
   /**
    * Ends this candidate's term, as `Lease.release` does. Without a term, it does nothing. To
-   * withdraw a campaign that still waits, abort its signal.
+   * withdraw a campaign that still waits, abort its signal. During `lead`, it only cancels the
+   * work: `lead` then releases, and campaigns again.
    */
   async resign(): Promise<void> {
-    const lease = this.#lease;
-    this.#lease = undefined;
+    this.leadership?.term?.cancel(new DOMException("the candidate has resigned", "AbortError"));
+    const lease = this.lease;
+    this.lease = undefined;
     await lease?.release();
   }
 
   /** The current leader, or null. */
-  async leader({ signal }: CallOptions = {}): Promise<Leader | null> {
-    using scope = this.#session.scope(signal);
-    return leaderOf(await this.#session.get(this.name, scope.signal));
+  leader(options: CallOptions = {}): Promise<Leader | null> {
+    return this.session.call(
+      async (signal) => leaderOf(await this.session.get(this.name, signal)),
+      options,
+    );
   }
 
   /**
    * Yields the current leader, and then each new leader or value; null means that there is none.
    * It may skip intermediate states. It continues through outages of the cluster.
    */
-  async *observe({ signal }: CallOptions = {}): AsyncGenerator<Leader | null, void> {
-    using scope = this.#session.scope(signal);
-    let last: Leader | null | undefined;
-    for (;;) {
-      try {
-        for await (const leader of this.#follow(scope.signal)) {
-          if (!isDeepStrictEqual(leader, last)) yield (last = leader);
-        }
-      } catch (error) {
-        scope.signal.throwIfAborted();
-        if (!isTransient(error) && !hasCode(problemOf(error), "compacted", "index_ahead"))
-          throw error;
-        await sleepUntil(now() + BACKOFF_MIN, scope.signal);
-      }
-    }
+  observe({ signal }: CallOptions = {}): AsyncGenerator<Leader | null, void> {
+    return this.session.stream(observe(this.session, this.name, signal));
   }
 
-  /** Reads the leader now and after each change. */
-  async *#follow(signal: AbortSignal): AsyncGenerator<Leader | null> {
-    let state = await this.#session.get(this.name, signal);
-    yield leaderOf(state);
-    for await (const event of watch(this.#session, {
-      name: this.name,
-      after: state.revision,
-      signal,
-    })) {
-      if (event.revision <= state.revision) continue;
-      state = await this.#session.get(this.name, signal);
-      yield leaderOf(state);
+  /** Runs the only campaign of this candidate. */
+  private async occupy<T>(campaign: () => Promise<T>): Promise<T> {
+    if (this.isBusy || this.lease?.held) {
+      throw new UsageError(
+        `a campaign or term for "${this.name}" is in progress: use one Election for each candidate`,
+      );
     }
+    this.isBusy = true;
+    try {
+      return await campaign();
+    } finally {
+      this.isBusy = false;
+    }
+  }
+}
+
+async function* observe(
+  session: Session,
+  name: string,
+  signal?: AbortSignal,
+): AsyncGenerator<Leader | null, void> {
+  using scope = session.scope(signal);
+  let last: Leader | null | undefined;
+  for (;;) {
+    try {
+      for await (const leader of follow(session, name, scope.signal)) {
+        if (!isDeepStrictEqual(leader, last)) yield (last = leader);
+      }
+    } catch (error) {
+      scope.signal.throwIfAborted();
+      if (!isTransient(error) && !hasCode(problemOf(error), "compacted", "index_ahead"))
+        throw error;
+      await sleepUntil(now() + BACKOFF_MIN, scope.signal);
+    }
+  }
+}
+
+/** Reads the leader now and after each change. */
+async function* follow(
+  session: Session,
+  name: string,
+  signal: AbortSignal,
+): AsyncGenerator<Leader | null> {
+  let state = await session.get(name, signal, { isWaiting: true });
+  yield leaderOf(state);
+  for await (const event of watch(session, { name, after: state.revision, signal })) {
+    if (event.revision <= state.revision) continue;
+    state = await session.get(name, signal, { isWaiting: true });
+    yield leaderOf(state);
   }
 }
 

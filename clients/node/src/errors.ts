@@ -32,6 +32,24 @@ export class UnavailableError extends TenureError {}
  */
 export class UnknownOutcomeError extends TenureError {}
 
+/**
+ * Every endpoint belongs to another cluster, as after a restore. The client never switches, so a
+ * retry cannot succeed: restart the program.
+ */
+export class OtherClusterError extends TenureError {
+  constructor(
+    /** The id of the client's cluster. */
+    readonly expected: string,
+    /** The id of the cluster at one of the endpoints. */
+    readonly found: string,
+  ) {
+    super(
+      `every endpoint belongs to another cluster (${found}), but this client uses cluster ` +
+        `${expected}, and never switches: restart the program`,
+    );
+  }
+}
+
 /** A lease ended before its holder released it. */
 export class LeaseLostError extends TenureError {
   /**
@@ -142,7 +160,12 @@ export function isTransient(error: unknown): boolean {
 export function messageOf(error: unknown): string {
   // A host with several addresses fails with an AggregateError that has no message.
   if (error instanceof AggregateError) return error.errors.map(messageOf).join(", ");
-  return error instanceof Error ? error.message : String(error);
+  return isError(error) ? error.message : String(error);
+}
+
+/** Unlike `instanceof`, also accepts the errors of Node.js itself inside the sandbox of Jest. */
+export function isError(error: unknown): error is Error {
+  return typeof error === "object" && error !== null && "name" in error && "message" in error;
 }
 
 /** Emits a process warning, which Node.js prints to stderr by default. */

@@ -2,30 +2,32 @@ import { canRetry } from "./claimant.js";
 import { now } from "./clock.js";
 import { problemOf, usageError } from "./errors.js";
 import { Keeper } from "./keeper.js";
-import { Lease, throwIfLost } from "./lease.js";
+import { HeldLease, throwIfLost } from "./held.js";
+import type { Lease, LeaseGroup } from "./lease.js";
 import { GROUP_MAX, WAIT_SLACK } from "./limits.js";
 import { lock, withClaimant } from "./lock.js";
 import { type Terms, parseName } from "./options.js";
 import { Scope } from "./scope.js";
 import type { Session } from "./session.js";
 
-/** Several leases that were all held at one instant. */
-export class LeaseGroup implements AsyncDisposable {
-  /** Aborts when the first of the leases ends. The others stay held until `release`. */
+class HeldGroup implements LeaseGroup {
   readonly signal: AbortSignal;
+  readonly ending: AbortSignal;
 
   constructor(readonly leases: readonly Lease[]) {
-    const scope = new Scope(...leases.map((lease) => lease.signal));
-    scope.checkOnRead(() => this.held);
-    this.signal = scope.signal;
+    const firstOf = (key: "signal" | "ending"): AbortSignal => {
+      const scope = new Scope(...leases.map((lease) => lease[key]));
+      scope.checkOnRead(() => this.held);
+      return scope.signal;
+    };
+    this.signal = firstOf("signal");
+    this.ending = firstOf("ending");
   }
 
-  /** Whether all leases are held now. */
   get held(): boolean {
     return this.leases.every((lease) => lease.held);
   }
 
-  /** The lease for one of the names of the lock call. */
   get(name: string): Lease {
     const lease = this.leases.find((one) => one.name === parseName("name", name));
     if (lease) return lease;
@@ -34,7 +36,6 @@ export class LeaseGroup implements AsyncDisposable {
     );
   }
 
-  /** Releases all leases, as `Lease.release` does. A loss takes precedence over other errors. */
   async release(): Promise<void> {
     const results = await Promise.allSettled(this.leases.map((lease) => lease.release()));
     const failures = results.filter((result) => result.status === "rejected");
@@ -42,7 +43,6 @@ export class LeaseGroup implements AsyncDisposable {
     if (failures[0]) throw failures[0].reason;
   }
 
-  /** Releases all leases. Rejects only if one was lost. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.release().catch(throwIfLost);
   }
@@ -56,7 +56,7 @@ export async function lockAll(
   const sorted = parseNames(names);
   let keepers = sorted.length > 1 ? await claimTogether(session, sorted, terms) : undefined;
   while (!keepers) keepers = await lockInOrder(session, sorted, terms);
-  return new LeaseGroup(keepers.map((keeper) => new Lease(keeper)));
+  return new HeldGroup(keepers.map((keeper) => new HeldLease(keeper)));
 }
 
 /** Sorts by UTF-8 bytes, as all clients do. The default order of JavaScript could deadlock. */

@@ -1,19 +1,26 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 
-export { type Client, connect } from "./client.js";
+export { type Client, connect, open } from "./client.js";
 export type { ConnectOptions } from "./config.js";
 export type { Election, Leader } from "./election.js";
 export {
   LeaseLostError,
+  OtherClusterError,
   RefusedError,
   TenureError,
   UnavailableError,
   UnknownOutcomeError,
   UsageError,
 } from "./errors.js";
-export type { LeaseGroup } from "./group.js";
-export type { Lease, Work } from "./lease.js";
+export type { Health, LeadOptions } from "./lead.js";
+export type { Lease, LeaseGroup, ReleaseOptions, Work } from "./lease.js";
 export type { OnceOptions, OnceResult } from "./once.js";
-export type { CallOptions, LeaseOptions, LockOptions } from "./options.js";
+export type {
+  CallOptions,
+  LeaseOptions,
+  LockOptions,
+  PageOptions,
+  RevokeOptions,
+} from "./options.js";
 export type { WatchOptions } from "./watch.js";
 export type { LeaseEvent, LeaseState, Problem, Schemas } from "./wire.js";

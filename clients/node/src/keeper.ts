@@ -1,7 +1,15 @@
 import type { Belief } from "./belief.js";
 import type { Claimant, ExtendOptions } from "./claimant.js";
 import { now, sleepUntil } from "./clock.js";
-import { LeaseLostError, RefusedError, isGone, problemOf, refusalOf, warn } from "./errors.js";
+import {
+  LeaseLostError,
+  RefusedError,
+  errorFor,
+  isGone,
+  problemOf,
+  refusalOf,
+  warn,
+} from "./errors.js";
 import { BACKOFF_MIN } from "./limits.js";
 import { Scope } from "./scope.js";
 import type { Grant, Problem } from "./wire.js";
@@ -9,7 +17,8 @@ import type { Grant, Problem } from "./wire.js";
 /** How the holder gives up a grant. Without fields, it is a plain release. */
 export interface Handover {
   successor?: string;
-  cooldownEnd?: number;
+  /** Returns the cooldown in milliseconds, whenever a release is sent. */
+  cooldown?: () => number;
 }
 
 /** Extends one confirmed grant, tracks the belief in it, and ends it. */
@@ -18,15 +27,23 @@ export class Keeper {
   readonly since = now();
   /** Aborts when belief ends. */
   readonly scope = new Scope();
+  /** Aborts when the client learns of a revoke, or when belief ends. */
+  readonly ending = new Scope(this.scope.signal);
+  /** When belief has ended. */
+  endedAt = Infinity;
+  /** Whether a loss starts the release. Otherwise the release waits for `giveUp`. */
+  releasesOnLoss = true;
   #belief: Belief;
   /** Why belief has ended. It never begins again. */
   #reason: Error | undefined;
   /** The refusal of the last extend, if any. */
   #refusal: Problem | undefined;
+  /** Whether the release or transfer has started, or is not needed. */
+  #hasLetGo = false;
   /** The outcome of the release or transfer. */
   #result: Promise<void> | undefined;
-  /** When the cooldown of the release ends, unless the cluster has refused it. */
-  #cooldownEnd: number | undefined;
+  /** The cooldown of the release, unless the cluster has refused it. */
+  #cooldown: Handover["cooldown"];
   /** Why the cluster has refused the cooldown. */
   #cooldownError: Error | undefined;
 
@@ -37,6 +54,7 @@ export class Keeper {
     this.grant = belief.grant;
     this.#belief = belief;
     this.scope.checkOnRead(() => this.check());
+    this.ending.checkOnRead(() => this.check());
     void claimant.session.track(this.#keepAlive());
   }
 
@@ -50,7 +68,7 @@ export class Keeper {
 
   /** Whether the lease has ended, or was revoked and is about to end. */
   get isEnding(): boolean {
-    return !this.check() || this.#refusal?.code === "ending";
+    return this.ending.signal.aborted;
   }
 
   get safeUntil(): number {
@@ -68,10 +86,16 @@ export class Keeper {
       if (this.check() && belief.safeUntil > this.safeUntil) this.#belief = belief;
     } catch (error) {
       const problem = problemOf(error);
-      if (!problem || !isGone(problem)) throw error;
-      if (this.check()) this.#end(this.#loss(problem));
-      throw this.scope.signal.reason;
+      if (problem) this.notify(problem);
+      throw isGone(problem) ? this.scope.signal.reason : error;
     }
+  }
+
+  /** Acts on what the cluster has reported about the grant. */
+  notify(problem: Problem): void {
+    if (!this.check()) return;
+    if (isGone(problem)) this.#end(this.#loss(problem));
+    else if (problem.code === "ending") this.ending.abort(errorFor(problem));
   }
 
   async giveUp(handover: Handover = {}): Promise<void> {
@@ -80,6 +104,7 @@ export class Keeper {
         new DOMException(`lease "${this.grant.name}" was released`, "AbortError"),
         handover,
       );
+    if (!this.#hasLetGo) this.#letGo({});
     if (this.#reason instanceof LeaseLostError) throw this.#reason;
     await this.#result;
     if (this.#cooldownError) throw this.#cooldownError;
@@ -107,13 +132,19 @@ export class Keeper {
     }
   }
 
-  #end(reason: Error, handover: Handover = {}): void {
+  #end(reason: Error, handover?: Handover): void {
     this.#reason = reason;
-    this.#cooldownEnd = handover.cooldownEnd;
-    // The request leaves in a later microtask, after the signal's listeners have run.
-    if (!isGone(problemOf(reason))) this.#result = this.#handOver(handover);
-    void this.claimant.session.track(this.#cleanUp());
+    this.endedAt = Math.min(now(), this.safeUntil);
+    if (handover || this.releasesOnLoss) this.#letGo(handover ?? {});
     this.scope.abort(reason);
+  }
+
+  #letGo(handover: Handover): void {
+    this.#hasLetGo = true;
+    this.#cooldown = handover.cooldown;
+    // The request leaves in a later microtask, after the signal's listeners have run.
+    if (!isGone(problemOf(this.#reason))) this.#result = this.#handOver(handover);
+    void this.claimant.session.track(this.#cleanUp());
   }
 
   async #handOver({ successor }: Handover): Promise<void> {
@@ -128,13 +159,13 @@ export class Keeper {
   /** If the cluster refuses the cooldown, releases without it, and sets `#cooldownError`. */
   async #release(): Promise<void> {
     try {
-      await this.claimant.release(this.grant, this.#cooldownEnd);
+      await this.claimant.release(this.grant, this.#cooldown?.());
     } catch (error) {
       const refusal = refusalOf(error);
       const isFinal = refusal && !isGone(refusal) && refusal.code !== "unauthenticated";
-      if (!isFinal || this.#cooldownEnd === undefined) throw error;
+      if (!isFinal || !this.#cooldown) throw error;
       // The grant still exists, and would block the lease for its ttl.
-      this.#cooldownEnd = undefined;
+      this.#cooldown = undefined;
       this.#cooldownError = error as Error;
       warn(
         "TENURE_COOLDOWN_REFUSED",
@@ -150,7 +181,8 @@ export class Keeper {
     try {
       await this.#result;
     } catch (error) {
-      if (!isGone(problemOf(error))) await this.claimant.insist(() => this.#release());
+      if (!isGone(problemOf(error)))
+        await this.claimant.session.janitor.insist(() => this.#release());
     }
     if (mayHaveStray) await this.claimant.releaseStrayGrant(this.grant.name);
   }

@@ -1,18 +1,15 @@
-import { now } from "./clock.js";
-import { LeaseLostError } from "./errors.js";
-import type { Keeper } from "./keeper.js";
-import { parseName } from "./options.js";
+// The types that the program's work receives. They are interfaces, so that a test can fake them.
 
 /** A function that runs under a lease. It must stop when `lease.signal` aborts. */
 export type Work<T> = (lease: Lease) => T | Promise<T>;
 
-/** Ignores a failed release, which continues in the background. Does not ignore a lost lease. */
-export function throwIfLost(error: unknown): void {
-  if (error instanceof LeaseLostError) throw error;
+export interface ReleaseOptions {
+  /** Refuses every claim of the lease for this long: at most 366 days. Needs cluster version 3. */
+  cooldownMs?: number;
 }
 
 /** A lease that this process has won. The client extends it until it is released or lost. */
-export class Lease implements AsyncDisposable {
+export interface Lease extends AsyncDisposable {
   /** The name in Unicode NFC. For a slot of a pool, that is `POOL/SLOT`. */
   readonly name: string;
   readonly holder: string;
@@ -25,60 +22,59 @@ export class Lease implements AsyncDisposable {
   readonly slot: number | undefined;
   /**
    * Aborts when the lease can no longer be relied on. The reason is a `LeaseLostError`, or an
-   * `AbortError` after a release. `aborted` and `throwIfAborted()` read the clock.
+   * `AbortError` after a release. `aborted` and `throwIfAborted()` read the clock. Under `lead`, it
+   * also aborts on a revoke and on shutdown, while the lease is still held.
    */
   readonly signal: AbortSignal;
-  readonly #keeper: Keeper;
-
-  constructor(keeper: Keeper) {
-    this.name = keeper.grant.name.normalize();
-    this.holder = keeper.claimant.terms.holder;
-    this.token = keeper.grant.token;
-    this.slot = keeper.grant.slot ?? undefined;
-    this.signal = keeper.scope.signal;
-    this.#keeper = keeper;
-  }
-
+  /**
+   * Aborts as soon as the client learns of a revoke, while the lease is still held. The reason is
+   * then a `RefusedError` with the code `ending`. Otherwise it aborts with `signal`.
+   */
+  readonly ending: AbortSignal;
   /** Whether this process may act as the holder now. Once false, it stays false. */
-  get held(): boolean {
-    return this.#keeper.check();
-  }
-
+  readonly held: boolean;
   /** How long the lease stays held if no further extend succeeds. */
-  get remainingMs(): number {
-    return this.held ? Math.max(this.#keeper.safeUntil - now(), 0) : 0;
-  }
-
+  readonly remainingMs: number;
   /** The time since this process won the lease, or 0 if the lease has ended. */
-  get heldForMs(): number {
-    return this.held ? now() - this.#keeper.since : 0;
-  }
+  readonly heldForMs: number;
 
   /** Changes the text that readers of the lease see. Needs cluster version 3. */
-  setValue(value: string): Promise<void> {
-    return this.#keeper.extend(this.#keeper.claimant.session.deadline(), this.signal, { value });
-  }
+  setValue(value: string): Promise<void>;
 
   /**
    * Aborts `signal`, and then releases the lease. Rejects with a `LeaseLostError` if the lease was
    * lost before. If the cluster does not respond, it rejects, and the release continues in the
-   * background. A second call sends nothing, and has the outcome of the first.
+   * background. If the cluster refuses the cooldown, it releases without one, and rejects. A second
+   * call sends nothing, and has the outcome of the first.
    */
-  release(): Promise<void> {
-    return this.#keeper.giveUp();
-  }
+  release(options?: ReleaseOptions): Promise<void>;
 
   /**
    * Like `release`, but hands the lease to a holder that waits in its queue. If the cluster refuses
    * the transfer, the client releases the lease.
    */
-  async transfer(to: string): Promise<void> {
-    this.signal.throwIfAborted();
-    await this.#keeper.giveUp({ successor: parseName("successor", to) });
-  }
+  transfer(to: string): Promise<void>;
 
   /** Releases the lease. Rejects only if the lease was lost. */
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.release().catch(throwIfLost);
-  }
+  [Symbol.asyncDispose](): Promise<void>;
+}
+
+/** Several leases that were all held at one instant. */
+export interface LeaseGroup extends AsyncDisposable {
+  readonly leases: readonly Lease[];
+  /** Aborts when the first of the leases ends. The others stay held until `release`. */
+  readonly signal: AbortSignal;
+  /** Aborts with the first `ending` of the leases. */
+  readonly ending: AbortSignal;
+  /** Whether all leases are held now. */
+  readonly held: boolean;
+
+  /** The lease for one of the names of the lock call. */
+  get(name: string): Lease;
+
+  /** Releases all leases, as `Lease.release` does. A loss takes precedence over other errors. */
+  release(): Promise<void>;
+
+  /** Releases all leases. Rejects only if one was lost. */
+  [Symbol.asyncDispose](): Promise<void>;
 }

@@ -9,6 +9,7 @@ export const SLOTS_MAX = 1024;
 export const GROUP_MAX = 16;
 /** In bytes. */
 export const NAMESPACE_MAX = 64;
+export const NAME_MAX = 256;
 export const RESPONSE_MAX = 16 * 1024 * 1024;
 export const CONFIRMATION_MIN = 500;
 export const CONFIRMATION_MAX = 2_000;
@@ -58,6 +59,18 @@ export const BACKOFF_MAX = 10_000;
 export const RETURN_MAX = 500;
 /** How long the request of a claim stays open after its call has ended. */
 export const LISTEN_MAX = 600_000;
+/** The most such requests that stay open after their claim's deadline. */
+export const LISTENERS_MAX = 16;
+/** The most background releases and reads that run at a time. */
+export const CLEANUPS_MAX = 8;
+/** The pauses before the early reads that look for the grant of an aborted acquire. */
+export const EARLY_LOOKS = [50, 450];
+/** How long a new connection waits for renewed certificates and addresses. */
+export const REFRESH_WAIT = 50;
+/** How long `close` waits for the work of `lead`. */
+export const CLOSE_WAIT = 3_000;
+/** The longest pause between two campaigns of `lead`. An operator can end a cooldown early. */
+export const CAMPAIGN_PAUSE_MAX = 5_000;
 /** How long after its timeout the response to an acquire may arrive. */
 export const WAIT_SLACK = 2_000;
 

@@ -2,9 +2,10 @@
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import { Claimant } from "./claimant.js";
-import { LeaseLostError, usageError, warn } from "./errors.js";
+import { LeaseLostError, isError, usageError, warn } from "./errors.js";
 import { type Handover, Keeper } from "./keeper.js";
-import { Lease, type Work, throwIfLost } from "./lease.js";
+import { HeldLease, throwIfLost } from "./held.js";
+import type { Lease, Work } from "./lease.js";
 import type { Terms } from "./options.js";
 import type { Session } from "./session.js";
 
@@ -12,7 +13,7 @@ import type { Session } from "./session.js";
 const enclosing = new AsyncLocalStorage<Keeper[]>();
 
 export async function lock(session: Session, name: string, terms: Terms): Promise<Keeper> {
-  if (terms.timeoutMs !== 0) rejectNested(session, name, terms.slots);
+  if (terms.timeoutMs !== 0 && !terms.independent) rejectNested(session, name, terms.slots);
   return withClaimant(session, [name], terms, async (claimant, signal) => {
     const keeper = new Keeper(claimant, await claimant.win(name, signal));
     if (terms.slots) void session.track(checkPoolSize(session, name, terms.slots));
@@ -30,7 +31,7 @@ export async function withClaimant<T>(
   using scope = session.scope(terms.signal);
   const claimant = new Claimant(session, terms);
   const result = win(claimant, scope.signal);
-  void session.track(result.catch(() => claimant.abandon(names)));
+  void session.track(result.catch(() => claimant.abandon(names, terms.signal?.aborted ?? false)));
   void session.track(Promise.allSettled([result]).then(() => claimant.releaseLateGrants()));
   return await result;
 }
@@ -42,12 +43,11 @@ export async function runUnder<T>(
   onSuccess?: Handover,
   onFailure?: Handover,
 ): Promise<T> {
-  const outer = enclosing.getStore()?.filter((other) => other.check()) ?? [];
   let result: T;
   try {
-    result = await enclosing.run([...outer, keeper], work, new Lease(keeper));
+    result = await enclose(keeper, work, new HeldLease(keeper));
   } catch (error) {
-    const isAbort = error instanceof Error && error.name === "AbortError";
+    const isAbort = isError(error) && error.name === "AbortError";
     // An interrupted job has not failed, and must run elsewhere.
     const handover = isAbort || keeper.claimant.terms.signal?.aborted ? {} : onFailure;
     await keeper.giveUp(handover).catch(() => {}); // The callback's error takes precedence.
@@ -59,6 +59,12 @@ export async function runUnder<T>(
   return result;
 }
 
+/** Calls `work`, so that lock calls inside it count as nested. */
+export function enclose<T>(keeper: Keeper, work: Work<T>, lease: Lease): T | Promise<T> {
+  const outer = enclosing.getStore()?.filter((other) => other.check()) ?? [];
+  return enclosing.run([...outer, keeper], work, lease);
+}
+
 /** Throws if the enclosing callbacks hold every lease that the call can get. */
 function rejectNested(session: Session, name: string, slots?: number): void {
   const held =
@@ -67,7 +73,10 @@ function rejectNested(session: Session, name: string, slots?: number): void {
   const wanted = slots ? Array.from({ length: slots }, (_, slot) => `${name}/${slot}`) : [name];
   if (wanted.every((one) => held.some((outer) => outer.grant.name === one))) {
     const fault = `this call already runs under lease "${wanted[0]}", and would wait for itself`;
-    throw usageError(`${fault}: pass the lease on instead of locking it again`, "held");
+    const remedy =
+      "pass the lease on instead of locking it again. If the enclosing callback does not wait " +
+      "for this call, as with the handler of a socket, set the option independent";
+    throw usageError(`${fault}: ${remedy}`, "held");
   }
 }
 

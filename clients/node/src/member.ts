@@ -44,7 +44,9 @@ interface HttpRequest {
   onConnection?: (socket: net.Socket) => void;
 }
 
-export type ClusterIdentity = Pick<Schemas["Welcome"], "cluster" | "predecessors">;
+export type ClusterIdentity = Pick<Schemas["Welcome"], "cluster" | "predecessors"> & {
+  holder?: string;
+};
 
 /** Sends HTTP requests to one endpoint. It throws a TenureError only for an error response. */
 export class Member {
@@ -130,7 +132,7 @@ export class Member {
       );
     }
     throw response.statusCode === 421
-      ? new UnavailableError(failure.error.message)
+      ? new UnavailableError("another cluster has taken over the address")
       : errorFor(failure.error);
   }
 

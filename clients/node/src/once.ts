@@ -17,6 +17,7 @@ export interface OnceOptions extends LeaseOptions {
 
 export type OnceResult<T> = { ran: true; result: T } | { ran: false };
 
+/** @internal */
 export async function runOnce<T>(
   session: Session,
   name: string,
@@ -24,7 +25,7 @@ export async function runOnce<T>(
   job: Work<T>,
 ): Promise<OnceResult<T>> {
   checkCallback(job);
-  const terms = parseTerms(options, session.holder, "periodMs", "countFailures");
+  const terms = parseTerms(options, "periodMs", "countFailures");
   checkRange("periodMs", options.periodMs, 1000, PERIOD_MAX);
   const validity = 0.9 * options.periodMs;
   if (terms.timeoutMs === undefined) terms.waitEnd = now() + validity;
@@ -37,7 +38,8 @@ export async function runOnce<T>(
     await keeper.giveUp().catch(() => {}); // A failed release continues in the background.
     throw error;
   }
-  const done = { cooldownEnd: now() + validity };
+  const cooldownEnd = now() + validity;
+  const done = { cooldown: () => cooldownEnd - now() };
   return {
     ran: true,
     result: await runUnder(keeper, job, done, options.countFailures ? done : {}),
@@ -51,7 +53,7 @@ async function lockUnlessDone(
   periodMs: number,
 ): Promise<Keeper | undefined> {
   using scope = session.scope(terms.signal);
-  await requireCooldowns(session, scope.signal);
+  await requireCooldowns(session, terms, scope.signal);
   for (;;) {
     try {
       return await lock(session, name, terms);
@@ -74,7 +76,7 @@ async function checkCooldownLimit(keeper: Keeper, periodMs: number): Promise<voi
   using scope = new Scope(terms.signal, keeper.scope.signal);
   // An overloaded member rejects reads first, so try for as long as the caller would wait.
   const deadline = Math.max(terms.waitEnd, session.deadline());
-  const limit = (await session.get(keeper.grant.name, scope.signal, deadline))
+  const limit = (await session.get(keeper.grant.name, scope.signal, { deadline }))
     .release_cooldown_ms_max;
   if (periodMs <= (limit ?? Infinity)) return;
   throw usageError(
@@ -86,9 +88,14 @@ async function checkCooldownLimit(keeper: Keeper, periodMs: number): Promise<voi
 }
 
 /** Rejects an old cluster before the job runs, instead of at the release after it. */
-async function requireCooldowns(session: Session, signal: AbortSignal): Promise<void> {
+async function requireCooldowns(
+  session: Session,
+  terms: Terms,
+  signal: AbortSignal,
+): Promise<void> {
+  const deadline = Math.max(session.deadline(), session.settings.isLazy ? terms.waitEnd : 0);
   try {
-    await session.read("/v1/hello?needs=3", signal);
+    await session.read("/v1/hello?needs=3", signal, { deadline, isWaiting: terms.timeoutMs !== 0 });
   } catch (error) {
     if (problemOf(error)?.code !== "not_found") throw error;
     throw errorFor({

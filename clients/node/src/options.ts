@@ -10,6 +10,20 @@ export interface CallOptions {
   signal?: AbortSignal;
 }
 
+export interface PageOptions extends CallOptions {
+  /** The most entries to return: 1 to 1,000. Default: 100. */
+  limit?: number;
+}
+
+export interface RevokeOptions extends CallOptions {
+  /** Ends the grant at once, although its holder may still act on it. */
+  now?: boolean;
+  /** The reason, which the history shows. */
+  why?: string;
+  /** The holder that gets the lease next. */
+  heir?: string;
+}
+
 export interface LeaseOptions extends CallOptions {
   /**
    * How long the lease lasts after its last extend. Default: 15,000. The minimum is 1,000, unless
@@ -22,6 +36,11 @@ export interface LeaseOptions extends CallOptions {
   value?: string;
   /** Limits the wait; 0 tries once. At the timeout, the call rejects with a `RefusedError`. */
   timeoutMs?: number;
+  /**
+   * States that the callback around this call does not wait for it, as with the handler of a socket
+   * that was opened inside `withLock`. The call then queues, instead of failing as a nested call.
+   */
+  independent?: boolean;
 }
 
 export interface LockOptions extends LeaseOptions {
@@ -32,15 +51,14 @@ export interface LockOptions extends LeaseOptions {
 /** Checked options, with their defaults. */
 export interface Terms extends LockOptions {
   ttlMs: number;
-  holder: string;
   /** The start of the call plus `timeoutMs`, or Infinity. */
   waitEnd: number;
 }
 
 /** `extra` lists the valid options besides those of `LeaseOptions`. */
-export function parseTerms(options: LockOptions, defaultHolder: string, ...extra: string[]): Terms {
-  checkKeys(options, ["ttlMs", "holder", "value", "timeoutMs", "signal", ...extra]);
-  const { ttlMs = TTL_DEFAULT, holder = defaultHolder, timeoutMs = Infinity, slots } = options;
+export function parseTerms(options: LockOptions, ...extra: string[]): Terms {
+  checkKeys(options, ["ttlMs", "holder", "value", "timeoutMs", "signal", "independent", ...extra]);
+  const { ttlMs = TTL_DEFAULT, holder, timeoutMs = Infinity, slots } = options;
   if (!isInRange(ttlMs, TTL_MIN, TTL_MAX)) {
     const remedy = `use 1000 to ${TTL_MAX} milliseconds; a namespace can lower the minimum to ${TTL_MIN}`;
     throw usageError(`ttlMs ${inspect(ttlMs)} is out of range: ${remedy}`, "bad_ttl");
@@ -53,7 +71,7 @@ export function parseTerms(options: LockOptions, defaultHolder: string, ...extra
   return {
     ...options,
     ttlMs: Math.round(ttlMs),
-    holder: parseName("holder", holder),
+    holder: holder === undefined ? undefined : parseName("holder", holder),
     waitEnd: now() + timeoutMs,
   };
 }

@@ -6,6 +6,7 @@ import type { Command, Problem } from "./wire.js";
 
 const REQUESTED_ENDS: Partial<Record<Command["path"], string>> = {
   "/v1/release": "released",
+  "/v1/revoke": "revoked",
   "/v1/transfer": "transferred",
 };
 
@@ -16,6 +17,9 @@ function ownEnd({ body }: Command, { end }: Problem): Problem["end"] {
 
 /** Whether the refusal decides the call, whatever its other attempts did. */
 export function isConclusive(command: Command, refusal: Problem): boolean {
+  // A revoke can have taken effect although the holder then released the grant.
+  if (command.path === "/v1/revoke")
+    return isMalformed(refusal) || ownEnd(command, refusal)?.why === "revoked";
   return (
     isMalformed(refusal) ||
     (command.path === "/v1/acquire" && isDone(refusal)) ||
@@ -34,7 +38,8 @@ export function judgeRetry(command: Command, refusal: Problem, ageMs: number): v
     throw errorFor(refusal);
   }
   throw new UnknownOutcomeError(
-    `outcome unknown: one attempt got no response, and another was refused: ${refusal.message}`,
+    // The refusal's message can say that nothing was done, which is true only of its own attempt.
+    `outcome unknown: one attempt got no response, and another was refused as ${refusal.code}`,
     refusal,
   );
 }

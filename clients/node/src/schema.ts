@@ -167,6 +167,22 @@ export interface components {
             /** @description How: `expired`, `unconfirmed`, `released`, `transferred`, `revoked` or `restored`. */
             why: string;
         };
+        /** @description An ended grant and its lease. */
+        EndOf: {
+            /** @description How its grant ended. */
+            end: components["schemas"]["End"];
+            /** @description The lease's name. */
+            name: string;
+            /** @description The lease's namespace. */
+            namespace: string;
+        };
+        /** @description The response to a history request. */
+        Ends: {
+            /** @description The ended grants, newest first. */
+            ends: components["schemas"]["EndOf"][];
+            /** @description The revision of this read. */
+            revision: bigint;
+        };
         /** @description The body of every HTTP error response. */
         ErrorBody: {
             /** @description The error. */
@@ -300,6 +316,18 @@ export interface components {
              */
             ttl_ms: number;
         };
+        /** @description How long a grant has existed. */
+        GrantAge: {
+            /** @description If false, the grant is older than the leader's records, and `held_for_ms` is a lower bound. */
+            exact: boolean;
+            /**
+             * Format: int64
+             * @description The time since it was granted, on the lease clock, to within a second.
+             */
+            held_for_ms: number;
+            /** @description The grant's token. */
+            token: bigint;
+        };
         /** @description The HTTP response to a successful claim of several leases. */
         Grants: {
             /** @description The grants, in the order of `names`. */
@@ -364,6 +392,18 @@ export interface components {
             /** @description The source and age of the data. Present only for a stale read. */
             stale?: components["schemas"]["Stale"];
         };
+        /** @description The leader's queue for one lease. */
+        LeaseQueue: {
+            /** @description The age of the current grant. Absent if the lease is free, or the leader cannot tell. */
+            grant?: components["schemas"]["GrantAge"];
+            /**
+             * Format: int64
+             * @description The number of all waiters.
+             */
+            total: number;
+            /** @description The first waiters, in the order in which they get the lease. */
+            waiters: components["schemas"]["QueuedWaiter"][];
+        };
         /** @description A page of a list. */
         Page: {
             /** @description The leases, ordered by namespace and name. */
@@ -422,6 +462,13 @@ export interface components {
              */
             token?: bigint;
         };
+        /** @description One waiter. */
+        QueuedWaiter: {
+            /** @description If false, the waiter is skipped. It keeps its position if it reconnects soon. */
+            connected: boolean;
+            /** @description The waiting holder. */
+            holder: string;
+        };
         /** @description End a grant, so that the lease can be granted again. */
         Release: {
             /**
@@ -453,6 +500,56 @@ export interface components {
              * @description The token of the grant that ended.
              * @example 41
              */
+            token: bigint;
+        };
+        /** @description Revoke a grant, as an operator. The grant can no longer be extended, and ends at its deadline. */
+        Revoke: {
+            /**
+             * Format: int64
+             * @description The request timeout in milliseconds: 1 to 60,000. Default 5,000.
+             */
+            deadline_ms?: number | null;
+            /**
+             * @description The successor: the holder that gets the lease when the grant ends, through its first
+             *     instance in the queue or its first claim. If omitted, the successor of an earlier revoke is
+             *     kept.
+             */
+            heir?: string | null;
+            /**
+             * Format: int64
+             * @description The successor's ttl in milliseconds. Default: the ttl that the waiter requested, or else
+             *     that of the current grant.
+             */
+            heir_ttl_ms?: number | null;
+            /** @description The lease's name. */
+            name: string;
+            /** @description The lease's namespace. */
+            namespace?: string;
+            /**
+             * @description End the grant immediately. The holder may keep acting for up to one ttl, and only fencing
+             *     protects the resource during that time. This also ends the cooldown that followed the
+             *     grant.
+             */
+            now?: boolean;
+            /**
+             * @description The token of the grant to revoke. A later grant of the same lease is not affected.
+             * @example 41
+             */
+            token: bigint;
+            /**
+             * @description The reason, up to 256 bytes, shown to the holder and in the history. If empty, the reason of
+             *     an earlier revoke is kept.
+             */
+            why?: string;
+        };
+        /** @description The response to a revoke. */
+        RevokeResponse: {
+            /**
+             * Format: int64
+             * @description When the grant ends at the latest, in milliseconds from now. Absent if it has ended.
+             */
+            remaining_ms?: number;
+            /** @description The grant's token. */
             token: bigint;
         };
         /** @description The source and age of a stale read. */

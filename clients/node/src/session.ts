@@ -1,34 +1,93 @@
+import { randomBytes } from "node:crypto";
+import { hostname } from "node:os";
+import { setImmediate } from "node:timers/promises";
+import type { Request } from "./attempt.js";
 import { Call } from "./call.js";
 import { now } from "./clock.js";
-import type { Cluster } from "./cluster.js";
+import { Cluster } from "./cluster.js";
 import { UsageError } from "./errors.js";
+import { Janitor } from "./janitor.js";
+import type { Member } from "./member.js";
+import type { CallOptions } from "./options.js";
 import { Scope } from "./scope.js";
 import type { LeaseState } from "./wire.js";
 
+/** The checked configuration of a client. */
+export interface Settings {
+  members: Member[];
+  namespace: string;
+  /** The holder from the options or the environment. */
+  holder: string | undefined;
+  /** The request timeout. */
+  timeoutMs: number;
+  /** Whether the client comes from `open`, and so must not expect the cluster to be up. */
+  isLazy: boolean;
+}
+
+type ReadOptions = Partial<Pick<Request, "deadline" | "isWaiting">>;
+
 /** The state that the calls and leases of one client share. */
 export class Session {
-  /** Aborts when `close` begins. */
+  readonly cluster: Cluster;
+  readonly namespace: string;
+  readonly janitor: Janitor;
+  /** Aborts when `close` ends the calls and leases. */
   readonly open = new Scope();
   /** Aborts when `close` stops waiting for releases. */
   readonly cleanup = new Scope();
+  /** Stops each running `lead`. `close` calls these first, while leases are still extended. */
+  readonly stoppers = new Set<() => Promise<void>>();
   /** Pools whose size a warning has reported. */
   readonly warnedPools = new Set<string>();
   readonly #tasks = new Set<Promise<unknown>>();
+  readonly #generatedHolder = `${hostname().slice(0, 64)}:${process.pid}:${randomBytes(4).toString("hex")}`;
+  /** The result of `close`. */
+  #closed: Promise<void> | undefined;
 
-  constructor(
-    readonly cluster: Cluster,
-    readonly namespace: string,
-    readonly holder: string,
-    readonly timeoutMs: number,
-  ) {}
+  constructor(readonly settings: Settings) {
+    this.cluster = new Cluster(settings.members);
+    this.namespace = settings.namespace;
+    this.janitor = new Janitor(this.cluster, this.open.signal, this.cleanup.signal);
+  }
+
+  /** The default holder. It is final once a member has responded. */
+  get holder(): string {
+    return this.settings.holder ?? this.cluster.holder ?? this.#generatedHolder.normalize();
+  }
+
+  get isClosing(): boolean {
+    return this.#closed !== undefined;
+  }
 
   deadline(): number {
-    return now() + this.timeoutMs;
+    return now() + this.settings.timeoutMs;
   }
 
   /** A scope that aborts with the caller's signal, or when the client closes. */
   scope(signal?: AbortSignal): Scope {
     return new Scope(signal, this.open.signal);
+  }
+
+  /** Runs a call of the program. `body` gets the signal of a `scope`. */
+  async call<T>(
+    body: (signal: AbortSignal) => Promise<T>,
+    { signal }: CallOptions = {},
+  ): Promise<T> {
+    try {
+      using scope = this.scope(signal);
+      return await body(scope.signal);
+    } catch (error) {
+      return this.#rethrow(error);
+    }
+  }
+
+  /** Like `call`, for an iterator. */
+  async *stream<T>(source: AsyncGenerator<T, void>): AsyncGenerator<T, void> {
+    try {
+      yield* source;
+    } catch (error) {
+      await this.#rethrow(error);
+    }
   }
 
   /** Makes `close` wait for a task. A rejection of the task counts as handled. */
@@ -39,23 +98,40 @@ export class Session {
     return task;
   }
 
-  async read<T>(path: string, signal: AbortSignal, deadline = this.deadline()): Promise<T> {
-    const call = new Call(this.cluster, { read: path, deadline });
+  async read<T>(path: string, signal: AbortSignal, options?: ReadOptions): Promise<T> {
+    const call = new Call(this.cluster, { read: path, deadline: this.deadline(), ...options });
     return (await call.run<T>(signal)).response;
   }
 
-  get(name: string, signal: AbortSignal, deadline?: number): Promise<LeaseState> {
+  get(name: string, signal: AbortSignal, options?: ReadOptions): Promise<LeaseState> {
     return this.read(
       `/v1/leases/${encodeURIComponent(this.namespace)}/${encodeURIComponent(name)}`,
       signal,
-      deadline,
+      options,
     );
   }
 
-  async close(): Promise<void> {
+  close(): Promise<void> {
+    return (this.#closed ??= this.#close());
+  }
+
+  async #close(): Promise<void> {
+    if (this.stoppers.size > 0) await Promise.all([...this.stoppers].map((stop) => stop()));
     this.open.abort(new UsageError("the client is closed: connect again"));
-    using timer = this.cleanup.limit(this.timeoutMs);
+    using timer = this.cleanup.limit(this.settings.timeoutMs);
     while (this.#tasks.size > 0) await Promise.allSettled(this.#tasks);
     for (const member of this.cluster.members) member.closeIdleConnections();
+  }
+
+  /**
+   * Holds an error back until the caller of `close` has continued. An unhandled rejection ends the
+   * process, which would then release nothing.
+   */
+  async #rethrow(error: unknown): Promise<never> {
+    if (this.open.signal.aborted) {
+      await this.#closed;
+      await setImmediate();
+    }
+    throw error;
   }
 }

@@ -34,9 +34,14 @@ export interface WatchOptions extends CallOptions {
 
 const SILENT = new Error("the stream was silent");
 
+/**
+ * A passive watch ends at its first failure, and has no effect on the member that other calls use.
+ * @internal
+ */
 export async function* watch(
   session: Session,
   options: WatchOptions,
+  { isPassive = false } = {},
 ): AsyncGenerator<LeaseEvent, void> {
   checkKeys(options, ["name", "prefix", "after", "signal"]);
   let { after } = options;
@@ -71,7 +76,10 @@ export async function* watch(
         scope.signal,
       )) {
         retries = 0; // A proxy may close every idle stream. Long pauses would then delay events.
-        if (event === "begun") continue;
+        if (event === "begun") {
+          cluster.record(member, undefined);
+          continue;
+        }
         failures = 0;
         silences.delete(member);
         if (event === "data" || event.revision <= after) continue;
@@ -80,8 +88,11 @@ export async function* watch(
       }
     } catch (error) {
       scope.signal.throwIfAborted();
-      if (refusalOf(error)) throw error;
+      if (refusalOf(error) || isPassive) throw error;
+      cluster.record(member, error);
       cluster.avoid(member, remote);
+      const otherCluster = cluster.otherCluster();
+      if (otherCluster) throw otherCluster;
       const { text } = member.endpoint;
       const count = error === SILENT ? (silences.get(member) ?? 0) + 1 : 0;
       silences.set(member, count);

@@ -18,6 +18,7 @@ export type Command =
   | { path: "/v1/acquire"; body: Schemas["Acquire"] }
   | { path: "/v1/extend"; body: Schemas["Extend"] }
   | { path: "/v1/release"; body: Schemas["Release"] }
+  | { path: "/v1/revoke"; body: Schemas["Revoke"] }
   | { path: "/v1/transfer"; body: Schemas["Transfer"] };
 
 export function encode(body: object): string {
@@ -34,10 +35,9 @@ export function decode(text: string): unknown {
   });
 }
 
-export function withQuery(
-  path: string,
-  fields: Record<string, string | number | bigint | null | undefined>,
-): string {
+export type Query = Record<string, string | number | bigint | null | undefined>;
+
+export function withQuery(path: string, fields: Query): string {
   const query = new URLSearchParams();
   for (const [key, value] of Object.entries(fields)) {
     if (value != null) query.set(key, String(value));

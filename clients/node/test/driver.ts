@@ -3,13 +3,18 @@
 import { once } from "node:events";
 import os from "node:os";
 import { createInterface } from "node:readline";
+import { setTimeout as sleep } from "node:timers/promises";
 import {
+  type Election,
+  type Leader,
   type Lease,
   type LeaseOptions,
+  OtherClusterError,
   TenureError,
   UnavailableError,
   UnknownOutcomeError,
   connect,
+  open,
 } from "tenure-client";
 
 interface Request {
@@ -18,7 +23,14 @@ interface Request {
   guard: number;
   name: string;
   names: string[];
-  holder: string;
+  call: number;
+  holder?: string;
+  prefix: string;
+  token: string;
+  value?: string;
+  why?: string;
+  now?: boolean;
+  fail?: boolean;
   to: string;
   after: string;
   slots: number;
@@ -27,13 +39,36 @@ interface Request {
   period_ms: number;
   timeout_ms?: number;
   block_ms?: number;
+  cooldown_ms?: number;
+  linger_ms?: number;
 }
 
-await using client = await connect();
+await using client = process.env.DRIVER_OPEN === "1" ? open() : await connect();
 const leases = new Map<number, Lease>();
-const releases = new Map<number, () => Promise<unknown>>();
+const releases = new Map<number, Release>();
+const elections = new Map<number, Election>();
+const shutdowns = new Map<number, AbortController>();
+const WORK_FAILED = new Error("the work has failed");
 
-function keep(id: number, lease: Lease, release = (): Promise<unknown> => lease.release()): object {
+type Release = (cooldownMs?: number) => Promise<unknown>;
+
+function emit(id: number, fields: object): void {
+  console.log(JSON.stringify({ event: id, ...fields }));
+}
+
+async function aborted(signal: AbortSignal): Promise<void> {
+  if (!signal.aborted) await once(signal, "abort");
+}
+
+function encodeLeader(leader: Leader | null): object {
+  return { leader: leader && { ...leader, token: String(leader.token) } };
+}
+
+function keep(
+  id: number,
+  lease: Lease,
+  release: Release = (cooldownMs) => lease.release({ cooldownMs }),
+): object {
   leases.set(id, lease);
   releases.set(id, release);
   return { token: String(lease.token), slot: lease.slot };
@@ -56,6 +91,52 @@ function startJob({ id, name, period_ms }: Request, options: LeaseOptions): Prom
     );
     job.then(() => respond({ error: "refused", code: "cooldown" }), reject);
   });
+}
+
+async function lead(request: Request, election: Election): Promise<object> {
+  const { id, holder, value } = request;
+  const shutdown = new AbortController();
+  shutdowns.set(id, shutdown);
+  const options = { holder, value, ttlMs: request.ttl_ms, signal: shutdown.signal };
+  await election.lead(options, async (lease) => {
+    const token = String(lease.token);
+    emit(id, { started: token });
+    if (request.fail) throw WORK_FAILED;
+    await aborted(lease.signal);
+    emit(id, { cancelled: token });
+    await sleep(request.linger_ms ?? 0);
+    emit(id, { stopped: token });
+  });
+  return {};
+}
+
+async function handleElection(request: Request, options: LeaseOptions): Promise<object> {
+  const { id, name, value } = request;
+  const candidate = (): Election => elections.set(id, client.election(name)).get(id)!;
+  switch (request.op) {
+    case "campaign":
+      return keep(id, await candidate().campaign({ ...options, value }));
+    case "proclaim":
+      await elections.get(request.guard)!.proclaim(value!);
+      return {};
+    case "resign":
+      await elections.get(request.guard)!.resign();
+      return {};
+    case "leader":
+      return encodeLeader(await client.election(name).leader());
+    case "observe":
+      for await (const leader of client.election(name).observe()) emit(id, encodeLeader(leader));
+      throw new Error("observe has ended without an error");
+    case "lead":
+      return lead(request, candidate());
+    case "stop":
+      shutdowns.get(request.call)!.abort();
+      return {};
+    case "health":
+      return elections.get(request.call)!.health();
+    default:
+      return { error: "unsupported" };
+  }
 }
 
 async function handle(request: Request): Promise<object> {
@@ -81,13 +162,31 @@ async function handle(request: Request): Promise<object> {
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, request.block_ms ?? 0);
       return { held: lease.held };
     case "lost":
-      if (!lease.signal.aborted) await once(lease.signal, "abort");
+      await aborted(lease.signal);
       return {};
+    case "ending":
+      await aborted(lease.ending);
+      return { held: lease.held };
     case "release":
-      await releases.get(request.guard)!();
+      await releases.get(request.guard)!(request.cooldown_ms);
       return {};
     case "transfer":
       await lease.transfer(request.to);
+      return {};
+    case "get": {
+      const { held } = await client.get(name);
+      return held ? { holder: held.holder, token: String(held.token), value: held.value } : {};
+    }
+    case "list":
+      return { names: (await client.list(request.prefix)).leases.map((one) => one.name) };
+    case "history": {
+      const { ends } = await client.history(name);
+      return { ends: ends.map(({ end }) => ({ token: String(end.token), why: end.why })) };
+    }
+    case "queue":
+      return { waiters: (await client.queue(name)).waiters.map((waiter) => waiter.holder) };
+    case "revoke":
+      await client.revoke(name, BigInt(request.token), { now: request.now, why: request.why });
       return {};
     case "watch":
       for await (const { revision } of client.watch({ name, after: BigInt(request.after) }))
@@ -99,13 +198,15 @@ async function handle(request: Request): Promise<object> {
       return {};
     }
     default:
-      return { error: "unsupported" };
+      return handleElection(request, options);
   }
 }
 
 function describe(error: unknown): object {
+  if (error === WORK_FAILED) return { error: "work" };
   if (!(error instanceof TenureError)) throw error;
   const { code = "lost", message } = error;
+  if (error instanceof OtherClusterError) return { error: "other_cluster", message };
   if (error instanceof UnknownOutcomeError) return { error: "unknown", message };
   return { error: error instanceof UnavailableError ? "unavailable" : "refused", code, message };
 }

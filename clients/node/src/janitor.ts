@@ -1,0 +1,61 @@
+import type { Attempt } from "./attempt.js";
+import { now, sleepUntil } from "./clock.js";
+import type { Cluster } from "./cluster.js";
+import { refusalOf } from "./errors.js";
+import { BACKOFF_MIN, CLEANUPS_MAX, LISTENERS_MAX, LISTEN_MAX } from "./limits.js";
+import { Scope } from "./scope.js";
+
+/**
+ * Runs the background work that failed calls leave behind. It uses a bounded number of connections,
+ * however many calls fail during an outage.
+ */
+export class Janitor {
+  /** The calls that `insist` repeats now: at most `CLEANUPS_MAX`. */
+  #running = 0;
+  /** Starts each of the calls that wait for their turn. */
+  readonly #turns: (() => void)[] = [];
+  /** The overdue requests that are still open: at most `LISTENERS_MAX`. */
+  #listeners = 0;
+
+  /** `open` aborts when the client begins to close, and `cleanup` when it stops waiting. */
+  constructor(
+    private readonly cluster: Cluster,
+    private readonly open: AbortSignal,
+    private readonly cleanup: AbortSignal,
+  ) {}
+
+  /** Repeats a call until the cluster has decided it or is replaced, or the client has closed. */
+  async insist<T>(call: () => Promise<T>): Promise<T | undefined> {
+    if (this.#running < CLEANUPS_MAX) this.#running += 1;
+    else await new Promise<void>((start) => this.#turns.push(start));
+    try {
+      while (!this.cluster.otherCluster()) {
+        try {
+          return await call();
+        } catch (error) {
+          if (refusalOf(error)) break;
+        }
+        if (!(await sleepUntil(now() + BACKOFF_MIN, this.cleanup, { ref: false }))) break;
+      }
+      return undefined;
+    } finally {
+      const next = this.#turns.shift();
+      if (next) next();
+      else this.#running -= 1;
+    }
+  }
+
+  /** Waits for the late response to an attempt, and closes the attempt if none comes. */
+  async listen(attempt: Attempt): Promise<void> {
+    using scope = new Scope(this.open);
+    void attempt.ended.then(() => scope.abort());
+    const isOverdue = await sleepUntil(attempt.notAfter, scope.signal, { ref: false });
+    if (isOverdue && this.#listeners < LISTENERS_MAX) {
+      this.#listeners += 1;
+      await sleepUntil(now() + LISTEN_MAX, scope.signal, { ref: false });
+      this.#listeners -= 1;
+    }
+    if (attempt.endedAt === undefined) attempt.close();
+    await attempt.ended;
+  }
+}

@@ -1,0 +1,163 @@
+// Leads for a service's whole life:
+//
+//   campaign ──▶ work ── loss or revoke ──▶ cancel ──▶ work has ended ──▶ release ──▶ campaign
+//
+// One loop awaits each step, so two works never overlap, and no release precedes the end of a work.
+
+import { now, settledWithin, sleepUntil } from "./clock.js";
+import {
+  RefusedError,
+  hasCode,
+  isDone,
+  isTransient,
+  messageOf,
+  problemOf,
+  warn,
+} from "./errors.js";
+import type { Keeper } from "./keeper.js";
+import type { Work } from "./lease.js";
+import { BACKOFF_MIN, CAMPAIGN_PAUSE_MAX, CLOSE_WAIT } from "./limits.js";
+import { lock } from "./lock.js";
+import { type LeaseOptions, type Terms, checkCallback, checkKeys, parseTerms } from "./options.js";
+import { Scope } from "./scope.js";
+import type { Session } from "./session.js";
+import { Term } from "./term.js";
+
+export interface LeadOptions extends Omit<LeaseOptions, "timeoutMs" | "signal"> {
+  /** Shuts `lead` down. */
+  signal?: AbortSignal;
+}
+
+export interface Health {
+  /** False if `lead` has failed, or if the work still runs one ttl after its lease was lost. */
+  healthy: boolean;
+  /** Whether the work runs, and its lease is held. */
+  leading: boolean;
+  /** The state in words, for people. */
+  reason: string;
+}
+
+/**
+ * One call of `lead`.
+ * @internal
+ */
+export class Leadership {
+  /** Set while the work runs. */
+  term: Term | undefined;
+  /** The health after the call has ended. */
+  #outcome: Health | undefined;
+
+  constructor(
+    private readonly session: Session,
+    private readonly name: string,
+  ) {}
+
+  health(): Health {
+    if (!this.term)
+      return this.#outcome ?? { healthy: true, leading: false, reason: "campaigning" };
+    const { keeper, lease } = this.term;
+    if (lease.held)
+      return { healthy: true, leading: true, reason: `leading with token ${lease.token}` };
+    const overrun = Math.round(now() - keeper.endedAt);
+    return {
+      healthy: overrun < keeper.claimant.terms.ttlMs,
+      leading: false,
+      reason: `the work still runs ${overrun} ms after the end of its lease: it must stop when lease.signal aborts`,
+    };
+  }
+
+  async run<T>(options: LeadOptions, work: Work<T>): Promise<T | undefined> {
+    try {
+      checkCallback(work);
+      checkKeys(options, ["ttlMs", "holder", "value", "signal", "independent"]);
+      const result = await this.#runUntilShutdown(parseTerms(options), work);
+      this.#outcome = { healthy: true, leading: false, reason: "lead has returned" };
+      return result;
+    } catch (error) {
+      this.#outcome = {
+        healthy: false,
+        leading: false,
+        reason: `lead has failed: ${messageOf(error)}`,
+      };
+      throw error;
+    }
+  }
+
+  async #runUntilShutdown<T>(terms: Terms, work: Work<T>): Promise<T | undefined> {
+    const { session } = this;
+    session.open.signal.throwIfAborted();
+    if (session.isClosing) return undefined;
+    using shutdown = new Scope();
+    const shutDown = (): void =>
+      shutdown.abort(new DOMException("lead is shutting down", "AbortError"));
+    // The caller's reason can be any value, but the work gets an AbortError.
+    using caller = new Scope(terms.signal);
+    if (caller.signal.aborted) return undefined;
+    caller.signal.addEventListener("abort", shutDown);
+    const loop = this.#loop({ ...terms, signal: shutdown.signal }, work, shutdown.signal);
+    const stop = async (): Promise<void> => {
+      shutDown();
+      await settledWithin(loop, CLOSE_WAIT);
+      this.#warnIfRunning();
+    };
+    session.stoppers.add(stop);
+    return await loop.finally(() => session.stoppers.delete(stop));
+  }
+
+  async #loop<T>(terms: Terms, work: Work<T>, shutdown: AbortSignal): Promise<T | undefined> {
+    for (;;) {
+      const keeper = await this.#campaign(terms, shutdown);
+      if (!keeper) return undefined;
+      try {
+        const outcome = await (this.term = new Term(keeper, shutdown)).run(work);
+        if (outcome) return outcome.result;
+      } finally {
+        this.term = undefined;
+        await keeper.giveUp().catch(() => {}); // A failed release continues in the background.
+      }
+      // Terms that end at once must not flood the cluster.
+      await sleepUntil(keeper.since + BACKOFF_MIN, shutdown);
+    }
+  }
+
+  /** Returns undefined on shutdown. */
+  async #campaign(terms: Terms, shutdown: AbortSignal): Promise<Keeper | undefined> {
+    for (
+      let pause = BACKOFF_MIN;
+      !shutdown.aborted;
+      pause = Math.min(2 * pause, CAMPAIGN_PAUSE_MAX)
+    ) {
+      try {
+        return await lock(this.session, this.name, terms);
+      } catch (error) {
+        if (shutdown.aborted) break;
+        if (!this.#canOutlast(error)) throw error;
+        await sleepUntil(now() + pauseAfter(error, pause), shutdown);
+      }
+    }
+    return undefined;
+  }
+
+  #canOutlast(error: unknown): boolean {
+    if (!(error instanceof RefusedError)) return isTransient(error);
+    // One member with a wrong clock can reject a valid credential.
+    if (error.code === "unauthenticated") return !this.session.cluster.isLockedOut;
+    return !hasCode(error.problem, "forbidden", "version");
+  }
+
+  #warnIfRunning(): void {
+    if (!this.term?.lease.held) return;
+    warn(
+      "TENURE_WORK_RUNNING",
+      `the work of "${this.name}" still runs ${CLOSE_WAIT} ms after close(), so its lease is left to ` +
+        "expire: to wait longer, abort the signal of lead, and await lead before close()",
+    );
+  }
+}
+
+function pauseAfter(error: unknown, backoff: number): number {
+  const problem = problemOf(error);
+  if (isDone(problem)) return Math.min((problem?.remaining_ms ?? backoff) + 10, CAMPAIGN_PAUSE_MAX);
+  // The next attempt goes to another member, and a rejection by all should show soon.
+  return hasCode(problem, "unauthenticated") ? Math.min(backoff, 1000) : backoff;
+}

@@ -1,0 +1,98 @@
+import { now, sleepUntil } from "./clock.js";
+import { hasCode, isError, messageOf, refusalOf, warn } from "./errors.js";
+import { HeldLease } from "./held.js";
+import type { Keeper } from "./keeper.js";
+import type { Lease, Work } from "./lease.js";
+import { BACKOFF_MIN, CAMPAIGN_PAUSE_MAX } from "./limits.js";
+import { enclose } from "./lock.js";
+import { Scope } from "./scope.js";
+import { watch } from "./watch.js";
+import type { Schemas } from "./wire.js";
+
+/** One term of `lead`: the work under one grant, and a watch for the revoke of that grant. */
+export class Term {
+  readonly lease: Lease;
+  /** Aborts when the work must stop. */
+  readonly #cancellation: Scope;
+
+  constructor(
+    readonly keeper: Keeper,
+    shutdown: AbortSignal,
+  ) {
+    keeper.releasesOnLoss = false; // A successor must not start early while the work still runs.
+    this.#cancellation = new Scope(keeper.ending.signal, shutdown);
+    this.#cancellation.checkOnRead(() => keeper.check());
+    this.lease = new HeldLease(keeper, this.#cancellation.signal);
+  }
+
+  cancel(reason: Error): void {
+    this.#cancellation.abort(reason);
+  }
+
+  /** Has the outcome of the work if that ends by itself. Returns undefined after a cancellation. */
+  async run<T>(work: Work<T>): Promise<{ result: T } | undefined> {
+    const { signal } = this.#cancellation;
+    if (signal.aborted) return undefined;
+    void this.#watch(this.keeper.scope.signal);
+    try {
+      const result = await enclose(this.keeper, work, this.lease);
+      return signal.aborted ? undefined : { result };
+    } catch (error) {
+      if (!signal.aborted) throw error;
+      if (!this.#isCancellation(error)) {
+        const detail = (isError(error) && error.stack) || messageOf(error);
+        warn(
+          "TENURE_WORK_FAILED",
+          `the cancelled work of "${this.lease.name}" has failed: ${detail}`,
+        );
+      }
+      return undefined;
+    }
+  }
+
+  #isCancellation(error: unknown): boolean {
+    const reasons: unknown[] = [this.#cancellation.signal.reason, this.keeper.scope.signal.reason];
+    return isError(error) && (error.name === "AbortError" || reasons.includes(error));
+  }
+
+  /** Reports a revoke before the next extend does. A failure here only delays that notice. */
+  async #watch(signal: AbortSignal): Promise<void> {
+    const { session } = this.keeper.claimant;
+    const { name, token } = this.lease;
+    for (
+      let pause = BACKOFF_MIN;
+      !signal.aborted;
+      pause = Math.min(2 * pause, CAMPAIGN_PAUSE_MAX)
+    ) {
+      try {
+        const { held, last_end, revision: after } = await session.get(name, signal);
+        if (held?.token === token && held.ending !== undefined) this.#onRevoke(held.ending);
+        if (last_end?.token === token) this.#onEnd(last_end);
+        const since = now();
+        try {
+          for await (const event of watch(session, { name, after, signal }, { isPassive: true })) {
+            if ("ending" in event && event.ending.token === token)
+              this.#onRevoke(event.ending.reason);
+            if ("ended" in event && event.ended.token === token) this.#onEnd(event.ended);
+          }
+        } finally {
+          if (now() - since > pause) pause = BACKOFF_MIN; // A proxy may close every idle stream.
+        }
+      } catch (error) {
+        if (hasCode(refusalOf(error), "forbidden")) return;
+      }
+      await sleepUntil(now() + pause, signal);
+    }
+  }
+
+  #onRevoke(reason: string): void {
+    const { name, token } = this.lease;
+    const why = reason ? ` (${reason})` : "";
+    const message = `lease "${name}" with token ${token} was revoked${why}: stop the work`;
+    this.keeper.notify({ code: "ending", message });
+  }
+
+  #onEnd(end: Schemas["End"]): void {
+    this.keeper.notify({ code: "lost", end, message: end.reason || "the grant has ended" });
+  }
+}
