@@ -1,7 +1,7 @@
 """The client for Tenure, a lease service. This is the asyncio API; `tenure.sync` is for threads.
 
     async with tenure.connect("localhost:7400") as session:
-        async with await session.hold("db/primary", holder="mysql/0", ttl=15) as guard:
+        async with session.hold("db/primary", ttl=15) as guard:
             await guard.run(work(guard.token))
 
 The session extends the lease until the block ends. If the lease is lost, `run` cancels the work
@@ -12,6 +12,10 @@ before the first read. The resource must reject tokens below the highest one tha
 
 Modules:
     session    the calls that take leases; `queries` has the reads, and `results` their types
+    settings   the arguments of `connect`; `namespace` and `holder` choose those defaults
+    lifecycle  a session's start and end
+    election   campaigns and `lead`; `leadership` has its rules, and `observe` follows the lease
+    taking     lets `async with` enter a call's guard
     claimer    from a `request` to a guard; `once`, `period` and `several` build on it
     guard      the program's handle for a lease; `holding` has `run` and the end of a block
     blocks     which code runs under which lease
@@ -23,46 +27,70 @@ Modules:
     clock      elapsed time, as a holder must count it
     call       retries and timeouts of one call
     outcome    the exceptions, and what a response proves (pure)
-    namespace  reads TENURE_NAMESPACE
     link       one WebSocket connection
     links      endpoint selection and reconnects
     cluster    binds a session to one cluster (pure)
     tls, pem   certificates, bearer tokens and their files
-    fork       keeps a child process from using its parent's session
+    refresh    reads files and resolves names on threads of its own
+    native     real threads under gevent
+    fork       keeps a child process from using its parent's leases and connections
     terminate  releases leases on SIGTERM
+    testing    a temporary server and fake guards, for a program's tests
 """
 
 from . import sync
 from .belief import Lost
+from .election import Election
 from .guard import Guard, Guards
+from .leadership import Health
+from .observe import Leader
 from .outcome import (
     BadCall,
     Done,
     LeaseLost,
     NestedHold,
+    OtherCluster,
     Refused,
     TenureError,
     Unavailable,
     Unknown,
 )
-from .results import Cooldown, End, Held, HistoryEntry, Lease, Pin, Revocation, TokenCheck
+from .results import (
+    Cooldown,
+    End,
+    Held,
+    HistoryEntry,
+    Lease,
+    LeaseQueue,
+    Pin,
+    Revocation,
+    TokenCheck,
+    Waiter,
+)
 from .session import Session, connect
+from .session import open as open
 from .watch import Event, Watcher
 
+# Without `open`, so that `import *` does not hide the built-in function.
 __all__ = [
     "BadCall",
     "Cooldown",
     "Done",
+    "Election",
     "End",
     "Event",
     "Guard",
     "Guards",
+    "Health",
     "Held",
     "HistoryEntry",
+    "Leader",
     "Lease",
     "LeaseLost",
+    "LeaseQueue",
     "Lost",
     "NestedHold",
+    "OtherCluster",
     "Pin",
     "Refused",
     "Revocation",
@@ -71,6 +99,7 @@ __all__ = [
     "TokenCheck",
     "Unavailable",
     "Unknown",
+    "Waiter",
     "Watcher",
     "connect",
     "sync",

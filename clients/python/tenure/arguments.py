@@ -4,11 +4,15 @@ import itertools
 import math
 import secrets
 from collections.abc import Iterable
+from datetime import timedelta
 from unicodedata import normalize
 
 COOLDOWN_SECONDS_MAX = 366 * 86_400
 SLOTS_MAX = 1_024
 NAMES_MAX = 16
+
+#: A number is in seconds.
+Duration = float | timedelta
 
 
 def random_instance() -> int:
@@ -16,10 +20,14 @@ def random_instance() -> int:
     return secrets.randbelow((1 << 64) - 1) + 1
 
 
-def seconds(argument: str, value: float) -> float:
-    """Returns `value` if it is a valid duration in seconds."""
+def seconds(argument: str, value: Duration) -> float:
+    """Returns a valid duration in seconds."""
+    if isinstance(value, timedelta):
+        value = value.total_seconds()
     if isinstance(value, bool) or not isinstance(value, (int, float)):
-        raise TypeError(f"{argument} is {value!r}: give seconds as a number, as {argument}=15")
+        raise TypeError(
+            f"{argument} is {value!r}: give seconds as a number, as {argument}=15, or a timedelta"
+        )
     if not 0 <= value < math.inf:
         raise ValueError(
             f"{argument} is {value!r}: give seconds as a finite number >= 0, such as {argument}=15"
@@ -27,9 +35,10 @@ def seconds(argument: str, value: float) -> float:
     return value
 
 
-def cooldown_ms(argument: str, value: float) -> int:
+def cooldown_ms(argument: str, value: Duration) -> int:
     """Converts a cooldown or a period from seconds."""
-    if seconds(argument, value) > COOLDOWN_SECONDS_MAX:
+    value = seconds(argument, value)
+    if value > COOLDOWN_SECONDS_MAX:
         raise ValueError(
             f"{argument} is {value!r} seconds: give at most {COOLDOWN_SECONDS_MAX} (366 days)"
         )

@@ -123,7 +123,7 @@ class Call:
         self, scope: CancelScope, next_seq: Callable[[], int] | None
     ) -> tuple[dict[str, Any], int]:
         while True:
-            link = await self._link()
+            link = await self.link()
             if self.verb == "extend":
                 self._check_time()  # Belief may have ended while the link was opened.
             attempt, reply = await self._attempt(link, scope)
@@ -177,7 +177,8 @@ class Call:
         seconds = self._links.responses.timeout(self._patience, self._slow_patience, rounds)
         return int(seconds * SECOND)
 
-    async def _link(self) -> Link:
+    async def link(self) -> Link:
+        """Waits for a connection, until the deadline."""
         while True:
             try:
                 async with asyncio.timeout(self._left()):

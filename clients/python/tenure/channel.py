@@ -1,22 +1,26 @@
 """What all parts of a session share: its connections, its clock and its background tasks."""
 
 import asyncio
-from collections.abc import Coroutine
+import contextlib
+from collections.abc import Coroutine, Iterator
 from typing import Any, TypeVar
 
 from .arguments import random_instance
 from .call import DEADLINE_SECONDS, Call
+from .cancel import CancelScope
 from .clock import SECOND, Clock
 from .fork import process
+from .holder import generated
 from .links import Links
 from .names import composed
+from .outcome import TenureError
 from .results import Fields
 
 Result = TypeVar("Result")
 
 
 class Channel:
-    """Prepares calls. It belongs to the process and the event loop that use it first."""
+    """Prepares calls. It belongs to one process, and to the event loop that uses it first."""
 
     def __init__(self, links: Links, clock: Clock) -> None:
         self.links, self.clock = links, clock
@@ -24,6 +28,9 @@ class Channel:
         self.instance = random_instance()
         #: Background tasks that the session waits for before it closes.
         self.tasks: set[asyncio.Task[Any]] = set()
+        #: Whether the session has begun to release its leases, and takes no more.
+        self.is_closing = False
+        self._generated_holder = generated()
         self._seq = 0
         self._loop: asyncio.AbstractEventLoop | None = None
 
@@ -34,10 +41,6 @@ class Channel:
     def check_usable(self) -> None:
         """Raises if the session is closed, or belongs to another process or event loop."""
         loop = asyncio.get_running_loop()
-        # A program may create its session before it forks, and open it in each child. Each child
-        # then needs its own instance.
-        if self._loop is None and self.is_inherited():
-            self.links.process, self.instance = process(), random_instance()
         self.links.check_open()
         if self._loop is not loop and self.links.has_connected:
             raise RuntimeError(
@@ -57,6 +60,32 @@ class Channel:
     async def ask(self, verb: str, **body: Any) -> Fields:
         """Sends a call with the default deadline, and returns its response."""
         return (await self.call(verb, body).run())[0]
+
+    async def default_holder(self, ends: int | None) -> str:
+        """The credential's holder name, which needs a connection, or else a generated one."""
+        if not self.links.has_connected:
+            await self.call("hello", {}, ends=ends).link()
+        return self.links.holder or self._generated_holder
+
+    @contextlib.contextmanager
+    def waiting(self) -> Iterator[None]:
+        """Ends a waiting call with an error once every endpoint rejects the session."""
+        if rejection := self.links.rejection():
+            raise rejection
+        errors: list[TenureError] = []
+
+        def fail(error: TenureError) -> None:
+            errors.append(error)
+            scope.cancel()
+
+        with CancelScope() as scope:
+            self.links.rejection_listeners.add(fail)
+            try:
+                yield
+                return
+            finally:
+                self.links.rejection_listeners.remove(fail)
+        raise errors[0]
 
     def spawn(self, work: Coroutine[Any, Any, Result]) -> asyncio.Task[Result]:
         """Starts one of the background `tasks`."""

@@ -11,9 +11,10 @@ each. A new interval starts when the two clocks have drifted apart.
 macOS has no CLOCK_BOOTTIME. Its CLOCK_MONOTONIC runs during a suspend, and takes that place.
 """
 
-import threading
 import time
 from collections.abc import Callable
+
+from .native import RLock
 
 MS = 1_000_000
 SECOND = 1_000 * MS
@@ -42,7 +43,7 @@ class Clock:
     def __init__(self, read: Callable[[], Pair] = read_clocks) -> None:
         self._read = read
         # Reentrant, because a signal handler may check a lease while its thread reads the clock.
-        self._lock = threading.RLock()
+        self._lock = RLock()
         self._from = read()
         self._before = self._elapsed = 0
 

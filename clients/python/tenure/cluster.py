@@ -13,6 +13,11 @@ from typing import Any
 class ForeignCluster(Exception):
     """An endpoint that does not belong to the session's cluster."""
 
+    def __init__(self, message: str, cluster: str | None = None) -> None:
+        super().__init__(message)
+        #: The id of the endpoint's cluster, if it has named one.
+        self.cluster = cluster
+
 
 class Belonging:
     """The cluster of one session: None until it is connected."""
@@ -30,7 +35,8 @@ class Belonging:
         if ours not in (None, theirs, *welcome.get("predecessors", ())):
             raise ForeignCluster(
                 f"it belongs to cluster {theirs}, and this session to cluster {ours}: it is not used; "
-                "give endpoints of one cluster, or open a new session for the other"
+                "give endpoints of one cluster, or open a new session for the other",
+                theirs,
             )
         self.cluster = theirs
         return ours not in (None, theirs)

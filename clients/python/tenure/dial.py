@@ -5,11 +5,14 @@ address is then tried in parallel, as in RFC 8305, and the first complete handsh
 """
 
 import asyncio
+import ipaddress
 import socket
 from collections.abc import Awaitable, Callable
 from typing import Any, TypeVar
 
 from .fork import guard
+from .native import original
+from .refresh import Refreshed
 
 Connection = TypeVar("Connection")
 
@@ -18,9 +21,28 @@ class _UnreachableError(OSError):
     """An address did not accept the TCP connection."""
 
 
+class Resolver:
+    """Finds the addresses of hosts, and remembers the last good ones."""
+
+    def __init__(self) -> None:
+        self._names: dict[tuple[str, int], Refreshed[list[Any]]] = {}
+
+    async def resolve(self, host: str, port: int, patience: float) -> list[Any]:
+        """The results of `getaddrinfo`. `patience` is as in `Refreshed.get`."""
+
+        def look_up(_previous: object = None) -> list[Any]:
+            return list(original("socket", "getaddrinfo")(host, port, type=socket.SOCK_STREAM))
+
+        try:
+            ipaddress.ip_address(host)
+        except ValueError:
+            name = self._names.setdefault((host, port), Refreshed("tenure-resolver", look_up))
+            return await name.get(patience)
+        return look_up()  # This does not block for an IP address.
+
+
 async def dial(
-    host: str,
-    port: int,
+    addresses: list[Any],
     within: float,
     handshake: Callable[[socket.socket], Awaitable[Connection]],
     discard: Callable[[Connection], None],
@@ -28,7 +50,7 @@ async def dial(
     """Connects and runs `handshake`. The caller gives up after `within` seconds. `discard` closes a
     connection that was not the first. If all addresses fail, the error of a handshake takes
     precedence over that of a connection, because it says more."""
-    untried = await _resolve(host, port)
+    untried = list(addresses)
     # Every address starts in the first half of the time.
     head_start = within / (2 * len(untried))
     running: set[asyncio.Task[Connection]] = set()
@@ -60,21 +82,13 @@ async def dial(
     raise rejections[0] if rejections else OSError("; ".join(map(str, errors)))
 
 
-async def _resolve(host: str, port: int) -> list[Any]:
-    try:
-        return await asyncio.get_running_loop().getaddrinfo(host, port, type=socket.SOCK_STREAM)
-    except RuntimeError:
-        # Thread pools stop when the main thread ends, but other threads may still hold leases.
-        return socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)
-
-
 async def _attempt(
     found: Any, handshake: Callable[[socket.socket], Awaitable[Connection]]
 ) -> Connection:
     family, kind, protocol, _, address = found
     connection = None
     try:
-        connection = socket.socket(family, kind, protocol)
+        connection = original("socket", "socket")(family, kind, protocol)
         guard(connection)
         connection.setblocking(False)
         await asyncio.get_running_loop().sock_connect(connection, address)

@@ -1,7 +1,7 @@
 """Keeps a forked child from using its parent's leases, sockets and event loop.
 
-A lease belongs to one process. A session detects a fork with `process()`, and then holds and
-sends nothing. The child's copies of the sockets are also disconnected. Otherwise a child that
+A lease belongs to one process. A session detects a fork with `process()`, and then connects
+anew and holds nothing. The child's copies of the sockets are also disconnected. Otherwise a child that
 exits the inherited `async with` blocks, or closes the event loop, would disturb the parent's
 connections.
 
@@ -18,6 +18,9 @@ import selectors
 import socket
 import sys
 import weakref
+from typing import Any
+
+from .native import original
 
 Process = tuple[int, int]
 
@@ -51,7 +54,7 @@ def _after_in_child() -> None:
 
 def _cut_off(descriptor: int) -> None:
     """Replaces the child's copy with a disconnected socket, without affecting the parent."""
-    dead, peer = socket.socketpair()
+    dead, peer = original("_socket", "socketpair")()
     peer.close()
     os.dup2(dead.fileno(), descriptor, inheritable=False)
     dead.close()
@@ -67,7 +70,8 @@ def _separate(loop: asyncio.AbstractEventLoop) -> None:
     if sys.platform != "linux":
         return  # A child does not inherit the kqueue of macOS.
     selector = getattr(loop, "_selector", None)  # uvloop has none, and separates its loops itself.
-    if not isinstance(selector, selectors.EpollSelector) or not selector.get_map():
+    epoll: Any = getattr(selectors, "EpollSelector", ())  # gevent removes it.
+    if selector is None or not isinstance(selector, epoll) or not selector.get_map():
         return
     with select.epoll() as own:
         for key in selector.get_map().values():

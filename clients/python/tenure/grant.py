@@ -18,6 +18,9 @@ from .key import Key, Keys
 from .outcome import GONE, REFUSED, LeaseLost, Refused, TenureError, Unknown
 from .results import End, Fields
 
+#: How long the notice of a revoke waits for the operator's reason, in seconds.
+REASON_SECONDS = 0.25
+
 
 class Grant:
     """Any thread may call `lost`, `remaining` and `error`. The rest runs on the session's loop."""
@@ -30,12 +33,16 @@ class Grant:
         self.is_given_up = False
         #: Called once, when belief has ended and before any release is sent.
         self.listeners: list[Callable[[], None]] = []
+        #: Called when the grant is still held, but is not extended any more.
+        self.doom_listeners: list[Callable[[], None]] = []
+        #: When belief ended, in holder time. None until the listeners are called.
+        self.ended_at: int | None = None
         #: The task or thread that asked for the grant, until a `with` block takes it over.
         self.owner: object = None
         self._keys = keys
         self._has_ended = False
         self._extend_started = 0
-        self._keeper = asyncio.create_task(self._keep())
+        self._start()
 
     @property
     def ttl(self) -> float:
@@ -75,11 +82,21 @@ class Grant:
     def end(self, lost: Lost) -> None:
         """Ends the belief and the extends, and sends nothing."""
         self._has_ended = True
-        self.key.stood_until = min(self.safe_until, self.channel.clock.now())
+        self.ended_at = self.key.stood_until = min(self.safe_until, self.channel.clock.now())
         self.belief.end(lost)
         self._keeper.cancel()
         for listener in list(self.listeners):
             listener()
+
+    def report(self, lost: Lost) -> None:
+        """The cluster has reported the grant's end."""
+        self.belief.end(lost)
+        self.settle()
+
+    def doom(self, lost: Lost) -> None:
+        """Stops the extends. The grant will be lost at `safe_until`."""
+        self.belief.doom = lost
+        self._announce_doom()
 
     def give_up(self, verb: str, fields: Fields) -> asyncio.Task[TenureError | None] | None:
         """Ends the belief now, and starts a release or transfer. The task returns the call's error.
@@ -106,10 +123,18 @@ class Grant:
             grant, sent_at = await call.run()
         except TenureError as error:
             if lost := reported_loss(self.belief.token, refusal_of(error)):
-                self.belief.end(lost)
-                self.settle()
+                self.report(lost)
+            elif value is not None and (refusal_of(error) or {}).get("code") == "ending":
+                self.channel.spawn(self._extend_failed(refusal_of(error)))
             raise
         self.belief.extended(sent_at, self.channel.clock.now(), grant)
+
+    def _start(self) -> None:
+        self._keeper = asyncio.create_task(self._keep())
+
+    def _announce_doom(self) -> None:
+        for listener in list(self.doom_listeners):
+            listener()
 
     async def _send_end(self, verb: str, fields: Fields) -> TenureError | None:
         body = self.key.body(self.belief.token)
@@ -165,11 +190,12 @@ class Grant:
         if problem is None or problem["code"] == "unauthenticated":
             await asyncio.sleep(min(0.1, self.ttl / 8, self.remaining()))
         elif problem["code"] == "ending":
-            self.belief.doom = Lost(token, "revoked")
+            self.belief.doom = self.belief.doom or Lost(token, "revoked")
+            asyncio.get_running_loop().call_later(REASON_SECONDS, self._announce_doom)
             with contextlib.suppress(TenureError):
-                self.belief.doom = Lost(token, "revoked", await self._revoke_reason())
+                self.doom(Lost(token, "revoked", await self._revoke_reason()))
         else:
-            self.belief.doom = Lost(token, "refused", problem["message"])
+            self.doom(Lost(token, "refused", problem["message"]))
 
     async def _revoke_reason(self) -> str | None:
         body = {"namespace": self.key.namespace, "name": self.key.name}

@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Iterator, Mapping
 from unicodedata import normalize
 
-from .arguments import cooldown_ms
+from .arguments import Duration, cooldown_ms
 from .belief import Lost
 from .blocks import Block
 from .call import DEADLINE_SECONDS
@@ -68,7 +68,7 @@ class Guard(Holding):
                 self.ensure_held()
                 raise
 
-    async def release(self, *, cooldown: float = 0) -> None:
+    async def release(self, *, cooldown: Duration = 0) -> None:
         """Ends the grant, and waits up to 5 s for the response. Belief ends at this call, whatever
         the response is. Without a response, the session continues to release the lease. Does
         nothing if the lease is lost.

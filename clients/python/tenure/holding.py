@@ -6,7 +6,7 @@ import contextlib
 import inspect
 import logging
 import threading
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Awaitable, Callable, Coroutine, Iterator
 from types import TracebackType
 from typing import Any, Self, TypeVar
 
@@ -61,13 +61,25 @@ class Holding:
         self._note_loss_seen()
         return error.lost
 
+    async def wait_ending(self) -> Lost:
+        """Waits until the lease is revoked or lost, and returns the reason. A revoked lease is still
+        held for `remaining()` seconds, in which the program can finish and release it."""
+        changed = asyncio.Event()
+        with self._listening(changed.set, with_doom=True):
+            while (ending := self._ending()) is None:
+                await changed.wait()
+        if self._error():
+            self.settle()
+            self._note_loss_seen()
+        return ending
+
     async def run(
         self, work: Awaitable[Result] | Callable[..., Awaitable[Result]], /, *args: Any
     ) -> Result:
         """Awaits `work`, or `work(*args)`, and returns its result. If the lease is lost, cancels
         the work, waits until it has ended, and raises LeaseLost. Does not release the lease."""
         if error := self._error():
-            if inspect.iscoroutine(work):
+            if isinstance(work, Coroutine):
                 work.close()
             elif isinstance(work, asyncio.Future):
                 work.cancel()
@@ -181,6 +193,12 @@ class Holding:
             (grant.error(lost) for grant in self._grants if (lost := grant.lost())), None
         )
 
+    def _ending(self) -> Lost | None:
+        """The end of any grant, or else an end that is certain to come."""
+        if error := self._error():
+            return error.lost
+        return next((grant.belief.doom for grant in self._grants if grant.belief.doom), None)
+
     def _loss(self) -> LeaseLost | None:
         """The end of any grant that the program did not give up."""
         for grant in self._grants:
@@ -205,14 +223,16 @@ class Holding:
             block.saw_loss = True
 
     @contextlib.contextmanager
-    def _listening(self, listener: Callable[[], None]) -> Iterator[None]:
-        for grant in self._grants:
-            grant.listeners.append(listener)
+    def _listening(self, listener: Callable[[], None], with_doom: bool = False) -> Iterator[None]:
+        lists = [grant.listeners for grant in self._grants]
+        lists += [grant.doom_listeners for grant in self._grants if with_doom]
+        for listeners in lists:
+            listeners.append(listener)
         try:
             yield
         finally:
-            for grant in self._grants:
-                grant.listeners.remove(listener)
+            for listeners in lists:
+                listeners.remove(listener)
 
 
 def _awaitable(

@@ -18,7 +18,7 @@ from websockets.asyncio.client import ClientConnection
 from websockets.asyncio.client import connect as connect_websocket
 from websockets.exceptions import InvalidStatus, WebSocketException
 
-from .dial import dial
+from .dial import Resolver, dial
 from .outcome import STANDING
 from .tickets import keep_ticket
 
@@ -35,6 +35,10 @@ PING_INTERVAL_SECONDS, PING_TIMEOUT_SECONDS = 20.0, 10.0
 UNREAD_MAX = 10_000
 
 Reply = dict[str, Any] | None
+
+
+class CredentialRejected(ConnectionError):
+    """The member has answered the upgrade with 401."""
 
 
 class Socket(ClientConnection):
@@ -97,6 +101,7 @@ class Link:
     @staticmethod
     async def open(
         address: str,
+        resolver: Resolver,
         tls: SSLContext | None,
         token: str | None,
         within: float,
@@ -126,9 +131,8 @@ class Link:
 
         try:
             async with asyncio.timeout(within):
-                socket = await dial(
-                    host.strip("[]"), int(port), within, upgrade, lambda one: one.transport.abort()
-                )
+                found = await resolver.resolve(host.strip("[]"), int(port), within / 4)
+                socket = await dial(found, within, upgrade, lambda one: one.transport.abort())
                 keep_ticket(socket.transport.get_extra_info("ssl_object"))
                 link = Link(socket, lost, going)
                 try:
@@ -140,6 +144,8 @@ class Link:
         except TimeoutError:
             raise TimeoutError(f"it did not answer within {within:.1f} s") from None
         except InvalidStatus as error:
+            if error.response.status_code == HTTPStatus.UNAUTHORIZED:
+                raise CredentialRejected(str(error)) from None
             if error.response.status_code != HTTPStatus.BAD_REQUEST:
                 raise
             # The request was valid, so something on its way has removed the upgrade.

@@ -15,10 +15,12 @@ from ssl import SSLContext
 
 from . import tls
 from .cluster import Belonging, ForeignCluster
+from .dial import Resolver
 from .fork import Process, process
-from .link import Link
-from .outcome import Unavailable
+from .link import CredentialRejected, Link
+from .outcome import OtherCluster, Refused, TenureError, Unavailable
 from .patience import ResponseTimes
+from .tls import refresher
 
 CONNECT_SECONDS_MAX = 2.0
 #: Sessions that lose a member at the same time reconnect over this period, in seconds.
@@ -80,10 +82,10 @@ def waiter_pause(seconds: float) -> float:
 
 
 def inherited(opener: Process) -> Unavailable:
-    """The error for a call on a session that another process opened."""
+    """The error for a call whose guard or watch another process created."""
     return Unavailable(
-        f"process {opener[0]} opened this session, and this process is forked from it: "
-        "open another session after the fork"
+        f"this call belongs to process {opener[0]}, and this process is forked from it: "
+        "take the lease or start the watch again after the fork"
     )
 
 
@@ -101,6 +103,13 @@ class Links:
         self.endpoints, self._tls, self._token = endpoints, tls, token
         #: Each endpoint's latest failure since the last successful connection.
         self.causes: dict[str, str] = {}
+        #: The endpoints whose latest attempt in that time found another cluster or got a 401.
+        self._rejections: dict[str, ForeignCluster | CredentialRejected] = {}
+        #: Called after each round in which all endpoints have rejected the session.
+        self.rejection_listeners: set[Callable[[TenureError], None]] = set()
+        #: The only holder name that the credential may use, if a member has named one.
+        self.holder: str | None = None
+        self._resolver, self._certificates = Resolver(), refresher(tls)
         self.responses = ResponseTimes()
         self._at_stake = at_stake
         #: Until when the cluster keeps the place of an absent waiter, on `time.monotonic()`.
@@ -115,14 +124,14 @@ class Links:
         self._belonging = Belonging()
         #: Endpoints of other clusters that were reported, each once.
         self._reported: set[str] = set()
-        self._is_closed = False
+        self.is_closed = False
         #: The process that opened the session.
         self.process = process()
 
     @property
     def closed(self) -> bool:
         """Whether the session is closed, or was inherited through a fork."""
-        return self._is_closed or self.process != process()
+        return self.is_closed or self.process != process()
 
     @property
     def has_connected(self) -> bool:
@@ -133,7 +142,7 @@ class Links:
         """Raises Unavailable if the session is closed, or belongs to another process."""
         if self.process != process():
             raise inherited(self.process)
-        if self._is_closed:
+        if self.is_closed:
             raise Unavailable(CLOSED)
 
     async def first(self) -> bool:
@@ -149,18 +158,40 @@ class Links:
             # Cancelling this caller must not cancel the reconnect, which other calls need.
             await asyncio.wait([self._seek_soon()])
 
+    def rejection(self) -> TenureError | None:
+        """The error for waiting calls if every endpoint rejects the session. An endpoint that cannot
+        be reached may belong to the session's cluster, so it is worth waiting for."""
+        # Without a running reconnect, nothing would ever correct an old finding.
+        is_seeking = self._seeking is not None and not self._seeking.done()
+        if not is_seeking or not self._rejections.keys() >= set(self.endpoints):
+            return None
+        found = list(self._rejections.values())
+        others = [one.cluster or "" for one in found if isinstance(one, ForeignCluster)]
+        if len(others) == len(found):
+            return OtherCluster(self._belonging.cluster or "", ", ".join(sorted(set(others))))
+        message = (
+            f"no endpoint accepts this session: {self._causes()}. The call has stopped waiting; "
+            "restart the program with a valid token or certificate"
+        )
+        return Refused({"code": "unauthenticated", "message": message})
+
+    def leave_member(self, cause: str) -> str:
+        """Moves on to the next endpoint, and returns the one that was used last."""
+        if self._current is not None:
+            self._current.leave(cause)
+        return self._at
+
     def hurry(self) -> None:
         """Shortens the pauses between reconnects while an absent waiter can keep its place."""
         self._place_until = time.monotonic() + PLACE_SECONDS
 
     def unreachable(self) -> str:
         """An error message with each failed endpoint and its cause."""
-        causes = ", ".join(f"{endpoint} ({cause})" for endpoint, cause in self.causes.items())
-        return f"no endpoint could be reached: {causes}; start a member, or correct the endpoints"
+        return f"no endpoint could be reached: {self._causes()}; start a member, or correct the endpoints"
 
     async def close(self) -> None:
         """Closes all links."""
-        self._is_closed = True
+        self.is_closed = True
         tasks = [task for task in (self._seeking, self._moving) if task is not None]
         for task in tasks:
             task.cancel()
@@ -168,6 +199,9 @@ class Links:
             await asyncio.wait(tasks)
         links = self._left + ([self._current] if self._current else [])
         await asyncio.gather(*(link.close() for link in links))
+
+    def _causes(self) -> str:
+        return ", ".join(f"{endpoint} ({cause})" for endpoint, cause in self.causes.items())
 
     def _seek_soon(self) -> asyncio.Task[None]:
         if self._seeking is None or self._seeking.done():
@@ -182,6 +216,9 @@ class Links:
         )
         tries = 0
         while not self.closed and not await self._round():
+            for listener in list(self.rejection_listeners):
+                if error := self.rejection():
+                    listener(error)
             tries += 1
             seconds = pause(tries, self._at_stake())
             is_urgent = time.monotonic() < self._place_until
@@ -200,12 +237,24 @@ class Links:
             try:
                 link, followed = await self._open(address, within)
             except Exception as error:  # After any failure, try the next endpoint.
-                self.causes[address] = tls.cause(error)
+                self._note_failure(address, error)
                 continue
+            if self._current is not None and not followed:
+                await link.close()  # A concurrent round was faster.
+                return True
             self._use(link, address, followed)
             self.causes.clear()
+            self._rejections.clear()
             return True
         return False
+
+    def _note_failure(self, address: str, error: Exception) -> None:
+        self.causes[address] = tls.cause(error)
+        self._rejections.pop(address, None)
+        if isinstance(error, CredentialRejected) or (
+            isinstance(error, ForeignCluster) and error.cluster is not None
+        ):
+            self._rejections[address] = error
 
     # With a single endpoint, stay: the member serves the session, or closes the link.
     def _going(self, link: Link, after: float) -> None:
@@ -242,8 +291,11 @@ class Links:
     # The link, and whether it leads to a successor of the session's cluster.
     async def _open(self, address: str, within: float) -> tuple[Link, bool]:
         self.check_open()
-        self._tls = await tls.renewed_aside(self._tls, within)
-        link = await Link.open(address, self._tls, self._token, within, self._lost, self._going)
+        if self._certificates is not None:
+            self._tls = await self._certificates.get(within / 2)
+        link = await Link.open(
+            address, self._resolver, self._tls, self._token, within, self._lost, self._going
+        )
         try:
             followed = self._belonging.admit(link.welcome)
         except ForeignCluster as error:
@@ -258,6 +310,7 @@ class Links:
 
     def _use(self, link: Link, address: str, followed: bool) -> None:
         self._current, self._at = link, address
+        self.holder = link.welcome.get("holder")
         if followed:
             # Late responses from the previous cluster are not valid in this one.
             for left in self._left:

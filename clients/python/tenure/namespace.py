@@ -17,15 +17,19 @@ _FORBIDDEN = re.compile(
 
 def from_environment() -> str:
     """The value of TENURE_NAMESPACE, or `default` if it is unset."""
-    value = os.environ.get(VARIABLE, DEFAULT)
+    return checked_variable(VARIABLE, os.environ.get(VARIABLE, DEFAULT), BYTES_MAX)
+
+
+def checked_variable(variable: str, value: str, bytes_max: int) -> str:
+    """Returns the value of a variable if it is a valid name."""
     size = len(value.encode(errors="replace"))
     # An empty value is often a failed substitution. With `default` instead, this program could run
     # beside the holder in the intended namespace.
-    if not 0 < size <= BYTES_MAX or _FORBIDDEN.search(value):
+    if not 0 < size <= bytes_max or _FORBIDDEN.search(value):
         # A long value may be a misplaced secret.
         shown = repr(value) if size <= BYTES_MAX else f"{size} bytes long"
         raise ValueError(
-            f"{VARIABLE} is {shown}: give 1 to {BYTES_MAX} bytes of UTF-8 without surrounding "
+            f"{variable} is {shown}: give 1 to {bytes_max} bytes of UTF-8 without surrounding "
             'white space, invisible characters or the segments "." and "..", or unset it'
         )
     return value

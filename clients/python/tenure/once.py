@@ -16,13 +16,15 @@ from .request import Request
 CLUSTER_VERSION = 3
 
 
-async def once(claimer: Claimer, request: Request, timeout_at: int | None) -> Guard:
-    """Returns the job's guard, or raises Done."""
+async def once(
+    claimer: Claimer, request: Request, timeout_at: int | None, check_ends: int | None
+) -> Guard:
+    """Returns the job's guard, or raises Done. `check_ends` is the deadline of the first request."""
     channel, period = claimer.channel, request.period
     assert period is not None
     # An old cluster must fail before the job runs, and not at the release after it.
     try:
-        await channel.ask("hello", **HELLO, needs=CLUSTER_VERSION)
+        await channel.call("hello", dict(HELLO, needs=CLUSTER_VERSION), ends=check_ends).run()
     except BadCall as no:
         message = (
             f"once needs cluster version {CLUSTER_VERSION}, and this server is older: "

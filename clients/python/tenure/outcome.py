@@ -77,7 +77,7 @@ _ADVICE = {
     "loop: move blocking calls to a thread, or raise the ttl. ",
     "unheard": "No extend succeeded in time: check the connection to the cluster, and look for "
     "calls that block the event loop. ",
-    "forked": "A forked child does not hold its parent's leases: open a session in the child. ",
+    "forked": "A forked child does not hold its parent's leases: take the lease in the child. ",
 }
 
 
@@ -90,12 +90,26 @@ class Unavailable(TenureError):
     """Nothing was done. Trying again is safe, and may help."""
 
 
+class OtherCluster(TenureError):
+    """Every endpoint belongs to another cluster than the session, as after a restore. The session
+    never switches, so trying again does not help."""
+
+    def __init__(self, ours: str, theirs: str) -> None:
+        super().__init__(
+            f"the endpoints now belong to cluster {theirs}, and this session to cluster {ours}. "
+            "Nothing was sent to the other cluster; restart the program, or correct the endpoints"
+        )
+        #: The ids of the session's cluster and of the other one.
+        self.ours, self.theirs = ours, theirs
+
+
 class Unknown(TenureError):
     """It may have been done, or may still be. Do not treat it as a failure: repeat the call, or
     check with `get`."""
 
     def __init__(self, unanswered: int, last: dict[str, Any] | None) -> None:
-        said = f" (the last response was {last['code']}: {last['message']})" if last else ""
+        # The message of that response may say that nothing was done, which holds only for its attempt.
+        said = f" (the last response was {last['code']})" if last else ""
         super().__init__(
             f"{unanswered} of the call's attempts got no response{said}; the call may have taken effect, or may still do so"
         )
@@ -131,6 +145,7 @@ ANSWERS = {
     "list": "page",
     "count": "counted",
     "history": "ends",
+    "queue": "queue",
     "check": "checked",
 }
 #: Calls that change something.

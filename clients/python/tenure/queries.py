@@ -1,13 +1,14 @@
 """The calls of a session that need no guard: reads, waits, watches and revokes."""
 
+import abc
 from types import EllipsisType
 
-from .arguments import seconds
+from .arguments import Duration, seconds
 from .call import DEADLINE_SECONDS
 from .channel import Channel
 from .claimer import WAIT_SLACK
 from .namespace import DEFAULT, from_environment
-from .results import Fields, HistoryEntry, Lease, Revocation, TokenCheck
+from .results import Fields, HistoryEntry, Lease, LeaseQueue, Revocation, TokenCheck
 from .watch import Watcher
 
 # In the class, `list` is a method.
@@ -15,20 +16,24 @@ Leases = list[Lease]
 History = list[HistoryEntry]
 
 
-class Queries:
+class Queries(abc.ABC):
     """A base class of `Session`."""
 
-    def __init__(self, channel: Channel, namespace: str | None) -> None:
-        self._channel = channel
+    def __init__(self, namespace: str | None) -> None:
         #: The namespace of each call that names none.
         self.namespace = from_environment() if namespace is None else namespace
+
+    @property
+    @abc.abstractmethod
+    def _channel(self) -> Channel:
+        """The channel of this process."""
 
     async def wait(
         self,
         name: str,
         *,
         after: int | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         namespace: str | None = None,
     ) -> int:
         """Waits until the lease is free, and returns that revision. Refused as `still_held`
@@ -40,11 +45,13 @@ class Queries:
             "name": name,
             "after": None if after is None else str(after),
         }
-        body["timeout_ms"] = (
-            None if timeout is None else max(1, round(seconds("timeout", timeout) * 1_000))
-        )
-        ends = None if timeout is None else self._channel.after(timeout + WAIT_SLACK)
-        free, _ = await self._channel.call("wait", body, ends=ends).run()
+        ends = None
+        if timeout is not None:
+            limit = seconds("timeout", timeout)
+            body["timeout_ms"] = max(1, round(limit * 1_000))
+            ends = self._channel.after(limit + WAIT_SLACK)
+        with self._channel.waiting():
+            free, _ = await self._channel.call("wait", body, ends=ends).run()
         return int(free["revision"])
 
     async def get(self, name: str, *, namespace: str | None = None) -> Lease:
@@ -94,6 +101,14 @@ class Queries:
         namespace = self._namespace(namespace)
         history = await self._channel.ask("history", namespace=namespace, name=name, limit=limit)
         return [HistoryEntry(entry) for entry in history["ends"]]
+
+    async def queue(
+        self, name: str, *, namespace: str | None = None, limit: int | None = None
+    ) -> LeaseQueue:
+        """The waiters of a lease, in order: the first `limit`, by default 100."""
+        namespace = self._namespace(namespace)
+        queue = await self._channel.ask("queue", namespace=namespace, name=name, limit=limit)
+        return LeaseQueue(queue)
 
     async def check(self, name: str, token: int, *, namespace: str | None = None) -> TokenCheck:
         """Checks a fencing token. Refused as `stale_token`, `not_yours` or `lost` unless the

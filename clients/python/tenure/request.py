@@ -1,8 +1,8 @@
 """A request for a lease, with checked arguments and normalized names."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
-from .arguments import seconds
+from .arguments import Duration, seconds
 from .names import composed
 from .period import Period
 from .results import Fields
@@ -22,12 +22,16 @@ class Request:
     period: Period | None = None
 
     @staticmethod
-    def of(namespace: str, name: str, holder: str, ttl: float, value: str | None) -> "Request":
-        """From the arguments of a call."""
+    def of(namespace: str, name: str, ttl: Duration, value: str | None) -> "Request":
+        """From the arguments of a call. `by` adds the holder, which may need a connection."""
         if isinstance(name, list | set):
             raise TypeError(f"name is {name!r}: give one string, or use hold_all or claim_all")
-        names = composed({"namespace": namespace, "name": name, "holder": holder})
+        names = composed({"namespace": namespace, "name": name, "holder": ""})
         return Request(**names, ttl_ms=round(seconds("ttl", ttl) * 1_000), value=value)
+
+    def by(self, holder: str) -> "Request":
+        """The same request with this holder name."""
+        return replace(self, **composed({"holder": holder}))
 
     def is_satisfied_by(self, namespace: str, name: str) -> bool:
         """Whether this lease is the requested one, or a slot of the requested pool."""

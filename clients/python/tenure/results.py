@@ -97,6 +97,22 @@ class HistoryEntry(Fields):
     end = Field(End)
 
 
+class Waiter(Fields):
+    """A client in the queue of a lease."""
+
+    holder = Field(str)
+    #: If false, the waiter is skipped. It keeps its position if it reconnects soon.
+    connected = Field(bool)
+
+
+class LeaseQueue(Fields):
+    """The result of `queue`."""
+
+    waiters = Field(lambda waiters: [Waiter(waiter) for waiter in waiters or ()])
+    #: The number of all waiters, also beyond the limit.
+    total = Field(int)
+
+
 class TokenCheck(Fields):
     """The result of `check`: the token belongs to the current grant."""
 

@@ -1,31 +1,23 @@
-"""A session with a cluster: the public calls that take leases, and the session's start and end."""
+"""A session with a cluster, and its public calls that take leases."""
 
-import asyncio
 from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import replace
 from ssl import SSLContext
-from types import TracebackType
-from typing import Any, Self, TypeVar
+from typing import TypeVar
 
 from . import several
-from .arguments import cooldown_ms, pool_size, seconds, sorted_names
-from .belief import Lost
+from .arguments import Duration, cooldown_ms, pool_size, seconds, sorted_names
 from .call import DEADLINE_SECONDS
-from .cancel import CancelScope
-from .channel import Channel
-from .claimer import Claimer
-from .clock import Clock
+from .claimer import WAIT_SLACK
+from .clock import SECOND
+from .election import Election
 from .guard import Guard, Guards
-from .links import CLOSED, Links, endpoint
+from .lifecycle import Lifecycle
 from .once import once
-from .outcome import Unavailable
 from .period import Period
-from .queries import Queries
 from .request import Request
-from .terminate import EXIT_CODE, Termination
-from .tls import context as tls_context
-from .tls import is_guarded
-from .tls import token as token_of
+from .settings import Endpoints, credentials_for, endpoints_of
+from .taking import taking
 
 Result = TypeVar("Result")
 
@@ -33,54 +25,43 @@ TTL_SECONDS = 15.0
 
 
 def connect(
-    *endpoints: str,
+    *endpoints: Endpoints,
     tls: SSLContext | None = None,
     token: str | None = None,
     namespace: str | None = None,
+    holder: str | None = None,
 ) -> "Session":
-    """A session over these members of one cluster (`HOST:PORT`, several separated by commas), for
-    `async with`. Entering the block connects, and raises Unavailable if no member can be reached.
-    Leaving it releases what is still held. For an `https://HOST:PORT` endpoint, it uses `tls` or
-    the files in TENURE_CA, TENURE_CERT and TENURE_KEY. Its credential is `token`, or the one in
-    TENURE_CREDENTIAL, TENURE_TOKEN_FILE or TENURE_TOKEN. Calls without a namespace use `namespace`,
-    or else TENURE_NAMESPACE, or else `default`."""
-    form = 'write connect("a:7400", "b:7400"), or connect("a:7400,b:7400")'
-    if wrong := [one for one in endpoints if not isinstance(one, str)]:
-        raise TypeError(f"an endpoint must be a string, not {wrong[0]!r}: {form}")
-    if not endpoints:
-        raise ValueError(f"connect needs at least one endpoint: {form}")
-    found = [endpoint(one) for text in endpoints for one in text.split(",")]
-    if tls is None and any(one.startswith("https://") for one in found):
-        tls = tls_context()
-    known_by = token_of(token)
-    if known_by and (open_to_all := [one for one in found if not is_guarded(one)]):
-        raise ValueError(
-            f"sending a token to another machine requires TLS: write https://{open_to_all[0]}"
-        )
-    return Session(found, tls=tls, token=known_by, namespace=namespace)
+    """A session over these members of one cluster (`HOST:PORT`), or else those in TENURE_ENDPOINTS,
+    for `async with`. Entering the block connects, and raises Unavailable if no member can be
+    reached. Leaving it releases what is still held.
+
+    For an `https://HOST:PORT` endpoint, it uses `tls` or the files in TENURE_CA, TENURE_CERT and
+    TENURE_KEY. Its credential is `token`, or the one in TENURE_CREDENTIAL, TENURE_TOKEN_FILE or
+    TENURE_TOKEN. Calls without a namespace use `namespace`, or else TENURE_NAMESPACE, or else
+    `default`. Calls without a holder use `holder`, or else TENURE_HOLDER, or else the name that the
+    credential requires, or else `HOST:PID:RANDOM`."""
+    found = endpoints_of(endpoints)
+    tls, token = credentials_for(found, tls, token)
+    return Session(found, tls=tls, token=token, namespace=namespace, holder=holder)
 
 
-class Session(Queries):
-    """Created by `connect`. Times are in seconds unless stated otherwise; tokens and revisions are
-    ints."""
+def open(
+    *endpoints: Endpoints,
+    tls: SSLContext | None = None,
+    token: str | None = None,
+    namespace: str | None = None,
+    holder: str | None = None,
+) -> "Session":
+    """Like `connect`, but the block starts without the cluster. Waiting calls wait for the cluster,
+    and other calls try until their deadline."""
+    session = connect(*endpoints, tls=tls, token=token, namespace=namespace, holder=holder)
+    session._connects_first = False
+    return session
 
-    def __init__(
-        self,
-        endpoints: list[str],
-        clock: Clock | None = None,
-        tls: SSLContext | None = None,
-        token: str | None = None,
-        namespace: str | None = None,
-    ) -> None:
-        #: Holder time, in ns.
-        self.clock = clock or Clock()
-        self._links = Links(endpoints, tls, token, self._ttl_at_stake)
-        super().__init__(Channel(self._links, self.clock), namespace)
-        self._claimer = Claimer(self._channel)
-        #: The calls that are taking leases, each with an event that is set when it has ended.
-        self._takes: dict[CancelScope, asyncio.Event] = {}
-        self._is_closing = False
-        self._termination: Termination | None = None
+
+class Session(Lifecycle):
+    """Created by `connect` or `open`. A duration is a timedelta or a number of seconds. Tokens and
+    revisions are ints."""
 
     @property
     def instance(self) -> int:
@@ -88,15 +69,16 @@ class Session(Queries):
         holder name. Concurrent claims of one lease use further instances."""
         return self._channel.instance
 
+    @taking
     async def hold(
         self,
         name: str,
         *,
-        holder: str,
-        ttl: float = TTL_SECONDS,
+        holder: str | None = None,
+        ttl: Duration = TTL_SECONDS,
         value: str | None = None,
         namespace: str | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         slots: int | None = None,
         reuse: bool = False,
     ) -> Guard:
@@ -108,36 +90,42 @@ class Session(Queries):
         Other tasks of this session queue like any client. A caller that already runs under the
         lease gets NestedHold or, with `reuse`, the same guard, which only the outer block releases.
         """
-        request = self._request(namespace, name, holder, ttl, value)
+        request = self._request(namespace, name, ttl, value)
         if slots is not None:
             request = replace(request, slots=pool_size(slots))
-        return await self._take(lambda: self._claimer.hold(request, self._timeout(timeout), reuse))
+        return await self._take_waiting(
+            holder, timeout, lambda who, at: self._claimer.hold(request.by(who), at, reuse)
+        )
 
+    @taking
     async def claim(
         self,
         name: str,
         *,
-        holder: str,
-        ttl: float = TTL_SECONDS,
+        holder: str | None = None,
+        ttl: Duration = TTL_SECONDS,
         value: str | None = None,
         namespace: str | None = None,
-        within: float = DEADLINE_SECONDS,
+        within: Duration = DEADLINE_SECONDS,
     ) -> Guard:
         """Takes the lease if it is free, and keeps it. Refused as `held` otherwise. `within` limits
         the time for the response."""
-        request = self._request(namespace, name, holder, ttl, value)
-        return await self._take(lambda: self._claimer.claim(request, self._deadline(within)))
+        request = self._request(namespace, name, ttl, value)
+        return await self._take_now(
+            holder, within, lambda who, ends: self._claimer.claim(request.by(who), ends)
+        )
 
+    @taking
     async def once(
         self,
         name: str,
         *,
-        per: float,
-        holder: str,
-        ttl: float = TTL_SECONDS,
+        per: Duration,
+        holder: str | None = None,
+        ttl: Duration = TTL_SECONDS,
         value: str | None = None,
         namespace: str | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         count_failures: bool = False,
     ) -> Guard:
         """Takes the lease for a job that is scheduled every `per` seconds. Raises Done if the job
@@ -151,136 +139,108 @@ class Session(Queries):
         period = Period(cooldown_ms("per", per), count_failures)
         if not period.ms:
             raise ValueError(f"per is {per!r}: give the interval in seconds, such as per=86_400")
-        request = replace(self._request(namespace, name, holder, ttl, value), period=period)
-        return await self._take(lambda: once(self._claimer, request, self._timeout(timeout)))
+        request = replace(self._request(namespace, name, ttl, value), period=period)
 
+        def take(who: str, timeout_at: int | None) -> Awaitable[Guard]:
+            check_ends = _with_slack(timeout_at)
+            if self._connects_first:
+                check_ends = self._channel.after(DEADLINE_SECONDS)
+            return once(self._claimer, request.by(who), timeout_at, check_ends)
+
+        return await self._take_waiting(holder, timeout, take)
+
+    @taking
     async def hold_all(
         self,
         names: Iterable[str],
         *,
-        holder: str,
-        ttl: float = TTL_SECONDS,
+        holder: str | None = None,
+        ttl: Duration = TTL_SECONDS,
         value: str | None = None,
         namespace: str | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> Guards:
         """Waits until it holds all of up to 16 leases. Callers cannot deadlock, whatever the order
         of their names. After `timeout`, it is refused as `still_held`, and holds none."""
-        requests = [
-            self._request(namespace, name, holder, ttl, value) for name in sorted_names(names)
-        ]
-        return await self._take(
-            lambda: several.hold_all(self._claimer, requests, self._timeout(timeout))
+        requests = [self._request(namespace, name, ttl, value) for name in sorted_names(names)]
+        return await self._take_waiting(
+            holder,
+            timeout,
+            lambda who, at: several.hold_all(self._claimer, [one.by(who) for one in requests], at),
         )
 
+    @taking
     async def claim_all(
         self,
         names: Iterable[str],
         *,
-        holder: str,
-        ttl: float = TTL_SECONDS,
+        holder: str | None = None,
+        ttl: Duration = TTL_SECONDS,
         value: str | None = None,
         namespace: str | None = None,
-        within: float = DEADLINE_SECONDS,
+        within: Duration = DEADLINE_SECONDS,
     ) -> Guards:
         """Takes all of up to 16 leases if they are free, or none. In a refusal, `problem["name"]`
         is the first lease that prevents the claim."""
-        requests = [
-            self._request(namespace, name, holder, ttl, value) for name in sorted_names(names)
-        ]
-        return await self._take(
-            lambda: several.claim_all(self._claimer, requests, self._deadline(within))
+        requests = [self._request(namespace, name, ttl, value) for name in sorted_names(names)]
+        return await self._take_now(
+            holder,
+            within,
+            lambda who, ends: several.claim_all(
+                self._claimer, [one.by(who) for one in requests], ends
+            ),
         )
 
-    async def close(self) -> None:
-        """Releases what is still held, within 5 s, and closes the connection. Belief ends at once.
-        In a forked child it does nothing: leases and connection belong to the parent."""
-        if self._channel.is_inherited():
-            return
-        try:
-            await self._close()
-        finally:
-            if self._termination is not None:
-                self._termination.end()
-
-    async def __aenter__(self) -> Self:
-        await self._open()
-        self._termination = Termination(self.close)
-        self._termination.begin()
-        return self
-
-    async def __aexit__(
+    def election(
         self,
-        kind: type[BaseException] | None,
-        error: BaseException | None,
-        trace: TracebackType | None,
-    ) -> None:
-        await self.close()
-        if (
-            self._termination is not None
-            and self._termination.is_last()
-            and kind is asyncio.CancelledError
-        ):
-            raise SystemExit(EXIT_CODE)
+        name: str,
+        *,
+        holder: str | None = None,
+        ttl: Duration = TTL_SECONDS,
+        value: str | None = None,
+        namespace: str | None = None,
+    ) -> Election:
+        """A candidate or observer in the election for a lease. This sends no request."""
+        request = self._request(namespace, name, ttl, value)
 
-    async def _open(self) -> None:
-        self._channel.check_usable()
-        if not await self._links.first():
-            raise Unavailable(self._links.unreachable())
+        def hold(value: str | None, timeout: Duration | None) -> Awaitable[Guard]:
+            return self.hold(
+                name, holder=holder, ttl=ttl, value=value, namespace=namespace, timeout=timeout
+            )
 
-    async def _take(self, take: Callable[[], Awaitable[Result]]) -> Result:
-        self._channel.check_usable()
-        if not self._is_closing:
-            with CancelScope() as scope:
-                self._takes[scope] = asyncio.Event()
-                try:
-                    return await take()
-                finally:
-                    self._takes.pop(scope).set()
-        raise Unavailable(CLOSED)
+        return Election(self, request.namespace, request.name, value, hold)
 
-    async def _close(self) -> None:
-        self._is_closing = True
-        # Cancel the waiters first. Otherwise they would get the leases that are released next.
-        for scope in self._takes:
-            scope.cancel()
-        for guard in self._claimer.guards():
-            guard._grant.belief.end(Lost(guard.token, "released", "its session was closed"))
-            guard.settle()
-            guard._note_loss_seen()
-        # An `on_lost` callback, which is a background task, may close the session.
-        self._channel.tasks -= {asyncio.current_task()}
-        draining = asyncio.create_task(self._drain())
-        try:
-            await asyncio.wait([draining], timeout=DEADLINE_SECONDS)
-        finally:
-            tasks: set[asyncio.Task[Any]] = {draining, *self._channel.tasks}
-            tasks.update(self._claimer.keys.cleanups)
-            for task in tasks:
-                task.cancel()
-            await self._links.close()
-            await asyncio.wait(tasks, timeout=DEADLINE_SECONDS)
+    async def _take_now(
+        self,
+        holder: str | None,
+        within: Duration,
+        take: Callable[[str, int], Awaitable[Result]],
+    ) -> Result:
+        """Calls `take` with the holder name and the deadline."""
+        ends = self._channel.after(seconds("within", within))
+        with self._taking():
+            return await take(await self._holder(holder, ends), ends)
 
-    # Each step can start work for the next.
-    async def _drain(self) -> None:
-        for ended in tuple(self._takes.values()):
-            await ended.wait()
-        if self._channel.tasks:
-            await asyncio.wait(self._channel.tasks)
-        for key in tuple(self._claimer.keys.cleanups.values()):
-            await key.released.wait()
+    async def _take_waiting(
+        self,
+        holder: str | None,
+        timeout: Duration | None,
+        take: Callable[[str, int | None], Awaitable[Result]],
+    ) -> Result:
+        """Calls `take` with the holder name and the end of the wait."""
+        timeout_at = None if timeout is None else self._channel.after(seconds("timeout", timeout))
+        with self._taking(), self._channel.waiting():
+            return await take(await self._holder(holder, _with_slack(timeout_at)), timeout_at)
+
+    async def _holder(self, given: str | None, ends: int | None) -> str:
+        name = self._configured_holder.name() if given is None else given
+        return await self._channel.default_holder(ends) if name is None else name
 
     def _request(
-        self, namespace: str | None, name: str, holder: str, ttl: float, value: str | None
+        self, namespace: str | None, name: str, ttl: Duration, value: str | None
     ) -> Request:
-        return Request.of(self._namespace(namespace), name, holder, ttl, value)
+        return Request.of(self._namespace(namespace), name, ttl, value)
 
-    def _deadline(self, within: float) -> int:
-        return self._channel.after(seconds("within", within))
 
-    def _timeout(self, timeout: float | None) -> int | None:
-        return None if timeout is None else self._channel.after(seconds("timeout", timeout))
-
-    # The shortest ttl of the grants that may exist, in seconds.
-    def _ttl_at_stake(self) -> float | None:
-        return min((guard.ttl for guard in self._claimer.guards()), default=None)
+def _with_slack(timeout_at: int | None) -> int | None:
+    return None if timeout_at is None else timeout_at + int(WAIT_SLACK * SECOND)

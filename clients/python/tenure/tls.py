@@ -1,14 +1,13 @@
 """Certificates for https endpoints, and the client's credential."""
 
-import asyncio
-import contextlib
+import _ssl
 import ipaddress
 import logging
 import os
 import ssl
-import threading
 
 from . import pem
+from .refresh import Refreshed
 from .tickets import ResumingContext
 
 #: The variables that the `tenure` binary reads, too.
@@ -52,7 +51,6 @@ class _FileContext(ResumingContext):
     context, which has no session ticket."""
 
     last_error: str | None = None
-    reloader: threading.Thread | None = None
     files: tuple[str, str | None, str | None]
     stamps: list[tuple[int, int, int] | None]
 
@@ -77,33 +75,12 @@ def renewed(tls: ssl.SSLContext | None) -> ssl.SSLContext | None:
         return tls
 
 
-async def renewed_aside(tls: ssl.SSLContext | None, seconds: float) -> ssl.SSLContext | None:
-    """Runs `renewed` on a thread, so that a hung file blocks neither the loop nor the exit.
-    Concurrent callers get the unchanged context. Raises TimeoutError after `seconds`.
-    """
-    # In a child process, its parent's thread is not alive.
-    if not isinstance(tls, _FileContext) or (tls.reloader is not None and tls.reloader.is_alive()):
-        return tls
-    loop = asyncio.get_running_loop()
-    found: asyncio.Future[ssl.SSLContext | None] = loop.create_future()
-
-    def give(again: ssl.SSLContext | None) -> None:
-        if not found.done():
-            found.set_result(again)
-
-    def look() -> None:
-        again = renewed(tls)
-        with contextlib.suppress(RuntimeError):  # The loop is closed, and nothing waits for it.
-            loop.call_soon_threadsafe(give, again)
-
-    tls.reloader = threading.Thread(target=look, name="tenure-certificates", daemon=True)
-    tls.reloader.start()
-    try:
-        return await asyncio.wait_for(found, seconds)
-    except TimeoutError:
-        raise TimeoutError(
-            f"the certificate files could not be read within {seconds:.1f} s"
-        ) from None
+def refresher(tls: ssl.SSLContext | None) -> Refreshed[ssl.SSLContext] | None:
+    """Runs `renewed` on a thread, so that a hung file blocks neither the loop nor a reconnect. None
+    if the context has no files."""
+    if not isinstance(tls, _FileContext):
+        return None
+    return Refreshed[ssl.SSLContext]("tenure-certificates", lambda last: renewed(last) or tls, tls)
 
 
 def _stamps(files: tuple[str | None, ...]) -> list[tuple[int, int, int] | None]:
@@ -122,7 +99,8 @@ def _load(files: tuple[str, str | None, str | None]) -> _FileContext:
     made = _FileContext(ssl.PROTOCOL_TLS_CLIENT)
     # Record the files' state before reading them, so that the next check sees a concurrent change.
     made.files, made.stamps = files, _stamps(files)
-    made.minimum_version = ssl.TLSVersion.TLSv1_3
+    # The setter of `ssl` recurses without end if gevent has patched that module after our import.
+    vars(_ssl._SSLContext)["minimum_version"].__set__(made, ssl.TLSVersion.TLSv1_3)
     try:
         with pem.readable(ca) as path:
             made.load_verify_locations(path)

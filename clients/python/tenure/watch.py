@@ -48,7 +48,8 @@ class Watcher:
     async def begin(self, ends: int | None) -> None:
         """Starts the watch after the last revision that was read. `ends` is the deadline."""
         call = self._channel.call("watch", self._body, ends=ends)
-        watching, _ = await call.run()
+        with self._channel.waiting():
+            watching, _ = await call.run()
         assert call.frame is not None
         link, frame = self._frame = call.frame
         self._stream = link.stream(frame)

@@ -9,6 +9,7 @@ import contextlib
 import json
 import os
 import sys
+import threading
 import time
 from collections.abc import Callable
 from typing import Any
@@ -21,7 +22,23 @@ Fields = dict[str, Any]
 
 IS_SYNC = "--sync" in sys.argv
 METHODS = {"claim": "claim", "acquire": "hold", "slot": "hold", "once": "once", "all": "hold_all"}
-DURATIONS = {"ttl_ms": "ttl", "timeout_ms": "timeout", "period_ms": "per"}
+DURATIONS = {
+    "ttl_ms": "ttl",
+    "timeout_ms": "timeout",
+    "period_ms": "per",
+    "cooldown_ms": "cooldown",
+}
+
+_output = threading.Lock()
+
+
+class WorkError(Exception):
+    """The failure of the work that `fail` asks for."""
+
+
+def write(line: Fields) -> None:
+    with _output:
+        print(json.dumps(line), flush=True)
 
 
 async def call(method: Callable[..., Any], *args: Any, **options: Any) -> Any:
@@ -36,43 +53,138 @@ async def call(method: Callable[..., Any], *args: Any, **options: Any) -> Any:
         thread.shutdown(wait=False)
 
 
+def options_of(request: Fields) -> Fields:
+    options = {name: request[ms] / 1_000 for ms, name in DURATIONS.items() if ms in request}
+    plain = ("holder", "slots", "value", "now", "why")
+    return options | {name: request[name] for name in plain if name in request}
+
+
+def described(who: tenure.Leader | tenure.Held | None) -> Fields | None:
+    if who is None:
+        return None
+    value = {} if who.value is None else {"value": who.value}
+    return {"holder": who.holder, "token": str(who.token), **value}
+
+
+def work_of(request: Fields) -> Callable[[Any], Any]:
+    """The work of a `lead`."""
+    linger = request.get("linger_ms", 0) / 1_000
+
+    def report(event: str, guard: Any) -> None:
+        write({"event": request["id"], event: str(guard.token)})
+        if request.get("fail"):
+            raise WorkError
+
+    async def work(guard: tenure.Guard) -> None:
+        report("started", guard)
+        try:
+            await asyncio.Future()
+        finally:
+            report("cancelled", guard)
+            await asyncio.sleep(linger)
+            report("stopped", guard)
+
+    def blocking_work(guard: tenure.sync.Guard) -> None:
+        try:
+            report("started", guard)
+            while True:
+                time.sleep(0.01)
+        except tenure.sync.Cancelled:
+            report("cancelled", guard)
+            time.sleep(linger)
+            report("stopped", guard)
+            raise
+
+    return blocking_work if IS_SYNC else work
+
+
 class Driver:
     def __init__(self, session: tenure.Session | tenure.sync.Session) -> None:
         self.session = session
         #: The operation and the guard of each successful request, by its id.
         self.guards: dict[int, tuple[str, Any]] = {}
+        #: The election of each `campaign` and `lead`, by its id.
+        self.elections: dict[int, Any] = {}
 
     async def respond(self, request: Fields) -> None:
+        handler = (
+            self.take if request["op"] in METHODS else self.use if "guard" in request else self.ask
+        )
         try:
-            response = await (self.take if request["op"] in METHODS else self.use)(request)
+            response = await handler(request)
         except tenure.Refused as no:
             response = {"error": "refused", "code": no.code, "message": no.message}
         except tenure.LeaseLost as error:
             response = {"error": "refused", "code": "lost", "message": str(error)}
+        except ValueError as error:
+            response = {"error": "refused", "code": "bad_request", "message": str(error)}
         except (tenure.Unavailable, tenure.Unknown) as error:
             response = {"error": type(error).__name__.lower(), "message": str(error)}
-        print(json.dumps({"id": request["id"], **response}), flush=True)
+        except tenure.OtherCluster as error:
+            response = {"error": "other_cluster", "message": str(error)}
+        except WorkError:
+            response = {"error": "work"}
+        write({"id": request["id"], **response})
 
     async def take(self, request: Fields) -> Fields:
         op = request["op"]
-        options = {name: request[ms] / 1_000 for ms, name in DURATIONS.items() if ms in request}
-        options |= {name: request[name] for name in ("holder", "slots") if name in request}
         names = request["names" if op == "all" else "name"]
-        guard = await call(getattr(self.session, METHODS[op]), names, **options)
+        guard = await call(getattr(self.session, METHODS[op]), names, **options_of(request))
         self.guards[request["id"]] = (op, guard)
         if op == "all":
             return {"tokens": {name: str(guard[name].token) for name in names}}
         return {"token": str(guard.token)} | ({"slot": guard.slot} if op == "slot" else {})
 
+    async def ask(self, request: Fields) -> Fields:
+        session, name = self.session, request.get("name")
+        match request["op"]:
+            case "watch":
+                watcher = await call(session.watch, name=name, after=int(request["after"]))
+                event = await call(next if IS_SYNC else anext, watcher)
+                return {"revision": str(event.revision)}
+            case "get":
+                return described((await call(session.get, name)).held) or {}
+            case "list":
+                leases = await call(session.list, prefix=request["prefix"])
+                return {"names": [lease.name for lease in leases]}
+            case "history":
+                ends = [entry.end for entry in await call(session.history, name)]
+                return {"ends": [{"token": str(end.token), "why": end.why} for end in ends]}
+            case "queue":
+                queue = await call(session.queue, name)
+                return {"waiters": [waiter.holder for waiter in queue.waiters]}
+            case "revoke":
+                await call(session.revoke, name, int(request["token"]), **options_of(request))
+            case "campaign" | "leader" | "observe" | "lead":
+                return await self.elect(request)
+            case "stop":
+                self.elections[request["call"]].stop()
+            case "health":
+                health = self.elections[request["call"]].health()
+                return {"healthy": health.healthy, "leading": health.leading}
+            case _:
+                return {"error": "unsupported"}
+        return {}
+
+    async def elect(self, request: Fields) -> Fields:
+        election: Any = self.session.election(request["name"], **options_of(request))
+        self.elections[request["id"]] = election
+        match request["op"]:
+            case "campaign":
+                guard = await call(election.campaign)
+                self.guards[request["id"]] = ("campaign", guard)
+                return {"token": str(guard.token)}
+            case "leader":
+                return {"leader": described(await call(election.leader))}
+            case "observe":
+                leaders = election.observe()
+                while True:
+                    leader = await call(next if IS_SYNC else anext, leaders)
+                    write({"event": request["id"], "leader": described(leader)})
+        await call(election.lead, work_of(request))
+        return {}
+
     async def use(self, request: Fields) -> Fields:
-        if request["op"] == "watch":
-            watcher = await call(
-                self.session.watch, name=request["name"], after=int(request["after"])
-            )
-            event = await call(next if IS_SYNC else anext, watcher)
-            return {"revision": str(event.revision)}
-        if "guard" not in request:
-            return {"error": "unsupported"}
         taken_by, guard = self.guards[request["guard"]]
         match request["op"]:
             case "held":
@@ -82,18 +194,27 @@ class Driver:
                 return {"held": forked(guard.is_held)}
             case "lost":
                 await call(guard.lost)
+            case "ending":
+                await call(guard.wait_ending)
+                return {"held": guard.is_held()}
             case "release":
-                await call(guard.done if taken_by == "once" else guard.release)
+                await call(
+                    guard.done if taken_by == "once" else guard.release, **options_of(request)
+                )
             case "transfer":
                 await call(guard.transfer, request["to"])
+            case "proclaim":
+                await call(self.elections[request["guard"]].proclaim, request["value"])
+            case "resign":
+                await call(self.elections[request["guard"]].resign)
             case _:
                 return {"error": "unsupported"}
         return {}
 
 
 async def main() -> None:
-    endpoints = os.environ["TENURE_ENDPOINTS"]
-    session = tenure.sync.connect(endpoints) if IS_SYNC else tenure.connect(endpoints)
+    api: Any = tenure.sync if IS_SYNC else tenure
+    session = api.open() if os.environ.get("DRIVER_OPEN") == "1" else api.connect()
     driver = Driver(session)
     async with asyncio.TaskGroup() as requests, contextlib.AsyncExitStack() as stack:
         stack.push_async_callback(call, session.close)

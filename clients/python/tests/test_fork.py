@@ -36,19 +36,19 @@ class Forks(FreshServerTest):
                 finally:
                     other.submit(one.clock._lock.release).result()
 
-    async def test_child_cannot_call_through_the_parents_session(self) -> None:
-        async with session(self.server) as one:
+    async def test_child_of_a_used_session_connects_anew(self) -> None:
+        async with session(self.server) as one, one.hold("a") as guard:
 
-            async def call() -> str:
-                try:
-                    await one.claim("a", holder="h")
-                except tenure.Unavailable:
-                    await one.close()
-                    return "unavailable"
-                return "done"
+            async def call() -> list[object]:
+                with self.assertRaises(tenure.Refused):
+                    await one.claim("a", holder=guard.holder)
+                own = await one.claim("b")
+                await one.close()
+                return [own.holder.split(":")[1] == str(os.getpid()), guard.is_held()]
 
-            self.assertEqual(forked(lambda: asyncio.run(call())), "unavailable")
-            self.assertNotIn("held", await one.get("a"))
+            self.assertEqual(forked(lambda: asyncio.run(call())), [True, False])
+            await one.check("a", guard.token)
+            self.assertNotIn("held", await one.get("b"))
 
     async def test_unused_session_gets_a_new_instance_in_each_child(
         self,

@@ -236,11 +236,11 @@ class BadArguments(unittest.TestCase):
         self.assertEqual([seconds("ttl", good) for good in (0, 1.5, 20)], [0, 1.5, 20])
 
     def test_endpoints_must_be_strings(self) -> None:
-        for wrong in (None, ["a:1", "b:1"], 7400):
+        for wrong in (None, ["a:1", 7400], 7400):
             with self.assertRaisesRegex(TypeError, r"must be a string.*connect\("):
                 connect(cast(str, wrong))
         with self.assertRaisesRegex(ValueError, "at least one endpoint"):
-            connect()
+            connect([])
 
 
 class Connecting(unittest.TestCase):

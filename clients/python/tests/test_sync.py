@@ -150,18 +150,20 @@ class Sync(ServerTest):
         self.assertEqual(held, [self.name])
         self.assertNotIn("tenure", [thread.name for thread in threading.enumerate()])
 
-    def test_session_works_after_a_fork_only_if_it_was_unused(self) -> None:
+    def test_forked_child_connects_anew_and_holds_nothing(self) -> None:
         def claim() -> str:
             try:
                 return self.session.claim(self.name, holder="same", ttl=300).name
             except tenure.Refused as no:
                 return no.code
-            except tenure.Unavailable as error:
-                return str(error)
 
         self.assertEqual([forked(claim), forked(claim)], [self.name, "held"])
         with self.session.hold(f"{self.name}/parent", holder="h") as guard:
-            self.assertIn("after the fork", forked(claim))
+            self.assertEqual(forked(claim), "held")
+            self.assertEqual(
+                forked(lambda: self.session.claim(f"{self.name}/child").is_held()), True
+            )
+            forked(self.session.close)
             self.assertFalse(forked(guard.is_held))
             forked(guard.release)
             self.session.check(guard.name, guard.token)

@@ -116,7 +116,7 @@ class TlsServer(unittest.IsolatedAsyncioTestCase):
         who = {line["name"]: line["who"] for line in lines if line.get("verb") == "claim"}
         self.assertEqual(who, {"db/first": "admin", "db/second": "bob"})
 
-    async def test_hung_file_blocks_only_one_connection(self) -> None:
+    async def test_hung_file_does_not_prevent_a_connection(self) -> None:
         own = {end: self.server.path(f"hung.{end}") for end in ("crt", "key")}
         for end, path in own.items():
             shutil.copy(self.server.path(f"operator/admin.{end}"), path)
@@ -126,9 +126,10 @@ class TlsServer(unittest.IsolatedAsyncioTestCase):
         # Opening a FIFO for reading blocks until there is a writer.
         os.remove(own["crt"])
         os.mkfifo(own["crt"])
-        with self.assertRaisesRegex(TimeoutError, "within 0.1 s"):
-            await tenure.tls.renewed_aside(tls, 0.1)
-        self.assertIs(await tenure.tls.renewed_aside(tls, 0.1), tls)
+        async with tenure.connect(self.endpoint, tls=tls) as session:
+            self.server.kill()
+            self.server.start()
+            self.assertEqual(await session.count(), 0)
         # Only one reload is running, so one writer is enough.
         await asyncio.to_thread(pathlib.Path(own["crt"]).write_text, pem)
         while any(one.name == "tenure-certificates" for one in threading.enumerate()):

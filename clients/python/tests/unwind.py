@@ -19,7 +19,7 @@ async def hold_and_fork(endpoint: str) -> None:
         tenure.connect(endpoint) as session,
         await session.hold("job", holder="parent") as guard,
     ):
-        link = session._links._current
+        link = session._channel.links._current
         await asyncio.to_thread(int)
         child = os.fork()
         if child == 0:
@@ -37,7 +37,7 @@ async def hold_and_fork(endpoint: str) -> None:
             is_awake = False
         found = {
             "held": guard.is_held() and lease["held"]["token"] == guard.token,
-            "same_connection": session._links._current is link,
+            "same_connection": session._channel.links._current is link,
             "is_awake": is_awake,
         }
         print(json.dumps(found), flush=True)

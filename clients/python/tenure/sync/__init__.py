@@ -9,14 +9,18 @@ asyncio API, which runs on the background thread.
 
 Modules:
     session, guard, watch  blocking wrappers of the asyncio classes
+    election               the same, and runs the work of `lead` in the calling thread
+    green                  reaches a thread, or a greenlet of gevent
     runner                 the background thread and its event loop
     interrupt              raises an exception in a thread, to cancel its work
     shutdown               releases leases on SIGTERM and at exit
 """
 
+from .election import Election
 from .guard import Guard, Guards
 from .interrupt import Cancelled
 from .session import Session, connect
+from .session import open as open
 from .watch import Watcher
 
-__all__ = ["Cancelled", "Guard", "Guards", "Session", "Watcher", "connect"]
+__all__ = ["Cancelled", "Election", "Guard", "Guards", "Session", "Watcher", "connect"]

@@ -3,15 +3,17 @@
 import asyncio
 import contextlib
 import inspect
-import threading
 from collections.abc import Awaitable, Callable, Iterator, Mapping
+from datetime import timedelta
 from types import TracebackType
 from typing import ParamSpec, Self, TypeVar
 
 from .. import blocks, guard, holding
+from ..arguments import Duration
 from ..belief import Lost
 from ..blocks import Block
 from ..outcome import Unavailable
+from . import green
 from .interrupt import Interruption
 from .runner import Runner, reject_event_loop
 
@@ -37,13 +39,16 @@ class Holding:
         """Raises LeaseLost unless the lease is held."""
         self._inner.ensure_held()
 
-    def lost(self, timeout: float | None = None) -> Lost | None:
-        """Waits until the lease is lost, and returns the reason. None after `timeout` seconds."""
-        if not isinstance(timeout, int | float | None):
-            raise TypeError(f"timeout is {timeout!r}: give seconds as a number, such as timeout=15")
-        with contextlib.suppress(TimeoutError, Unavailable):
-            self._runner.call(lambda: asyncio.wait_for(self._inner.lost(), timeout))
+    def lost(self, timeout: Duration | None = None) -> Lost | None:
+        """Waits until the lease is lost, and returns the reason. None after `timeout`."""
+        self._wait(self._inner.lost, timeout)
         return error.lost if (error := self._inner._error()) else None
+
+    def wait_ending(self, timeout: Duration | None = None) -> Lost | None:
+        """Waits until the lease is revoked or lost, and returns the reason. None after `timeout`.
+        A revoked lease is still held for `remaining()` seconds."""
+        self._wait(self._inner.wait_ending, timeout)
+        return self._inner._ending()
 
     def run(
         self,
@@ -57,7 +62,7 @@ class Holding:
 
         Outside the main thread, the work first finishes its current blocking call."""
         reject_event_loop()
-        _check_function("run", work)
+        check_function("run", work)
         inner, interruption = self._inner, Interruption()
         results: list[Result] = []
 
@@ -66,31 +71,18 @@ class Holding:
             if blocks.calling_thread.get() is not interruption.thread or inner._loss():
                 interruption.cancel()
 
-        block = Block(inner._grants, releases=False)
-        try:
-            blocks.enter(block)
-            self._runner.blocks[block] = interruption.thread
-            with inner._listening(stop):
-                self.ensure_held()
-                is_complete = interruption.call(lambda: results.append(work(*args, **kwargs)))
-        finally:
-            block.is_open = False
-            self._runner.blocks.pop(block, None)
+        with self._block(interruption), inner._listening(stop):
+            self.ensure_held()
+            is_complete = interruption.call(lambda: results.append(work(*args, **kwargs)))
         if error := inner._loss() if is_complete else inner._error():
             raise error
-        if inspect.iscoroutine(results[0]):
-            # Otherwise `once` would record a job as done that has never started.
-            results[0].close()
-            raise TypeError(
-                "the work returned a coroutine, which tenure.sync does not run: "
-                "call asyncio.run in the work, or use tenure.connect for async code"
-            )
-        return results[0]
+        return check_result(results[0])
 
     def on_lost(self, callback: Callable[[Lost], object]) -> None:
         """Calls `callback` once, in a new thread, if the lease is lost, but not if the program
         gives it up. If it raises, the logger `tenure` reports the exception."""
-        _check_function("on_lost", callback)
+        check_function("on_lost", callback)
+        start_thread = green.starter()
 
         def call_back(name: str, lost: Lost) -> None:
             with holding.logging_failure(name):
@@ -98,7 +90,7 @@ class Holding:
 
         def start(name: str, lost: Lost) -> None:
             with holding.logging_failure(name):  # No thread can start while the program exits.
-                threading.Thread(target=call_back, args=(name, lost), daemon=True).start()
+                start_thread(lambda: call_back(name, lost))
 
         self._inner._on_loss(start)
 
@@ -106,7 +98,7 @@ class Holding:
         reject_event_loop()
         if self._has_ended():
             self.ensure_held()
-        self._runner.blocks[self._inner._open_block()] = threading.current_thread()
+        self._runner.blocks[self._inner._open_block()] = green.caller()
         return self
 
     def __exit__(
@@ -127,6 +119,25 @@ class Holding:
 
     def __repr__(self) -> str:
         return repr(self._inner)
+
+    def _wait(self, event: Callable[[], Awaitable[Lost]], timeout: Duration | None) -> None:
+        limit = timeout.total_seconds() if isinstance(timeout, timedelta) else timeout
+        if not isinstance(limit, int | float | None):
+            raise TypeError(f"timeout is {timeout!r}: give seconds as a number, such as timeout=15")
+        with contextlib.suppress(TimeoutError, Unavailable):
+            self._runner.call(lambda: asyncio.wait_for(event(), limit))
+
+    @contextlib.contextmanager
+    def _block(self, interruption: Interruption) -> Iterator[None]:
+        """Marks the calling thread as working under the leases."""
+        block = Block(self._inner._grants, releases=False)
+        try:
+            blocks.enter(block)
+            self._runner.blocks[block] = interruption.thread
+            yield
+        finally:
+            block.is_open = False
+            self._runner.blocks.pop(block, None)
 
     def _has_ended(self) -> bool:
         return all(grant.lost() is not None for grant in self._inner._grants)
@@ -168,7 +179,7 @@ class Guard(Holding):
         self.ensure_held()
         self._runner.call(lambda: self._inner.set_value(value))
 
-    def release(self, *, cooldown: float = 0) -> None:
+    def release(self, *, cooldown: Duration = 0) -> None:
         """Ends the grant. No client can claim the lease for `cooldown` seconds."""
         self._give_up(lambda: self._inner.release(cooldown=cooldown))
 
@@ -205,7 +216,19 @@ class Guards(Holding, Mapping[str, Guard]):
         return len(self._inner)
 
 
-def _check_function(call: str, function: object) -> None:
+def check_result(result: Result) -> Result:
+    """Rejects a coroutine. Otherwise `once` would record a job as done that has never started."""
+    if inspect.iscoroutine(result):
+        result.close()
+        raise TypeError(
+            "the work returned a coroutine, which tenure.sync does not run: "
+            "call asyncio.run in the work, or use tenure.connect for async code"
+        )
+    return result
+
+
+def check_function(call: str, function: object) -> None:
+    """Rejects anything but a blocking function."""
     if not callable(function) or inspect.iscoroutinefunction(function):
         raise TypeError(
             f"{call} of tenure.sync needs a function that is not async: pass the function without "

@@ -2,25 +2,33 @@
 
 CPython raises the exception when the thread next runs Python code. In the main thread, a signal
 also ends a blocking call such as `time.sleep`. Other threads first finish such a call.
+A greenlet of gevent receives the exception where it waits.
 """
 
 import ctypes
 import signal
 import threading
-import time
 from collections.abc import Callable
+
+from ..native import RLock, original
+from . import green
 
 #: Ignored by default, so a handler that does nothing does not change the program's behaviour.
 WAKE_SIGNAL = signal.SIGURG
 
 
 class Cancelled(BaseException):
-    """Raised inside the work of `guard.run` when the lease is lost. Do not catch it. It is not an
+    """Raised inside the work of `guard.run` or `lead` when it must end. Do not catch it. It is not an
     `Exception`, so `except Exception` lets it pass."""
 
 
-def raise_in(thread: threading.Thread, kind: type[BaseException]) -> None:
-    """Schedules an exception in another thread."""
+def raise_in(
+    thread: threading.Thread, kind: type[BaseException], is_due: Callable[[], bool] = lambda: True
+) -> None:
+    """Schedules an exception in another thread. A greenlet gets it only if `is_due()` holds."""
+    if greenlet := green.greenlets.get(thread):
+        greenlet.throw(kind, is_due)
+        return
     if thread.ident is None:
         return
     ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread.ident), ctypes.py_object(kind))
@@ -36,8 +44,8 @@ class Interruption:
     """One call that another thread can cancel. No exception arrives after `call` has returned."""
 
     def __init__(self) -> None:
-        self.thread = threading.current_thread()
-        self._lock = threading.Lock()
+        self.thread = green.caller()
+        self._lock = RLock()
         self._is_running = False
         #: Set by `cancel`. Each call has its own subclass, so a nested call does not catch it.
         self._kind: type[Cancelled] | None = None
@@ -56,7 +64,7 @@ class Interruption:
                 self._is_running = False
                 # Waits for a concurrent `cancel`, and then receives its exception here.
                 with self._lock:
-                    time.sleep(0)
+                    original("time", "sleep")(0)
         except Cancelled as error:
             if type(error) is not self._kind:
                 raise
@@ -68,4 +76,4 @@ class Interruption:
             if self._kind is None:
                 self._kind = type("Cancelled", (Cancelled,), {})
                 if self._is_running:
-                    raise_in(self.thread, self._kind)
+                    raise_in(self.thread, self._kind, lambda: self._is_running)

@@ -1,33 +1,31 @@
 """Runs an asyncio session on a background thread, and lets other threads wait for its calls.
 
-The thread starts at the first call. A session that is created before a fork, and first used after
-it, therefore works independently in each child.
+The thread starts at the first call. A forked child has none of its parent's threads, so the session
+gets another runner there.
 """
 
 import asyncio
 import contextlib
-import queue
 import threading
 import time
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterator
 from typing import Any, TypeVar
 
-from .. import blocks
+from .. import blocks, native
 from ..belief import Lost
 from ..blocks import Block
 from ..call import DEADLINE_SECONDS
-from ..fork import Process, process
+from ..fork import process
+from ..leadership import CLOSE_SECONDS, Leadership
 from ..links import CLOSED, inherited
 from ..outcome import Unavailable
 from ..session import Session
-from . import shutdown
+from . import green, shutdown
 
 Result = TypeVar("Result")
 
 #: A waiting thread wakes up this often, because only then can it receive an interruption.
 WAKE_SECONDS = 0.1
-#: How long `close` waits for other threads to leave their blocks.
-BLOCKS_SECONDS = 3.0
 
 
 def reject_event_loop() -> None:
@@ -43,24 +41,27 @@ def reject_event_loop() -> None:
 
 
 class Runner:
-    """The background thread of one session."""
+    """The background thread of one session in one process."""
 
     def __init__(self, session: Session) -> None:
         self.session = session
         #: The open blocks of the session's guards, and the threads that entered them.
         self.blocks: dict[Block, threading.Thread] = {}
-        #: The process that started the thread.
-        self._process: Process | None = None
-        self._started: tuple[asyncio.AbstractEventLoop, threading.Thread] | None = None
+        #: The running calls of `lead`, and their threads.
+        self._leaders: dict[Leadership, threading.Thread] = {}
+        #: The thread that closes the session when its call of `lead` returns.
+        self._closer: threading.Thread | None = None
+        self._process = process()
+        self._started: tuple[asyncio.AbstractEventLoop, native.Thread] | None = None
         self._start_lock = threading.RLock()
         self._opening: asyncio.Task[None] | None = None
         self._stop = asyncio.Event()
-        self._is_closed = False
+        self._is_closed = session._is_closed
         shutdown.register(self)
 
     def is_inherited(self) -> bool:
         """Whether the thread runs in a parent of this process."""
-        return self._process not in (None, process())
+        return self._process != process()
 
     def call(
         self,
@@ -68,20 +69,21 @@ class Runner:
         *,
         discard: Callable[[Result], None] | None = None,
         is_release: bool = False,
+        connects: bool = True,
     ) -> Result:
         """Runs `work` on the loop, in a copy of the caller's context, and waits for its result.
 
         If the caller is interrupted, the work is cancelled, or `discard` receives its result on the
-        loop. A release is never cancelled, and also runs during a shutdown."""
+        loop. A release is never cancelled, and also runs during a shutdown. Unless `connects` is
+        false, the first call on a session of `connect` fails if no member can be reached."""
         reject_event_loop()
-        thread, caller = self._start(), threading.current_thread()
-        # Unlike a Future, this queue has no lock that an interrupted thread could leave locked.
-        finished: queue.SimpleQueue[asyncio.Task[Result]] = queue.SimpleQueue()
+        thread, caller = self._start(), green.caller()
+        finished: green.Mailbox[asyncio.Task[Result]] = green.Mailbox()
         task: asyncio.Task[Result] | None = None
 
         def begin() -> None:
             nonlocal task
-            task = asyncio.create_task(self._serve(work, caller))
+            task = asyncio.create_task(self._serve(work, caller, connects))
             task.add_done_callback(finished.put)
 
         def drop_result(ended: asyncio.Task[Result]) -> None:
@@ -96,10 +98,11 @@ class Runner:
 
         try:
             self.soon(begin)
-            ended = None
-            while ended is None and (thread.is_alive() or not finished.empty()):
-                with contextlib.suppress(queue.Empty):
-                    ended = finished.get(timeout=WAKE_SECONDS)
+            ended, is_alive = None, True
+            while ended is None and is_alive:
+                # A greenlet that waits here survives a fork, but the thread does not.
+                is_alive = thread.is_alive() and not self.is_inherited()
+                ended = finished.get(WAKE_SECONDS)
                 if not is_release:
                     shutdown.exit_if_stopping()
             if ended is None or ended.cancelled():
@@ -119,15 +122,35 @@ class Runner:
         """The live threads that are in a block."""
         return set(self.blocks.copy().values()) & set(threading.enumerate())
 
+    @contextlib.contextmanager
+    def leading(self, leadership: Leadership) -> Iterator[None]:
+        """Surrounds a call of `lead`, which `close` stops and waits for."""
+        thread = self._leaders[leadership] = green.caller()
+        try:
+            yield
+        finally:
+            del self._leaders[leadership]
+            if self._closer is thread:
+                self.close()
+
     def close(self) -> None:
         """Closes the session, and ends the thread."""
         if self.is_inherited():
             return
-        closer, deadline = threading.current_thread(), time.monotonic() + BLOCKS_SECONDS
-        while self.busy_threads() - {closer} and time.monotonic() < deadline:
+        closer, deadline = threading.current_thread(), time.monotonic() + CLOSE_SECONDS
+        leaders = self._leaders.copy()
+        # The work itself, or a signal handler on top of it, cannot wait for the work's end.
+        is_leader = closer in leaders.values()
+        if is_leader:
+            self._closer = closer
+        for leadership in leaders:
+            leadership.stop()
+        if is_leader:
+            return
+        while (self._leaders or self.busy_threads() - {closer}) and time.monotonic() < deadline:
             time.sleep(WAKE_SECONDS)
         with self._start_lock:
-            self._is_closed = True
+            self._is_closed = self.session._is_closed = True
         if self._started is not None:
             self.soon(lambda: self._begin_stop(closer))
             self._started[1].join(2 * DEADLINE_SECONDS)
@@ -142,21 +165,18 @@ class Runner:
                     grant.end(Lost(grant.belief.token, "closed"))
         self._stop.set()
 
-    def _start(self) -> threading.Thread:
+    def _start(self) -> native.Thread:
         # Check before locking: in a child, a thread of the parent may own the lock.
-        if self._process is not None and self.is_inherited():
+        if self.is_inherited():
             raise inherited(self._process)
-        self._process = process()
         with self._start_lock:
             if self._is_closed:
                 raise Unavailable(CLOSED)
             if self._started is None:
-                loop = asyncio.SelectorEventLoop()
+                loop = native.new_event_loop()
                 loop.set_exception_handler(self._report)
-                thread = threading.Thread(target=self._run, args=[loop], name="tenure", daemon=True)
-                self._started = (loop, thread)
-                thread.start()
-                shutdown.register(self)  # A fork clears the registrations.
+                self._started = (loop, native.Thread("tenure", lambda: self._run(loop)))
+                shutdown.register(self)  # The main thread may not have called `connect`.
             return self._started[1]
 
     def _run(self, loop: asyncio.AbstractEventLoop) -> None:
@@ -172,12 +192,13 @@ class Runner:
         await asyncio.gather(*rest, return_exceptions=True)
 
     async def _serve(
-        self, work: Callable[[], Awaitable[Result]], caller: threading.Thread
+        self, work: Callable[[], Awaitable[Result]], caller: threading.Thread, connects: bool
     ) -> Result:
-        if not self.session._links.has_connected:
+        session = self.session
+        if connects and session._connects_first and not session._channel.links.has_connected:
             # Concurrent first calls share one attempt. After a failure, the next call tries again.
             if self._opening is None or self._opening.done():
-                self._opening = asyncio.create_task(self.session._open())
+                self._opening = asyncio.create_task(session._open())
             await asyncio.shield(self._opening)
         blocks.calling_thread.set(caller)
         return await work()

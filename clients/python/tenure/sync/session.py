@@ -9,7 +9,11 @@ from ssl import SSLContext
 from typing import Concatenate, ParamSpec, Self, TypeVar
 
 from .. import guard, session, watch
+from ..arguments import Duration
+from ..fork import Process, process
 from ..holding import Holding
+from ..settings import Endpoints
+from .election import Election
 from .guard import Guard, Guards
 from .runner import Runner, reject_event_loop
 from .watch import Watcher
@@ -20,16 +24,32 @@ Result = TypeVar("Result")
 
 
 def connect(
-    *endpoints: str,
+    *endpoints: Endpoints,
     tls: SSLContext | None = None,
     token: str | None = None,
     namespace: str | None = None,
+    holder: str | None = None,
 ) -> "Session":
     """A session that all threads can share. The arguments are those of `tenure.connect`.
 
     It connects at its first call or `with` block, and raises Unavailable there if no member can be
-    reached. It closes at the end of that block, at `close`, or when the program exits."""
-    return Session(session.connect(*endpoints, tls=tls, token=token, namespace=namespace))
+    reached. Only the calls of an election wait for the cluster instead. It closes at the end of that
+    block, at `close`, or when the program exits."""
+    return Session(
+        session.connect(*endpoints, tls=tls, token=token, namespace=namespace, holder=holder)
+    )
+
+
+def open(
+    *endpoints: Endpoints,
+    tls: SSLContext | None = None,
+    token: str | None = None,
+    namespace: str | None = None,
+    holder: str | None = None,
+) -> "Session":
+    """Like `connect`, but the session starts without the cluster, as with `tenure.open`."""
+    inner = session.open(*endpoints, tls=tls, token=token, namespace=namespace, holder=holder)
+    return Session(inner)
 
 
 def _wrapped(
@@ -69,15 +89,21 @@ def _discard(result: object, began: int) -> None:
 
 
 class Session:
-    """Created by `connect`. Thread-safe. Threads queue for a lease like any other client."""
+    """Created by `connect` or `open`. Thread-safe. Threads queue for a lease like any other client."""
 
     def __init__(self, inner: session.Session) -> None:
-        self._runner = Runner(inner)
+        self._inner = inner
+        self._runners: dict[Process, Runner] = {process(): Runner(inner)}
         #: The namespace of each call that names none.
         self.namespace = inner.namespace
         #: Lets `reuse` return the same wrapper.
         self._guards: weakref.WeakValueDictionary[guard.Guard, Guard]
         self._guards = weakref.WeakValueDictionary()
+
+    @property
+    def _runner(self) -> Runner:
+        runner = self._runners.get(process())
+        return runner or self._runners.setdefault(process(), Runner(self._inner))
 
     def _wrap_guard(self, inner: guard.Guard) -> Guard:
         return self._guards.setdefault(inner, Guard(self._runner, inner))
@@ -99,11 +125,25 @@ class Session:
     list = _blocking(session.Session.list)
     count = _blocking(session.Session.count)
     history = _blocking(session.Session.history)
+    queue = _blocking(session.Session.queue)
     check = _blocking(session.Session.check)
     revoke = _blocking(session.Session.revoke)
 
+    def election(
+        self,
+        name: str,
+        *,
+        holder: str | None = None,
+        ttl: Duration = session.TTL_SECONDS,
+        value: str | None = None,
+        namespace: str | None = None,
+    ) -> Election:
+        """A candidate or observer in the election for a lease. This sends no request."""
+        inner = self._inner.election(name, holder=holder, ttl=ttl, value=value, namespace=namespace)
+        return Election(lambda: self._runner, inner, self._wrap_guard)
+
     def close(self) -> None:
-        """Releases the leases, and ends the background thread. If another thread stays in a guard's
+        """Stops `lead`, releases the leases, and ends the background thread. If another thread stays in a guard's
         block for 3 s more, that lease is lost but not released, and ends at its ttl."""
         reject_event_loop()
         self._runner.close()

@@ -14,7 +14,8 @@ import threading
 import time
 from typing import Protocol
 
-from .. import terminate
+from .. import native, terminate
+from .green import exit_exception
 from .interrupt import raise_in
 
 GRACE_SECONDS = 5.0
@@ -50,10 +51,15 @@ def unregister(session: Closable) -> None:
         terminate.uninstall_if_unused()
 
 
+def is_stopping() -> bool:
+    """Whether the threads have been told to exit."""
+    return _is_stopping
+
+
 def exit_if_stopping() -> None:
     """Ends the calling thread during a shutdown. The main thread may continue its cleanup."""
     if _is_stopping and threading.current_thread() is not threading.main_thread():
-        raise SystemExit(terminate.EXIT_CODE)
+        raise exit_exception(threading.current_thread())(terminate.EXIT_CODE)
 
 
 def _stop_threads() -> None:
@@ -62,7 +68,7 @@ def _stop_threads() -> None:
         _is_stopping = True
         busy = {thread for session in list(_open) for thread in session.busy_threads()}
         for thread in busy - {threading.main_thread()}:
-            raise_in(thread, SystemExit)
+            raise_in(thread, exit_exception(thread))
 
 
 def _on_sigterm() -> None:
@@ -70,7 +76,7 @@ def _on_sigterm() -> None:
     if not threading.main_thread().is_alive():
         # The main thread only waits for the others, and would ignore SystemExit.
         _exit_after(0)
-    threading.Thread(target=_exit_after, args=[GRACE_SECONDS], daemon=True).start()
+    native.Thread("tenure-watchdog", lambda: _exit_after(GRACE_SECONDS))
 
 
 def _exit_after(seconds: float) -> None:

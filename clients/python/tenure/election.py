@@ -1,0 +1,211 @@
+"""Leader election on one lease. `leadership.py` has the rules of `lead`."""
+
+import asyncio
+import contextlib
+import inspect
+import threading
+from collections.abc import AsyncGenerator, Awaitable, Callable, Iterator
+from dataclasses import dataclass, field
+from typing import Protocol, TypeVar
+
+from . import blocks, observe
+from .arguments import Duration
+from .blocks import Block
+from .channel import Channel
+from .fork import Process, process
+from .guard import Guard
+from .leadership import Health, Leadership, Term, log_cancelled
+from .observe import Leader
+from .results import Lease
+
+Result = TypeVar("Result")
+#: Waits for the election's lease, with a value and a timeout.
+Hold = Callable[[str | None, Duration | None], Awaitable[Guard]]
+
+
+class Host(Protocol):
+    """What an election needs from its session."""
+
+    @property
+    def _leaderships(self) -> set[Leadership]: ...
+
+    @property
+    def _channel(self) -> Channel: ...
+
+
+@dataclass
+class _Candidacy:
+    """The state of an election in one process."""
+
+    #: The latest term.
+    guard: Guard | None = None
+    is_campaigning: bool = False
+    #: The latest call of `lead`, and a lock that the call holds.
+    leadership: Leadership | None = None
+    running: threading.Lock = field(default_factory=threading.Lock)
+
+
+class Election:
+    """One candidate, or an observer. Created by `session.election`."""
+
+    def __init__(
+        self, host: Host, namespace: str, name: str, value: str | None, hold: Hold
+    ) -> None:
+        self.namespace, self.name = namespace, name
+        self._host, self._value, self._hold = host, value, hold
+        self._is_stopped = False
+        self._candidacies: dict[Process, _Candidacy] = {}
+
+    async def campaign(self, value: str | None = None, *, timeout: Duration | None = None) -> Guard:
+        """Waits until this candidate leads, and publishes `value`, or else that of the election. A
+        candidate that already leads keeps its guard."""
+        own = self._own
+        if own.guard is not None and own.guard._grant.lost() is None:
+            if value is not None:
+                await own.guard.set_value(value)
+            return own.guard
+        if own.is_campaigning:
+            raise self._in_progress("a campaign")
+        own.is_campaigning = True
+        try:
+            own.guard = await self._hold(self._value if value is None else value, timeout)
+        finally:
+            own.is_campaigning = False
+        return own.guard
+
+    async def proclaim(self, value: str) -> None:
+        """Publishes a new value without an election. Raises LeaseLost if the term is over."""
+        if (guard := self._own.guard) is None:
+            raise RuntimeError(f"this candidate has never led {self.name!r}: campaign first")
+        await guard.set_value(value)
+
+    async def resign(self) -> None:
+        """Ends this candidate's term, as `guard.release` does. Without a term, it does nothing."""
+        if (guard := self._own.guard) is not None:
+            await guard.release()
+
+    async def leader(self) -> Leader | None:
+        """The current leader, or None."""
+        lease = await self._host._channel.ask("get", namespace=self.namespace, name=self.name)
+        return observe.leader_of(Lease(lease))
+
+    def observe(self) -> AsyncGenerator[Leader | None, None]:
+        """Yields the current leader, and then each new leader or value; None means that there is
+        none. It may skip intermediate states, and continues through outages of the cluster."""
+        lease = {"namespace": self.namespace, "name": self.name}
+        return observe.leaders(self._host._channel, lease)
+
+    async def lead(self, work: Callable[[Guard], Awaitable[Result]]) -> Result | None:
+        """Campaigns, and runs `work(guard)` in each term. After a loss or a revoke, it cancels the
+        work, waits for its end, steps down, and campaigns again.
+
+        Returns None after `stop` or the session's close. If the work ends by itself, the call steps
+        down, and has the work's result or exception. It outlasts every outage of the cluster."""
+        if not callable(work):
+            if inspect.iscoroutine(work):
+                work.close()
+            raise TypeError("lead needs an async function of the guard: pass it without calling it")
+        with self._leading() as leadership:
+            while True:
+                cancelled = asyncio.Event()
+                if (term := await leadership.begin_term(cancelled.set)) is None:
+                    return None
+                try:
+                    if not leadership.is_stopped and (done := await _run(term, cancelled, work)):
+                        return done[0]
+                finally:
+                    await leadership.end_term()
+
+    def stop(self) -> None:
+        """Makes `lead` cancel its work, step down and return, also if it starts only later. Does not
+        wait. Any thread and any signal handler may call this."""
+        self._is_stopped = True
+        if (leadership := self._own.leadership) is not None:
+            leadership.stop()
+
+    def health(self) -> Health:
+        """For a liveness probe. Thread-safe, and sends no request. A follower is healthy, also
+        during an outage of the cluster, because a restart would not help."""
+        own = self._own
+        leadership, is_leading = own.leadership, own.guard is not None and not own.guard._error()
+        if leadership is not None and leadership.failure is not None:
+            return Health(False, is_leading, f"lead has failed: {leadership.failure!r}")
+        term = None if leadership is None else leadership.term
+        if term is not None and (overrun := term.overrun()) >= term.guard.ttl:
+            reason = f"the work still runs {overrun:.1f} s after its lease was lost"
+            return Health(False, False, reason)
+        return Health(True, is_leading, "leading" if is_leading else "not leading")
+
+    @property
+    def _own(self) -> _Candidacy:
+        return self._candidacies.setdefault(process(), _Candidacy())
+
+    @contextlib.contextmanager
+    def _leading(self) -> Iterator[Leadership]:
+        own = self._own
+        if not own.running.acquire(blocking=False):
+            raise self._in_progress("a call of lead")
+        leadership = own.leadership = Leadership(self._host._channel, self.campaign)
+        try:
+            self._host._leaderships.add(leadership)
+            if self._is_stopped:
+                leadership.stop()
+            yield leadership
+        except Exception as error:
+            leadership.failure = error
+            raise
+        finally:
+            self._host._leaderships.discard(leadership)
+            own.running.release()
+
+    def _in_progress(self, call: str) -> RuntimeError:
+        return RuntimeError(
+            f"{call} for {self.name!r} is in progress: use one election for each candidate"
+        )
+
+
+async def _run(
+    term: Term, cancelled: asyncio.Event, work: Callable[[Guard], Awaitable[Result]]
+) -> list[Result]:
+    """Runs the work to its end. Returns its result in a list, which is empty after a cancellation.
+
+    The work has its own task, so that it is cancelled only once, and its cleanup can finish."""
+    results: list[Result] = []
+    errors: list[BaseException] = []
+    is_valid = False
+
+    async def run() -> None:
+        nonlocal is_valid
+        block = Block(term.guard._grants, releases=False)
+        blocks.enter(block)
+        try:
+            if not term.is_cancelled:
+                started = work(term.guard)
+                if not inspect.isawaitable(started):
+                    raise TypeError("lead needs an async function: for others, use tenure.sync")
+                results.append(await started)
+        except BaseException as error:  # In a task, SystemExit would stop the loop at once.
+            errors.append(error)
+        is_valid, block.is_open = term.is_valid(), False
+
+    task, interruption = asyncio.create_task(run()), None
+    task.add_done_callback(lambda _: cancelled.set())
+    try:
+        await cancelled.wait()
+    except asyncio.CancelledError as error:
+        interruption = error
+        term.cancel()
+    task.cancel()
+    while not task.done():
+        try:
+            await asyncio.wait([task])
+        except asyncio.CancelledError as error:
+            interruption = error
+    for failure in errors:
+        if (is_valid and not interruption) or isinstance(failure, SystemExit | KeyboardInterrupt):
+            raise failure
+        if not isinstance(failure, asyncio.CancelledError):
+            log_cancelled(term.guard.name, failure)
+    if interruption is not None:
+        raise interruption
+    return results if is_valid else []

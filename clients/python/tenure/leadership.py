@@ -1,0 +1,197 @@
+"""One call of `election.lead`, without the part that runs the work, which differs between the APIs.
+
+    begin_term ──▶ the work runs ──┬─ it ends by itself ─────────────────────┬─▶ end_term
+        ▲                          └─ loss, revoke or stop: it is cancelled ─┘       │
+        └──────────────────────── unless stopped, or the work has ended by itself ───┘
+
+Only `end_term` releases the lease, and its caller has waited for the work.
+"""
+
+import asyncio
+import contextlib
+import logging
+from collections.abc import Awaitable, Callable, Collection
+from dataclasses import dataclass
+
+from . import blocks
+from .belief import Lost
+from .cancel import CancelScope
+from .channel import Channel
+from .clock import SECOND
+from .grant import refusal_of
+from .guard import Guard
+from .links import pause
+from .observe import report_changes
+from .outcome import USAGE, LeaseLost, NestedHold, OtherCluster, Refused, TenureError
+
+#: How long a closing session waits for work to end, in seconds.
+CLOSE_SECONDS = 3.0
+#: The longest pause during a cooldown, in seconds. An operator can end a cooldown early.
+COOLDOWN_POLL_SECONDS = 5.0
+#: Refusals of a campaign that waiting cannot cure.
+PERMANENT = USAGE | {"forbidden", "version"}
+
+_log = logging.getLogger("tenure")
+
+
+@dataclass(frozen=True)
+class Health:
+    """The result of `election.health()`."""
+
+    #: False if a restart of the program would help.
+    healthy: bool
+    leading: bool
+    #: The state in words, for people.
+    reason: str
+
+
+class Term:
+    """One grant, while its work runs. It calls `cancel_work` at most once."""
+
+    def __init__(self, guard: Guard, cancel_work: Callable[[], object]) -> None:
+        self.guard, self._cancel_work = guard, cancel_work
+        self.is_cancelled = False
+        #: The error that ends `lead` after this term.
+        self.failure: OtherCluster | None = None
+        self.has_ended = asyncio.Event()
+        self._grant = guard._grant
+        self._grant.listeners.append(self._on_ending)
+        self._grant.doom_listeners.append(self._on_ending)
+        self._watch = asyncio.create_task(self._watch_lease())
+        if guard.ending or self._grant.lost():
+            self.cancel()
+
+    def cancel(self) -> None:
+        """Cancels the work."""
+        if not self.is_cancelled:
+            self.is_cancelled = True
+            self._cancel_work()
+
+    def is_valid(self) -> bool:
+        """Whether the work's outcome is that of `lead`."""
+        return not self.is_cancelled and self.guard._loss() is None
+
+    def overrun(self) -> float:
+        """The seconds since the lease was lost. Thread-safe."""
+        lost_at = self._grant.ended_at or self._grant.safe_until
+        return max(0, self._grant.channel.clock.now() - lost_at) / SECOND
+
+    async def end(self) -> None:
+        """Releases the lease. After a failure, the session continues to release it."""
+        self.is_cancelled = True
+        self._watch.cancel()
+        try:
+            with contextlib.suppress(TenureError):
+                release = self._grant.give_up("release", {})
+                if release is not None and self.failure is None:
+                    await asyncio.wait([release])
+        finally:
+            self.has_ended.set()
+
+    def _on_ending(self) -> None:
+        # The work may release the lease itself, and then continues.
+        if not (self._grant.is_given_up and blocks.enclosing(self._grant)):
+            self.cancel()
+
+    async def _watch_lease(self) -> None:
+        try:
+            await report_changes(self._grant)
+        except OtherCluster as error:
+            self.failure = error
+            self.cancel()
+        except TenureError as error:
+            _log.debug("a revoke of %r is noticed only at an extend: %s", self.guard.name, error)
+
+
+class Leadership:
+    """Any thread may call `stop` and read the fields. The rest runs on the session's loop."""
+
+    def __init__(self, channel: Channel, campaign: Callable[[], Awaitable[Guard]]) -> None:
+        self.channel, self._campaign = channel, campaign
+        self.is_stopped = False
+        #: The term whose work has not ended.
+        self.term: Term | None = None
+        #: The error with which `lead` has failed.
+        self.failure: Exception | None = None
+        self._loop: asyncio.AbstractEventLoop | None = None
+        self._cancel: Callable[[], None] = lambda: None
+
+    def stop(self) -> None:
+        """Cancels the campaign or the work. Safe in a signal handler."""
+        self.is_stopped = True
+        if self._loop is not None and not self.channel.is_inherited():
+            with contextlib.suppress(RuntimeError):  # The loop is closed.
+                self._loop.call_soon_threadsafe(lambda: self._cancel())
+
+    def abandon(self) -> None:
+        """Stops, and lets the lease expire. A release would admit the next leader while the work
+        still runs."""
+        self.stop()
+        if self.term is not None and self.term.guard._grant.lost() is None:
+            self.term.guard._grant.end(Lost(self.term.guard.token, "closed"))
+
+    async def begin_term(self, cancel_work: Callable[[], object]) -> Term | None:
+        """Campaigns. None after `stop`."""
+        self._loop = asyncio.get_running_loop()
+        with CancelScope() as scope:
+            self._cancel = scope.cancel
+            if not self.is_stopped and (guard := await self._win()):
+                self.term = Term(guard, cancel_work)
+                self._cancel = self.term.cancel
+        return self.term
+
+    async def end_term(self) -> None:
+        """Steps down, if there is a term. The work must have ended."""
+        term, self.term = self.term, None
+        if term is not None:
+            await term.end()
+            if term.failure is not None and not self.is_stopped:
+                raise term.failure
+
+    async def _win(self) -> Guard | None:
+        links, tries = self.channel.links, 0
+        #: The endpoints that have refused the credential in a row.
+        unauthenticated: set[str] = set()
+        while not self.channel.is_closing:
+            try:
+                return await self._campaign()
+            except (OtherCluster, NestedHold):
+                raise
+            except TenureError as error:
+                problem = refusal_of(error) or {"code": None}
+                if problem["code"] == "unauthenticated":
+                    # One member's wrong clock can cause this, so ask the others.
+                    unauthenticated.add(links.leave_member("it has refused the credential"))
+                    if links.rejection() or unauthenticated.issuperset(links.endpoints):
+                        raise
+                elif isinstance(error, Refused) and error.code in PERMANENT:
+                    raise
+                else:
+                    unauthenticated.clear()
+            tries += 1
+            seconds = pause(tries, None)
+            if problem["code"] == "cooldown" and (ms := problem.get("remaining_ms")):
+                seconds = min(max(0.05, ms / 1_000), COOLDOWN_POLL_SECONDS)
+            await asyncio.sleep(seconds)
+        return None
+
+
+def log_cancelled(name: str, error: BaseException) -> None:
+    """Reports the error of a cancelled work, which has no caller to raise it to."""
+    if not (isinstance(error, LeaseLost) and error.name == name):
+        _log.error("the work of election %r raised after its term", name, exc_info=error)
+
+
+async def stop_all(leaderships: Collection[Leadership]) -> None:
+    """Stops the calls of a closing session, and waits until they have stepped down."""
+    for leadership in leaderships:
+        leadership.stop()
+    terms = [one.term for one in leaderships if one.term and not one.term.guard._grant.lost()]
+    if not terms:
+        return
+    waits = [asyncio.create_task(term.has_ended.wait()) for term in terms]
+    try:
+        await asyncio.wait(waits, timeout=CLOSE_SECONDS)
+    finally:
+        for wait in waits:
+            wait.cancel()

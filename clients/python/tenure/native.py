@@ -1,0 +1,76 @@
+"""Real threads, locks and sockets, also after gevent has replaced them with cooperative ones.
+
+Under gevent, the event loop of `tenure.sync` still runs on a thread of the operating system. In a
+greenlet, it would count as the running loop of all other greenlets, and a busy one could starve it.
+
+The package does not depend on gevent, and never imports it first.
+"""
+
+import _thread
+import asyncio
+import importlib
+import selectors
+import sys
+import threading
+import time
+from collections.abc import Callable
+from typing import Any
+
+#: gevent does not replace this lock, so it suits sections in which no greenlet switches.
+RLock = _thread.RLock
+
+
+def is_green() -> bool:
+    """Whether gevent has replaced threads with greenlets."""
+    monkey = sys.modules.get("gevent.monkey")
+    return monkey is not None and bool(monkey.is_module_patched("threading"))
+
+
+def original(module: str, name: str) -> Any:
+    """An item of the standard library, as it was before any patch by gevent."""
+    if monkey := sys.modules.get("gevent.monkey"):
+        return monkey.get_original(module, name)
+    return getattr(importlib.import_module(module), name)
+
+
+def new_event_loop() -> asyncio.AbstractEventLoop:
+    """An event loop that needs no hub of gevent."""
+    if not is_green():
+        return asyncio.SelectorEventLoop()
+
+    class Selector(selectors.PollSelector):
+        _selector_cls = staticmethod(original("select", "poll"))
+
+    return asyncio.SelectorEventLoop(Selector())
+
+
+class Thread:
+    """A daemon thread of the operating system, which starts at once."""
+
+    def __init__(self, name: str, target: Callable[[], object]) -> None:
+        self._target, self._has_ended = target, False
+        self._thread: threading.Thread | None = None
+        if is_green():
+            original("_thread", "start_new_thread")(self._run, ())
+        else:
+            self._thread = threading.Thread(target=self._run, name=name, daemon=True)
+            self._thread.start()
+
+    def is_alive(self) -> bool:
+        """Whether the target has not returned yet."""
+        return not self._has_ended
+
+    def join(self, seconds: float) -> None:
+        """Waits for the thread's end. Other greenlets continue meanwhile."""
+        if self._thread is not None:
+            self._thread.join(seconds)
+            return
+        deadline = time.monotonic() + seconds
+        while self.is_alive() and time.monotonic() < deadline:
+            time.sleep(0.005)
+
+    def _run(self) -> None:
+        try:
+            self._target()
+        finally:
+            self._has_ended = True

@@ -1,0 +1,58 @@
+"""Values that come from blocking calls: certificates, and the addresses of a name.
+
+Each read has its own thread. The program's work can fill asyncio's default executor, and a session
+that waited for it could not reconnect.
+"""
+
+import asyncio
+import contextlib
+from collections.abc import Callable
+from typing import Generic, TypeVar
+
+from . import native
+
+Value = TypeVar("Value")
+
+
+class Refreshed(Generic[Value]):
+    """The last good result of `read`, which gets the previous one. At most one read runs at a time."""
+
+    def __init__(
+        self, name: str, read: Callable[[Value | None], Value], last: Value | None = None
+    ) -> None:
+        self._name, self._read, self._last = name, read, last
+        #: The latest read. Its result is its error, if any.
+        self._reading: asyncio.Future[Exception | None] | None = None
+
+    async def get(self, patience: float) -> Value:
+        """Reads the value again. Returns the previous one if the read fails or takes more than
+        `patience` seconds, and at once if an earlier read still hangs."""
+        reading, loop = self._reading, asyncio.get_running_loop()
+        if reading is None or reading.done() or reading.get_loop() is not loop:
+            reading = self._reading = self._start(loop)
+            await asyncio.wait([reading], timeout=patience)
+        if self._last is None and (error := await asyncio.shield(reading)):
+            raise error
+        assert self._last is not None, "a successful read leaves a value"
+        return self._last
+
+    def _start(self, loop: asyncio.AbstractEventLoop) -> asyncio.Future[Exception | None]:
+        reading: asyncio.Future[Exception | None] = loop.create_future()
+
+        def read() -> None:
+            failure = None
+            try:
+                self._last = self._read(self._last)
+            except Exception as error:
+                failure = error
+            with contextlib.suppress(RuntimeError):  # The loop is closed, and nothing waits for it.
+                loop.call_soon_threadsafe(reading.set_result, failure)
+
+        try:
+            native.Thread(self._name, read)
+        except RuntimeError as error:  # The process is out of threads, or is exiting.
+            if self._last is None:
+                read()
+            else:
+                reading.set_result(error)
+        return reading

@@ -1,0 +1,118 @@
+"""A blocking election. `tenure.Election` documents the calls in full."""
+
+import asyncio
+import contextlib
+import functools
+from collections.abc import Awaitable, Callable, Iterator
+from typing import TypeVar
+
+from .. import election, guard
+from ..arguments import Duration
+from ..leadership import Health, Leadership, log_cancelled
+from ..observe import Leader
+from ..outcome import Unavailable
+from . import shutdown
+from .guard import Guard, check_function, check_result
+from .interrupt import Interruption
+from .runner import Runner, reject_event_loop
+
+Result = TypeVar("Result")
+
+
+class Election:
+    """One candidate, or an observer. Created by `session.election`. Thread-safe."""
+
+    def __init__(
+        self,
+        runner: Callable[[], Runner],
+        inner: election.Election,
+        wrap: Callable[[guard.Guard], Guard],
+    ) -> None:
+        self._runner, self._inner, self._wrap = runner, inner, wrap
+        self.namespace, self.name = inner.namespace, inner.name
+
+    def campaign(self, value: str | None = None, *, timeout: Duration | None = None) -> Guard:
+        """Waits until this candidate leads, and publishes `value`, or else that of the election."""
+        earlier = self._inner._own.guard
+
+        def discard(won: guard.Guard) -> None:
+            if won is not earlier:
+                won._grant.give_up("release", {})
+
+        campaign = functools.partial(self._inner.campaign, value, timeout=timeout)
+        return self._wrap(self._runner().call(campaign, discard=discard, connects=False))
+
+    def proclaim(self, value: str) -> None:
+        """Publishes a new value without an election. Raises LeaseLost if the term is over."""
+        self._call(lambda: self._inner.proclaim(value))
+
+    def resign(self) -> None:
+        """Ends this candidate's term, as `guard.release` does. Without a term, it does nothing."""
+        if (held := self._inner._own.guard) is not None:
+            self._wrap(held).release()
+
+    def leader(self) -> Leader | None:
+        """The current leader, or None."""
+        return self._call(self._inner.leader)
+
+    def observe(self) -> Iterator[Leader | None]:
+        """Yields the current leader, and then each new leader or value."""
+        leaders = self._inner.observe()
+        while True:
+            yield self._call(leaders.__anext__)
+
+    def lead(self, work: Callable[[Guard], Result]) -> Result | None:
+        """Campaigns, and calls `work(guard)` in this thread in each term. After a loss or a revoke,
+        it raises Cancelled inside the work, as `guard.run` does, and then campaigns again.
+
+        Returns None after `stop` or the session's close. If the work ends by itself, the call steps
+        down, and has the work's result or exception."""
+        reject_event_loop()
+        check_function("lead", work)
+        runner = self._runner()
+        with self._inner._leading() as leadership, runner.leading(leadership):
+            while not leadership.is_stopped:
+                try:
+                    if done := self._serve_term(leadership, work):
+                        return done[0]
+                finally:
+                    with contextlib.suppress(Unavailable):  # The session is closed.
+                        runner.call(leadership.end_term, is_release=True, connects=False)
+        return None
+
+    def stop(self) -> None:
+        """Makes `lead` cancel its work, step down and return, also if it starts only later. Does not
+        wait. Any thread and any signal handler may call this."""
+        self._inner.stop()
+
+    def health(self) -> Health:
+        """For a liveness probe. Sends no request, and does not block."""
+        return self._inner.health()
+
+    def _call(self, work: Callable[[], Awaitable[Result]]) -> Result:
+        return self._runner().call(work, connects=False)
+
+    # Returns the work's result in a list, which is empty after a cancellation.
+    def _serve_term(self, leadership: Leadership, work: Callable[[Guard], Result]) -> list[Result]:
+        interruption, term = Interruption(), None
+
+        def cancel() -> None:
+            # In a shutdown, the work has received SystemExit, and its cleanup may finish.
+            if not shutdown.is_stopping() or (term is not None and term.guard._error()):
+                interruption.cancel()
+
+        with contextlib.suppress(Unavailable):  # The session is closed.
+            term = self._call(lambda: leadership.begin_term(cancel))
+        if term is None or leadership.is_stopped or shutdown.is_stopping():
+            leadership.stop()
+            return []
+        held, results = self._wrap(term.guard), list[Result]()
+        try:
+            with held._block(interruption):
+                if not term.guard._error():
+                    interruption.call(lambda: results.append(check_result(work(held))))
+        except (Exception, asyncio.CancelledError) as error:
+            if term.is_valid():
+                raise
+            log_cancelled(held.name, error)
+        return results if term.is_valid() else []
