@@ -153,6 +153,8 @@ class Driver:
             case "queue":
                 queue = await call(session.queue, name)
                 return {"waiters": [waiter.holder for waiter in queue.waiters]}
+            case "check":
+                await call(session.check, name, int(request["token"]))
             case "revoke":
                 await call(session.revoke, name, int(request["token"]), **options_of(request))
             case "campaign" | "leader" | "observe" | "lead":
@@ -203,6 +205,8 @@ class Driver:
                 )
             case "transfer":
                 await call(guard.transfer, request["to"])
+            case "set_value":
+                await call(guard.set_value, request["value"])
             case "proclaim":
                 await call(self.elections[request["guard"]].proclaim, request["value"])
             case "resign":
