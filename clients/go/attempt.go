@@ -98,7 +98,7 @@ func (a *attempt) run(ctx context.Context, cluster *cluster, r request) error {
 // mayHaveEffect is false if the request was not sent, or if the member says that it did nothing.
 func (a *attempt) mayHaveEffect() bool {
 	var failure *Error
-	return a.sent.Load() && (!errors.As(a.err, &failure) || failure.Kind == ErrUnknown)
+	return a.sent.Load() && a.err != errMisdirected && (!errors.As(a.err, &failure) || failure.Kind == ErrUnknown)
 }
 
 // waitLeft rounds up, so that the member's timeout does not end before the caller's.

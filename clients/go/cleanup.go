@@ -5,16 +5,17 @@ package tenure
 
 import (
 	"context"
+	"time"
 
 	"tenure/internal/clock"
 )
 
-// abandon releases whatever a failed lock call has won.
+// abandon releases whatever a failed lock call has won, in the background.
 func (c *claimant) abandon() {
 	if c.grant.Token != 0 {
-		c.insist(func() error { return c.release(0) })
+		c.client.schedule(clock.Now(), func() { c.insist(func() error { return c.release(0) }) })
 	}
-	c.releaseStrayGrant(c.doubtUntil)
+	c.seekStrayGrant(c.doubtUntil)
 }
 
 // awaitLateResponses starts a task for each abandoned attempt, which releases its grant.
@@ -25,34 +26,73 @@ func (c *claimant) awaitLateResponses() {
 }
 
 func (c *claimant) releaseLateGrant(a *attempt) {
-	ctx, cancel := context.WithTimeout(c.client.open, listenMax)
-	defer cancel()
-	context.AfterFunc(ctx, a.cancel)
-	<-a.done
+	seek := func() {
+		if c.client.open.Err() == nil {
+			// The claim may have arrived only now, after the search for its grant.
+			c.seekStrayGrant(clock.Now() + a.lifetime)
+		}
+	}
+	c.listen(a, seek)
 	switch {
-	case a.err == nil && len(a.reply.Grants) > c.index:
-		c.releaseIfNewer(a.reply.Grants[c.index].Token)
 	case a.err == nil:
-		c.releaseIfNewer(a.reply.Token)
-	case a.lifetime != 0 && a.mayHaveEffect() && c.client.open.Err() == nil:
-		// The claim may have arrived only now, after the search for its grant.
-		c.releaseStrayGrant(clock.Now() + a.lifetime)
+		token := a.reply.Token
+		if len(a.reply.Grants) > c.index {
+			token = a.reply.Grants[c.index].Token
+		}
+		c.client.schedule(clock.Now(), func() { c.releaseIfNewer(token) })
+	case a.lifetime != 0 && a.mayHaveEffect():
+		seek()
 	}
 }
 
-// releaseStrayGrant looks for a grant that an unanswered attempt has won before doubtUntil, and
-// releases it.
-func (c *claimant) releaseStrayGrant(doubtUntil clock.Instant) {
-	if doubtUntil == 0 {
+// listen waits for the end of an attempt. If it must close the attempt early, it arranges a call of
+// seek for the time when the member responds again.
+func (c *claimant) listen(a *attempt, seek func()) {
+	select {
+	case <-a.done:
 		return
+	case <-time.After(a.sentAt + listenMin - clock.Now()):
 	}
-	clock.SleepUntil(c.client.open, doubtUntil) // A closing client cannot wait, and looks at once.
-	var state State
-	c.insist(func() error { return c.client.fetch(c.client.cleanup, c.client.leasePath(c.name), &state) })
-	if state.Held != nil && mayEqual(c.holderName(), state.Held.Holder) {
-		// The cluster refuses this release if the grant belongs to another instance.
-		c.releaseIfNewer(state.Held.Token)
+	if a.member.listeners.admit(a, seek) {
+		defer a.member.listeners.remove(a)
+		ctx, cancel := context.WithTimeout(c.client.open, listenMax)
+		defer cancel()
+		context.AfterFunc(ctx, a.cancel)
+	} else {
+		// The member gets no further claims until it answers a hello.
+		c.client.cluster.avoid(a.member, a.remote.Address())
+		a.cancel()
 	}
+	<-a.done
+}
+
+// seekStrayGrant looks for a grant that an unanswered attempt wins before doubtUntil, and releases
+// it. Only the look at doubtUntil is certain. Earlier looks keep the grant from blocking the lease
+// until then.
+func (c *claimant) seekStrayGrant(doubtUntil clock.Instant) {
+	if doubtUntil != 0 {
+		c.scheduleLook(firstLook, doubtUntil)
+	}
+}
+
+func (c *claimant) scheduleLook(pause time.Duration, doubtUntil clock.Instant) {
+	c.client.schedule(min(clock.Now()+pause, doubtUntil), func() {
+		isLast := clock.Now() >= doubtUntil || c.client.open.Err() != nil // A closing client cannot wait.
+		var state State
+		c.insist(func() error { return c.client.fetch(c.client.cleanup, c.client.leasePath(c.name), &state) })
+		if state.Held != nil && mayEqual(c.holderName(), state.Held.Holder) {
+			// The cluster refuses this release if the grant belongs to another instance.
+			c.releaseIfNewer(state.Held.Token)
+		}
+		switch {
+		case isLast:
+		case state.Held == nil:
+			c.scheduleLook(4*min(pause, deadlineMax), doubtUntil)
+		default:
+			// The attempt has most likely been decided, so spare the cluster further early looks.
+			c.scheduleLook(clock.Never, doubtUntil)
+		}
+	})
 }
 
 // releaseIfNewer releases a grant that came after c.grant. The program may still hold c.grant, and

@@ -29,7 +29,8 @@ type Client struct {
 	mu          sync.Mutex     // orders the end of leading and open with additions to terms and tasks
 	terms       sync.WaitGroup // terms of Lead whose work runs
 	tasks       sync.WaitGroup // calls, leases and cleanups
-	warnedPools sync.Map       // names of pools whose size the log has reported
+	chores      chores
+	warnedPools sync.Map // names of pools whose size the log has reported
 }
 
 // Connect returns a client once a member has responded. ctx limits only this call.
@@ -73,6 +74,7 @@ func Open(config Config) (*Client, error) {
 
 func newClient(cluster *cluster) *Client {
 	c := &Client{cluster: cluster, namespace: "default", timeout: requestTimeoutDefault, log: cluster.log}
+	c.chores.added = make(chan struct{}, 1)
 	c.leading, c.stopLeading = context.WithCancel(context.Background())
 	c.open, c.beginClose = context.WithCancel(context.Background())
 	c.cleanup, c.stopCleanup = context.WithCancel(context.Background())

@@ -51,7 +51,10 @@ type Error struct {
 
 func (e *Error) Error() string {
 	text := e.Kind.Error()
-	if e.Code != "" {
+	if e.Code != "" && (e.Kind == ErrUnknown) != (e.kind() == ErrUnknown) {
+		// The message of one attempt would contradict the outcome of the call.
+		text += fmt.Sprintf(": an attempt failed with the code %q", e.Code)
+	} else if e.Code != "" {
 		text += fmt.Sprintf(": %s (%s)", e.Message, e.Code)
 	}
 	if e.cause != nil {

@@ -2,7 +2,9 @@ package tenure
 
 import (
 	"context"
+	"crypto/tls"
 	"log/slog"
+	"net/url"
 	"time"
 
 	"tenure/internal/clock"
@@ -20,4 +22,17 @@ func ReaderAt(endpoint string, addresses ...string) (func(path string) error, er
 		_, _, err := c.send(context.Background(), request{path: path, deadline: clock.Now() + 2*time.Minute})
 		return err
 	}, nil
+}
+
+// IsCleanupIdle reports whether the client has no search or release left to do.
+func IsCleanupIdle(c *Client) bool {
+	c.chores.mu.Lock()
+	defer c.chores.mu.Unlock()
+	return c.chores.workers == 0
+}
+
+// TLSSource returns the function that supplies the TLS settings of each new connection.
+func TLSSource(config Config) (func() *tls.Config, error) {
+	config.Logger = slog.Default()
+	return config.tlsSource([]*url.URL{{Scheme: "https"}})
 }

@@ -164,7 +164,7 @@ func (c *Client) claimAll(ctx context.Context, names []string, o options) ([]*Le
 		if err == nil {
 			leases = append(leases, startLease(ctx, &single, b))
 		} else {
-			c.spawn(single.abandon)
+			single.abandon()
 		}
 	}
 	if err == nil && slices.ContainsFunc(leases, (*Lease).isEnding) {

@@ -22,7 +22,7 @@ func startLease(ctx context.Context, c *claimant, b belief) *Lease {
 		mayHaveStray := c.doubtUntil > min(clock.Now(), l.belief.safeUntil)
 		l.handOver()
 		if mayHaveStray {
-			c.releaseStrayGrant(c.doubtUntil)
+			c.seekStrayGrant(c.doubtUntil)
 		}
 	})
 	return l
@@ -137,6 +137,6 @@ func (l *Lease) handOver() {
 	}
 	close(l.settled)
 	if err != nil && !isGone {
-		c.insist(release)
+		c.client.schedule(clock.Now(), func() { c.insist(release) })
 	}
 }

@@ -60,6 +60,13 @@ const (
 	returnMax = 500 * time.Millisecond
 	// How long the request of a claim stays open after its call has ended.
 	listenMax = 10 * time.Minute
+	// Only listenersMax of these requests to one member stay open for longer than listenMin.
+	listenMin    = time.Second
+	listenersMax = 16
+	// The time until the first search for a stray grant. A healthy cluster commits a claim sooner.
+	firstLook = 50 * time.Millisecond
+	// How many releases and searches run in the background at a time.
+	choreWorkersMax = 8
 	// How long after its timeout the response to an acquire may arrive.
 	waitSlack = 2 * time.Second
 	// How long Close waits for the work of Lead.

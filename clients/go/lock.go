@@ -12,7 +12,7 @@ type Work func(ctx context.Context, lease *Lease) error
 // ctx limits only the wait: the lease is held until [Lease.Unlock], or until it is lost.
 //
 // Leases are not reentrant. If ctx is derived from the context of the same lease, Lock returns
-// [ErrInvalid] instead of waiting forever.
+// [ErrInvalid] instead of waiting forever. An independent task needs an unrelated context.
 func (c *Client) Lock(ctx context.Context, name string, opts ...Option) (*Lease, error) {
 	o, err := c.options([]string{name}, opts)
 	if err != nil {
@@ -74,7 +74,7 @@ func (c *Client) lock(ctx context.Context, name string, o options) (*Lease, erro
 	b, err := claimant.win(ctx)
 	claimant.awaitLateResponses()
 	if err != nil {
-		c.spawn(claimant.abandon)
+		claimant.abandon()
 		return nil, err
 	}
 	if o.slots != nil {

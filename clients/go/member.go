@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/tls"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -19,12 +20,15 @@ import (
 
 const pathHello = "/v1/hello"
 
+var errMisdirected = errors.New("the endpoint now belongs to another cluster")
+
 // member sends HTTP requests to one endpoint. It follows no redirect and uses no proxy.
 type member struct {
 	url       string
 	token     string
 	dialer    *dial.Dialer
 	transport *http.Transport
+	listeners listeners
 }
 
 // httpRequest is one request to a member.
@@ -69,7 +73,7 @@ func newMember(endpoint *url.URL, token string, tlsSource func() *tls.Config) *m
 }
 
 // open sends a request, and returns the body of a successful response. The error is an *Error only
-// if the member has sent an error response.
+// if a member of the client's cluster has sent an error response.
 func (m *member) open(ctx context.Context, r httpRequest) (io.ReadCloser, error) {
 	response, err := m.roundTrip(ctx, r)
 	if err != nil {
@@ -83,7 +87,7 @@ func (m *member) open(ctx context.Context, r httpRequest) (io.ReadCloser, error)
 		return nil, fmt.Errorf("HTTP status %d without a Tenure error: check the port, scheme and path", response.StatusCode)
 	}
 	if response.StatusCode == http.StatusMisdirectedRequest {
-		return nil, &Error{Kind: ErrUnavailable, cause: fmt.Errorf("%s: %s", m.url, failure.Error.Message)}
+		return nil, errMisdirected
 	}
 	return nil, &Error{Kind: failure.Error.kind(), Problem: failure.Error}
 }

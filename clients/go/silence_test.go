@@ -18,14 +18,17 @@ import (
 
 // fakeMember answers hellos, passes other requests to handle, and returns its address.
 func fakeMember(t *testing.T, address string, handle http.HandlerFunc) string {
-	listener := must(net.Listen("tcp", address))
-	server := http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return serve(t, address, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/v1/hello" {
 			fmt.Fprint(w, `{"cluster":"c"}`)
 		} else {
 			handle(w, r)
 		}
-	})}
+	}))
+}
+
+func serve(t *testing.T, address string, handler http.Handler) string {
+	listener, server := must(net.Listen("tcp", address)), http.Server{Handler: handler}
 	go server.Serve(listener)
 	t.Cleanup(func() { server.Close() })
 	return listener.Addr().String()

@@ -126,6 +126,10 @@ func (d *driver) handle(ctx context.Context, r request) (response, error) {
 	case "ending":
 		<-g.lease.Ending()
 		return response{"held": g.lease.Held()}, nil
+	case "set_value":
+		return response{}, g.lease.SetValue(ctx, r.Value)
+	case "check":
+		return response{}, d.client.Check(ctx, r.Name, r.Token)
 	case "revoke":
 		return response{}, d.client.Revoke(ctx, r.Name, r.Token, tenure.RevokeOptions{Now: r.Now, Reason: r.Why})
 	case "get", "list", "history", "queue":
