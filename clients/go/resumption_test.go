@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -22,12 +23,16 @@ func reconnect(ctx context.Context, client *tenure.Client) error {
 }
 
 // expectRejection checks that the client cannot reconnect, because of the server's certificate.
-func expectRejection(t *testing.T, client *tenure.Client) {
+// mayLag allows for a changed file whose read is slow.
+func expectRejection(t *testing.T, client *tenure.Client, mayLag bool) {
 	t.Helper()
 	until(t, func() bool {
 		ctx, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
 		defer cancel()
 		err := reconnect(ctx, client)
+		if err == nil && mayLag {
+			return false
+		}
 		is(t, err, tenure.ErrUnavailable)
 		return strings.Contains(err.Error(), "x509")
 	})
@@ -42,13 +47,13 @@ func TestSessionResumesForADayWithTheSameFiles(t *testing.T) {
 	install(s.config.KeyFile, "/key")
 	s.config.CAFile, s.config.CertFile, s.config.KeyFile = own+"/ca", own+"/crt", own+"/key"
 	client := connect(t, s.config)
-	expectResumed := func(want bool) {
-		t.Helper()
+	isResumed := func() bool {
 		before := s.handshakes()
 		check(reconnect(ctx, client))
 		after := s.handshakes()
-		equal(t, after.resumed > before.resumed && after.full == before.full, want)
+		return after.resumed > before.resumed && after.full == before.full
 	}
+	expectResumed := func(want bool) { t.Helper(); equal(t, isResumed(), want) }
 	expectResumed(true)
 	clock.SimulateSuspend(23 * time.Hour)
 	expectResumed(true)
@@ -58,11 +63,11 @@ func TestSessionResumesForADayWithTheSameFiles(t *testing.T) {
 	check(exec.Command(os.Getenv("TENURE_BIN"), "init", own+"/bob", "--from", s.folder, "--operator", "bob").Run())
 	install(own+"/bob/operator/bob.crt", "/crt")
 	install(own+"/bob/operator/bob.key", "/key")
-	expectResumed(false)
+	until(t, func() bool { return !isResumed() }) // A slow read of the files serves the next connection.
 	expectResumed(true)
 
 	install(s.folder+"/ca/peer.crt", "/ca")
-	expectRejection(t, client)
+	expectRejection(t, client, true)
 }
 
 func TestSessionResumesOnlyAtHostsThatTheCertificateNames(t *testing.T) {
@@ -77,5 +82,22 @@ func TestSessionResumesOnlyAtHostsThatTheCertificateNames(t *testing.T) {
 	check(reconnect(ctx, client))
 	equal(t, s.handshakes().full, before.full)
 	named.Close()
-	expectRejection(t, client)
+	expectRejection(t, client, false)
+}
+
+func TestHangingFileBlocksNoConnectionAndNoRenewal(t *testing.T) {
+	s := newSecured(t)
+	ca := t.TempDir() + "/ca"
+	check(os.WriteFile(ca, must(os.ReadFile(s.config.CAFile)), 0o600))
+	s.config.CAFile = ca
+	source := must(tenure.TLSSource(s.config))
+	check(os.Remove(ca))
+	check(syscall.Mkfifo(ca, 0o600))
+	defer must(os.OpenFile(ca, os.O_RDWR, 0)).Close() // Reads block until this writer closes.
+	result := async(source)
+	until(t, func() bool { return len(result) > 0 })
+	previous := <-result
+
+	check(os.Rename(s.folder+"/ca/peer.crt", ca))
+	until(t, func() bool { return !source().RootCAs.Equal(previous.RootCAs) })
 }

@@ -1,6 +1,7 @@
 package credentials
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -10,13 +11,15 @@ import (
 	"sync/atomic"
 
 	"tenure/internal/clock"
+	"tenure/internal/refresh"
 )
 
 // Files has the paths of the cluster's CA and, optionally, of a client certificate and its key.
 type Files struct{ CA, Cert, Key string }
 
 // Reloader loads the files, and returns a function that loads them again for a new connection.
-// While the files are unusable, as in the middle of a renewal, it returns the previous result.
+// While the files are unusable, as in the middle of a renewal, or while their file system hangs, it
+// returns the previous result.
 // Results with the same certificates share their session tickets.
 func (f Files) Reloader(log *slog.Logger) (func() *tls.Config, error) {
 	first, err := f.load(log)
@@ -24,31 +27,29 @@ func (f Files) Reloader(log *slog.Logger) (func() *tls.Config, error) {
 		return nil, err
 	}
 	var (
-		current atomic.Pointer[tls.Config]
-		loading sync.Mutex
-		warned  bool
+		loaded  = refresh.Of(first)
+		warned  atomic.Bool
+		mu      sync.Mutex
+		current = first.Clone()
 		since   = clock.Now() // when the ticket cache of current was created
 	)
-	first.ClientSessionCache = new(ticketCache)
-	current.Store(first)
-	return func() *tls.Config {
-		// A file system that hangs blocks only one connection.
-		if loading.TryLock() {
-			defer loading.Unlock()
-			config, err := f.load(log)
-			if err != nil {
-				config = current.Load().Clone()
-				if !warned {
-					log.Warn("tenure: the changed certificates are unusable; keeping the previous ones", "error", err)
-				}
-			}
-			warned = err != nil
-			if !haveSameCertificates(config, current.Load()) || clock.Now()-since >= ticketsMaxAge {
-				config.ClientSessionCache, since = new(ticketCache), clock.Now()
-				current.Store(config)
-			}
+	current.ClientSessionCache = new(ticketCache)
+	reload := func() (*tls.Config, error) {
+		config, err := f.load(log)
+		if !warned.Swap(err != nil) && err != nil {
+			log.Warn("tenure: the changed certificates are unusable; keeping the previous ones", "error", err)
 		}
-		return current.Load()
+		return config, err
+	}
+	return func() *tls.Config {
+		config, _ := loaded.Get(context.Background(), reload) // With a last good result, Get cannot fail.
+		mu.Lock()
+		defer mu.Unlock()
+		if !haveSameCertificates(config, current) || clock.Now()-since >= ticketsMaxAge {
+			current, since = config.Clone(), clock.Now()
+			current.ClientSessionCache = new(ticketCache)
+		}
+		return current
 	}, nil
 }
 

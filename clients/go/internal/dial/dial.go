@@ -1,7 +1,8 @@
 // Package dial connects to a host that may have several addresses, some of them silent.
 //
 // The standard dialer gives one address the whole of a short timeout. This one tries the next
-// address in parallel, as in RFC 8305.
+// address in parallel, as in RFC 8305. While the name server fails or is slow, it uses the last
+// addresses.
 package dial
 
 import (
@@ -12,15 +13,21 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"tenure/internal/refresh"
 )
+
+// lookupTimeout can exceed that of a connection, because a late result serves the next one.
+const lookupTimeout = 10 * time.Second
 
 // Dialer connects to one host and port.
 type Dialer struct {
 	// Lookup resolves a host. Tests replace it.
 	Lookup func(ctx context.Context, host string) ([]string, error)
 
-	timeout time.Duration
-	connect func(ctx context.Context, network, address string) (net.Conn, error)
+	addresses refresh.Value[[]string]
+	timeout   time.Duration
+	connect   func(ctx context.Context, network, address string) (net.Conn, error)
 
 	mu      sync.Mutex
 	suspect string // the address that is tried last
@@ -53,7 +60,12 @@ func (d *Dialer) Dial(ctx context.Context, network, hostPort string) (net.Conn, 
 	if err != nil {
 		return nil, err
 	}
-	addresses, err := d.Lookup(ctx, host)
+	lookup := d.Lookup
+	addresses, err := d.addresses.Get(ctx, func() ([]string, error) {
+		ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
+		defer cancel()
+		return lookup(ctx, host)
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -73,3 +73,32 @@ func TestFailureOfAllAddressesIsReported(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+func TestLastAddressesServeWhileTheNameServerFails(t *testing.T) {
+	d := fake(time.Minute, "a")
+	expect(t, d, "a:1")
+	d.Lookup = func(context.Context, string) ([]string, error) { return nil, errors.New("no name server") }
+	expect(t, d, "a:1")
+}
+
+func TestLastAddressesServeWhileTheNameServerHangs(t *testing.T) {
+	d := fake(time.Minute, "a")
+	expect(t, d, "a:1")
+	answer := make(chan struct{})
+	d.Lookup = func(ctx context.Context, _ string) ([]string, error) {
+		select {
+		case <-answer:
+			return []string{"b"}, nil
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	expect(t, d, "a:1")
+	close(answer)
+	for end := time.Now().Add(time.Minute); time.Now().Before(end); {
+		if c, err := d.Dial(context.Background(), "tcp", "host:1"); err == nil && c.(connection).address == "b:1" {
+			return
+		}
+	}
+	t.Fatal("the new address is not used")
+}

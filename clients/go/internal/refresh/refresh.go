@@ -1,0 +1,82 @@
+// Package refresh keeps the last good result of a source that can fail or hang, such as a name
+// server or a file system. A holder must be able to reconnect without that source.
+package refresh
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+const (
+	// patience is how long a caller prefers a fresh result to the last good one.
+	patience = 250 * time.Millisecond
+	// A load that is overdue by this long is abandoned, and another one starts.
+	overdueMax = 2 * time.Second
+	// loadsMax limits the loads that hang, because each can occupy a thread.
+	loadsMax = 16
+)
+
+// Value is the result of a source. The zero value has no result yet.
+type Value[T any] struct {
+	mu      sync.Mutex
+	last    *T          // the last good result
+	loading *loading[T] // the newest load, while it runs
+	loads   int         // all loads that run
+}
+
+type loading[T any] struct {
+	overdue time.Time
+	done    chan struct{} // closed when result and err are set
+	result  T
+	err     error
+}
+
+// Of returns a Value whose last good result is first.
+func Of[T any](first T) *Value[T] { return &Value[T]{last: &first} }
+
+// Get calls load in the background, unless an earlier load still runs, and returns its result. If
+// the load fails or is overdue, Get returns the last good result. Without one, it waits until ctx
+// ends. The result of an overdue load serves later calls.
+func (v *Value[T]) Get(ctx context.Context, load func() (T, error)) (T, error) {
+	v.mu.Lock()
+	if v.loading == nil || time.Since(v.loading.overdue) > overdueMax && v.loads < loadsMax {
+		v.loads++
+		v.loading = &loading[T]{overdue: time.Now().Add(patience), done: make(chan struct{})}
+		go v.run(v.loading, load)
+	}
+	current, last := v.loading, v.last
+	v.mu.Unlock()
+	var overdue <-chan time.Time
+	if last != nil {
+		overdue = time.After(time.Until(current.overdue))
+	}
+	select {
+	case <-current.done:
+		if current.err == nil || last == nil {
+			return current.result, current.err
+		}
+	case <-overdue:
+	case <-ctx.Done():
+		var none T
+		return none, ctx.Err()
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return *v.last, nil
+}
+
+func (v *Value[T]) run(current *loading[T], load func() (T, error)) {
+	current.result, current.err = load()
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.loads--
+	close(current.done)
+	if v.loading != current {
+		return // The result must not replace that of a later load.
+	}
+	v.loading = nil
+	if current.err == nil {
+		v.last = &current.result
+	}
+}
