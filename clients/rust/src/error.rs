@@ -219,3 +219,15 @@ pub struct PoolSizeWarning {
     /// The holder of the lease `POOL/SLOTS`.
     pub holder: String,
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn unknown_outcome_never_says_that_nothing_was_done() {
+        let last = Some(Problem::new(Code::NoLeader, "there is no leader. Nothing was done"));
+        let text = Unknown { unanswered: 1, last }.to_string();
+        assert!(text.contains("no_leader") && !text.contains("Nothing was done"), "{text}");
+    }
+}

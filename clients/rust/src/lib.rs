@@ -2,25 +2,26 @@
 //!
 //! # Leader election
 //!
-//! Start a server with `tenure serve --dev`, and run this program twice with different names. One
-//! process leads. If it dies, the other takes over within the ttl, which is 15 s by default.
+//! Start a server with `tenure serve --dev`, and run this program twice. One process leads. If it
+//! dies, the other takes over within the ttl, which is 15 s by default.
 //!
 //! ```no_run
-//! use tenure_client::{Namespace, Options, Session};
+//! use tenure_client::{Error, Options, Session, Term};
 //!
 //! #[tokio::main(flavor = "current_thread")]
 //! async fn main() -> Result<(), Box<dyn std::error::Error>> {
-//!     let name = std::env::args().nth(1).ok_or("usage: elect NAME")?;
-//!     let session = Session::connect(Options::from_env()?).await?;
-//!     let namespace = Namespace::from_env()?;
-//!     loop {
-//!         // Waits for the lease. The guard then extends it in the background.
-//!         let guard = session.hold(namespace.acquire("app/leader", &name)).await?;
-//!         println!("{name} leads with fencing token {}", guard.token());
-//!         // Resolves when this process must stop leading.
-//!         let loss = guard.lost().await;
-//!         println!("{name} steps down: {loss}");
-//!     }
+//!     let session = Session::open(Options::from_env()?)?;
+//!     // Campaigns and runs the work in each term, until Ctrl-C.
+//!     session.election("app/leader").lead(tokio::signal::ctrl_c(), work).await?;
+//!     Ok(())
+//! }
+//!
+//! async fn work(term: Term) -> Result<(), Error> {
+//!     println!("leads with fencing token {}", term.token());
+//!     // Resolves when this process must stop leading.
+//!     term.cancelled().await;
+//!     println!("steps down");
+//!     Ok(())
 //! }
 //! ```
 //!

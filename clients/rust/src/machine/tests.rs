@@ -10,6 +10,7 @@ mod cooldowns;
 mod late_responses;
 mod lease_sets;
 mod model;
+mod own_instances;
 mod patience;
 mod pools;
 mod rejoining;

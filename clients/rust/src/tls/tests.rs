@@ -122,6 +122,29 @@ async fn hung_certificate_read_is_abandoned() {
     tokio::task::spawn_blocking(move || fs::write(pipe, pem)).await.unwrap().unwrap();
 }
 
+#[tokio::test]
+async fn hung_certificate_read_does_not_block_a_handshake() {
+    let folder = tempfile::tempdir().unwrap();
+    let ca = made(folder.path(), "ca").cert;
+    let tls = Tls::load(TlsFiles { ca: ca.clone(), own: None }).unwrap();
+    fs::remove_file(&ca).unwrap();
+    nix::unistd::mkfifo(&ca, nix::sys::stat::Mode::S_IRWXU).unwrap();
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    let tcp = tokio::net::TcpStream::connect(address).await.unwrap();
+    let (endpoint, (server, _)) =
+        (format!("https://{address}").parse().unwrap(), listener.accept().await.unwrap());
+    let mut first_byte = [0];
+    tokio::select! {
+        result = secure(tcp, &endpoint, Some(&tls)) => panic!("{:?}", result.err()),
+        hello = tokio::time::timeout(Duration::from_secs(30), server.peek(&mut first_byte)) => {
+            assert_eq!(hello.expect("the handshake must begin").unwrap(), 1);
+        }
+    }
+    // Ends the reload.
+    fs::write(ca, "").unwrap();
+}
+
 #[test]
 fn each_failure_says_what_to_do() {
     let folder = tempfile::tempdir().unwrap();

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tenure_client::{ClusterBinding, Code, Endpoint, Error, Session, Unavailable, compat, fetch};
+use tenure_client::{Acquire, ClusterBinding, Code, Endpoint, Error, Session, Unavailable, compat, fetch};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::member::*;
@@ -37,6 +37,20 @@ async fn http_401_everywhere_is_unauthenticated() {
         let Error::Refused(problem) = error else { panic!("{error:?}") };
         assert_eq!(problem.code, Code::Unauthenticated);
         assert!(endpoints.iter().all(|it| problem.message.contains(&it.to_string())), "{problem}");
+    }
+}
+
+#[tokio::test]
+async fn http_401_everywhere_ends_waiting_calls() {
+    let session =
+        Session::open(options(vec![responding(401, 401).await, responding(401, 401).await])).unwrap();
+    let hold = in_time(session.hold(Acquire::new("a", "h"))).await.unwrap_err();
+    let campaign = in_time(session.election("a").campaign()).await.unwrap_err();
+    for error in [hold, campaign] {
+        assert!(
+            matches!(&error, Error::Refused(problem) if problem.code == Code::Unauthenticated),
+            "{error:?}"
+        );
     }
 }
 

@@ -165,3 +165,16 @@ async fn close_ends_pending_and_later_calls() {
     assert!(matches!(outcome, Err(Error::Unknown(_))));
     assert!(matches!(other.get("default", "a").await, Err(Error::Unavailable(Unavailable::Closed))));
 }
+
+#[test]
+fn host_name_resolves_while_the_blocking_pool_is_full() {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().max_blocking_threads(1).build();
+    runtime.unwrap().block_on(async {
+        let (_finish, finished) = std::sync::mpsc::channel::<()>();
+        tokio::task::spawn_blocking(move || finished.recv());
+        let member = Member::start().await;
+        let endpoint = format!("localhost:{}", member.endpoint().port()).parse().unwrap();
+        let connect = async { Session::connect(options(vec![endpoint])).await.unwrap() };
+        tokio::join!(connect, member.accept());
+    });
+}

@@ -11,10 +11,14 @@
 mod authentication;
 mod calls;
 mod connections;
+mod fakes;
 mod framing;
 mod guards;
+mod holders;
 mod lapse;
+mod leading;
 mod locks;
 mod member;
 mod namespaces;
+mod other_cluster;
 mod watches;

@@ -69,6 +69,19 @@ impl Peer {
         self.text(text).await;
     }
 
+    /// Answers the next frame, which must be a hello.
+    pub(crate) async fn welcome(&mut self, cluster: &str, holder: Option<&str>) {
+        let Some(ClientFrame { id, call: Call::Hello(_) }) = self.frame().await else { panic!("no hello") };
+        let fields = serde_json::json!({"version": 1, "server": "mock", "cluster": cluster, "member": "1", "holder": holder});
+        self.reply(id, Reply::Welcome(serde_json::from_value(fields).unwrap())).await;
+    }
+
+    /// Returns when the session has read all earlier frames.
+    pub(crate) async fn ping(&mut self) {
+        self.0.send(Message::Ping(Vec::new().into())).await.unwrap();
+        assert!(matches!(self.0.next().await, Some(Ok(Message::Pong(_)))));
+    }
+
     pub(crate) async fn push(&mut self, push: Push) {
         let text = serde_json::to_string(&ServerFrame::push(push)).unwrap();
         self.text(text).await;
@@ -90,6 +103,11 @@ impl Peer {
         self.reply(id, granted(&name, token, ttl_ms.unwrap())).await;
         call
     }
+}
+
+/// Fails the test if `future` hangs.
+pub(crate) async fn in_time<T>(future: impl Future<Output = T>) -> T {
+    tokio::time::timeout(Duration::from_secs(30), future).await.expect("timed out")
 }
 
 pub(crate) fn granted(name: &str, token: u64, ttl_ms: u64) -> Reply {

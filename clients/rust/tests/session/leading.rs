@@ -1,0 +1,85 @@
+//! `lead` after an expiry, and its watch of its own lease.
+
+use std::future::pending;
+use std::time::Duration;
+
+use api::wire::{self, Call, Push, Reply};
+use tenure_client::{Code, Error, Term};
+use tokio::sync::{Notify, mpsc};
+
+use crate::member::*;
+
+const TTL: Duration = Duration::from_secs(600);
+
+#[tokio::test]
+async fn expired_lease_is_released_only_after_the_work() {
+    let (clock, _member, mut peer, session) = connected_with_manual_clock().await;
+    let election = session.election("a").namespace("default").holder("h").ttl(TTL);
+    let ((cancelled, mut cancellations), finish) = (mpsc::unbounded_channel(), Notify::new());
+    let work = async |term: Term| {
+        term.cancelled().await;
+        cancelled.send(()).unwrap();
+        finish.notified().await;
+        Ok::<(), Error>(())
+    };
+    let script = async {
+        peer.grant(7).await;
+        let (id, _) = peer.call().await;
+        peer.reply(id, no(Code::Forbidden)).await;
+        peer.ping().await;
+        assert!(election.health().leading, "a refused watch must not end the term");
+
+        clock.pass(TTL);
+        cancellations.recv().await;
+        let health = election.health();
+        assert!(health.healthy && !health.leading, "{health:?}");
+        clock.pass(TTL);
+        assert!(!election.health().healthy, "the work hangs");
+        // A release would come before this read.
+        let (_, first) = tokio::join!(session.get("default", "marker"), async {
+            let (id, call) = peer.call().await;
+            peer.reply(id, lease("marker")).await;
+            call
+        });
+        assert!(matches!(first, Call::Get(get) if get.name == "marker"));
+
+        finish.notify_one();
+        assert!(matches!(peer.call().await.1, Call::Release(release) if release.token == 7));
+        assert!(matches!(peer.call().await.1, Call::Acquire(_)));
+        assert!(election.health().healthy);
+    };
+    tokio::select! {
+        result = election.lead(pending::<()>(), work) => panic!("{result:?}"),
+        () = in_time(script) => {}
+    }
+}
+
+#[tokio::test]
+async fn watch_reports_a_revoke_before_the_next_extend() {
+    let (_member, mut peer, session) = connected().await;
+    let election = session.election("a").namespace("default").holder("h").ttl(TTL);
+    let work = async |term: Term| {
+        assert_eq!(term.until_ending().await.reason(), Some("drill"));
+        Ok::<(), Error>(())
+    };
+    let script = async {
+        peer.grant(7).await;
+        let held = serde_json::json!({"holder": "h", "token": "7", "ttl_ms": 1, "remaining_ms": 1, "confirmed": true});
+        let lease =
+            wire::Lease { held: serde_json::from_value(held).unwrap(), revision: 8, ..Default::default() };
+        let (id, _) = peer.call().await;
+        peer.reply(id, Reply::Lease(Box::new(lease))).await;
+        let (id, call) = peer.call().await;
+        assert!(matches!(call, Call::Watch(watch) if watch.after == Some(8)));
+        peer.reply(id, Reply::Watching(wire::Watching { revision: 8 })).await;
+        let what = wire::What::Ending(wire::EventEnding { token: 7, reason: "drill".to_owned(), heir: None });
+        let event = wire::Event { revision: 9, namespace: "default".to_owned(), name: "a".to_owned(), what };
+        peer.push(Push::Events(wire::Events { id, events: vec![event] })).await;
+        assert!(matches!(peer.call().await.1, Call::Cancel(_)));
+        assert!(matches!(peer.call().await.1, Call::Release(release) if release.token == 7));
+    };
+    tokio::select! {
+        result = election.lead(pending::<()>(), work) => panic!("{result:?}"),
+        () = in_time(script) => {}
+    }
+}
