@@ -33,8 +33,7 @@ import {
 /** Returns a client once a member has responded. */
 export async function connect(options: ConnectOptions = {}): Promise<Client> {
   const session = new Session({ ...configure(options, process.env), isLazy: false });
-  await new Call(session.cluster, { deadline: session.deadline() }).run(session.open.signal);
-  return new Client(session);
+  return new Client(await session.connect());
 }
 
 /**

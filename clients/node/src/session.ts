@@ -59,6 +59,12 @@ export class Session {
     return this.#closed !== undefined;
   }
 
+  /** Resolves once a member has responded. */
+  async connect(): Promise<this> {
+    await new Call(this.cluster, { deadline: this.deadline() }).run(this.open.signal);
+    return this;
+  }
+
   deadline(): number {
     return now() + this.settings.timeoutMs;
   }

@@ -177,6 +177,12 @@ async function handle(request: Request): Promise<object> {
       const { held } = await client.get(name);
       return held ? { holder: held.holder, token: String(held.token), value: held.value } : {};
     }
+    case "check":
+      await client.check(name, BigInt(request.token));
+      return {};
+    case "set_value":
+      await lease.setValue(request.value!);
+      return {};
     case "list":
       return { names: (await client.list(request.prefix)).leases.map((one) => one.name) };
     case "history": {

@@ -1,8 +1,13 @@
-// A TCP relay, a server's TLS metrics, and simulated suspends.
+// A fake member, a TCP relay, a server's TLS metrics, and simulated suspends.
 
 import { once } from "node:events";
 import { readFile } from "node:fs/promises";
-import type { IncomingMessage } from "node:http";
+import {
+  type IncomingMessage,
+  type RequestListener,
+  type ServerResponse,
+  createServer,
+} from "node:http";
 import https from "node:https";
 import net from "node:net";
 import os from "node:os";
@@ -15,6 +20,25 @@ import { PATIENCE, type Servers } from "./servers.js";
 export function suspend(ms: number): void {
   const { uptime } = os;
   os.uptime = () => uptime() + ms / 1000;
+}
+
+function welcome(response: ServerResponse): void {
+  response.end('{"cluster":"c"}');
+}
+
+/** Answers hellos, passes other requests to `handle`, and returns its port. */
+export async function fakeMember(
+  context: TestContext,
+  handle: RequestListener,
+  { host = "127.0.0.1", port = 0, hello = welcome } = {},
+): Promise<number> {
+  const server = createServer((request, response) => {
+    if (request.url === "/v1/hello") hello(response);
+    else handle(request, response);
+  }).listen(port, host);
+  context.after(() => server.close().closeAllConnections());
+  await once(server, "listening");
+  return (server.address() as net.AddressInfo).port;
 }
 
 interface Relay {

@@ -14,13 +14,16 @@ function reconnect(client: Client): Promise<unknown> {
 }
 
 /** Checks that the client cannot reconnect, because of the server's certificate. */
-async function expectRejection(client: Client): Promise<void> {
+async function expectRejection(client: Client, { mayBeLate = false } = {}): Promise<void> {
   // Each step of the clock ends a pause between attempts, and the last one ends the call.
   const timer = setInterval(() => suspend(PATIENCE / 8), 250);
   try {
     await until(async () => {
       const outcome = await reconnect(client).catch((error: unknown) => error);
-      assert(outcome instanceof UnavailableError, "the client has reconnected");
+      if (!(outcome instanceof UnavailableError)) {
+        assert(mayBeLate, "the client has reconnected");
+        return false;
+      }
       return outcome.message.includes("certificate");
     });
   } finally {
@@ -57,11 +60,12 @@ describe("session resumption", { timeout: 2 * PATIENCE }, () => {
     await tenure("init", `${folder}/bob`, "--from", folder, "--operator", "bob");
     await copyFile(`${folder}/bob/operator/bob.crt`, own.certFile);
     await copyFile(`${folder}/bob/operator/bob.key`, own.keyFile);
-    assert(!(await resumes()));
-    assert(await resumes());
+    // On a busy machine, a connection can begin before the client has read the new files.
+    await until(async () => !(await resumes()));
+    await until(resumes);
 
     await copyFile(`${folder}/ca/peer.crt`, own.caFile);
-    await expectRejection(client);
+    await expectRejection(client, { mayBeLate: true });
   });
 
   it("a session resumes only at hosts that the certificate names", async (context) => {

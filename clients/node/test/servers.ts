@@ -13,7 +13,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { type Client, type ConnectOptions, connect } from "tenure-client";
 
-const BINARY = process.env.TENURE_BIN ?? assert.fail("set TENURE_BIN");
+export const BINARY = process.env.TENURE_BIN ?? assert.fail("set TENURE_BIN");
 /** Long enough for an overloaded machine. */
 export const PATIENCE = 120_000;
 /** Keeps a lease from expiring, so that only a release can free it. */
@@ -32,9 +32,9 @@ export interface Servers extends AsyncDisposable {
   members: [Member, ...Member[]];
 }
 
-/** Runs a command of the binary. */
-export async function tenure(...args: string[]): Promise<void> {
-  await promisify(execFile)(BINARY, args);
+/** Runs a command of the binary, and returns its output. */
+export async function tenure(...args: string[]): Promise<string> {
+  return (await promisify(execFile)(BINARY, args)).stdout;
 }
 
 /** Starts `tenure dev-cluster`, which also stops if the tests crash. */

@@ -2,28 +2,12 @@
 
 import assert from "node:assert/strict";
 import dns from "node:dns/promises";
-import { once } from "node:events";
-import { type RequestListener, createServer } from "node:http";
-import type { AddressInfo } from "node:net";
+import type { RequestListener } from "node:http";
 import os from "node:os";
-import { type TestContext, describe, it } from "node:test";
+import { describe, it } from "node:test";
 import { type Client, connect } from "tenure-client";
+import { fakeMember } from "./network.js";
 import { PATIENCE, until } from "./servers.js";
-
-/** Answers hellos, passes other requests to `handle`, and returns its port. */
-async function fakeMember(
-  context: TestContext,
-  handle: RequestListener,
-  { host = "127.0.0.1", port = 0 } = {},
-): Promise<number> {
-  const server = createServer((request, response) => {
-    if (request.url === "/v1/hello") response.end('{"cluster":"c"}');
-    else handle(request, response);
-  }).listen(port, host);
-  context.after(() => server.close().closeAllConnections());
-  await once(server, "listening");
-  return (server.address() as AddressInfo).port;
-}
 
 function connectTo(endpoints: string): Promise<Client> {
   return connect({ endpoints, requestTimeoutMs: PATIENCE });

@@ -1,0 +1,107 @@
+// The test kit, `tenure-client/testing`: a real temporary server, and a fake lease.
+
+/// <reference lib="esnext.disposable" preserve="true" />
+
+import { spawn } from "node:child_process";
+import { createInterface } from "node:readline";
+import { Client } from "./client.js";
+import { type ConnectOptions, configure } from "./config.js";
+import { UsageError } from "./errors.js";
+import { Session } from "./session.js";
+
+export { FakeLease } from "./fake.js";
+
+/** The options of a test server's clients. They ignore the `TENURE_…` variables. */
+export type TestClientOptions = Pick<ConnectOptions, "namespace" | "holder" | "requestTimeoutMs">;
+
+/** A `tenure test-server`. Its holders extend every 100 ms, and so notice a loss at once. */
+export interface TestServer extends AsyncDisposable {
+  /** `127.0.0.1:PORT`, for `endpoints` or `TENURE_ENDPOINTS`. */
+  readonly endpoint: string;
+  /** A connected client, which closes with the server. */
+  readonly client: Client;
+  /** Connects another client, which also closes with the server. */
+  connect(options?: TestClientOptions): Promise<Client>;
+  /** Takes a lease from its holder now. Rejects with a `UsageError` if the lease is not held. */
+  lose(name: string): Promise<void>;
+  /** Freezes the server, as in an outage. */
+  stop(): void;
+  resume(): void;
+  /** Closes the clients, ends the server, and deletes its data. */
+  close(): Promise<void>;
+}
+
+/** Starts the binary in `TENURE_BIN`, or else `tenure` from `PATH`. */
+export async function startServer(defaults: TestClientOptions = {}): Promise<TestServer> {
+  const server = await launch(process.env.TENURE_BIN || "tenure");
+  const clients: Client[] = [];
+  const connect = async (options?: TestClientOptions): Promise<Client> => {
+    const settings = configure({ ...defaults, ...options, endpoints: server.endpoint }, {});
+    const client = new Client(await new Session({ ...settings, isLazy: false }).connect());
+    clients.push(client);
+    return client;
+  };
+  const close = async (): Promise<void> => {
+    server.resume();
+    await Promise.all(clients.map((client) => client.close()));
+    await server.end();
+  };
+  try {
+    // The test may close its own client.
+    const [client, operator] = [await connect(), await connect()];
+    const { endpoint, stop, resume } = server;
+    const lose = (name: string): Promise<void> => takeAway(operator, name);
+    return { endpoint, client, connect, lose, stop, resume, close, [Symbol.asyncDispose]: close };
+  } catch (error) {
+    await close();
+    throw error;
+  }
+}
+
+async function takeAway(operator: Client, name: string): Promise<void> {
+  const { held, namespace } = await operator.get(name);
+  if (!held) {
+    throw new UsageError(
+      `lease "${name}" in namespace "${namespace}" is not held: wait until the program has it`,
+    );
+  }
+  await operator.revoke(name, held.token, { now: true, why: "lost in a test" });
+}
+
+interface ServerProcess {
+  endpoint: string;
+  stop: () => void;
+  resume: () => void;
+  end: () => Promise<void>;
+}
+
+async function launch(binary: string): Promise<ServerProcess> {
+  const child = spawn(binary, ["test-server"]);
+  let log = "";
+  child.stderr.on("data", (chunk: Buffer) => (log = (log + chunk.toString()).slice(-2000)));
+  child.on("error", (error) => (log += error.message));
+  child.stdin.on("error", () => {}); // The server may have ended already.
+  const resume = (): void => void child.kill("SIGCONT");
+  // The server ends with its stdin, and so with this process, but only if it runs.
+  process.on("exit", resume);
+  const closed = new Promise((resolve) => child.on("close", resolve)).then(() => {
+    process.off("exit", resume);
+  });
+  const endpoint = await new Promise<string | void>((resolve) => {
+    void closed.then(resolve);
+    createInterface(child.stdout).on("line", (line) => {
+      if (line.startsWith("listening on ")) resolve(line.slice("listening on ".length));
+    });
+  });
+  if (!endpoint) {
+    throw new UsageError(
+      `cannot start \`${binary} test-server\`: ${log.trim()}. Put a current tenure binary on PATH, ` +
+        "or set TENURE_BIN to its path",
+    );
+  }
+  const end = (): Promise<void> => {
+    child.stdin.end();
+    return closed;
+  };
+  return { endpoint, stop: () => void child.kill("SIGSTOP"), resume, end };
+}
