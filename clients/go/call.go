@@ -192,6 +192,9 @@ func (c *call) scheduleRetry(a *attempt, problem Problem) {
 		clear(c.rejecting)
 	}
 	c.failures++
+	if c.waits && c.failures >= outageRounds*len(c.cluster.members) && len(c.faults) == len(c.cluster.members) {
+		c.cluster.reportOutage(c.networkError())
+	}
 	pause := cmp.Or(problem.RetryAfter.Duration(), c.cluster.backoff(c.failures, a.sent.Load()))
 	if c.path == pathAcquire && a.sent.Load() {
 		c.placeUntil = clock.Now() + placeKept

@@ -147,9 +147,11 @@ func TestClosedClaimsAreSoughtWhenTheirMemberResumes(t *testing.T) {
 		cancel()
 		is(t, <-result, tenure.ErrUnknown)
 	}
-	until(t, func() bool { return closed.Load() >= count/2 })
-	clock.SimulateSuspend(2 * time.Minute) // The search at the claims' deadline finds nothing.
-	until(t, func() bool { return tenure.IsCleanupIdle(client) })
+	until(t, func() bool { return closed.Load() >= count-16 })
+	until(t, func() bool {
+		clock.SimulateSuspend(10 * time.Second) // The searches up to the claims' deadline find nothing.
+		return tenure.IsCleanupIdle(client)
+	})
 	close(resumed)
 	executed.Wait()
 	until(t, func() bool {

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"tenure/internal/clock"
 )
 
 var errSuperseded = errors.New("the response is from a cluster that a recovery has replaced")
@@ -22,12 +24,13 @@ type cluster struct {
 	log       *slog.Logger
 	responses responseTimes
 
-	mu       sync.Mutex
-	current  int                // the index of the member in use
-	id       string             // the first cluster that responded, or one recovered from it
-	verified map[*member]bool   // members that have named id since their last failure
-	holder   string             // the default holder; set once, with the first id
-	reported map[*member]string // other clusters that the log has reported
+	mu         sync.Mutex
+	current    int                // the index of the member in use
+	id         string             // the first cluster that responded, or one recovered from it
+	verified   map[*member]bool   // members that have named id since their last failure
+	holder     string             // the default holder; set once, with the first id
+	reported   map[*member]string // other clusters that the log has reported
+	quietUntil clock.Instant      // when the log may report an outage again
 
 	// foreign has the members whose latest response named another cluster, with its id. It is cleared
 	// by every sign of the client's own cluster.
@@ -64,6 +67,28 @@ func (c *cluster) otherCluster() error {
 	ids := strings.Join(slices.Compact(slices.Sorted(maps.Values(c.foreign))), " or ")
 	return &Error{Kind: ErrOtherCluster, cause: fmt.Errorf("this client uses cluster %s, but its endpoints now "+
 		"belong to cluster %s, as after a restore. A client never switches clusters: restart the program", c.id, ids)}
+}
+
+// awaitOtherCluster returns the error of otherCluster as soon as there is one. It returns nil at end,
+// or when ctx ends.
+func (c *cluster) awaitOtherCluster(ctx context.Context, end clock.Instant) error {
+	for ctx.Err() == nil {
+		if err := c.otherCluster(); err != nil || clock.Now() >= end {
+			return err
+		}
+		clock.SleepUntil(ctx, min(end, clock.Now()+backoffMin))
+	}
+	return nil
+}
+
+// reportOutage logs why a call still waits, because a wrong address or CA looks like an outage.
+func (c *cluster) reportOutage(err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if now := clock.Now(); now >= c.quietUntil {
+		c.quietUntil = now + outageLogInterval
+		go c.log.Warn("tenure: the cluster does not respond; still trying", "error", err)
+	}
 }
 
 func (c *cluster) pick() *member {

@@ -89,8 +89,12 @@ func (e *Election) runTerms(ctx context.Context, work Work) error {
 
 // runTerm runs work, and releases the lease. isFinal is true if Lead must return err.
 func (e *Election) runTerm(ctx context.Context, lease *Lease, work Work) (isFinal bool, err error) {
-	// Wait for the release, because the process may be about to end.
-	defer lease.Unlock(context.Background())
+	defer func() {
+		_ = lease.end(ErrReleased, handover{})
+		if !errors.Is(err, ErrOtherCluster) {
+			_ = lease.Unlock(context.Background()) // Wait, because the process may be about to end.
+		}
+	}()
 	isAdmitted := e.client.beginTerm()
 	defer func() {
 		close(lease.claimant.workEnded)
@@ -115,10 +119,19 @@ func (e *Election) runTerm(ctx context.Context, lease *Lease, work Work) (isFina
 	})
 	term, stop := whileHeld(term, lease)
 	defer stop()
-	go lease.watchGrant(term)
+	go func() {
+		lease.watchGrant(term)
+		if err := e.client.cluster.awaitOtherCluster(term, clock.Never); err != nil {
+			cancel(err)
+		}
+	}()
 
 	err = work(term, lease)
-	wasCancelled := ctx.Err() != nil || lease.isEnding() && lease.Err() != ErrReleased
+	var foreign error
+	if cause := context.Cause(term); errors.Is(cause, ErrOtherCluster) {
+		foreign = cause
+	}
+	wasCancelled := ctx.Err() != nil || foreign != nil || lease.isEnding() && lease.Err() != ErrReleased
 	if term.Err() != nil && (errors.Is(err, term.Err()) || errors.Is(err, context.Cause(term))) {
 		err = nil
 	}
@@ -128,7 +141,7 @@ func (e *Election) runTerm(ctx context.Context, lease *Lease, work Work) (isFina
 	if err != nil {
 		e.client.log.Warn("tenure: the cancelled work has failed", "lease", e.name, "token", lease.Token(), "error", err)
 	}
-	return false, nil
+	return foreign != nil, foreign
 }
 
 // Health is for a liveness probe, and makes no request. The candidate is unhealthy if

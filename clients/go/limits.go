@@ -56,6 +56,9 @@ const (
 	silenceMax = 17 * time.Second
 	// A watch logs a warning after this many failures in a row.
 	watchFailuresQuiet = 6
+	// A waiting call logs a warning after every endpoint has failed this often, at most once an interval.
+	outageRounds      = 4
+	outageLogInterval = time.Minute
 	// The longest pause of a waiter while the cluster keeps its place.
 	returnMax = 500 * time.Millisecond
 	// How long the request of a claim stays open after its call has ended.

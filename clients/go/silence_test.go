@@ -80,10 +80,13 @@ func TestBufferedWatchFailsAlthoughItsStreamsAreClosed(t *testing.T) {
 	}
 }
 
-type watchLog struct{ hasWarned atomic.Bool }
+type warningLog struct {
+	text      string
+	hasWarned atomic.Bool
+}
 
-func (l *watchLog) Write(line []byte) (int, error) {
-	if strings.Contains(string(line), "a watch is interrupted") {
+func (l *warningLog) Write(line []byte) (int, error) {
+	if strings.Contains(string(line), l.text) {
 		l.hasWarned.Store(true)
 	}
 	return len(line), nil
@@ -91,7 +94,7 @@ func (l *watchLog) Write(line []byte) (int, error) {
 
 func TestWatchWarnsOfShortEmptyStreamsAndResumesPromptly(t *testing.T) {
 	t.Parallel()
-	var log watchLog
+	log := warningLog{text: "a watch is interrupted"}
 	var streams atomic.Int64
 	address := fakeMember(t, "127.0.0.1:0", func(http.ResponseWriter, *http.Request) { streams.Add(1) })
 	logger := slog.New(slog.NewTextHandler(&log, nil))

@@ -86,23 +86,13 @@ func (c *Client) watch(ctx context.Context, query url.Values, after uint64) iter
 				}
 				w.retries++
 				pause := cmp.Or(problem.RetryAfter.Duration(), c.cluster.backoff(w.retries, true))
-				if err := w.pause(ctx, clock.Now()+pause); err != nil {
+				if err := c.cluster.awaitOtherCluster(ctx, clock.Now()+pause); err != nil {
 					yield(Event{}, err)
 					return
 				}
 			}
 		}
 		yield(Event{}, contextError(ctx))
-	}
-}
-
-// pause waits until end, unless some call finds that every endpoint belongs to another cluster.
-func (w *watcher) pause(ctx context.Context, end clock.Instant) error {
-	for {
-		if err := w.cluster.otherCluster(); err != nil || clock.Now() >= end || ctx.Err() != nil {
-			return err
-		}
-		clock.SleepUntil(ctx, min(end, clock.Now()+backoffMin))
 	}
 }
 
