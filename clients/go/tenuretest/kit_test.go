@@ -1,0 +1,71 @@
+package tenuretest_test
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"tenure"
+	"tenure/tenuretest"
+)
+
+// job is the code under test.
+func job(ctx context.Context, client *tenure.Client, started chan<- struct{}) error {
+	return client.Do(ctx, "job", func(ctx context.Context, _ *tenure.Lease) error {
+		close(started)
+		<-ctx.Done()
+		return nil
+	})
+}
+
+func TestJobStopsWhenItsLeaseIsLost(t *testing.T) {
+	server := tenuretest.Start(t)
+	started, result := make(chan struct{}), make(chan error)
+	go func() { result <- job(context.Background(), server.Client, started) }()
+	<-started
+	if err := server.Lose("job"); err != nil {
+		t.Fatal(err)
+	}
+	if err := <-result; !errors.Is(err, tenure.ErrLost) {
+		t.Fatalf("got %v", err)
+	}
+}
+
+func TestStoppedServerAnswersOnlyAfterResume(t *testing.T) {
+	t.Setenv("TENURE_NAMESPACE", "")
+	t.Setenv("TENURE_CA", "missing.crt")
+	server := tenuretest.Start(t)
+	if server.Lose("job") == nil {
+		t.Fatal("a free lease was lost")
+	}
+	server.Stop()
+	server.Stop()
+	ctx, cancel := context.WithTimeout(context.Background(), 200*time.Millisecond)
+	defer cancel()
+	if _, err := server.Client.Get(ctx, "job"); !errors.Is(err, tenure.ErrUnavailable) {
+		t.Fatalf("got %v", err)
+	}
+	server.Resume()
+	if _, err := server.Client.Lock(context.Background(), "job"); err != nil {
+		t.Fatal(err)
+	}
+	server.Stop() // The cleanup must cope with this.
+}
+
+func TestFakesEndLikeRealLeases(t *testing.T) {
+	ctx := context.Background()
+	a, b := tenuretest.NewLease("a", 7), tenuretest.NewLease("b", 8)
+	group := tenuretest.NewGroup(a, b)
+	done := group.Context().Done()
+	a.Revoke("maintenance")
+	<-group.Ending()
+	if err := a.SetValue(ctx, "x"); err != nil || !a.Held() || a.RevokeReason() != "maintenance" {
+		t.Fatalf("after the revoke: %v, %v", err, a.Err())
+	}
+	a.Lose()
+	<-done
+	if err := group.Unlock(ctx); !errors.Is(err, tenure.ErrLost) || b.Err() != tenure.ErrReleased {
+		t.Fatalf("after the loss: %v, %v", err, b.Err())
+	}
+}
