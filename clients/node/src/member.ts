@@ -44,9 +44,7 @@ interface HttpRequest {
   onConnection?: (socket: net.Socket) => void;
 }
 
-export type ClusterIdentity = Pick<Schemas["Welcome"], "cluster" | "predecessors"> & {
-  holder?: string;
-};
+export type ClusterIdentity = Pick<Schemas["Welcome"], "cluster" | "predecessors" | "holder">;
 
 /** Sends HTTP requests to one endpoint. It throws a TenureError only for an error response. */
 export class Member {

@@ -616,6 +616,8 @@ export interface components {
              * @description The newest cluster version that this member supports. Older servers omit it.
              */
             cluster_version_max?: number;
+            /** @description The only holder name that the caller's credential may use, if it is a unit's. */
+            holder?: string;
             /**
              * @description The member's id.
              * @example 1

@@ -60,7 +60,7 @@ describe("lead", { concurrency: true }, () => {
   });
 
   test("after a loss the next term waits for the work", async (client) => {
-    const service = new Service(client.election("a"), { ttlMs: 4000 });
+    const service = new Service(client.election("a"), { ttlMs: 6000 });
     const { lease, fail } = await service.term(0);
     await client.revoke("a", lease.token, { now: true });
     await until(() => !service.election.health().healthy);
@@ -75,11 +75,11 @@ describe("lead", { concurrency: true }, () => {
 
   test("a shutdown extends until the work has ended", async (client) => {
     const shutdown = new AbortController();
-    const service = new Service(client.election("a"), { ttlMs: 6000, signal: shutdown.signal });
+    const service = new Service(client.election("a"), { ttlMs: 8000, signal: shutdown.signal });
     const { lease, fail } = await service.term(0);
     shutdown.abort();
     assert(lease.signal.aborted);
-    await until(() => lease.heldForMs > 6000 || !lease.held);
+    await until(() => lease.heldForMs > 8000 || !lease.held);
     assert.deepEqual(service.health, [true, true]);
     fail(lease.signal.reason);
     assert.equal(await service.result, undefined);
