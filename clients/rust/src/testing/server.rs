@@ -8,6 +8,7 @@ use api::wire::{Code, Problem, Revoke};
 use nix::sys::signal::{Signal, kill};
 use nix::sys::wait::{Id, WaitPidFlag, waitid};
 use nix::unistd::Pid;
+use tempfile::TempDir;
 
 use crate::{Endpoint, Error, Namespace, Options, Session};
 
@@ -19,6 +20,8 @@ use crate::{Endpoint, Error, Namespace, Options, Session};
 pub struct TestServer {
     process: Process,
     endpoint: Endpoint,
+    /// Contains the server's data. Declared after `process`, so that it is deleted after the kill.
+    _folder: TempDir,
 }
 
 /// The child is reaped only on drop, so its id cannot be reused before.
@@ -38,8 +41,13 @@ impl TestServer {
     /// Like [`TestServer::start`], with this `tenure` binary.
     pub fn start_program(program: impl AsRef<OsStr>) -> io::Result<TestServer> {
         let shown = program.as_ref().display();
-        let child =
-            Command::new(&program).arg("test-server").stdin(Stdio::piped()).stdout(Stdio::piped()).spawn();
+        let folder = TempDir::with_prefix("tenure-")?;
+        let child = Command::new(&program)
+            .arg("test-server")
+            .env("TMPDIR", folder.path())
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .spawn();
         let mut process = Process(child.map_err(|error| {
             let message =
                 format!("cannot start {shown}: {error}; put tenure on PATH, or its path in TENURE_BIN");
@@ -53,7 +61,7 @@ impl TestServer {
                 "{shown} ended without serving; see its stderr, and use a version that has `tenure test-server`"
             ))
         })?;
-        Ok(TestServer { process, endpoint })
+        Ok(TestServer { process, endpoint, _folder: folder })
     }
 
     /// The server's address, for example for `TENURE_ENDPOINTS` of a child process.
@@ -116,8 +124,8 @@ impl Process {
 
 impl Drop for Process {
     fn drop(&mut self) {
-        let _ = kill(self.pid(), Signal::SIGTERM);
-        let _ = kill(self.pid(), Signal::SIGCONT);
+        // A clean stop would wait for the sessions, which cannot respond while this thread blocks.
+        let _ = self.0.kill();
         let _ = self.0.wait();
     }
 }
