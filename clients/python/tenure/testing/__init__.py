@@ -1,0 +1,34 @@
+"""Tools for the tests of a program that uses Tenure.
+
+    def test_worker_stops(tenure_server):
+        guard = tenure_server.session.hold("job")
+        tenure_server.lose("job")
+        assert guard.lost().why == "revoked"
+
+This package is also a pytest plugin, which an installed `tenure` registers by itself. It does not
+need pytest.
+
+Modules:
+    server  a real, temporary server
+    fakes   guards that need no server
+"""
+
+import importlib.util
+from collections.abc import Iterator
+
+from .fakes import FakeGuard, FakeGuards, FakeSyncGuard, FakeSyncGuards
+from .server import Server
+
+__all__ = ["FakeGuard", "FakeGuards", "FakeSyncGuard", "FakeSyncGuards", "Server"]
+
+if importlib.util.find_spec("pytest"):
+    import pytest
+
+    @pytest.fixture
+    def tenure_server(monkeypatch: pytest.MonkeyPatch) -> Iterator[Server]:
+        """A new Tenure server. During the test, `connect()` and `open()` use it by default."""
+        with Server() as server:
+            monkeypatch.setenv("TENURE_ENDPOINTS", server.endpoint)
+            for name in ("TENURE_CREDENTIAL", "TENURE_TOKEN_FILE", "TENURE_TOKEN"):
+                monkeypatch.delenv(name, raising=False)
+            yield server
