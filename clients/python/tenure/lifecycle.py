@@ -103,7 +103,8 @@ class Lifecycle(Queries):
         trace: TracebackType | None,
     ) -> None:
         await self.close()
-        termination = self._state.termination
+        state = self._states.get(process())
+        termination = None if state is None else state.termination
         if termination is not None and termination.is_last() and kind is asyncio.CancelledError:
             raise SystemExit(EXIT_CODE)
 

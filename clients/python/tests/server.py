@@ -135,6 +135,19 @@ def wait_until(condition: Callable[[], object], seconds: float = 30.0) -> None:
         time.sleep(0.02)
 
 
+def run_program(*arguments: str | pathlib.Path, **variables: str) -> tuple[int, str]:
+    """Runs Python with the package on its path. Returns the exit code, and stdout with stderr."""
+    ran = subprocess.run(
+        [sys.executable, *arguments],
+        env=os.environ | {"PYTHONPATH": str(HERE.parent)} | variables,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        timeout=120,
+    )
+    return ran.returncode, ran.stdout
+
+
 class FreshServerTest(unittest.IsolatedAsyncioTestCase):
     """Tests that each get a new server."""
 
