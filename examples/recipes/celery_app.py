@@ -1,0 +1,31 @@
+"""A Celery app with one beat in the fleet, and a task that never overlaps with itself.
+
+Usage, on every machine, with CELERY_BROKER_URL and TENURE_ENDPOINTS set:
+    tenure run billing/beat -- celery --app celery_app beat
+    celery --app celery_app worker
+"""
+
+import time
+
+import tenure.sync
+from celery import Celery
+from celery.utils.log import get_task_logger
+
+app = Celery("billing")
+app.conf.beat_schedule = {"invoices": {"task": "celery_app.send_invoices", "schedule": 2}}
+# The default scheduler saves the last runs in a local file. A machine that leads again would take
+# the runs of the other machines as missed, and repeat them.
+app.conf.beat_scheduler = "celery.beat:Scheduler"
+
+log = get_task_logger(__name__)
+session = tenure.sync.connect()  # Each forked worker makes its own connection.
+
+
+@app.task
+def send_invoices() -> None:
+    with session.hold("billing/invoices", timeout=60) as guard:
+        log.info("begins with token %d", guard.token)
+        for _ in range(5):
+            guard.ensure_held()
+            time.sleep(0.1)  # Send one invoice.
+        log.info("ends with token %d", guard.token)

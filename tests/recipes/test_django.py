@@ -1,0 +1,82 @@
+"""The Django recipes: several pods migrate one PostgreSQL database at the same time."""
+
+import shutil
+
+import psycopg
+from machines import RECIPES, SUITE, Machine, RecipeTest
+from servers import Database, Postgres, new_folder
+
+PODS = 6
+BLOCKED = "SELECT 1 FROM pg_locks WHERE NOT granted"
+
+
+class DjangoTest(RecipeTest):
+    def setUp(self) -> None:
+        super().setUp()
+        postgres = Postgres(self.stack)
+        self.database = Database(postgres, "postgres")
+        self.database.query("CREATE SEQUENCE schema_runs")
+        self.environment |= {
+            "PGHOST": "127.0.0.1",
+            "PGPORT": str(postgres.port),
+            "PGUSER": "app",
+            "PGDATABASE": self.database.name,
+        }
+
+    def start_pod(self, command: str) -> Machine:
+        folder = new_folder(self.stack)
+        shutil.copytree(SUITE / "project", folder, dirs_exist_ok=True)
+        shutil.copy(RECIPES / "django_entrypoint.sh", folder)
+        (commands := folder / "shop/management/commands").mkdir(parents=True)
+        shutil.copy(RECIPES / "django_migrate.py", commands / "locked_migrate.py")
+        return self.start(command, folder)
+
+    def migrate(self, command: str) -> list[int]:
+        """Runs the command on all pods, and returns their exit codes."""
+        with psycopg.connect(self.database.url, autocommit=True) as gate:
+            gate.execute("SELECT pg_advisory_lock(1)")
+            pods = [self.start_pod(command) for _ in range(PODS)]
+
+            def have_arrived() -> bool:
+                blocked = gate.execute(BLOCKED).rowcount
+                exited = sum(pod.process.poll() is not None for pod in pods)
+                return blocked + exited + self.tenure.waiters("billing/migrate") == PODS
+
+            self.until("all pods to wait or exit", have_arrived)
+        return [pod.exit_code() for pod in pods]
+
+    def check_each_migration_runs_once(self, command: str) -> None:
+        self.assertEqual(self.migrate(command), [0] * PODS, self.logs())
+        query = self.database.query
+        self.assertEqual(query("SELECT last_value FROM schema_runs"), "1")
+        self.assertEqual(query("SELECT balance FROM account"), "100")
+        recorded = query("SELECT app, name FROM django_migrations").split()
+        self.assertCountEqual(recorded, set(recorded))
+        self.assertEqual(self.stdout().count("No migrations to apply"), PODS - 1)
+        self.assertEqual(list(self.tenure.ends("billing/migrate").values()), ["released"] * PODS)
+
+    def test_entrypoint_migrates_once_and_starts_every_server(self) -> None:
+        self.check_each_migration_runs_once("./django_entrypoint.sh echo serving")
+        self.assertEqual(self.stdout().count("serving"), PODS)
+
+    def test_entrypoint_starts_no_server_after_a_failed_migration(self) -> None:
+        self.database.query("CREATE TABLE account ()")
+        self.assertEqual(self.migrate("./django_entrypoint.sh echo serving"), [1] * PODS)
+        self.assertNotIn("serving", self.stdout())
+
+    def test_command_migrates_once(self) -> None:
+        self.check_each_migration_runs_once("python manage.py locked_migrate --no-input")
+
+    def test_command_stops_when_it_loses_the_lease(self) -> None:
+        with psycopg.connect(self.database.url, autocommit=True) as gate:
+            gate.execute("SELECT pg_advisory_lock(1)")
+            pod = self.start_pod("python manage.py locked_migrate --no-input")
+            self.until("the migration", lambda: gate.execute(BLOCKED).rowcount)
+            self.assertEqual(self.start("tenure revoke billing/migrate --now").exit_code(), 0)
+            self.assertEqual(pod.exit_code(), 1)
+        self.assertIn("LeaseLost", pod.log())
+        self.assertEqual(self.database.query("SELECT to_regclass('account')"), "")
+
+    def test_pods_without_the_lock_fail(self) -> None:
+        self.assertIn(1, self.migrate("python manage.py migrate --no-input"))
+        self.assertRegex(self.logs(), "already exists|does not exist")

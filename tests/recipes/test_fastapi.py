@@ -1,0 +1,84 @@
+"""examples/recipes/fastapi_app.py under uvicorn."""
+
+import contextlib
+import http.client
+import json
+import os
+import re
+import signal
+
+from machines import Machine, RecipeTest
+from servers import free_port, new_folder, start_server
+
+UVICORN = "uvicorn fastapi_app:app --host 127.0.0.1 --port 0 --no-access-log"
+LEADER, FOLLOWER, UNHEALTHY = (200, True), (200, False), (503, False)
+
+
+class FastApiTest(RecipeTest):
+    def health(self, replica: Machine) -> tuple[int, bool]:
+        """The status of the health endpoint, and whether the replica leads."""
+        found = self.until("uvicorn", lambda: re.search(r"running on http://(\S+) ", replica.log()))
+        with contextlib.closing(http.client.HTTPConnection(found[1], timeout=60)) as connection:
+            connection.request("GET", "/healthz")
+            response = connection.getresponse()
+            return response.status, json.load(response)["leading"]
+
+    def leader(self, replicas: list[Machine]) -> Machine:
+        return self.until(
+            "a leader", lambda: next((r for r in replicas if self.health(r) == LEADER), None)
+        )
+
+    def events(self, count: int) -> list[str]:
+        self.until(f"{count} events", lambda: self.stdout().count("\n") >= count)
+        return self.stdout().splitlines()
+
+    def test_sigterm_and_kill_hand_over(self) -> None:
+        replicas = [self.start(UVICORN) for _ in range(3)]
+        first = self.leader(replicas)
+        self.assertCountEqual(map(self.health, replicas), [LEADER, FOLLOWER, FOLLOWER])
+        self.events(1)
+
+        replicas.remove(first)
+        first.process.terminate()
+        second = self.leader(replicas)
+        # uvicorn raises the signal again after its shutdown.
+        self.assertEqual(first.exit_code(), -signal.SIGTERM)
+        self.assertIn("Application shutdown complete", first.log())
+        self.events(3)
+
+        replicas.remove(second)
+        second.kill()
+        self.leader(replicas)
+        ends = self.tenure.ends("billing/leader")
+        a, b, c = *sorted(ends), self.tenure.token("billing/leader")
+        self.assertEqual(ends, {a: "released", b: "expired"})
+        order = [("leads", a), ("stopped", a), ("leads", b), ("leads", c)]
+        self.assertEqual(self.events(4), [f"{what} with token {token}" for what, token in order])
+
+    def test_health_fails_only_if_a_restart_helps(self) -> None:
+        address = self.environment["TENURE_ENDPOINTS"] = f"127.0.0.1:{free_port()}"
+
+        def start_cluster(stack: contextlib.ExitStack) -> None:
+            command = [os.environ["TENURE_BIN"], "serve", "--dev", "--data=d", "--listen", address]
+            start_server(stack, command, new_folder(stack), lambda log: "listening on" in log)
+
+        replica = self.start(UVICORN)
+        self.assertEqual(self.health(replica), FOLLOWER)
+        with contextlib.ExitStack() as first_cluster:
+            start_cluster(first_cluster)
+            self.leader([replica])
+            self.events(1)
+        self.assertRegex(self.events(2)[1], "^stopped")
+        self.assertEqual(self.health(replica), FOLLOWER)
+
+        start_cluster(self.stack)  # It has another id, as after a restore.
+        self.until("an unhealthy replica", lambda: self.health(replica) == UNHEALTHY)
+        replica.process.terminate()
+        replica.exit_code()
+        self.leader([self.start(UVICORN)])
+
+    def test_failed_work_hands_over_and_fails_the_health_check(self) -> None:
+        failing = self.start(UVICORN.replace("fastapi_app", "failing_work"))
+        self.until("an unhealthy replica", lambda: self.health(failing) == UNHEALTHY)
+        self.leader([self.start(UVICORN)])
+        self.assertEqual(list(self.tenure.ends("billing/leader").values()), ["released"])
