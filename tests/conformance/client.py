@@ -24,22 +24,42 @@ class Guard:
     token: str
 
 
+@dataclass(frozen=True)
+class Request:
+    id: int
+    #: Resolves to the response, which may be an error.
+    response: asyncio.Future[Json]
+    #: The events so far, in order, without the field `event`.
+    events: list[Json]
+
+
 class Client:
     def __init__(
         self, process: asyncio.subprocess.Process, clocks: IO[bytes], log: Callable[[str], None]
     ) -> None:
         self._process, self._clocks, self._log = process, clocks, log
         self._ids = itertools.count(1)
-        self._responses: dict[int, asyncio.Future[Json]] = {}
+        self._requests: dict[int, Request] = {}
+
+    @property
+    def pid(self) -> int:
+        return self._process.pid
+
+    def request(self, op: str, **fields: Any) -> Request:
+        """Sends a request at once."""
+        request = Request(next(self._ids), asyncio.Future(), [])
+        self._requests[request.id] = request
+        line = {"id": request.id, "op": op, **fields}
+        self._log(f"driver receives {line}")
+        assert self._process.stdin is not None and self._process.stdout is not None
+        if self._process.stdout.at_eof():
+            raise EOFError("the driver has exited")
+        self._process.stdin.write(json.dumps(line).encode() + b"\n")
+        return request
 
     def send(self, op: str, **fields: Any) -> asyncio.Future[Json]:
-        """Sends a request at once. The future resolves to the response, which may be an error."""
-        request = {"id": next(self._ids), "op": op, **fields}
-        response = self._responses[request["id"]] = asyncio.Future[Json]()
-        self._log(f"driver receives {request}")
-        assert self._process.stdin is not None
-        self._process.stdin.write(json.dumps(request).encode() + b"\n")
-        return response
+        """Like `request`, for an operation without events."""
+        return self.request(op, **fields).response
 
     def ask(self, op: str = "claim", **fields: Any) -> asyncio.Future[Json]:
         """Like `send`, with defaults for the lease, the holder and the ttl."""
@@ -68,20 +88,23 @@ class Client:
         os.pwrite(self._clocks.fileno(), struct.pack("qqq", *values), 0)
 
     def cancel_requests(self) -> None:
-        for future in self._responses.values():
-            future.cancel()
+        for request in self._requests.values():
+            request.response.cancel()
 
     async def read_responses(self) -> None:
         assert self._process.stdout is not None
         async for line in self._process.stdout:
             self._log(f"driver answers {line.decode().strip()}")
             response = json.loads(line)
-            future = self._responses.pop(response["id"])
+            if "event" in response:
+                self._requests[response.pop("event")].events.append(response)
+                continue
+            future = self._requests[response["id"]].response
             if not future.cancelled():
                 future.set_result(response)
-        for future in self._responses.values():
-            if not future.cancelled():
-                future.set_exception(EOFError("the driver has exited"))
+        for request in self._requests.values():
+            if not request.response.done():
+                request.response.set_exception(EOFError("the driver has exited"))
 
     async def read_log(self) -> None:
         assert self._process.stderr is not None

@@ -1,0 +1,113 @@
+"""Waiting calls while the cluster is absent, or another one is in its place."""
+
+import time
+
+from client import LONG_TTL_MS, Request, success
+
+from .environment import new_token, with_token
+from .trial import Caller, Trial, granted, row, started, until
+
+#: A client that takes an unreachable endpoint for another cluster's gives up within this time.
+PATIENCE_SECONDS = 6
+
+
+async def start_waiting(trial: Trial, client: Caller) -> dict[str, Request]:
+    """Starts each kind of waiting call at `home`, and returns when all of them wait."""
+    calls: dict[str, Request] = {}
+    for op in ("acquire", "campaign", "lead", "once", "slot", "all"):
+        name = f"{trial.name}/{op}"
+        lease = f"{name}/0" if op == "slot" else name
+        await trial.occupy(lease)
+        if op == "all":
+            calls[op] = client.ask(op, names=[name, f"{name}/second"])
+        else:
+            extra = {"once": {"period_ms": LONG_TTL_MS}, "slot": {"slots": 1}}.get(op, {})
+            calls[op] = client.ask(op, name=name, **extra)
+        await trial.home.await_waiters(lease, 1)
+    revision = (await trial.home.ask(f"leases/default/{trial.name}"))["revision"]
+    calls["watch"] = client.start("watch", after=revision)
+    calls["observe"] = client.start("observe")
+    await until(lambda: calls["observe"].events, *calls.values())
+    return calls
+
+
+@row("open")
+async def waiting_calls_outlast_a_start_without_the_cluster(trial: Trial) -> None:
+    relay = trial.new_relay()
+    client = await trial.new_client(relay.address, DRIVER_OPEN="1")
+    lock, campaign, lead, observer = (
+        client.ask(op, name=f"{trial.name}/{op}")
+        for op in ("acquire", "campaign", "lead", "observe")
+    )
+    # The read fails after the request timeout, which the earlier calls have then outlasted.
+    assert (await client.start("get").response).get("error") == "unavailable"
+    assert await client.health(lead) == (True, False)
+    await relay.route(trial.home)
+    await granted(lock)
+    await granted(campaign)
+    await started(lead)
+    await until(lambda: observer.events, observer)
+
+
+@row("another cluster")
+async def waiting_calls_fail_if_every_endpoint_is_foreign(trial: Trial) -> None:
+    relays = [trial.new_relay(), trial.new_relay()]
+    for relay in relays:
+        await relay.route(trial.home)
+    client = await trial.new_client(*(relay.address for relay in relays))
+    calls = await start_waiting(trial, client)
+    for relay in relays:
+        await relay.route(trial.foreign)
+    for op, call in calls.items():
+        failure = await call.response
+        assert failure.get("error") == "other_cluster", (op, failure)
+        for cluster in (trial.home.cluster, trial.foreign.cluster):
+            assert cluster in failure["message"], (op, failure)
+    assert await client.health(calls["lead"]) == (False, False)
+
+    late, read = client.ask("acquire"), client.start("get")
+    assert (await late.response).get("error") == "other_cluster"
+    assert (await read.response).get("error") == "unavailable"
+    assert (await trial.foreign.ask(f"leases?prefix={trial.name}"))["leases"] == []
+
+
+@row("another cluster")
+async def call_keeps_waiting_while_one_endpoint_is_unreachable(trial: Trial) -> None:
+    relay, unreachable = trial.new_relay(), trial.new_relay()
+    await relay.route(trial.home)
+    client = await trial.new_client(relay.address, unreachable.address)
+    token = await trial.occupy()
+    lock = client.ask("acquire")
+    await trial.home.await_waiters(trial.name, 1)
+    lead = client.ask("lead")
+    await trial.home.await_waiters(trial.name, 2)
+
+    await relay.route(trial.foreign)
+    end = time.monotonic() + PATIENCE_SECONDS
+    await until(lambda: relay.greetings >= 3 and time.monotonic() > end, lock, lead)
+    assert await client.health(lead) == (True, False)
+    await relay.route(trial.home)
+    await trial.home.await_waiters(trial.name, 2)
+    await client.do("stop", call=lead.id)
+    success(await lead.response)
+    await trial.release(token)
+    await granted(lock)
+
+
+@row("another cluster")
+async def waiting_calls_fail_if_every_endpoint_rejects_the_token(trial: Trial) -> None:
+    # A client sees the same after a restore without --keep-tokens.
+    relay = trial.new_relay()
+    await relay.route(trial.secured)
+    variables = with_token(trial, await new_token(trial, trial.name, "app"))
+    client = await trial.new_client(f"https://{relay.address}", **variables)
+    await client.take(holder="a")
+    lock, lead = (client.ask(op, holder=op, queued=True) for op in ("acquire", "lead"))
+    await trial.secured.await_waiters(trial.name, 2, "prod")
+    tokens = (await trial.secured.ask("tokens"))["tokens"]
+    [token] = [token["id"] for token in tokens if token["principal"] == trial.name]
+    await trial.secured.token("revoke", token)
+    await relay.route(trial.secured)
+    for call in (lock, lead):
+        assert "error" in await call.response
+    assert await client.health(lead) == (False, False)

@@ -1,0 +1,187 @@
+"""The registry of the contract's tests, and the trial that each test gets.
+
+Tests share the servers, and one driver of each client. Each test has its own lease names. A test
+starts another driver only if it needs another environment.
+
+No test asserts that a client is fast. To show that a client acts without waiting for an extend or
+an expiry, a test uses a ttl far above its own time limit.
+"""
+
+import asyncio
+import contextlib
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass
+from typing import Any
+
+from fake.table import Json
+
+from client import LONG_TTL_MS, Client, Guard, Request, start_client, success
+
+from .servers import Relay, Servers
+
+POLL_SECONDS = 0.05
+
+
+class Unsupported(Exception):
+    """A driver has responded with `unsupported`."""
+
+
+async def until(condition: Callable[[], object], *running: Request) -> None:
+    """Waits for a condition, and fails if one of the `running` requests ends first."""
+    while not condition():
+        for request in running:
+            assert not request.response.done(), f"the call ended: {request.response.result()}"
+        await asyncio.sleep(POLL_SECONDS)
+
+
+def refusal(response: Json) -> str:
+    """The code of a response that must be a refusal."""
+    assert response.get("error") == "refused", f"expected a refusal: {response}"
+    return str(response["code"])
+
+
+class Caller:
+    """One test's use of a driver. Requests that name a lease get the test's lease by default."""
+
+    def __init__(self, client: Client, trial: "Trial") -> None:
+        self.pid, self._client, self._trial = client.pid, client, trial
+
+    def start(self, op: str, **fields: Any) -> Request:
+        if not fields.keys() & {"names", "prefix", "guard", "call"}:
+            fields = {"name": self._trial.name, **fields}
+        request = self._client.request(op, **fields)
+        self._trial.record(request, {"op": op, **fields})
+        return request
+
+    async def do(self, op: str, **fields: Any) -> Json:
+        """Performs a request that must succeed."""
+        return success(await self.start(op, **fields).response)
+
+    def ask(self, op: str = "claim", **fields: Any) -> Request:
+        """Starts a request for a lease, with a long ttl by default."""
+        return self.start(op, **{"ttl_ms": LONG_TTL_MS, **fields})
+
+    async def take(self, op: str = "claim", **fields: Any) -> Guard:
+        return await granted(self.ask(op, **fields))
+
+    async def is_held(self, guard: Guard) -> bool:
+        return bool((await self.do("held", guard=guard.id))["held"])
+
+    async def health(self, lead: Request) -> tuple[bool, bool]:
+        """`healthy` and `leading`."""
+        health = await self.do("health", call=lead.id)
+        return health["healthy"], health["leading"]
+
+
+async def granted(request: Request) -> Guard:
+    return Guard(request.id, success(await request.response)["token"])
+
+
+async def started(lead: Request, term: int = 1) -> str:
+    """Waits until the work of a `lead` has started for the given time, and returns its token."""
+
+    def tokens() -> list[str]:
+        return [event["started"] for event in lead.events if "started" in event]
+
+    await until(lambda: len(tokens()) >= term, lead)
+    return tokens()[term - 1]
+
+
+@dataclass(frozen=True)
+class Subject:
+    """A client under test."""
+
+    name: str
+    command: list[str]
+    #: The driver that the tests share. It uses the server `home`.
+    driver: Client
+    #: Only a few drivers start at a time, because a start needs much CPU time.
+    starting: asyncio.Semaphore
+
+
+class Trial:
+    def __init__(
+        self, name: str, subject: Subject, servers: Servers, stack: contextlib.AsyncExitStack
+    ) -> None:
+        #: The test's lease. The test also owns all names that begin with it.
+        self.name = name
+        self.home, self.foreign, self.secured = servers.home, servers.foreign, servers.secured
+        self.client = Caller(subject.driver, self)
+        #: The messages of the drivers that this test has started.
+        self.log: list[str] = []
+        #: Resolves to the first operation that a driver does not support.
+        self.unsupported = asyncio.Future[str]()
+        self._subject, self._stack = subject, stack
+        self._requests: list[tuple[Request, Json]] = []
+
+    async def new_client(self, *endpoints: str, **variables: str) -> Caller:
+        """Starts another driver, with these environment variables."""
+        driver = start_client(self._subject.command, list(endpoints), self.log.append, **variables)
+        async with self._subject.starting:
+            return Caller(await self._stack.enter_async_context(driver), self)
+
+    def new_relay(self) -> Relay:
+        relay = Relay()
+        self._stack.push_async_callback(relay.close)
+        return relay
+
+    async def occupy(self, name: str = "", holder: str = "test", **fields: Any) -> str:
+        """Claims a lease at `home` without the client, and returns the token."""
+        claim = {"name": name or self.name, "holder": holder, "ttl_ms": LONG_TTL_MS}
+        return str(
+            (await self.home.ask("claim", **claim, instance="1", seq="1", **fields))["token"]
+        )
+
+    async def release(self, token: str, **fields: Any) -> None:
+        await self.home.ask("release", **{"name": self.name, "token": token, **fields})
+
+    async def revoke(self, token: str, **fields: Any) -> None:
+        await self.home.ask("revoke", name=self.name, token=token, **fields)
+
+    def record(self, request: Request, fields: Json) -> None:
+        def check(response: asyncio.Future[Json]) -> None:
+            if response.cancelled() or response.exception() or self.unsupported.done():
+                return
+            if response.result().get("error") == "unsupported":
+                self.unsupported.set_result(fields["op"])
+
+        self._requests.append((request, fields))
+        request.response.add_done_callback(check)
+
+    def transcript(self) -> list[str]:
+        """Each request with its events and its response, for the report of a failure."""
+        lines = []
+        for request, fields in self._requests[:30]:
+            response = request.response
+            has_result = response.done() and not response.cancelled() and not response.exception()
+            lines.append(f"  → {request.id} {fields}")
+            lines += [f"    event {event}" for event in request.events[:12]]
+            lines.append(f"    ← {response.result() if has_result else 'no response'}")
+        return lines + [f"  {line}" for line in self.log if line.startswith("driver logs")][-10:]
+
+
+Body = Callable[[Trial], Awaitable[None]]
+
+
+@dataclass(frozen=True)
+class Test:
+    #: The first cell of a row in docs/clients.md.
+    row: str
+    body: Body
+
+    @property
+    def name(self) -> str:
+        return self.body.__name__
+
+
+TESTS: list[Test] = []
+
+
+def row(title: str) -> Callable[[Body], Body]:
+    """Registers a test of a row."""
+
+    def register(body: Body) -> Body:
+        TESTS.append(Test(title, body))
+        return body
+
+    return register
