@@ -1,0 +1,34 @@
+"""A service with the bug that its argument names. The suite must find each of them.
+
+overlap   on SIGTERM, it releases the lease while its work goes on
+token     it prints the same token in every term
+slow      on SIGTERM, it exits without a release
+"""
+
+import asyncio
+import os
+import signal
+import sys
+
+import tenure
+
+
+async def main(bug: str) -> None:
+    terminated = asyncio.Event()
+    async with tenure.connect() as session:
+        guard = await session.hold("billing/leader", ttl=5)
+        asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, terminated.set)
+        # The first leader has the token 1.
+        token = 1 if bug == "token" else guard.token
+        print(f"leads with token {token}", flush=True)
+        await terminated.wait()
+        if bug == "overlap":
+            await guard.release()
+            await asyncio.Event().wait()
+        print(f"stopped with token {token}", flush=True)
+        if bug == "slow":
+            os._exit(0)
+        await guard.release()
+
+
+asyncio.run(main(sys.argv[1]))
