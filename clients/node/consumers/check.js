@@ -7,7 +7,7 @@ const { tmpdir } = require("node:os");
 const { after, before, describe, it } = require("node:test");
 
 const project = fs.mkdtempSync(`${tmpdir()}/tenure-consumer-`);
-const TOOLS = `${__dirname}/node_modules/.bin`;
+const TOOLS = `${__dirname}/node_modules`;
 const MODULES = `${__dirname}/../node_modules`;
 
 function run(command, ...args) {
@@ -51,15 +51,18 @@ describe("the packed package", () => {
     });
   }
 
-  it("Jest runs the test of the README without configuration", () => {
-    const readme = fs.readFileSync(`${__dirname}/../README.md`, "utf8");
-    write("readme.test.js", /## Test your program.*?```js\n(.*?)```/s.exec(readme)[1]);
-    run(`${TOOLS}/jest`, "--runInBand", "--no-watchman", "--testTimeout=120000");
-  });
+  for (const jest of ["jest", "jest29"]) {
+    it(`${jest} runs the test of the README without configuration`, () => {
+      const readme = fs.readFileSync(`${__dirname}/../README.md`, "utf8");
+      write("readme.test.js", /## Test your program.*?```js\n(.*?)```/s.exec(readme)[1]);
+      const flags = ["--runInBand", "--no-watchman", "--testTimeout=120000"];
+      run("node", `${TOOLS}/${jest}/bin/jest.js`, ...flags);
+    });
+  }
 
   it("a bundle in the ES module format runs", () => {
     const flags = ["--bundle", "--platform=node", "--format=esm", "--outfile=bundle.mjs"];
-    run(`${TOOLS}/esbuild`, ...flags, "both.mjs");
+    run(`${TOOLS}/.bin/esbuild`, ...flags, "both.mjs");
     assert.equal(run("node", "bundle.mjs"), "true true\n");
   });
 });

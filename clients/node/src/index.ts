@@ -1,5 +1,7 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 
+import "./symbols.js";
+
 export { type Client, connect, open } from "./client.js";
 export type { ConnectOptions } from "./config.js";
 export type { Election, Leader } from "./election.js";

@@ -2,6 +2,7 @@
 
 /// <reference lib="esnext.disposable" preserve="true" />
 
+import "./symbols.js";
 import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import { Client } from "./client.js";
