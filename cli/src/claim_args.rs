@@ -7,7 +7,7 @@ use api::rules::CLAIM_NAMES_MAX;
 use clap::Args;
 use tenure_client::{Session, normalized};
 
-use crate::connect::holder_default;
+use crate::connect::{ClusterArgs, holder_default};
 use crate::exit::{Failure, quoted};
 use crate::output::say;
 use crate::parse;
@@ -22,7 +22,7 @@ pub(crate) struct ClaimArgs {
     /// A value that readers of the lease can see, such as the holder's address.
     #[arg(long, value_parser = parse::value())]
     pub(crate) value: Option<String>,
-    /// The holder's name [default: a unique host:pid:random].
+    /// The holder's name [default: that of a unit's credential, or a unique host:pid:random].
     #[arg(long, env = "TENURE_HOLDER", value_parser = parse::holder())]
     holder: Option<String>,
     /// A secret number (1 or higher) that distinguishes this process from others with the same
@@ -36,13 +36,14 @@ pub(crate) struct ClaimArgs {
 }
 
 impl ClaimArgs {
-    /// The holder's name. A generated name is printed on stderr.
-    pub(crate) fn holder(&self) -> String {
-        self.holder.clone().unwrap_or_else(|| {
-            let holder = holder_default();
-            say(format!("holder {holder} (choose one with --holder or TENURE_HOLDER)"));
-            holder
-        })
+    /// The holder's name. A default name is printed on stderr.
+    pub(crate) async fn holder(&self, cluster: &ClusterArgs, session: &Session) -> Result<String, Failure> {
+        if let Some(holder) = &self.holder {
+            return Ok(holder.clone());
+        }
+        let holder = holder_default(cluster, session).await?;
+        say(format!("holder {holder} (choose one with --holder or TENURE_HOLDER)"));
+        Ok(holder)
     }
 
     /// The identity of this request. Without `--instance`, it is the identity that the session

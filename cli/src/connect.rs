@@ -170,10 +170,18 @@ impl From<tenure_client::Error> for Failure {
 impl Failure {
     /// Converts a client error, and appends `remedy` to the message if the outcome is unknown.
     pub(crate) fn of_call(failure: tenure_client::Error, remedy: &str) -> Failure {
+        let is_other_cluster = failure.is_other_cluster();
         match failure {
+            // Exit code 1 would tell a script that another holder has the lease.
+            tenure_client::Error::Refused(problem) if is_other_cluster => {
+                Failure::unavailable(problem.message)
+            }
             tenure_client::Error::Refused(problem) => explain_old_server(problem).into(),
             tenure_client::Error::Unavailable(Unavailable::Answered(problem)) => problem.into(),
             tenure_client::Error::Unavailable(cause) => Failure::unavailable(cause.to_string()),
+            tenure_client::Error::Unknown(Unknown { last: Some(problem), .. }) if is_other_cluster => {
+                Failure::unknown(format!("the request got no response, and {}", problem.message))
+            }
             tenure_client::Error::Unknown(outcome) => Failure::unknown(unknown(&outcome) + remedy),
         }
     }
@@ -202,14 +210,21 @@ fn unknown(outcome: &Unknown) -> String {
         1 => "the request was sent but got no response".to_owned(),
         times => format!("the request was sent {times} times but got no response"),
     };
-    let last = outcome.last.as_ref().map(|problem| format!(" (a later response was: {problem})"));
+    // The message of a retry's response may say that nothing was done, so only its code is shown.
+    let last =
+        outcome.last.as_ref().map(|problem| format!(" (a later response was {})", problem.code.as_str()));
     format!("{sent}{}; it may have taken effect, or may do so later", last.unwrap_or_default())
 }
 
-/// A unique holder name, `host:pid:random`. With a fixed default, two runs would be the same
-/// holder.
-pub(crate) fn holder_default() -> String {
-    format!("{}:{}:{:08x}", host(), std::process::id(), rand::random::<u32>())
+/// The name of a unit's credential, or else a unique `host:pid:random`. With a fixed default, two
+/// runs would be the same holder.
+pub(crate) async fn holder_default(cluster: &ClusterArgs, session: &Session) -> Result<String, Failure> {
+    if cluster.credentials.has_identity()
+        && let Some(unit) = session.credential_holder().await?
+    {
+        return Ok(unit);
+    }
+    Ok(format!("{}:{}:{:08x}", host(), std::process::id(), rand::random::<u32>()))
 }
 
 /// The host name, reduced to the characters and length that are valid in a name.

@@ -77,6 +77,11 @@ impl CredentialArgs {
         tls.map_err(|error| Failure::usage(format!("{error}; check --ca, --cert and --key")))
     }
 
+    /// Whether a token or a client certificate is given.
+    pub(crate) fn has_identity(&self) -> bool {
+        self.cert.is_some() || self.source().is_some()
+    }
+
     /// The CA file, if given.
     pub(crate) fn ca(&self) -> Option<&Path> {
         self.ca.as_deref()

@@ -9,7 +9,7 @@ const GROUPS: [(&str, &[&str]); 8] = [
     ("Hold leases", &["run", "claim", "acquire", "extend", "release", "transfer", "wait"]),
     ("Read leases", &["get", "list", "count", "watch", "history", "check"]),
     ("Manage leases and clients", &["revoke", "pin", "unpin", "namespace", "token"]),
-    ("Set up a cluster", &["serve", "dev-cluster", "init", "join", "config", "sql"]),
+    ("Set up a cluster", &["serve", "dev-cluster", "test-server", "init", "join", "config", "sql"]),
     ("Operate a cluster", &["status", "doctor", "members", "ca", "backup", "restore", "recover"]),
     ("Juju", &["juju", "report"]),
     ("Help", &["help", "version", "man", "completions"]),

@@ -45,8 +45,8 @@ use clap::{Parser, Subcommand};
 
 use crate::commands::{
     acquire, admin_commands, backup, ca, config, dev_cluster, docs, doctor, init, join, juju, lease_commands,
-    load, members, namespace, read_commands, recover, report, restore, run, serve, sql, status, token, wait,
-    watch_commands,
+    load, members, namespace, read_commands, recover, report, restore, run, serve, sql, status, test_server,
+    token, wait, watch_commands,
 };
 use crate::exit::{Exit, Failure, quoted};
 use crate::output::{say, write_out};
@@ -67,6 +67,11 @@ pub(crate) struct Cli {
 enum Command {
     Serve(serve::Serve),
     DevCluster(dev_cluster::DevCluster),
+    /// Run a temporary server for a program's tests, until stdin closes.
+    ///
+    /// It prints "listening on 127.0.0.1:PORT" on stdout, and ignores the TENURE_… variables. Holders
+    /// extend every 100 ms, so they soon learn of a revoke. The data is deleted at the end.
+    TestServer,
     Init(init::Init),
     Ca(ca::Ca),
     Config(config::Config),
@@ -148,6 +153,7 @@ impl Command {
         match self {
             Command::Serve(args) => serve::serve(args),
             Command::DevCluster(args) => dev_cluster::dev_cluster(args),
+            Command::TestServer => test_server::test_server(),
             Command::Init(args) => init::init(args),
             Command::Ca(args) => ca::ca(args),
             Command::Config(args) => config::config(args),

@@ -1,10 +1,12 @@
 //! Server outages that last longer than the ttl. Downtime does not count towards expiry, so holders
 //! resume with the same grants. A session never switches to another cluster.
 
+use std::io::{BufRead, BufReader};
+use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::node::Node;
+use crate::node::{Node, until};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use tenure_client::{Acquire, Claim, ClusterBinding, ForeignEndpoint, Grant, Options, Session};
@@ -95,4 +97,28 @@ async fn waiter_never_switches_to_another_cluster() {
     assert!(other.address.ends_with(&foreign.endpoint) && *foreign.own == *cluster, "{foreign:?}");
     assert_eq!(other.done(&["count"]), "0\n");
     assert!(!waiting.is_finished(), "its cluster may come back");
+}
+
+#[test]
+fn waiting_commands_end_if_another_cluster_replaces_theirs() {
+    let mut node = Node::start();
+    node.done(&["claim", "job", "--ttl", "10m"]);
+    let mut watch = node.command(&["watch", "job", "--after", "0"]);
+    let mut watch = watch.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    let mut events = BufReader::new(watch.stdout.take().unwrap()).lines();
+    events.next().expect("the watch shows the grant").unwrap();
+    let mut run = node.command(&["run", "job", "--", "echo", "ran"]);
+    let mut run = run.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    let mut notices = BufReader::new(run.stderr.take().unwrap());
+    notices.read_line(&mut String::new()).unwrap();
+
+    node.kill();
+    std::fs::remove_dir_all(node.data()).unwrap();
+    node.start_again();
+    until("both commands end", || watch.try_wait().unwrap().is_some() && run.try_wait().unwrap().is_some());
+    let (watch, run) = (watch.wait_with_output().unwrap(), run.wait_with_output().unwrap());
+    assert_eq!(watch.status.code(), Some(3), "{watch:?}");
+    // The first cluster may have granted the acquire before it ended.
+    assert_eq!((run.status.code(), run.stdout.len()), (Some(4), 0), "{run:?}");
+    assert!(std::io::read_to_string(notices).unwrap().contains("restart the program"));
 }

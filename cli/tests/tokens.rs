@@ -55,6 +55,31 @@ fn from_an_empty_folder_to_the_first_lease_over_tls_with_a_token() {
 }
 
 #[test]
+fn app_token_covers_each_given_lease_for_any_holder() {
+    let member = Member::start();
+    let (admin, app) = (member.path("operator/admin.token"), member.path("app.token"));
+    let create = |role| {
+        let flags = ["-n", "default", "--lease", "billing", "--lease", "mail", "--patience", "20s"];
+        let mut command =
+            by_token(&member, &admin, &["token", "create", "shop", "--role", role, "--out", &app]);
+        command.args(flags);
+        command
+    };
+    assert_eq!(refused(&mut create("unit")).0, Some(2));
+    done(&mut create("app"));
+    assert!(
+        done(&mut by_token(&member, &admin, &["token", "list"])).contains("\tapp\tdefault\tbilling,mail\t")
+    );
+
+    done(&mut by_token(&member, &admin, &["claim", "payroll"]));
+    for name in ["billing/leader", "mail"] {
+        done(&mut by_token(&member, &app, &["claim", name]));
+    }
+    assert_eq!(refused(&mut by_token(&member, &app, &["claim", "shop"])), (Some(1), "forbidden".to_owned()));
+    assert_eq!(done(&mut by_token(&member, &app, &["list"])).lines().count(), 2);
+}
+
+#[test]
 fn unit_token_covers_its_own_leases_until_revoked() {
     let member = Member::start();
     let admin = member.path("operator/admin.token");
@@ -74,6 +99,11 @@ fn unit_token_covers_its_own_leases_until_revoked() {
     ];
     let id = done(&mut by_token(&member, &admin, &create)).trim().to_owned();
     done(&mut by_token(&member, &unit, &["claim", "mysql", "--holder", "mysql/0"]));
+    // The unit's name is the default holder.
+    done(&mut by_token(&member, &unit, &["claim", "mysql/a"]));
+    done(&mut by_token(&member, &unit, &["acquire", "mysql/b"]));
+    let run = ["run", "mysql/c", "--", "printenv", "TENURE_HOLDER"];
+    assert_eq!(done(&mut by_token(&member, &unit, &run)), "mysql/0\n");
     for args in [
         &["claim", "mysql", "--holder", "mysql/1"][..],
         &["claim", "redis", "--holder", "mysql/0"],

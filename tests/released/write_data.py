@@ -161,6 +161,10 @@ def create_tokens(member: Member, folder: pathlib.Path) -> None:
     assert unit.returncode == 0, unit.stderr
     role = member.tenure("token", "create", "nightly", "--role", "backup")
     assert role.returncode == 0, role.stderr
+    if member.http("GET", "/v1/hello")[1]["cluster_version"] >= 5:
+        flags = ["--role", "app", "--namespace", "prod", "--lease", "billing", "--lease", "mail"]
+        app = member.tenure("token", "create", "shop", *flags)
+        assert app.returncode == 0, app.stderr
     (folder / "admin.token").write_text(f"{member.token}\n")
     (folder / "unit.token").write_text(unit.stdout)
 

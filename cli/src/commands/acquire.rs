@@ -60,8 +60,8 @@ async fn acquire_and_confirm(args: &Acquire) -> Result<Reply, Failure> {
     if args.timeout == Some(Duration::ZERO) && args.slots.is_none() {
         return send_claim(request, names, &args.cluster).await;
     }
-    let holder = request.holder();
     let session = args.cluster.connect_reporting_outages().await?;
+    let holder = request.holder(&args.cluster, &session).await?;
     let identity = request.identity(&session, holder);
     // Without `--instance`, the session uses its own instance.
     let acquire = wire::Acquire {

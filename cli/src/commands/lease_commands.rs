@@ -97,8 +97,8 @@ pub(crate) async fn send_claim(
     names: &[String],
     cluster: &NamespaceArgs,
 ) -> Result<Reply, Failure> {
-    let holder = request.holder();
     let session = cluster.connect().await?;
+    let holder = request.holder(cluster, &session).await?;
     let claim = request.claim(&cluster.namespace, &names[0], &holder);
     let call = if names.len() == 1 {
         Call::Claim(claim)

@@ -37,6 +37,7 @@ pub(crate) mod run;
 pub(crate) mod serve;
 pub(crate) mod sql;
 pub(crate) mod status;
+pub(crate) mod test_server;
 pub(crate) mod token;
 pub(crate) mod upgrade;
 pub(crate) mod wait;

@@ -18,7 +18,7 @@ use crate::output::{JsonFlag, format_millis, print, say};
 use crate::parse;
 
 /// The values of `--role`.
-const ROLES: [&str; 6] = ["unit", "app-admin", "reader", "operator", "auditor", "backup"];
+const ROLES: [&str; 7] = ["app", "unit", "app-admin", "reader", "operator", "auditor", "backup"];
 
 /// Create, list and revoke the bearer tokens of clients.
 #[derive(Debug, Args)]
@@ -31,6 +31,9 @@ pub(crate) struct Token {
 enum Command {
     /// Create a bearer token and print it. It cannot be shown again.
     ///
+    /// An app is a service with replicas. An app named billing can hold and read billing and the
+    /// leases below it, such as billing/leader, under any holder name.
+    ///
     /// A unit can claim, extend and wait for its own leases, under its own name only. For example,
     /// mysql/0 can claim mysql and mysql/backup.
     ///
@@ -40,18 +43,18 @@ enum Command {
     /// A reader can read its namespace, and an auditor can read everything. An operator can do
     /// everything. The backup role can only take backups.
     Create {
-        /// The client's name. For a unit, its holder name; for an app-admin, its application.
+        /// The client's name. For a unit, its holder name; for an app or app-admin, its application.
         principal: String,
         /// The client's role.
         #[arg(long, value_parser = ROLES)]
         role: String,
-        /// Restrict the token to this namespace. Required for unit and app-admin.
+        /// Restrict the token to this namespace. Required for app, unit and app-admin.
         #[arg(short, long, value_parser = parse::namespace())]
         namespace: Option<String>,
-        /// Restrict a unit to this lease and those below it [default: its application, such as
-        /// mysql for mysql/0].
+        /// Restrict an app or a unit to this lease and those below it. Repeat it to give an app
+        /// several [default: its application, such as mysql for mysql/0].
         #[arg(long)]
-        lease: Option<String>,
+        lease: Vec<String>,
         /// How long the token is valid [default: until it is revoked].
         #[arg(long, value_name = "TIME", value_parser = parse::bearer_token_lifetime())]
         expires: Option<Duration>,
@@ -67,7 +70,7 @@ enum Command {
     },
     /// List the tokens, without their secrets.
     ///
-    /// Columns: ID; PRINCIPAL; ROLE; NAMESPACE and LEASE (a dash if not set); GOOD (the remaining
+    /// Columns: ID; PRINCIPAL; ROLE; NAMESPACE and LEASE (a dash if not set; commas separate several); GOOD (the remaining
     /// validity, or always, expired or revoked).
     #[command(alias = "ls")]
     List {
@@ -112,6 +115,12 @@ pub(crate) fn token(args: &Token) -> Result<Exit, Failure> {
             Ok(Exit::Done)
         }
         Command::Create { principal, role, namespace, lease, expires, claims_per_second, out, admin } => {
+            if lease.len() > 1 && role != "app" {
+                return Err(Failure::usage(format!(
+                    "--lease is given {} times, but only the role app may have several; give it once",
+                    lease.len()
+                )));
+            }
             let secret = Secret::draw();
             // Save the secret first, so that a write error does not leave a valid but unusable
             // token.
@@ -122,7 +131,8 @@ pub(crate) fn token(args: &Token) -> Result<Exit, Failure> {
                 principal: principal.clone(),
                 role: role.clone(),
                 namespace: namespace.clone(),
-                lease: lease.clone(),
+                lease: lease.first().filter(|_| lease.len() == 1).cloned(),
+                leases: (lease.len() > 1).then(|| lease.clone()),
                 valid_for_ms: expires.map(|lifetime| lifetime.as_millis() as u64),
                 claims_per_second: *claims_per_second,
             };
@@ -192,7 +202,8 @@ fn show(tokens: &Tokens, json: JsonFlag) -> Result<Exit, Failure> {
         .tokens
         .iter()
         .map(|it| {
-            let (namespace, lease) = (dash(&it.namespace), dash(&it.lease));
+            let leases = it.leases.as_ref().map(|leases| leases.join(",")).or_else(|| it.lease.clone());
+            let (namespace, lease) = (dash(&it.namespace), dash(&leases));
             vec![it.id.clone(), it.principal.clone(), it.role.clone(), namespace, lease, validity(it)]
         })
         .collect();

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use api::rules::{CLUSTER_VERSION_KNOWN, LOCKS_SINCE};
+use api::rules::{APP_ROLE_SINCE, CLUSTER_VERSION_KNOWN, LOCKS_SINCE};
 use tenure_client::{Acquire, Session};
 
 use super::connect;
@@ -72,8 +72,15 @@ async fn upgrade_from(version: u32, old: &Path) {
     wait_for_extends(&guards).await;
 
     restart(&mut cluster, &[1, 2, 3], new);
+    let create_app = ["token", "create", "billing", "--role", "app", "--namespace", "prod"];
+    if version < APP_ROLE_SINCE {
+        // The token must not raise the cluster version, because that would prevent a rollback.
+        let (code, _, stderr) = run(&cluster, &create_app, &[]);
+        assert!(code == Some(1) && stderr.contains("error[version]"), "{stderr}");
+    }
     assert_eq!(cluster.done(&["members", "upgrade"]).trim(), CLUSTER_VERSION_KNOWN.to_string());
     assert_eq!(run_once(&cluster).1, "ran\n");
+    cluster.done(&create_app);
     assert!(!has_reason(&cluster, "upgrade_pending") && !has_reason(&cluster, "mixed_versions"));
     wait_for_extends(&guards).await;
 

@@ -7,6 +7,8 @@
 #[macro_use]
 mod macros;
 
+pub(crate) mod credentials;
+
 use std::convert::Infallible;
 
 use crate::debug::debug_without_instance;
@@ -17,7 +19,7 @@ use crate::{
 };
 
 mod current {
-    pub(super) use crate::{call::*, frame::*, namespaces::*, reply::*};
+    pub(super) use crate::{call::*, frame::*, inspect::*, namespaces::*, reply::*, tokens::*};
 }
 
 /// A message uses a field or variant that its type at the crate's root lacks.

@@ -10,8 +10,9 @@ use crate::inspect::{GetQueue, LeaseQueue};
 use crate::namespaces::{ChangeNamespaces, Namespaces};
 use crate::read::{Check, Count, Get, History, List, Wait, Watch};
 use crate::reply::{Checked, Counted, Ending, Ends, Free, Grant, Lease, Page, Released, Watching, Welcome};
+use crate::tokens::{ChangeTokens, Tokens};
 use crate::upgrade::{Upgrade, Upgraded};
-use crate::{ChangeMembers, ChangeTokens, Events, Members, Problem, Tokens};
+use crate::{ChangeMembers, Events, Members, Problem};
 
 /// A frame from the client: a call and its id.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

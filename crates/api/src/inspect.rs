@@ -89,6 +89,9 @@ pub struct CallerIdentity {
     /// For a unit: the lease that it may use, with the names under it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lease: Option<String>,
+    /// For an app: the leases that it may use, each with the names under it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub leases: Option<Vec<String>>,
     /// `token`, `certificate`, or `disabled` if the member requires no credential.
     pub authentication: String,
 }

@@ -54,13 +54,14 @@ pub mod wire;
 mod yaml;
 
 pub use call::{Claim, Pin, Revoke, Transfer, Unpin};
+pub use compat::credentials::{CallerIdentity, ChangeTokens, CreateToken, TokenChange, TokenView, Tokens};
 pub use compat::{
     Acquire, Call, ChangeNamespaces, ClientFrame, Extend, Grant, Held, Hello, Lease, NamespaceChange,
     NamespaceView, Namespaces, Page, Release, Reply, ServerFrame, Step, Welcome,
 };
 pub use event::*;
 pub use frame::{Cancel, Going, Push};
-pub use inspect::*;
+pub use inspect::{GetQueue, GrantAge, LeaseQueue, NamespaceUsage, NamespacesInUse, QueuedWaiter};
 pub use juju::*;
 pub use lease as rules;
 pub use members::*;
@@ -71,7 +72,6 @@ pub use reply::{
 };
 pub use span::Span;
 pub use status::*;
-pub use tokens::*;
 pub use yaml::YamlText;
 
 /// The version of the API that this crate speaks: the `/v1` of every path.

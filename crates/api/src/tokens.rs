@@ -44,18 +44,22 @@ pub struct CreateToken {
     /// The SHA-256 of the token's secret of 32 random bytes: 64 hexadecimal digits.
     pub hash: String,
     /// The principal that the token authenticates. For a unit, this is the holder name that it may
-    /// use. For an app-admin, it is the application that it administers.
+    /// use. For an app or an app-admin, it is the application.
     pub principal: String,
-    /// `unit`, `app-admin`, `reader`, `operator`, `auditor` or `backup`.
+    /// `app`, `unit`, `app-admin`, `reader`, `operator`, `auditor` or `backup`.
     pub role: String,
-    /// Restricts the token to one namespace. Required for a unit and an app-admin. Default: all
-    /// namespaces.
+    /// Restricts the token to one namespace. Required for an app, a unit and an app-admin. Default:
+    /// all namespaces.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub namespace: Option<String>,
     /// The leases that a unit may use: `db` covers `db` and `db/…`. Default: the unit's
     /// application, such as `mysql` for `mysql/0`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lease: Option<String>,
+    /// The leases that an app may use: up to 16, each with the names under it. Default: the lease
+    /// that is named like the principal.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub leases: Option<Vec<String>>,
     /// How long the token is valid, in milliseconds, rounded up to seconds. Default: until it is
     /// revoked.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -90,6 +94,9 @@ pub struct TokenView {
     /// A unit's lease, if it differs from the unit's application.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lease: Option<String>,
+    /// An app's leases, if the token names any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub leases: Option<Vec<String>>,
     /// Milliseconds until it expires: 0 if it has expired, absent if it never expires.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expires_in_ms: Option<u64>,

@@ -7,7 +7,9 @@
 
 use std::fmt;
 
-use crate::{BACKUP_ROLE_SINCE, CREDENTIALS_SINCE, Holder, Name, Namespace, Refusal};
+use crate::{
+    APP_LEASES_MAX, APP_ROLE_SINCE, BACKUP_ROLE_SINCE, CREDENTIALS_SINCE, Holder, Name, Namespace, Refusal,
+};
 
 /// A principal's role, which determines its permissions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -25,10 +27,18 @@ pub enum Role {
     Auditor,
     /// Takes backups, and does nothing else.
     Backup,
+    /// Holds and reads an application's leases, under any holder name. It cannot end another
+    /// holder's grant before its deadline.
+    App,
 }
 
 impl Role {
-    /// Every role.
+    /// Every role. A role's position is its stored number.
+    pub const KNOWN: &[Role] =
+        &[Role::Unit, Role::AppAdmin, Role::Reader, Role::Operator, Role::Auditor, Role::Backup, Role::App];
+
+    /// The roles up to cluster version 4.
+    #[deprecated(note = "use `KNOWN`, which also has the newer roles")]
     pub const ALL: [Role; 6] =
         [Role::Unit, Role::AppAdmin, Role::Reader, Role::Operator, Role::Auditor, Role::Backup];
 
@@ -41,33 +51,35 @@ impl Role {
             Role::Operator => "operator",
             Role::Auditor => "auditor",
             Role::Backup => "backup",
+            Role::App => "app",
         }
     }
 
     /// Parses a role's name.
     pub fn parse(text: &str) -> Option<Role> {
-        Role::ALL.into_iter().find(|role| role.as_str() == text)
+        Role::KNOWN.iter().copied().find(|role| role.as_str() == text)
     }
 
     /// Whether the role must be limited to one namespace.
     pub const fn needs_namespace(self) -> bool {
-        matches!(self, Role::Unit | Role::AppAdmin)
+        matches!(self, Role::Unit | Role::AppAdmin | Role::App)
     }
 
     /// The first `cluster_version` that supports this role.
     pub const fn since(self) -> u32 {
         match self {
             Role::Backup => BACKUP_ROLE_SINCE,
+            Role::App => APP_ROLE_SINCE,
             _ => CREDENTIALS_SINCE,
         }
     }
 
     pub(crate) fn number(self) -> u8 {
-        Role::ALL.iter().zip(0..).find_map(|(role, at)| (*role == self).then_some(at)).unwrap_or_default()
+        Role::KNOWN.iter().zip(0..).find_map(|(role, at)| (*role == self).then_some(at)).unwrap_or_default()
     }
 
     pub(crate) fn numbered(number: u8) -> Option<Role> {
-        Role::ALL.get(usize::from(number)).copied()
+        Role::KNOWN.get(usize::from(number)).copied()
     }
 }
 
@@ -102,8 +114,8 @@ impl fmt::Debug for SecretHash {
 pub struct Credential {
     /// The hash of the secret.
     pub hash: SecretHash,
-    /// The principal's name. For a unit, this is its holder name. For an app-admin, it is the
-    /// application's name.
+    /// The principal's name. For a unit, this is its holder name. For an app or an app-admin, it is
+    /// the application's name.
     pub principal: Holder,
     /// The principal's role.
     pub role: Role,
@@ -112,6 +124,9 @@ pub struct Credential {
     /// The lease that a unit may use, including the names under it. Defaults to the unit's
     /// application: `mysql` for `mysql/0`.
     pub lease: Option<Name>,
+    /// The leases that an app may use, including the names under them. If this is empty, the app
+    /// uses the lease of its own name. Always empty for other roles.
+    pub leases: Vec<Name>,
     /// The id of the cluster in which the credential is valid.
     pub audience: u128,
     /// The expiry time in seconds since 1970, if any.
@@ -132,6 +147,17 @@ impl Credential {
             it if it.lease.is_some() && it.role != Role::Unit => {
                 format!("a credential of role {} names a lease, which only a unit has: leave it out", it.role)
             }
+            it if !it.leases.is_empty() && it.role != Role::App => {
+                format!(
+                    "a credential of role {} has a list of leases, which only an app has: leave it out",
+                    it.role
+                )
+            }
+            it if it.leases.len() > APP_LEASES_MAX => format!(
+                "the credential names {} leases, and the limit is {APP_LEASES_MAX}: put them under one \
+                 name, such as billing/a and billing/b",
+                it.leases.len()
+            ),
             it if it.role == Role::Backup && it.namespace.is_some() => {
                 "a credential of role backup has a namespace, but a backup covers all namespaces: \
                  leave it out"
@@ -146,17 +172,22 @@ impl Credential {
     }
 }
 
+/// Whether `name` equals `root` or starts with `root/`.
+pub fn is_under(root: &str, name: &str) -> bool {
+    name.strip_prefix(root).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn roles_round_trip() {
-        for role in Role::ALL {
+        for &role in Role::KNOWN {
             assert_eq!(Role::parse(role.as_str()), Some(role));
             assert_eq!(Role::numbered(role.number()), Some(role));
         }
-        assert_eq!((Role::parse("Unit"), Role::numbered(6)), (None, None));
+        assert_eq!((Role::parse("Unit"), Role::numbered(7)), (None, None));
     }
 
     #[test]

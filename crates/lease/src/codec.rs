@@ -36,13 +36,14 @@
 //!            u8 = 4: namespace text, longest cooldown of a release u64 ns
 //! limits     ttl_min u64 ns, ttl_max u64 ns, cooldown u64 ns, leases_max u64, history_max u32
 //! credential hash 32 bytes, principal text, role, namespace: option text, lease: option text,
-//!            audience 16 bytes, expires: option u64 s, revoked u8, claims per second: option u32
-//! role       u8: 0 unit, 1 app-admin, 2 reader, 3 operator, 4 auditor, 5 backup
+//!            audience 16 bytes, expires: option u64 s, revoked u8, claims per second: option u32,
+//!            and only for an app: count u32, count x lease text
+//! role       u8: 0 unit, 1 app-admin, 2 reader, 3 operator, 4 auditor, 5 backup, 6 app
 //! ```
 //!
-//! Kinds 10 to 12 need cluster version 3. Kind 14 and change 4 need cluster version 4. A batch has
-//! version 2 if it sets the cluster version to 3, version 3 if it sets a higher one, and version 1
-//! otherwise. Older programs therefore stop at exactly that batch.
+//! Kinds 10 to 12 need cluster version 3. Kind 14 and change 4 need cluster version 4, and role 6
+//! needs 5. A batch that sets the cluster version to 3, 4 or 5 has version 2, 3 or 4. All other
+//! batches have version 1. Older programs therefore stop at exactly that batch.
 //!
 //! The decoder never panics, and checks every length against the remaining bytes before it
 //! allocates. Its errors name the structure and the byte offset. It rejects:

@@ -46,6 +46,8 @@ pub const LEASES_MAX_DEFAULT: u64 = 2_000_000;
 pub const NAMESPACES_MAX: usize = 4_096;
 /// Credentials, including revoked ones.
 pub const CREDENTIALS_MAX: usize = 10_000;
+/// Leases that one credential of the role `app` names. Each also covers the names under it.
+pub const APP_LEASES_MAX: usize = 16;
 /// Bytes of one session frame or of one HTTP body.
 pub const FRAME_BYTES_MAX: usize = 1024 * 1024;
 /// Operations in one bulk frame.

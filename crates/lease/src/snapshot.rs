@@ -42,7 +42,7 @@
 //!
 //! Texts, options, successors, limits and credentials use the batch [codec](crate::codec). A table
 //! without credentials has no section 7, so versions that predate credentials can read it.
-//! The settings section has version 2 at cluster version 3, and version 3 above it, so that older
+//! The settings section has version 2, 3 or 4 at cluster version 3, 4 or 5, so that older
 //! programs refuse the snapshot. In all other cases, a section has version 1.
 //!
 //! A member that loaded an invalid snapshot would diverge permanently. The decoder therefore

@@ -13,8 +13,10 @@ pub const LOCKS_SINCE: u32 = 3;
 pub const LATE_CLAIMS_SINCE: u32 = 4;
 /// The first `cluster_version` in which a namespace can limit the cooldown of a release.
 pub const COOLDOWN_LIMIT_SINCE: u32 = 4;
+/// The first `cluster_version` that supports [`Role::App`](crate::Role::App).
+pub const APP_ROLE_SINCE: u32 = 5;
 /// The newest `cluster_version` that this program supports.
-pub const CLUSTER_VERSION_KNOWN: u32 = LATE_CLAIMS_SINCE;
+pub const CLUSTER_VERSION_KNOWN: u32 = APP_ROLE_SINCE;
 
 /// The format version of a batch or snapshot section that sets `cluster_version`.
 ///
@@ -22,6 +24,7 @@ pub const CLUSTER_VERSION_KNOWN: u32 = LATE_CLAIMS_SINCE;
 /// The higher format version makes them stop instead.
 pub(crate) const fn format_for(cluster_version: u32) -> u8 {
     match cluster_version {
+        APP_ROLE_SINCE.. => 4,
         LATE_CLAIMS_SINCE.. => 3,
         LOCKS_SINCE.. => 2,
         _ => 1,

@@ -98,6 +98,15 @@ pub struct Filter {
     pub holder: Option<Holder>,
     /// Other spellings of `holder` that also match. Ignored without `holder`.
     pub other_holders: Vec<Holder>,
+    /// Only these names, and those under them.
+    pub roots: Option<Vec<String>>,
+}
+
+impl Filter {
+    /// Whether `name` is one of the roots, or under one. True if the filter has no roots.
+    pub fn has_root_of(&self, name: &str) -> bool {
+        self.roots.as_ref().is_none_or(|roots| roots.iter().any(|root| crate::is_under(root, name)))
+    }
 }
 
 impl Table {
@@ -205,8 +214,8 @@ impl Table {
         let visits = Cell::new(visits);
         let spaces = self.spaces.range(filter.namespace.as_ref());
         let spaces = spaces.take_while(|space| is_wanted(space, filter) && visits.get() > 0);
-        let held = |space: &NamespaceState| match (&filter.prefix, &filter.holder) {
-            (None, None) => space.held,
+        let held = |space: &NamespaceState| match (&filter.prefix, &filter.holder, &filter.roots) {
+            (None, None, None) => space.held,
             _ => self.matching(space, filter, None, &visits).filter(|lease| lease.grant.is_some()).count()
                 as u64,
         };
@@ -255,7 +264,7 @@ impl Table {
         }
         let leases = space.names.from(start, &self.slab).filter_map(|slot| self.slab.get(slot));
         let named = leases.take_while(move |lease| spend(1) && lease.name().starts_with(prefix));
-        named.filter(|lease| lease.counts() && is_held_by(lease, filter))
+        named.filter(|lease| lease.counts() && is_held_by(lease, filter) && filter.has_root_of(lease.name()))
     }
 }
 

@@ -51,16 +51,21 @@ fn limits() -> BoxedStrategy<NamespaceSettings> {
 }
 
 fn credential() -> BoxedStrategy<Credential> {
-    let identity = (text(Holder::parse), proptest::sample::select(&Role::ALL[..]));
-    let scope = (option::of(text(Namespace::parse)), option::of(text(Name::parse)));
+    let identity = (text(Holder::parse), proptest::sample::select(Role::KNOWN));
+    let scope = (
+        option::of(text(Namespace::parse)),
+        option::of(text(Name::parse)),
+        proptest::collection::vec(text(Name::parse), 0..3),
+    );
     let good = (any::<u128>(), option::of(any::<u64>()), any::<bool>(), option::of(any::<u32>()));
     (any::<[u8; 32]>(), identity, scope, good)
-        .prop_map(|(hash, (principal, role), (namespace, lease), good)| Credential {
+        .prop_map(|(hash, (principal, role), (namespace, lease, leases), good)| Credential {
             hash: SecretHash(hash),
             principal,
             role,
             namespace,
             lease,
+            leases: if role == Role::App { leases } else { Vec::new() },
             audience: good.0,
             expires: good.1,
             revoked: good.2,

@@ -9,6 +9,7 @@ fn credential(role: Role, namespace: Option<&str>) -> Credential {
         role,
         namespace: namespace.map(|namespace| Namespace::parse(namespace).unwrap()),
         lease: None,
+        leases: Vec::new(),
         audience: 1,
         expires: Some(9),
         revoked: false,
@@ -65,6 +66,23 @@ fn backup_role_waits_for_its_cluster_version() {
 }
 
 #[test]
+fn app_role_waits_for_its_cluster_version_and_survives_a_snapshot() {
+    let mut table = known();
+    let with_leases = |count: usize| {
+        let leases = (0..count).map(|number| Name::parse(&format!("l{number}")).unwrap()).collect();
+        put(3, Credential { leases, ..credential(Role::App, Some("prod")) })
+    };
+    let outcome = set(&mut table, vec![Change::ClusterVersion(APP_ROLE_SINCE - 1), with_leases(2)]);
+    assert!(refused(&outcome).contains("role app need 5"), "{outcome:?}");
+    let outcome = set(&mut table, vec![Change::ClusterVersion(APP_ROLE_SINCE), with_leases(APP_LEASES_MAX)]);
+    assert_eq!(outcome, Outcome::Set { version: 2 });
+    let outcome = set(&mut table, vec![with_leases(APP_LEASES_MAX + 1)]);
+    assert!(refused(&outcome).contains("17 leases, and the limit is 16"), "{outcome:?}");
+    let thawed = Table::thaw(table.freeze().sections().map(Ok)).unwrap();
+    assert_eq!(thawed.settings(), table.settings());
+}
+
+#[test]
 fn inconsistent_credential_is_rejected() {
     let mut table = known();
     let nowhere = credential(Role::Unit, None);
@@ -72,6 +90,7 @@ fn inconsistent_credential_is_rejected() {
     let never = Credential { claims_per_second: Some(0), ..credential(Role::Reader, None) };
     for (wrong, words) in [
         (nowhere, "role unit has no namespace"),
+        (Credential { leases: owner.lease.iter().cloned().collect(), ..never.clone() }, "only an app has"),
         (owner, "only a unit has"),
         (never, "claims_per_second is 0"),
     ] {

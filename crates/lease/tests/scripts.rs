@@ -130,7 +130,7 @@ impl Script {
             namespace: args.key("ns").map(lease::Namespace::parse).transpose()?,
             prefix: args.key("prefix").map(Into::into),
             holder: args.key("holder").map(lease::Holder::parse).transpose()?,
-            other_holders: Vec::new(),
+            ..Filter::default()
         };
         let after = args.key("after").map(key).transpose()?;
         let limit = args.number("limit")?.map_or(usize::MAX, |limit| limit as usize);

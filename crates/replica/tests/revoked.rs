@@ -18,6 +18,7 @@ fn store(id: CredentialId, revoked: bool) -> Change {
         role: Role::Operator,
         namespace: None,
         lease: None,
+        leases: Vec::new(),
         audience: 1,
         expires: None,
         revoked,

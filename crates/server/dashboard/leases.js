@@ -60,8 +60,7 @@ export class LeaseList {
       watch: namespace ? { namespace, prefix: this.#filter.prefix } : undefined,
       once,
       refresh: async (signal) => {
-        /** @type {Usage} */
-        const usage = await this.#context.api.get("v1/usage");
+        const usage = await this.#readUsage();
         if (signal.aborted) return;
         this.#namespaces = usage.namespaces;
         this.#showNamespaces();
@@ -70,6 +69,15 @@ export class LeaseList {
         else await this.#showResults(namespace, signal);
       },
     };
+  }
+
+  /** @returns {Promise<Usage>} */
+  async #readUsage() {
+    const { api, identity } = this.#context;
+    if (identity.role !== "app") return api.get("v1/usage");
+    // An app may count only its own leases.
+    const { held } = await api.get("v1/count");
+    return { namespaces: [{ namespace: identity.namespace ?? "", held }] };
   }
 
   /** The namespace of all listed leases, if they share one. A watch or a history needs one. */

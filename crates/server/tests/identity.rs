@@ -47,7 +47,7 @@ fn cases() -> Vec<Case> {
         cluster("members", ("GET /metrics", None), None),
         cluster("members", ("GET /v1/status", None), None),
         cluster("members", ("GET /v1/diagnostics", None), None),
-        cluster("count", ("GET /v1/usage", None), None),
+        cluster("usage", ("GET /v1/usage", None), None),
         cluster("list-all", ("GET /leases", None), None),
         cluster("change", (REVOKE, None), None),
     ]);
@@ -107,6 +107,9 @@ fn of_one(namespace: &'static str, name: &'static str) -> Vec<Case> {
     let token = json!({"token": "999"});
     for verb in ["extend", "release"] {
         let body = with(token.clone());
+        let right = if verb == "release" { "release-any" } else { "hold" };
+        put(right, None, (format!("POST /v1/{verb}"), Some(body.clone())), verb, body);
+        let body = with(json!({"token": "999", "instance": "7"}));
         put("hold", None, (format!("POST /v1/{verb}"), Some(body.clone())), verb, body);
     }
     for to in ["mysql/1", "redis/0"] {
@@ -116,8 +119,10 @@ fn of_one(namespace: &'static str, name: &'static str) -> Vec<Case> {
         put("hold", None, ("POST /v1/transfer".to_owned(), Some(transfer.clone())), "transfer", transfer);
         put("hold", Some(to), ("POST /v1/transfer".to_owned(), Some(forced.clone())), "transfer", forced);
     }
-    let revoke = with(token);
-    put("manage", None, ("POST /v1/revoke".to_owned(), Some(revoke.clone())), "revoke", revoke);
+    for (right, now) in [("revoke", false), ("manage", true)] {
+        let revoke = with(json!({"token": "999", "now": now}));
+        put(right, None, ("POST /v1/revoke".to_owned(), Some(revoke.clone())), "revoke", revoke);
+    }
     for verb in ["pin", "unpin"] {
         // The entity is empty, so an authorized pin fails too.
         let body = with(json!({"entity": " "}));
@@ -148,17 +153,20 @@ fn of_one(namespace: &'static str, name: &'static str) -> Vec<Case> {
 fn may(role: &str, scoped: bool, ask: &Case) -> bool {
     let is_cluster = matches!(ask.verb, "members" | "change" | "tokens" | "backup" | "list-all");
     // A list without a namespace reads the principal's own.
-    let narrowed = matches!(ask.verb, "list" | "count") && ask.namespace.is_none();
+    let narrowed = matches!(ask.verb, "list" | "count" | "usage") && ask.namespace.is_none();
     let inside = !is_cluster && (!scoped || ask.namespace == Some("mine") || narrowed);
-    let reads = matches!(ask.verb, "read" | "list" | "count" | "history" | "watch");
-    let holds = matches!(ask.verb, "claim" | "hold");
+    let reads = matches!(ask.verb, "read" | "list" | "count" | "usage" | "history" | "watch");
+    let holds = matches!(ask.verb, "claim" | "hold" | "release-any");
     let mysqls = inside && matches!(ask.name, Some("mysql" | "mysql/backup"));
     match role {
+        // Its reads of many leases are filtered: see app_role.rs.
+        "app" if ask.name.is_none() => inside && reads && ask.verb != "usage",
+        "app" => mysqls && matches!(ask.verb, "claim" | "hold" | "revoke" | "read"),
         "unit" => mysqls && matches!(ask.holder, None | Some("mysql/0")) && (holds || ask.verb == "read"),
         "reader" => (inside && reads) || (!scoped && ask.verb == "list-all"),
         "app-admin" => {
             let for_its_units = mysqls && matches!(ask.holder, None | Some("mysql/0" | "mysql/1"));
-            (inside && (reads || ask.verb == "manage")) || (for_its_units && holds)
+            (inside && (reads || matches!(ask.verb, "manage" | "revoke"))) || (for_its_units && holds)
         }
         "auditor" => (inside && reads) || (!scoped && matches!(ask.verb, "members" | "tokens" | "list-all")),
         "operator" => inside || (is_cluster && !scoped),
@@ -245,12 +253,15 @@ fn permissions_match_the_table_on_every_protocol() {
     // Hold some leases in both namespaces, so that a leak of their existence would show.
     for namespace in ["mine", "theirs"] {
         for name in ["redis", "mysql"] {
-            assert_eq!(guarded.claim(&guarded.admin, namespace, name, "someone").status, 200);
+            let claim =
+                json!({"namespace": namespace, "name": name, "holder": "someone", "ttl_ms": 3_600_000});
+            assert_eq!(guarded.post(Some(&guarded.admin), "/v1/claim", &claim).status, 200);
         }
     }
     let mine = json!({"namespace": "mine"});
     let everywhere = json!({});
     let principals = [
+        ("app", true, &mine),
         ("unit", true, &mine),
         ("app-admin", true, &mine),
         ("reader", true, &mine),
@@ -262,10 +273,10 @@ fn permissions_match_the_table_on_every_protocol() {
     ];
     let (mut asked, mut denied) = (0, 0);
     for (role, scoped, scope) in principals {
-        let principal = if role == "app-admin" { "mysql" } else { "mysql/0" };
+        let principal = if role.starts_with("app") { "mysql" } else { "mysql/0" };
         let (_, token) = guarded.token(principal, role, scope);
         let mut session = guarded.session(&token);
-        // The denial of an operation must be identical for all leases.
+        // The denial of a request must be the same for a held lease and for an unused name.
         let mut said: BTreeMap<String, String> = BTreeMap::new();
         for (id, ask) in (1..).zip(cases()) {
             let should = may(role, scoped, &ask);
@@ -276,8 +287,11 @@ fn permissions_match_the_table_on_every_protocol() {
             assert_eq!(is_denied, !should, "{what}: {text}");
             assert!(!text.starts_with("HTTP/1.1 401"), "{what}: {text}");
             if is_denied {
-                let told = answer(&text).text;
-                assert_eq!(*said.entry(verb_of(line)).or_insert_with(|| told.clone()), told, "{what}");
+                let request =
+                    format!("{line} {body:?}").replace("=nothing", "=redis").replace("/nothing", "/redis");
+                let request = request.replace("\"nothing\"", "\"redis\"");
+                let told = answer(&text).text.replace("\"nothing\\", "\"redis\\");
+                assert_eq!(*said.entry(request).or_insert_with(|| told.clone()), told, "{what}");
                 denied += 1;
             }
             if let Some(call) = &ask.session {
@@ -333,7 +347,7 @@ fn claim_for_another_holder_is_forbidden_and_audited() {
     assert_eq!(guarded.claim(&guarded.admin, "mine", "redis", "redis/0").status, 200);
     let [held, free] = ["redis", "nothing"].map(|name| guarded.claim(&token, "mine", name, "redis/0"));
     assert_eq!((held.status, held.problem().1.as_str()), (403, "forbidden"), "{held:?}");
-    assert_eq!(held.text, free.text);
+    assert_eq!(held.text, free.text.replace("nothing", "redis"));
     guarded.audited("the refusal is in the audit log", |line| {
         line["outcome"] == "denied"
             && line["verb"] == "claim"

@@ -36,7 +36,10 @@ pub(crate) async fn obtain(
         }
         reused.push(record);
     }
-    let holder = args.holder.clone().unwrap_or_else(holder_default);
+    let holder = match &args.holder {
+        Some(holder) => holder.clone(),
+        None => holder_default(&args.cluster, session).await?,
+    };
     let request = Request { args, session, holder: &holder, names: &missing };
     let acquisition = request.acquire_with_notices(&enclosing).await?;
     let Acquisition::Held(guards) = &acquisition else { return Ok((acquisition, Vec::new())) };

@@ -40,7 +40,7 @@ pub(crate) struct Run {
     /// The lease's name. With 2 to 16 names, the command runs while all of them are held.
     #[arg(value_name = "NAME", required = true, value_parser = parse::name())]
     pub(super) names: Vec<String>,
-    /// The holder's name [default: a unique host:pid:random].
+    /// The holder's name [default: that of a unit's credential, or a unique host:pid:random].
     #[arg(long, env = "TENURE_HOLDER", value_parser = parse::holder())]
     pub(super) holder: Option<String>,
     /// How long the grant lasts after each extend, at least 1s. If tenure dies, the command is

@@ -78,8 +78,8 @@ macro_rules! frozen_request {
 
 /// Defines a response. The conversion from a current response drops the added fields.
 macro_rules! frozen_response {
-    ($name:ident { $($field:ident: $type:ty $(=> $convert:path)?),* } $($lacks:tt)*) => {
-        frozen_struct!(#[derive(Debug)] $name { $($field: $type $(=> $convert)?),* } $($lacks)*);
+    ($(#[$meta:meta])* $name:ident { $($field:ident: $type:ty $(=> $convert:path)?),* } $($lacks:tt)*) => {
+        frozen_struct!(#[derive(Debug)] $(#[$meta])* $name { $($field: $type $(=> $convert)?),* } $($lacks)*);
 
         impl From<current::$name> for $name {
             fn from(it: current::$name) -> Self {

@@ -6,6 +6,9 @@ use crate::{
     Successor, Time, Ttl,
 };
 
+/// The size of the shortest encoded name.
+const NAME_BYTES_MIN: usize = 2 + 1;
+
 impl Writer<'_> {
     pub(crate) fn time(&mut self, time: Time) {
         self.u64(time.as_nanos());
@@ -45,6 +48,10 @@ impl Writer<'_> {
         self.option(it.expires, Writer::u64);
         self.u8(u8::from(it.revoked));
         self.option(it.claims_per_second, Writer::u32);
+        if it.role == Role::App {
+            self.u32(it.leases.len() as u32);
+            it.leases.iter().for_each(|lease| self.text(lease.as_str()));
+        }
     }
 }
 
@@ -92,7 +99,7 @@ impl Reader<'_> {
     }
 
     pub(crate) fn credential(&mut self) -> Result<Credential, DecodeError> {
-        Ok(Credential {
+        let mut credential = Credential {
             hash: SecretHash(self.array()?),
             principal: self.text(Holder::stored)?,
             role: match Role::numbered(self.u8()?) {
@@ -105,6 +112,13 @@ impl Reader<'_> {
             expires: self.option(Reader::u64)?,
             revoked: self.flag()?,
             claims_per_second: self.option(Reader::u32)?,
-        })
+            leases: Vec::new(),
+        };
+        if credential.role == Role::App {
+            for _ in 0..self.count(NAME_BYTES_MIN)? {
+                credential.leases.push(self.text(Name::stored)?);
+            }
+        }
+        Ok(credential)
     }
 }

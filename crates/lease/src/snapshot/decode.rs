@@ -130,7 +130,8 @@ impl Decoder {
         for _ in 0..reader.count(CREDENTIAL_BYTES_MIN)? {
             let (id, credential) = (CredentialId(reader.u64()?), reader.credential()?);
             let follows = known.last_key_value().is_none_or(|(last, _)| *last < id);
-            if !follows || credential.check().is_err() || known.len() >= CREDENTIALS_MAX {
+            let is_valid = credential.check().is_ok() && credential.role.since() <= settings.cluster_version;
+            if !follows || !is_valid || known.len() >= CREDENTIALS_MAX {
                 return reader.damaged();
             }
             known.insert(id, credential);

@@ -56,6 +56,8 @@ const CLIENT_TLS: [&str; 3] = ["tls.cert", "tls.key", "tls.client_ca"];
 const PEER_TLS: [&str; 3] = ["peer.tls.cert", "peer.tls.key", "peer.tls.ca"];
 /// The file that lets a server create its cluster in PostgreSQL.
 pub(crate) const PERMIT_FILE: &str = "first-start.toml";
+/// How often the holders of a test server extend, and thereby learn of a revoke.
+const TEST_EXTEND_AFTER: Duration = Duration::from_millis(100);
 /// The default data folder with `--dev`.
 const DEV_DATA: &str = "tenure-data";
 
@@ -141,6 +143,8 @@ pub struct Config {
     pub snapshot_log_bytes: u64,
     /// The approximate memory limit of the events retained for watches.
     pub watch_bytes: usize,
+    /// Holders are told to extend at least this often. Only a test server sets it.
+    pub(crate) extend_after_max: Option<Duration>,
     /// The settings of the Juju protocol.
     pub juju: Juju,
     /// The flags that this configuration was loaded with, kept for reloads.
@@ -213,6 +217,22 @@ impl Config {
             return Err(ConfigError::UnknownVariable { name, meant });
         }
         Config::load_with(flags, &|name| std::env::var_os(name))
+    }
+
+    /// The configuration of `tenure test-server`. It ignores the environment, which may name the
+    /// store of a real cluster.
+    ///
+    /// # Errors
+    /// `data` is not a valid path.
+    pub fn of_test_server(data: PathBuf) -> Result<Config, ConfigError> {
+        let flags = Flags {
+            data: Some(data),
+            listen: Some("127.0.0.1:0".to_owned()),
+            allow_volatile_data: true,
+            log_level: Some("error".to_owned()),
+            ..Flags::default()
+        };
+        Ok(Config { extend_after_max: Some(TEST_EXTEND_AFTER), ..Config::load_with(&flags, &|_| None)? })
     }
 
     fn load_with(flags: &Flags, env: &dyn Fn(&str) -> Option<OsString>) -> Result<Config, ConfigError> {
@@ -314,6 +334,7 @@ impl Config {
             stop_within: raws.get("stop.within", value::duration).unwrap_or(Duration::from_secs(2)),
             snapshot_log_bytes: raws.get("snapshot.log_bytes", value::bytes).unwrap_or(64 << 20),
             watch_bytes: raws.get("watch.bytes", value::bytes).map_or(48 << 20, |bytes| bytes as usize),
+            extend_after_max: None,
             juju: Juju::parse(raws),
             data: data.unwrap_or_default(),
             source: flags.clone(),

@@ -97,6 +97,7 @@ fn every_setting_can_be_set_in_the_file() {
         store: None,
         mirror: None,
         spare_listen: Vec::new(),
+        extend_after_max: None,
         peer_advertise: None,
         listen: "[::1]:0".parse().unwrap(),
         tls: Some(TlsFiles {

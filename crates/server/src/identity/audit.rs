@@ -121,7 +121,7 @@ impl Entry {
     pub(crate) fn of(caller: &Caller, verb: Operation, scope: Scope<'_>) -> Entry {
         let (namespace, name, holder) = match scope {
             Scope::Cluster => (None, None, None),
-            Scope::Namespace(namespace) => (namespace, None, None),
+            Scope::Namespace(namespace) | Scope::Prefix { namespace, .. } => (namespace, None, None),
             Scope::Lease { namespace, name, holder } => (Some(namespace), Some(name), holder),
         };
         Entry {

@@ -21,7 +21,7 @@ use lease::{Credential, CredentialId};
 use tokio::sync::Notify;
 use tokio::sync::futures::Notified;
 
-use super::principal::application;
+use super::principal::default_leases;
 use super::{InvalidBearer, Principal, Secret, Source};
 use crate::spelling::composed;
 
@@ -212,15 +212,14 @@ impl CredentialCache {
 fn principal(id: CredentialId, credential: &Credential) -> Principal {
     // Earlier versions stored names without normalizing them.
     let name = composed(credential.principal.as_str());
-    let lease = match (credential.role, &credential.lease) {
-        (lease::Role::Unit, None) => Some(application(&name).into()),
-        (_, own) => own.as_ref().map(|own| (*composed(own.as_str())).into()),
-    };
+    let named = credential.lease.iter().chain(&credential.leases);
+    let named: Vec<_> = named.map(|lease| composed(lease.as_str()).into_owned()).collect();
+    let leases = if named.is_empty() { default_leases(credential.role, &name) } else { named };
     Principal {
         name: (*name).into(),
         role: credential.role,
         namespace: credential.namespace.as_ref().map(|namespace| (*composed(namespace.as_str())).into()),
-        lease,
+        leases,
         claims_per_second: credential.claims_per_second,
         source: Source::Token(id),
     }
@@ -241,6 +240,7 @@ mod tests {
             role: Role::Unit,
             namespace: Some(Namespace::parse("prod").unwrap()),
             lease: None,
+            leases: Vec::new(),
             audience: CLUSTER,
             expires: None,
             revoked: false,

@@ -138,7 +138,7 @@ impl InflightQuota {
     fn counter(&self, operation: Operation) -> Option<&AtomicUsize> {
         match operation {
             Operation::Extend => Some(&self.extends),
-            Operation::Release | Operation::Transfer => Some(&self.ends),
+            Operation::Release | Operation::ReleaseAny | Operation::Transfer => Some(&self.ends),
             _ => None,
         }
     }

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use lease::{CredentialId, Role};
+use lease::{CredentialId, Role, is_under};
 
 use crate::spelling::composed;
 
@@ -14,16 +14,16 @@ const ANYONE: &str = "anyone";
 /// compared with.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Principal {
-    /// The name in the audit log. For a unit it is the holder name; for an app-admin, the
-    /// application.
+    /// The name in the audit log. For a unit it is the holder name; for an app or an app-admin,
+    /// the application.
     pub(crate) name: Arc<str>,
     /// The role, which determines the permitted operations.
     pub(crate) role: Role,
     /// The namespace that the principal is restricted to, if any.
     pub(crate) namespace: Option<Arc<str>>,
-    /// For a unit, the lease that it owns. The unit also owns all names that start with this name
-    /// and a slash. `None` for other roles.
-    pub(crate) lease: Option<Arc<str>>,
+    /// The leases that an app or a unit owns, with all names that start with one of them and a
+    /// slash. A unit has one. Empty for other roles.
+    pub(crate) leases: Vec<String>,
     /// The limit on claims per second at each member, if any.
     pub(crate) claims_per_second: Option<u32>,
     /// How the principal was authenticated.
@@ -57,13 +57,13 @@ impl Principal {
     /// The principal of a certificate that is valid until `until`.
     pub(crate) fn certified(role: Role, namespace: Option<&str>, who: &str, until: u64) -> Principal {
         let who = composed(who);
-        let lease = (role == Role::Unit).then(|| application(&who).into());
+        let leases = default_leases(role, &who);
         let namespace = namespace.map(|namespace| (*composed(namespace)).into());
         Principal {
             name: (*who).into(),
             role,
             namespace,
-            lease,
+            leases,
             claims_per_second: None,
             source: Source::Certificate { until },
         }
@@ -75,7 +75,7 @@ impl Principal {
             name: ANYONE.into(),
             role: Role::Operator,
             namespace: None,
-            lease: None,
+            leases: Vec::new(),
             claims_per_second: None,
             source: Source::Unasked,
         })
@@ -86,14 +86,40 @@ impl Principal {
         self.namespace.is_some()
     }
 
+    /// Whether `name` is one of the principal's leases, or under one.
+    pub(super) fn owns(&self, name: &str) -> bool {
+        let name = composed(name);
+        self.leases.iter().any(|root| is_under(root, &name))
+    }
+
+    /// The leases to which a read of many must be limited, with the names under them. `None` if the
+    /// principal may see its whole namespace.
+    pub(crate) fn roots(&self) -> Option<&[String]> {
+        matches!(self.role, Role::App | Role::Unit).then_some(&self.leases)
+    }
+
+    /// Whether a read of many leases may show this one. Does not check its namespace.
+    pub(crate) fn sees(&self, name: &str) -> bool {
+        self.roots().is_none() || self.owns(name)
+    }
+
     /// The namespace to read: the requested one, or else the principal's own.
     pub(crate) fn narrowed(&self, asked: Option<String>) -> Option<String> {
         asked.or_else(|| self.namespace.as_deref().map(str::to_owned))
     }
 }
 
+/// The leases of a principal whose credential names none.
+pub(super) fn default_leases(role: Role, name: &str) -> Vec<String> {
+    match role {
+        Role::App => vec![name.to_owned()],
+        Role::Unit => vec![application(name).to_owned()],
+        _ => Vec::new(),
+    }
+}
+
 /// The application of a unit: `mysql` for `mysql/0`.
-pub(super) fn application(holder: &str) -> &str {
+fn application(holder: &str) -> &str {
     holder.rsplit_once('/').map_or(holder, |(application, _)| application)
 }
 

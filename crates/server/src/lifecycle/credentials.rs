@@ -55,6 +55,7 @@ async fn install_first_token(service: Arc<Service>, first: FirstToken) {
         role: Role::Operator,
         namespace: None,
         lease: None,
+        leases: Vec::new(),
         audience: cluster,
         expires: None,
         revoked: false,

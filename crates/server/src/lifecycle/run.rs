@@ -114,6 +114,7 @@ impl Server {
                     .joining(has_joined || config.peer_join)
                     .accepting_clients_of(config.former_clusters.clone())
                     .with_peer_ca(config.peer_tls.as_ref().and_then(|files| files.ca.clone()))
+                    .with_extend_after_max(config.extend_after_max)
                     .with_resources(resources)
                     .with_database(database)
                     .with_access_control(access_control),

@@ -93,6 +93,8 @@ pub(crate) struct Service {
     /// Client certificates of these other clusters are accepted too.
     former: BTreeSet<u128>,
     peer_ca: Option<PathBuf>,
+    /// The highest `extend_after_ms` in a reply, if it is limited.
+    extend_after_ms_max: Option<u64>,
     backups: Arc<ConcurrencyLimit>,
     overviews: Arc<ConcurrencyLimit>,
     queue_reads: Arc<ConcurrencyLimit>,
@@ -133,6 +135,7 @@ impl Service {
             joins: false,
             former: BTreeSet::new(),
             peer_ca: None,
+            extend_after_ms_max: None,
             backups,
             overviews: ConcurrencyLimit::new(monitoring::peer_query::QUERIES_MAX),
             queue_reads: ConcurrencyLimit::new(monitoring::peer_query::QUERIES_MAX),
@@ -148,6 +151,20 @@ impl Service {
     /// Sets the file of the CAs that members use to authenticate each other.
     pub(crate) fn with_peer_ca(self, peer_ca: Option<PathBuf>) -> Service {
         Service { peer_ca, ..self }
+    }
+
+    /// Tells holders to extend at least this often.
+    pub(crate) fn with_extend_after_max(self, interval: Option<Duration>) -> Service {
+        Service { extend_after_ms_max: interval.map(|interval| interval.as_millis() as u64), ..self }
+    }
+
+    /// Converts the result of a call to its reply.
+    pub(crate) fn reply_of(&self, result: CallResult) -> api::wire::Reply {
+        let mut reply = result.reply(&mut rand::random);
+        if let Some(max_ms) = self.extend_after_ms_max {
+            replies::time::limit_extend_after(&mut reply, max_ms);
+        }
+        reply
     }
 
     /// The cluster id and the member id.
@@ -204,13 +221,13 @@ impl Service {
             Call::Release(release) => self.propose(caller, prepare::release(release), responder),
             Call::Bulk(steps) => calls::bulk::begin(self, caller, steps, responder),
             Call::Get(get) => self.get(&get, responder),
-            Call::List(list) => self.list(&list, responder),
-            Call::Count(count) => self.count(&count, responder),
+            Call::List(list) => self.list(caller, &list, responder),
+            Call::Count(count) => self.count(caller, &count, responder),
             Call::Transfer(transfer) => self.propose(caller, prepare::transfer(transfer), responder),
             Call::Revoke(revoke) => self.propose(caller, self.prepare_revoke(revoke), responder),
             Call::Pin(pin) => self.propose(caller, prepare::pin(pin), responder),
             Call::Unpin(unpin) => self.propose(caller, prepare::unpin(unpin), responder),
-            Call::History(history) => self.history(&history, responder),
+            Call::History(history) => self.history(caller, &history, responder),
             Call::Check(check) => self.check(caller, check, responder),
             Call::Members(members) => self.members(caller.credential(), members, responder),
             Call::Tokens(tokens) => self.tokens(caller.credential(), tokens, responder),

@@ -45,7 +45,7 @@ pub(super) fn filter(
         namespace: namespace.map(self::namespace).transpose()?,
         prefix: prefix.map(self::prefix).transpose()?,
         holder: holder.map(self::holder).transpose()?,
-        other_holders: Vec::new(),
+        ..Filter::default()
     })
 }
 

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use api::wire::{Call, ClaimAll, Code, Problem, Step};
-use lease::{RETRY_AFTER_MIN, Ttl};
+use api::wire::{Call, ClaimAll, Code, Problem, Release, Step, Watch};
+use lease::{Filter, RETRY_AFTER_MIN, Ttl};
 
 use super::{Service, retry_after_ms, unauthenticated};
 use crate::identity::{
@@ -17,23 +17,26 @@ pub(super) fn operation_of(call: &Call) -> Option<(Operation, Scope<'_>)> {
         Call::Claim(it) => (Operation::Claim, lease(&it.namespace, &it.name, Some(&it.holder))),
         Call::Acquire(it) => (Operation::Claim, lease(&it.namespace, &it.name, Some(&it.holder))),
         Call::Extend(it) => (Operation::Extend, lease(&it.namespace, &it.name, None)),
-        Call::Release(it) => (Operation::Release, lease(&it.namespace, &it.name, None)),
+        Call::Release(it) => (release(it), lease(&it.namespace, &it.name, None)),
         // A forced transfer creates a grant that the successor did not request, so the successor is
         // checked too.
         Call::Transfer(it) => {
             (Operation::Transfer, lease(&it.namespace, &it.name, it.force.then_some(it.to.as_str())))
         }
-        Call::Revoke(it) => (Operation::Revoke, lease(&it.namespace, &it.name, it.heir.as_deref())),
+        Call::Revoke(it) => {
+            let operation = if it.now { Operation::RevokeNow } else { Operation::Revoke };
+            (operation, lease(&it.namespace, &it.name, it.heir.as_deref()))
+        }
         Call::Pin(it) => (Operation::Pin, lease(&it.namespace, &it.name, None)),
         Call::Unpin(it) => (Operation::Unpin, lease(&it.namespace, &it.name, None)),
         Call::Wait(it) => (Operation::Wait, lease(&it.namespace, &it.name, None)),
         Call::Get(it) => (Operation::Get, lease(&it.namespace, &it.name, None)),
         Call::Queue(it) => (Operation::Get, lease(&it.namespace, &it.name, None)),
         Call::Check(it) => (Operation::Check, lease(&it.namespace, &it.name, None)),
-        Call::Watch(it) => (Operation::Watch, one_or_all(&it.namespace, it.name.as_deref())),
-        Call::History(it) => (Operation::History, one_or_all(&it.namespace, it.name.as_deref())),
-        Call::List(it) => (Operation::List, Scope::Namespace(it.namespace.as_deref())),
-        Call::Count(it) => (Operation::Count, Scope::Namespace(it.namespace.as_deref())),
+        Call::Watch(it) => (Operation::Watch, scope_of_watch(it)),
+        Call::History(it) => (Operation::History, one_or_many(&it.namespace, it.name.as_deref(), None)),
+        Call::List(it) => (Operation::List, many(it.namespace.as_deref(), it.prefix.as_deref())),
+        Call::Count(it) => (Operation::Count, many(it.namespace.as_deref(), it.prefix.as_deref())),
         Call::Members(it) if it.change.is_some() => (Operation::ChangeMembers, Scope::Cluster),
         Call::Members(_) => (Operation::Members, Scope::Cluster),
         Call::Tokens(it) if it.change.is_some() => (Operation::ChangeTokens, Scope::Cluster),
@@ -50,7 +53,7 @@ pub(super) fn operation_of_step(step: &Step) -> (Operation, Scope<'_>) {
     match step {
         Step::Claim(it) => (Operation::Claim, lease(&it.namespace, &it.name, Some(&it.holder))),
         Step::Extend(it) => (Operation::Extend, lease(&it.namespace, &it.name, None)),
-        Step::Release(it) => (Operation::Release, lease(&it.namespace, &it.name, None)),
+        Step::Release(it) => (release(it), lease(&it.namespace, &it.name, None)),
     }
 }
 
@@ -73,8 +76,31 @@ fn lease<'a>(namespace: &'a str, name: &'a str, holder: Option<&'a str>) -> Scop
     Scope::Lease { namespace, name, holder }
 }
 
-pub(super) fn one_or_all<'a>(namespace: &'a str, name: Option<&'a str>) -> Scope<'a> {
-    name.map_or(Scope::Namespace(Some(namespace)), |name| lease(namespace, name, None))
+fn many<'a>(namespace: Option<&'a str>, prefix: Option<&'a str>) -> Scope<'a> {
+    Scope::Prefix { namespace, prefix: prefix.unwrap_or_default() }
+}
+
+fn one_or_many<'a>(namespace: &'a str, name: Option<&'a str>, prefix: Option<&'a str>) -> Scope<'a> {
+    name.map_or(many(Some(namespace), prefix), |name| lease(namespace, name, None))
+}
+
+pub(super) fn scope_of_watch(watch: &Watch) -> Scope<'_> {
+    one_or_many(&watch.namespace, watch.name.as_deref(), watch.prefix.as_deref())
+}
+
+fn release(release: &Release) -> Operation {
+    if release.instance.is_some() { Operation::Release } else { Operation::ReleaseAny }
+}
+
+/// Limits a list or count to the leases that the caller may see.
+pub(super) fn visible(caller: &Caller, filter: Filter) -> Filter {
+    let Some(roots) = caller.principal.roots() else { return filter };
+    // With the longer prefix, the search skips the other applications' leases.
+    let prefix = match (roots, filter.prefix) {
+        ([root], prefix) if root.starts_with(prefix.as_deref().unwrap_or_default()) => Some(root.clone()),
+        (_, prefix) => prefix,
+    };
+    Filter { prefix, roots: Some(roots.to_vec()), ..filter }
 }
 
 impl Service {

@@ -93,7 +93,9 @@ impl Search {
     fn legacy_leases(&self, table: &Table) -> Option<Vec<LeaseView>> {
         let leases = self.legacy.as_ref()?.iter().filter_map(|key| table.get(key)).filter(|lease| {
             let holder = lease.grant.as_ref().map_or("", |grant| grant.holder.as_str());
-            is_in_force(lease) && has_holder(&self.filter, holder)
+            is_in_force(lease)
+                && has_holder(&self.filter, holder)
+                && self.filter.has_root_of(&composed(lease.key.name.as_str()))
         });
         Some(leases.collect())
     }
@@ -110,6 +112,7 @@ impl Search {
 fn has_key(filter: &Filter, namespace: &str, name: &str) -> bool {
     filter.namespace.as_ref().is_none_or(|wanted| wanted.as_str() == namespace)
         && filter.prefix.as_deref().is_none_or(|prefix| name.starts_with(prefix))
+        && filter.has_root_of(name)
 }
 
 fn has_holder(filter: &Filter, holder: &str) -> bool {

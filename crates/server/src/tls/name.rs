@@ -103,8 +103,8 @@ impl FromStr for Name {
     }
 }
 
-/// Parses a client's name. A namespace is required for units and app-admins, optional for readers,
-/// and not allowed for auditors and backups.
+/// Parses a client's name. A namespace is required for apps, units and app-admins, optional for
+/// readers, and not allowed for auditors and backups.
 fn client(role: lease::Role, subject: &str) -> Result<Role, InvalidName> {
     let (namespace, who) = match (role, subject.split_once('/')) {
         (lease::Role::Auditor | lease::Role::Backup | lease::Role::Operator, _)

@@ -4,6 +4,7 @@ use api::wire::{CallerIdentity, ErrorBody, GetQueue, LeaseQueue, NamespacesInUse
 use axum::Json;
 use axum::http::Uri;
 use axum::response::Response;
+use lease::Role;
 
 use super::respond::read_query;
 use crate::identity::Source;
@@ -55,7 +56,8 @@ pub(super) async fn whoami(context: RequestContext) -> Json<CallerIdentity> {
         principal: principal.name.to_string(),
         role: principal.role.to_string(),
         namespace: principal.namespace.as_deref().map(str::to_owned),
-        lease: principal.lease.as_deref().map(str::to_owned),
+        lease: principal.leases.first().filter(|_| principal.role == Role::Unit).cloned(),
+        leases: (principal.role == Role::App).then(|| principal.leases.clone()),
         authentication: authentication.to_owned(),
     })
 }

@@ -204,7 +204,7 @@ async fn revoke_current(context: &RequestContext, lease: &RevokeForm) -> Result<
     let (namespace, name) = (lease.namespace.of_model(&lease.model), lease.name.clone());
     // Authorize first, so that an unauthorized caller cannot learn whether the lease is held.
     let scope = Scope::Lease { namespace: &namespace, name: &name, holder: None };
-    context.service.permit(&context.caller, Operation::Revoke, scope)?;
+    context.service.permit(&context.caller, Operation::RevokeNow, scope)?;
     let get = Get { namespace: namespace.clone(), name: name.clone(), stale: false };
     let held = match execute(&context.service, &context.caller, Call::Get(get)).await {
         Reply::Lease(found) => found.held,

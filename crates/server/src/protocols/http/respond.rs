@@ -46,16 +46,20 @@ pub(crate) async fn execute(service: &Service, caller: &Arc<Caller>, call: Call)
     let (sender, receiver) = oneshot::channel();
     service.submit(caller, call, sender);
     match tokio::time::timeout(response_timeout, receiver).await {
-        Ok(done) => to_reply(done, is_command),
+        Ok(done) => to_reply(service, done, is_command),
         Err(_) => Reply::Error(unanswered(is_command)),
     }
 }
 
 /// Converts a result to a reply. A dropped sender means that the replica stopped without
 /// responding.
-fn to_reply(done: Result<CallResult, oneshot::error::RecvError>, is_command: bool) -> Reply {
+fn to_reply(
+    service: &Service,
+    done: Result<CallResult, oneshot::error::RecvError>,
+    is_command: bool,
+) -> Reply {
     match done {
-        Ok(done) => done.reply(&mut rand::random),
+        Ok(done) => service.reply_of(done),
         Err(_) => Reply::Error(unanswered(is_command)),
     }
 }
@@ -105,7 +109,7 @@ pub(super) async fn answer_when_due(
     let mut receiver = receiver;
     let why = tokio::select! {
         biased;
-        done = &mut receiver => return reply(to_reply(done, false)),
+        done = &mut receiver => return reply(to_reply(&protocols.service, done, false)),
         () = protocols.service.access_control.credential_ended(caller) => Some(unauthenticated()),
         () = stopped(&mut stop) => {
             waiting.0.keep_place(Absence::Awaited);
@@ -123,7 +127,7 @@ pub(super) async fn answer_when_due(
     // A claim may already be in flight. Its outcome takes precedence over the reason for
     // cancelling.
     let answer = match tokio::time::timeout(CANCEL_SLACK, receiver).await {
-        Ok(done) => to_reply(done, true),
+        Ok(done) => to_reply(&protocols.service, done, true),
         Err(_) => Reply::Error(unanswered(true)),
     };
     match (answer, why) {

@@ -314,7 +314,7 @@ impl Protocol for Session {
         if matches!(done, CallResult::Watching(Err(_))) {
             self.outbox.end_watch(id);
         }
-        let reply = match done.reply(&mut rand::random) {
+        let reply = match self.service.reply_of(done) {
             // The acquire was cancelled because the bearer token became invalid. Report that cause,
             // because a retry would fail too.
             Reply::Error(problem)

@@ -12,13 +12,13 @@ use crate::identity::{Caller, Operation, Scope};
 use crate::metrics::QueryError;
 use crate::service::monitoring::peer_query::{PeerQuery, admit};
 use crate::service::replies::{page, unavailable};
-use crate::service::{Service, parse, rights};
+use crate::service::{Service, parse};
 use crate::spelling::composed;
 
 impl Service {
     /// The queue of a lease. Only the leader has it, so a follower asks the leader.
     pub(crate) async fn queue(&self, caller: &Caller, request: GetQueue) -> Result<LeaseQueue, Problem> {
-        let scope = rights::one_or_all(&request.namespace, Some(&request.name));
+        let scope = Scope::Lease { namespace: &request.namespace, name: &request.name, holder: None };
         let _permit = self.permit(caller, Operation::Get, scope)?;
         validate(&request)?;
         // The barrier applies the admission control of reads, and rules out a deposed leader.

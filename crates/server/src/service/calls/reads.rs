@@ -3,12 +3,13 @@
 use std::sync::Arc;
 
 use api::wire::Stale;
-use lease::{DEADLINE_DEFAULT, RETRY_AFTER_MIN, Table, Ttl};
+use lease::{DEADLINE_DEFAULT, HISTORY_MAX, RETRY_AFTER_MIN, Table, Ttl};
 use replica::{Read, Reading, Unavailable};
 
+use crate::identity::Caller;
 use crate::service::replies::page;
 use crate::service::search::Found;
-use crate::service::{CallResult, Responder, Service, parse};
+use crate::service::{CallResult, Responder, Service, parse, rights};
 
 /// The `stale` argument of a linearizable read.
 pub(in crate::service) const LINEARIZABLE: bool = false;
@@ -26,12 +27,17 @@ impl Service {
         }
     }
 
-    pub(in crate::service) fn list(&self, list: &api::wire::List, responder: impl Responder) {
+    pub(in crate::service) fn list(
+        &self,
+        caller: &Caller,
+        list: &api::wire::List,
+        responder: impl Responder,
+    ) {
         let request = || {
             let filter =
                 parse::filter(list.namespace.as_deref(), list.prefix.as_deref(), list.holder.as_deref())?;
             let after = list.after.as_deref().map(page::parse).transpose()?;
-            Ok((filter, after, page::limit(list.limit)?))
+            Ok((rights::visible(caller, filter), after, page::limit(list.limit)?))
         };
         let stored = Arc::clone(&self.legacy.keys);
         match request() {
@@ -46,9 +52,16 @@ impl Service {
         }
     }
 
-    pub(in crate::service) fn count(&self, count: &api::wire::Count, responder: impl Responder) {
+    pub(in crate::service) fn count(
+        &self,
+        caller: &Caller,
+        count: &api::wire::Count,
+        responder: impl Responder,
+    ) {
         let stored = Arc::clone(&self.legacy.keys);
-        match parse::filter(count.namespace.as_deref(), count.prefix.as_deref(), count.holder.as_deref()) {
+        match parse::filter(count.namespace.as_deref(), count.prefix.as_deref(), count.holder.as_deref())
+            .map(|filter| rights::visible(caller, filter))
+        {
             Ok(filter) => self.search(
                 count.stale,
                 responder,
@@ -59,16 +72,28 @@ impl Service {
         }
     }
 
-    pub(in crate::service) fn history(&self, history: &api::wire::History, responder: impl Responder) {
+    pub(in crate::service) fn history(
+        &self,
+        caller: &Caller,
+        history: &api::wire::History,
+        responder: impl Responder,
+    ) {
         let request = || {
             let namespace = parse::namespace(&history.namespace)?;
             let name = history.name.as_deref().map(parse::name).transpose()?;
             Ok((namespace, name, page::newest(history.limit)?))
         };
         let stored = Arc::clone(&self.legacy.keys);
+        let principal = Arc::clone(&caller.principal);
         match request() {
             Ok((namespace, name, limit)) => self.read(LINEARIZABLE, responder, move |table, at| {
-                CallResult::Ends { ends: stored.history(table, &namespace, name.as_ref(), limit), at }
+                // The caller's own ends can be anywhere in the namespace's history.
+                let is_filtered = name.is_none() && principal.roots().is_some();
+                let read = if is_filtered { HISTORY_MAX } else { limit };
+                let mut ends = stored.history(table, &namespace, name.as_ref(), read);
+                ends.retain(|(key, _)| principal.sees(key.name.as_str()));
+                ends.truncate(limit);
+                CallResult::Ends { ends, at }
             }),
             Err(problem) => responder.reject(problem),
         }

@@ -5,10 +5,13 @@
 use std::sync::Arc;
 
 use api::wire::{ChangeTokens, Code, Problem, TokenChange};
-use lease::{CREDENTIALS_SINCE, Change, Credential, CredentialId, Quoted, Role, SecretHash, Settings, Ttl};
+use lease::{
+    CREDENTIALS_SINCE, Change, Credential, CredentialId, LOCKS_SINCE, Quoted, Role, SecretHash, Settings, Ttl,
+};
 
 use super::settings::{SettingsUpdate, show};
 use crate::os::clock::wall_seconds;
+use crate::service::replies::refusals::version_too_low;
 use crate::service::{CallResult, Responder, Service, parse};
 
 /// The longest delay after which a repeated create still counts as a retry: a few request
@@ -61,7 +64,14 @@ impl Service {
         let since = wanted.since();
         SettingsUpdate {
             backend: Arc::clone(&self.backend),
-            changes: Box::new(move |settings| wanted.changes(&settings.credentials)),
+            changes: Box::new(move |settings| {
+                // From version 3 on, a higher version prevents a rollback, so only an explicit
+                // upgrade raises it.
+                if since >= LOCKS_SINCE && settings.cluster_version < since {
+                    return Err(version_too_low(since, settings.cluster_version));
+                }
+                wanted.changes(&settings.credentials)
+            }),
             credential,
             since,
             view,
@@ -144,7 +154,7 @@ fn difference(there: &Credential, request: &Credential) -> Option<&'static str> 
         (there.role == request.role, "another role"),
         (there.principal == request.principal, "another principal"),
         (there.namespace == request.namespace, "another namespace"),
-        (there.lease == request.lease, "another lease"),
+        (there.lease == request.lease && there.leases == request.leases, "another lease"),
         (there.claims_per_second == request.claims_per_second, "another claims_per_second"),
         (same_end, "another expiry"),
     ]
@@ -165,17 +175,27 @@ fn wanted(change: TokenChange, audience: u128) -> Result<CredentialChange, Probl
         TokenChange::Create(create) => {
             let id = id(&create.id)?;
             let role = Role::parse(&create.role).ok_or_else(|| {
-                let roles = Role::ALL.map(Role::as_str).join(", ");
+                let roles = Role::KNOWN.iter().map(|role| role.as_str()).collect::<Vec<_>>().join(", ");
                 let message = format!("there is no role {}: give one of {roles}", Quoted(&create.role));
                 Problem::new(Code::BadRequest, message).in_field("role")
             })?;
             let now = u64::try_from(wall_seconds()).unwrap_or_default();
+            let mut lease = create.lease.as_deref().map(parse::name).transpose()?;
+            let of_app = lease.take_if(|_| role == Role::App).map(Ok);
+            let listed = create.leases.iter().flatten().map(|text| parse::name(text));
+            let leases = of_app.into_iter().chain(listed).collect::<Result<Vec<_>, _>>();
+            let leases = leases.map_err(|problem| problem.in_field("leases"))?;
+            // An app without leases uses the lease of its own name.
+            if role == Role::App && leases.is_empty() {
+                parse::name(&create.principal).map_err(|problem| problem.in_field("principal"))?;
+            }
             let credential = Credential {
                 hash: hash(&create.hash)?,
                 principal: parse::holder_in("principal", &create.principal)?,
                 role,
                 namespace: create.namespace.as_deref().map(parse::namespace).transpose()?,
-                lease: create.lease.as_deref().map(parse::name).transpose()?,
+                lease,
+                leases,
                 audience,
                 expires: create.valid_for_ms.map(|valid| now.saturating_add(valid.div_ceil(1_000))),
                 revoked: false,

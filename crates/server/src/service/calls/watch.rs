@@ -37,11 +37,7 @@ impl Service {
         if self.is_stopping() {
             return Err(stopping());
         }
-        self.permit(
-            caller,
-            identity::Operation::Watch,
-            rights::one_or_all(&watch.namespace, watch.name.as_deref()),
-        )?;
+        self.permit(caller, identity::Operation::Watch, rights::scope_of_watch(watch))?;
         let (watched, only) = self.widened(prepare::watched(watch)?);
         let reply = Box::new(move |begun| responder.respond(CallResult::Watching(begun)));
         let id = self.backend.watch(watched, watch.after.map(Revision), wake, reply);
@@ -106,7 +102,10 @@ impl WatchHandle {
         let pulled = self.service.backend.pull(self.id, limit);
         let pulled = pulled.map_err(|why| responses::unwatchable(why, rand::random()))?;
         let is_wanted = |event: &&Event| {
-            self.only.as_ref().is_none_or(|only| event.what.key().is_none_or(|key| is_of(only, key)))
+            event.what.key().is_none_or(|key| {
+                self.caller.principal.sees(key.name.as_str())
+                    && self.only.as_ref().is_none_or(|only| is_of(only, key))
+            })
         };
         let events = pulled.events.iter().filter(is_wanted).filter_map(convert::event_of).collect();
         Ok((events, pulled.more))

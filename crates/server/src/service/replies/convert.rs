@@ -200,6 +200,7 @@ pub(in crate::service) fn tokens_of(credentials: &BTreeMap<CredentialId, Credent
         role: it.role.to_string(),
         namespace: it.namespace.as_ref().map(ToString::to_string),
         lease: it.lease.as_ref().map(ToString::to_string),
+        leases: (!it.leases.is_empty()).then(|| it.leases.iter().map(ToString::to_string).collect()),
         expires_in_ms: it.expires.map(|at| at.saturating_sub(now).saturating_mul(1_000)),
         revoked: it.revoked,
         claims_per_second: it.claims_per_second,

@@ -1,5 +1,6 @@
 //! The times in replies: how long a holder may rely on a grant, when to extend, and when to retry.
 
+use api::wire::Reply;
 use lease::{Time, Ttl};
 
 /// Jitter of the extend time, in percent. Without it, holders that claimed together would always
@@ -34,6 +35,21 @@ pub(crate) fn aligned_ms(after_ms: u64, arrived: Time, ttl: Ttl, held: u64) -> u
     let most_ms = lease::patience_for(ttl).as_millis().min(busy_ms);
     let Some(grid_ms) = GRIDS_MS.into_iter().find(|grid_ms| *grid_ms <= most_ms) else { return after_ms };
     after_ms - (Time::ZERO.until(arrived).as_millis() + after_ms) % grid_ms
+}
+
+/// Lowers `extend_after_ms` to `max_ms` in each grant of the reply.
+pub(crate) fn limit_extend_after(reply: &mut Reply, max_ms: u64) {
+    let grants = match reply {
+        Reply::Granted(grant) => std::slice::from_mut(grant),
+        Reply::Grants(grants) => grants,
+        Reply::Bulk(replies) => {
+            return replies.iter_mut().for_each(|reply| limit_extend_after(reply, max_ms));
+        }
+        _ => return,
+    };
+    for grant in grants {
+        grant.extend_after_ms = grant.extend_after_ms.min(max_ms);
+    }
 }
 
 /// When to retry, in milliseconds: `base` with up to 50% jitter, and at least 1. The jitter keeps

@@ -14,6 +14,7 @@ fn set(version: u64, revoked: bool) -> Command {
         role: lease::Role::Operator,
         namespace: None,
         lease: None,
+        leases: Vec::new(),
         audience: 1,
         expires: None,
         revoked,

@@ -40,6 +40,9 @@ fn limits(owner: &str, field: &str) -> Value {
             let items = string(name(NAME_BYTES_MAX));
             json!({"items": items, "minItems": 2, "maxItems": CLAIM_NAMES_MAX, "uniqueItems": true})
         }
+        ("CreateToken", "leases") => {
+            json!({"items": string(name(NAME_BYTES_MAX)), "maxItems": lease::APP_LEASES_MAX})
+        }
         (_, "prefix") => text(NAME_BYTES_MAX),
         (_, "value") => text(VALUE_BYTES_MAX),
         (_, "why") => with(text(WHY_BYTES_MAX), "pattern", format!("^[^{HIDDEN}]*$")),
@@ -56,7 +59,7 @@ fn limits(owner: &str, field: &str) -> Value {
         (_, "history_max") => range(0, HISTORY_MAX as u64),
         (_, "claims_per_second") => range(1, u32::MAX.into()),
         (_, "hash") => json!({"pattern": "^[0-9a-f]{64}$"}),
-        (_, "role") => json!({"enum": Role::ALL.map(Role::as_str)}),
+        (_, "role") => json!({"enum": Role::KNOWN.iter().map(|role| role.as_str()).collect::<Vec<_>>()}),
         _ => Value::Null,
     }
 }

@@ -1,0 +1,209 @@
+//! The Rust client's elections and test kit, against a real server.
+
+use std::future::pending;
+use std::time::Duration;
+
+use tenure_client::testing::TestServer;
+use tenure_client::{Acquire, Code, Election, Error, GetQueue, LossReason, Revoke, Session, Term};
+use tokio::sync::{mpsc, oneshot};
+use tokio::task::JoinHandle;
+
+const NAME: &str = "billing/1";
+
+async fn start() -> (TestServer, Session) {
+    let server = TestServer::start_program(env!("CARGO_BIN_EXE_tenure")).unwrap();
+    let session = server.session().await.unwrap().with_deadline(Duration::from_secs(30));
+    (server, session)
+}
+
+fn election(session: &Session, holder: &str) -> Election {
+    // No test may succeed by waiting for an expiry.
+    session.election(NAME).namespace("default").holder(holder).ttl(Duration::from_secs(300))
+}
+
+async fn in_time<T>(future: impl Future<Output = T>) -> T {
+    tokio::time::timeout(Duration::from_secs(60), future).await.expect("timed out")
+}
+
+async fn until(condition: impl AsyncFn() -> bool) {
+    in_time(async {
+        while !condition().await {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    })
+    .await;
+}
+
+async fn waiters(session: &Session) -> Vec<String> {
+    let queue = GetQueue { namespace: "default".to_owned(), name: NAME.to_owned(), ..GetQueue::default() };
+    session.queue(queue).await.unwrap().waiters.into_iter().map(|waiter| waiter.holder).collect()
+}
+
+async fn held_token(session: &Session) -> Option<u64> {
+    session.get("default", NAME).await.unwrap().held.map(|held| held.token)
+}
+
+async fn revoke(session: &Session, token: u64) {
+    let (namespace, name, why) = ("default".to_owned(), NAME.to_owned(), "drill".to_owned());
+    session.revoke(Revoke { namespace, name, token, why, ..Revoke::default() }).await.unwrap();
+}
+
+/// A running `lead`. Each work lasts until the test ends it.
+struct Service {
+    works: mpsc::UnboundedReceiver<(Term, oneshot::Sender<Result<u8, Error>>)>,
+    shutdown: oneshot::Sender<()>,
+    outcome: JoinHandle<Result<Option<u8>, Error>>,
+}
+
+impl Service {
+    fn start(election: &Election) -> Service {
+        let ((started, works), (shutdown, stop)) = (mpsc::unbounded_channel(), oneshot::channel());
+        let work = move |term| {
+            let (finish, result) = oneshot::channel();
+            started.send((term, finish)).unwrap();
+            async { result.await.unwrap_or(Ok(0)) }
+        };
+        let election = election.clone();
+        Service { works, shutdown, outcome: tokio::spawn(async move { election.lead(stop, work).await }) }
+    }
+
+    async fn next_work(&mut self) -> (Term, oneshot::Sender<Result<u8, Error>>) {
+        in_time(self.works.recv()).await.expect("lead has returned")
+    }
+}
+
+#[tokio::test]
+async fn tasks_of_one_session_queue() {
+    let (_server, session) = start().await;
+    let first = session.hold_queued(Acquire::new(NAME, "h")).await.unwrap();
+    assert_eq!(first.slot(), None, "the name only looks like a slot");
+    let (second, ()) = tokio::join!(in_time(session.hold_queued(Acquire::new(NAME, "h"))), async {
+        until(async || waiters(&session).await == ["h"]).await;
+        first.release().await.unwrap();
+    });
+    assert_eq!(held_token(&session).await, Some(second.unwrap().token()));
+}
+
+#[tokio::test]
+async fn observer_follows_campaign_proclaim_and_resign() {
+    let (_server, session) = start().await;
+    let (alice, bob) = (election(&session, "alice").value("a1"), election(&session, "bob").value("b1"));
+    let mut observer = alice.observe();
+    let mut next = async || in_time(observer.next()).await.unwrap().map(|it| (it.holder, it.value.unwrap()));
+    assert_eq!(next().await, None);
+    let term = alice.campaign().await.unwrap();
+    assert_eq!(alice.campaign().await.unwrap().token(), term.token());
+    assert_eq!(next().await, Some(("alice".to_owned(), "a1".to_owned())));
+    alice.proclaim("a2").await.unwrap();
+    assert_eq!(next().await, Some(("alice".to_owned(), "a2".to_owned())));
+    let (won, ()) = tokio::join!(in_time(bob.campaign()), async {
+        until(async || waiters(&session).await == ["bob"]).await;
+        alice.resign().await.unwrap();
+    });
+    let leader = alice.leader().await.unwrap().unwrap();
+    assert_eq!((leader.token, leader.value.as_deref()), (won.unwrap().token(), Some("b1")));
+    assert!(term.is_cancelled());
+    assert!(matches!(alice.proclaim("a3").await, Err(Error::Refused(problem)) if problem.code == Code::Lost));
+}
+
+#[tokio::test]
+async fn guard_has_notice_of_a_revoke_while_it_is_held() {
+    let (_server, session) = start().await;
+    let guard =
+        session.hold(Acquire { ttl: Duration::from_secs(300), ..Acquire::new(NAME, "h") }).await.unwrap();
+    revoke(&session, guard.token()).await;
+    assert!(matches!(in_time(guard.until_ending()).await, LossReason::Revoked { .. }));
+    assert!(guard.is_held());
+}
+
+#[tokio::test]
+async fn lead_campaigns_again_after_a_loss_and_a_revoke() {
+    let (server, session) = start().await;
+    let mut service = Service::start(&election(&session, "h"));
+    let (first, finish) = service.next_work().await;
+    server.lose_in("default", NAME).await.unwrap();
+    in_time(first.cancelled()).await;
+    assert_eq!(held_token(&session).await, None, "the next term must wait for the work");
+    finish.send(Err(Error::Unavailable(tenure_client::Unavailable::Closed))).unwrap();
+
+    let (second, finish) = service.next_work().await;
+    revoke(&session, second.token()).await;
+    in_time(second.cancelled()).await;
+    assert_eq!(held_token(&session).await, Some(second.token()), "the release must wait for the work");
+    drop(finish);
+
+    let (third, finish) = service.next_work().await;
+    assert!(first.token() < second.token() && second.token() < third.token());
+    finish.send(Ok(42)).unwrap();
+    assert_eq!(in_time(service.outcome).await.unwrap(), Ok(Some(42)));
+    assert_eq!(held_token(&session).await, None);
+}
+
+#[tokio::test]
+async fn shutdown_extends_until_the_work_has_ended() {
+    let (_server, session) = start().await;
+    let mut service = Service::start(&election(&session, "h"));
+    let (term, finish) = service.next_work().await;
+    service.shutdown.send(()).unwrap();
+    in_time(term.cancelled()).await;
+    let before = term.safe_until();
+    until(async || term.safe_until() > before).await;
+    drop(finish);
+    assert_eq!(in_time(service.outcome).await.unwrap(), Ok(None));
+    assert_eq!(held_token(&session).await, None);
+}
+
+#[tokio::test]
+async fn close_releases_only_if_the_work_ends() {
+    for ends in [true, false] {
+        let (server, session) = start().await;
+        let mut service = Service::start(&election(&session, "h"));
+        let (term, finish) = service.next_work().await;
+        let mut finish = Some(finish);
+        tokio::join!(in_time(session.close()), async {
+            in_time(term.cancelled()).await;
+            finish.take_if(|_| ends);
+        });
+        drop(finish);
+        assert_eq!(in_time(service.outcome).await.unwrap(), Ok(None));
+        let reader = server.session().await.unwrap();
+        until(async || held_token(&reader).await.is_none() == ends).await;
+    }
+}
+
+#[tokio::test]
+async fn lead_outlasts_an_outage_and_a_cooldown() {
+    let (server, session) = start().await;
+    let guard = session.hold(Acquire::new(NAME, "other")).await.unwrap();
+    guard.release_with_cooldown(Duration::from_millis(500)).await.unwrap();
+    let election = election(&session, "h").ttl(Duration::from_secs(2));
+    let mut service = Service::start(&election);
+    let (term, finish) = service.next_work().await;
+    server.stop().unwrap();
+    in_time(term.cancelled()).await;
+    drop(finish);
+    until(async || election.health().healthy && !election.health().leading).await;
+    server.resume().unwrap();
+    assert!(service.next_work().await.0.token() > term.token());
+}
+
+#[tokio::test]
+async fn failed_lead_is_unhealthy() {
+    let (_server, session) = start().await;
+    let election = election(&session, "h").ttl(Duration::from_millis(1));
+    let outcome = in_time(election.lead(pending::<()>(), async |_| Ok::<(), Error>(()))).await;
+    assert!(matches!(outcome, Err(Error::Refused(problem)) if problem.code == Code::BadTtl));
+    assert!(!election.health().healthy);
+}
+
+#[tokio::test]
+async fn kit_reports_a_missing_program_and_a_free_lease() {
+    assert!(TestServer::start_program("/nonexistent/tenure").unwrap_err().to_string().contains("TENURE_BIN"));
+    let (server, _session) = start().await;
+    assert!(
+        matches!(server.lose(NAME).await, Err(Error::Refused(problem)) if problem.code == Code::NotFound)
+    );
+    let address = server.endpoint().to_string();
+    drop(server);
+    assert!(std::net::TcpStream::connect(address).is_err());
+}

@@ -1,0 +1,162 @@
+//! An app sees and changes only its own leases. `identity` tests which calls it may make; these
+//! tests cover the calls that it may make, and that could reach other leases.
+
+use std::io::{BufRead, BufReader};
+
+use serde_json::{Value, json};
+use support::ask;
+use support::guarded::Guarded;
+
+/// Other applications' leases, which sort before, between and after those of `billing`.
+const FOREIGN: [&str; 5] = ["bill", "billing-x", "billing2", "billing2/a", "payroll"];
+const OWN: [&str; 3] = ["billing", "billing/a", "billing/b"];
+
+fn app(guarded: &Guarded, more: Value) -> String {
+    let mut fields = more;
+    fields["namespace"] = "prod".into();
+    guarded.token("billing", "app", &fields).1
+}
+
+/// Claims a lease as the operator, and returns the body of its release.
+fn claimed(guarded: &Guarded, namespace: &str, name: &str) -> Value {
+    let granted = guarded.claim(&guarded.admin, namespace, name, "secret-holder");
+    json!({"namespace": namespace, "name": name, "token": granted.json()["token"], "instance": "7"})
+}
+
+fn release(guarded: &Guarded, grant: &Value) {
+    assert_eq!(guarded.post(Some(&guarded.admin), "/v1/release", grant).status, 200);
+}
+
+fn names(items: &Value) -> Vec<&str> {
+    items.as_array().unwrap().iter().map(|item| item["name"].as_str().unwrap()).collect()
+}
+
+#[test]
+fn replicas_share_a_token_and_the_audit_log_names_both() {
+    let guarded = Guarded::start();
+    let token = app(&guarded, json!({}));
+    assert_eq!(guarded.claim(&token, "prod", "billing/leader", "pod-7").status, 200);
+    assert_eq!(guarded.claim(&token, "prod", "billing/leader", "pod-8").problem().1, "held");
+    guarded.audited("the grant is in the audit log", |line| {
+        line["who"] == "billing" && line["role"] == "app" && line["holder"] == "pod-7"
+    });
+    assert_eq!(guarded.get(Some(&token), "/v1/whoami").json()["leases"], json!(["billing"]));
+}
+
+#[test]
+fn list_and_count_show_only_own_leases() {
+    let guarded = Guarded::start();
+    for name in FOREIGN.into_iter().chain(OWN) {
+        claimed(&guarded, "prod", name);
+        claimed(&guarded, "other", name);
+    }
+    let (one, two) = (app(&guarded, json!({})), app(&guarded, json!({"leases": ["payroll", "billing/a"]})));
+    for (token, query, expected) in [
+        (&one, "", &OWN[..]),
+        (&one, "prefix=bill", &OWN),
+        (&one, "prefix=billing", &OWN),
+        (&one, "prefix=billing/", &OWN[1..]),
+        (&one, "holder=secret-holder", &OWN),
+        (&two, "", &["billing/a", "payroll"]),
+        (&two, "prefix=b", &["billing/a"]),
+    ] {
+        let page = guarded.get(Some(token), &format!("/v1/leases?{query}")).json();
+        assert_eq!(names(&page["leases"]), expected, "{query}");
+        assert_eq!(guarded.get(Some(token), &format!("/v1/count?{query}")).json()["held"], expected.len());
+    }
+    assert_eq!(guarded.get(Some(&one), "/v1/leases?prefix=billing2").status, 403);
+
+    // No page is short, and none follows the last own lease.
+    let first = guarded.get(Some(&one), "/v1/leases?limit=2").json();
+    let path = format!("/v1/leases?limit=1&after={}", first["next"].as_str().unwrap());
+    let last = guarded.get(Some(&one), &path).json();
+    assert_eq!([names(&first["leases"]), names(&last["leases"])].concat(), OWN);
+    assert!(last["next"].is_null(), "{last}");
+}
+
+#[test]
+fn history_and_watch_show_only_own_leases() {
+    let guarded = Guarded::start();
+    let token = app(&guarded, json!({}));
+    for name in ["billing"].into_iter().chain(FOREIGN) {
+        release(&guarded, &claimed(&guarded, "prod", name));
+    }
+    let ends = guarded.get(Some(&token), "/v1/history?namespace=prod&limit=1").json();
+    assert_eq!(names(&ends["ends"]), ["billing"]);
+
+    claimed(&guarded, "prod", "billing/last");
+    let expected = ["billing", "billing", "billing/last"];
+    let stream = BufReader::new(guarded.begin(&token, "GET /v1/watch?namespace=prod&after=0"));
+    let data =
+        stream.lines().filter_map(|line| serde_json::from_str(line.unwrap().strip_prefix("data: ")?).ok());
+    assert_eq!(names(&Value::Array(data.take(3).collect())), expected);
+
+    let mut session = guarded.session(&token);
+    ask(&mut session, 1, "watch", json!({"namespace": "prod", "prefix": "bill", "after": "0"}));
+    let mut events = Vec::new();
+    while events.len() < 3 {
+        events.extend(session.next()["push"]["events"]["events"].as_array().unwrap().clone());
+    }
+    assert_eq!(names(&Value::Array(events)), expected);
+}
+
+/// A call names the app's lease, but the token of another grant, with that grant's instance.
+#[test]
+fn foreign_token_looks_like_one_that_was_never_issued() {
+    let guarded = Guarded::start();
+    let token = app(&guarded, json!({}));
+    let [held, ended, elsewhere] = [("prod", "payroll"), ("prod", "billing2"), ("other", "billing")]
+        .map(|(ns, name)| claimed(&guarded, ns, name));
+    release(&guarded, &ended);
+    let mut session = guarded.session(&token);
+    let mut ids = 1..;
+    for (call, more) in [
+        ("extend", json!({"instance": "7", "value": "x"})),
+        ("release", json!({"instance": "7"})),
+        ("transfer", json!({"instance": "7", "to": "pod-7", "force": true})),
+        ("revoke", json!({})),
+        ("check", json!({})),
+    ] {
+        let mut reply_to = |grant: &Value| {
+            let mut body = more.clone();
+            (body["namespace"], body["name"], body["token"]) =
+                ("prod".into(), "billing".into(), grant.clone());
+            let error = ask(&mut session, ids.next().unwrap(), call, body)["error"].clone();
+            assert_eq!(error["code"], "lost", "{call}: {error}");
+            error.to_string().replace(&format!("token {}", grant.as_str().unwrap()), "token N")
+        };
+        let never_issued = reply_to(&"999".into());
+        for grant in [&held, &ended, &elsewhere] {
+            assert_eq!(reply_to(&grant["token"]), never_issued, "{call} with {grant}");
+        }
+    }
+    let after = guarded.get(Some(&guarded.admin), "/v1/leases/prod/payroll").json();
+    assert_eq!(after["held"]["token"], held["token"]);
+    assert!(after["held"]["ending"].is_null() && after["held"]["value"].is_null(), "{after}");
+}
+
+#[test]
+fn claim_of_several_needs_the_right_to_each() {
+    let guarded = Guarded::start();
+    let token = app(&guarded, json!({}));
+    let claim = |names| {
+        guarded.post(
+            Some(&token),
+            "/v1/claim",
+            &json!({"namespace": "prod", "names": names, "holder": "pod-7"}),
+        )
+    };
+    assert_eq!(claim(["billing/a", "payroll"]).status, 403);
+    assert_eq!(claim(["billing/a", "billing/b"]).status, 200);
+}
+
+#[test]
+fn welcome_names_the_holder_only_for_a_unit() {
+    let guarded = Guarded::start();
+    let unit = guarded.token("mysql/0", "unit", &json!({"namespace": "prod"})).1;
+    for (token, holder) in [(unit, json!("mysql/0")), (app(&guarded, json!({})), Value::Null)] {
+        assert_eq!(guarded.get(Some(&token), "/v1/hello").json()["holder"], holder);
+        let hello = ask(&mut guarded.session(&token), 1, "hello", json!({"version": 1, "agent": "test"}));
+        assert_eq!(hello["welcome"]["holder"], holder);
+    }
+}
