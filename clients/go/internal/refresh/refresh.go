@@ -11,7 +11,7 @@ import (
 const (
 	// patience is how long a caller prefers a fresh result to the last good one.
 	patience = 250 * time.Millisecond
-	// A load that is overdue by this long is abandoned, and another one starts.
+	// If a load is overdue by this long, another one starts beside it.
 	overdueMax = 2 * time.Second
 	// loadsMax limits the loads that hang, because each can occupy a thread.
 	loadsMax = 16
@@ -23,9 +23,12 @@ type Value[T any] struct {
 	last    *T          // the last good result
 	loading *loading[T] // the newest load, while it runs
 	loads   int         // all loads that run
+	started uint64      // the number of the newest load
+	stored  uint64      // the number of the load that has set last
 }
 
 type loading[T any] struct {
+	number  uint64
 	overdue time.Time
 	done    chan struct{} // closed when result and err are set
 	result  T
@@ -42,7 +45,8 @@ func (v *Value[T]) Get(ctx context.Context, load func() (T, error)) (T, error) {
 	v.mu.Lock()
 	if v.loading == nil || time.Since(v.loading.overdue) > overdueMax && v.loads < loadsMax {
 		v.loads++
-		v.loading = &loading[T]{overdue: time.Now().Add(patience), done: make(chan struct{})}
+		v.started++
+		v.loading = &loading[T]{number: v.started, overdue: time.Now().Add(patience), done: make(chan struct{})}
 		go v.run(v.loading, load)
 	}
 	current, last := v.loading, v.last
@@ -72,11 +76,10 @@ func (v *Value[T]) run(current *loading[T], load func() (T, error)) {
 	defer v.mu.Unlock()
 	v.loads--
 	close(current.done)
-	if v.loading != current {
-		return // The result must not replace that of a later load.
+	if v.loading == current {
+		v.loading = nil
 	}
-	v.loading = nil
-	if current.err == nil {
-		v.last = &current.result
+	if current.err == nil && current.number > v.stored {
+		v.last, v.stored = &current.result, current.number
 	}
 }
