@@ -66,9 +66,10 @@ func nameOrVariable(given, variable string, limit int) (string, error) {
 	// An empty value is often a failed substitution. With the default namespace instead, this program
 	// could run beside the holder in the intended one.
 	shown := strconv.Quote(value)
-	if len(value) > limit {
+	if len(value) > limit || credentials.IsSecret(value) {
 		shown = fmt.Sprint(len(value), " bytes long") // It may be a misplaced secret.
-	} else if value != "" && utf8.ValidString(value) && !badName.MatchString(value) {
+	}
+	if value != "" && len(value) <= limit && utf8.ValidString(value) && !badName.MatchString(value) {
 		return value, nil
 	}
 	return "", invalid("bad_name", "%s is %s: give 1 to %d bytes of UTF-8 without surrounding "+

@@ -31,8 +31,8 @@ type Health struct {
 //
 // Lead cancels the context of work after a loss, a revoke or a shutdown, and waits for work to
 // return. Only then does it release the lease and campaign again, so two works never overlap. It
-// logs the error of a cancelled work. If work returns by itself, or after it has unlocked the lease,
-// Lead releases the lease and returns the error of work.
+// logs the error of a cancelled work. If work returns without such a cancellation, Lead releases the
+// lease and returns the error of work. That also applies if work has unlocked the lease itself.
 //
 // Lead waits through outages and cooldowns. It fails with [ErrInvalid], with [ErrOtherCluster], and
 // with [ErrRefused] if the credential is forbidden or every endpoint rejects it.
@@ -119,8 +119,8 @@ func (e *Election) runTerm(ctx context.Context, lease *Lease, work Work) (isFina
 	})
 	term, stop := whileHeld(term, lease)
 	defer stop()
+	go lease.watchGrant(term)
 	go func() {
-		lease.watchGrant(term)
 		if err := e.client.cluster.awaitOtherCluster(term, clock.Never); err != nil {
 			cancel(err)
 		}
@@ -131,7 +131,9 @@ func (e *Election) runTerm(ctx context.Context, lease *Lease, work Work) (isFina
 	if cause := context.Cause(term); errors.Is(cause, ErrOtherCluster) {
 		foreign = cause
 	}
-	wasCancelled := ctx.Err() != nil || foreign != nil || lease.isEnding() && lease.Err() != ErrReleased
+	// The first cause counts: a work that unlocks its lease after a revoke has not ended by itself.
+	wasTaken := lease.isEnding() && context.Cause(lease.ending) != ErrReleased
+	wasCancelled := ctx.Err() != nil || foreign != nil || wasTaken
 	if term.Err() != nil && (errors.Is(err, term.Err()) || errors.Is(err, context.Cause(term))) {
 		err = nil
 	}

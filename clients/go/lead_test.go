@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -152,4 +153,44 @@ func TestLeadFailsOnlyIfEveryEndpointRejectsIt(t *testing.T) {
 	err := receive(t, lead(t, open(t, f.config)).result)
 	is(t, err, tenure.ErrRefused)
 	equal(t, as[*tenure.Error](t, err).Code, "unauthenticated")
+}
+
+func TestLeadCampaignsAgainIfARevokedWorkUnlocks(t *testing.T) {
+	f := setUp(t)
+	c := lead(t, f.Client, longTTL)
+	first := receive(t, c.terms)
+	check(f.Revoke(ctx, "a", first.Token(), tenure.RevokeOptions{}))
+	receive(t, first.Ending())
+	check(first.Unlock(ctx))
+	c.finish <- nil
+	select {
+	case err := <-c.result:
+		t.Fatalf("Lead has returned %v", err)
+	case second := <-c.terms:
+		check(second.Unlock(ctx)) // Without a revoke, the work ends the call.
+	}
+	broken := errors.New("broken")
+	c.finish <- broken
+	is(t, receive(t, c.result), broken)
+}
+
+// A client that gives up a member sends a hello before its next request there.
+func TestFailedWatchOfATermKeepsTheMember(t *testing.T) {
+	f := setUp(t)
+	var watches, hellos atomic.Int64
+	proxy := proxyTo(f.config.Endpoints[0])
+	f.config.Endpoints = []string{serve(t, "127.0.0.1:0", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case "/v1/watch":
+			watches.Add(1)
+			w.WriteHeader(http.StatusBadGateway)
+			return
+		case "/v1/hello":
+			hellos.Add(1)
+		}
+		proxy.ServeHTTP(w, r)
+	}))}
+	term := receive(t, lead(t, connect(t, f.config), longTTL).terms)
+	until(t, func() bool { return watches.Load() > hellos.Load() })
+	check(term.ctx.Err())
 }

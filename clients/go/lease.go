@@ -17,8 +17,8 @@ type Lease struct {
 	ctx      context.Context // its cause says why belief has ended
 	cancel   context.CancelCauseFunc
 
-	ending   context.Context // a child of ctx that also ends at the notice of a revoke
-	announce context.CancelFunc
+	ending   context.Context // a child of ctx that also ends, with ErrRevoked, at the notice of a revoke
+	announce context.CancelCauseFunc
 
 	// dependents has the contexts of whileHeld as keys. They are cancelled before the release.
 	dependents sync.Map
@@ -48,7 +48,7 @@ func (h handover) cooldownLeft() time.Duration { return max(h.cooldown, h.cooldo
 func newLease(ctx context.Context, c *claimant, b belief) *Lease {
 	l := &Lease{claimant: c, since: clock.Now(), belief: b, settled: make(chan struct{})}
 	l.ctx, l.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
-	l.ending, l.announce = context.WithCancel(l.ctx)
+	l.ending, l.announce = context.WithCancelCause(l.ctx)
 	return l
 }
 

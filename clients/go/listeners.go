@@ -3,8 +3,8 @@ package tenure
 import "sync"
 
 // listeners limits how many abandoned claims stay open at one member. The client closes the others,
-// but a stalled member can still execute them when it resumes. The end of an open claim is the sign
-// of that, and starts the search for their grants.
+// but a stalled member can still execute them when it resumes. When an open claim ends, the member may
+// have resumed, so the search for the grants of the closed claims starts.
 type listeners struct {
 	mu       sync.Mutex
 	open     map[*attempt]bool // at most listenersMax

@@ -27,6 +27,7 @@ type gateway struct {
 	address  string
 	target   atomic.Pointer[httputil.ReverseProxy]
 	requests atomic.Int64
+	watches  atomic.Int64 // requests for a watch that have a server
 }
 
 func startGateway(t *testing.T) *gateway {
@@ -34,6 +35,9 @@ func startGateway(t *testing.T) *gateway {
 	g.address = serve(t, "127.0.0.1:0", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		g.requests.Add(1)
 		if target := g.target.Load(); target != nil {
+			if r.URL.Path == "/v1/watch" {
+				g.watches.Add(1)
+			}
 			target.ServeHTTP(w, r)
 		} else {
 			w.WriteHeader(http.StatusBadGateway)
@@ -73,6 +77,7 @@ func TestWaitingCallsFailIfEveryEndpointHasAnotherCluster(t *testing.T) {
 	client := connect(t, f.config)
 	leader := lead(t, client, longTTL)
 	term := receive(t, leader.terms)
+	until(t, func() bool { return first.watches.Load() > 0 }) // This stream stays open.
 
 	first.target.Store(proxyTo(other.members[0].Clients))
 	c := lead(t, client)
@@ -129,6 +134,8 @@ func TestDefaultHolder(t *testing.T) {
 	t.Setenv("TENURE_HOLDER", "variable")
 	equal(t, holder(s.config), "variable")
 	is(t, receive(t, lead(t, open(t, unit)).result), tenure.ErrRefused)
+	t.Setenv("TENURE_HOLDER", "tenure-token-s3cret\n")
+	equal(t, strings.Contains(failure(tenure.Open(s.config)).Error(), "s3cret"), false)
 	t.Setenv("TENURE_HOLDER", "")
 	is(t, failure(tenure.Open(s.config)), tenure.ErrInvalid)
 	s.config.Holder = "client"

@@ -58,7 +58,7 @@ func (l *Lease) noteRevoke(reason string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.reason = cmp.Or(reason, l.reason)
-	l.announce()
+	l.announce(ErrRevoked)
 }
 
 // noteEnd ends belief in a grant that the cluster has ended. end can be nil.
@@ -67,10 +67,18 @@ func (l *Lease) noteEnd(end *End) {
 	_ = l.end(l.lostBy(&Error{Kind: ErrRefused, Problem: problem}), handover{})
 }
 
-// watchGrant learns of a revoke before the next extend does. The extends remain the safeguard, so it
-// gives up silently if the cluster refuses the watch, or a proxy buffers it.
+// watchGrant learns of a revoke before the next extend does. The extends remain the safeguard, so a
+// failure here only delays the notice.
 func (l *Lease) watchGrant(ctx context.Context) {
-	for problemOf(l.followGrant(ctx)).is("compacted", "index_ahead") && clock.SleepUntil(ctx, clock.Now()+backoffMin) {
+	for pause := backoffMin; ; pause = min(2*pause, campaignPauseMax) {
+		start := clock.Now()
+		err := l.followGrant(ctx)
+		if clock.Now()-start > campaignPauseMax {
+			pause = backoffMin // A proxy may close every idle stream.
+		}
+		if problemOf(err).is("forbidden") || !clock.SleepUntil(ctx, clock.Now()+pause) {
+			return
+		}
 	}
 }
 
@@ -86,16 +94,13 @@ func (l *Lease) followGrant(ctx context.Context) error {
 	case state.Held.Ending != nil:
 		l.noteRevoke(*state.Held.Ending)
 	}
-	for event, err := range client.Watch(ctx, l.Name(), state.Revision) {
+	return client.watchOnce(ctx, l.Name(), state.Revision, func(event Event) {
 		switch {
-		case err != nil:
-			return err
 		case event.Token != l.Token():
 		case event.Kind == "ending":
 			l.noteRevoke(event.Reason)
 		case event.Kind == "ended":
 			l.noteEnd(&End{Holder: event.Holder, Token: event.Token, Why: event.Why, Reason: event.Reason})
 		}
-	}
-	return nil
+	})
 }
