@@ -117,5 +117,8 @@ async def late_answer_does_not_release_the_grant_of_a_call_in_flight(rig: Rig) -
     rig.cluster.on("acquire", crosses_the_late_answer, rig.cluster.answer)
     guard = await rig.client.take("acquire")
     await asyncio.sleep(1)
-    released = [call.body["token"] for call in rig.cluster.calls("release")]
+    # A search for a lost grant may try this token with its own instance. The cluster refuses that.
+    instance = rig.cluster.calls("acquire")[-1].body["instance"]
+    releases = [call.body for call in rig.cluster.calls("release")]
+    released = [body["token"] for body in releases if body.get("instance", instance) == instance]
     assert guard.token not in released, "the program got a grant that the client has released"
