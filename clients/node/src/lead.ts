@@ -113,7 +113,9 @@ export class Leadership {
         if (outcome) return outcome.result;
       } finally {
         this.term = undefined;
-        await keeper.giveUp().catch(() => {}); // A failed release continues in the background.
+        // The release continues in the background if it fails, or cannot reach its cluster.
+        const release = keeper.giveUp().catch(() => {});
+        if (!this.session.cluster.otherCluster()) await release;
       }
       // Terms that end at once must not flood the cluster.
       await sleepUntil(keeper.since + BACKOFF_MIN, shutdown);

@@ -1,5 +1,13 @@
 import { now, sleepUntil } from "./clock.js";
-import { hasCode, isError, messageOf, refusalOf, warn } from "./errors.js";
+import {
+  LeaseLostError,
+  OtherClusterError,
+  hasCode,
+  isError,
+  messageOf,
+  refusalOf,
+  warn,
+} from "./errors.js";
 import { HeldLease } from "./held.js";
 import type { Keeper } from "./keeper.js";
 import type { Lease, Work } from "./lease.js";
@@ -29,16 +37,23 @@ export class Term {
     this.#cancellation.abort(reason);
   }
 
-  /** Has the outcome of the work if that ends by itself. Returns undefined after a cancellation. */
-  async run<T>(work: Work<T>): Promise<{ result: T } | undefined> {
+  /**
+   * Has the outcome of the work if that ends by itself. After a cancellation, it returns undefined,
+   * or throws the `OtherClusterError` that has caused it.
+   */
+  async run<T>(work: Work<T>): Promise<{ result: T | undefined } | undefined> {
     const { signal } = this.#cancellation;
     if (signal.aborted) return undefined;
     void this.#watch(this.keeper.scope.signal);
     try {
       const result = await enclose(this.keeper, work, this.lease);
-      return signal.aborted ? undefined : { result };
+      if (!this.#wasCancelled()) return { result };
     } catch (error) {
       if (!signal.aborted) throw error;
+      if (!this.#wasCancelled()) {
+        if (this.#isCancellation(error)) return { result: undefined };
+        throw error;
+      }
       if (!this.#isCancellation(error)) {
         const detail = (isError(error) && error.stack) || messageOf(error);
         warn(
@@ -46,8 +61,18 @@ export class Term {
           `the cancelled work of "${this.lease.name}" has failed: ${detail}`,
         );
       }
-      return undefined;
     }
+    if (signal.reason instanceof OtherClusterError) throw signal.reason;
+    return undefined;
+  }
+
+  /** The work's own release of its lease also aborts the signal, but is no cancellation. */
+  #wasCancelled(): boolean {
+    const { signal } = this.#cancellation;
+    return (
+      signal.aborted &&
+      (signal.reason instanceof LeaseLostError || signal.reason !== this.keeper.scope.signal.reason)
+    );
   }
 
   #isCancellation(error: unknown): boolean {
@@ -55,7 +80,10 @@ export class Term {
     return isError(error) && (error.name === "AbortError" || reasons.includes(error));
   }
 
-  /** Reports a revoke before the next extend does. A failure here only delays that notice. */
+  /**
+   * Reports a revoke before the next extend does, and cancels the work if every endpoint belongs to
+   * another cluster. Any other failure here only delays the notice.
+   */
   async #watch(signal: AbortSignal): Promise<void> {
     const { session } = this.keeper.claimant;
     const { name, token } = this.lease;
@@ -65,7 +93,11 @@ export class Term {
       pause = Math.min(2 * pause, CAMPAIGN_PAUSE_MAX)
     ) {
       try {
-        const { held, last_end, revision: after } = await session.get(name, signal);
+        const {
+          held,
+          last_end,
+          revision: after,
+        } = await session.get(name, signal, { isWaiting: true });
         if (held?.token === token && held.ending !== undefined) this.#onRevoke(held.ending);
         if (last_end?.token === token) this.#onEnd(last_end);
         const since = now();
@@ -79,6 +111,7 @@ export class Term {
           if (now() - since > pause) pause = BACKOFF_MIN; // A proxy may close every idle stream.
         }
       } catch (error) {
+        if (error instanceof OtherClusterError) return this.cancel(error);
         if (hasCode(refusalOf(error), "forbidden")) return;
       }
       await sleepUntil(now() + pause, signal);

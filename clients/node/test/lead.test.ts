@@ -119,6 +119,19 @@ describe("lead", { concurrency: true }, () => {
     );
   });
 
+  test("a work that releases its lease ends the call, except after a revoke", async (client) => {
+    let terms = 0;
+    const result = client.election("a").lead(LONG, async (lease) => {
+      if (++terms === 3) return "a third term";
+      await using held = lease;
+      if (terms === 2) throw new RangeError("broken");
+      await client.revoke("a", held.token);
+      await until(() => held.ending.aborted);
+      return "the revoked term";
+    });
+    await assert.rejects(result, RangeError);
+  });
+
   test("proclaim and resign act on the current term", async (client) => {
     const service = new Service(client.election("a"), { ...LONG, value: "1" });
     const { lease, finish } = await service.term(0);

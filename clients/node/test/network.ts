@@ -45,30 +45,39 @@ interface Relay {
   port: number;
   /** Drops the data of all open connections from now on, without closing them. */
   drop(): void;
+  /** Closes all open connections. */
+  cut(): void;
   /** Refuses new connections. */
   close(): void;
 }
 
-/** Forwards TCP connections, as a NAT does. */
+/** Forwards TCP connections, as a NAT does. It reads `target` for each new connection. */
 export async function startRelay(
   context: TestContext,
   host: string,
-  { members }: Servers,
+  target: Servers,
 ): Promise<Relay> {
+  const clients: net.Socket[] = [];
   let generation = 0;
   const forward = (from: net.Socket, to: net.Socket, own = generation): void => {
     from.on("data", (data) => own === generation && to.write(data));
     from.on("error", () => {}).on("close", () => to.destroy());
   };
   const listener = net.createServer((client) => {
-    const server = net.connect(Number(members[0].clients.split(":")[1]), "127.0.0.1");
+    clients.push(client);
+    const server = net.connect(Number(target.members[0].clients.split(":")[1]), "127.0.0.1");
     forward(client, server);
     forward(server, client);
   });
   context.after(() => listener.close());
   await once(listener.listen(0, host), "listening");
   const { port } = listener.address() as net.AddressInfo;
-  return { port, drop: () => (generation += 1), close: () => listener.close() };
+  return {
+    port,
+    drop: () => (generation += 1),
+    cut: () => clients.forEach((client) => client.destroy()),
+    close: () => listener.close(),
+  };
 }
 
 /** The operator's view of a server from `startSecured`. */

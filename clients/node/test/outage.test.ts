@@ -1,14 +1,14 @@
-// Calls that fail, with fake members.
+// Calls that fail, mostly with fake members.
 
 import assert from "node:assert/strict";
-import { setMaxListeners } from "node:events";
+import { once, setMaxListeners } from "node:events";
 import type { ServerResponse } from "node:http";
 import os from "node:os";
 import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { OtherClusterError, UnavailableError, UnknownOutcomeError, connect } from "tenure-client";
-import { fakeMember, suspend } from "./network.js";
-import { PATIENCE, until } from "./servers.js";
+import { fakeMember, startRelay, suspend } from "./network.js";
+import { LONG, PATIENCE, type Servers, start, until } from "./servers.js";
 
 function refuse(response: ServerResponse, status: number, code: string, message: string): void {
   response.writeHead(status).end(JSON.stringify({ error: { code, message } }));
@@ -56,6 +56,28 @@ describe("outages", { timeout: 2 * PATIENCE }, () => {
       assert.deepEqual([error.expected, error.found], ["old", "new"]);
     }
     assert(!election.health().healthy);
+  });
+
+  it("a term ends once every endpoint is in another cluster", async (context) => {
+    context.mock.method(process, "emitWarning", () => {});
+    await using own = await start(1);
+    await using other = await start(1);
+    const target: Servers = { ...own };
+    const relay = await startRelay(context, "127.0.0.1", target);
+    await using client = await connect({
+      endpoints: `127.0.0.1:${relay.port}`,
+      requestTimeoutMs: PATIENCE,
+    });
+    const switchTo = ({ members }: Servers): void => {
+      target.members = members;
+      relay.cut();
+    };
+    const result = client.election("a").lead(LONG, async ({ signal }) => {
+      switchTo(other);
+      await once(signal, "abort");
+    });
+    await assert.rejects(result, OtherClusterError);
+    switchTo(own); // This lets close finish the release.
   });
 
   it("an aborted lock releases its grant before its doubt ends", async (context) => {
