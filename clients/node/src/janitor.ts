@@ -14,8 +14,8 @@ export class Janitor {
   #running = 0;
   /** Starts each of the calls that wait for their turn. */
   readonly #turns: (() => void)[] = [];
-  /** The overdue requests that are still open: at most `LISTENERS_MAX`. */
-  #listeners = 0;
+  /** The overdue requests that are still open: at most `LISTENERS_MAX` at each member. */
+  readonly #listeners = new Set<Attempt>();
 
   /** `open` aborts when the client begins to close, and `cleanup` when it stops waiting. */
   constructor(
@@ -45,15 +45,23 @@ export class Janitor {
     }
   }
 
-  /** Waits for the late response to an attempt, and closes the attempt if none comes. */
+  /**
+   * Waits for the late response to an attempt, and closes the attempt if none comes. A stalled member
+   * can still execute a closed attempt when it resumes. If there is no room to keep the attempt open,
+   * the end of another one at that member is the sign of that.
+   */
   async listen(attempt: Attempt): Promise<void> {
     using scope = new Scope(this.open);
     void attempt.ended.then(() => scope.abort());
     const isOverdue = await sleepUntil(attempt.notAfter, scope.signal, { ref: false });
-    if (isOverdue && this.#listeners < LISTENERS_MAX) {
-      this.#listeners += 1;
+    const others = [...this.#listeners].filter(({ member }) => member === attempt.member);
+    if (isOverdue && others.length < LISTENERS_MAX) {
+      this.#listeners.add(attempt);
       await sleepUntil(now() + LISTEN_MAX, scope.signal, { ref: false });
-      this.#listeners -= 1;
+      this.#listeners.delete(attempt);
+    } else if (isOverdue) {
+      attempt.close();
+      await Promise.race(others.map(({ ended }) => ended));
     }
     if (attempt.endedAt === undefined) attempt.close();
     await attempt.ended;

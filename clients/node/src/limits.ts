@@ -59,7 +59,7 @@ export const BACKOFF_MAX = 10_000;
 export const RETURN_MAX = 500;
 /** How long the request of a claim stays open after its call has ended. */
 export const LISTEN_MAX = 600_000;
-/** The most such requests that stay open after their claim's deadline. */
+/** The most such requests to one member that stay open after their claim's deadline. */
 export const LISTENERS_MAX = 16;
 /** The most background releases and reads that run at a time. */
 export const CLEANUPS_MAX = 8;

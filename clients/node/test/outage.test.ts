@@ -132,6 +132,39 @@ describe("outages", { timeout: 2 * PATIENCE }, () => {
     for (const response of requests) response.destroy();
   });
 
+  // A member that resumes still executes the claims whose connections the client has closed.
+  it("closed claims are sought when their member resumes", async (context) => {
+    const claims = new Set<ServerResponse>();
+    let [reads, releases, hasResumed] = [0, 0, false];
+    const port = await fakeMember(context, ({ url }, response) => {
+      if (url === "/v1/claim")
+        return void claims.add(response.on("close", () => claims.delete(response)));
+      if (url === "/v1/release") releases += 1;
+      else reads += 1;
+      response.end(hasResumed ? '{"token":"7","held":{"holder":"h","token":"7"}}' : "{}");
+    });
+    await using client = await connect({
+      endpoints: `127.0.0.1:${port}`,
+      holder: "h",
+      requestTimeoutMs: PATIENCE,
+    });
+    for (let count = 1; count <= 18; count++) {
+      const aborter = new AbortController();
+      const before = claims.size;
+      const call = client.tryLock(`${count}`, { signal: aborter.signal }).catch(() => {});
+      while (claims.size <= before) await sleep(1, null, { signal: context.signal });
+      aborter.abort();
+      await call;
+      if (count < 17) continue;
+      // The second round lets every search for the claim that the first has closed come to nothing.
+      suspend(62_000);
+      await until(() => claims.size === 16 && reads >= count);
+    }
+    hasResumed = true;
+    for (const response of claims) refuse(response, 409, "held", "");
+    await until(() => (suspend(10_000), releases >= 2));
+  });
+
   it("an error states one outcome", async (context) => {
     let claims = 0;
     const port = await fakeMember(context, (request, response) => {
