@@ -44,6 +44,10 @@ class _Candidacy:
     leadership: Leadership | None = None
     running: threading.Lock = field(default_factory=threading.Lock)
 
+    def term(self) -> Term | None:
+        """The term of the running call of `lead`, until its work has ended."""
+        return self.leadership.term if self.leadership and self.running.locked() else None
+
 
 class Election:
     """One candidate, or an observer. Created by `session.election`."""
@@ -80,9 +84,20 @@ class Election:
         await guard.set_value(value)
 
     async def resign(self) -> None:
-        """Ends this candidate's term, as `guard.release` does. Without a term, it does nothing."""
-        if (guard := self._own.guard) is not None:
-            await guard.release()
+        """Ends this candidate's term, as `guard.release` does. Without a term, it does nothing.
+
+        During `lead`, a call from outside the work cancels the work, and waits until `lead` has
+        stepped down. `lead` then campaigns again."""
+        own = self._own
+        if own.guard is None or own.guard._error():
+            return
+        term = own.term()
+        if term is None or blocks.enclosing(term.guard._grant):
+            await own.guard.release()
+        else:
+            # A release would admit the next leader while the work still runs.
+            term.cancel()
+            await term.has_ended.wait()
 
     async def leader(self) -> Leader | None:
         """The current leader, or None."""
@@ -100,7 +115,7 @@ class Election:
         work, waits for its end, steps down, and campaigns again.
 
         Returns None after `stop` or the session's close. If the work ends by itself, the call steps
-        down, and has the work's result or exception. It outlasts every outage of the cluster."""
+        down, and returns its result or raises its exception. It outlasts every outage."""
         if not callable(work):
             if inspect.iscoroutine(work):
                 work.close()
@@ -117,8 +132,8 @@ class Election:
                     await leadership.end_term()
 
     def stop(self) -> None:
-        """Makes `lead` cancel its work, step down and return, also if it starts only later. Does not
-        wait. Any thread and any signal handler may call this."""
+        """Makes `lead` cancel its work, step down and return. A later `lead` returns at once. Does
+        not wait. Any thread and any signal handler may call this."""
         self._is_stopped = True
         if (leadership := self._own.leadership) is not None:
             leadership.stop()
@@ -130,7 +145,7 @@ class Election:
         leadership, is_leading = own.leadership, own.guard is not None and not own.guard._error()
         if leadership is not None and leadership.failure is not None:
             return Health(False, is_leading, f"lead has failed: {leadership.failure!r}")
-        term = None if leadership is None else leadership.term
+        term = own.term()
         if term is not None and (overrun := term.overrun()) >= term.guard.ttl:
             reason = f"the work still runs {overrun:.1f} s after its lease was lost"
             return Health(False, False, reason)

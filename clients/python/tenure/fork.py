@@ -1,7 +1,7 @@
 """Keeps a forked child from using its parent's leases, sockets and event loop.
 
-A lease belongs to one process. A session detects a fork with `process()`, and then connects
-anew and holds nothing. The child's copies of the sockets are also disconnected. Otherwise a child that
+A lease belongs to one process. A session detects a fork with `process()`, and then connects anew
+and holds nothing. The child's copies of the sockets are also disconnected. Otherwise a child that
 exits the inherited `async with` blocks, or closes the event loop, would disturb the parent's
 connections.
 

@@ -124,8 +124,11 @@ class Grant:
         except TenureError as error:
             if lost := reported_loss(self.belief.token, refusal_of(error)):
                 self.report(lost)
-            elif value is not None and (refusal_of(error) or {}).get("code") == "ending":
-                self.channel.spawn(self._extend_failed(refusal_of(error)))
+            elif (refusal_of(error) or {}).get("code") == "ending":
+                # Record the revoke before the caller sees the error, which may end a term's work.
+                self.belief.doom = self.belief.doom or Lost(self.belief.token, "revoked")
+                if value is not None:
+                    self.channel.spawn(self._extend_failed(refusal_of(error)))
             raise
         self.belief.extended(sent_at, self.channel.clock.now(), grant)
 
@@ -190,7 +193,6 @@ class Grant:
         if problem is None or problem["code"] == "unauthenticated":
             await asyncio.sleep(min(0.1, self.ttl / 8, self.remaining()))
         elif problem["code"] == "ending":
-            self.belief.doom = self.belief.doom or Lost(token, "revoked")
             asyncio.get_running_loop().call_later(REASON_SECONDS, self._announce_doom)
             with contextlib.suppress(TenureError):
                 self.doom(Lost(token, "revoked", await self._revoke_reason()))

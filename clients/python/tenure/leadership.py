@@ -4,7 +4,7 @@
         ▲                          └─ loss, revoke or stop: it is cancelled ─┘       │
         └──────────────────────── unless stopped, or the work has ended by itself ───┘
 
-Only `end_term` releases the lease, and its caller has waited for the work.
+Only `end_term` releases a lease that is still held, and its caller has waited for the work.
 """
 
 import asyncio
@@ -68,11 +68,14 @@ class Term:
             self._cancel_work()
 
     def is_valid(self) -> bool:
-        """Whether the work's outcome is that of `lead`."""
-        return not self.is_cancelled and self.guard._loss() is None
+        """Whether `lead` ends with the work's result or exception."""
+        # The work can notice a revoke, and end, before it is cancelled.
+        return not self.is_cancelled and self.guard._loss() is None and self.guard.ending is None
 
     def overrun(self) -> float:
         """The seconds since the lease was lost. Thread-safe."""
+        if self._grant.is_given_up and not self.is_cancelled:
+            return 0.0  # The work has released the lease itself, and may continue.
         lost_at = self._grant.ended_at or self._grant.safe_until
         return max(0, self._grant.channel.clock.now() - lost_at) / SECOND
 

@@ -187,7 +187,10 @@ class Links:
 
     def unreachable(self) -> str:
         """An error message with each failed endpoint and its cause."""
-        return f"no endpoint could be reached: {self._causes()}; start a member, or correct the endpoints"
+        remedy = "start a member, or correct the endpoints"
+        if any(isinstance(one, CredentialRejected) for one in self._rejections.values()):
+            remedy = "put a valid token in TENURE_CREDENTIAL or TENURE_TOKEN_FILE, or pass token="
+        return f"no endpoint could be reached: {self._causes()}; {remedy}"
 
     async def close(self) -> None:
         """Closes all links."""
@@ -216,6 +219,9 @@ class Links:
         )
         tries = 0
         while not self.closed and not await self._round():
+            if tries == 0 and not self.has_connected and self.rejection() is None:
+                # Otherwise a program with a wrong endpoint or CA would wait silently forever.
+                _log.warning("waiting for the cluster: %s", self.unreachable())
             for listener in list(self.rejection_listeners):
                 if error := self.rejection():
                     listener(error)

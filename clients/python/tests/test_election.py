@@ -1,6 +1,7 @@
 """Elections and `lead` of the asyncio API, against a real server."""
 
 import asyncio
+import contextlib
 from unittest import mock
 
 from server import SessionTest, until
@@ -144,6 +145,46 @@ class Elections(SessionTest):
 
         with self.assertLogs("tenure", "ERROR"):
             self.assertIsNone(await election.lead(work))
+
+    async def test_work_that_learns_of_a_revoke_first_does_not_end_lead(self) -> None:
+        self.enterContext(mock.patch("tenure.leadership.report_changes"))
+        tokens: list[int] = []
+
+        async def work(guard: tenure.Guard) -> int:
+            tokens.append(guard.token)
+            if len(tokens) <= 2:
+                await self.other.revoke(self.name, guard.token)
+            if len(tokens) == 1:
+                await guard.set_value("refused as `ending`")
+            elif len(tokens) == 2:
+                with contextlib.suppress(tenure.Refused):
+                    await guard.set_value("refused as `ending`")
+                await guard.wait_ending()
+            return len(tokens)
+
+        with self.assertLogs("tenure", "ERROR"):
+            self.assertEqual(await self.session.election(self.name, ttl=TTL).lead(work), 3)
+
+    async def test_resign_steps_down_after_the_work(self) -> None:
+        election, work, _, guard = await self.lead()
+        resign = asyncio.create_task(election.resign())
+        await work.cancellation()
+        self.assertTrue(guard.is_held())
+        work.finish.set()
+        await resign
+        self.assertEqual(await self.ends(), ["released"])
+        self.assertGreater((await work.term()).token, guard.token)
+
+    async def test_work_that_has_resigned_continues_and_is_healthy(self) -> None:
+        election = self.session.election(self.name, ttl=TTL)
+
+        async def work(_: tenure.Guard) -> tenure.Health:
+            await election.resign()
+            later = self.session.clock.now() + TTL * 10**9
+            with mock.patch.object(self.session.clock, "now", return_value=later):
+                return election.health()
+
+        self.assertEqual(await election.lead(work), tenure.Health(True, False, "not leading"))
 
     async def test_lead_waits_for_a_cooldown(self) -> None:
         await (await self.other.hold(self.name)).release(cooldown=0.3)

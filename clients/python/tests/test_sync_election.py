@@ -1,8 +1,15 @@
 """Elections and `lead` of `tenure.sync`, against a real server."""
 
+import contextlib
+import operator
 import queue
+import socket
+import threading
 import time
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from typing import Any
+from unittest import mock
 
 from forked import forked
 from server import ServerTest, run_program
@@ -27,6 +34,22 @@ election.lead(work)
 if sys.argv[2] == "close":
     with contextlib.suppress(tenure.Unavailable):
         print("still open", session.count())
+"""
+
+FORKING = """
+import os, sys, warnings, tenure
+warnings.simplefilter("ignore", DeprecationWarning)  # About a fork with threads.
+terms = []
+
+def work(guard):
+    terms.append(guard.token)
+    if len(terms) == 1 and os.fork():
+        guard.release()
+        os.wait()
+        sys.exit()
+    return "child"
+
+print(tenure.sync.connect().election(sys.argv[1]).lead(work), len(terms))
 """
 
 
@@ -60,7 +83,7 @@ class SyncElections(ServerTest):
         self.assertEqual((self.election.lead(work), len(set(terms))), ("done", 2))
         self.assertIsNone(self.other.get(self.name).held)
 
-    def test_close_stops_lead_in_another_thread(self) -> None:
+    def assert_steps_down_after_the_work(self, step_down: Callable[[], None]) -> None:
         steps: queue.Queue[object] = queue.Queue()
 
         def work(guard: tenure.sync.Guard) -> None:
@@ -69,12 +92,73 @@ class SyncElections(ServerTest):
                 guard.lost()
             finally:
                 steps.put(guard.is_held())
+                self.election.stop()
 
         lead = self.threads.submit(self.election.lead, work)
         steps.get(timeout=30)
-        self.session.close()
-        self.assertEqual([lead.result(30), steps.get(timeout=30)], [None, True])
+        step_down()
         self.assertIsNone(self.other.get(self.name).held)
+        self.assertEqual([lead.result(30), steps.get(timeout=30)], [None, True])
+
+    def test_close_stops_lead_in_another_thread(self) -> None:
+        self.enterContext(mock.patch("tenure.sync.runner.CLOSE_SECONDS", 60))
+        self.assert_steps_down_after_the_work(self.session.close)
+
+    def test_resign_steps_down_after_the_work(self) -> None:
+        self.assert_steps_down_after_the_work(self.election.resign)
+
+    def test_loss_of_an_inner_lease_does_not_hide_the_end_of_the_term(self) -> None:
+        job = self.session.hold(f"{self.name}/job", ttl=300)
+        reader, writer = (self.enterContext(end) for end in socket.socketpair())
+        reader.settimeout(30)
+
+        def block() -> None:
+            # Without Python code between these calls, both cancellations arrive during the second.
+            call: Any = operator.call
+            list(map(call, (reader.send, reader.recv), (b"x", 1)))
+
+        def work(_: tenure.sync.Guard) -> str:
+            with contextlib.suppress(tenure.LeaseLost):
+                job.run(block)
+            continued.append(True)
+            return "continued"
+
+        continued: list[bool] = []
+        lead = self.threads.submit(self.election.lead, work)
+        writer.recv(1)
+        self.election.stop()
+        self.session.revoke(job.name, job.token, now=True)
+        with self.assertRaises(tenure.LeaseLost):
+            job.set_value("notices the loss")
+        writer.send(b"x")
+        self.assertEqual((lead.result(30), continued), (None, []))
+
+    def test_forked_child_of_the_work_does_not_campaign(self) -> None:
+        ran = run_program("-c", FORKING, self.name, TENURE_ENDPOINTS=self.server.listen)
+        self.assertEqual(ran, (0, "None 1\n"))
+
+    def test_work_that_has_outlasted_the_close_is_healthy_after_its_end(self) -> None:
+        started, finish = threading.Event(), threading.Event()
+        self.addCleanup(finish.set)
+
+        def work(guard: tenure.sync.Guard) -> None:
+            try:
+                started.set()
+                guard.lost()
+            finally:
+                finish.wait()
+
+        lead = self.threads.submit(self.election.lead, work)
+        started.wait(30)
+        with mock.patch("tenure.sync.runner.CLOSE_SECONDS", 0):
+            self.session.close()
+        clock = self.session._inner.clock
+        with mock.patch.object(clock, "now", return_value=clock.now() + 300 * 10**9):
+            self.assertFalse(self.election.health().healthy)
+            finish.set()
+            lead.result(30)
+            self.assertTrue(self.election.health().healthy)
+        self.assertIsNotNone(self.other.get(self.name).held)
 
     def test_sigterm_ends_the_work_and_then_the_term(self) -> None:
         for handler, code in (("none", 143), ("stop", 0), ("close", 0)):

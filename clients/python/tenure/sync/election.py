@@ -47,9 +47,10 @@ class Election:
         self._call(lambda: self._inner.proclaim(value))
 
     def resign(self) -> None:
-        """Ends this candidate's term, as `guard.release` does. Without a term, it does nothing."""
+        """Ends this candidate's term, if it has one. During `lead`, a call from outside the work
+        first cancels the work, and waits for its end."""
         if (held := self._inner._own.guard) is not None:
-            self._wrap(held).release()
+            self._wrap(held)._give_up(self._inner.resign)
 
     def leader(self) -> Leader | None:
         """The current leader, or None."""
@@ -66,14 +67,14 @@ class Election:
         it raises Cancelled inside the work, as `guard.run` does, and then campaigns again.
 
         Returns None after `stop` or the session's close. If the work ends by itself, the call steps
-        down, and has the work's result or exception."""
+        down, and returns its result or raises its exception."""
         reject_event_loop()
         check_function("lead", work)
         runner = self._runner()
         with self._inner._leading() as leadership, runner.leading(leadership):
             while not leadership.is_stopped:
                 try:
-                    if done := self._serve_term(leadership, work):
+                    if done := self._serve_term(runner, leadership, work):
                         return done[0]
                 finally:
                     with contextlib.suppress(Unavailable):  # The session is closed.
@@ -81,8 +82,8 @@ class Election:
         return None
 
     def stop(self) -> None:
-        """Makes `lead` cancel its work, step down and return, also if it starts only later. Does not
-        wait. Any thread and any signal handler may call this."""
+        """Makes `lead` cancel its work, step down and return. A later `lead` returns at once. Does
+        not wait. Any thread and any signal handler may call this."""
         self._inner.stop()
 
     def health(self) -> Health:
@@ -93,7 +94,9 @@ class Election:
         return self._runner().call(work, connects=False)
 
     # Returns the work's result in a list, which is empty after a cancellation.
-    def _serve_term(self, leadership: Leadership, work: Callable[[Guard], Result]) -> list[Result]:
+    def _serve_term(
+        self, runner: Runner, leadership: Leadership, work: Callable[[Guard], Result]
+    ) -> list[Result]:
         interruption, term = Interruption(), None
 
         def cancel() -> None:
@@ -101,15 +104,17 @@ class Election:
             if not shutdown.is_stopping() or (term is not None and term.guard._error()):
                 interruption.cancel()
 
-        with contextlib.suppress(Unavailable):  # The session is closed.
-            term = self._call(lambda: leadership.begin_term(cancel))
+        # Unavailable: the session is closed, or this process is a forked child of the work.
+        with contextlib.suppress(Unavailable):
+            term = runner.call(lambda: leadership.begin_term(cancel), connects=False)
         if term is None or leadership.is_stopped or shutdown.is_stopping():
             leadership.stop()
             return []
         held, results = self._wrap(term.guard), list[Result]()
         try:
             with held._block(interruption):
-                if not term.guard._error():
+                # A shutdown that began just before this block has not interrupted the thread.
+                if not term.guard._error() and not shutdown.is_stopping():
                     interruption.call(lambda: results.append(check_result(work(held))))
         except (Exception, asyncio.CancelledError) as error:
             if term.is_valid():

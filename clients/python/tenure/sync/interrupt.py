@@ -9,12 +9,16 @@ import ctypes
 import signal
 import threading
 from collections.abc import Callable
+from contextvars import ContextVar
 
 from ..native import RLock, original
 from . import green
 
 #: Ignored by default, so a handler that does nothing does not change the program's behaviour.
 WAKE_SIGNAL = signal.SIGURG
+
+#: The calls around the current code, outermost first. Some may have returned.
+_calls: ContextVar[tuple["Interruption", ...]] = ContextVar("tenure_calls", default=())
 
 
 class Cancelled(BaseException):
@@ -49,12 +53,17 @@ class Interruption:
         self._is_running = False
         #: Set by `cancel`. Each call has its own subclass, so a nested call does not catch it.
         self._kind: type[Cancelled] | None = None
+        #: Whether a nested call has raised this call's exception.
+        self._is_raised = False
         is_main = self.thread is threading.main_thread()
         if is_main and signal.getsignal(WAKE_SIGNAL) is signal.SIG_DFL:
             signal.signal(WAKE_SIGNAL, _wake)
 
     def call(self, work: Callable[[], None]) -> bool:
         """Runs `work`, and returns false if it was cancelled."""
+        outer = [one for one in _calls.get() if one.thread is self.thread and one._is_running]
+        uncancelled = [one for one in outer if one._kind is None]
+        _calls.set((*outer, self))
         try:
             try:
                 self._is_running = True
@@ -68,6 +77,9 @@ class Interruption:
         except Cancelled as error:
             if type(error) is not self._kind:
                 raise
+            # A thread has only one pending exception. Ours may have replaced that of an outer call.
+            for one in uncancelled:
+                one._raise_if_cancelled()
         return self._kind is None
 
     def cancel(self) -> None:
@@ -76,4 +88,13 @@ class Interruption:
             if self._kind is None:
                 self._kind = type("Cancelled", (Cancelled,), {})
                 if self._is_running:
-                    raise_in(self.thread, self._kind, lambda: self._is_running)
+                    raise_in(self.thread, self._kind, self._is_due)
+
+    def _is_due(self) -> bool:
+        return self._is_running and not self._is_raised
+
+    def _raise_if_cancelled(self) -> None:
+        with self._lock:
+            if self._kind is not None:
+                self._is_raised = True
+                raise self._kind

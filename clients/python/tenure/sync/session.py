@@ -143,8 +143,8 @@ class Session:
         return Election(lambda: self._runner, inner, self._wrap_guard)
 
     def close(self) -> None:
-        """Stops `lead`, releases the leases, and ends the background thread. If another thread stays in a guard's
-        block for 3 s more, that lease is lost but not released, and ends at its ttl."""
+        """Stops `lead`, releases the leases, and ends the background thread. If another thread
+        stays in a guard's block for 3 s more, that lease is not released, and ends at its ttl."""
         reject_event_loop()
         self._runner.close()
 
