@@ -41,12 +41,12 @@ def spoiled(table: Table) -> Iterator[tuple[str, Table]]:
     yield "a row without a test", table | {"teleport": table["lock"]}
     yield "a test without a row", {title: row for title, row in table.items() if title != "lock"}
     for column, language in enumerate(SOURCES):
-        # Such as `Client.Lock`, and `Lease.Unlock`.
-        lock, release = table["lock"][column].strip("`"), table["release"][column].strip("`")
+        # Such as `Client.Lock`, and `Lease.Held`.
+        lock, held = table["lock"][column].strip("`"), table["is held"][column].strip("`")
         for fault, cell in {
             "an empty cell": "",
             "a misspelled call": f"`{lock}x`",
-            "a call of another type": f"`{re.sub(TYPE, re.findall(TYPE, lock)[0], release)}`",
+            "a call of another type": f"`{re.sub(TYPE, re.findall(TYPE, lock)[0], held)}`",
             "an unknown option": f"`{lock}(teleport)`",
         }.items():
             cells = [*table["lock"][:column], cell, *table["lock"][column + 1 :]]
