@@ -135,6 +135,31 @@ fn foreign_token_looks_like_one_that_was_never_issued() {
     assert!(after["held"]["ending"].is_null() && after["held"]["value"].is_null(), "{after}");
 }
 
+/// Juju's grants share one instance, and a reserved grant has the instance 0.
+#[test]
+fn well_known_instance_ends_no_grant() {
+    let guarded = Guarded::start();
+    let token = app(&guarded, json!({}));
+    for instance in [0, api::JUJU_INSTANCE] {
+        let mut grant =
+            json!({"namespace": "prod", "name": "billing", "token": "1", "instance": instance.to_string()});
+        assert_eq!(guarded.post(Some(&token), "/v1/release", &grant).status, 403, "{instance}");
+        grant["to"] = "pod-7".into();
+        assert_eq!(guarded.post(Some(&token), "/v1/transfer", &grant).status, 403, "{instance}");
+    }
+}
+
+#[test]
+fn lease_that_ends_in_a_slash_is_refused() {
+    let guarded = Guarded::start();
+    let create = json!({
+        "id": "1".repeat(16), "hash": "2".repeat(64), "principal": "shop", "role": "app",
+        "namespace": "prod", "leases": ["billing/"],
+    });
+    let refused = guarded.post(Some(&guarded.admin), "/v1/tokens", &json!({"change": {"create": create}}));
+    assert_eq!((refused.status, &refused.json()["error"]["field"]), (400, &json!("leases")), "{refused:?}");
+}
+
 #[test]
 fn claim_of_several_needs_the_right_to_each() {
     let guarded = Guarded::start();

@@ -31,15 +31,21 @@ impl Denial {
             (Cause::Holder, Scope::Lease { holder: Some(holder), .. }) => wrong_holder(principal, holder),
             (Cause::Role | Cause::Holder, _) => wrong_role(principal.role, operation),
         };
-        Denial(format!("{principal} may not {operation}{rest}"))
+        let verb = match (operation, cause) {
+            (Operation::History, Cause::Lease) => "read the history of",
+            (Operation::History, _) => "read the history",
+            (Operation::Wait, Cause::Lease) => "wait for",
+            _ => operation.as_str(),
+        };
+        Denial(format!("{principal} may not {verb}{rest}"))
     }
 }
 
 fn wrong_role(role: Role, operation: Operation) -> String {
     match (role, operation) {
-        (Role::App, Operation::ReleaseAny) => {
+        (Role::App, Operation::ReleaseAny | Operation::TransferAny) => {
             " without the holder's instance, because the holder may still act on its grant: give the \
-             instance of the claim, or revoke the grant"
+             secret instance of the claim (--instance), or revoke the grant"
                 .to_owned()
         }
         (Role::App, Operation::RevokeNow) => {

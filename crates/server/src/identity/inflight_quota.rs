@@ -138,7 +138,9 @@ impl InflightQuota {
     fn counter(&self, operation: Operation) -> Option<&AtomicUsize> {
         match operation {
             Operation::Extend => Some(&self.extends),
-            Operation::Release | Operation::ReleaseAny | Operation::Transfer => Some(&self.ends),
+            Operation::Release | Operation::ReleaseAny | Operation::Transfer | Operation::TransferAny => {
+                Some(&self.ends)
+            }
             _ => None,
         }
     }

@@ -30,10 +30,12 @@ operations! {
     Extend = "extend";
     /// End a grant, with its holder's instance.
     Release = "release";
-    /// End a grant without its holder's instance.
+    /// End a grant without its holder's instance, or with one that is no secret.
     ReleaseAny = "release";
     /// Transfer a grant to another holder.
     Transfer = "transfer";
+    /// Transfer a grant whose instance is no secret.
+    TransferAny = "transfer";
     /// End a grant at its deadline.
     Revoke = "revoke";
     /// End a grant or a cooldown at once.
@@ -107,8 +109,8 @@ impl Operation {
 
     /// Whether this is an operation of a holder.
     pub(super) fn is_holders(self) -> bool {
-        use Operation::{Claim, Extend, Release, ReleaseAny, Transfer};
-        matches!(self, Claim | Extend | Release | ReleaseAny | Transfer)
+        use Operation::{Claim, Extend, Release, ReleaseAny, Transfer, TransferAny};
+        matches!(self, Claim | Extend | Release | ReleaseAny | Transfer | TransferAny)
     }
 
     /// Whether this operation overrules a holder.

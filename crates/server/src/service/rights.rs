@@ -21,7 +21,8 @@ pub(super) fn operation_of(call: &Call) -> Option<(Operation, Scope<'_>)> {
         // A forced transfer creates a grant that the successor did not request, so the successor is
         // checked too.
         Call::Transfer(it) => {
-            (Operation::Transfer, lease(&it.namespace, &it.name, it.force.then_some(it.to.as_str())))
+            let operation = if is_secret(it.instance) { Operation::Transfer } else { Operation::TransferAny };
+            (operation, lease(&it.namespace, &it.name, it.force.then_some(it.to.as_str())))
         }
         Call::Revoke(it) => {
             let operation = if it.now { Operation::RevokeNow } else { Operation::Revoke };
@@ -89,7 +90,12 @@ pub(super) fn scope_of_watch(watch: &Watch) -> Scope<'_> {
 }
 
 fn release(release: &Release) -> Operation {
-    if release.instance.is_some() { Operation::Release } else { Operation::ReleaseAny }
+    if release.instance.is_some_and(is_secret) { Operation::Release } else { Operation::ReleaseAny }
+}
+
+/// Whether only a holder can know this instance. A reserved grant has 0, and Juju's grants share one.
+fn is_secret(instance: u64) -> bool {
+    instance != 0 && instance != api::JUJU_INSTANCE
 }
 
 /// Limits a list or count to the leases that the caller may see.

@@ -69,7 +69,8 @@ fn column(operation: Operation) -> Column {
         | Operation::Extend
         | Operation::Release
         | Operation::ReleaseAny
-        | Operation::Transfer => Column::Holders,
+        | Operation::Transfer
+        | Operation::TransferAny => Column::Holders,
         Operation::Wait | Operation::Get | Operation::Check | Operation::Watch | Operation::History => {
             Column::SeesOne
         }
@@ -104,7 +105,9 @@ fn expected(role: Role, scoped: bool, operation: Operation, scope: Scope<'_>) ->
     let may_match =
         mine && matches!(scope, Scope::Prefix { prefix, .. } if !matches!(prefix, "mysql2" | "redis"));
     match (role, column(operation)) {
-        (Role::App, Holders) => mysqls && operation != Operation::ReleaseAny,
+        (Role::App, Holders) => {
+            mysqls && !matches!(operation, Operation::ReleaseAny | Operation::TransferAny)
+        }
         (Role::App, Manages) => mysqls && operation == Operation::Revoke,
         (Role::App, SeesOne | SeesMany) => mysqls || may_match,
         (Role::App, SeesCluster | ChangesCluster) => false,

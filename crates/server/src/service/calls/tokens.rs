@@ -4,9 +4,10 @@
 
 use std::sync::Arc;
 
-use api::wire::{ChangeTokens, Code, Problem, TokenChange};
+use api::wire::{ChangeTokens, Code, CreateToken, Problem, TokenChange};
 use lease::{
-    CREDENTIALS_SINCE, Change, Credential, CredentialId, LOCKS_SINCE, Quoted, Role, SecretHash, Settings, Ttl,
+    CREDENTIALS_SINCE, Change, Credential, CredentialId, LOCKS_SINCE, Name, Quoted, Role, SecretHash,
+    Settings, Ttl,
 };
 
 use super::settings::{SettingsUpdate, show};
@@ -180,15 +181,7 @@ fn wanted(change: TokenChange, audience: u128) -> Result<CredentialChange, Probl
                 Problem::new(Code::BadRequest, message).in_field("role")
             })?;
             let now = u64::try_from(wall_seconds()).unwrap_or_default();
-            let mut lease = create.lease.as_deref().map(parse::name).transpose()?;
-            let of_app = lease.take_if(|_| role == Role::App).map(Ok);
-            let listed = create.leases.iter().flatten().map(|text| parse::name(text));
-            let leases = of_app.into_iter().chain(listed).collect::<Result<Vec<_>, _>>();
-            let leases = leases.map_err(|problem| problem.in_field("leases"))?;
-            // An app without leases uses the lease of its own name.
-            if role == Role::App && leases.is_empty() {
-                parse::name(&create.principal).map_err(|problem| problem.in_field("principal"))?;
-            }
+            let (lease, leases) = leases(&create, role)?;
             let credential = Credential {
                 hash: hash(&create.hash)?,
                 principal: parse::holder_in("principal", &create.principal)?,
@@ -206,6 +199,29 @@ fn wanted(change: TokenChange, audience: u128) -> Result<CredentialChange, Probl
         TokenChange::Revoke { id: of } => CredentialChange::Revoked(id(&of)?),
         TokenChange::Forget { id: of } => CredentialChange::Gone(id(&of)?),
     })
+}
+
+/// The credential's fields `lease` and `leases`. For an app, `lease` counts as one of `leases`.
+fn leases(create: &CreateToken, role: Role) -> Result<(Option<Name>, Vec<Name>), Problem> {
+    let mut lease = create.lease.as_deref().map(parse::name).transpose()?;
+    let mut leases = Vec::from_iter(lease.take_if(|_| role == Role::App));
+    for text in create.leases.iter().flatten() {
+        leases.push(parse::name(text).map_err(|problem| problem.in_field("leases"))?);
+    }
+    let (field, roots) = if role == Role::App && leases.is_empty() {
+        let own = parse::name(&create.principal).map_err(|problem| problem.in_field("principal"))?;
+        ("principal", vec![own])
+    } else {
+        ("leases", leases.clone())
+    };
+    if let Some(root) = roots.iter().find(|root| root.as_str().ends_with('/')) {
+        let message = format!(
+            "{} ends in a slash, so it would not cover the names under it: leave the slash out",
+            Quoted(root.as_str())
+        );
+        return Err(Problem::new(Code::BadRequest, message).in_field(field));
+    }
+    Ok((lease, leases))
 }
 
 fn id(text: &str) -> Result<CredentialId, Problem> {
