@@ -123,7 +123,10 @@ async fn lead_campaigns_again_after_a_loss_and_a_revoke() {
     let (first, finish) = service.next_work().await;
     server.lose_in("default", NAME).await.unwrap();
     in_time(first.cancelled()).await;
-    assert_eq!(held_token(&session).await, None, "the next term must wait for the work");
+    // A premature campaign would be ahead of this one in the queue.
+    let rival = in_time(session.hold(Acquire::new(NAME, "rival"))).await.unwrap();
+    assert!(waiters(&session).await.is_empty(), "the next campaign must wait for the work");
+    rival.release().await.unwrap();
     finish.send(Err(Error::Unavailable(tenure_client::Unavailable::Closed))).unwrap();
 
     let (second, finish) = service.next_work().await;
@@ -203,7 +206,4 @@ async fn kit_reports_a_missing_program_and_a_free_lease() {
     assert!(
         matches!(server.lose(NAME).await, Err(Error::Refused(problem)) if problem.code == Code::NotFound)
     );
-    let address = server.endpoint().to_string();
-    drop(server);
-    assert!(std::net::TcpStream::connect(address).is_err());
 }

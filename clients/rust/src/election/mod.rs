@@ -162,8 +162,8 @@ impl Election {
         loop {
             match self.hold().await {
                 Ok(mut guard) => {
-                    // `lead` releases only after its work has ended.
-                    guard.releases_on_expiry = activity == Activity::Campaign;
+                    // `lead` may continue this term, and releases only after its work has ended.
+                    guard.releases_on_expiry = false;
                     let term = Term::new(guard);
                     self.candidate.set_term(Some(term.clone()));
                     return Ok(term);

@@ -13,6 +13,15 @@ const TTL: Duration = Duration::from_secs(600);
 
 #[tokio::test]
 async fn expired_lease_is_released_only_after_the_work() {
+    expire_during_the_work(false).await;
+}
+
+#[tokio::test]
+async fn term_of_an_earlier_campaign_is_released_only_after_the_work() {
+    expire_during_the_work(true).await;
+}
+
+async fn expire_during_the_work(campaigns_first: bool) {
     let (clock, _member, mut peer, session) = connected_with_manual_clock().await;
     let election = session.election("a").namespace("default").holder("h").ttl(TTL);
     let ((cancelled, mut cancellations), finish) = (mpsc::unbounded_channel(), Notify::new());
@@ -49,7 +58,12 @@ async fn expired_lease_is_released_only_after_the_work() {
         assert!(election.health().healthy);
     };
     tokio::select! {
-        result = election.lead(pending::<()>(), work) => panic!("{result:?}"),
+        result = async {
+            if campaigns_first {
+                election.campaign().await?;
+            }
+            election.lead(pending::<()>(), work).await
+        } => panic!("{result:?}"),
         () = in_time(script) => {}
     }
 }
