@@ -169,7 +169,7 @@ fn config_failure(error: ConfigError, flags: &Flags) -> Failure {
     failure.with_message(message)
 }
 
-pub(super) fn stop_when_stdin_ends() {
+fn stop_when_stdin_ends() {
     std::thread::spawn(|| {
         let _ = io::copy(&mut io::stdin().lock(), &mut io::sink());
         let _ = raise(Signal::SIGTERM);
