@@ -81,10 +81,11 @@ stage_lints() {
   (cd clients/python && "$python/bin/mypy")
   (cd tests/released && MYPYPATH=../../clients/python "$python/bin/mypy" --strict .)
   "$python/bin/mypy" --strict --cache-dir target/python/mypy docs/book.py
-  for suite in clients/{go,node} tests/{conformance,examples,install,monitoring,openapi,peers}; do
+  for suite in clients/{go,node} tests/{conformance,examples,install,monitoring,openapi,peers,services}; do
     "$suite/run" lint
   done
-  shellcheck --external-sources test tests/{stages,tools}.sh docs/build examples/shell/*.sh tests/guard/*
+  shellcheck --external-sources test tests/{stages,tools}.sh docs/build examples/{shell,recipes}/*.sh tests/guard/* \
+    clients/go/kubelock/run tests/recipes/run
 }
 
 stage_clippy() {
@@ -150,24 +151,52 @@ stage_conformance() {
   tests/conformance/run order rust python go node
 }
 
+# Each row of docs/clients.md, with each client and real servers.
+stage_contract() {
+  need golang-github-lib-pq-dev npm python3-venv
+  tests/conformance/run contract
+}
+
 # Each client and the command behind nginx and HAProxy, with the configurations of docs/proxies.md.
 stage_proxies() {
   need golang-github-lib-pq-dev npm haproxy nginx python3-venv
   tests/conformance/run proxies rust python go node
 }
 
-# The blocking Python client too, and planted bugs, which show that the conformance tests can fail.
+# The blocking Python client too; planted bugs, which show that the conformance tests can fail; and Jest and CommonJS.
 stage_clients() {
   need golang-github-lib-pq-dev npm haproxy python3-venv
   tests/conformance/run python-sync
   tests/conformance/run order python-sync
   tests/conformance/run planted
+  clients/node/run consumers
 }
 
 # Five jobs in five languages, with a killed and a stopped holder.
 stage_examples() {
   need golang-github-lib-pq-dev npm postgresql procps python3-venv
   tests/examples/run
+}
+
+# Three replicas of a service in each language, through a kill, a revoke, an outage and a restore.
+stage_services() {
+  need golang-github-lib-pq-dev npm python3-venv
+  tests/services/run
+}
+
+# Celery, Django and FastAPI.
+stage_recipes() {
+  need postgresql python3-venv redis-server
+  need_python
+  tests/recipes/run lint
+  tests/recipes/run
+}
+
+# The lock for Kubernetes' client-go. It downloads Debian 13's Go and client-go.
+stage_kubelock() {
+  need debian-archive-keyring
+  clients/go/kubelock/run lint
+  clients/go/kubelock/run
 }
 
 # The same jobs with etcd, ZooKeeper and Redis.

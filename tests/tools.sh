@@ -13,6 +13,7 @@ has_package() {
     libzookeeper-java) [ -e /usr/share/java/zookeeper.jar ] ;;
     fonts-dejavu-core) [ -d /usr/share/fonts/truetype/dejavu ] ;;
     ca-certificates) [ -e /etc/ssl/certs/ca-certificates.crt ] ;;
+    debian-archive-keyring) [ -e /usr/share/keyrings/debian-archive-keyring.gpg ] ;;
     libc6-dev) [ -e /usr/include/stdio.h ] ;;
     gcc) command -v cc ;;
     binutils) command -v strip ;;
