@@ -80,11 +80,13 @@ func (e *Election) Proclaim(ctx context.Context, value string) error {
 
 // Resign ends this candidate's term, as [Lease.Unlock] does. Without a term, it does nothing. To
 // withdraw a campaign that still waits, cancel its context. While [Election.Lead] runs, Resign
-// returns [ErrInvalid].
+// only cancels the work. Lead then releases the lease when the work has ended, and campaigns again.
 func (e *Election) Resign(ctx context.Context) error {
 	if state := e.lead.Load(); state != nil && state.isRunning {
-		return invalid("bad_request", "Lead runs for %q, and releases only after its work has ended. "+
-			"The term is unchanged: cancel the context of Lead, or return from the work", e.name)
+		if state.resign != nil {
+			state.resign()
+		}
+		return nil
 	}
 	if lease := e.lease.Swap(nil); lease != nil {
 		return lease.Unlock(ctx)

@@ -13,8 +13,11 @@ import (
 type leadState struct {
 	isRunning bool   // Lead has not returned
 	term      *Lease // set while a work runs
+	resign    func() // cancels that work
 	failure   error  // why Lead has returned; nil after a shutdown or a successful work
 }
+
+var errResigned = errors.New("tenure: the candidate has resigned")
 
 // Health is the result of [Election.Health].
 type Health struct {
@@ -107,11 +110,10 @@ func (e *Election) runTerm(ctx context.Context, lease *Lease, work Work) (isFina
 	if !isAdmitted || ctx.Err() != nil {
 		return true, nil
 	}
-	e.lease.Store(lease)
-	e.lead.Store(&leadState{isRunning: true, term: lease})
-
 	term, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+	e.lead.Store(&leadState{isRunning: true, term: lease, resign: func() { cancel(errResigned) }})
+	e.lease.Store(lease)
 	context.AfterFunc(lease.ending, func() {
 		if lease.Held() {
 			cancel(ErrRevoked)
@@ -133,7 +135,7 @@ func (e *Election) runTerm(ctx context.Context, lease *Lease, work Work) (isFina
 	}
 	// The first cause counts: a work that unlocks its lease after a revoke has not ended by itself.
 	wasTaken := lease.isEnding() && context.Cause(lease.ending) != ErrReleased
-	wasCancelled := ctx.Err() != nil || foreign != nil || wasTaken
+	wasCancelled := ctx.Err() != nil || foreign != nil || wasTaken || context.Cause(term) == errResigned
 	if term.Err() != nil && (errors.Is(err, term.Err()) || errors.Is(err, context.Cause(term))) {
 		err = nil
 	}

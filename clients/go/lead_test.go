@@ -57,7 +57,6 @@ func TestLeadStepsDownAtARevokeAndCampaignsAgain(t *testing.T) {
 	equal(t, must(c.Leader(ctx)).Value, "a:1")
 	equal(t, c.Health(), tenure.Health{Healthy: true, Leading: true})
 	check(c.Proclaim(ctx, "a:2"))
-	is(t, c.Resign(ctx), tenure.ErrInvalid)
 	is(t, c.Lead(ctx, noWork), tenure.ErrInvalid)
 
 	check(f.Revoke(ctx, "a", first.Token(), tenure.RevokeOptions{Reason: "maintenance"}))
@@ -75,6 +74,17 @@ func TestLeadStepsDownAtARevokeAndCampaignsAgain(t *testing.T) {
 	equal(t, must(f.Get(ctx, "a")).Held, nil)
 	c.finish <- nil
 	equal(t, receive(t, c.terms).Token() > second.Token(), true)
+}
+
+func TestResignDuringLeadCancelsTheWorkAndCampaignsAgain(t *testing.T) {
+	f := setUp(t)
+	c := lead(t, f.Client, longTTL)
+	first := receive(t, c.terms)
+	check(c.Resign(ctx))
+	receive(t, first.ctx.Done())
+	check(f.Check(ctx, "a", first.Token()))
+	c.finish <- nil
+	equal(t, receive(t, c.terms).Token() > first.Token(), true)
 }
 
 func TestLeadHoldsItsLeaseUntilTheWorkHasStopped(t *testing.T) {
