@@ -407,10 +407,11 @@ impl Twin {
         }
         for change in changes {
             match change {
-                Change::ClusterVersion(3) if self.require(4).is_ok() => {
-                    return Err(Refusal::Settings(
-                        "cluster_version is 4 and cannot be lowered to 3".to_owned(),
-                    ));
+                Change::ClusterVersion(version) if *version < self.settings.cluster_version => {
+                    let current = self.settings.cluster_version;
+                    return Err(Refusal::Settings(format!(
+                        "cluster_version is {current} and cannot be lowered to {version}"
+                    )));
                 }
                 Change::ClusterVersion(version) => self.settings.cluster_version = *version,
                 Change::ReleaseCooldownMax(namespace, max) => {
