@@ -31,6 +31,8 @@ type Client struct {
 	tasks       sync.WaitGroup // calls, leases and cleanups
 	chores      chores
 	warnedPools sync.Map // names of pools whose size the log has reported
+
+	shutdownBudget shutdownBudget
 }
 
 // Connect returns a client once a member has responded. ctx limits only this call.
@@ -82,7 +84,8 @@ func newClient(cluster *cluster) *Client {
 }
 
 // Close ends all calls, cancels the contexts of all leases, and releases the leases. It waits for
-// the releases for at most the request timeout. Stop the work under the leases first.
+// the releases for at most the request timeout, less the time that [Election.Lead] has just waited
+// for its own release. Stop the work under the leases first.
 //
 // Before that, Close cancels the work of each [Election.Lead], and waits up to 3 s for it. The
 // lease of a work that still runs is not released, and ends after its ttl.
@@ -91,7 +94,7 @@ func (c *Client) Close() error {
 	c.mu.Lock()
 	c.beginClose()
 	c.mu.Unlock()
-	timer := time.AfterFunc(c.timeout, c.stopCleanup)
+	timer := time.AfterFunc(c.shutdownBudget.remaining(c.timeout), c.stopCleanup)
 	c.tasks.Wait()
 	inTime := timer.Stop()
 	c.stopCleanup()

@@ -95,7 +95,8 @@ func (e *Election) runTerm(ctx context.Context, lease *Lease, work Work) (isFina
 	defer func() {
 		_ = lease.end(ErrReleased, handover{})
 		if !errors.Is(err, ErrOtherCluster) {
-			_ = lease.Unlock(context.Background()) // Wait, because the process may be about to end.
+			// Wait, because the process may be about to end.
+			e.client.shutdownBudget.spend(func() { _ = lease.Unlock(context.Background()) })
 		}
 	}()
 	isAdmitted := e.client.beginTerm()

@@ -151,6 +151,34 @@ func TestWorkThatOutlivesItsLeaseIsUnhealthy(t *testing.T) {
 	equal(t, c.Health(), tenure.Health{Healthy: true, Leading: true})
 }
 
+// The test is not parallel, because it advances the clock of the process.
+func TestLeadAndCloseShareOneRequestTimeout(t *testing.T) {
+	f := shared.connect(t)
+	var releases atomic.Int64
+	var isOver atomic.Bool
+	defer isOver.Store(true)
+	proxy := proxyTo(f.config.Endpoints[0])
+	f.config.Endpoints = []string{serve(t, "127.0.0.1:0", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/release" && !isOver.Load() {
+			releases.Add(1)
+			w.WriteHeader(http.StatusBadGateway)
+			return
+		}
+		proxy.ServeHTTP(w, r)
+	}))}
+	// The first timeout passes in a simulated suspend. A second one would outlast the test.
+	f.config.RequestTimeout = 2 * patience
+	client := connect(t, f.config)
+	c := lead(t, client, longTTL)
+	receive(t, c.terms)
+	c.stop()
+	c.finish <- nil
+	until(t, func() bool { return releases.Load() > 0 })
+	clock.SimulateSuspend(f.config.RequestTimeout)
+	check(receive(t, c.result))
+	is(t, receive(t, async(client.Close)), tenure.ErrUnknown)
+}
+
 func TestLeadFailsOnlyIfEveryEndpointRejectsIt(t *testing.T) {
 	f := setUp(t)
 	rejecting := serve(t, "127.0.0.1:0", http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

@@ -74,6 +74,8 @@ const (
 	waitSlack = 2 * time.Second
 	// How long Close waits for the work of Lead.
 	workStopMax = 3 * time.Second
+	// How long Close waits for releases after Lead has used up the request timeout.
+	releaseWaitMin = 500 * time.Millisecond
 	// The longest pause of Lead after a refusal. An operator can end a cooldown early.
 	campaignPauseMax = 5 * time.Second
 )

@@ -11,7 +11,7 @@ import {
   problemOf,
   refusalOf,
 } from "./errors.js";
-import { PATIENCE_MAX, PLACE_KEPT, RETURN_MAX, WAIT_SLACK } from "./limits.js";
+import { OUTAGE_ROUNDS, PATIENCE_MAX, PLACE_KEPT, RETURN_MAX, WAIT_SLACK } from "./limits.js";
 import type { Member } from "./member.js";
 import { isConclusive, judgeRetry } from "./outcome.js";
 import { Scope } from "./scope.js";
@@ -165,6 +165,8 @@ export class Call {
     // The member has served a waiting call for a while.
     if (attempt.wasSent && now() - attempt.sentAt > PATIENCE_MAX) this.#failures = 0;
     this.#failures += 1;
+    if (this.request.isWaiting && this.#isOutage())
+      this.cluster.reportOutage(this.#describeFaults());
     let pause = problem?.retry_after_ms || this.cluster.backoff(this.#failures, attempt.wasSent);
     if (command?.path === "/v1/acquire" && attempt.wasSent) this.#placeUntil = now() + PLACE_KEPT;
     const mayHurry = !problem?.retry_after_ms || hasCode(problem, "stopping", "draining");
@@ -174,15 +176,28 @@ export class Call {
     this.#nextAt = now() + Math.min(pause, pauseMax);
   }
 
-  #timeoutError(): Error {
+  /** Whether every endpoint has failed repeatedly, and most recently without a member's response. */
+  #isOutage(): boolean {
+    const { members } = this.cluster;
+    return (
+      this.#failures >= OUTAGE_ROUNDS * members.length &&
+      members.every((member) => this.#faults.has(member) && !problemOf(this.#faults.get(member)))
+    );
+  }
+
+  #describeFaults(): string {
     const isUnknown = this.#unanswered.length > 0;
     const faults = [...this.#faults].map(([member, fault]) => {
       // A member's message states the outcome of one attempt, which can contradict the call's.
       const code = fault instanceof UnknownOutcomeError !== isUnknown && problemOf(fault)?.code;
       return `${member.endpoint.text}: ${code ? `error code ${code}` : messageOf(fault)}`;
     });
-    const detail = faults.join("; ") || "no response in time";
-    return isUnknown
+    return faults.join("; ") || "no response in time";
+  }
+
+  #timeoutError(): Error {
+    const detail = this.#describeFaults();
+    return this.#unanswered.length > 0
       ? new UnknownOutcomeError(`outcome unknown: ${detail}`, this.#lastProblem)
       : new UnavailableError(`unavailable, nothing was done: ${detail}`, this.#lastProblem);
   }

@@ -1,5 +1,6 @@
+import { now } from "./clock.js";
 import { OtherClusterError, problemOf, refusalOf, warn } from "./errors.js";
-import { BACKOFF_MAX, BACKOFF_MIN, CONNECT_TIMEOUT } from "./limits.js";
+import { BACKOFF_MAX, BACKOFF_MIN, CONNECT_TIMEOUT, OUTAGE_WARNING_INTERVAL } from "./limits.js";
 import type { ClusterIdentity, Member, Remote } from "./member.js";
 import { ResponseTimes } from "./patience.js";
 
@@ -27,6 +28,8 @@ export class Cluster {
   readonly #foreign = new Map<Member, string>();
   /** Why the latest attempt at a member was turned away, since the own cluster last responded. */
   readonly #rejections = new Map<Member, ForeignEndpoint | "unauthenticated">();
+  /** Until when `reportOutage` emits no further warning. */
+  #quietUntil = -Infinity;
 
   /** `members` is not empty. */
   constructor(readonly members: readonly Member[]) {}
@@ -54,6 +57,13 @@ export class Cluster {
     else if (code === "unauthenticated") this.#rejections.set(member, code);
     else if (code || !error) this.#rejections.clear();
     else this.#rejections.delete(member); // An unreachable endpoint may be ours.
+  }
+
+  /** Warns that a waiting call reaches no member. All calls share one warning an interval. */
+  reportOutage(cause: string): void {
+    if (now() < this.#quietUntil) return;
+    this.#quietUntil = now() + OUTAGE_WARNING_INTERVAL;
+    warn("TENURE_UNREACHABLE", `the cluster does not respond; still trying: ${cause}`);
   }
 
   /** Moves on to the next member, unless another call has already done so. */

@@ -115,7 +115,7 @@ export class Leadership {
         this.term = undefined;
         // The release continues in the background if it fails, or cannot reach its cluster.
         const release = keeper.giveUp().catch(() => {});
-        if (!this.session.cluster.otherCluster()) await release;
+        if (!this.session.cluster.otherCluster()) await this.session.shutdownBudget.spend(release);
       }
       // Terms that end at once must not flood the cluster.
       await sleepUntil(keeper.since + BACKOFF_MIN, shutdown);

@@ -51,6 +51,10 @@ export const SILENT_STREAMS_MAX = 3;
 export const SILENCE_MAX = 17_000;
 /** A watch emits a warning after this many failures in a row. */
 export const WATCH_FAILURES_QUIET = 6;
+/** A waiting call emits a warning after every endpoint has failed this often. */
+export const OUTAGE_ROUNDS = 4;
+/** The shortest time between two such warnings of one client. */
+export const OUTAGE_WARNING_INTERVAL = 60_000;
 export const PING_INTERVAL = 20_000;
 export const PING_TIMEOUT = 10_000;
 export const BACKOFF_MIN = 250;
@@ -69,6 +73,8 @@ export const EARLY_LOOKS = [50, 450];
 export const REFRESH_WAIT = 50;
 /** How long `close` waits for the work of `lead`. */
 export const CLOSE_WAIT = 3_000;
+/** How long `close` waits for releases after `lead` has used up the request timeout. */
+export const RELEASE_WAIT_MIN = 500;
 /** The longest pause between two campaigns of `lead`. An operator can end a cooldown early. */
 export const CAMPAIGN_PAUSE_MAX = 5_000;
 /** How long after its timeout the response to an acquire may arrive. */

@@ -10,6 +10,7 @@ import { Janitor } from "./janitor.js";
 import type { Member } from "./member.js";
 import type { CallOptions } from "./options.js";
 import { Scope } from "./scope.js";
+import { ShutdownBudget } from "./shutdown.js";
 import type { LeaseState } from "./wire.js";
 
 /** The checked configuration of a client. */
@@ -31,6 +32,7 @@ export class Session {
   readonly cluster: Cluster;
   readonly namespace: string;
   readonly janitor: Janitor;
+  readonly shutdownBudget: ShutdownBudget;
   /** Aborts when `close` ends the calls and leases. */
   readonly open = new Scope();
   /** Aborts when `close` stops waiting for releases. */
@@ -48,6 +50,7 @@ export class Session {
     this.cluster = new Cluster(settings.members);
     this.namespace = settings.namespace;
     this.janitor = new Janitor(this.cluster, this.open.signal, this.cleanup.signal);
+    this.shutdownBudget = new ShutdownBudget(settings.timeoutMs);
   }
 
   /** The default holder. It is final once a member has responded. */
@@ -124,7 +127,7 @@ export class Session {
   async #close(): Promise<void> {
     if (this.stoppers.size > 0) await Promise.all([...this.stoppers].map((stop) => stop()));
     this.open.abort(new UsageError("the client is closed: connect again"));
-    using timer = this.cleanup.limit(this.settings.timeoutMs);
+    using timer = this.cleanup.limit(Math.ceil(this.shutdownBudget.remainingMs));
     while (this.#tasks.size > 0) await Promise.allSettled(this.#tasks);
     for (const member of this.cluster.members) member.closeIdleConnections();
   }
