@@ -12,9 +12,15 @@ import (
 )
 
 func init() {
-	kit.Open = func(endpoint string) any {
+	kit.Open = func(endpoint, namespace string) (any, string, error) {
+		namespace, err := Config{Namespace: namespace}.namespace()
+		if err != nil {
+			return nil, "", err
+		}
 		m := newMember(&url.URL{Scheme: "http", Host: endpoint}, "", nil)
-		return newClient(newCluster([]*member{m}, slog.Default()))
+		c := newClient(newCluster([]*member{m}, slog.Default()))
+		c.namespace = namespace
+		return c, namespace, nil
 	}
 	kit.NewLease = func(name string, token uint64) (any, func(), func(string)) {
 		l := newFakeLease(name, token)

@@ -33,7 +33,6 @@ func TestJobStopsWhenItsLeaseIsLost(t *testing.T) {
 }
 
 func TestStoppedServerAnswersOnlyAfterResume(t *testing.T) {
-	t.Setenv("TENURE_NAMESPACE", "")
 	t.Setenv("TENURE_CA", "missing.crt")
 	server := tenuretest.Start(t)
 	if server.Lose("job") == nil {
@@ -51,6 +50,33 @@ func TestStoppedServerAnswersOnlyAfterResume(t *testing.T) {
 		t.Fatal(err)
 	}
 	server.Stop() // The cleanup must cope with this.
+}
+
+func TestProgramThatTheEnvironmentConfigures(t *testing.T) {
+	t.Setenv("TENURE_NAMESPACE", "prod")
+	t.Setenv("TENURE_CA", "missing.crt")
+	t.Setenv("TENURE_TOKEN_FILE", "missing.token")
+	server := tenuretest.Start(t)
+	server.Setenv()
+	client, err := tenure.Open(tenure.Config{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	lease, err := client.Lock(context.Background(), "job")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if server.LoseIn("default", "job") == nil {
+		t.Fatal("a lease of another namespace was lost")
+	}
+	if state, err := server.Client.Get(context.Background(), "job"); err != nil || state.Held == nil {
+		t.Errorf("the server's client does not see the lease: %v", err)
+	}
+	if err := server.Lose("job"); err != nil {
+		t.Fatal(err)
+	}
+	<-lease.Context().Done()
 }
 
 func TestFakesEndLikeRealLeases(t *testing.T) {

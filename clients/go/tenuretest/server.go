@@ -25,13 +25,12 @@ const processTimeout = time.Minute
 type Server struct {
 	// Endpoint is the server's HOST:PORT, for [tenure.Config.Endpoints] or TENURE_ENDPOINTS.
 	Endpoint string
-	// Client is connected to the server. It uses the namespace "default", and ignores the environment.
+	// Client is connected to the server. Of the environment, it reads only TENURE_NAMESPACE.
 	Client *tenure.Client
 
-	t        testing.TB
-	operator *tenure.Client // for Lose, because the code under test may close Client
-	process  *exec.Cmd
-	stdin    io.Closer // the server ends when this is closed, also after a crash of the test
+	t       testing.TB
+	process *exec.Cmd
+	stdin   io.Closer // the server ends when this is closed, also after a crash of the test
 
 	mu        sync.Mutex
 	isStopped bool
@@ -46,7 +45,11 @@ func Start(t testing.TB) *Server {
 		t.Fatalf("tenuretest: cannot run `%s`: %v\nSet TENURE_BIN to a current tenure program, or put one in PATH", s.process, err)
 	}
 	t.Cleanup(s.close)
-	s.Client, s.operator = kit.Open(s.Endpoint).(*tenure.Client), kit.Open(s.Endpoint).(*tenure.Client)
+	client, _, err := kit.Open(s.Endpoint, "")
+	if err != nil {
+		t.Fatalf("tenuretest: %v", err)
+	}
+	s.Client = client.(*tenure.Client)
 	if _, _, err := s.Client.List(context.Background(), ""); err != nil {
 		t.Fatalf("tenuretest: the server at %s does not respond: %v", s.Endpoint, err)
 	}
@@ -82,7 +85,9 @@ func (s *Server) killAfterTimeout() *time.Timer {
 
 func (s *Server) close() {
 	s.Resume()
-	_, _ = s.Client.Close(), s.operator.Close() // The server's data is about to be deleted.
+	if s.Client != nil {
+		_ = s.Client.Close() // The server's data is about to be deleted.
+	}
 	s.stdin.Close()
 	defer s.killAfterTimeout().Stop()
 	if err := s.process.Wait(); err != nil {
@@ -90,18 +95,38 @@ func (s *Server) close() {
 	}
 }
 
-// Lose ends the current grant of a lease in the namespace "default". Its holder learns of that at its
-// next extend, after about 100 ms. Lose returns an error if the lease is not held.
-func (s *Server) Lose(name string) error {
-	ctx := context.Background()
-	state, err := s.operator.Get(ctx, name)
+// Lose ends the current grant of a lease in the namespace of TENURE_NAMESPACE, or else "default". Its
+// holder learns of that at its next extend, after about 100 ms. Lose returns an error if the lease is
+// not held.
+func (s *Server) Lose(name string) error { return s.LoseIn("", name) }
+
+// LoseIn is like [Server.Lose], in this namespace.
+func (s *Server) LoseIn(namespace, name string) error {
+	client, namespace, err := kit.Open(s.Endpoint, namespace)
+	if err != nil {
+		return err
+	}
+	ctx, operator := context.Background(), client.(*tenure.Client)
+	defer operator.Close()
+	state, err := operator.Get(ctx, name)
 	if err != nil {
 		return err
 	}
 	if state.Held == nil {
-		return fmt.Errorf(`tenuretest: lease %q in namespace "default" is not held: wait until the program has it`, name)
+		return fmt.Errorf("tenuretest: lease %q in namespace %q is not held: wait until the program has it, "+
+			"or give the program's namespace to LoseIn", name, namespace)
 	}
-	return s.operator.Revoke(ctx, name, state.Held.Token, tenure.RevokeOptions{Now: true, Reason: "tenuretest"})
+	return operator.Revoke(ctx, name, state.Held.Token, tenure.RevokeOptions{Now: true, Reason: "tenuretest"})
+}
+
+// Setenv directs clients that read the environment to this server, until the test ends. It sets
+// TENURE_ENDPOINTS, and empties the variables for certificates and credentials. Like
+// [testing.T.Setenv], it cannot be used in a parallel test.
+func (s *Server) Setenv() {
+	s.t.Setenv("TENURE_ENDPOINTS", s.Endpoint)
+	for _, name := range []string{"CA", "CERT", "KEY", "CREDENTIAL", "TOKEN_FILE", "TOKEN"} {
+		s.t.Setenv("TENURE_"+name, "")
+	}
 }
 
 // Stop freezes the server with SIGSTOP. It answers no request until Resume, so each holder loses its

@@ -12,7 +12,9 @@ import { Session } from "./session.js";
 
 export { FakeLease } from "./fake.js";
 
-/** The options of a test server's clients. They ignore the `TENURE_…` variables. */
+const SECURITY_VARIABLES = ["CA", "CERT", "KEY", "CREDENTIAL", "TOKEN_FILE", "TOKEN"];
+
+/** The options of a test server's clients. Of the variables, they read only `TENURE_NAMESPACE`. */
 export type TestClientOptions = Pick<ConnectOptions, "namespace" | "holder" | "requestTimeoutMs">;
 
 /** A `tenure test-server`. Its holders extend every 100 ms, and so notice a loss at once. */
@@ -23,8 +25,17 @@ export interface TestServer extends AsyncDisposable {
   readonly client: Client;
   /** Connects another client, which also closes with the server. */
   connect(options?: TestClientOptions): Promise<Client>;
-  /** Takes a lease from its holder now. Rejects with a `UsageError` if the lease is not held. */
-  lose(name: string): Promise<void>;
+  /**
+   * Directs clients that read `process.env` to this server, until `close`. Sets `TENURE_ENDPOINTS`,
+   * and removes the variables for certificates and credentials. If `startServer` was given a
+   * namespace, it also sets `TENURE_NAMESPACE`.
+   */
+  setEnv(): void;
+  /**
+   * Takes a lease from its holder now. Rejects with a `UsageError` if the lease is not held. The
+   * default namespace is that of `startServer`, or else `TENURE_NAMESPACE`, or else `default`.
+   */
+  lose(name: string, options?: Pick<ConnectOptions, "namespace">): Promise<void>;
   /** Freezes the server, as in an outage. */
   stop(): void;
   resume(): void;
@@ -37,33 +48,71 @@ export async function startServer(defaults: TestClientOptions = {}): Promise<Tes
   const server = await launch(process.env.TENURE_BIN || "tenure");
   const clients: Client[] = [];
   const connect = async (options?: TestClientOptions): Promise<Client> => {
-    const settings = configure({ ...defaults, ...options, endpoints: server.endpoint }, {});
+    const { TENURE_NAMESPACE } = process.env;
+    const settings = configure(
+      { ...defaults, ...options, endpoints: server.endpoint },
+      { TENURE_NAMESPACE },
+    );
     const client = new Client(await new Session({ ...settings, isLazy: false }).connect());
     clients.push(client);
     return client;
   };
+  const lose: TestServer["lose"] = async (name, { namespace = defaults.namespace } = {}) => {
+    await using operator = await connect({ namespace });
+    await takeAway(operator, name);
+  };
+  let previousEnv: NodeJS.ProcessEnv | undefined;
+  const setEnv = (): void => {
+    previousEnv ??= replaceEnv({
+      ...Object.fromEntries(SECURITY_VARIABLES.map((name) => [`TENURE_${name}`, undefined])),
+      ...(defaults.namespace && { TENURE_NAMESPACE: defaults.namespace }),
+      TENURE_ENDPOINTS: server.endpoint,
+    });
+  };
   const close = async (): Promise<void> => {
+    replaceEnv(previousEnv ?? {});
+    previousEnv = undefined;
     server.resume();
     await Promise.all(clients.map((client) => client.close()));
     await server.end();
   };
   try {
-    // The test may close its own client.
-    const [client, operator] = [await connect(), await connect()];
+    const client = await connect();
     const { endpoint, stop, resume } = server;
-    const lose = (name: string): Promise<void> => takeAway(operator, name);
-    return { endpoint, client, connect, lose, stop, resume, close, [Symbol.asyncDispose]: close };
+    return {
+      endpoint,
+      client,
+      connect,
+      setEnv,
+      lose,
+      stop,
+      resume,
+      close,
+      [Symbol.asyncDispose]: close,
+    };
   } catch (error) {
     await close();
     throw error;
   }
 }
 
+/** Sets variables, or removes those that are undefined. Returns their previous values. */
+function replaceEnv(values: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
+  const previous: NodeJS.ProcessEnv = {};
+  for (const [name, value] of Object.entries(values)) {
+    previous[name] = process.env[name];
+    if (value === undefined) delete process.env[name];
+    else process.env[name] = value;
+  }
+  return previous;
+}
+
 async function takeAway(operator: Client, name: string): Promise<void> {
   const { held, namespace } = await operator.get(name);
   if (!held) {
     throw new UsageError(
-      `lease "${name}" in namespace "${namespace}" is not held: wait until the program has it`,
+      `lease "${name}" in namespace "${namespace}" is not held: wait until the program has it, ` +
+        "or give the program's namespace to lose",
     );
   }
   await operator.revoke(name, held.token, { now: true, why: "lost in a test" });

@@ -94,6 +94,23 @@ describe("the contract", { timeout: 3 * PATIENCE }, () => {
     assert.throws(() => signal.throwIfAborted(), { why: "revoked" });
   });
 
+  it("the kit serves a program that the environment configures", async (context) => {
+    const inherited = { TENURE_NAMESPACE: "prod", TENURE_CA: "ca.crt", TENURE_TOKEN_FILE: "token" };
+    const before = process.env;
+    context.after(() => (process.env = before));
+    process.env = { ...before, ...inherited };
+    {
+      await using kit = await startServer({ requestTimeoutMs: PATIENCE });
+      kit.setEnv();
+      await using program = open({ requestTimeoutMs: PATIENCE });
+      const { signal } = await program.lock("job", LONG);
+      await assert.rejects(kit.lose("job", { namespace: "default" }), UsageError);
+      await Promise.all([once(signal, "abort"), kit.lose("job")]);
+      assert.equal((await kit.client.get("job")).last_end?.why, "revoked");
+    }
+    assert.deepEqual(process.env, { ...before, ...inherited });
+  });
+
   it("the kit reports a missing binary", async (context) => {
     context.after(() => (process.env.TENURE_BIN = BINARY));
     process.env.TENURE_BIN = `${BINARY}.missing`;

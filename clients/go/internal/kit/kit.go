@@ -3,8 +3,9 @@
 package kit
 
 var (
-	// Open returns a *tenure.Client for a loopback endpoint, and ignores the environment.
-	Open func(endpoint string) any
+	// Open returns a *tenure.Client for a loopback endpoint, and the client's namespace. An empty
+	// namespace means that of TENURE_NAMESPACE. Open ignores all other variables.
+	Open func(endpoint, namespace string) (client any, resolved string, err error)
 	// NewLease returns a *tenure.Lease without a cluster, and the functions that end it.
 	NewLease func(name string, token uint64) (lease any, lose func(), revoke func(reason string))
 	// NewGroup turns a map[string]*tenure.Lease into a *tenure.Group.
