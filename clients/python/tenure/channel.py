@@ -30,6 +30,8 @@ class Channel:
         self.tasks: set[asyncio.Task[Any]] = set()
         #: Whether the session has begun to release its leases, and takes no more.
         self.is_closing = False
+        #: When `lead` began its latest release, in holder time. None once that has a response.
+        self.stepping_down_since: int | None = None
         self._generated_holder = generated()
         self._seq = 0
         self._loop: asyncio.AbstractEventLoop | None = None

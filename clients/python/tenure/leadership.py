@@ -22,7 +22,16 @@ from .grant import refusal_of
 from .guard import Guard
 from .links import pause
 from .observe import report_changes
-from .outcome import USAGE, LeaseLost, NestedHold, OtherCluster, Refused, TenureError
+from .outcome import (
+    USAGE,
+    LeaseLost,
+    NestedHold,
+    OtherCluster,
+    Refused,
+    TenureError,
+    Unavailable,
+    Unknown,
+)
 
 #: How long a closing session waits for work to end, in seconds.
 CLOSE_SECONDS = 3.0
@@ -87,9 +96,17 @@ class Term:
             with contextlib.suppress(TenureError):
                 release = self._grant.give_up("release", {})
                 if release is not None and self.failure is None:
-                    await asyncio.wait([release])
+                    await self._await_release(release)
         finally:
             self.has_ended.set()
+
+    # A close subtracts the time that this release has waited in vain from its own timeout.
+    async def _await_release(self, release: asyncio.Task[TenureError | None]) -> None:
+        channel = self._grant.channel
+        channel.stepping_down_since = channel.clock.now()
+        await asyncio.wait([release])
+        if not release.cancelled() and not isinstance(release.result(), Unavailable | Unknown):
+            channel.stepping_down_since = None
 
     def _on_ending(self) -> None:
         # The work may release the lease itself, and then continues.

@@ -13,7 +13,7 @@ from .call import DEADLINE_SECONDS
 from .cancel import CancelScope
 from .channel import Channel
 from .claimer import Claimer
-from .clock import Clock
+from .clock import SECOND, Clock
 from .fork import Process, process
 from .holder import Configured
 from .leadership import Leadership, stop_all
@@ -21,6 +21,9 @@ from .links import CLOSED, Links
 from .outcome import OtherCluster, Unavailable
 from .queries import Queries
 from .terminate import EXIT_CODE, Termination
+
+#: The shortest time that a closing session gives its releases, in seconds.
+DRAIN_SECONDS_MIN = 0.25
 
 
 class _State:
@@ -167,13 +170,23 @@ async def _close(state: _State) -> None:
     draining = asyncio.create_task(_drain(state))
     try:
         if not isinstance(channel.links.rejection(), OtherCluster):
-            await asyncio.wait([draining], timeout=DEADLINE_SECONDS)
+            await asyncio.wait([draining], timeout=_drain_seconds(channel))
     finally:
         tasks: set[asyncio.Task[Any]] = {draining, *channel.tasks, *state.claimer.keys.cleanups}
         for task in tasks:
             task.cancel()
         await channel.links.close()
         await asyncio.wait(tasks, timeout=DEADLINE_SECONDS)
+
+
+# `lead` and the close share one request timeout. Two would reach the 10 s after which Docker kills
+# a program. A release that timed out long ago is not part of this shutdown.
+def _drain_seconds(channel: Channel) -> float:
+    since = channel.stepping_down_since
+    waited = 0.0 if since is None else (channel.clock.now() - since) / SECOND
+    if waited > 2 * DEADLINE_SECONDS:
+        return DEADLINE_SECONDS
+    return max(DEADLINE_SECONDS - waited, DRAIN_SECONDS_MIN)
 
 
 # Each step can start work for the next.

@@ -29,6 +29,10 @@ SPREAD_SECONDS = 0.25
 PLACE_SECONDS = 5.0
 #: The longest pause during that time, in seconds.
 RETURN_SECONDS_MAX = 0.5
+#: A session that has been connected logs an outage after this many failed rounds.
+OUTAGE_ROUNDS = 4
+#: The shortest time between two warnings about an outage, in seconds.
+OUTAGE_LOG_SECONDS = 60.0
 PORT_DEFAULT = 7400
 CLOSED = "this session is closed; open another"
 #: A path that needs no escaping, and that no proxy normalizes.
@@ -105,7 +109,8 @@ class Links:
         self.causes: dict[str, str] = {}
         #: The endpoints whose latest attempt in that time found another cluster or got a 401.
         self._rejections: dict[str, ForeignCluster | CredentialRejected] = {}
-        #: Called after each round in which all endpoints have rejected the session.
+        #: One for each waiting call. Called after each round in which all endpoints have rejected
+        #: the session.
         self.rejection_listeners: set[Callable[[TenureError], None]] = set()
         #: The only holder name that the credential may use, if a member has named one.
         self.holder: str | None = None
@@ -124,6 +129,8 @@ class Links:
         self._belonging = Belonging()
         #: Endpoints of other clusters that were reported, each once.
         self._reported: set[str] = set()
+        #: When an outage was last logged, on `time.monotonic()`.
+        self._outage_logged_at: float | None = None
         self.is_closed = False
         #: The process that opened the session.
         self.process = process()
@@ -219,16 +226,24 @@ class Links:
         )
         tries = 0
         while not self.closed and not await self._round():
-            if tries == 0 and not self.has_connected and self.rejection() is None:
-                # Otherwise a program with a wrong endpoint or CA would wait silently forever.
-                _log.warning("waiting for the cluster: %s", self.unreachable())
             for listener in list(self.rejection_listeners):
                 if error := self.rejection():
                     listener(error)
             tries += 1
+            if tries >= OUTAGE_ROUNDS or not self.has_connected:
+                self._log_outage()
             seconds = pause(tries, self._at_stake())
             is_urgent = time.monotonic() < self._place_until
             await asyncio.sleep(waiter_pause(seconds) if is_urgent else seconds)
+
+    # Otherwise a program with a wrong endpoint or CA would wait silently forever. Calls that do not
+    # wait, and rejected calls, report the cause in their errors.
+    def _log_outage(self) -> None:
+        now, last = time.monotonic(), self._outage_logged_at
+        is_due = last is None or now - last >= OUTAGE_LOG_SECONDS
+        if is_due and self.rejection_listeners and self.rejection() is None:
+            self._outage_logged_at = now
+            _log.warning("waiting for the cluster: %s", self.unreachable())
 
     # Tries each endpoint once, starting after the last one.
     async def _round(self) -> bool:

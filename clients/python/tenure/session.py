@@ -16,7 +16,7 @@ from .lifecycle import Lifecycle
 from .once import once
 from .period import Period
 from .request import Request
-from .settings import Endpoints, credentials_for, endpoints_of
+from .settings import Endpoints, credentials_for, endpoints_of, reject_unused_certificates
 from .taking import taking
 
 Result = TypeVar("Result")
@@ -41,6 +41,8 @@ def connect(
     `default`. Calls without a holder use `holder`, or else TENURE_HOLDER, or else the name that the
     credential requires, or else `HOST:PID:RANDOM`."""
     found = endpoints_of(endpoints)
+    if not endpoints:  # Released programs name plain endpoints while certificates are set.
+        reject_unused_certificates(found, tls)
     tls, token = credentials_for(found, tls, token)
     return Session(found, tls=tls, token=token, namespace=namespace, holder=holder)
 
@@ -53,7 +55,9 @@ def open(
     holder: str | None = None,
 ) -> "Session":
     """Like `connect`, but the block starts without the cluster. Waiting calls wait for the cluster,
-    and other calls try until their deadline."""
+    and other calls try until their deadline. Raises ValueError if certificates are set, but no
+    endpoint uses TLS."""
+    reject_unused_certificates(endpoints_of(endpoints), tls)
     session = connect(*endpoints, tls=tls, token=token, namespace=namespace, holder=holder)
     session._connects_first = False
     return session

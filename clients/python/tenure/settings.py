@@ -33,6 +33,16 @@ def endpoints_of(given: Sequence[Endpoints]) -> list[str]:
     return found
 
 
+def reject_unused_certificates(endpoints: list[str], context: SSLContext | None) -> None:
+    """Raises ValueError if certificates are set, but no endpoint uses TLS."""
+    is_set = context is not None or any(map(os.environ.get, (tls.CA, tls.CERT, tls.KEY)))
+    if is_set and not any(one.startswith("https://") for one in endpoints):
+        raise ValueError(
+            f"certificates are set, but no endpoint uses TLS: write https://{endpoints[0]}, "
+            f"or unset them (tls=, {tls.CA}, {tls.CERT} and {tls.KEY})"
+        )
+
+
 def credentials_for(
     endpoints: list[str], context: SSLContext | None, token: str | None
 ) -> tuple[SSLContext | None, str | None]:

@@ -2,7 +2,6 @@
 
 import asyncio
 import contextlib
-import socket
 import unittest
 from collections.abc import Awaitable
 
@@ -79,14 +78,3 @@ class Rejected(unittest.IsolatedAsyncioTestCase):
         with self.assertRaisesRegex(tenure.Unavailable, "401.*TENURE_CREDENTIAL"):
             async with tenure.connect(f"https://{server.listen}", tls=tls):
                 pass
-
-    async def test_session_that_has_never_connected_logs_why_it_waits(self) -> None:
-        closed = self.enterContext(socket.socket())
-        closed.bind(("127.0.0.1", 0))
-        endpoint = f"127.0.0.1:{closed.getsockname()[1]}"
-        async with tenure.open(endpoint) as session:
-            with self.assertLogs("tenure") as logs:
-                lead = asyncio.create_task(session.election("e").lead(forever))
-                await until(lambda: logs.output)
-        self.assertIn(endpoint, logs.output[0])
-        await lead

@@ -39,6 +39,12 @@ class Kit(unittest.IsolatedAsyncioTestCase):
         with mock.patch.dict(os.environ, TENURE_BIN="false"):
             self.assertRaisesRegex(RuntimeError, "did not start", testing.Server)
 
+    def test_fixture_unsets_the_certificates(self) -> None:
+        file = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())) / "test_open.py"
+        file.write_text("import tenure\ndef test_open(tenure_server): tenure.open()\n")
+        code, output = run_program("-m", "pytest", "-p", "tenure.testing", file, TENURE_CA="ca.crt")
+        self.assertEqual(code, 0, output)
+
     def test_example_of_the_manual_passes(self) -> None:
         manual = (HERE.parents[2] / "docs/python.md").read_text()
         found = re.search(r"## Test your program.*?```python\n(.*?)```", manual, re.DOTALL)

@@ -16,6 +16,7 @@ Modules:
 import importlib.util
 from collections.abc import Iterator
 
+from .. import tls
 from .fakes import FakeGuard, FakeGuards, FakeSyncGuard, FakeSyncGuards
 from .server import Server
 
@@ -29,6 +30,6 @@ if importlib.util.find_spec("pytest"):
         """A new Tenure server. During the test, `connect()` and `open()` use it by default."""
         with Server() as server:
             monkeypatch.setenv("TENURE_ENDPOINTS", server.endpoint)
-            for name in ("TENURE_CREDENTIAL", "TENURE_TOKEN_FILE", "TENURE_TOKEN"):
+            for name in (tls.CA, tls.CERT, tls.KEY, tls.CREDENTIAL, tls.TOKEN_FILE, tls.TOKEN):
                 monkeypatch.delenv(name, raising=False)
             yield server
