@@ -38,6 +38,8 @@ class Client:
         self, process: asyncio.subprocess.Process, clocks: IO[bytes], log: Callable[[str], None]
     ) -> None:
         self._process, self._clocks, self._log = process, clocks, log
+        #: The lines of the driver's stderr.
+        self.logged: list[str] = []
         self._ids = itertools.count(1)
         self._requests: dict[int, Request] = {}
 
@@ -109,7 +111,8 @@ class Client:
     async def read_log(self) -> None:
         assert self._process.stderr is not None
         async for line in self._process.stderr:
-            self._log(f"driver logs {line.decode(errors='replace').rstrip()}")
+            self.logged.append(line.decode(errors="replace").rstrip())
+            self._log(f"driver logs {self.logged[-1]}")
 
 
 def success(response: Json) -> Json:

@@ -49,6 +49,14 @@ async def waiting_calls_outlast_a_start_without_the_cluster(trial: Trial) -> Non
     await until(lambda: observer.events, observer)
 
 
+@row("open")
+async def lead_logs_the_endpoint_that_it_cannot_reach(trial: Trial) -> None:
+    relay = trial.new_relay()
+    client = await trial.new_client(relay.address, DRIVER_OPEN="1")
+    lead = client.ask("lead", name=trial.name)
+    await until(lambda: any(relay.address in line for line in client.logged), lead)
+
+
 @row("another cluster")
 async def waiting_calls_fail_if_every_endpoint_is_foreign(trial: Trial) -> None:
     relays = [trial.new_relay(), trial.new_relay()]

@@ -45,6 +45,7 @@ class Caller:
 
     def __init__(self, client: Client, trial: "Trial") -> None:
         self.pid, self._client, self._trial = client.pid, client, trial
+        self.logged = client.logged
 
     def start(self, op: str, **fields: Any) -> Request:
         if not fields.keys() & {"names", "prefix", "guard", "call"}:

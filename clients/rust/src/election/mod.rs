@@ -16,6 +16,7 @@ mod retry;
 mod revocation;
 mod term;
 
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -27,7 +28,12 @@ pub use observer::{Leader, Observer};
 use retry::Retry;
 pub use term::Term;
 
+use crate::warning::warn;
 use crate::{Acquire, EnvError, Error, Namespace, Session};
+
+/// How often a waiting candidate checks that it has a connection. The check sends nothing.
+const OUTAGE_CHECK_INTERVAL: Duration = Duration::from_secs(5);
+const OUTAGE_WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 /// A candidate or observer in the election for one lease. Clones are the same candidate; separate
 /// elections of one session compete like separate processes.
@@ -160,7 +166,11 @@ impl Election {
         self.candidate.set_term(None);
         let mut retry = Retry::default();
         loop {
-            match self.hold().await {
+            let held = tokio::select! {
+                held = self.hold() => held,
+                never = self.warn_of_outages() => match never {},
+            };
+            match held {
                 Ok(mut guard) => {
                     // `lead` may continue this term, and releases only after its work has ended.
                     guard.releases_on_expiry = false;
@@ -174,6 +184,17 @@ impl Election {
                     return Err(Error::Refused(problem));
                 }
                 Err(error) => retry.pause(error).await?,
+            }
+        }
+    }
+
+    /// Otherwise a wrong endpoint or CA would look like a long queue.
+    async fn warn_of_outages(&self) -> Infallible {
+        loop {
+            tokio::time::sleep(OUTAGE_CHECK_INTERVAL).await;
+            if let Err(Error::Unavailable(cause)) = self.session.clone().connected().await {
+                warn(&format!("the election {:?} waits for the cluster: {cause}", self.name));
+                tokio::time::sleep(OUTAGE_WARNING_INTERVAL).await;
             }
         }
     }
