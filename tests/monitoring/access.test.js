@@ -66,6 +66,16 @@ describe("access", () => {
     await shows(fact(page, "Holder"), ["mysql/0"]);
   });
 
+  it("shows an app only its own leases", async () => {
+    await member.claim("billing/leader", "pod-7", { namespace: "prod" });
+    await member.claim("payroll", "pod-8", { namespace: "prod" });
+    const token = await member.createToken("billing", "app", "--namespace", "prod");
+    const page = await open(member, "", token);
+    await shows(page.getByRole("link"), ["Leases", "billing/leader"]);
+    await page.getByRole("link", { name: "billing/leader" }).click();
+    await shows(fact(page, "Holder"), ["pod-7"]);
+  });
+
   it("lets an operator sign in when all connections are taken", async () => {
     const [full] = await initCluster(1);
     await full.start({ env: { TENURE_LIMITS_CONNECTIONS: "1" } });

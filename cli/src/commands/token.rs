@@ -115,6 +115,11 @@ pub(crate) fn token(args: &Token) -> Result<Exit, Failure> {
             Ok(Exit::Done)
         }
         Command::Create { principal, role, namespace, lease, expires, claims_per_second, out, admin } => {
+            if role == "app" && namespace.is_none() {
+                return Err(Failure::usage(
+                    "the role app needs a namespace; give --namespace, such as --namespace default",
+                ));
+            }
             if lease.len() > 1 && role != "app" {
                 return Err(Failure::usage(format!(
                     "--lease is given {} times, but only the role app may have several; give it once",

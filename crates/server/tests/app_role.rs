@@ -150,14 +150,21 @@ fn well_known_instance_ends_no_grant() {
 }
 
 #[test]
-fn lease_that_ends_in_a_slash_is_refused() {
+fn lease_that_looks_like_a_pattern_is_refused() {
     let guarded = Guarded::start();
-    let create = json!({
-        "id": "1".repeat(16), "hash": "2".repeat(64), "principal": "shop", "role": "app",
-        "namespace": "prod", "leases": ["billing/"],
-    });
-    let refused = guarded.post(Some(&guarded.admin), "/v1/tokens", &json!({"change": {"create": create}}));
-    assert_eq!((refused.status, &refused.json()["error"]["field"]), (400, &json!("leases")), "{refused:?}");
+    for lease in ["billing/", "billing/*"] {
+        let create = json!({
+            "id": "1".repeat(16), "hash": "2".repeat(64), "principal": "shop", "role": "app",
+            "namespace": "prod", "leases": [lease],
+        });
+        let refused =
+            guarded.post(Some(&guarded.admin), "/v1/tokens", &json!({"change": {"create": create}}));
+        assert_eq!(
+            (refused.status, &refused.json()["error"]["field"]),
+            (400, &json!("leases")),
+            "{refused:?}"
+        );
+    }
 }
 
 #[test]

@@ -214,9 +214,10 @@ fn leases(create: &CreateToken, role: Role) -> Result<(Option<Name>, Vec<Name>),
     } else {
         ("leases", leases.clone())
     };
-    if let Some(root) = roots.iter().find(|root| root.as_str().ends_with('/')) {
+    if let Some(root) = roots.iter().find(|root| root.as_str().ends_with(['/', '*'])) {
         let message = format!(
-            "{} ends in a slash, so it would not cover the names under it: leave the slash out",
+            "{} would not cover the names that start with it: give a name without a final / or *, such as \
+             billing for billing/leader",
             Quoted(root.as_str())
         );
         return Err(Problem::new(Code::BadRequest, message).in_field(field));
