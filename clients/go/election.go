@@ -138,7 +138,7 @@ func (e *Election) Observe(ctx context.Context) <-chan Leader {
 }
 
 // ObserveErr returns why the channel of [Election.Observe] was closed. With several channels, it
-// reports on the one that was closed last. It returns nil if none was closed.
+// reports on the most recently closed channel. It returns nil if no channel has closed.
 func (e *Election) ObserveErr() error {
 	if err := e.observeErr.Load(); err != nil {
 		return *err

@@ -183,7 +183,7 @@ class Links:
         return Refused({"code": "unauthenticated", "message": message})
 
     def leave_member(self, cause: str) -> str:
-        """Moves on to the next endpoint, and returns the one that was used last."""
+        """Advances to the next endpoint, and returns the previous endpoint."""
         if self._current is not None:
             self._current.leave(cause)
         return self._at

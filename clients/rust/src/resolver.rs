@@ -1,6 +1,6 @@
 //! Resolves host names without the runtime's blocking pool, which the program's work can fill.
 //!
-//! Each connection attempt starts a lookup on a thread of its own, or joins the one that is running
+//! Each connection attempt starts a lookup on its own thread, or joins the running lookup
 //! for that name in the process. If the lookup is slow or fails, the session uses the last
 //! addresses that it has received. A slow lookup then serves the next attempt.
 

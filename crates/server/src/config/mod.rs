@@ -143,7 +143,7 @@ pub struct Config {
     pub snapshot_log_bytes: u64,
     /// The approximate memory limit of the events retained for watches.
     pub watch_bytes: usize,
-    /// Holders are told to extend at least this often. Only a test server sets it.
+    /// The longest interval between the extends of a holder. Only a test server sets it.
     pub(crate) extend_after_max: Option<Duration>,
     /// The settings of the Juju protocol.
     pub juju: Juju,

@@ -30,11 +30,11 @@ operations! {
     Extend = "extend";
     /// End a grant, with its holder's instance.
     Release = "release";
-    /// End a grant without its holder's instance, or with one that is no secret.
+    /// End a grant without an instance, or with a well-known instance.
     ReleaseAny = "release";
     /// Transfer a grant to another holder.
     Transfer = "transfer";
-    /// Transfer a grant whose instance is no secret.
+    /// Transfer a grant with a well-known instance.
     TransferAny = "transfer";
     /// End a grant at its deadline.
     Revoke = "revoke";
