@@ -50,7 +50,7 @@ class Cluster:
     def __init__(self, log: Callable[[str], None]) -> None:
         self.id = secrets.token_hex(16)
         self.predecessors: list[str] = []
-        self.version = 3
+        self.version = 6
         #: Whether new sessions are offered `patience_ms`.
         self.offers_patience = True
         self.table = Table()
@@ -64,8 +64,10 @@ class Cluster:
         """Passes the next calls of `verb` to the handlers in turn. The last gets all the rest."""
         self._handlers[verb] = list(handlers)
 
-    def calls(self, verb: str) -> list[Call]:
-        return [call for call in self._calls if call.verb == verb]
+    def calls(self, verb: str, name: str | None = None) -> list[Call]:
+        """The calls of `verb` so far. With `name`, only those for that lease."""
+        calls = [call for call in self._calls if call.verb == verb]
+        return [call for call in calls if name in (None, call.body.get("name"))]
 
     async def receive(self, call: Call) -> Json:
         self._calls.append(call)
@@ -82,7 +84,7 @@ class Cluster:
             return self._welcome(call)
         reply = self.table.apply(call.verb, call.body)
         timeout_at = call.arrived_at + call.body.get("timeout_ms", float("inf")) / 1000
-        while call.verb == "acquire" and "error" in reply:
+        while call.verb == "acquire" and reply.get("error", {}).get("code") == "held":
             if time.monotonic() >= timeout_at:
                 return {"error": reply["error"] | {"code": "still_held"}}
             await asyncio.sleep(POLL_SECONDS)
@@ -101,7 +103,10 @@ class Cluster:
             return error("version")
         ids = {"cluster": self.id, "member": str(call.member + 1)}
         history = {"predecessors": self.predecessors} if self.predecessors else {}
-        return {"welcome": {"version": 1, "server": "tenure fake", **ids, **history}}
+        welcome = {"version": 1, "server": "tenure fake", **ids, **history}
+        if self.version >= 3:
+            welcome |= {"cluster_version": self.version, "cluster_version_max": self.version}
+        return {"welcome": welcome}
 
 
 async def stall(_: Call) -> Json:

@@ -6,13 +6,15 @@ import contextlib
 from aiohttp import WSMsgType, web
 
 from .cluster import Call, Cluster, Disconnect, ProxyTimeout
-from .table import Json, error
+from .table import DONE, Json, error
 
 CLUSTER_HEADER = "Tenure-Cluster"
 PATIENCE_HEADER = "Tenure-Patience-Ms"
 #: The HTTP status of each code that the tests use. Refusals have 409.
 STATUSES = {
+    "bad_request": 400,
     "unauthenticated": 401,
+    "forbidden": 403,
     "not_found": 404,
     "late": 503,
     "no_leader": 503,
@@ -65,6 +67,8 @@ class Member:
         except Disconnect:
             abort(request)
             return web.Response()
+        if reply == DONE:
+            return web.Response(status=204)
         [(kind, content)] = reply.items()
         if kind == "error":
             return web.json_response(reply, status=STATUSES.get(content["code"], 409))
@@ -91,7 +95,7 @@ class Member:
             except Disconnect:
                 return abort(request)
             with contextlib.suppress(ConnectionError):
-                await socket.send_json({"id": frame_id, "reply": reply})
+                await socket.send_json({"id": frame_id, "reply": "done" if reply == DONE else reply})
 
         try:
             async for message in socket:

@@ -1,7 +1,7 @@
 """The leases of the fake cluster: just enough rules to answer a client correctly.
 
-The table has no clock. A grant expires only when a test says so, however slow the machine is. It
-repeats the namespace of a call, but does not keep namespaces apart.
+The table has no clock. A grant expires only when a test says so, however slow the machine is, and
+a cooldown never ends. The table repeats the namespace of a call, but does not keep namespaces apart.
 """
 
 import itertools
@@ -13,6 +13,8 @@ Json = dict[str, Any]
 
 #: Neither a double nor a signed 64-bit number can represent this token.
 FIRST_TOKEN = 2**63 + 41
+#: Stands for the reply `done`, which has no fields.
+DONE: Json = {"done": None}
 
 
 def error(code: str, **details: Any) -> Json:
@@ -39,10 +41,14 @@ class Table:
     def __init__(self) -> None:
         #: The current grants, by composed name.
         self.grants: dict[str, Grant] = {}
+        #: The lengths of the cooldowns that releases have started, by composed name.
+        self.cooldowns: dict[str, int] = {}
         #: The namespace's limit for the cooldown of a release, if it has one.
         self.cooldown_ms_max: int | None = None
         #: How each earlier grant ended, by token.
         self._ends: dict[str, Json] = {}
+        #: How the latest grant of each lease ended, by composed name.
+        self._last_ends: dict[str, Json] = {}
         self._tokens = itertools.count(FIRST_TOKEN)
 
     def apply(self, verb: str, body: Json) -> Json:
@@ -58,6 +64,8 @@ class Table:
                 return self._extend_or_release(verb, body)
             case "transfer":
                 return error("not_waiting")
+            case "report":
+                return DONE
             case "get":
                 return self._get(body.get("namespace", "default"), composed(body["name"]))
             case _:
@@ -67,10 +75,13 @@ class Table:
         """Grants the lease to another client."""
         self._grant(name, {"holder": "rival", "instance": "1"})
 
-    def end(self, name: str, why: str) -> None:
+    def end(self, name: str, why: str, cooldown_ms: int = 0) -> None:
         grant = self.grants.pop(composed(name))
         times = {"ago_ms": 0, "remained_ms": grant.ttl_ms}
         self._ends[grant.token] = {"token": grant.token, "holder": grant.holder, "why": why} | times
+        self._last_ends[composed(name)] = self._ends[grant.token]
+        if cooldown_ms:
+            self.cooldowns[composed(name)] = cooldown_ms
 
     def jump_clock(self) -> None:
         """Expires all grants, as a lease clock that jumps forward would."""
@@ -78,6 +89,9 @@ class Table:
             self.end(name, "expired")
 
     def _conflict(self, name: str, body: Json) -> Json | None:
+        if remaining_ms := self.cooldowns.get(composed(name)):
+            end = self._last_ends[composed(name)]
+            return error("cooldown", remaining_ms=remaining_ms, end=end, revision="1")
         grant = self.grants.get(composed(name))
         if grant is None or grant.belongs_to(body):
             return None
@@ -130,7 +144,7 @@ class Table:
             return self._grant(body["name"], body)
         if self.cooldown_ms_max is not None and body.get("cooldown_ms", 0) > self.cooldown_ms_max:
             return error("bad_ttl", field="cooldown_ms")
-        self.end(body["name"], "released")
+        self.end(body["name"], "released", body.get("cooldown_ms", 0))
         return {"released": {"token": grant.token}}
 
     def _get(self, namespace: str, name: str) -> Json:
@@ -138,6 +152,10 @@ class Table:
         if grant := self.grants.get(name):
             lease["held"] = {"holder": grant.holder, "token": grant.token, "confirmed": True}
             lease["held"] |= {"ttl_ms": grant.ttl_ms, "remaining_ms": grant.ttl_ms}
+        if name in self.cooldowns:
+            lease["cooldown"] = {"remaining_ms": self.cooldowns[name]}
+        if name in self._last_ends:
+            lease["last_end"] = self._last_ends[name]
         if self.cooldown_ms_max is not None:
             lease["release_cooldown_ms_max"] = self.cooldown_ms_max
         return {"lease": lease}

@@ -13,7 +13,8 @@ PERIOD_MS = 1_000_000
 
 
 def job_is_done(remaining_ms: int) -> Handler:
-    end = {"token": "7", "holder": "b", "why": "released", "ago_ms": 1, "remained_ms": 1}
+    """Answers that another holder finished the job, long before the client's call."""
+    end = {"token": "7", "holder": "b", "why": "released", "ago_ms": 600_000, "remained_ms": 1}
     return fail("cooldown", remaining_ms=remaining_ms, end=end, revision="1")
 
 
