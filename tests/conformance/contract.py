@@ -85,10 +85,16 @@ async def perform(test: Test, trial: Trial) -> None:
             raise Unsupported(trial.unsupported.result())
 
 
+def new_trial(
+    test: Test, subject: Subject, servers: Servers, stack: contextlib.AsyncExitStack
+) -> Trial:
+    return Trial(f"{subject.name}-{TESTS.index(test):02}", subject, servers, stack)
+
+
 async def run_test(test: Test, subject: Subject, servers: Servers) -> bool:
     began = time.monotonic()
     async with contextlib.AsyncExitStack() as stack:
-        trial = Trial(f"{subject.name}-{TESTS.index(test):02}", subject, servers, stack)
+        trial = new_trial(test, subject, servers, stack)
         failure = None
         try:
             await perform(test, trial)

@@ -1,8 +1,8 @@
 """The registry of tests, and the rig that each test gets: a fake cluster and a client.
 
 A test either waits for an event, or checks that belief has ended by a certain time. A slow machine
-fails neither kind. Only the tests of a waiter's return assert that a client is fast, and they judge
-the shortest of three pauses.
+fails neither kind. Only the tests of a waiter's return and of a release in an outage assert that a
+client is fast, and they judge the shortest of three pauses.
 """
 
 import asyncio

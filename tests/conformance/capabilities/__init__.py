@@ -1,5 +1,15 @@
 """The tests of the table in docs/clients.md. Importing this package registers them."""
 
-from . import clusters, election, environment, health, lead, locks, reads
+from . import clusters, election, environment, health, lead, locks, occurrences, reads, restart
 
-__all__ = ["clusters", "election", "environment", "health", "lead", "locks", "reads"]
+__all__ = [
+    "clusters",
+    "election",
+    "environment",
+    "health",
+    "lead",
+    "locks",
+    "occurrences",
+    "reads",
+    "restart",
+]

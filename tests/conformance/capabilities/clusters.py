@@ -2,6 +2,8 @@
 
 import time
 
+from fake.table import Json
+
 from client import LONG_TTL_MS, Request, success
 
 from .environment import new_token, with_token
@@ -9,20 +11,25 @@ from .trial import Caller, Trial, granted, row, started, until
 
 #: A client that takes an unreachable endpoint for another cluster's gives up within this time.
 PATIENCE_SECONDS = 6
+#: The further fields that some waiting calls need.
+FIELDS: dict[str, Json] = {
+    "once": {"period_ms": LONG_TTL_MS},
+    "occurrence": {"key": "k"},
+    "slot": {"slots": 1},
+}
 
 
 async def start_waiting(trial: Trial, client: Caller) -> dict[str, Request]:
     """Starts each kind of waiting call at `home`, and returns when all of them wait."""
     calls: dict[str, Request] = {}
-    for op in ("acquire", "campaign", "lead", "once", "slot", "all"):
+    for op in ("acquire", "campaign", "lead", "once", "occurrence", "slot", "all"):
         name = f"{trial.name}/{op}"
         lease = f"{name}/0" if op == "slot" else name
         await trial.occupy(lease)
         if op == "all":
             calls[op] = client.ask(op, names=[name, f"{name}/second"])
         else:
-            extra = {"once": {"period_ms": LONG_TTL_MS}, "slot": {"slots": 1}}.get(op, {})
-            calls[op] = client.ask(op, name=name, **extra)
+            calls[op] = client.ask(op, name=name, **FIELDS.get(op, {}))
         await trial.home.await_waiters(lease, 1)
     revision = (await trial.home.ask(f"leases/default/{trial.name}"))["revision"]
     calls["watch"] = client.start("watch", after=revision)
@@ -35,16 +42,16 @@ async def start_waiting(trial: Trial, client: Caller) -> dict[str, Request]:
 async def waiting_calls_outlast_a_start_without_the_cluster(trial: Trial) -> None:
     relay = trial.new_relay()
     client = await trial.new_client(relay.address, DRIVER_OPEN="1")
-    lock, campaign, lead, observer = (
-        client.ask(op, name=f"{trial.name}/{op}")
-        for op in ("acquire", "campaign", "lead", "observe")
+    lead, observer, *locks = (
+        client.ask(op, name=f"{trial.name}/{op}", **FIELDS.get(op, {}))
+        for op in ("lead", "observe", "acquire", "campaign", "once", "occurrence")
     )
     # The read fails after the request timeout, which the earlier calls have then outlasted.
     assert (await client.start("get").response).get("error") == "unavailable"
     assert await client.health(lead) == (True, False)
     await relay.route(trial.home)
-    await granted(lock)
-    await granted(campaign)
+    for lock in locks:
+        await granted(lock)
     await started(lead)
     await until(lambda: observer.events, observer)
 

@@ -48,6 +48,10 @@ class Server:
     def endpoint(self) -> str:
         return f"{self._scheme}://127.0.0.1:{self.port}".removeprefix("http://")
 
+    def sibling(self, name: str) -> "Server":
+        """Another server, not yet started, for a test that must stop its server."""
+        return Server(self.folder.with_name(name), self._http)
+
     async def start(self, stack: contextlib.AsyncExitStack, *flags: str) -> None:
         log, ready = self.folder.with_suffix(".log"), "listening on "
         command = [os.environ["TENURE_BIN"], "serve", "--listen=127.0.0.1:0", *flags]

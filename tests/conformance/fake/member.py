@@ -95,7 +95,9 @@ class Member:
             except Disconnect:
                 return abort(request)
             with contextlib.suppress(ConnectionError):
-                await socket.send_json({"id": frame_id, "reply": "done" if reply == DONE else reply})
+                await socket.send_json(
+                    {"id": frame_id, "reply": "done" if reply == DONE else reply}
+                )
 
         try:
             async for message in socket:

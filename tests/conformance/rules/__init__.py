@@ -1,5 +1,29 @@
 """The tests, grouped like the rules in docs/writing-a-client.md. Importing them registers them."""
 
-from . import attempts, belief, connections, identity, late, locks, patience
+from . import (
+    at_most_once,
+    attempts,
+    belief,
+    connections,
+    identity,
+    late,
+    locks,
+    occurrences,
+    once,
+    patience,
+    reports,
+)
 
-__all__ = ["attempts", "belief", "connections", "identity", "late", "locks", "patience"]
+__all__ = [
+    "at_most_once",
+    "attempts",
+    "belief",
+    "connections",
+    "identity",
+    "late",
+    "locks",
+    "occurrences",
+    "once",
+    "patience",
+    "reports",
+]

@@ -1,0 +1,129 @@
+"""Rules 24 and 25: the key of an occurrence, and the two leases under which its job runs."""
+
+import asyncio
+import json
+from pathlib import Path
+
+from fake.cluster import Call, disconnect
+from fake.table import Json
+from rig import Rig, rule, until
+
+from client import success
+
+from .jobs import (
+    MARKER,
+    SHORT_BELIEF,
+    answer_after_a_loss,
+    by_name,
+    expect_release_after_an_outage,
+    job_is_done,
+)
+
+VECTORS = json.loads((Path(__file__).parents[1] / "occurrences.json").read_text())
+
+
+@rule(24, needs="occurrence")
+async def keys_match_the_vectors(rig: Rig) -> None:
+    for zone in sorted({vector["tz"] for vector in VECTORS}):
+        client = await rig.new_client(TZ=zone)
+        for vector in (vector for vector in VECTORS if vector["tz"] == zone):
+            response = client.send("occurrence_key", each=vector["unit"], unix_ms=vector["unix_ms"])
+            assert success(await response)["key"] == vector["key"], vector
+
+
+@rule(25, needs="occurrence")
+async def unfit_cluster_starts_no_occurrence(rig: Rig) -> None:
+    table = rig.cluster.table
+    rig.cluster.version = 2
+    assert "error" in await rig.client.ask("occurrence", key="k"), "the job started"
+    rig.cluster.version = 3
+    table.cooldown_ms_max = 60_000
+    remembers: list[Json] = [{}, {"remember_ms": 60_001}]
+    for remember in remembers:
+        response = await rig.client.ask("occurrence", key="k", **remember)
+        assert (response.get("error"), response.get("code")) == ("refused", "bad_ttl"), response
+        await until(lambda: not table.grants)
+    assert not table.cooldowns
+    await rig.client.release(await rig.client.take("occurrence", key="k", remember_ms=60_000))
+
+
+@rule(25, needs="occurrence")
+async def end_of_a_markers_cooldown_is_not_awaited(rig: Rig) -> None:
+    rig.cluster.on("acquire", job_is_done(100), rig.cluster.answer)
+    response = await rig.client.ask("occurrence", key="k")
+    assert (response.get("done"), response.get("done_by")) == (True, "b"), response
+
+
+@rule(25, needs="occurrence")
+async def marker_that_is_lost_during_the_wait_is_acquired_again(rig: Rig) -> None:
+    table = rig.cluster.table
+    rig.cluster.grant_fields = {"extend_after_ms": 200}
+    table.occupy("job")
+    response = rig.client.ask("occurrence", key="k")
+    await until(lambda: rig.cluster.calls("acquire", "job"))
+    table.end(MARKER, "expired")
+    await until(lambda: MARKER in table.grants or response.done())
+    table.end("job", "released")
+    started = success(await response)
+    assert started["token"] == table.grants["job"].token
+    success(await rig.client.send("release", guard=started["id"]))
+    assert list(table.cooldowns) == [MARKER]
+
+
+@rule(25, needs="occurrence")
+async def job_does_not_start_under_a_lost_marker(rig: Rig) -> None:
+    rig.cluster.grant_fields = SHORT_BELIEF
+    lose_marker = answer_after_a_loss(rig, MARKER)
+
+    async def done_by_another_holder(call: Call) -> Json:
+        rig.cluster.on("acquire", by_name(rig, {MARKER: job_is_done(60_000)}))
+        return await lose_marker(call)
+
+    # The report is the last step before the job.
+    rig.cluster.on("report", done_by_another_holder)
+    response = await rig.client.ask("occurrence", key="k")
+    assert response.get("done") is True, response
+    await until(lambda: not rig.cluster.table.grants)
+
+
+@rule(25, needs="occurrence")
+async def marker_is_released_before_the_report_and_the_name(rig: Rig) -> None:
+    steps: list[str] = []
+
+    async def slowly(call: Call) -> Json:
+        step = f"{call.verb} {call.body['name']}"
+        steps.append(f"begin {step}")
+        await asyncio.sleep(0.2)
+        steps.append(f"end {step}")
+        return await rig.cluster.answer(call)
+
+    guard = await rig.client.take("occurrence", key="k")
+    rig.cluster.on("release", slowly)
+    rig.cluster.on("report", slowly)
+    await rig.client.release(guard)
+    await until(lambda: not rig.cluster.table.grants)
+    expected = (f"release {MARKER}", "report job", "release job")
+    # A slow attempt may be repeated.
+    assert list(dict.fromkeys(steps)) == [f"{e} {s}" for s in expected for e in ("begin", "end")]
+
+
+@rule(25, needs="occurrence")
+async def release_of_a_marker_outlasts_the_belief(rig: Rig) -> None:
+    await expect_release_after_an_outage(rig, MARKER, "occurrence", key="k")
+
+
+@rule(25, needs="occurrence")
+async def success_that_is_not_recorded_is_an_error(rig: Rig) -> None:
+    table = rig.cluster.table
+    for lost_attempts in ([], [disconnect]):
+        table.cooldown_ms_max = None
+        guard = await rig.client.take("occurrence", key="k")
+        table.cooldown_ms_max = 1_000
+        rig.cluster.on("release", *lost_attempts, rig.cluster.answer)
+        assert "error" in await rig.client.send("release", guard=guard.id), "the limit was lowered"
+        await until(lambda: not table.grants)
+    table.cooldown_ms_max = None
+    guard = await rig.client.take("occurrence", key="k")
+    table.end(MARKER, "expired")
+    assert "error" in await rig.client.send("release", guard=guard.id), "the marker has expired"
+    await until(lambda: not table.grants)

@@ -1,0 +1,44 @@
+"""Rule 27: reports of a job's runs are for display only."""
+
+import asyncio
+
+from fake.cluster import Handler, fail, stall
+from rig import Rig, rule, until
+
+from client import success
+
+from .jobs import by_name
+
+
+async def run_jobs(rig: Rig, reports: dict[str, Handler]) -> None:
+    """Runs one job for each handler of reports. Each job must succeed, and be recorded as done."""
+
+    async def run(name: str) -> None:
+        await rig.client.release(await rig.client.take("occurrence", name=name, key="k"))
+
+    rig.cluster.on("report", by_name(rig, reports))
+    await asyncio.gather(*map(run, reports))
+    await until(lambda: not rig.cluster.table.grants)
+    assert rig.cluster.table.cooldowns.keys() == {f"{name}/for/k" for name in reports}
+
+
+@rule(27, needs="occurrence")
+async def failed_report_changes_nothing(rig: Rig) -> None:
+    codes = ("forbidden", "lost", "no_leader", "unknown")
+    await run_jobs(rig, {code: fail(code) for code in codes})
+    await until(lambda: rig.client.logged)
+    guard = await rig.client.take("occurrence", name="forbidden", key="failing")
+    success(await rig.client.send("fail", guard=guard.id))
+    await until(lambda: not rig.cluster.table.grants)
+    assert "forbidden/for/failing" not in rig.cluster.table.cooldowns
+
+
+@rule(27, needs="occurrence")
+async def unanswered_report_is_given_up(rig: Rig) -> None:
+    await run_jobs(rig, {"job": stall})
+
+
+@rule(27, needs="occurrence")
+async def cluster_without_reports_causes_no_warning(rig: Rig) -> None:
+    await run_jobs(rig, {code: fail(code) for code in ("version", "bad_request", "not_found")})
+    assert not rig.client.logged
