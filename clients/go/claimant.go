@@ -142,10 +142,19 @@ func (c *claimant) extendRequest(deadline clock.Instant, value *string) request 
 	return r
 }
 
-// release releases the grant, with a cooldown unless that is 0.
-func (c *claimant) release(cooldown time.Duration) error {
+// releaseRequest has a cooldown unless that is 0.
+func (c *claimant) releaseRequest(cooldown time.Duration) request {
 	r := c.grantRequest(pathRelease)
-	r.body.Cooldown = cooldown.Milliseconds()
-	_, err := c.send(c.client.cleanup, r)
+	if r.body.Cooldown = cooldown.Milliseconds(); r.body.Cooldown > 0 {
+		// After an outage, an attempt must arrive before the rest of the ttl is over.
+		r.patience, r.slowPatience = min(r.patience, cooldownRetryMax), min(r.slowPatience, cooldownRetryMax)
+		r.pauseMax = min(c.ttl/8, cooldownRetryMax)
+	}
+	return r
+}
+
+// release releases the grant without a cooldown.
+func (c *claimant) release() error {
+	_, err := c.send(c.client.cleanup, c.releaseRequest(0))
 	return err
 }

@@ -13,7 +13,7 @@ import (
 // abandon releases whatever a failed lock call has won, in the background.
 func (c *claimant) abandon() {
 	if c.grant.Token != 0 {
-		c.client.schedule(clock.Now(), func() { c.insist(func() error { return c.release(0) }) })
+		c.client.schedule(clock.Now(), func() { c.insist(c.release) })
 	}
 	c.seekStrayGrant(c.doubtUntil)
 }
@@ -101,7 +101,7 @@ func (c *claimant) releaseIfNewer(token uint64) {
 	if token > c.grant.Token {
 		stray := *c
 		stray.grant = reply{Name: c.name, Token: token}
-		c.insist(func() error { return stray.release(0) })
+		c.insist(stray.release)
 	}
 }
 

@@ -14,6 +14,8 @@
 // holder. A process can still pause between a check and a write, so show [Lease.Token] to every
 // resource that the lease protects.
 //
+// A scheduled job uses [Client.OnceEach].
+//
 // A service with replicas uses [Open] and [Election.Lead]. Package tenure/tenuretest helps to test it.
 //
 // All methods are safe for concurrent use. Goroutines that lock one name wait in the cluster's

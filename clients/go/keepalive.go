@@ -1,9 +1,7 @@
 package tenure
 
 import (
-	"cmp"
 	"context"
-	"errors"
 
 	"tenure/internal/clock"
 )
@@ -102,41 +100,4 @@ func (l *Lease) extend(ctx context.Context, r request) error {
 		l.belief = b
 	}
 	return nil
-}
-
-// handOver ends the grant in the cluster. Belief has already ended.
-func (l *Lease) handOver() {
-	if problemOf(l.Err()).isGone() {
-		return
-	}
-	c := l.claimant
-	how := l.handover
-	var refusal error // of the cooldown
-	release := func() error {
-		err := c.release(how.cooldownLeft())
-		problem := problemOf(err)
-		if !how.hasCooldown() || !problem.isRefusal() || problem.isGone() || problem.is("unauthenticated") {
-			return err
-		}
-		// The grant still exists, and would block the lease for its ttl.
-		refusal, how = err, handover{}
-		c.client.log.Warn("tenure: releasing a lease without its cooldown", "lease", l.Name(), "error", err)
-		return c.release(0)
-	}
-	var err error
-	if l.handover.successor == "" {
-		err = release()
-	} else {
-		r := c.grantRequest(pathTransfer)
-		r.body.To = l.handover.successor
-		_, err = c.send(c.client.cleanup, r)
-	}
-	isGone := problemOf(err).isGone()
-	if l.result = cmp.Or(refusal, err); isGone && errors.Is(err, ErrRefused) {
-		l.result = l.lostBy(err)
-	}
-	close(l.settled)
-	if err != nil && !isGone {
-		c.client.schedule(clock.Now(), func() { c.insist(release) })
-	}
 }

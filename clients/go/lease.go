@@ -32,18 +32,10 @@ type Lease struct {
 
 	settled chan struct{} // closed when result is set
 	result  error         // the outcome of the release or transfer
+
+	// isAcknowledged is set with result. It is false if only the refusal of a retry shows the release.
+	isAcknowledged bool
 }
-
-// handover says how the holder gives up a grant. The zero value is a plain release.
-type handover struct {
-	successor   string
-	cooldown    time.Duration // counts from the release
-	cooldownEnd clock.Instant // the alternative to cooldown
-}
-
-func (h handover) hasCooldown() bool { return h.cooldown != 0 || h.cooldownEnd != 0 }
-
-func (h handover) cooldownLeft() time.Duration { return max(h.cooldown, h.cooldownEnd-clock.Now()) }
 
 func newLease(ctx context.Context, c *claimant, b belief) *Lease {
 	l := &Lease{claimant: c, since: clock.Now(), belief: b, settled: make(chan struct{})}

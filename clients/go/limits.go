@@ -17,6 +17,10 @@ const (
 
 	namespaceMax = 64  // bytes
 	holderMax    = 256 // bytes
+	nameMax      = 256 // bytes
+
+	// The first cluster version that keeps the reports of jobs.
+	reportsVersion = 6
 
 	confirmationMin = 500 * time.Millisecond
 	confirmationMax = 2 * time.Second
@@ -78,6 +82,18 @@ const (
 	releaseWaitMin = 500 * time.Millisecond
 	// The longest pause of Lead after a refusal. An operator can end a cooldown early.
 	campaignPauseMax = 5 * time.Second
+	// The longest time between two attempts of a release with a cooldown.
+	cooldownRetryMax = time.Second
+)
+
+// Times of jobs; see docs/writing-a-client.md.
+const (
+	// How long the cluster remembers a success of OnceFor.
+	rememberDefault = 30 * 24 * time.Hour
+	// How far OnceEach reads the wall clock ahead.
+	lookAheadMax = 2 * time.Second
+	// A success of Once leaves a cooldown of at least this, or a tenth of the period if that is less.
+	cooldownFloor = 10 * time.Second
 )
 
 // discountDrift shortens d by the largest allowed drift between two clocks.

@@ -45,6 +45,9 @@ type welcome struct {
 	Cluster      string   `json:"cluster"`
 	Predecessors []string `json:"predecessors"`
 	Holder       string   `json:"holder"` // the only holder that the credential may use, if any
+
+	ClusterVersion    int `json:"cluster_version"`
+	ClusterVersionMax int `json:"cluster_version_max"` // the newest that this member supports
 }
 
 func newMember(endpoint *url.URL, token string, tlsSource func() *tls.Config) *member {

@@ -7,19 +7,23 @@ import (
 	"tenure/internal/clock"
 )
 
-// Once runs a scheduled job on only one of the machines that call it, and reports whether it ran
-// here. period is the interval of the schedule. After a success, Once returns false and nil for 90%
-// of the period, counted from the start of that run.
+// Once runs a job on only one of the machines that call it, and reports whether it ran here. After
+// a success, Once returns false and nil for 90% of the period, counted from the start of that run.
+// That is a minimum spacing: a late run cancels the next one. For a schedule, use [Client.OnceEach].
 //
-// While the job runs elsewhere, Once waits for at most 0.9 periods. If that job fails, panics or
-// loses its lease, the next caller runs it. A crash between the job's end and the release also
-// repeats the job, so the job must be idempotent.
+// While the job runs elsewhere or the cluster is unreachable, Once waits for at most 0.9 periods. If
+// that job succeeds, Once returns false and nil. If it fails, panics or loses its lease, the next
+// caller runs it. A crash between the job's end and the release also repeats the job, so the job
+// must be idempotent.
+//
+// After a success, Once waits through an outage until the cluster has recorded the run, the cooldown
+// would be over, ctx ends, or the client closes.
 //
 // The error is that of [Client.Do], or the failure to record the run. Once needs cluster version 3.
 // If period exceeds the namespace's limit for the cooldown of a release, Once does not start the
 // job, and returns [ErrInvalid].
 func (c *Client) Once(ctx context.Context, name string, period time.Duration, job Work, opts ...Option) (ran bool, err error) {
-	validity := period - period/10
+	began, validity := clock.Now(), period-period/10
 	o, err := c.options([]string{name}, opts)
 	switch {
 	case err != nil:
@@ -30,19 +34,22 @@ func (c *Client) Once(ctx context.Context, name string, period time.Duration, jo
 		return false, invalid("bad_request", "Once needs a function, but got nil")
 	case o.slots != nil:
 		return false, invalid("bad_request", "Once cannot use a pool: remove WithSlots")
+	case o.atMostOnce || o.remember != nil:
+		return false, invalid("bad_request", "Once cannot use AtMostOnce or WithRemember: use OnceEach or OnceFor")
 	}
-	if err := c.requireCooldowns(ctx, o, validity); err != nil {
+	if o.waitEnd == clock.Never {
+		o.waitEnd = began + validity
+	}
+	if _, err := c.requireCooldowns(ctx, o); err != nil {
 		return false, err
 	}
-	lease, err := c.lockUnlessDone(ctx, name, period, o)
+	lease, err := c.lockUnlessDone(ctx, name, period, began, o)
 	if lease == nil {
 		return false, err
 	}
-	if err := c.checkCooldownLimit(ctx, lease, period); err != nil {
-		_ = lease.Unlock(ctx) // A failed release continues in the background.
-		return false, err
-	}
-	onSuccess, onFailure := handover{cooldownEnd: clock.Now() + validity}, handover{}
+	// Even a long job leaves a cooldown, because its waiters learn of the success only from that.
+	onSuccess := handover{cooldown: min(period/10, cooldownFloor), cooldownEnd: clock.Now() + validity, caller: ctx}
+	var onFailure handover
 	if o.countFailures {
 		onFailure = onSuccess
 	}
@@ -50,21 +57,21 @@ func (c *Client) Once(ctx context.Context, name string, period time.Duration, jo
 }
 
 // requireCooldowns rejects an old cluster before the job runs, instead of at the release after it.
-func (c *Client) requireCooldowns(ctx context.Context, o options, validity time.Duration) error {
-	if o.waitEnd == clock.Never {
-		o.waitEnd = clock.Now() + validity
+// It waits for the cluster as long as the call would wait for a lease.
+func (c *Client) requireCooldowns(ctx context.Context, o options) (w welcome, err error) {
+	ctx, cancel := c.untilClose(ctx)
+	defer cancel()
+	hello := request{path: pathHello + "?needs=3", deadline: max(c.deadline(), o.waitEnd), waits: o.timeout != 0}
+	if err = c.fetchWith(ctx, hello, &w); problemOf(err).is("not_found") {
+		message := "jobs need cluster version 3: upgrade all servers, then run `tenure members upgrade`"
+		return w, &Error{Kind: ErrRefused, Problem: Problem{Code: "version", Message: message}}
 	}
-	err := c.readBeforeWait(ctx, o, pathHello+"?needs=3", &welcome{})
-	if problemOf(err).is("not_found") {
-		message := "Once needs cluster version 3: upgrade all servers, then run `tenure members upgrade`"
-		return &Error{Kind: ErrRefused, Problem: Problem{Code: "version", Message: message}}
-	}
-	return err
+	return w, err
 }
 
-// checkCooldownLimit rejects a period whose release the cluster would refuse. The job would then
-// run again on the next machine.
-func (c *Client) checkCooldownLimit(ctx context.Context, lease *Lease, period time.Duration) error {
+// checkCooldownLimit rejects a cooldown whose release the cluster would refuse. The job would then
+// run again on the next machine. setting is the caller's name for the cooldown.
+func (c *Client) checkCooldownLimit(ctx context.Context, lease *Lease, setting string, cooldown time.Duration) error {
 	ctx, cancel := whileHeld(ctx, lease)
 	defer cancel()
 	var state struct {
@@ -75,34 +82,45 @@ func (c *Client) checkCooldownLimit(ctx context.Context, lease *Lease, period ti
 	if err := c.fetchWith(ctx, request{path: c.leasePath(lease.Name()), deadline: deadline, waits: true}, &state); err != nil {
 		return err
 	}
-	if state.Limit != nil && period > state.Limit.Duration() {
-		return invalid("bad_ttl", "period is %v, but namespace %q limits the cooldown of a release to %v. "+
-			"The job has not started; shorten the period, or raise the limit with "+
-			"`tenure namespace set --release-cooldown-max`", period, c.namespace, state.Limit.Duration())
+	if state.Limit != nil && cooldown > state.Limit.Duration() {
+		return invalid("bad_ttl", "%[1]s is %[2]v, but namespace %[3]q limits the cooldown of a release to %[4]v. "+
+			"The job has not started; give a shorter %[1]s, or raise the limit with "+
+			"`tenure namespace set --release-cooldown-max`", setting, cooldown, c.namespace, state.Limit.Duration())
 	}
 	return lease.Err()
 }
 
-// lockUnlessDone returns nil and nil if the job has run in this period.
-func (c *Client) lockUnlessDone(ctx context.Context, name string, period time.Duration, o options) (*Lease, error) {
+// lockUnlessDone returns nil and nil if the job has run in this period, or since the call began.
+func (c *Client) lockUnlessDone(ctx context.Context, name string, period time.Duration, began clock.Instant, o options) (*Lease, error) {
 	ctx, cancel := c.untilClose(ctx)
 	defer cancel()
-	hasTimeout := o.waitEnd != clock.Never
 	for {
-		if !hasTimeout {
-			o.waitEnd = clock.Now() + period - period/10
-		}
 		lease, err := c.lock(ctx, name, o)
+		if err == nil {
+			if err = c.checkCooldownLimit(ctx, lease, "period", period); err == nil {
+				return lease, nil
+			}
+			wasLost := !lease.Held()
+			_ = lease.Unlock(ctx) // A failed release continues in the background.
+			if wasLost && o.canWait() {
+				continue
+			}
+		}
 		problem := problemOf(err)
 		if !problem.isDone() {
-			return lease, err
+			return nil, err
 		}
 		remaining := problem.Remaining.Duration()
-		if remaining > period/10 || clock.Now()+remaining > o.waitEnd && hasTimeout {
+		if remaining > period/10 || problem.End.Ago.Duration() <= clock.Now()-began {
 			return nil, nil
 		}
 		// The cooldown belongs to the previous period. Skipping this run would leave a gap.
 		pause := max(remaining, 10*time.Millisecond)
+		if o.timeout == clock.Never {
+			o.waitEnd += pause
+		} else if clock.Now()+remaining > o.waitEnd {
+			return nil, nil
+		}
 		clock.SleepUntil(ctx, clock.Now()+pause)
 	}
 }

@@ -17,6 +17,8 @@ type options struct {
 	slots         *int
 	timeout       time.Duration
 	countFailures bool
+	atMostOnce    bool
+	remember      *time.Duration
 	waitEnd       clock.Instant // the start of the call plus timeout, or Never
 
 	// workEnded is set for a term of Lead, and is closed when its work has returned.
@@ -38,14 +40,26 @@ func WithValue(value string) Option { return func(o *options) { o.value = &value
 func WithSlots(n int) Option { return func(o *options) { o.slots = &n } }
 
 // WithTimeout limits the wait for the lease; 0 tries once. At the timeout, the cluster refuses the
-// call with [ErrLocked]. Unlike a context's deadline, it does not limit the work in Do or Once.
+// call with [ErrLocked]. Unlike a context's deadline, it does not limit the work in Do, or a job.
 func WithTimeout(timeout time.Duration) Option {
-	return func(o *options) { o.timeout = max(timeout, 0) }
+	return func(o *options) { o.timeout = min(max(timeout, 0), clock.Never) }
 }
 
-// CountFailures makes [Client.Once] treat a failed job as done for this period. A job whose context
-// was cancelled does not count.
+// CountFailures makes [Client.OnceEach], [Client.OnceFor] and [Client.Once] treat a failed job as
+// done. A job whose context was cancelled does not count.
 func CountFailures() Option { return func(o *options) { o.countFailures = true } }
+
+// WithRemember sets how long the cluster remembers that an occurrence of [Client.OnceEach] or
+// [Client.OnceFor] is done: 1 s to 366 days. If the time, or its default, exceeds the namespace's
+// limit for the cooldown of a release, the job does not start, and the error matches [ErrInvalid].
+func WithRemember(d time.Duration) Option { return func(o *options) { o.remember = &d } }
+
+// AtMostOnce makes [Client.OnceEach] and [Client.OnceFor] record the occurrence as done before the
+// job starts. No failure or crash then repeats the job, but the job may never run.
+func AtMostOnce() Option { return func(o *options) { o.atMostOnce = true } }
+
+// canWait reports whether the call may start another wait.
+func (o options) canWait() bool { return o.timeout != 0 && clock.Now() < o.waitEnd }
 
 func (c *Client) options(names []string, opts []Option) (options, error) {
 	o := options{ttl: ttlDefault, timeout: clock.Never, waitEnd: clock.Never}

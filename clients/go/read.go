@@ -64,7 +64,7 @@ func (c *Client) History(ctx context.Context, name string) ([]End, error) {
 	return ends, nil
 }
 
-// Queue reads the waiters of a lease.
+// Queue reads the waiters of a lease. For the name of a pool, it also reads the slots.
 func (c *Client) Queue(ctx context.Context, name string) (Queue, error) {
 	query := c.query("name", name)
 	query.Set("limit", fmt.Sprint(pageMax))

@@ -26,7 +26,8 @@ func TestQueueHistoryAndCooldown(t *testing.T) {
 	first := must(f.Lock(ctx, "a", longTTL))
 	next := async(func() *tenure.Lease { return must(f.Lock(ctx, "a", longTTL, tenure.WithHolder("next"))) })
 	f.awaitWaiters("a", 1)
-	equal(t, must(f.Queue(ctx, "a")).Waiters[0], tenure.Waiter{Holder: "next", Connected: true})
+	waiter := must(f.Queue(ctx, "a")).Waiters[0]
+	equal(t, waiter, tenure.Waiter{Holder: "next", Connected: true, Waited: waiter.Waited, Exact: true})
 	check(f.Revoke(ctx, "a", first.Token(), tenure.RevokeOptions{Now: true, Reason: "stuck"}))
 	is(t, first.SetValue(ctx, "an extend"), tenure.ErrLost)
 	equal(t, first.RevokeReason(), "stuck")

@@ -52,6 +52,23 @@ type End struct {
 type Queue struct {
 	Waiters []Waiter `json:"waiters"` // the first 1,000, in order
 	Total   int      `json:"total"`   // the number of all waiters
+	Pool    *Pool    `json:"pool"`    // nil unless the name has waiters for slots, or its slot 0 is held
+}
+
+// Pool lists the held slots of a pool, and the waiters for a slot.
+type Pool struct {
+	// Slots is the largest size that a waiter has asked for. It is 0 if there is no waiter.
+	Slots   int        `json:"slots"`
+	Held    []HeldSlot `json:"held"`
+	Waiters []Waiter   `json:"waiters"` // the first 1,000, in order
+	Total   int        `json:"total"`   // the number of all waiters for a slot
+}
+
+// HeldSlot is a slot of a pool, with its grant.
+type HeldSlot struct {
+	Slot   int    `json:"slot"`
+	Holder string `json:"holder"`
+	Token  uint64 `json:"token,string"`
 }
 
 // Waiter is a holder in the queue of a lease.
@@ -59,6 +76,10 @@ type Waiter struct {
 	Holder string `json:"holder"`
 	// Connected is false while the waiter is skipped. It keeps its place if it returns within 5 s.
 	Connected bool `json:"connected"`
+	// Waited is the time in the queue so far. Older servers do not report it.
+	Waited Millis `json:"waited_ms"`
+	// Exact is false if Waited is only a lower bound, as after a change of the leader.
+	Exact bool `json:"exact"`
 }
 
 // Problem is an error response of the cluster. docs/api.md lists the codes and their fields.

@@ -15,6 +15,7 @@ const (
 	pathRelease  = "/v1/release"
 	pathTransfer = "/v1/transfer"
 	pathRevoke   = "/v1/revoke"
+	pathReport   = "/v1/report"
 )
 
 // command is the body of a call that changes state.
@@ -35,6 +36,12 @@ type command struct {
 	Cooldown  int64    `json:"cooldown_ms,omitempty"`
 	Deadline  int64    `json:"deadline_ms,omitempty"`
 	Timeout   *int64   `json:"timeout_ms,omitempty"`
+
+	// The fields of a report.
+	Occurrence string `json:"occurrence,omitempty"`
+	StartedAt  int64  `json:"started_at_ms,omitempty"`
+	Ran        *int64 `json:"ran_ms,omitempty"`
+	Outcome    string `json:"outcome,omitempty"`
 }
 
 // reply is the successful response to a command.
@@ -52,6 +59,8 @@ type reply struct {
 // fits reports whether r is about the leases or the token that c names.
 func (r reply) fits(c *command) bool {
 	switch {
+	case c.Occurrence != "":
+		return true // The response to a report names nothing.
 	case c.Token != 0:
 		return r.Token == c.Token && (c.TTL == 0 || r.TTL > 0)
 	case c.Names != nil:

@@ -15,23 +15,23 @@ func main() {
 	if len(os.Args) != 2 {
 		log.Fatal("usage: nightly HOLDER")
 	}
-	ctx := context.Background()
-	client, err := tenure.Connect(ctx, tenure.Config{Holder: os.Args[1]})
+	// Unlike Connect, Open lets the job wait if the cluster is down when cron starts it.
+	client, err := tenure.Open(tenure.Config{Holder: os.Args[1]})
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer client.Close()
 
-	ran, err := client.Once(ctx, "nightly", 24*time.Hour, backUp, tenure.WithTTL(5*time.Second))
+	night, err := client.OnceEach(context.Background(), "nightly", tenure.Day, backUp, tenure.WithTTL(5*time.Second))
 	if err != nil {
-		log.Fatal(err)
+		log.Fatalf("the run for %s has failed: %v", night.Key, err)
 	}
-	if !ran {
-		log.Print("the job has already run tonight")
+	if !night.Ran {
+		log.Printf("%s has already run the job for %s", night.DoneBy, night.Key)
 	}
 }
 
-func backUp(ctx context.Context, lease *tenure.Lease) error {
+func backUp(ctx context.Context, lease *tenure.Lease, _ string) error {
 	for range 6 {
 		fmt.Printf("%s works on %s with token %d\n", lease.Holder(), lease.Name(), lease.Token())
 		time.Sleep(500 * time.Millisecond)

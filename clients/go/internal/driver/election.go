@@ -26,7 +26,7 @@ func (d *driver) elect(ctx context.Context, r request, g guard) (response, error
 		if err != nil {
 			return nil, err
 		}
-		return d.keep(r, guard{lease, lease.Unlock, election}), nil
+		return d.keep(r, guard{lease: lease, release: lease.Unlock, election: election}), nil
 	case "proclaim":
 		return response{}, g.election.Proclaim(ctx, r.Value)
 	case "resign":

@@ -29,6 +29,11 @@ type request struct {
 	Timeout                          *tenure.Millis `json:"timeout_ms"`
 	Block                            tenure.Millis  `json:"block_ms"`
 	Period                           tenure.Millis  `json:"period_ms"`
+	Key                              string
+	Each                             any            // a word, or seconds
+	Remember                         *tenure.Millis `json:"remember_ms"`
+	AtMostOnce                       bool           `json:"at_most_once"`
+	Unix                             int64          `json:"unix_ms"`
 }
 
 type response map[string]any
@@ -36,6 +41,7 @@ type response map[string]any
 type guard struct {
 	lease    *tenure.Lease // nil for a group
 	release  func(context.Context) error
+	fail     func() error     // set for an occurrence
 	election *tenure.Election // set for a campaign
 }
 
@@ -115,6 +121,13 @@ func (d *driver) handle(ctx context.Context, r request) (response, error) {
 		return keep(d.client.Lock(ctx, r.Name, append(opts, tenure.WithSlots(r.Slots))...))
 	case "once":
 		return d.once(ctx, r, opts)
+	case "occurrence":
+		return d.occurrence(ctx, r, opts)
+	case "occurrence_key":
+		key, err := tenure.OccurrenceKey(r.unit(), time.UnixMilli(r.Unix))
+		return orUsage(response{"key": key}, err)
+	case "fail":
+		return response{}, g.fail()
 	case "all":
 		return d.all(ctx, r, opts)
 	case "held":
@@ -161,25 +174,6 @@ func (d *driver) handle(ctx context.Context, r request) (response, error) {
 func (d *driver) keep(r request, g guard) response {
 	d.guards.Store(r.ID, g)
 	return response{"token": fmt.Sprint(g.lease.Token()), "slot": g.lease.Slot()}
-}
-
-// once starts a job that runs until its guard is released.
-func (d *driver) once(ctx context.Context, r request, opts []tenure.Option) (response, error) {
-	started, finish, ended := make(chan *tenure.Lease), make(chan struct{}), make(chan error)
-	go func() {
-		_, err := d.client.Once(ctx, r.Name, r.Period.Duration(), func(_ context.Context, lease *tenure.Lease) error {
-			started <- lease
-			<-finish
-			return nil
-		}, opts...)
-		ended <- err
-	}()
-	select {
-	case lease := <-started:
-		return d.keep(r, guard{lease: lease, release: func(context.Context) error { close(finish); return <-ended }}), nil
-	case err := <-ended:
-		return response{"error": "refused", "code": "cooldown"}, err
-	}
 }
 
 func (d *driver) all(ctx context.Context, r request, opts []tenure.Option) (response, error) {
