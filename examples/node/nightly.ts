@@ -2,11 +2,12 @@
 // Usage: node build/nightly.js HOLDER
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { connect } from "tenure-client";
+import { open } from "tenure-client";
 
-await using client = await connect({ holder: process.argv[2] });
-const options = { periodMs: 24 * 3600 * 1000, ttlMs: 5000 };
-const { ran } = await client.once("nightly", options, async ({ holder, name, token, signal }) => {
+// Unlike connect, open lets the job wait if the cluster is down when cron starts it.
+await using client = open({ holder: process.argv[2] });
+const night = await client.onceEach("nightly", { unit: "day", ttlMs: 5000 }, async (lease) => {
+  const { holder, name, token, signal } = lease;
   for (let step = 0; step < 6; step++) {
     console.log(`${holder} works on ${name} with token ${token}`);
     await sleep(500);
@@ -14,4 +15,4 @@ const { ran } = await client.once("nightly", options, async ({ holder, name, tok
   }
   console.log(`${holder} finished with token ${token}`);
 });
-if (!ran) console.error("the job has already run tonight");
+if (!night.ran) console.error(`${night.doneBy} has already run the job for ${night.key}`);

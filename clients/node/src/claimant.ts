@@ -7,6 +7,7 @@ import { UnknownOutcomeError, isGone, isLocked, isTransient, problemOf } from ".
 import {
   CONFIRMATION_MAX,
   CONFIRMATION_MIN,
+  COOLDOWN_RETRY_MAX,
   EARLY_LOOKS,
   SLOW_PATIENCE_DEFAULT,
   WAIT_SLACK,
@@ -14,9 +15,10 @@ import {
 } from "./limits.js";
 import type { Terms } from "./options.js";
 import type { Session } from "./session.js";
-import type { Command, Grant, Schemas } from "./wire.js";
+import type { Command, Grant, Report, Schemas } from "./wire.js";
 
 type GrantId = Pick<Grant, "name" | "token">;
+type RunFields = Omit<Report, keyof GrantId | "namespace" | "instance">;
 
 export type ExtendOptions = { value?: string } & Pick<Request, "isKeepAlive">;
 
@@ -98,15 +100,30 @@ export class Claimant {
     return beliefOf(await this.#send(this.#extendCommand(grant, value), timing, signal));
   }
 
-  /** Releases a grant, with a cooldown if `cooldownMs` is at least 1. */
-  release(grant: GrantId, cooldownMs = 0): Promise<void> {
+  /**
+   * Releases a grant, with a cooldown if `cooldownMs` is at least 1. Returns false if only the refusal
+   * of a retry shows the success.
+   */
+  release(grant: GrantId, cooldownMs = 0, signal?: AbortSignal): Promise<boolean> {
     const cooldown = Math.floor(cooldownMs);
     const body = { ...this.#grantFields(grant), cooldown_ms: cooldown > 0 ? cooldown : undefined };
-    return this.#end({ path: "/v1/release", body });
+    const { ttlMs } = this.terms;
+    // After an outage, an attempt must arrive before the rest of the ttl is over.
+    const pace = {
+      patience: Math.min(ttlMs / 6, COOLDOWN_RETRY_MAX),
+      slowPatience: Math.min(ttlMs / 4, COOLDOWN_RETRY_MAX),
+      pauseMax: Math.min(ttlMs / 8, COOLDOWN_RETRY_MAX),
+    };
+    return this.#end({ path: "/v1/release", body }, cooldown > 0 ? pace : {}, signal);
   }
 
-  transfer(grant: GrantId, to: string): Promise<void> {
-    return this.#end({ path: "/v1/transfer", body: { ...this.#grantFields(grant), to } });
+  async transfer(grant: GrantId, to: string): Promise<void> {
+    await this.#end({ path: "/v1/transfer", body: { ...this.#grantFields(grant), to } }, {});
+  }
+
+  async report(grant: GrantId, run: RunFields, signal: AbortSignal): Promise<void> {
+    const command: Command = { path: "/v1/report", body: { ...this.#grantFields(grant), ...run } };
+    await this.#send(command, { deadline: this.session.deadline() }, signal);
   }
 
   /** Releases whatever a failed lock call has won. */
@@ -196,14 +213,18 @@ export class Claimant {
     return beliefOf(success);
   }
 
-  async #end(command: Command): Promise<void> {
-    const { signal } = this.session.cleanup;
+  async #end(
+    command: Command,
+    pace: Partial<Request>,
+    signal = this.session.cleanup.signal,
+  ): Promise<boolean> {
     try {
-      await this.#send(command, { deadline: this.session.deadline() }, signal);
+      const timing = { ...pace, deadline: this.session.deadline() };
+      return !(await this.#send(command, timing, signal)).isInferred;
     } catch (error) {
-      throw error === signal.reason
-        ? new UnknownOutcomeError("outcome unknown: the client has closed")
-        : error;
+      if (error !== signal.reason) throw error;
+      const cause = this.session.isClosing ? "the client has closed" : "the call was aborted";
+      throw new UnknownOutcomeError(`outcome unknown: ${cause}`);
     }
   }
 

@@ -5,8 +5,15 @@ import { RefusedError, isLocked, usageError } from "./errors.js";
 import { lockAll } from "./group.js";
 import { HeldLease } from "./held.js";
 import type { Keeper } from "./keeper.js";
-import type { Lease, LeaseGroup, Work } from "./lease.js";
+import type { Job, Lease, LeaseGroup, Work } from "./lease.js";
 import { lock, runUnder } from "./lock.js";
+import {
+  type OccurrenceResult,
+  type OnceEachOptions,
+  type OnceForOptions,
+  runOnceEach,
+  runOnceFor,
+} from "./occurrence.js";
 import { type OnceOptions, type OnceResult, runOnce } from "./once.js";
 import {
   type CallOptions,
@@ -32,7 +39,7 @@ import {
 
 /** Returns a client once a member has responded. */
 export async function connect(options: ConnectOptions = {}): Promise<Client> {
-  const session = new Session({ ...configure(options, process.env), isLazy: false });
+  const session = new Session(configure(options, process.env));
   return new Client(await session.connect());
 }
 
@@ -41,7 +48,7 @@ export async function connect(options: ConnectOptions = {}): Promise<Client> {
  * and its other calls retry until the request timeout.
  */
 export function open(options: ConnectOptions = {}): Client {
-  return new Client(new Session({ ...configure(options, process.env), isLazy: true }));
+  return new Client(new Session(configure(options, process.env)));
 }
 
 /**
@@ -91,12 +98,45 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Runs a scheduled job on only one of the machines that call this. After a success, the job is
-   * skipped for 90% of the period, counted from the start of that run. Needs cluster version 3.
+   * `onceFor` for a schedule. The key is `occurrenceKey` of the time at which the call starts, so
+   * all machines need the same time zone.
    *
-   * While the job runs elsewhere, the call waits for at most 0.9 periods. If that job throws or
-   * loses its lease, the next caller runs it. A crash between the job's end and the release also
-   * repeats the job, so the job must be idempotent.
+   * By default, the call waits for at most one unit, for the leases and for the cluster alike. The
+   * cluster remembers a success for ten units, and at least an hour.
+   */
+  onceEach<T>(name: string, options: OnceEachOptions, job: Job<T>): Promise<OccurrenceResult<T>> {
+    return this.session.call(() =>
+      runOnceEach(this.session, parseName("name", name), options, job),
+    );
+  }
+
+  /**
+   * Runs a job on one of the machines that call this with the same key. The other calls wait, and
+   * get `ran: false` when the job has succeeded. By default, the wait has no limit, and the cluster
+   * remembers a success for 30 days. Needs cluster version 3.
+   *
+   * The job runs under the lease `name`, so jobs with different keys do not overlap. If it throws or
+   * loses a lease, the next caller runs it. A crash between the job's end and the release also
+   * repeats the job, so it must be idempotent, unless the caller sets `atMostOnce`.
+   *
+   * After a success, the call waits through an outage until the cluster has recorded the run, its
+   * signal aborts, or the client closes. It rejects if the run may not be recorded.
+   */
+  onceFor<T>(name: string, options: OnceForOptions, job: Job<T>): Promise<OccurrenceResult<T>> {
+    return this.session.call(() => runOnceFor(this.session, parseName("name", name), options, job));
+  }
+
+  /**
+   * Runs a job on only one of the machines that call this. After a success, the job is skipped for
+   * 90% of the period, counted from the start of that run. That is a minimum spacing: a late run
+   * cancels the next one. For a schedule, use `onceEach`. Needs cluster version 3.
+   *
+   * While the job runs elsewhere or the cluster is unreachable, the call waits for at most 0.9
+   * periods. If that job throws or loses its lease, the next caller runs it. A crash between the
+   * job's end and the release also repeats the job, so the job must be idempotent.
+   *
+   * After a success, the call waits through an outage until the cluster has recorded the run, the
+   * cooldown would be over, its signal aborts, or the client closes.
    *
    * If the period exceeds the namespace's limit for the cooldown of a release, the call rejects
    * with a `UsageError`, and does not start the job.
@@ -152,7 +192,7 @@ export class Client implements AsyncDisposable {
     return this.read("/v1/history", query, options);
   }
 
-  /** Reads the waiters of a lease, in the order in which they get it. */
+  /** Reads the waiters of a lease, in their order. For the name of a pool, also reads the slots. */
   queue(name: string, options: PageOptions = {}): Promise<Schemas["LeaseQueue"]> {
     return this.read(
       "/v1/queue",

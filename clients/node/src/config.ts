@@ -52,10 +52,7 @@ const BAD_NAME =
   /^\s|\s$|(^|\/)\.\.?(\/|$)|[\p{Cc}\u061c\u200b-\u200f\u2028-\u202e\u2060-\u206f\ufeff\ufffd]/u;
 
 /** @internal */
-export function configure(
-  options: ConnectOptions,
-  env: NodeJS.ProcessEnv,
-): Omit<Settings, "isLazy"> {
+export function configure(options: ConnectOptions, env: NodeJS.ProcessEnv): Settings {
   checkKeys(options, CONNECT_OPTIONS);
   const {
     namespace = nameIn(env, "TENURE_NAMESPACE", NAMESPACE_MAX) ?? "default",

@@ -143,6 +143,14 @@ export function usageError(message: string, code: Code = "bad_request"): UsageEr
   return new UsageError(message, { code, message });
 }
 
+/** Returns a copy of the error, with its class and fields, whose message begins with `context`. */
+export function withContext(error: unknown, context: string): unknown {
+  if (!(error instanceof TenureError)) return error;
+  const copy = new TenureError(`${context}: ${error.message}`);
+  Object.setPrototypeOf(copy, Object.getPrototypeOf(error) as object);
+  return Object.assign(copy, error);
+}
+
 export function problemOf(error: unknown): Problem | undefined {
   return error instanceof TenureError ? error.problem : undefined;
 }

@@ -15,7 +15,13 @@ export {
   UsageError,
 } from "./errors.js";
 export type { Health, LeadOptions } from "./lead.js";
-export type { Lease, LeaseGroup, ReleaseOptions, Work } from "./lease.js";
+export type { Job, Lease, LeaseGroup, ReleaseOptions, Work } from "./lease.js";
+export type {
+  OccurrenceOptions,
+  OccurrenceResult,
+  OnceEachOptions,
+  OnceForOptions,
+} from "./occurrence.js";
 export type { OnceOptions, OnceResult } from "./once.js";
 export type {
   CallOptions,
@@ -24,5 +30,6 @@ export type {
   PageOptions,
   RevokeOptions,
 } from "./options.js";
+export { type Unit, occurrenceKey } from "./unit.js";
 export type { WatchOptions } from "./watch.js";
 export type { LeaseEvent, LeaseState, Problem, Schemas } from "./wire.js";

@@ -1,16 +1,9 @@
 import type { Belief } from "./belief.js";
 import type { Claimant, ExtendOptions } from "./claimant.js";
 import { now, sleepUntil } from "./clock.js";
-import {
-  LeaseLostError,
-  RefusedError,
-  errorFor,
-  isGone,
-  problemOf,
-  refusalOf,
-  warn,
-} from "./errors.js";
+import { LeaseLostError, RefusedError, errorFor, isGone, problemOf, refusalOf } from "./errors.js";
 import { BACKOFF_MIN } from "./limits.js";
+import { Releaser } from "./releaser.js";
 import { Scope } from "./scope.js";
 import type { Grant, Problem } from "./wire.js";
 
@@ -19,6 +12,10 @@ export interface Handover {
   successor?: string;
   /** Returns the cooldown in milliseconds, whenever a release is sent. */
   cooldown?: () => number;
+  /** The cooldown records a job's run, so the result waits through an outage. */
+  isRecord?: boolean;
+  /** Ends that wait. */
+  caller?: AbortSignal;
 }
 
 /** Extends one confirmed grant, tracks the belief in it, and ends it. */
@@ -38,14 +35,12 @@ export class Keeper {
   #reason: Error | undefined;
   /** The refusal of the last extend, if any. */
   #refusal: Problem | undefined;
-  /** Whether the release or transfer has started, or is not needed. */
-  #hasLetGo = false;
   /** The outcome of the release or transfer. */
   #result: Promise<void> | undefined;
-  /** The cooldown of the release, unless the cluster has refused it. */
-  #cooldown: Handover["cooldown"];
-  /** Why the cluster has refused the cooldown. */
-  #cooldownError: Error | undefined;
+  /** The lease whose loss ends belief in this one. */
+  #marker: Keeper | undefined;
+  /** Set once the release or transfer has started, or is not needed. */
+  #releaser: Releaser | undefined;
 
   constructor(
     readonly claimant: Claimant,
@@ -63,6 +58,7 @@ export class Keeper {
     if (this.#reason) return false;
     if (now() >= this.#belief.safeUntil) this.#end(this.#loss(this.#refusal ?? "unheard"));
     else if (this.claimant.session.open.signal.aborted) this.#end(this.#loss("closed"));
+    else if (this.#marker) this.#checkMarker(this.#marker);
     return !this.#reason;
   }
 
@@ -73,6 +69,28 @@ export class Keeper {
 
   get safeUntil(): number {
     return this.#belief.safeUntil;
+  }
+
+  /** Why the lease was lost, if it was. */
+  get loss(): LeaseLostError | undefined {
+    return !this.check() && this.#reason instanceof LeaseLostError ? this.#reason : undefined;
+  }
+
+  /** False if only the refusal of a retry shows that the release has succeeded. */
+  get isAcknowledged(): boolean {
+    return this.#releaser?.isAcknowledged ?? false;
+  }
+
+  /**
+   * Treats a revoke or the loss of `marker` as one of this lease. After that loss, the release waits
+   * for `giveUp`, so that the next job does not start early.
+   */
+  follow(marker: Keeper): void {
+    this.#marker = marker;
+    marker.scope.signal.addEventListener("abort", () => this.check());
+    marker.ending.signal.addEventListener("abort", () => {
+      if (marker.check()) this.ending.abort(marker.ending.signal.reason);
+    });
   }
 
   async extend(deadline: number, signal: AbortSignal, options: ExtendOptions): Promise<void> {
@@ -104,10 +122,10 @@ export class Keeper {
         new DOMException(`lease "${this.grant.name}" was released`, "AbortError"),
         handover,
       );
-    if (!this.#hasLetGo) this.#letGo({});
+    if (!this.#releaser) this.#letGo({});
     if (this.#reason instanceof LeaseLostError) throw this.#reason;
     await this.#result;
-    if (this.#cooldownError) throw this.#cooldownError;
+    if (this.#releaser?.cooldownError) throw this.#releaser.cooldownError;
   }
 
   async #keepAlive(): Promise<void> {
@@ -132,6 +150,13 @@ export class Keeper {
     }
   }
 
+  #checkMarker({ loss }: Keeper): void {
+    // Reading the marker's loss can run its listener, which has then ended belief.
+    if (!loss || this.#reason) return;
+    this.releasesOnLoss = false;
+    this.#end(loss);
+  }
+
   #end(reason: Error, handover?: Handover): void {
     this.#reason = reason;
     this.endedAt = Math.min(now(), this.safeUntil);
@@ -140,49 +165,31 @@ export class Keeper {
   }
 
   #letGo(handover: Handover): void {
-    this.#hasLetGo = true;
-    this.#cooldown = handover.cooldown;
+    const releaser = (this.#releaser = new Releaser(this.claimant, this.grant, handover.cooldown));
+    const isOver = isGone(problemOf(this.#reason)) && this.#reason !== this.#marker?.loss;
     // The request leaves in a later microtask, after the signal's listeners have run.
-    if (!isGone(problemOf(this.#reason))) this.#result = this.#handOver(handover);
-    void this.claimant.session.track(this.#cleanUp());
+    if (!isOver) this.#result = this.#handOver(releaser, handover);
+    void this.claimant.session.track(this.#cleanUp(releaser));
   }
 
-  async #handOver({ successor }: Handover): Promise<void> {
+  async #handOver(releaser: Releaser, { successor, isRecord, caller }: Handover): Promise<void> {
     try {
-      await (successor ? this.claimant.transfer(this.grant, successor) : this.#release());
+      if (successor) await this.claimant.transfer(this.grant, successor);
+      else await (isRecord ? releaser.persist(caller) : releaser.release());
     } catch (error) {
       const refusal = error instanceof RefusedError && error.problem;
       throw refusal && isGone(refusal) ? this.#loss(refusal) : error;
     }
   }
 
-  /** If the cluster refuses the cooldown, releases without it, and sets `#cooldownError`. */
-  async #release(): Promise<void> {
-    try {
-      await this.claimant.release(this.grant, this.#cooldown?.());
-    } catch (error) {
-      const refusal = refusalOf(error);
-      const isFinal = refusal && !isGone(refusal) && refusal.code !== "unauthenticated";
-      if (!isFinal || !this.#cooldown) throw error;
-      // The grant still exists, and would block the lease for its ttl.
-      this.#cooldown = undefined;
-      this.#cooldownError = error as Error;
-      warn(
-        "TENURE_COOLDOWN_REFUSED",
-        `releasing lease "${this.grant.name}" without its cooldown: ${refusal.message}`,
-      );
-      await this.#release();
-    }
-  }
-
-  async #cleanUp(): Promise<void> {
+  async #cleanUp(releaser: Releaser): Promise<void> {
     // An attempt that expired while we held the lease cannot have won a second grant.
     const mayHaveStray = this.claimant.doubtUntil > Math.min(now(), this.safeUntil);
     try {
       await this.#result;
     } catch (error) {
       if (!isGone(problemOf(error)))
-        await this.claimant.session.janitor.insist(() => this.#release());
+        await this.claimant.session.janitor.insist(() => releaser.release());
     }
     if (mayHaveStray) await this.claimant.releaseStrayGrant(this.grant.name);
   }

@@ -3,6 +3,9 @@
 /** A function that runs under a lease. It must stop when `lease.signal` aborts. */
 export type Work<T> = (lease: Lease) => T | Promise<T>;
 
+/** A function that runs for the occurrence with this key. It must stop when `lease.signal` aborts. */
+export type Job<T> = (lease: Lease, key: string) => T | Promise<T>;
+
 export interface ReleaseOptions {
   /** Refuses every claim of the lease for this long: at most 366 days. Needs cluster version 3. */
   cooldownMs?: number;

@@ -4,7 +4,10 @@ export const TTL_MIN = 200;
 export const TTL_MAX = 86_400_000;
 export const DEADLINE_MAX = 60_000;
 export const WAIT_MAX = 86_400_000;
-export const PERIOD_MAX = 366 * 86_400_000;
+export const DAY = 86_400_000;
+export const PERIOD_MAX = 366 * DAY;
+/** The first cluster version that keeps the reports of jobs. */
+export const REPORTS_VERSION = 6;
 export const SLOTS_MAX = 1024;
 export const GROUP_MAX = 16;
 /** In bytes. */
@@ -79,6 +82,18 @@ export const RELEASE_WAIT_MIN = 500;
 export const CAMPAIGN_PAUSE_MAX = 5_000;
 /** How long after its timeout the response to an acquire may arrive. */
 export const WAIT_SLACK = 2_000;
+/** The longest time between two attempts of a release with a cooldown. */
+export const COOLDOWN_RETRY_MAX = 1_000;
+
+// Times of jobs; see docs/writing-a-client.md.
+/** How long the cluster remembers a success of `onceFor`. */
+export const REMEMBER_DEFAULT = 30 * DAY;
+/** The lower bound of that default for `onceEach`. */
+export const REMEMBER_EACH_MIN = 3_600_000;
+/** How far `onceEach` reads the wall clock ahead. */
+export const LOOK_AHEAD_MAX = 2_000;
+/** A success of `once` leaves at least this cooldown, or a tenth of the period if that is less. */
+export const COOLDOWN_FLOOR = 10_000;
 
 /** Shortens `ms` by the largest allowed drift between two clocks. */
 export function discountDrift(ms: number): number {

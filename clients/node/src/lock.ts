@@ -47,16 +47,28 @@ export async function runUnder<T>(
   try {
     result = await enclose(keeper, work, new HeldLease(keeper));
   } catch (error) {
-    const isAbort = isError(error) && error.name === "AbortError";
     // An interrupted job has not failed, and must run elsewhere.
-    const handover = isAbort || keeper.claimant.terms.signal?.aborted ? {} : onFailure;
+    const handover = isInterruption(error, keeper.claimant.terms) ? {} : onFailure;
     await keeper.giveUp(handover).catch(() => {}); // The callback's error takes precedence.
-    // Node.js wraps the reason of an aborted signal in an AbortError.
-    throw isAbort && error.cause instanceof LeaseLostError ? error.cause : error;
+    throw unwrapLoss(error);
   }
   // A release with a cooldown records the run, so its failure matters to the caller.
   await (onSuccess ? keeper.giveUp(onSuccess) : keeper.giveUp().catch(throwIfLost));
   return result;
+}
+
+/** Whether a callback has thrown because it was aborted. */
+export function isInterruption(error: unknown, { signal }: Terms): boolean {
+  return isAbort(error) || (signal?.aborted ?? false);
+}
+
+/** Node.js wraps the reason of an aborted signal in an AbortError. */
+export function unwrapLoss(error: unknown): unknown {
+  return isAbort(error) && error.cause instanceof LeaseLostError ? error.cause : error;
+}
+
+function isAbort(error: unknown): error is Error {
+  return isError(error) && error.name === "AbortError";
 }
 
 /** Calls `work`, so that lock calls inside it count as nested. */
@@ -66,7 +78,7 @@ export function enclose<T>(keeper: Keeper, work: Work<T>, lease: Lease): T | Pro
 }
 
 /** Throws if the enclosing callbacks hold every lease that the call can get. */
-function rejectNested(session: Session, name: string, slots?: number): void {
+export function rejectNested(session: Session, name: string, slots?: number): void {
   const held =
     enclosing.getStore()?.filter((outer) => outer.claimant.session === session && outer.check()) ??
     [];

@@ -2,14 +2,22 @@ import { now, sleepUntil } from "./clock.js";
 import { errorFor, isDone, problemOf, usageError } from "./errors.js";
 import type { Keeper } from "./keeper.js";
 import type { Work } from "./lease.js";
-import { PERIOD_MAX } from "./limits.js";
+import { COOLDOWN_FLOOR, PERIOD_MAX } from "./limits.js";
 import { lock, runUnder } from "./lock.js";
-import { type LeaseOptions, type Terms, checkCallback, checkRange, parseTerms } from "./options.js";
+import {
+  type LeaseOptions,
+  type Terms,
+  canWait,
+  checkCallback,
+  checkRange,
+  parseTerms,
+} from "./options.js";
 import { Scope } from "./scope.js";
 import type { Session } from "./session.js";
+import type { Schemas } from "./wire.js";
 
 export interface OnceOptions extends LeaseOptions {
-  /** The interval of the schedule: 1 s to 366 days. */
+  /** Runs start at least 90% of this time apart: 1 s to 366 days. */
   periodMs: number;
   /** Treats the job as done for this period even if it throws, unless it was aborted. */
   countFailures?: boolean;
@@ -31,37 +39,41 @@ export async function runOnce<T>(
   if (terms.timeoutMs === undefined) terms.waitEnd = now() + validity;
   const keeper = await lockUnlessDone(session, name, terms, options.periodMs);
   if (!keeper) return { ran: false };
-  try {
-    await checkCooldownLimit(keeper, options.periodMs);
-    keeper.scope.signal.throwIfAborted();
-  } catch (error) {
-    await keeper.giveUp().catch(() => {}); // A failed release continues in the background.
-    throw error;
-  }
   const cooldownEnd = now() + validity;
-  const done = { cooldown: () => cooldownEnd - now() };
+  // Even a long job leaves a cooldown, because its waiters learn of the success only from that.
+  const floor = Math.min(options.periodMs / 10, COOLDOWN_FLOOR);
+  const cooldown = (): number => Math.max(cooldownEnd - now(), floor);
+  const done = { cooldown, isRecord: true, caller: terms.signal };
   return {
     ran: true,
     result: await runUnder(keeper, job, done, options.countFailures ? done : {}),
   };
 }
 
+/** Returns undefined if the job has run in this period, or since the call began. */
 async function lockUnlessDone(
   session: Session,
   name: string,
   terms: Terms,
   periodMs: number,
 ): Promise<Keeper | undefined> {
+  const began = now();
   using scope = session.scope(terms.signal);
-  await requireCooldowns(session, terms, scope.signal);
+  await requireCooldowns(session, terms);
   for (;;) {
+    let keeper: Keeper | undefined;
     try {
-      return await lock(session, name, terms);
+      keeper = await lock(session, name, terms);
+      await checkCooldownLimit(keeper, "periodMs", periodMs);
+      return keeper;
     } catch (error) {
+      const wasLost = keeper?.loss !== undefined;
+      await keeper?.giveUp().catch(() => {}); // A failed release continues in the background.
+      if (wasLost && canWait(terms)) continue;
       const problem = problemOf(error);
-      if (!isDone(problem)) throw error;
-      const remaining = Math.max(problem?.remaining_ms ?? Infinity, 10);
-      if (remaining > periodMs / 10) return undefined;
+      if (!problem?.end || !isDone(problem)) throw error;
+      const remaining = Math.max(problem.remaining_ms ?? Infinity, 10);
+      if (remaining > periodMs / 10 || problem.end.ago_ms <= now() - began) return undefined;
       if (terms.timeoutMs === undefined) terms.waitEnd += remaining;
       else if (now() + remaining > terms.waitEnd) return undefined;
       // The cooldown belongs to the previous period. Skipping this run would leave a gap.
@@ -70,38 +82,53 @@ async function lockUnlessDone(
   }
 }
 
-/** Rejects a period whose release the cluster would refuse. The job would then run again. */
-async function checkCooldownLimit(keeper: Keeper, periodMs: number): Promise<void> {
+/**
+ * Rejects a cooldown whose release the cluster would refuse. The job would then run again. `option`
+ * is the caller's name for the cooldown.
+ *
+ * @internal
+ */
+export async function checkCooldownLimit(
+  keeper: Keeper,
+  option: string,
+  ms: number,
+): Promise<void> {
   const { session, terms } = keeper.claimant;
   using scope = new Scope(terms.signal, keeper.scope.signal);
   // An overloaded member rejects reads first, so try for as long as the caller would wait.
   const deadline = Math.max(terms.waitEnd, session.deadline());
   const limit = (await session.get(keeper.grant.name, scope.signal, { deadline }))
     .release_cooldown_ms_max;
-  if (periodMs <= (limit ?? Infinity)) return;
+  if (ms <= (limit ?? Infinity)) return keeper.scope.signal.throwIfAborted();
   throw usageError(
-    `periodMs is ${periodMs}, but namespace "${session.namespace}" limits the cooldown of a release to ` +
-      `${limit} ms. The job has not started; shorten the period, or raise the limit with ` +
+    `${option} is ${ms}, but namespace "${session.namespace}" limits the cooldown of a release to ` +
+      `${limit} ms. The job has not started; give a lower ${option}, or raise the limit with ` +
       "`tenure namespace set --release-cooldown-max`",
     "bad_ttl",
   );
 }
 
-/** Rejects an old cluster before the job runs, instead of at the release after it. */
-async function requireCooldowns(
+/**
+ * Rejects an old cluster before the job runs, instead of at the release after it. Waits for the
+ * cluster as long as the call would wait for a lease.
+ *
+ * @internal
+ */
+export async function requireCooldowns(
   session: Session,
   terms: Terms,
-  signal: AbortSignal,
-): Promise<void> {
-  const deadline = Math.max(session.deadline(), session.settings.isLazy ? terms.waitEnd : 0);
+): Promise<Schemas["Welcome"]> {
+  using scope = session.scope(terms.signal);
+  const deadline = Math.max(session.deadline(), terms.waitEnd);
   try {
-    await session.read("/v1/hello?needs=3", signal, { deadline, isWaiting: terms.timeoutMs !== 0 });
+    const timing = { deadline, isWaiting: terms.timeoutMs !== 0 };
+    return await session.read("/v1/hello?needs=3", scope.signal, timing);
   } catch (error) {
     if (problemOf(error)?.code !== "not_found") throw error;
     throw errorFor({
       code: "version",
       message:
-        "once needs cluster version 3: upgrade all servers, then run `tenure members upgrade`",
+        "jobs need cluster version 3: upgrade all servers, then run `tenure members upgrade`",
     });
   }
 }

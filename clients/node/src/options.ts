@@ -76,6 +76,11 @@ export function parseTerms(options: LockOptions, ...extra: string[]): Terms {
   };
 }
 
+/** Whether the call may start another wait. */
+export function canWait({ timeoutMs, waitEnd }: Terms): boolean {
+  return timeoutMs !== 0 && now() < waitEnd;
+}
+
 /** Rejects unknown options: a misspelled `ttl` or `timeout` would silently get its default. */
 export function checkKeys(options: unknown, known: readonly string[]): void {
   const remedy = `the options are ${known.join(", ")}`;

@@ -21,8 +21,6 @@ export interface Settings {
   holder: string | undefined;
   /** The request timeout. */
   timeoutMs: number;
-  /** Whether the client comes from `open`, and so must not expect the cluster to be up. */
-  isLazy: boolean;
 }
 
 type ReadOptions = Partial<Pick<Request, "deadline" | "isWaiting">>;

@@ -53,7 +53,7 @@ export async function startServer(defaults: TestClientOptions = {}): Promise<Tes
       { ...defaults, ...options, endpoints: server.endpoint },
       { TENURE_NAMESPACE },
     );
-    const client = new Client(await new Session({ ...settings, isLazy: false }).connect());
+    const client = new Client(await new Session(settings).connect());
     clients.push(client);
     return client;
   };

@@ -6,6 +6,7 @@ import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import {
   type Election,
+  type Job,
   type Leader,
   type Lease,
   type LeaseOptions,
@@ -13,7 +14,10 @@ import {
   TenureError,
   UnavailableError,
   UnknownOutcomeError,
+  type Unit,
+  UsageError,
   connect,
+  occurrenceKey,
   open,
 } from "tenure-client";
 
@@ -41,11 +45,17 @@ interface Request {
   block_ms?: number;
   cooldown_ms?: number;
   linger_ms?: number;
+  key: string;
+  each?: Unit;
+  remember_ms?: number;
+  at_most_once?: boolean;
+  unix_ms: number;
 }
 
 await using client = process.env.DRIVER_OPEN === "1" ? open() : await connect();
 const leases = new Map<number, Lease>();
 const releases = new Map<number, Release>();
+const failures = new Map<number, () => Promise<unknown>>();
 const elections = new Map<number, Election>();
 const shutdowns = new Map<number, AbortController>();
 const WORK_FAILED = new Error("the work has failed");
@@ -90,6 +100,35 @@ function startJob({ id, name, period_ms }: Request, options: LeaseOptions): Prom
         }),
     );
     job.then(() => respond({ error: "refused", code: "cooldown" }), reject);
+  });
+}
+
+/** The protocol gives a duration in seconds. */
+function unitOf({ each }: Request): Unit {
+  return typeof each === "number" ? each * 1000 : each!;
+}
+
+/** Starts a job that runs until its guard is released, or is told to fail. */
+function startOccurrence(request: Request, leaseOptions: LeaseOptions): Promise<object> {
+  const { id, name, remember_ms: rememberMs, at_most_once: atMostOnce } = request;
+  const options = { ...leaseOptions, rememberMs, atMostOnce };
+  return new Promise((respond, reject) => {
+    const job: Job<void> = (lease, key) =>
+      new Promise((finish, fail) => {
+        failures.set(id, () => {
+          fail(WORK_FAILED);
+          return call.catch((error: Error) => error === WORK_FAILED || Promise.reject(error));
+        });
+        respond({ ...keep(id, lease, () => (finish(), call)), key });
+      });
+    const call =
+      request.each === undefined
+        ? client.onceFor(name, { ...options, key: request.key }, job)
+        : client.onceEach(name, { ...options, unit: unitOf(request) }, job);
+    call.then((end) => {
+      if (!end.ran)
+        respond({ error: "refused", code: "cooldown", done: true, done_by: end.doneBy });
+    }, reject);
   });
 }
 
@@ -151,6 +190,13 @@ async function handle(request: Request): Promise<object> {
       return keep(id, await client.lock(name, { ...options, slots: request.slots }));
     case "once":
       return startJob(request, options);
+    case "occurrence":
+      return startOccurrence(request, options);
+    case "occurrence_key":
+      return { key: occurrenceKey(unitOf(request), request.unix_ms) };
+    case "fail":
+      await failures.get(request.guard)!();
+      return {};
     case "all": {
       const group = await client.lockAll(request.names, options);
       releases.set(id, () => group.release());
@@ -208,10 +254,13 @@ async function handle(request: Request): Promise<object> {
   }
 }
 
-function describe(error: unknown): object {
+function describe({ op }: Request, error: unknown): object {
   if (error === WORK_FAILED) return { error: "work" };
   if (!(error instanceof TenureError)) throw error;
   const { code = "lost", message } = error;
+  // `bad_ttl` comes from the namespace's limit, and not from the library alone.
+  if (error instanceof UsageError && op.startsWith("occurrence") && code !== "bad_ttl")
+    return { error: "usage", code, message };
   if (error instanceof OtherClusterError) return { error: "other_cluster", message };
   if (error instanceof UnknownOutcomeError) return { error: "unknown", message };
   return { error: error instanceof UnavailableError ? "unavailable" : "refused", code, message };
@@ -220,6 +269,6 @@ function describe(error: unknown): object {
 for await (const line of createInterface(process.stdin)) {
   const request = JSON.parse(line) as Request;
   void handle(request)
-    .catch(describe)
+    .catch((error: unknown) => describe(request, error))
     .then((response) => console.log(JSON.stringify({ id: request.id, ...response })));
 }

@@ -1,0 +1,58 @@
+// The keys of a schedule's occurrences. Every client derives the same ones.
+
+import { inspect } from "node:util";
+import { usageError } from "./errors.js";
+import { DAY, LOOK_AHEAD_MAX } from "./limits.js";
+
+/**
+ * The interval of a schedule. Days, ISO weeks and months are local (`TZ`). A number is a duration in
+ * milliseconds: whole seconds that divide 24 hours. Durations count from midnight UTC.
+ */
+export type Unit = "day" | "week" | "month" | number;
+
+/** The nominal lengths, from which the defaults of `onceEach` derive. */
+const CALENDAR_LENGTHS = new Map([
+  ["day", DAY],
+  ["week", 7 * DAY],
+  ["month", 31 * DAY],
+]);
+
+/**
+ * Returns the key that `onceEach` uses if it starts at this instant, such as `2026-12-26`,
+ * `2026-W52`, `2026-12` or `2026-12-26T03:15Z`. It looks ahead by 1% of the unit, at most 2 s,
+ * because timers can fire early.
+ */
+export function occurrenceKey(unit: Unit, at: Date | number): string {
+  const length = lengthOf(unit);
+  const ahead = new Date(Number(at) + Math.min(length / 100, LOOK_AHEAD_MAX));
+  if (Number.isNaN(ahead.getTime()))
+    throw usageError(`the instant must be a Date or Unix milliseconds, not ${inspect(at)}`);
+  if (typeof unit === "number") {
+    const start = new Date(Math.floor(ahead.getTime() / length) * length).toISOString();
+    return `${start.slice(0, length % 60_000 === 0 ? 16 : 19)}Z`;
+  }
+  // The local date as a day in UTC, where no day has 23 or 25 hours.
+  const date = new Date(Date.UTC(ahead.getFullYear(), ahead.getMonth(), ahead.getDate()));
+  const word = unit.toLowerCase();
+  return word === "week" ? isoWeek(date) : date.toISOString().slice(0, word === "day" ? 10 : 7);
+}
+
+/** @internal */
+export function lengthOf(unit: unknown): number {
+  const length = typeof unit === "string" ? CALENDAR_LENGTHS.get(unit.toLowerCase()) : unit;
+  if (typeof length === "number" && length > 0 && length % 1000 === 0 && DAY % length === 0)
+    return length;
+  throw usageError(
+    `unit ${inspect(unit)} is invalid: use "day", "week", "month", or a number of milliseconds that ` +
+      "makes whole seconds and divides 24 hours, such as 900_000. For another schedule, use onceFor",
+  );
+}
+
+/** An ISO week begins on Monday, and belongs to the year of its Thursday. */
+function isoWeek(date: Date): string {
+  const sinceMonday = (date.getUTCDay() + 6) % 7;
+  const thursday = date.getTime() + (3 - sinceMonday) * DAY;
+  const year = new Date(thursday).getUTCFullYear();
+  const week = Math.floor((thursday - Date.UTC(year, 0, 1)) / (7 * DAY)) + 1;
+  return `${year}-W${String(week).padStart(2, "0")}`;
+}
