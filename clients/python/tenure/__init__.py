@@ -12,11 +12,15 @@ before the first read. The resource must reject tokens below the highest one tha
 
 Modules:
     session    the calls that take leases; `queries` has the reads, and `results` their types
+    takes      the steps that those calls share
+    jobs       the calls for jobs; `once` and `period` space the runs
+    once_for   starts a named occurrence, and `occurrence_guard` ends it; both send a `report`
+    occurrence keys, markers and defaults (pure)
     settings   the arguments of `connect`; `namespace` and `holder` choose those defaults
     lifecycle  a session's start and end
     election   campaigns and `lead`; `leadership` has its rules, and `observe` follows the lease
     taking     lets `async with` enter a call's guard
-    claimer    from a `request` to a guard; `once`, `period` and `several` build on it
+    claimer    from a `request` to a guard; `once`, `once_for` and `several` build on it
     guard      the program's handle for a lease; `holding` has `run` and the end of a block
     blocks     which code runs under which lease
     grant      extends and ends one grant
@@ -44,6 +48,7 @@ from .election import Election
 from .guard import Guard, Guards
 from .leadership import Health
 from .observe import Leader
+from .occurrence import occurrence_key
 from .outcome import (
     BadCall,
     Done,
@@ -59,10 +64,12 @@ from .results import (
     Cooldown,
     End,
     Held,
+    HeldSlot,
     HistoryEntry,
     Lease,
     LeaseQueue,
     Pin,
+    PoolQueue,
     Revocation,
     TokenCheck,
     Waiter,
@@ -83,6 +90,7 @@ __all__ = [
     "Guards",
     "Health",
     "Held",
+    "HeldSlot",
     "HistoryEntry",
     "Leader",
     "Lease",
@@ -92,6 +100,7 @@ __all__ = [
     "NestedHold",
     "OtherCluster",
     "Pin",
+    "PoolQueue",
     "Refused",
     "Revocation",
     "Session",
@@ -102,6 +111,7 @@ __all__ = [
     "Waiter",
     "Watcher",
     "connect",
+    "occurrence_key",
     "sync",
 ]
 __version__ = "0.1.1"

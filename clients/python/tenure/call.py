@@ -79,7 +79,8 @@ class Call:
         self._began, self._ends = clock.now(), ends
         self._is_keep_alive = is_keep_alive
         # Shorten the backoff only if an existing grant could expire.
-        self._at_stake = ttl if verb == "extend" or patience is not None else None
+        is_urgent = verb == "extend" or patience is not None or "cooldown_ms" in body
+        self._at_stake = ttl if is_urgent else None
         self._slow_patience = SLOW_PATIENCE_DEFAULT
         if patience is None and ttl is not None and ttl >= TTL_SECONDS_MIN:
             patience = ttl / 6

@@ -9,6 +9,7 @@ held ─┬─ release or transfer ─────────────▶ re
 import asyncio
 import contextlib
 from collections.abc import Callable
+from typing import Any
 
 from .belief import Belief, Lost
 from .call import DEADLINE_SECONDS
@@ -20,6 +21,9 @@ from .results import End, Fields
 
 #: How long the notice of a revoke waits for the operator's reason, in seconds.
 REASON_SECONDS = 0.25
+#: A release with a cooldown is timed as if its ttl were at most this, in seconds. Its retries are
+#: then at most a second apart.
+COOLDOWN_TTL_MAX = 8.0
 
 
 class Grant:
@@ -31,6 +35,10 @@ class Grant:
         self.began = channel.clock.now()
         #: Whether the program ended the grant by a release or transfer, while it was held.
         self.is_given_up = False
+        #: Whether a cooldown of this grant records a job's run, so that its release must arrive.
+        self.is_job = False
+        #: Whether only the refusal of a retry shows that the release or transfer has succeeded.
+        self.is_end_inferred = False
         #: Called once, when belief has ended and before any release is sent.
         self.listeners: list[Callable[[], None]] = []
         #: Called when the grant is still held, but is not extended any more.
@@ -98,16 +106,18 @@ class Grant:
         self.belief.doom = lost
         self._announce_doom()
 
-    def give_up(self, verb: str, fields: Fields) -> asyncio.Task[TenureError | None] | None:
-        """Ends the belief now, and starts a release or transfer. The task returns the call's error.
-        There is no task if the grant was already over."""
+    def give_up(
+        self, verb: str, fields: Fields, after: asyncio.Task[Any] | None = None
+    ) -> asyncio.Task[TenureError | None] | None:
+        """Ends the belief now, and starts a release or transfer, which waits for the task `after`.
+        The new task returns the call's error. There is none if the grant was already over."""
         if self.lost() is not None:
             self.settle()
             return None
         self.channel.check_usable()
         self.is_given_up = True
         self.end(Lost(self.belief.token, "released" if verb == "release" else "transferred"))
-        return self.channel.spawn(self._send_end(verb, fields))
+        return self.channel.spawn(self._send_end(verb, fields, after))
 
     async def extend(
         self, ends: int, value: str | None = None, *, is_keep_alive: bool = False
@@ -139,15 +149,16 @@ class Grant:
         for listener in list(self.doom_listeners):
             listener()
 
-    async def _send_end(self, verb: str, fields: Fields) -> TenureError | None:
+    async def _send_end(
+        self, verb: str, fields: Fields, after: asyncio.Task[Any] | None
+    ) -> TenureError | None:
         body = self.key.body(self.belief.token)
-        ends = self.channel.after(DEADLINE_SECONDS)
-        if fields.get("cooldown_ms"):
-            # If this release fails, the job runs again. Try for as long as the grant lasts.
-            ends = max(ends, self.safe_until)
+        cooldown_end = self.channel.after(fields.get("cooldown_ms", 0) / 1_000)
         retry: Fields | None = body | fields if verb == "release" else body
         try:
-            await self.channel.call(verb, body | fields, ttl=self.ttl, ends=ends).run()
+            if after is not None:
+                await asyncio.wait([after])
+            self.is_end_inferred = "is_inferred" in await self._call_end(verb, fields, cooldown_end)
             retry = None
         except Refused as no:
             # After a refused transfer or cooldown, the grant still needs a plain release.
@@ -160,12 +171,29 @@ class Grant:
                 self.belief.gave_up(no.code, no.end)
             return no
         except TenureError as error:
+            if self.is_job and not self.channel.until(cooldown_end):
+                retry = body  # A cooldown that starts only now would skip a later run.
             return error
         except asyncio.CancelledError:
             return Unknown(1, None)  # The session is closing, and has stopped waiting.
         finally:
             self._keys.leave(self.key, retry)
         return None
+
+    async def _call_end(self, verb: str, fields: Fields, cooldown_end: int) -> Fields:
+        body, ttl = self.key.body(self.belief.token) | fields, self.ttl
+        ends = self.channel.after(DEADLINE_SECONDS)
+        with contextlib.ExitStack() as stack:
+            if fields.get("cooldown_ms"):
+                # If a job's release fails, the job runs again. The lease clock stands still in an
+                # outage, so the grant can outlast the belief by any time.
+                ends = max(ends, cooldown_end + SECOND if self.is_job else self.safe_until)
+                ttl = min(ttl, COOLDOWN_TTL_MAX)
+                stack.enter_context(self.channel.links.urging(ttl))
+                if self.is_job:
+                    stack.enter_context(self.channel.waiting())
+            response, _ = await self.channel.call(verb, body, ttl=ttl, ends=ends).run()
+        return response
 
     async def _keep(self) -> None:
         belief, is_retry = self.belief, False
@@ -207,6 +235,12 @@ class Grant:
                 reason: str | None = lease[part].get(field)
                 return reason
         return None
+
+
+def cooldown_fields(ms: int) -> Fields:
+    """The fields that give a release this cooldown."""
+    # A server before cluster version 3 rejects the field, even if it is 0.
+    return {"cooldown_ms": ms} if ms else {}
 
 
 def refusal_of(error: TenureError) -> Fields | None:

@@ -9,7 +9,7 @@ from .belief import Lost
 from .blocks import Block
 from .call import DEADLINE_SECONDS
 from .clock import SECOND
-from .grant import Grant
+from .grant import Grant, cooldown_fields
 from .holding import Holding
 from .outcome import TenureError
 from .period import Period
@@ -31,6 +31,8 @@ class Guard(Holding):
         self.token = grant.belief.token
         #: The number of the slot, if the lease came from a pool.
         self.slot = slot
+        #: The key of the occurrence, if the guard came from `once_each` or `once_for`.
+        self.occurrence: str | None = None
         self._grant, self._period = grant, period
         self._value_lock = asyncio.Lock()
 
@@ -76,11 +78,12 @@ class Guard(Holding):
         No client can claim the lease for `cooldown` seconds. With a cooldown, the call waits for
         the response for as long as the grant lasts. If the cluster refuses the cooldown, the call
         raises, and the session releases the lease without it."""
-        await self._end("release", _cooldown(cooldown_ms("cooldown", cooldown)))
+        await self._end("release", cooldown_fields(cooldown_ms("cooldown", cooldown)))
 
     async def done(self) -> None:
-        """Ends a job of `once` as a success, for programs without an `async with` block. Raises
-        LeaseLost if the lease is not held. On other guards, it releases the lease."""
+        """Ends a job as a success, for programs without an `async with` block. It waits through an
+        outage, and raises if the job may run again, or LeaseLost if the lease is not held. On the
+        guard of a plain lease, it releases the lease."""
         self.ensure_held()
         await self._end("release", self._release_fields(None))
         if loss := self._loss():
@@ -105,7 +108,9 @@ class Guard(Holding):
             return {}
         # A cancelled or interrupted job has not failed, so it never counts.
         counts = error is None or (self._period.count_failures and isinstance(error, Exception))
-        return _cooldown(self._period.cooldown_ms(int(self.held_for() * SECOND)) if counts else 0)
+        return cooldown_fields(
+            self._period.cooldown_ms(int(self.held_for() * SECOND)) if counts else 0
+        )
 
 
 class Guards(Holding, Mapping[str, Guard]):
@@ -131,8 +136,3 @@ class Guards(Holding, Mapping[str, Guard]):
 
     def __repr__(self) -> str:
         return f"<Guards {list(self.values())}>"
-
-
-def _cooldown(ms: int) -> Fields:
-    # A server before cluster version 3 rejects the field, even if it is 0.
-    return {"cooldown_ms": ms} if ms else {}

@@ -134,6 +134,10 @@ class Holding:
         """Whether the end of this block only logs a loss, instead of raising it."""
         return False
 
+    def _needs_ending(self) -> bool:
+        """Whether a release has anything left to do. Thread-safe."""
+        return any(grant.lost() is None for grant in self._grants)
+
     def _release_fields(self, _error: BaseException | None) -> Fields:
         """Further fields for the release after a block that ended with this exception."""
         return {}
@@ -159,7 +163,7 @@ class Holding:
         block.is_open = False
         return block
 
-    async def _finish(self, block: Block, error: BaseException | None) -> LeaseLost | None:
+    async def _finish(self, block: Block, error: BaseException | None) -> TenureError | None:
         """Releases the grants, unless the block is an inner one. Returns the loss, if any."""
         if not block.releases:
             return self._error() if self._is_finished else self._loss()

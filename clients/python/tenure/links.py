@@ -6,11 +6,12 @@ connect ──▶ opening ──▶ current
 """
 
 import asyncio
+import contextlib
 import logging
 import random
 import re
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from ssl import SSLContext
 
 from . import tls
@@ -117,6 +118,8 @@ class Links:
         self._resolver, self._certificates = Resolver(), refresher(tls)
         self.responses = ResponseTimes()
         self._at_stake = at_stake
+        #: The argument of each open `urging` block.
+        self._urgent_ttls: list[float] = []
         #: Until when the cluster keeps the place of an absent waiter, on `time.monotonic()`.
         self._place_until = 0.0
         self._next = 0
@@ -192,6 +195,16 @@ class Links:
         """Shortens the pauses between reconnects while an absent waiter can keep its place."""
         self._place_until = time.monotonic() + PLACE_SECONDS
 
+    @contextlib.contextmanager
+    def urging(self, ttl: float) -> Iterator[None]:
+        """Shortens the pauses between reconnects, as a held grant with this ttl does. The timeout of
+        a connection stays, because the block can outlast the ttl by any time."""
+        self._urgent_ttls.append(ttl)
+        try:
+            yield
+        finally:
+            self._urgent_ttls.remove(ttl)
+
     def unreachable(self) -> str:
         """An error message with each failed endpoint and its cause."""
         remedy = "start a member, or correct the endpoints"
@@ -232,7 +245,8 @@ class Links:
             tries += 1
             if tries >= OUTAGE_ROUNDS or not self.has_connected:
                 self._log_outage()
-            seconds = pause(tries, self._at_stake())
+            ttls = [ttl for ttl in (self._at_stake(), *self._urgent_ttls) if ttl is not None]
+            seconds = pause(tries, min(ttls, default=None))
             is_urgent = time.monotonic() < self._place_until
             await asyncio.sleep(waiter_pause(seconds) if is_urgent else seconds)
 

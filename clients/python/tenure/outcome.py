@@ -15,6 +15,19 @@ class TenureError(Exception):
     def __reduce__(self) -> tuple[Any, ...]:
         return _unpickle, (type(self), self.args), vars(self)
 
+    def raise_or_note(self, error: BaseException | None) -> None:
+        """Raises this exception, or adds it as a note to `error` if that is already being
+        raised."""
+        if error is None:
+            raise self
+        error.add_note(str(self))
+
+
+def explained(error: TenureError, consequence: str) -> TenureError:
+    """Puts what an error means for the program before its message, and returns the error."""
+    error.args = (f"{consequence}. The cause: {error}",)
+    return error
+
 
 def _unpickle(kind: type[TenureError], args: tuple[Any, ...]) -> TenureError:
     return kind.__new__(kind, *args)
@@ -38,7 +51,11 @@ class Refused(TenureError):
 
 
 class Done(Refused):
-    """The job of `once` has already run in this period. The code is `cooldown`."""
+    """The occurrence has already run, or the job of `once` has run in this period. The code is
+    `cooldown`."""
+
+    #: The key of the occurrence. None after `once`.
+    occurrence: str | None = None
 
     @property
     def end(self) -> End | None:
@@ -64,12 +81,8 @@ class LeaseLost(TenureError):
         self.name, self.lost = name, lost
 
     def raise_or_note(self, error: BaseException | None) -> None:
-        """Raises this exception, or adds it as a note to `error` if that is already being
-        raised."""
-        if error is None:
-            raise self
         if not (isinstance(error, LeaseLost) and error.lost.token == self.lost.token):
-            error.add_note(str(self))
+            super().raise_or_note(error)
 
 
 _ADVICE = {
@@ -147,9 +160,10 @@ ANSWERS = {
     "history": "ends",
     "queue": "queue",
     "check": "checked",
+    "report": "done",
 }
 #: Calls that change something.
-EFFECTS = frozenset(("claim", "acquire", "extend", "release", "transfer", "revoke"))
+EFFECTS = frozenset(("claim", "acquire", "extend", "release", "transfer", "revoke", "report"))
 #: Calls that a member keeps open, and that must be cancelled if they are no longer needed.
 STANDING = frozenset(("acquire", "wait", "watch"))
 
@@ -214,7 +228,7 @@ def fits(verb: str, body: dict[str, Any], reply: dict[str, Any]) -> tuple[Verdic
         ("namespace", "name")
         if verb in ("claim", "acquire")
         else ("token",)
-        if "token" in body
+        if "token" in body and verb != "report"
         else ()
     )
     whole = kind != "granted" or (
@@ -254,7 +268,7 @@ def refused_repeat(
     if asked is not None:
         # A grant ends once. If it ended as asked, an attempt of ours did it; otherwise none did.
         return (
-            (Verdict.DONE, {"token": end["token"]})
+            (Verdict.DONE, {"token": end["token"], "is_inferred": True})
             if end["why"] == asked
             else (Verdict.REFUSED, problem)
         )

@@ -2,7 +2,7 @@
 
 After a success, the job is skipped for 90% of the period, counted from the start of that run. With
 a whole period, the scheduler's next tick would often come a few milliseconds too early, and be
-skipped.
+skipped. A long run still leaves a short cooldown, from which its waiters learn of the success.
 """
 
 from dataclasses import dataclass
@@ -10,10 +10,13 @@ from dataclasses import dataclass
 from .belief import RHO_PER_MILLE
 from .clock import MS
 
+#: A success leaves a cooldown of at least this or a tenth of the period, whichever is shorter.
+NOTICE_MS_MAX = 10_000
+
 
 @dataclass(frozen=True)
 class Period:
-    """The interval of a job's schedule."""
+    """The spacing of a job's successful runs."""
 
     ms: int
     #: Whether a run that raises an exception also counts.
@@ -29,7 +32,7 @@ class Period:
         """The cooldown after a run of this duration."""
         # Our clock may be faster than the lease clock, and must not shorten the period.
         run_ms = run_ns // MS * (1_000 - RHO_PER_MILLE) // (1_000 + RHO_PER_MILLE)
-        return max(0, self.run_counts_ms - run_ms)
+        return max(min(self.ms // 10, NOTICE_MS_MAX), self.run_counts_ms - run_ms)
 
     def is_almost_over(self, remaining_ms: int) -> bool:
         """Whether to wait for the end of a cooldown, and then run the job."""

@@ -105,7 +105,8 @@ class Queries(abc.ABC):
     async def queue(
         self, name: str, *, namespace: str | None = None, limit: int | None = None
     ) -> LeaseQueue:
-        """The waiters of a lease, in order: the first `limit`, by default 100."""
+        """The waiters of a lease, in order: the first `limit`, by default 100. For the name of a
+        pool, `pool` has its slots and waiters."""
         namespace = self._namespace(namespace)
         queue = await self._channel.ask("queue", namespace=namespace, name=name, limit=limit)
         return LeaseQueue(queue)

@@ -103,14 +103,43 @@ class Waiter(Fields):
     holder = Field(str)
     #: If false, the waiter is skipped. It keeps its position if it reconnects soon.
     connected = Field(bool)
+    #: How long it has waited. Older servers omit it.
+    waited_ms = optional(int)
+    #: If false, `waited_ms` is a lower bound, because the leader has changed.
+    exact = optional(bool)
+
+
+def _waiters(waiters: list[Fields] | None) -> list[Waiter]:
+    return [Waiter(waiter) for waiter in waiters or ()]
+
+
+class HeldSlot(Fields):
+    """A slot of a pool, and its current grant."""
+
+    slot = Field(int)
+    holder = Field(str)
+    token = Field(int)
+
+
+class PoolQueue(Fields):
+    """The held slots of a pool, and the waiters for any of its slots."""
+
+    #: The largest size that a waiter has asked for. Without waiters, the cluster knows no size.
+    slots = optional(int)
+    held = Field(lambda slots: [HeldSlot(slot) for slot in slots or ()])
+    waiters = Field(_waiters)
+    #: The number of all waiters, also beyond the limit.
+    total = Field(int)
 
 
 class LeaseQueue(Fields):
     """The result of `queue`."""
 
-    waiters = Field(lambda waiters: [Waiter(waiter) for waiter in waiters or ()])
+    waiters = Field(_waiters)
     #: The number of all waiters, also beyond the limit.
     total = Field(int)
+    #: Set if the name is that of a pool. Older servers omit it.
+    pool = optional(PoolQueue)
 
 
 class TokenCheck(Fields):

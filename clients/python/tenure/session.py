@@ -1,27 +1,18 @@
 """A session with a cluster, and its public calls that take leases."""
 
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Iterable
 from dataclasses import replace
 from ssl import SSLContext
-from typing import TypeVar
 
 from . import several
-from .arguments import Duration, cooldown_ms, pool_size, seconds, sorted_names
+from .arguments import Duration, pool_size, sorted_names
 from .call import DEADLINE_SECONDS
-from .claimer import WAIT_SLACK
-from .clock import SECOND
 from .election import Election
 from .guard import Guard, Guards
-from .lifecycle import Lifecycle
-from .once import once
-from .period import Period
-from .request import Request
+from .jobs import Jobs
 from .settings import Endpoints, credentials_for, endpoints_of, reject_unused_certificates
+from .takes import TTL_SECONDS as TTL_SECONDS
 from .taking import taking
-
-Result = TypeVar("Result")
-
-TTL_SECONDS = 15.0
 
 
 def connect(
@@ -63,7 +54,7 @@ def open(
     return session
 
 
-class Session(Lifecycle):
+class Session(Jobs):
     """Created by `connect` or `open`. A duration is a timedelta or a number of seconds. Tokens and
     revisions are ints."""
 
@@ -118,40 +109,6 @@ class Session(Lifecycle):
         return await self._take_now(
             holder, within, lambda who, ends: self._claimer.claim(request.by(who), ends)
         )
-
-    @taking
-    async def once(
-        self,
-        name: str,
-        *,
-        per: Duration,
-        holder: str | None = None,
-        ttl: Duration = TTL_SECONDS,
-        value: str | None = None,
-        namespace: str | None = None,
-        timeout: Duration | None = None,
-        count_failures: bool = False,
-    ) -> Guard:
-        """Takes the lease for a job that is scheduled every `per` seconds. Raises Done if the job
-        has already run in this period. While another client runs the job, it waits in the queue.
-
-        If the guard's block ends normally, the job counts as done for 0.9 periods from its start.
-        After an exception, the next waiter runs the job, unless `count_failures` is set.
-
-        Raises BadCall if `per` exceeds the namespace's limit for the cooldown of a release.
-        """
-        period = Period(cooldown_ms("per", per), count_failures)
-        if not period.ms:
-            raise ValueError(f"per is {per!r}: give the interval in seconds, such as per=86_400")
-        request = replace(self._request(namespace, name, ttl, value), period=period)
-
-        def take(who: str, timeout_at: int | None) -> Awaitable[Guard]:
-            check_ends = _with_slack(timeout_at)
-            if self._connects_first:
-                check_ends = self._channel.after(DEADLINE_SECONDS)
-            return once(self._claimer, request.by(who), timeout_at, check_ends)
-
-        return await self._take_waiting(holder, timeout, take)
 
     @taking
     async def hold_all(
@@ -213,38 +170,3 @@ class Session(Lifecycle):
             )
 
         return Election(self, request.namespace, request.name, value, hold)
-
-    async def _take_now(
-        self,
-        holder: str | None,
-        within: Duration,
-        take: Callable[[str, int], Awaitable[Result]],
-    ) -> Result:
-        """Calls `take` with the holder name and the deadline."""
-        ends = self._channel.after(seconds("within", within))
-        with self._taking():
-            return await take(await self._holder(holder, ends), ends)
-
-    async def _take_waiting(
-        self,
-        holder: str | None,
-        timeout: Duration | None,
-        take: Callable[[str, int | None], Awaitable[Result]],
-    ) -> Result:
-        """Calls `take` with the holder name and the end of the wait."""
-        timeout_at = None if timeout is None else self._channel.after(seconds("timeout", timeout))
-        with self._taking(), self._channel.waiting():
-            return await take(await self._holder(holder, _with_slack(timeout_at)), timeout_at)
-
-    async def _holder(self, given: str | None, ends: int | None) -> str:
-        name = self._configured_holder.name() if given is None else given
-        return await self._channel.default_holder(ends) if name is None else name
-
-    def _request(
-        self, namespace: str | None, name: str, ttl: Duration, value: str | None
-    ) -> Request:
-        return Request.of(self._namespace(namespace), name, ttl, value)
-
-
-def _with_slack(timeout_at: int | None) -> int | None:
-    return None if timeout_at is None else timeout_at + int(WAIT_SLACK * SECOND)

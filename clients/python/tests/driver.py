@@ -22,11 +22,13 @@ Fields = dict[str, Any]
 
 IS_SYNC = "--sync" in sys.argv
 METHODS = {"claim": "claim", "acquire": "hold", "slot": "hold", "once": "once", "all": "hold_all"}
+JOBS = ("once", "occurrence")
 DURATIONS = {
     "ttl_ms": "ttl",
     "timeout_ms": "timeout",
     "period_ms": "per",
     "cooldown_ms": "cooldown",
+    "remember_ms": "remember",
 }
 
 _output = threading.Lock()
@@ -55,7 +57,7 @@ async def call(method: Callable[..., Any], *args: Any, **options: Any) -> Any:
 
 def options_of(request: Fields) -> Fields:
     options = {name: request[ms] / 1_000 for ms, name in DURATIONS.items() if ms in request}
-    plain = ("holder", "slots", "value", "now", "why")
+    plain = ("holder", "slots", "value", "now", "why", "at_most_once")
     return options | {name: request[name] for name in plain if name in request}
 
 
@@ -113,11 +115,15 @@ class Driver:
         try:
             response = await handler(request)
         except tenure.Refused as no:
-            response = {"error": "refused", "code": no.code, "message": no.message}
+            response = {"error": "refused", "code": no.code, "message": str(no)}
+            if isinstance(no, tenure.Done) and no.occurrence is not None:
+                response |= {"done": True, "done_by": no.end and no.end.holder}
         except tenure.LeaseLost as error:
             response = {"error": "refused", "code": "lost", "message": str(error)}
         except ValueError as error:
             response = {"error": "refused", "code": "bad_request", "message": str(error)}
+            if request["op"].startswith("occurrence"):
+                response = {"error": "usage", "message": str(error)}
         except (tenure.Unavailable, tenure.Unknown) as error:
             response = {"error": type(error).__name__.lower(), "message": str(error)}
         except tenure.OtherCluster as error:
@@ -138,6 +144,14 @@ class Driver:
     async def ask(self, request: Fields) -> Fields:
         session, name = self.session, request.get("name")
         match request["op"]:
+            case "occurrence":
+                method = session.once_for if "key" in request else session.once_each
+                which = request.get("key", request.get("each"))
+                guard = await call(method, name, which, **options_of(request))
+                self.guards[request["id"]] = ("occurrence", guard)
+                return {"token": str(guard.token), "key": guard.occurrence}
+            case "occurrence_key":
+                return {"key": tenure.occurrence_key(request["each"], request["unix_ms"] / 1_000)}
             case "watch":
                 watcher = await call(session.watch, name=name, after=int(request["after"]))
                 event = await call(next if IS_SYNC else anext, watcher)
@@ -200,9 +214,9 @@ class Driver:
                 await call(guard.wait_ending)
                 return {"held": guard.is_held()}
             case "release":
-                await call(
-                    guard.done if taken_by == "once" else guard.release, **options_of(request)
-                )
+                await call(guard.done if taken_by in JOBS else guard.release, **options_of(request))
+            case "fail":
+                await call(guard.release)
             case "transfer":
                 await call(guard.transfer, request["to"])
             case "set_value":

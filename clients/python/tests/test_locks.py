@@ -56,9 +56,12 @@ class Once(SessionTest):
     async def test_last_tenth_of_the_period_is_awaited(self) -> None:
         guard = await self.session.hold(self.name, holder="a")
         began = time.monotonic()
-        await guard.release(cooldown=0.5)
-        async with await self.other.once(self.name, per=10, holder="b"):
-            self.assertGreater(time.monotonic() - began, 0.45)
+        await guard.release(cooldown=2)
+        # A release during the call would mean done, so the release must be clearly older.
+        while (await self.other.get(self.name))["last_end"]["ago_ms"] < 1_000:
+            await asyncio.sleep(0.05)
+        async with await self.other.once(self.name, per=100, holder="b"):
+            self.assertGreater(time.monotonic() - began, 1.9)
 
     async def test_timeout_limits_the_wait_for_a_short_cooldown(self) -> None:
         await (await self.session.hold(self.name, holder="a")).release(cooldown=60)
@@ -87,6 +90,19 @@ class Pools(SessionTest):
         guard = await waiter
         held = (await self.other.get(f"{self.name}/1")).held
         self.assertEqual(held and (held.token, held.value), (guard.token, "v"))
+
+    async def test_queue_shows_the_pool_and_waiting_times(self) -> None:
+        guard = await self.session.hold(self.name, slots=1, holder="a")
+        waiter = asyncio.create_task(self.other.hold(self.name, slots=1, holder="b"))
+        async with asyncio.timeout(30):
+            while not ((pool := (await self.session.queue(self.name)).pool) and pool.waiters):
+                await asyncio.sleep(0.01)
+        [held], [first] = pool.held, pool.waiters
+        self.assertEqual((held.slot, held.holder, held.token), (0, "a", guard.token))
+        self.assertEqual((pool.slots, pool.total, first.holder, first.exact), (1, 1, "b", True))
+        self.assertIsInstance(first.waited_ms, int)
+        self.assertIsNone((await self.session.queue(guard.name)).pool)
+        waiter.cancel()
 
     async def test_only_a_different_size_gives_a_warning(self) -> None:
         with self.assertLogs("tenure", "WARNING") as logs:

@@ -37,6 +37,7 @@ class Rejected(unittest.IsolatedAsyncioTestCase):
                     session.hold("pool", slots=2),
                     session.hold_all(["b", "c"]),
                     session.once("d", per=60),
+                    session.once_for("d", "1"),
                     session.wait("a"),
                     session.watch(name="a"),
                     session.election("f").campaign(),

@@ -144,7 +144,7 @@ class Holding:
 
     # Does nothing if all leases have ended, even if the session is closed or inherited.
     def _give_up(self, call: Callable[[], Awaitable[None]]) -> None:
-        if not self._has_ended():
+        if self._inner._needs_ending():
             self._runner.call(call, is_release=True)
 
 
@@ -159,6 +159,8 @@ class Guard(Holding):
         self.namespace, self.name, self.holder = inner.namespace, inner.name, inner.holder
         #: The fencing token, and the number of the slot if the lease came from a pool.
         self.token, self.slot = inner.token, inner.slot
+        #: The key of the occurrence, if the guard came from `once_each` or `once_for`.
+        self.occurrence = inner.occurrence
 
     @property
     def ttl(self) -> float:
@@ -184,8 +186,9 @@ class Guard(Holding):
         self._give_up(lambda: self._inner.release(cooldown=cooldown))
 
     def done(self) -> None:
-        """Ends a job of `once` as a success, for programs without a `with` block."""
-        self.ensure_held()
+        """Ends a job as a success, for programs without a `with` block."""
+        if not self._inner._needs_ending():
+            self.ensure_held()
         self._runner.call(self._inner.done, is_release=True)
 
     def transfer(self, to: str, *, force: bool = False) -> None:

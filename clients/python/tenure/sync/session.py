@@ -33,8 +33,8 @@ def connect(
     """A session that all threads can share. The arguments are those of `tenure.connect`.
 
     It connects at its first call or `with` block, and raises Unavailable there if no member can be
-    reached. Only the calls of an election wait for the cluster instead. It closes at the end of that
-    block, at `close`, or when the program exits."""
+    reached. Only jobs and the calls of an election wait for the cluster instead. It closes at the
+    end of that block, at `close`, or when the program exits."""
     return Session(
         session.connect(*endpoints, tls=tls, token=token, namespace=namespace, holder=holder)
     )
@@ -55,8 +55,10 @@ def open(
 def _wrapped(
     method: Callable[Concatenate[session.Session, Arguments], Awaitable[Inner]],
     wrap: Callable[["Session", Inner], Result],
+    connects: bool = True,
 ) -> Callable[Concatenate["Session", Arguments], Result]:
-    """The blocking form of a method. `wrap` converts its result."""
+    """The blocking form of a method. `wrap` converts its result. `Runner.call` describes
+    `connects`."""
 
     def call(self: "Session", /, *args: Arguments.args, **kwargs: Arguments.kwargs) -> Result:
         inner, began = self._runner.session, 0
@@ -66,7 +68,10 @@ def _wrapped(
             began = inner.clock.now()
             return await method(inner, *args, **kwargs)
 
-        return wrap(self, self._runner.call(work, discard=lambda result: _discard(result, began)))
+        def discard(result: Inner) -> None:
+            _discard(result, began)
+
+        return wrap(self, self._runner.call(work, discard=discard, connects=connects))
 
     functools.update_wrapper(call, method)
     return call
@@ -116,7 +121,9 @@ class Session:
 
     hold = _wrapped(session.Session.hold, _wrap_guard)
     claim = _wrapped(session.Session.claim, _wrap_guard)
-    once = _wrapped(session.Session.once, _wrap_guard)
+    once = _wrapped(session.Session.once, _wrap_guard, connects=False)
+    once_each = _wrapped(session.Session.once_each, _wrap_guard, connects=False)
+    once_for = _wrapped(session.Session.once_for, _wrap_guard, connects=False)
     hold_all = _wrapped(session.Session.hold_all, _wrap_guards)
     claim_all = _wrapped(session.Session.claim_all, _wrap_guards)
     watch = _wrapped(session.Session.watch, _wrap_watcher)

@@ -40,7 +40,8 @@ class _Grant(Grant):
             for listener in list(self.listeners):
                 listener()
 
-    def give_up(self, verb: str, _fields: Fields) -> None:
+    def give_up(self, verb: str, _fields: Fields, after: object = None) -> None:
+        del after
         if self.lost() is None:
             self.is_given_up = True
             self.end(Lost(self.belief.token, "released" if verb == "release" else "transferred"))
@@ -68,9 +69,11 @@ class FakeGuard(Guard):
         holder: str = "test",
         namespace: str = "default",
         slot: int | None = None,
+        occurrence: str | None = None,
     ) -> None:
         key = Key(namespace, name, 1, holder)
         super().__init__(_Grant(_unconnected()._channel, key, token), slot)
+        self.occurrence = occurrence
 
     @property
     def value(self) -> str | None:
@@ -106,8 +109,11 @@ class FakeSyncGuard(sync.Guard):
         holder: str = "test",
         namespace: str = "default",
         slot: int | None = None,
+        occurrence: str | None = None,
     ) -> None:
-        inner = FakeGuard(name, token, holder=holder, namespace=namespace, slot=slot)
+        inner = FakeGuard(
+            name, token, holder=holder, namespace=namespace, slot=slot, occurrence=occurrence
+        )
         super().__init__(_runner(process()), inner)
 
     @property

@@ -1,0 +1,140 @@
+"""The calls of a session for jobs that every machine starts, and that only one may run."""
+
+import time
+from collections.abc import Awaitable, Callable
+from dataclasses import replace
+
+from .arguments import Duration, cooldown_ms
+from .call import DEADLINE_SECONDS
+from .clock import MS
+from .guard import Guard
+from .occurrence import REMEMBER_KEY_SECONDS, Occurrence, Unit
+from .once import check_version, once
+from .once_for import once_for
+from .period import Period
+from .request import Request
+from .takes import TTL_SECONDS, Takes, with_slack
+from .taking import taking
+
+
+class Jobs(Takes):
+    """A base class of `Session`."""
+
+    @taking
+    async def once_each(
+        self,
+        name: str,
+        unit: str | Duration,
+        *,
+        holder: str | None = None,
+        ttl: Duration = TTL_SECONDS,
+        value: str | None = None,
+        namespace: str | None = None,
+        timeout: Duration | None = None,
+        remember: Duration | None = None,
+        at_most_once: bool = False,
+        count_failures: bool = False,
+    ) -> Guard:
+        """Like `once_for`, with the key of the current "day", "week" or "month" in local time.
+        `unit` can also be a duration that divides 24 hours, and counts from midnight UTC.
+
+        `timeout` is one unit by default. `remember` is ten units, and at least an hour.
+        """
+        interval = Unit.of(unit)
+        return await self.once_for(
+            name,
+            interval.key(time.time_ns() // MS),
+            holder=holder,
+            ttl=ttl,
+            value=value,
+            namespace=namespace,
+            timeout=interval.seconds if timeout is None else timeout,
+            remember=interval.remember_seconds if remember is None else remember,
+            at_most_once=at_most_once,
+            count_failures=count_failures,
+        )
+
+    @taking
+    async def once_for(
+        self,
+        name: str,
+        key: str,
+        *,
+        holder: str | None = None,
+        ttl: Duration = TTL_SECONDS,
+        value: str | None = None,
+        namespace: str | None = None,
+        timeout: Duration | None = None,
+        remember: Duration = REMEMBER_KEY_SECONDS,
+        at_most_once: bool = False,
+        count_failures: bool = False,
+    ) -> Guard:
+        """Takes the lease of a job, to run the occurrence that `key` names. Raises Done if that
+        occurrence has already run. It waits up to `timeout` for other runs and for the cluster.
+
+        If the guard's block ends normally, the occurrence counts as done for `remember` seconds.
+        After an exception, the next waiter runs it, unless `count_failures` is set. With
+        `at_most_once`, it counts as done before the job starts, so not even a crash repeats it.
+
+        Raises BadCall if `remember` exceeds the namespace's limit for the cooldown of a release.
+        """
+        request = self._request(namespace, name, ttl, value)
+        occurrence = Occurrence.of(request.name, key, remember, at_most_once, count_failures)
+        timeout_at = self._timeout_at(timeout)
+        return await self._take_job(
+            request,
+            holder,
+            timeout_at,
+            lambda named: once_for(self._claimer, named, occurrence, timeout_at),
+        )
+
+    @taking
+    async def once(
+        self,
+        name: str,
+        *,
+        per: Duration,
+        holder: str | None = None,
+        ttl: Duration = TTL_SECONDS,
+        value: str | None = None,
+        namespace: str | None = None,
+        timeout: Duration | None = None,
+        count_failures: bool = False,
+    ) -> Guard:
+        """Takes the lease for a job whose successful runs start at least 0.9 * `per` seconds apart.
+        Raises Done if the last one is more recent, or ends during this call. It waits for that long
+        at most, for another run and for the cluster. For a schedule, use `once_each`.
+
+        The run counts if the guard's block ends normally. After an exception, the next waiter runs
+        the job, unless `count_failures` is set.
+
+        Raises BadCall if `per` exceeds the namespace's limit for the cooldown of a release.
+        """
+        period = Period(cooldown_ms("per", per), count_failures)
+        if not period.ms:
+            raise ValueError(f"per is {per!r}: give the interval in seconds, such as per=86_400")
+        request = replace(self._request(namespace, name, ttl, value), period=period)
+        began, timeout_at = self.clock.now(), self._timeout_at(timeout)
+        wait_end = began + period.run_counts_ms * MS
+        return await self._take_job(
+            request,
+            holder,
+            wait_end if timeout_at is None else min(wait_end, timeout_at),
+            lambda named: once(self._claimer, named, began, timeout_at),
+        )
+
+    async def _take_job(
+        self,
+        request: Request,
+        holder: str | None,
+        wait_end: int | None,
+        take: Callable[[Request], Awaitable[Guard]],
+    ) -> Guard:
+        """Waits for the cluster until `wait_end`, checks its version, and calls `take`."""
+        ends = with_slack(wait_end)
+        if ends is not None and self._connects_first:
+            ends = max(ends, self._channel.after(DEADLINE_SECONDS))
+        with self._taking(), self._channel.waiting():
+            request = request.by(await self._holder(holder, ends))
+            await check_version(self._channel, ends)
+            return await take(request)

@@ -1,0 +1,146 @@
+"""The guard of a named occurrence. It holds the job's lease and the marker, and ends the job.
+
+    end both beliefs ──▶ release the marker ──▶ report the outcome ──▶ release the job's lease
+
+The marker goes first, so that a crash during the other steps cannot repeat a successful job. The
+steps are background tasks, which continue if the caller is cancelled.
+"""
+
+import asyncio
+import time
+
+from .belief import Lost
+from .blocks import Block
+from .call import DEADLINE_SECONDS
+from .clock import MS
+from .grant import Grant, cooldown_fields, refusal_of, reported_loss
+from .guard import Guard
+from .occurrence import Occurrence
+from .outcome import TenureError, Unknown, explained
+from .report import report
+from .results import Fields
+
+#: How long a caller waits for the report and the plain releases together, in seconds.
+END_SECONDS = DEADLINE_SECONDS + 1
+
+Failures = list[tuple[Grant, TenureError]]
+
+
+class OccurrenceGuard(Guard):
+    """The guard of the job's lease. The loss of the marker counts as the loss of that lease."""
+
+    def __init__(self, grant: Grant, marker: Grant, occurrence: Occurrence) -> None:
+        super().__init__(grant)
+        self.occurrence = occurrence.key
+        self._grants = (grant, marker)
+        self._marker, self._rules = marker, occurrence
+        #: The fields that all reports of this attempt share.
+        self._attempt = {"occurrence": occurrence.key, "started_at_ms": time.time_ns() // MS}
+        #: Whether the steps that end the job have begun.
+        self._is_concluded = False
+        marker.is_job = True
+        grant.began = self._channel.clock.now()
+        grant.listeners.append(self._report_close)
+
+    @property
+    def safe_until(self) -> int:
+        return min(grant.safe_until for grant in self._grants)
+
+    @property
+    def ending(self) -> Lost | None:
+        return next((grant.belief.doom for grant in self._grants if grant.belief.doom), None)
+
+    async def done(self) -> None:
+        ended = self._error()
+        failure = await self._end_job(None)
+        if error := ended or failure:
+            raise error
+
+    async def _report_start(self) -> None:
+        await report(self._grant, self._attempt)
+
+    def _mark_early(self) -> asyncio.Task[TenureError | None] | None:
+        """Starts the marker's release for `at_most_once`. None if the marker is already lost."""
+        self._grants = (self._grant,)
+        return self._marker.give_up("release", cooldown_fields(self._rules.remember_ms))
+
+    def _has_handled_loss(self, _block: Block) -> bool:
+        return False
+
+    def _needs_ending(self) -> bool:
+        return not self._is_concluded and not self._channel.links.closed
+
+    async def _finish(self, block: Block, error: BaseException | None) -> TenureError | None:
+        if not block.releases:
+            return await super()._finish(block, error)
+        self._is_finished = True
+        if isinstance(error, Exception) and not self._is_concluded:
+            # A later call of `once_each` may get the next key, and use up that occurrence.
+            is_marked = self._rules.at_most_once or self._rules.count_failures
+            error.add_note(self._rules.how_to_repeat(is_marked))
+        return await self._end_job(error)
+
+    async def _give_up(self, verb: str, fields: Fields) -> Failures:
+        return await self._conclude("terminated" if self._error() else "failed", 0, verb, fields)
+
+    async def _end_job(self, error: BaseException | None) -> TenureError | None:
+        """Ends a job that has raised `error`, if any. Returns what its caller must learn."""
+        rules = self._rules
+        if self._error() or not isinstance(error, Exception | None):
+            outcome, counts = "terminated", False
+        elif error is None:
+            outcome, counts = "succeeded", True
+        else:
+            outcome, counts = "failed", rules.count_failures
+        cooldown_ms = rules.remember_ms if counts and not rules.at_most_once else 0
+        for grant, failure in await self._conclude(outcome, cooldown_ms, "release", {}):
+            lost = reported_loss(grant.belief.token, refusal_of(failure))
+            if cooldown_ms and grant is self._marker:
+                return explained(
+                    grant.error(lost) if lost else failure,
+                    f"the job {rules.name!r} ran, but its occurrence {rules.key!r} may run again, "
+                    "because the cluster has not confirmed the marker's cooldown",
+                )
+            # The extends stop with the job, so a lease can expire harmlessly before its release.
+            if not cooldown_ms and lost and lost.why != "expired":
+                return grant.error(lost)
+        return self._loss()
+
+    async def _conclude(
+        self, outcome: str, cooldown_ms: int, verb: str, fields: Fields
+    ) -> Failures:
+        """Runs the module's steps once. `verb` and `fields` end the grant of the job's lease."""
+        if not self._needs_ending():
+            return []
+        self._channel.check_usable()
+        self._is_concluded = True
+        first = self._marker.give_up("release", cooldown_fields(cooldown_ms))
+        reporting = self._report_end(outcome, after=first)
+        last = self._grant.give_up(verb, fields, after=reporting)
+        if first is not None and cooldown_ms:
+            await asyncio.wait([first])
+        if not (final := last or reporting).done():
+            await asyncio.wait([final], timeout=END_SECONDS)
+        return [
+            (grant, error)
+            for grant, call in ((self._marker, first), (self._grant, last))
+            if call and (error := call.result() if call.done() else Unknown(1, None))
+        ]
+
+    def _report_end(
+        self, outcome: str, after: asyncio.Task[TenureError | None] | None = None
+    ) -> asyncio.Task[None]:
+        ran_ms = (self._channel.clock.now() - self._grant.began) // MS
+
+        async def send() -> None:
+            if after is not None:
+                await asyncio.wait([after])
+            await report(self._grant, self._attempt | {"outcome": outcome, "ran_ms": ran_ms})
+
+        return self._channel.spawn(send())
+
+    # A closing session releases both leases. Without a report, the job would look like a crash.
+    def _report_close(self) -> None:
+        if self._channel.is_closing and self._needs_ending():
+            self._is_concluded = True
+            self._report_end("terminated")

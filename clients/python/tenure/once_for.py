@@ -1,0 +1,142 @@
+"""Waits for the turn to run a named occurrence. `occurrence.py` defines the terms.
+
+    acquire the marker ──▶ acquire the job's lease ──▶ report the start ──▶ guard
+      ▲       │ done              │ either is lost
+      │       ▼                   │
+      │      Done                 │
+      └──────release the other────┘
+
+The job's lease keeps different occurrences from overlapping. With `at_most_once`, the marker gets
+its cooldown before the caller gets the guard.
+"""
+
+import asyncio
+import contextlib
+from dataclasses import replace
+
+from .call import DEADLINE_SECONDS, NEVER
+from .cancel import CancelScope
+from .channel import Channel
+from .claimer import Claimer
+from .grant import Grant, refusal_of
+from .guard import Guard
+from .occurrence import Occurrence
+from .occurrence_guard import OccurrenceGuard
+from .once import check_limit
+from .outcome import Done, Refused, TenureError, Unavailable, Unknown, explained
+from .request import Request
+from .results import Fields, Lease
+
+#: The pause before the next acquire, after a cooldown that no release has started, in seconds.
+COOLDOWN_POLL_SECONDS = 0.5
+
+
+async def once_for(
+    claimer: Claimer, request: Request, occurrence: Occurrence, timeout_at: int | None
+) -> Guard:
+    """Returns the job's guard, or raises Done."""
+    claimer.reject_nested(request)
+    ends = NEVER if timeout_at is None else timeout_at
+    while (guard := await _try_to_start(claimer, request, occurrence, ends)) is None:
+        if not claimer.channel.until(ends):
+            raise Unavailable(
+                f"the job {request.name!r} lost a lease while it waited, and its timeout has "
+                f"passed. The job has not started. {occurrence.how_to_repeat(is_marked=False)}"
+            )
+    return guard
+
+
+# None if a lease was lost or revoked before the job could start.
+async def _try_to_start(
+    claimer: Claimer, request: Request, occurrence: Occurrence, ends: int
+) -> Guard | None:
+    marker = await _hold(claimer, replace(request, name=occurrence.marker, value=None), ends)
+    if not isinstance(marker, Guard):
+        done = Done(marker)
+        done.occurrence = occurrence.key
+        raise done
+    guard, is_ready = None, False
+    try:
+        with CancelScope() as scope:
+            marker._grant.listeners.append(scope.cancel)
+            await check_limit(claimer.channel, request, "remember", occurrence.remember_ms, ends)
+            lease = await _hold(claimer, request, ends)
+            if not isinstance(lease, Guard):
+                raise _mixed_with_once(request.name, lease)
+            lease._grant.listeners.append(scope.cancel)
+            guard = OccurrenceGuard(lease._grant, marker._grant, occurrence)
+            await guard._report_start()
+        if guard is None or guard._ending():
+            return None
+        if occurrence.at_most_once and not await _mark_early(guard, occurrence, ends):
+            return None
+        is_ready = True
+        return guard
+    finally:
+        if not is_ready:
+            with contextlib.suppress(TenureError):  # The session continues to release them.
+                await (
+                    guard._conclude("terminated", 0, "release", {}) if guard else marker.release()
+                )
+
+
+# Returns the guard, or the refusal if a release has put the lease into a cooldown.
+async def _hold(claimer: Claimer, request: Request, ends: int) -> Guard | Fields:
+    channel = claimer.channel
+    while True:
+        try:
+            # Each lease gets one try, even after the timeout.
+            timeout_at = None if ends == NEVER else max(ends, channel.clock.now())
+            return await claimer.hold(request, timeout_at)
+        except TenureError as error:
+            problem = refusal_of(error)
+            if problem is None or problem["code"] != "cooldown":
+                raise
+            if problem.get("end", {}).get("why") == "released":
+                return problem
+            if not channel.until(ends):
+                raise
+        await asyncio.sleep(min(COOLDOWN_POLL_SECONDS, channel.until(ends)))
+
+
+def _mixed_with_once(name: str, problem: Fields) -> Refused:
+    message = (
+        f"the job's own lease {name!r} is in a cooldown for another "
+        f"{problem.get('remaining_ms', 0) / 1_000:.12g} s, as after `once` or `tenure run "
+        "--once-per`. The job has not started, and the occurrence is not done; use named "
+        "occurrences on every machine, and revoke that lease with `now` to end its cooldown"
+    )
+    return Refused(problem | {"message": message})
+
+
+# False if the marker was lost before its release was sent.
+async def _mark_early(guard: OccurrenceGuard, occurrence: Occurrence, ends: int) -> bool:
+    channel = guard._channel
+    if (release := guard._mark_early()) is None:
+        return False
+    try:
+        ends = max(ends, channel.after(DEADLINE_SECONDS))
+        await guard.run(_confirm_cooldown, channel, guard._marker, release, ends)
+    except TenureError as error:
+        explained(
+            error,
+            f"the job {occurrence.name!r} has not started, but its occurrence {occurrence.key!r} "
+            f"may count as done. {occurrence.how_to_repeat(is_marked=True)}",
+        )
+        raise
+    return True
+
+
+async def _confirm_cooldown(
+    channel: Channel, marker: Grant, release: asyncio.Task[TenureError | None], ends: int
+) -> None:
+    await asyncio.wait([release], timeout=channel.until(ends))
+    if failure := release.result() if release.done() else Unknown(1, None):
+        raise failure
+    if marker.is_end_inferred:
+        # An operator's plain release leaves the same end as an unanswered attempt of ours.
+        body = {"namespace": marker.key.namespace, "name": marker.key.name}
+        lease = Lease((await channel.call("get", body, ends=ends).run())[0])
+        is_ours = lease.last_end is None or lease.last_end.token == marker.belief.token
+        if lease.cooldown is None or not is_ours:
+            raise Unknown(1, None)

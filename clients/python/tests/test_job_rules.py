@@ -1,0 +1,110 @@
+"""The rules of jobs that need lost or chosen responses, against a mock member."""
+
+import asyncio
+import unittest
+from typing import Any
+from unittest import mock
+
+from member import Member
+from server import until
+from test_outage import JumpingClock
+from test_session import session_with
+
+import tenure
+from tenure.clock import SECOND
+from tenure.period import Period
+
+MARKER_TOKEN = 6
+RELEASED = {"token": str(MARKER_TOKEN), "holder": "h", "why": "released", "ago_ms": 0}
+
+
+class JobRules(unittest.IsolatedAsyncioTestCase):
+    async def asyncSetUp(self) -> None:
+        self.member = Member()
+        self.member.welcome["cluster_version_max"] = 6
+        self.session = await self.enterAsyncContext(session_with(self.member))
+
+    async def start(self, **options: Any) -> asyncio.Task[tenure.Guard]:
+        """Starts an occurrence, and grants both leases."""
+        job = asyncio.create_task(self.session.once_for("a", "1", ttl=300, **options))
+        await (await self.member.asked("acquire")).grant(MARKER_TOKEN)
+        await (await self.member.asked("get")).reply({"lease": {}})
+        await (await self.member.asked("acquire")).grant()
+        return job
+
+    async def accept(self, verb: str) -> dict[str, Any]:
+        """Acknowledges a report or a release, and returns its fields."""
+        call = await self.member.asked(verb)
+        await call.reply({"released" if verb == "release" else "done": call.body})
+        return call.body
+
+    async def test_job_ends_in_order_whatever_happens_to_its_reports(self) -> None:
+        job = await self.start()
+        with self.assertNoLogs("tenure"):
+            await (await self.member.asked("report")).refuse("version")
+            done = asyncio.create_task((await job).done())
+        self.assertIn("cooldown_ms", await self.accept("release"))
+        report = await self.member.asked("report")
+        self.assertEqual((report.body["token"], report.body["outcome"]), ("7", "succeeded"))
+        with self.assertLogs("tenure"):
+            await report.refuse("forbidden")
+            self.assertEqual((await self.accept("release"))["name"], "a")
+        await done
+
+    async def test_older_server_gets_no_report(self) -> None:
+        (await self.session._channel.links.get()).welcome["cluster_version_max"] = 5
+        await asyncio.wait_for(await self.start(), 30)
+        self.assertTrue(self.member.calls.empty())
+
+    async def test_at_most_once_needs_proof_of_the_cooldown(self) -> None:
+        cooldown, others = {"remaining_ms": 9}, RELEASED | {"token": "9"}
+        for lease, starts in (
+            ({"last_end": RELEASED}, False),
+            ({"last_end": others, "cooldown": cooldown}, False),
+            ({"last_end": RELEASED, "cooldown": cooldown}, True),
+        ):
+            job = await self.start(at_most_once=True)
+            await self.accept("report")
+            (await self.member.asked("release")).cut()
+            await (await self.member.asked("release")).refuse("lost", end=RELEASED)
+            await (await self.member.asked("get")).reply({"lease": lease})
+            if starts:
+                self.assertTrue((await job).is_held())
+                continue
+            self.assertEqual((await self.accept("report"))["outcome"], "terminated")
+            await self.accept("release")
+            with self.assertRaisesRegex(tenure.Unknown, "may count as done.*a/for/1"):
+                await job
+
+    async def test_close_in_an_outage_says_that_the_job_may_run_again(self) -> None:
+        job = await self.start()
+        await self.accept("report")
+        done = asyncio.create_task((await job).done())
+        await self.member.asked("release")
+        with mock.patch("tenure.lifecycle._drain_seconds", return_value=0):
+            await self.session.close()
+        with self.assertRaisesRegex(tenure.Unknown, "may run again"):
+            await done
+
+    async def test_run_that_succeeds_during_the_wait_means_done(self) -> None:
+        job = asyncio.create_task(self.session.once("a", per=3_600))
+        acquire = await self.member.asked("acquire")
+        await acquire.refuse("cooldown", remaining_ms=10, end=RELEASED)
+        await until(lambda: job.done() or not self.member.calls.empty())
+        self.assertIsInstance(job.exception(), tenure.Done)
+
+    def test_long_run_leaves_a_cooldown(self) -> None:
+        cooldowns = [Period(ms, False).cooldown_ms(999 * SECOND) for ms in (20_000, 600_000)]
+        self.assertEqual(cooldowns, [2_000, 10_000])
+
+    async def test_cooldown_is_dropped_once_its_length_has_passed(self) -> None:
+        self.session.clock = clock = JumpingClock()
+        job = asyncio.create_task(self.session.once("a", per=100, ttl=300))
+        await (await self.member.asked("acquire")).grant()
+        await (await self.member.asked("get")).reply({"lease": {}})
+        done = asyncio.create_task((await job).done())
+        await self.member.asked("release")
+        clock.jumped = 100 * SECOND
+        self.assertNotIn("cooldown_ms", await self.accept("release"))
+        with self.assertRaises(tenure.Unknown):
+            await done

@@ -1,0 +1,187 @@
+"""Named occurrences, and the end of a job in an outage, against a real server."""
+
+import asyncio
+import contextlib
+import http.client
+import json
+import os
+import subprocess
+import time
+from collections.abc import Awaitable, Callable
+from typing import Any
+from unittest import mock
+
+from server import FreshServerTest, SessionTest, until
+from test_outage import JumpingClock
+
+import tenure
+from tenure.clock import SECOND
+
+DAY = 86_400
+
+
+class Occurrences(SessionTest):
+    def attempts(self) -> list[tuple[str, str]]:
+        """The key and the state of the job's reported attempts, oldest first."""
+        with contextlib.closing(http.client.HTTPConnection(self.server.listen)) as connection:
+            connection.request("GET", f"/v1/jobs?name={self.name}")
+            [job] = json.load(connection.getresponse())["jobs"]
+        return [(one["occurrence"], one["state"]) for one in reversed(job["attempts"])]
+
+    async def test_each_key_runs_once_and_runs_never_overlap(self) -> None:
+        async with self.session.once_for(self.name, "1", holder="a", value="v") as guard:
+            self.assertEqual((guard.name, guard.occurrence), (self.name, "1"))
+            self.assertEqual(self.attempts(), [("1", "running")])
+            await self.other.check(self.name, guard.token)
+            self.assertNotIn("value", (await self.other.get(f"{self.name}/for/1"))["held"])
+            with self.assertRaises(tenure.NestedHold):
+                await self.session.once_for(self.name, "2", timeout=30)
+            same, following = (asyncio.create_task(self.other.once_for(self.name, k)) for k in "12")
+            await self.queued(f"{self.name}/for/1")
+            await self.queued(self.name)
+        await (await following).done()
+        for late in (same, self.session.once_for(self.name, "1", timeout=0)):
+            with self.assertRaises(tenure.Done) as caught:
+                await late
+            done = caught.exception
+            self.assertEqual((done.occurrence, done.end and done.end.holder), ("1", "a"))
+            self.assertTrue(29 * DAY < done.remaining <= 30 * DAY, done.remaining)
+        self.assertEqual(self.attempts(), [("1", "succeeded"), ("2", "succeeded")])
+
+    async def test_blocking_call_derives_its_key_from_the_clock(self) -> None:
+        def run() -> None:
+            with tenure.sync.connect(self.server.listen) as session:
+                with session.once_each(self.name, 900) as guard:
+                    self.assertEqual(guard.occurrence, "2026-12-26T03:15Z")
+                with self.assertRaises(tenure.Done) as caught:
+                    session.once_for(self.name, "2026-12-26T03:15Z")
+                self.assertTrue(8_000 < caught.exception.remaining <= 9_000)
+
+        with mock.patch("tenure.jobs.time") as clock:
+            clock.time_ns.return_value = 1_798_254_920 * SECOND
+            await asyncio.to_thread(run)
+
+    async def test_failed_run_counts_only_on_request(self) -> None:
+        cases: tuple[tuple[str, type[BaseException], dict[str, Any], bool], ...] = (
+            ("1", KeyError, {}, False),
+            ("2", asyncio.CancelledError, {"count_failures": True}, False),
+            ("3", KeyError, {"count_failures": True}, True),
+            ("4", KeyError, {"at_most_once": True}, True),
+        )
+        for key, error, options, is_done in cases:
+            with self.assertRaises(error) as caught:
+                async with self.session.once_for(self.name, key, **options):
+                    raise error
+            if error is KeyError:
+                self.assertIn(f"once_for({self.name!r}, {key!r})", caught.exception.__notes__[0])
+            marker = await self.other.get(f"{self.name}/for/{key}")
+            self.assertEqual(marker.cooldown is not None, is_done)
+            self.assertEqual(await self.other.count(prefix=self.name), 0)
+        states = [state for _, state in self.attempts()]
+        self.assertEqual(states, ["failed", "terminated", "failed", "failed"])
+
+    async def test_at_most_once_is_done_while_it_runs(self) -> None:
+        async with self.session.once_for(self.name, "1", at_most_once=True) as guard:
+            with self.assertRaises(tenure.Done):
+                await self.other.once_for(self.name, "1")
+            self.assertTrue(guard.is_held())
+
+    async def test_loss_of_either_lease_ends_the_job(self) -> None:
+        for lease in (self.name, f"{self.name}/for/1"):
+            guard = await self.session.once_for(self.name, "1", ttl=600)
+            await self.other.revoke(lease, (await self.other.get(lease))["held"]["token"], now=True)
+            for grant in guard._grants:  # Instead of waiting for the next keep-alive.
+                with contextlib.suppress(tenure.Refused):
+                    await grant.extend(grant.safe_until)
+            with self.assertRaises(tenure.LeaseLost) as caught:
+                await guard.done()
+            self.assertEqual(caught.exception.name, lease)
+            self.assertEqual(await self.other.count(prefix=self.name), 0)
+        self.assertEqual(self.attempts(), [("1", "terminated")] * 2)
+
+    async def test_marker_that_is_lost_while_waiting_is_acquired_again(self) -> None:
+        blocker, marker = await self.other.hold(self.name), f"{self.name}/for/1"
+        job = asyncio.create_task(self.session.once_for(self.name, "1", ttl=3))
+        await self.queued(self.name)
+        token = (await self.other.get(marker))["held"]["token"]
+        async with await self.other.watch(name=marker) as events, asyncio.timeout(30):
+            await self.other.revoke(marker, token, now=True)
+            self.assertEqual([(await anext(events)).what for _ in range(2)], ["ended", "granted"])
+        await blocker.release()
+        await (await job).done()
+
+    async def test_timeout_and_cooldown_of_the_lease_leave_the_marker_free(self) -> None:
+        blocker = await self.other.hold(self.name)
+        with self.assertRaises(tenure.Refused) as caught:
+            await self.session.once_for(self.name, "1", timeout=0)
+        self.assertEqual(caught.exception.code, "still_held")
+        await blocker.release(cooldown=DAY)
+        with self.assertRaisesRegex(tenure.Refused, "--once-per") as caught:
+            await self.session.once_for(self.name, "1")
+        self.assertEqual(caught.exception.code, "cooldown")
+        self.assertNotIsInstance(caught.exception, tenure.Done)
+        marker = await self.other.get(f"{self.name}/for/1")
+        self.assertEqual((marker.held, marker.cooldown), (None, None))
+
+    async def test_namespace_limit_is_reported_before_and_after_the_job(self) -> None:
+        guard = await self.session.once_for(self.name, "1", namespace="short", ttl=600)
+        limit = "namespace set short --release-cooldown-max 1h --patience 60s".split()
+        command = [os.environ["TENURE_BIN"], *limit, "--endpoints", self.server.listen]
+        await asyncio.to_thread(subprocess.run, command, check=True, capture_output=True)
+        with self.assertRaisesRegex(tenure.BadCall, "may run again"):
+            async with guard:
+                pass
+        with self.assertRaisesRegex(tenure.BadCall, "remember is 864000 s.* 3600 s"):
+            await self.session.once_each(self.name, "day", namespace="short")
+        job = self.session.once_for(self.name, "1", namespace="short", remember=3_600, timeout=60)
+        await (await job).done()
+
+    async def test_close_reports_the_job_as_terminated(self) -> None:
+        await self.session.once_for(self.name, "1")
+        await self.session.close()
+        self.assertEqual(self.attempts(), [("1", "terminated")])
+
+
+class JobsInAnOutage(FreshServerTest):
+    async def release_outlasts_the_belief(
+        self, start: Callable[[tenure.Session], Awaitable[tenure.Guard]]
+    ) -> None:
+        async with tenure.connect(self.server.listen) as session:
+            session.clock = clock = JumpingClock()
+            guard = await start(session)
+            with mock.patch("tenure.links._log"):
+                self.server.kill()
+                done = asyncio.create_task(guard.done())
+                await until(lambda: not guard.is_held())
+                links = session._channel.links
+                with mock.patch.object(links, "_round", wraps=links._round) as rounds:
+                    await until(lambda: rounds.call_count > 0)
+                    clock.jumped = 600 * SECOND
+                    # A call looks at its deadline once a second.
+                    jumped_at = time.monotonic()
+                    await until(lambda: rounds.call_count > 2 and time.monotonic() > jumped_at + 1)
+                await asyncio.to_thread(self.server.start)
+                await asyncio.wait_for(done, 60)
+            with self.assertRaises(tenure.Done):
+                await start(session)
+
+    async def test_release_of_once_outlasts_the_belief(self) -> None:
+        await self.release_outlasts_the_belief(lambda session: session.once("a", per=DAY, ttl=300))
+
+    async def test_release_of_a_marker_outlasts_the_belief(self) -> None:
+        await self.release_outlasts_the_belief(lambda session: session.once_for("a", "1", ttl=300))
+
+    async def test_first_call_of_a_blocking_session_waits_for_the_cluster(self) -> None:
+        async with tenure.connect(self.server.listen) as early:
+            await early.claim("started")  # Waits until the server has created its cluster.
+        self.server.kill()
+        session = tenure.sync.connect(self.server.listen)
+        self.addAsyncCleanup(asyncio.to_thread, session.close)
+        with self.assertLogs("tenure") as logs:
+            jobs = asyncio.gather(
+                asyncio.to_thread(lambda: session.once("a", per=DAY).done()),
+                asyncio.to_thread(lambda: session.once_each("b", "day").done()),
+            )
+            await until(lambda: logs.output or jobs.done())
+            await asyncio.to_thread(self.server.start)
+            await asyncio.wait_for(jobs, 60)
