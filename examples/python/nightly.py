@@ -19,9 +19,9 @@ def back_up(token: int) -> None:
         time.sleep(0.5)
 
 
-with tenure.sync.connect(ENDPOINTS) as session:
+with tenure.sync.open(ENDPOINTS) as session:
     try:
-        with session.once("nightly", per=24 * 3600, holder=HOLDER, ttl=5) as guard:
+        with session.once_each("nightly", "day", holder=HOLDER, ttl=5) as guard:
             guard.run(back_up, guard.token)
             print(f"{HOLDER} finished with token {guard.token}", flush=True)
     except tenure.Done as done:
