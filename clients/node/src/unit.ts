@@ -39,9 +39,9 @@ export function occurrenceKey(unit: Unit, at: Date | number): string {
 
 /** @internal */
 export function lengthOf(unit: unknown): number {
-  const length = typeof unit === "string" ? CALENDAR_LENGTHS.get(unit.toLowerCase()) : unit;
-  if (typeof length === "number" && length > 0 && length % 1000 === 0 && DAY % length === 0)
-    return length;
+  const length = typeof unit === "string" && CALENDAR_LENGTHS.get(unit.toLowerCase());
+  if (length) return length;
+  if (typeof unit === "number" && unit > 0 && unit % 1000 === 0 && DAY % unit === 0) return unit;
   throw usageError(
     `unit ${inspect(unit)} is invalid: use "day", "week", "month", or a number of milliseconds that ` +
       "makes whole seconds and divides 24 hours, such as 900_000. For another schedule, use onceFor",
