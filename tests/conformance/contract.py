@@ -70,16 +70,16 @@ def check_tables() -> bool:
     return not faults
 
 
-async def perform(test: Test, trial: Trial) -> None:
+async def perform(test: Test, trial: Trial, seconds: int = TIME_LIMIT_SECONDS) -> None:
     """Runs a test. An `unsupported` ends it, even in a response that the test does not read."""
     body = asyncio.ensure_future(test.body(trial))
     endings: list[asyncio.Future[None] | asyncio.Future[str]] = [body, trial.unsupported]
-    await asyncio.wait(endings, timeout=TIME_LIMIT_SECONDS, return_when=asyncio.FIRST_COMPLETED)
+    await asyncio.wait(endings, timeout=seconds, return_when=asyncio.FIRST_COMPLETED)
     body.cancel()
     try:
         await body
     except asyncio.CancelledError as error:
-        raise TimeoutError(f"not finished after {TIME_LIMIT_SECONDS} s") from error
+        raise TimeoutError(f"not finished after {seconds} s") from error
     finally:
         if trial.unsupported.done():
             raise Unsupported(trial.unsupported.result())

@@ -63,7 +63,7 @@ class Bench:
             subject = Subject(bug, command, client, self._starting)
             trial = new_trial(CONTRACT_TESTS[test], subject, self._servers, stack)
             try:
-                await asyncio.wait_for(perform(CONTRACT_TESTS[test], trial), TIME_LIMIT_SECONDS)
+                await perform(CONTRACT_TESTS[test], trial, TIME_LIMIT_SECONDS)
             except (AssertionError, TimeoutError) as error:
                 return error
             return None

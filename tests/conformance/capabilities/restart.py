@@ -36,3 +36,4 @@ async def jobs_do_not_run_again_after_a_restart(trial: Trial) -> None:
             success(await end.response)
         for call in start_both():
             assert refusal(await call.response) == "cooldown"
+        await relay.route(None)

@@ -18,6 +18,7 @@ from .jobs import (
     expect_release_after_an_outage,
     job_is_done,
 )
+from .lapse import HOLD_MS
 
 VECTORS = json.loads((Path(__file__).parents[1] / "occurrences.json").read_text())
 
@@ -57,14 +58,15 @@ async def end_of_a_markers_cooldown_is_not_awaited(rig: Rig) -> None:
 @rule(25, needs="occurrence")
 async def marker_that_is_lost_during_the_wait_is_acquired_again(rig: Rig) -> None:
     table = rig.cluster.table
-    rig.cluster.grant_fields = {"extend_after_ms": 200}
+    rig.cluster.grant_fields = SHORT_BELIEF
     table.occupy("job")
     response = rig.client.ask("occurrence", key="k")
     await until(lambda: rig.cluster.calls("acquire", "job"))
     table.end(MARKER, "expired")
-    await until(lambda: MARKER in table.grants or response.done())
+    await asyncio.sleep(HOLD_MS * 1.01 / 1_000)
     table.end("job", "released")
     started = success(await response)
+    assert MARKER in table.grants, "the job runs without its marker"
     assert started["token"] == table.grants["job"].token
     success(await rig.client.send("release", guard=started["id"]))
     assert list(table.cooldowns) == [MARKER]
