@@ -110,6 +110,19 @@ def fill(member: Member) -> None:
     call("extend", name=slot["name"], token=slot["token"], instance="15")
     if member.http("GET", "/v1/hello")[1]["cluster_version"] >= 4:
         call("namespaces", change={"namespace": "jobs", "release_cooldown_ms_max": DAY})
+    if has_jobs(member):
+        attempt = {"name": "nightly", "occurrence": "2026-12-26", "started_at_ms": 1798254000000}
+        token = claim("nightly", "a")
+        call("report", **attempt, token=token, outcome="succeeded", ran_ms=61000, exit_code=0)
+        call("release", name="nightly", token=token)
+        token = claim("nightly", "b")
+        call("report", **attempt, token=token)
+        call("release", name="nightly", token=token)
+
+
+def has_jobs(member: Member) -> bool:
+    version: int = member.http("GET", "/v1/hello")[1]["cluster_version"]
+    return version >= 6
 
 
 def snapshot_taken(data: pathlib.Path) -> bool:
@@ -140,6 +153,8 @@ def reads(member: Member) -> dict[str, Any]:
     for name, path in READS.items():
         status, answers[name] = member.http("GET", path)
         assert status == 200, f"{path}: {answers[name]}"
+    if has_jobs(member):
+        answers["jobs"] = member.http("GET", "/v1/jobs")[1]["jobs"]
     return answers
 
 

@@ -14,8 +14,8 @@ use std::convert::Infallible;
 use crate::debug::debug_without_instance;
 use crate::{
     Cancel, ChangeMembers, ChangeTokens, Check, Checked, Claim, Cooldown, Count, Counted, End, Ending, Ends,
-    Free, Get, History, List, Members, Pin, Pinned, Problem, Push, Released, Revoke, Stale, Tokens, Transfer,
-    Unpin, Wait, Watch, Watching,
+    Free, Get, GrantAge, History, List, Members, Pin, Pinned, Problem, Push, Released, Revoke, Stale, Tokens,
+    Transfer, Unpin, Wait, Watch, Watching,
 };
 
 mod current {
@@ -131,6 +131,16 @@ frozen_response! {
     Page { leases: Vec<Lease> => each, next: Option<String>, revision: u64, stale: Option<Stale> }
 }
 
+frozen_response! {
+    #[derive(Default)]
+    QueuedWaiter { holder: String, connected: bool } lacks waited_ms, exact
+}
+
+frozen_response! {
+    #[derive(Default)]
+    LeaseQueue { waiters: Vec<QueuedWaiter> => each, total: u64, grant: Option<GrantAge> } lacks pool
+}
+
 frozen_enum! {
     Step { Claim(Claim), Extend(Extend), Release(Release);; }
 }
@@ -145,6 +155,11 @@ frozen_enum! {
     } lacks {
         current::Call::ClaimAll(_) => Err(NewerMessage("names")),
         current::Call::Queue(_) => Err(NewerMessage("queue")),
+        current::Call::Queues(_) => Err(NewerMessage("queues")),
+        current::Call::Search(_) => Err(NewerMessage("search")),
+        current::Call::Report(_) => Err(NewerMessage("report")),
+        current::Call::Jobs(_) => Err(NewerMessage("jobs")),
+        current::Call::ForgetJob(_) => Err(NewerMessage("forget_job")),
         current::Call::Upgrade(_) => Err(NewerMessage("upgrade")),
     }
 }
@@ -160,6 +175,9 @@ frozen_enum! {
         current::Reply::Blocked(blocked) => Ok(Reply::Error(blocked.problem)),
         current::Reply::Grants(_) => Err(NewerMessage("grants")),
         current::Reply::Queue(_) => Err(NewerMessage("queue")),
+        current::Reply::Queues(_) => Err(NewerMessage("queues")),
+        current::Reply::Rows(_) => Err(NewerMessage("rows")),
+        current::Reply::Jobs(_) => Err(NewerMessage("jobs")),
         current::Reply::Upgraded(_) => Err(NewerMessage("upgraded")),
     }
 }

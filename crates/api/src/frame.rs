@@ -6,10 +6,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::call::{Acquire, Claim, Extend, Pin, Release, Revoke, Transfer, Unpin};
 use crate::claim_all::{AnyClaim, Blocked, ClaimAll};
-use crate::inspect::{GetQueue, LeaseQueue};
+use crate::inspect::{Contention, GetQueue, LeaseQueue, ListQueues};
+use crate::jobs::{ForgetJob, JobPage, ListJobs, Report};
 use crate::namespaces::{ChangeNamespaces, Namespaces};
 use crate::read::{Check, Count, Get, History, List, Wait, Watch};
 use crate::reply::{Checked, Counted, Ending, Ends, Free, Grant, Lease, Page, Released, Watching, Welcome};
+use crate::search::{Search, SearchPage};
 use crate::tokens::{ChangeTokens, Tokens};
 use crate::upgrade::{Upgrade, Upgraded};
 use crate::{ChangeMembers, Events, Members, Problem};
@@ -66,6 +68,16 @@ pub enum Call {
     History(History),
     /// Answered by `queue`.
     Queue(GetQueue),
+    /// Answered by `queues`.
+    Queues(ListQueues),
+    /// Answered by `rows`.
+    Search(Search),
+    /// Answered by `done`.
+    Report(Report),
+    /// Answered by `jobs`.
+    Jobs(ListJobs),
+    /// Answered by `done`.
+    ForgetJob(ForgetJob),
     /// Answered by `checked`. Refused with `stale_token` or `lost` if the token does not belong to
     /// the current grant.
     Check(Check),
@@ -97,6 +109,8 @@ impl Call {
             | Call::Revoke(_)
             | Call::Pin(_)
             | Call::Unpin(_)
+            | Call::Report(_)
+            | Call::ForgetJob(_)
             | Call::Upgrade(_)
             | Call::Bulk(_) => true,
             Call::Members(members) => members.change.is_some(),
@@ -110,6 +124,9 @@ impl Call {
             | Call::Count(_)
             | Call::History(_)
             | Call::Queue(_)
+            | Call::Queues(_)
+            | Call::Search(_)
+            | Call::Jobs(_)
             | Call::Check(_)
             | Call::Cancel(_) => false,
         }
@@ -203,7 +220,7 @@ pub enum Reply {
     Released(Released),
     /// The reply to revoke: the grant ends at its deadline.
     Ending(Ending),
-    /// The reply to pin and unpin.
+    /// The reply to pin, unpin, report and forget_job.
     Done,
     /// The reply to wait.
     Free(Free),
@@ -219,6 +236,12 @@ pub enum Reply {
     Ends(Ends),
     /// The reply to queue.
     Queue(LeaseQueue),
+    /// The reply to queues.
+    Queues(Contention),
+    /// The reply to search.
+    Rows(SearchPage),
+    /// The reply to jobs.
+    Jobs(JobPage),
     /// The reply to members.
     Members(Members),
     /// The reply to tokens: the tokens after the change.

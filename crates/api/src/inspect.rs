@@ -1,4 +1,4 @@
-//! Reads of a lease's queue, of the namespaces in use, and of the caller's identity. The last two
+//! Reads of queues, of the namespaces in use, and of the caller's identity. The last two
 //! exist only over HTTP.
 
 use serde::{Deserialize, Serialize};
@@ -31,6 +31,38 @@ pub struct LeaseQueue {
     /// The age of the current grant. Absent if the lease is free, or the leader cannot tell.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub grant: Option<GrantAge>,
+    /// The pool of the same name, if it has waiters or its slot 0 is held.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pool: Option<PoolQueue>,
+}
+
+/// The slots and the queue of a pool.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct PoolQueue {
+    /// The largest size that a waiter has requested. Without waiters, the size is unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub slots: Option<u32>,
+    /// The slots that are held, in order.
+    pub held: Vec<HeldSlot>,
+    /// The first waiters, in the order in which they get a slot.
+    pub waiters: Vec<QueuedWaiter>,
+    /// The number of all waiters.
+    pub total: u64,
+}
+
+/// A slot and its holder.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct HeldSlot {
+    /// The slot's number.
+    pub slot: u32,
+    /// The holder.
+    pub holder: String,
+    /// The grant's token.
+    #[serde(with = "decimal")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
+    pub token: u64,
 }
 
 /// One waiter.
@@ -41,6 +73,63 @@ pub struct QueuedWaiter {
     pub holder: String,
     /// If false, the waiter is skipped. It keeps its position if it reconnects soon.
     pub connected: bool,
+    /// How long it has waited, on the lease clock. Absent if the leader cannot tell.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub waited_ms: Option<u64>,
+    /// If false, it already waited under an earlier leader, and `waited_ms` is a lower bound.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub exact: Option<bool>,
+}
+
+/// List the leases and pools that have waiters.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema, utoipa::IntoParams), into_params(parameter_in = Query))]
+#[serde(deny_unknown_fields)]
+pub struct ListQueues {
+    /// Only in this namespace. Default: all namespaces.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub namespace: Option<String>,
+    /// Only names with this prefix.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub prefix: Option<String>,
+    /// The maximum number of results: 1 to 1,000. Default 100.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub limit: Option<u64>,
+}
+
+/// The leases and pools that have waiters.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct Contention {
+    /// The queues, the one with the longest wait first.
+    pub queues: Vec<QueueSummary>,
+    /// The number of all matching queues.
+    pub total: u64,
+    /// If true, the leader has more queues than it examines for one call, and `queues` and `total`
+    /// cover only some of them. Give a namespace and a longer prefix.
+    pub truncated: bool,
+}
+
+/// The queue of one lease or pool.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct QueueSummary {
+    /// Its namespace.
+    pub namespace: String,
+    /// The name of the lease or pool.
+    pub name: String,
+    /// For a pool: the largest size that a waiter has requested.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub slots: Option<u32>,
+    /// For a pool: how many of those slots are held. For a lease: 1 if it is held, and otherwise 0.
+    pub held: u64,
+    /// The holder of a lease.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub holder: Option<String>,
+    /// The number of waiters.
+    pub waiters: u64,
+    /// The waiter that has waited longest.
+    pub first: QueuedWaiter,
 }
 
 /// How long a grant has existed.

@@ -36,12 +36,15 @@ mod decimal;
 mod event;
 mod frame;
 mod inspect;
+mod jobs;
 mod juju;
 mod members;
 mod namespaces;
 mod problem;
 mod read;
+mod recent;
 mod reply;
+mod search;
 mod span;
 mod status;
 mod timing;
@@ -56,12 +59,13 @@ mod yaml;
 pub use call::{Claim, Pin, Revoke, Transfer, Unpin};
 pub use compat::credentials::{CallerIdentity, ChangeTokens, CreateToken, TokenChange, TokenView, Tokens};
 pub use compat::{
-    Acquire, Call, ChangeNamespaces, ClientFrame, Extend, Grant, Held, Hello, Lease, NamespaceChange,
-    NamespaceView, Namespaces, Page, Release, Reply, ServerFrame, Step, Welcome,
+    Acquire, Call, ChangeNamespaces, ClientFrame, Extend, Grant, Held, Hello, Lease, LeaseQueue,
+    NamespaceChange, NamespaceView, Namespaces, Page, QueuedWaiter, Release, Reply, ServerFrame, Step,
+    Welcome,
 };
 pub use event::*;
 pub use frame::{Cancel, Going, Push};
-pub use inspect::{GetQueue, GrantAge, LeaseQueue, NamespaceUsage, NamespacesInUse, QueuedWaiter};
+pub use inspect::{GetQueue, GrantAge, NamespaceUsage, NamespacesInUse};
 pub use juju::*;
 pub use lease as rules;
 pub use members::*;

@@ -27,6 +27,8 @@
 //!     12  release with cooldown  token u64, cooldown u64 ns
 //!     13  initialize  cluster version u32
 //!     14  grant next with seq    key, successor, seq u64 (not 0)
+//!     15  report      token u64, report
+//!     16  forget job  key
 //!
 //! key        namespace text, name text
 //! successor  holder text, instance u64, ttl u64 ns, confirm u64 ns
@@ -39,11 +41,13 @@
 //!            audience 16 bytes, expires: option u64 s, revoked u8, claims per second: option u32,
 //!            and only for an app: count u32, count x lease text
 //! role       u8: 0 unit, 1 app-admin, 2 reader, 3 operator, 4 auditor, 5 backup, 6 app
+//! report     occurrence text, start u64 Unix ms, option (outcome, ran u64 ms, exit code: option u8)
+//! outcome    u8: 0 succeeded, 1 failed, 2 terminated
 //! ```
 //!
-//! Kinds 10 to 12 need cluster version 3. Kind 14 and change 4 need cluster version 4, and role 6
-//! needs 5. A batch that sets the cluster version to 3, 4 or 5 has version 2, 3 or 4. All other
-//! batches have version 1. Older programs therefore stop at exactly that batch.
+//! Kinds 10 to 12 need cluster version 3. Kind 14 and change 4 need cluster version 4, role 6
+//! needs 5, and kinds 15 and 16 need 6. A batch that sets the cluster version to N, from 3 on, has
+//! version N - 1. All other batches have version 1. Older programs therefore stop at exactly that batch.
 //!
 //! The decoder never panics, and checks every length against the remaining bytes before it
 //! allocates. Its errors name the structure and the byte offset. It rejects:
@@ -60,6 +64,7 @@ mod batch;
 mod event;
 mod outcome;
 mod parts;
+mod report;
 
 use crate::{DecodeError, Namespace};
 

@@ -1,8 +1,8 @@
 //! The table's input: batches of commands.
 
 use crate::{
-    CLAIM_NAMES_MAX, Credential, CredentialId, Entity, Holder, Instance, Key, LATE_CLAIMS_SINCE, LOCKS_SINCE,
-    Namespace, NamespaceSettings, Reason, Seq, Time, Token, Ttl, Value,
+    CLAIM_NAMES_MAX, Credential, CredentialId, Entity, Holder, Instance, JOBS_SINCE, Key, LATE_CLAIMS_SINCE,
+    LOCKS_SINCE, Namespace, NamespaceSettings, Reason, Report, Seq, Time, Token, Ttl, Value,
 };
 
 /// The payload of one log entry, and the input of [`crate::Table::apply`].
@@ -113,6 +113,18 @@ pub enum Command {
         /// The version that all first members support.
         cluster_version: u32,
     },
+    /// Records an attempt of the job whose lease has, or had, this grant. Idempotent.
+    Report {
+        /// The grant's token.
+        token: Token,
+        /// What the runner reports.
+        report: Report,
+    },
+    /// Deletes the reports of a job. Idempotent.
+    ForgetJob {
+        /// The job's key.
+        key: Key,
+    },
 }
 
 impl Command {
@@ -124,12 +136,14 @@ impl Command {
             | Command::Release { token }
             | Command::ReleaseWithCooldown { token, .. }
             | Command::Transfer { token, .. }
+            | Command::Report { token, .. }
             | Command::Revoke { token, .. } => Some(*token),
             Command::Claim(_)
             | Command::ClaimAll(_)
             | Command::GrantNext(_)
             | Command::Pin { .. }
             | Command::Unpin { .. }
+            | Command::ForgetJob { .. }
             | Command::Set { .. }
             | Command::Initialize { .. } => None,
         }
@@ -151,6 +165,7 @@ impl Command {
                 LOCKS_SINCE
             }
             Command::GrantNext(grant) if grant.seq > Seq(0) => LATE_CLAIMS_SINCE,
+            Command::Report { .. } | Command::ForgetJob { .. } => JOBS_SINCE,
             _ => 0,
         }
     }

@@ -27,7 +27,7 @@
 //! | `table`, `claim_all` | apply a batch |
 //! | `rules`, `overtaken` | decide which commands are refused |
 //! | `expiry` | ends grants and cooldowns |
-//! | `record`, `namespace`, `history`, `settings`, `access` | the state |
+//! | `record`, `namespace`, `history`, `settings`, `access`, `jobs` | the state |
 //! | `slab`, `span`, `names`, `tokens`, `deadline`, `ended_claims`, `retention` | storage and indexes |
 //! | `views`, `scan`, `pool`, `non_ascii` | reads |
 //! | `codec`, `snapshot` | binary formats |
@@ -46,6 +46,7 @@ mod error;
 mod event;
 mod expiry;
 mod history;
+mod jobs;
 mod limits;
 mod lineage;
 pub mod mutants;
@@ -77,11 +78,13 @@ pub use command::*;
 pub use compat::*;
 pub use error::*;
 pub use event::*;
+pub use jobs::*;
 pub use limits::*;
 pub use non_ascii::{JournalCursor, StoredTexts};
 pub use outcome::*;
+pub use pool::slot_number;
 pub use recover::Recovery;
-pub use scan::Records;
+pub use scan::{Record, Records};
 pub use settings::*;
 pub use snapshot::FrozenTable;
 pub use table::Table;

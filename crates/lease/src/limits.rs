@@ -39,6 +39,10 @@ pub const BATCH_BYTES_SEAL: usize = 64 * 1024;
 pub const SWEEP_MAX: u32 = 1_024;
 /// Ended grants kept in a namespace's history, unless the namespace sets a lower limit.
 pub const HISTORY_MAX: usize = 10_000;
+/// The most jobs whose reports a namespace keeps. One more replaces the job that ran longest ago.
+pub const JOBS_MAX: usize = 10_000;
+/// The most recent attempts that a job keeps, besides its last success.
+pub const JOB_ATTEMPTS_MAX: usize = 32;
 /// Leases in one namespace, unless it sets another number. Free names with pins and cooldowns
 /// count.
 pub const LEASES_MAX_DEFAULT: u64 = 2_000_000;

@@ -23,7 +23,7 @@ pub enum Outcome {
         /// When it ends at the latest.
         deadline: Time,
     },
-    /// A pin, an unpin or the initialization succeeded.
+    /// A pin, an unpin, a change of a job's reports or the initialization succeeded.
     Done,
     /// The settings were changed.
     Set {
@@ -170,7 +170,8 @@ pub struct End {
     /// When it ended, on the lease clock.
     pub at: Time,
     /// The time that the grant had left at its last extend or repeated claim. Shows how close the
-    /// grant came to expiring.
+    /// grant came to expiring. A confirmation leaves it at the whole ttl, from cluster version
+    /// [`JOBS_SINCE`](crate::JOBS_SINCE) on.
     pub remained: Ttl,
 }
 

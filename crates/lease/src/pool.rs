@@ -24,7 +24,8 @@ impl Key {
     }
 }
 
-fn slot_number(digits: &str) -> Option<u32> {
+/// The number of a slot, if `digits` is the last part of a slot's name.
+pub fn slot_number(digits: &str) -> Option<u32> {
     // `gpu/01` and `gpu/+1` are other leases than `gpu/1`.
     let is_canonical = digits == "0" || !digits.starts_with(['0', '+']);
     digits.parse().ok().filter(|slot| is_canonical && *slot < POOL_SLOTS_MAX)

@@ -115,7 +115,8 @@ impl Table {
             }
             Command::Revoke { token, heir, .. } => self.validate_revoke(lease, *token, heir.as_ref()),
             Command::Pin { key, entity, .. } => self.validate_pin(lease, key, entity),
-            Command::Unpin { .. } => Ok(()),
+            Command::Unpin { .. } | Command::ForgetJob { .. } => Ok(()),
+            Command::Report { token, .. } => self.validate_report(lease, *token),
             Command::Set { version, changes } => self.validate_set(*version, changes).map(|_| ()),
             Command::Initialize { .. } if self.revision.0 == 0 => Ok(()),
             Command::Initialize { .. } => {
@@ -275,7 +276,7 @@ impl Table {
     }
 
     /// The refusal for an unknown token: it is either older than the history or was never issued.
-    fn unknown_token(&self, token: Token) -> Refusal {
+    pub(crate) fn unknown_token(&self, token: Token) -> Refusal {
         if token < self.next_token {
             Refusal::Lost { end: None }
         } else {

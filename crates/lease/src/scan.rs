@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use crate::record::Lease;
 use crate::slab::{Page, walk};
-use crate::{JournalCursor, Key, LeaseView, Namespace, StoredTexts, Table};
+use crate::{End, EndReason, JournalCursor, Key, LeaseView, Namespace, StoredTexts, Table};
 
 /// An immutable view of a table's records.
 #[derive(Debug)]
@@ -15,6 +15,47 @@ pub struct Records {
     pages: Vec<Arc<Page>>,
     /// The name of each namespace, by id.
     namespaces: Vec<Option<Namespace>>,
+}
+
+/// One record of a view: a lease that is in use, or in the history.
+#[derive(Clone, Copy, Debug)]
+pub struct Record<'a> {
+    namespace: &'a Namespace,
+    lease: &'a Lease,
+}
+
+impl<'a> Record<'a> {
+    /// Its key and holder.
+    #[inline]
+    pub fn texts(self) -> StoredTexts<'a> {
+        StoredTexts::of(self.namespace, self.lease)
+    }
+
+    /// Whether it has a grant.
+    #[inline]
+    pub fn is_held(self) -> bool {
+        self.lease.grant.is_some()
+    }
+
+    /// Whether it has a pin.
+    pub fn is_pinned(self) -> bool {
+        !self.lease.pins().is_empty()
+    }
+
+    /// If it is in a cooldown, why the preceding grant ended.
+    pub fn cooldown_cause(self) -> Option<&'a EndReason> {
+        self.lease.cooldown().map(|cooldown| &cooldown.why)
+    }
+
+    /// How its last grant ended.
+    pub fn last_end(self) -> Option<&'a End> {
+        self.lease.last_end().map(|end| &**end)
+    }
+
+    /// Copies it.
+    pub fn view(self) -> LeaseView {
+        self.lease.view(self.namespace)
+    }
 }
 
 impl Table {
@@ -48,6 +89,11 @@ impl Records {
     fn iter(&self) -> impl Iterator<Item = (&Namespace, &Lease)> {
         walk(&self.pages)
             .filter_map(|(_, lease)| Some((self.namespaces.get(lease.space as usize)?.as_ref()?, lease)))
+    }
+
+    /// All records, in no useful order.
+    pub fn all(&self) -> impl Iterator<Item = Record<'_>> {
+        self.iter().map(|(namespace, lease)| Record { namespace, lease })
     }
 
     /// Like [`Table::list`], for the leases that `is_wanted`.

@@ -16,6 +16,8 @@
 //!                    count x (namespace text, limits). From cluster version 4 on also: count u32,
 //!                    count x (namespace text, longest cooldown of a release u64 ns)
 //!     7* credentials count u32, count x (id u64, credential), sorted by id
+//!     8* jobs        count u32, count x (key, token u64, holder text, report): the attempts, by key,
+//!                    newest first. Only from cluster version 6 on
 //!     3  namespaces  count u32, count x text: those with records, sorted, numbered from 0
 //!     4* leases      count u32, count x lease, sorted by slot
 //!     5* ends        count u32, count x history item, by namespace, oldest first
@@ -40,9 +42,9 @@
 //! history item  namespace u32, slot u32, u8: 1 = that slot's last end, 0 = an end follows
 //! ```
 //!
-//! Texts, options, successors, limits and credentials use the batch [codec](crate::codec). A table
-//! without credentials has no section 7, so versions that predate credentials can read it.
-//! The settings section has version 2, 3 or 4 at cluster version 3, 4 or 5, so that older
+//! Texts, options, successors, limits, credentials and reports use the batch [codec](crate::codec).
+//! A table without credentials has no section 7, so versions that predate credentials can read it.
+//! The settings section has version N - 1 at cluster version N, from 3 on, so that older
 //! programs refuse the snapshot. In all other cases, a section has version 1.
 //!
 //! A member that loaded an invalid snapshot would diverge permanently. The decoder therefore
@@ -53,6 +55,7 @@
 //! * the contents violate an invariant of the table
 
 mod decode;
+mod jobs;
 mod record;
 
 use std::sync::Arc;
@@ -62,7 +65,7 @@ use crate::history::History;
 use crate::record::{Lease, NamespaceId};
 use crate::slab::{Page, walk};
 use crate::versions::format_for;
-use crate::{COOLDOWN_LIMIT_SINCE, Namespace, Revision, Settings, Table, Time, Token};
+use crate::{COOLDOWN_LIMIT_SINCE, Jobs, Namespace, Revision, Settings, Table, Time, Token};
 
 const VERSION: u8 = 1;
 const HEAD: u8 = 1;
@@ -72,6 +75,7 @@ const LEASES: u8 = 4;
 const ENDS: u8 = 5;
 const TAIL: u8 = 6;
 const CREDENTIALS: u8 = 7;
+const JOBS: u8 = 8;
 
 /// A section is closed once it reaches this many bytes.
 const SECTION_BYTES: usize = 248 * 1024;
@@ -83,6 +87,7 @@ pub struct FrozenTable {
     revision: Revision,
     next_token: Token,
     settings: Settings,
+    jobs: Jobs,
     pages: Vec<Arc<Page>>,
     /// The number of records in `pages`.
     records: u64,
@@ -105,6 +110,7 @@ impl Table {
             revision: self.revision,
             next_token: self.next_token,
             settings: self.settings.clone(),
+            jobs: self.jobs.clone(),
             pages: self.slab.share(),
             records: used().map(|(_, space)| space.names.len() as u64).sum(),
             spaces: used().map(|(_, space)| (space.namespace.clone(), space.history.clone())).collect(),
@@ -123,7 +129,12 @@ impl FrozenTable {
                 writer.credential(credential);
             });
         let first = [self.head(), self.settings()].into_iter().chain(credentials);
-        let first = first.chain([self.namespaces()]);
+        let attempts = self
+            .jobs
+            .iter()
+            .flat_map(|(space, name, job)| job.attempts.iter().map(move |it| (space, name, it)));
+        let first =
+            first.chain(packed(JOBS, attempts, |writer, it| writer.attempt(it))).chain([self.namespaces()]);
         let leases = walk(&self.pages);
         let leases =
             packed(LEASES, leases, |writer, (slot, lease)| writer.lease(slot, self.rank(lease.space), lease));

@@ -40,8 +40,8 @@ use crate::slab::Slab;
 use crate::tokens::{TokenState, Tokens};
 use crate::{
     Batch, BatchResult, Change, Claim, Command, EndReason, Entity, Event, EventKind, GrantInfo, GrantNext,
-    Holder, Key, LOCKS_SINCE, Outcome, Reason, Refusal, Request, Revision, RevokeWhen, Settings, Successor,
-    Time, Token, Ttl, Value, planted,
+    Holder, JOBS_SINCE, Jobs, Key, LOCKS_SINCE, Outcome, Reason, Refusal, Request, Revision, RevokeWhen,
+    Settings, Successor, Time, Token, Ttl, Value, planted,
 };
 
 /// The number of commands for which records are prefetched together.
@@ -72,6 +72,8 @@ pub struct Table {
     pub(crate) cooling: u64,
     /// The latest records with a text outside ASCII.
     pub(crate) non_ascii: Journal,
+    /// The reports of jobs.
+    pub(crate) jobs: Jobs,
 }
 
 /// The state of a batch while it is applied.
@@ -207,6 +209,11 @@ impl Table {
             }
             Command::Pin { key, entity, why } => self.pin(slot, key, entity, why, step),
             Command::Unpin { key, entity } => self.unpin(slot, key, entity, step),
+            Command::Report { token, report } => self.report(existing(slot), *token, report),
+            Command::ForgetJob { key } => {
+                self.jobs.forget(key);
+                Outcome::Done
+            }
             Command::Set { version, changes } => self.set(*version, changes, step),
             Command::Initialize { cluster_version } => {
                 self.settings.cluster_version = self.settings.cluster_version.max(*cluster_version);
@@ -232,7 +239,12 @@ impl Table {
 
     /// A claim by the current holder acts as an extend, and keeps the token.
     fn claim_again(&mut self, slot: Slot, claim: &Claim, step: &mut BatchState) -> GrantInfo {
+        // An acquire of a free lease claims it briefly, and then again with the whole ttl.
+        let is_longer = self.lease(slot).grant.as_ref().is_some_and(|grant| grant.ttl < claim.ttl);
         let granted = self.extend(slot, claim.ttl, step);
+        if is_longer {
+            self.reset_remained(slot);
+        }
         if let Some(grant) = &mut self.lease_mut(slot).grant {
             grant.instance = claim.instance;
             grant.seq = claim.seq;
@@ -265,10 +277,22 @@ impl Table {
         let confirms = lease.extend(now, ttl);
         let granted = granted(lease, ttl);
         if confirms {
+            self.reset_remained(slot);
             let what = EventKind::Confirmed { key: self.key(slot), token: granted.token };
             self.emit(what, step);
         }
         granted
+    }
+
+    /// Forgets how little time the grant had left before its holder got the whole ttl. That short
+    /// deadline says nothing about the holder's health.
+    fn reset_remained(&mut self, slot: Slot) {
+        let now = self.now;
+        if self.settings.cluster_version >= JOBS_SINCE
+            && let Some(grant) = &mut self.lease_mut(slot).grant
+        {
+            grant.remained = now.until(grant.deadline);
+        }
     }
 
     fn release(&mut self, slot: Slot, token: Token, cooldown: Ttl, step: &mut BatchState) -> Outcome {

@@ -15,8 +15,11 @@ pub const LATE_CLAIMS_SINCE: u32 = 4;
 pub const COOLDOWN_LIMIT_SINCE: u32 = 4;
 /// The first `cluster_version` that supports [`Role::App`](crate::Role::App).
 pub const APP_ROLE_SINCE: u32 = 5;
+/// The first `cluster_version` that keeps the reports of jobs, and in which [`End::remained`](crate::End)
+/// does not count a confirmation as an extend.
+pub const JOBS_SINCE: u32 = 6;
 /// The newest `cluster_version` that this program supports.
-pub const CLUSTER_VERSION_KNOWN: u32 = APP_ROLE_SINCE;
+pub const CLUSTER_VERSION_KNOWN: u32 = JOBS_SINCE;
 
 /// The format version of a batch or snapshot section that sets `cluster_version`.
 ///
@@ -24,6 +27,7 @@ pub const CLUSTER_VERSION_KNOWN: u32 = APP_ROLE_SINCE;
 /// The higher format version makes them stop instead.
 pub(crate) const fn format_for(cluster_version: u32) -> u8 {
     match cluster_version {
+        JOBS_SINCE.. => 5,
         APP_ROLE_SINCE.. => 4,
         LATE_CLAIMS_SINCE.. => 3,
         LOCKS_SINCE.. => 2,

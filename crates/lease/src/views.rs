@@ -4,6 +4,7 @@
 //! batch ends it. That batch also frees the key and wakes its waiters.
 
 use std::cell::Cell;
+use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Included, Unbounded};
 
 use crate::namespace::NamespaceState;
@@ -106,6 +107,25 @@ impl Filter {
     /// Whether `name` is one of the roots, or under one. True if the filter has no roots.
     pub fn has_root_of(&self, name: &str) -> bool {
         self.roots.as_ref().is_none_or(|roots| roots.iter().any(|root| crate::is_under(root, name)))
+    }
+
+    /// The values of `map` whose keys are in the filter's namespace and, if it has one, start with
+    /// its prefix. The caller must still check [`Filter::has_key`].
+    pub fn range<'a, V>(&'a self, map: &'a BTreeMap<Key, V>) -> impl Iterator<Item = (&'a Key, &'a V)> {
+        let prefix = self.prefix.as_deref().unwrap_or_default();
+        let first = self.namespace.clone().map(|namespace| Key { namespace, name: Name::unchecked(prefix) });
+        map.range((first.map_or(Unbounded, Included), Unbounded)).take_while(move |(key, _)| {
+            self.namespace
+                .as_ref()
+                .is_none_or(|it| *it == key.namespace && key.name.as_str().starts_with(prefix))
+        })
+    }
+
+    /// Whether `key` matches the namespace, the prefix and the roots.
+    pub fn has_key(&self, key: &Key) -> bool {
+        self.namespace.as_ref().is_none_or(|namespace| *namespace == key.namespace)
+            && key.name.as_str().starts_with(self.prefix.as_deref().unwrap_or_default())
+            && self.has_root_of(key.name.as_str())
     }
 }
 

@@ -1,4 +1,4 @@
-//! Tests the encoding of batches and snapshots. Valid bytes round-trip. Corrupt bytes are either
+//! Tests the encoding of batches. Valid bytes round-trip. Corrupt bytes are either
 //! rejected or *canonical*: they decode to a valid value that encodes to exactly those bytes.
 
 use allocation_counter::measure;
@@ -7,6 +7,8 @@ use proptest::prelude::{BoxedStrategy, Just, Strategy, any, prop_oneof};
 use proptest::sample::Index;
 use proptest::test_runner::Config;
 use proptest::{option, proptest};
+
+use crate::snapshot_bytes::{apply, claimed, sections, upgrade};
 
 fn text<T: 'static + std::fmt::Debug>(parse: fn(&str) -> Result<T, InvalidName>) -> BoxedStrategy<T> {
     proptest::string::string_regex("[a-zä-ü0-9/-]{1,12}")
@@ -105,6 +107,14 @@ fn numbered(claim: &Claim, count: u32) -> Vec<Claim> {
     (0..count).map(|n| Claim { key: claim.key.pool_slot(n).unwrap(), ..claim.clone() }).collect()
 }
 
+fn report() -> BoxedStrategy<Report> {
+    let end = (proptest::sample::select(AttemptOutcome::KNOWN), any::<u64>(), any::<Option<u8>>())
+        .prop_map(|(outcome, ran_ms, exit_code)| AttemptEnd { outcome, ran_ms, exit_code });
+    (text(Name::parse), any::<u64>(), option::of(end))
+        .prop_map(|(occurrence, started_at_ms, end)| Report { occurrence, started_at_ms, end })
+        .boxed()
+}
+
 fn command() -> BoxedStrategy<Command> {
     let when = prop_oneof![Just(RevokeWhen::AtDeadline), Just(RevokeWhen::Now)];
     prop_oneof![
@@ -117,7 +127,9 @@ fn command() -> BoxedStrategy<Command> {
             value
         }),
         (token(), ttl()).prop_map(|(token, cooldown)| Command::ReleaseWithCooldown { token, cooldown }),
-        (0..5_u32).prop_map(|cluster_version| Command::Initialize { cluster_version }),
+        (token(), report()).prop_map(|(token, report)| Command::Report { token, report }),
+        key().prop_map(|key| Command::ForgetJob { key }),
+        (0..=CLUSTER_VERSION_KNOWN).prop_map(|cluster_version| Command::Initialize { cluster_version }),
         (key(), heir(), 0..3u64).prop_map(|(key, to, seq)| Command::GrantNext(GrantNext {
             key,
             to,
@@ -285,167 +297,6 @@ fn unknown_version_or_command_is_rejected_with_its_offset() {
     assert_eq!(refused(24, 0xff), 21, "four billion requests");
 }
 
-fn name(text: &str) -> Key {
-    Key { namespace: Namespace::parse(&text[..1]).unwrap(), name: Name::parse(text).unwrap() }
-}
-
-fn apply(table: &mut Table, stamp_s: u64, commands: Vec<Command>) {
-    let requests = commands.into_iter().map(|command| Request { not_after: None, command }).collect();
-    table.apply(
-        1,
-        &Batch { term: 1, stamp: Time::from_nanos(stamp_s * 1_000_000_000), sweep: SWEEP_MAX, requests },
-    );
-}
-
-fn claimed(text: &str, ttl_s: u64) -> Command {
-    Command::Claim(Claim {
-        key: name(text),
-        holder: Holder::parse("h1").unwrap(),
-        instance: Instance(7),
-        seq: Seq(1),
-        ttl: Ttl::from_millis(ttl_s * 1_000),
-        value: Some(Value::parse("host1").unwrap()),
-    })
-}
-
-fn upgrade(version: u64, to: u32) -> Command {
-    Command::Set { version, changes: vec![Change::ClusterVersion(to)] }
-}
-
-/// A table with one of everything that a snapshot can hold.
-fn rich() -> Table {
-    let mut table = Table::new(3);
-    let limits = NamespaceSettings {
-        cooldown: Ttl::from_millis(60_000),
-        history_max: 3,
-        ..NamespaceSettings::default()
-    };
-    let change = Change::Namespace(Namespace::parse("a").unwrap(), Some(limits));
-    apply(&mut table, 0, vec![Command::Set { version: 0, changes: vec![change] }]);
-    apply(&mut table, 0, ["a1", "a2", "a3", "b1", "b2"].map(|text| claimed(text, 10)).to_vec());
-    let token = |n: u64| Token::from_u64(3 << 32 | n);
-    let heir = Successor {
-        holder: Holder::parse("h2").unwrap(),
-        instance: Instance(9),
-        ttl: Ttl::from_millis(5_000),
-        confirm: Ttl::from_millis(2_000),
-    };
-    let why = Reason::parse("upgrade").unwrap();
-    let pin = |text| Command::Pin {
-        key: name(text),
-        entity: Entity::parse("machine-0").unwrap(),
-        why: why.clone(),
-    };
-    let revoke = Command::Revoke {
-        token: token(2),
-        why: why.clone(),
-        when: RevokeWhen::AtDeadline,
-        heir: Some(heir.clone()),
-    };
-    apply(
-        &mut table,
-        1,
-        vec![pin("a1"), pin("c9"), revoke, Command::Transfer { token: token(4), to: heir.clone() }],
-    );
-    apply(
-        &mut table,
-        2,
-        vec![Command::Release { token: token(5) }, Command::Transfer { token: token(6), to: heir }],
-    );
-    apply(&mut table, 11, vec![]);
-    let done = Command::ReleaseWithCooldown { token: table.next_token(), cooldown: Ttl::from_millis(9) };
-    apply(
-        &mut table,
-        11,
-        vec![upgrade(1, CLUSTER_VERSION_KNOWN), claimed("b3", 10), done, claimed("b4", 10)],
-    );
-    table
-}
-
-fn sections(table: &Table) -> Vec<Vec<u8>> {
-    table.freeze().sections().collect()
-}
-
-fn thaw(sections: &[Vec<u8>]) -> Result<Table, DecodeError> {
-    Table::thaw(sections.iter().cloned().map(Ok))
-}
-
-/// Replaces each byte of a snapshot, in turn, with each value that `damages` returns for it.
-fn damage(damages: fn(u8) -> Vec<u8>) {
-    let good = sections(&rich());
-    assert_eq!(sections(&thaw(&good).unwrap()), good);
-    for (section, at) in
-        good.iter().enumerate().flat_map(|(n, bytes)| (0..bytes.len()).map(move |at| (n, at)))
-    {
-        for with in damages(good[section][at]) {
-            let mut bad = good.clone();
-            bad[section][at] = with;
-            if let Ok(table) = thaw(&bad) {
-                assert_eq!(table.check(), Ok(()), "section {section}, byte {at}");
-                assert!(sections(&table) == bad, "section {section}, byte {at}: read as something else");
-            }
-        }
-    }
-}
-
-#[test]
-fn snapshot_with_flipped_bits_is_rejected_or_canonical() {
-    damage(|byte| [1, 16, 128, 255].map(|bits| byte ^ bits).to_vec());
-}
-
-#[test]
-fn snapshot_with_colliding_numbers_is_rejected_or_canonical() {
-    // Small values make slots, tokens, counts and namespace numbers collide.
-    damage(|byte| if (1..=12).contains(&byte) { (0..=12).collect() } else { Vec::new() });
-}
-
-#[test]
-fn missing_or_duplicate_section_is_rejected() {
-    let good = sections(&rich());
-    for at in 0..good.len() {
-        let mut less = good.clone();
-        less.remove(at);
-        assert!(thaw(&less).is_err(), "without section {at}");
-        let mut more = good.clone();
-        more.insert(at, good[at].clone());
-        assert!(thaw(&more).is_err(), "with section {at} twice");
-        let mut cut = good.clone();
-        cut[at].pop();
-        assert!(thaw(&cut).is_err(), "with section {at} cut short");
-    }
-    assert!(thaw(&[]).is_err());
-}
-
-#[test]
-fn newer_snapshot_version_is_rejected() {
-    for at in 0..6 {
-        let mut newer = sections(&rich());
-        let known = newer[at][1];
-        newer[at][1] += 1;
-        let error = thaw(&newer).unwrap_err();
-        assert_eq!((error.offset, error.newer), (1, Some((known + 1, known))));
-        assert!(error.to_string().ends_with("upgrade this program"));
-    }
-}
-
-#[test]
-fn a_large_table_makes_sections_of_at_most_256_kib() {
-    let mut table = Table::new(0);
-    for first in (0..20_000).step_by(500) {
-        apply(
-            &mut table,
-            1,
-            (first..first + 500).map(|n| claimed(&format!("lease-{n:025}"), 3_600)).collect(),
-        );
-    }
-    let written = sections(&table);
-    assert!(written.len() > 6, "{} sections", written.len());
-    assert!(written.iter().all(|section| section.len() <= 256 * 1024));
-    let restored = thaw(&written).unwrap();
-    assert_eq!(restored.count(&Filter::default()), 20_000);
-    assert!(sections(&restored) == written);
-}
-
 fn encoded_alone(command: Command) -> Vec<u8> {
     encoded(&Batch {
         term: 1,
@@ -456,8 +307,8 @@ fn encoded_alone(command: Command) -> Vec<u8> {
 }
 
 #[test]
-fn format_version_rises_with_cluster_versions_3_and_4() {
-    for (cluster_version, format) in [(2, 1), (3, 2), (4, 3)] {
+fn format_version_rises_with_the_cluster_version() {
+    for (cluster_version, format) in [(2, 1), (3, 2), (4, 3), (5, 4), (6, 5)] {
         for command in [upgrade(0, cluster_version), Command::Initialize { cluster_version }] {
             assert_eq!(encoded_alone(command.clone())[0], format);
             let mut table = Table::new(0);

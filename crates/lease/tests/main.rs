@@ -8,8 +8,10 @@
 mod bytes;
 mod credentials;
 mod growth;
+mod jobs;
 mod lineage;
 mod model;
 mod outcome_bytes;
 mod recovery;
 mod scripts;
+mod snapshot_bytes;

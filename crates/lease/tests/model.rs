@@ -103,6 +103,8 @@ fn command(twin: &Twin) -> BoxedStrategy<Command> {
             .prop_map(|(key, to, seq)| Command::GrantNext(GrantNext { key, to, seq: Seq(seq) })),
         1 => limit.prop_map(move |limit| Command::Set { version, changes: vec![limit] }),
         5 => (token.clone(), ttl()).prop_map(|(token, ttl)| Command::Extend { token, ttl }),
+        3 => (token.clone(), report()).prop_map(|(token, report)| Command::Report { token, report }),
+        1 => key().prop_map(|key| Command::ForgetJob { key }),
         2 => token.clone().prop_map(|token| Command::Release { token }),
         2 => (token.clone(), heir()).prop_map(|(token, to)| Command::Transfer { token, to }),
         3 => (token, reason(), when, proptest::option::of(heir()))
@@ -130,6 +132,16 @@ fn ttl() -> impl Strategy<Value = Ttl> {
 
 fn value() -> impl Strategy<Value = Value> {
     select(vec!["", "host:1"]).prop_map(|value| Value::parse(value).unwrap())
+}
+
+fn report() -> impl Strategy<Value = Report> {
+    let end =
+        select(AttemptOutcome::KNOWN).prop_map(|outcome| AttemptEnd { outcome, ran_ms: 5, exit_code: None });
+    (0..3u64, proptest::option::of(end)).prop_map(|(started_at_ms, end)| Report {
+        occurrence: Name::parse("k").unwrap(),
+        started_at_ms,
+        end,
+    })
 }
 
 fn claim_all() -> impl Strategy<Value = ClaimAll> {
@@ -287,6 +299,14 @@ fn compare(table: &Table, twin: &Twin) {
         assert_eq!(table.history(&namespace, None, usize::MAX), ends.cloned().collect::<Vec<_>>());
     }
     assert_eq!(table.list(&Filter::default(), None, usize::MAX), listed(twin));
+    let jobs = table
+        .jobs()
+        .list(&Filter::default(), None)
+        .map(|(key, job)| (key, job.recent().to_vec()))
+        .collect::<Vec<_>>();
+    let expected =
+        twin.jobs.iter().map(|(key, attempts)| (key.clone(), attempts.values().rev().cloned().collect()));
+    assert_eq!(jobs, expected.collect::<Vec<(Key, Vec<Attempt>)>>());
 }
 
 fn listed(twin: &Twin) -> Vec<LeaseView> {

@@ -20,7 +20,7 @@ use crate::inbox::{OutboundFrame, Stage};
 use crate::membership::members::{MemberChange, MemberChangeError, MemberView};
 use crate::metrics::{GrantAge, Metrics};
 use crate::network::{ResponseFuture, SendError};
-use crate::queue::{Absence, WaiterView};
+use crate::queue::{Absence, Contention, PoolView, WaiterView};
 use crate::request::{PoolRequest, Proposal, Read, WaitId};
 use crate::response::{Answer, Reading, ReplyFn, WaitOutcome};
 use crate::shared::Shared;
@@ -235,6 +235,16 @@ impl Handle {
     pub fn waiters(&self, key: &Key, limit: usize) -> (Vec<WaiterView>, usize) {
         let state = self.shared.state();
         (state.queue.waiters(key, limit), state.queue.waiter_count(key))
+    }
+
+    /// The queue of the pool `key` with its first `limit` waiters, if it has any.
+    pub fn pool_queue(&self, key: &Key, limit: usize) -> Option<PoolView> {
+        self.shared.state().queue.pool_view(key, limit)
+    }
+
+    /// The `limit` queues that match `filter` and have had a waiter for longest.
+    pub fn contention(&self, filter: &lease::Filter, limit: usize) -> Contention {
+        self.shared.state().queue.contention(filter, limit)
     }
 
     /// Sends a frame of the embedding program over this replica's link to `member`. The program's

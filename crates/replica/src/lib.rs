@@ -79,7 +79,7 @@ pub use options::{BootstrapMode, Options};
 pub use patience::Patience;
 pub use peer::frame::{PEER_FRAME_BYTES_MAX, WireError};
 pub use peer::join::{JoinAttempt, ask_to_join};
-pub use queue::{Absence, TICKET_RETENTION, WaiterView};
+pub use queue::{Absence, Arrival, Contention, PoolView, QueueView, TICKET_RETENTION, WaiterView};
 pub use raft::{Connection, Peers};
 pub use raft_types::{Data, Types};
 pub use request::{GrantIdentity, PoolRequest, Proposal, Read, ReadFn, TransferPolicy, WaitId};

@@ -38,6 +38,7 @@ mod lease_queue;
 mod places;
 mod pools;
 mod queues;
+mod views;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -46,7 +47,8 @@ use lease::{Claim, CredentialId, GrantInfo, Holder, Instance, Key, Refusal, Ttl}
 use crate::clock::Mono;
 use crate::request::PoolRequest;
 use crate::response::{Answer, Reading, ReplyFn, Unavailable};
-pub use lease_queue::{Absence, WaiterView};
+pub use lease_queue::{Absence, Arrival};
+pub use views::{Contention, PoolView, QueueView, WaiterView};
 
 use lease_queue::{LeaseQueue, Presence, Retention, Waiter};
 pub(crate) use lease_queue::{Ticket, confirm};
@@ -350,6 +352,7 @@ impl Queue {
         let identity = (claim.holder.clone(), claim.instance);
         let queue = queues.open(&claim.key, *pool);
         let kept = place.filter(|place| !queue.waiters.contains_key(place));
+        let is_new = place.is_none() && !queue.tickets.contains_key(&identity);
         let ticket = *queue.tickets.entry(identity.clone()).or_insert_with(|| {
             kept.unwrap_or_else(|| {
                 *last_ticket += 1;
@@ -364,6 +367,8 @@ impl Queue {
             return (other != Some(id)).then(|| self.take(id).map(|reply| (reply, late))).flatten();
         }
         let has_offer = queue.offers.iter().any(|(_, waiter)| *waiter == identity);
+        let arrival = queue.waiters.get(&ticket).and_then(|waiter| waiter.arrival);
+        let arrival = arrival.or(Some(Arrival { at: at.now, is_exact: is_new }));
         queue.waiters.insert(
             ticket,
             Waiter {
@@ -373,6 +378,7 @@ impl Queue {
                 presence: Presence::Connected(id),
                 pool: *pool,
                 has_offer,
+                arrival,
             },
         );
         *placed += usize::from(place.replace(ticket).is_none());
@@ -397,30 +403,6 @@ impl Queue {
         let (_, waiter) =
             self.queues.first(key, |waiter| waiter.is_live() && waiter.identity.0 == *holder)?;
         Some((waiter.identity.1, waiter.ttl))
-    }
-
-    /// The number of waiters that may get the lease `key`.
-    pub(crate) fn waiter_count(&self, key: &Key) -> usize {
-        let count = |(id, slot)| match id {
-            QueueId::Lease(_) => self.queues.get(&id).map_or(0, |queue| queue.waiters.len()),
-            QueueId::Pool(_) => self.queues.waiters(&id, slot).count(),
-        };
-        self.queues.of(key).map(count).sum()
-    }
-
-    /// The first `limit` waiters that may get the lease `key`, in order.
-    pub(crate) fn waiters(&self, key: &Key, limit: usize) -> Vec<WaiterView> {
-        let mut waiters: Vec<_> =
-            self.queues.of(key).flat_map(|(id, slot)| self.queues.waiters(&id, slot).take(limit)).collect();
-        waiters.sort_by_key(|(ticket, _)| *ticket);
-        let view = |(ticket, waiter): (Ticket, &Waiter)| WaiterView {
-            ticket: (ticket.term, ticket.number),
-            holder: waiter.identity.0.clone(),
-            instance: waiter.identity.1,
-            live: waiter.is_live(),
-            slots: waiter.pool.map(|pool| pool.slots),
-        };
-        waiters.into_iter().take(limit).map(view).collect()
     }
 
     /// The waiter of acquire `id`, if it is queued here.

@@ -75,6 +75,39 @@ fn list_and_count_show_only_own_leases() {
 }
 
 #[test]
+fn search_jobs_and_queues_show_only_own_leases() {
+    let guarded = Guarded::start();
+    let mut waiter = guarded.session(&guarded.admin);
+    let all =
+        ["prod", "other"].map(|namespace| FOREIGN.into_iter().chain(OWN).map(move |name| (namespace, name)));
+    for (id, (namespace, name)) in (1..).zip(all.into_iter().flatten()) {
+        let mut report = claimed(&guarded, namespace, name);
+        (report["occurrence"], report["started_at_ms"]) = (json!("k"), json!(1));
+        assert_eq!(guarded.post(Some(&guarded.admin), "/v1/report", &report).status, 204);
+        support::call(
+            &mut waiter,
+            id,
+            "acquire",
+            json!({"namespace": namespace, "name": name, "holder": "w"}),
+        );
+        support::until("it waits", || guarded.get(Some(&guarded.admin), "/v1/queues").json()["total"] == id);
+    }
+    let (one, two) = (app(&guarded, json!({})), app(&guarded, json!({"leases": ["billing/a", "billing/b"]})));
+    for (route, field) in [("search", "rows"), ("jobs", "jobs"), ("queues", "queues")] {
+        let get = |token: &str, query: &str| guarded.get(Some(token), &format!("/v1/{route}?{query}"));
+        assert_eq!(names(&get(&one, "").json()[field]), OWN, "{route}");
+        assert_eq!(names(&get(&two, "prefix=b").json()[field]), OWN[1..], "{route}");
+        assert_eq!((get(&one, "prefix=billing2").status, get(&one, "namespace=other").status), (403, 403));
+    }
+    let tree = guarded.get(Some(&one), "/v1/search?tree=true").json();
+    assert_eq!((names(&tree["rows"]), &tree["matches"]), (vec!["billing", "billing/"], &json!(3)));
+    assert_eq!(guarded.get(Some(&one), "/v1/queues").json()["total"], 3);
+    assert_eq!(guarded.get(Some(&one), "/v1/jobs?name=payroll").status, 403);
+    let forget = json!({"namespace": "prod", "name": "billing"});
+    assert_eq!(guarded.post(Some(&one), "/v1/jobs/forget", &forget).status, 403);
+}
+
+#[test]
 fn history_and_watch_show_only_own_leases() {
     let guarded = Guarded::start();
     let token = app(&guarded, json!({}));

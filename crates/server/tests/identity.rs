@@ -146,6 +146,10 @@ fn of_one(namespace: &'static str, name: &'static str) -> Vec<Case> {
     put("read", None, (format!("GET /v1/history?{query}"), None), "history", of.clone());
     put("read", None, (format!("GET /v1/watch?{query}"), None), "watch", of.clone());
     put("read", None, (format!("GET /v1/queue?{query}"), None), "queue", of.clone());
+    put("read", None, (format!("GET /v1/jobs?{query}"), None), "jobs", of.clone());
+    put("manage", None, ("POST /v1/jobs/forget".to_owned(), Some(of.clone())), "forget_job", of.clone());
+    let report = with(json!({"token": "999", "instance": "7", "occurrence": "k", "started_at_ms": 1}));
+    put("hold", None, ("POST /v1/report".to_owned(), Some(report.clone())), "report", report);
     cases
 }
 

@@ -7,9 +7,11 @@
 
 mod app_role;
 mod connections;
+mod contention;
 mod http;
 mod identity;
 mod introspection;
+mod jobs;
 mod juju;
 mod juju_agents;
 mod juju_connections;
@@ -22,6 +24,7 @@ mod openapi;
 mod overload;
 mod port;
 mod queue;
+mod search;
 mod session;
 mod tokens;
 mod vanished;

@@ -173,10 +173,11 @@ fn every_member_shows_the_queue_in_order() {
         sessions.push(session);
         until("it waits", || node.get("/v1/queue?name=a").json()["total"] == sessions.len());
     }
-    let first_two = json!([{"holder": "z", "connected": true}, {"holder": "x", "connected": true}]);
     for node in &nodes {
         let queue = node.get("/v1/queue?name=a&limit=2").json();
-        assert_eq!((&queue["waiters"], &queue["total"]), (&first_two, &json!(3)), "{queue}");
+        let waiters = queue["waiters"].as_array().unwrap().iter();
+        let waiters: Vec<_> = waiters.map(|it| json!([it["holder"], it["connected"]])).collect();
+        assert_eq!(json!([waiters, queue["total"]]), json!([[["z", true], ["x", true]], 3]), "{queue}");
         assert_eq!((&queue["grant"]["token"], &queue["grant"]["exact"]), (&grant["token"], &json!(true)));
         assert_eq!(node.get("/v1/queue?name=free").json(), json!({"waiters": [], "total": 0}));
     }

@@ -51,7 +51,8 @@ fn next_waiter_is_granted_and_must_confirm() {
     let extended = ask(&mut first, 9, "extend", extend)["granted"].clone();
     assert_eq!((&extended["confirmed"], &extended["ttl_ms"]), (&json!(true), &json!(60_000)));
     let queue = ask(&mut holder, 4, "queue", json!({"name": "a"}))["queue"].clone();
-    assert_eq!(queue["waiters"], json!([{"holder": "h2", "connected": true}]));
+    assert_eq!((&queue["total"], &queue["waiters"][0]["holder"]), (&json!(1), &json!("h2")));
+    assert_eq!(queue["waiters"][0]["connected"], true);
     // A plain claim cannot jump the queue.
     let refused = ask(&mut holder, 3, "claim", acquire("a", "h3", 13));
     assert_eq!(refused["error"]["code"], "held");

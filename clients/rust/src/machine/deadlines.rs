@@ -65,6 +65,8 @@ pub(super) fn with_deadline(
         Call::Revoke(revoke) => revoke.deadline_ms = deadline_ms,
         Call::Pin(pin) => pin.deadline_ms = deadline_ms,
         Call::Unpin(unpin) => unpin.deadline_ms = deadline_ms,
+        Call::Report(report) => report.deadline_ms = deadline_ms,
+        Call::ForgetJob(forget) => forget.deadline_ms = deadline_ms,
         Call::Members(members) => members.deadline_ms = deadline_ms,
         Call::Tokens(tokens) => tokens.deadline_ms = deadline_ms,
         Call::Namespaces(namespaces) => namespaces.deadline_ms = deadline_ms,
@@ -79,6 +81,9 @@ pub(super) fn with_deadline(
         | Call::Count(_)
         | Call::History(_)
         | Call::Queue(_)
+        | Call::Queues(_)
+        | Call::Search(_)
+        | Call::Jobs(_)
         | Call::Check(_)
         | Call::Watch(_)
         | Call::Cancel(_) => {}

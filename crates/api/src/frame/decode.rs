@@ -31,7 +31,8 @@ tags! {
         Transfer(Transfer), Revoke(Revoke), Pin(Pin), Unpin(Unpin), Wait(Wait), Watch(Watch), Get(Get),
         List(List), Count(Count), History(History), Check(Check), Members(ChangeMembers),
         Tokens(ChangeTokens), Namespaces(ChangeNamespaces), Upgrade(Upgrade), Bulk(Vec<Step>),
-        Cancel(Cancel), Queue(GetQueue);
+        Cancel(Cancel), Queue(GetQueue), Queues(ListQueues), Search(Search), Report(Report),
+        Jobs(ListJobs), ForgetJob(ForgetJob);
     }
 }
 
@@ -40,7 +41,8 @@ tags! {
         Welcome(Welcome), Granted(Grant), Grants(Vec<Grant>), Released(Released), Ending(Ending),
         Free(Free), Lease(Box<Lease>), Page(Page), Counted(Counted), Watching(Watching), Ends(Ends),
         Members(Members), Tokens(Tokens), Namespaces(Namespaces), Upgraded(Upgraded), Checked(Checked),
-        Queue(LeaseQueue), Bulk(Vec<Reply>), Error(ErrorJson) => error_reply;
+        Queue(LeaseQueue), Queues(Contention), Rows(SearchPage), Jobs(JobPage),
+        Bulk(Vec<Reply>), Error(ErrorJson) => error_reply;
         Done, Cancelled
     }
 }

@@ -28,6 +28,8 @@ const EXTEND_WITH_VALUE: u8 = 11;
 const RELEASE_WITH_COOLDOWN: u8 = 12;
 const INITIALIZE: u8 = 13;
 const GRANT_NEXT_WITH_SEQ: u8 = 14;
+const REPORT: u8 = 15;
+const FORGET_JOB: u8 = 16;
 
 const CLUSTER_VERSION: u8 = 1;
 const NAMESPACE: u8 = 2;
@@ -150,6 +152,11 @@ impl Writer<'_> {
                 changes.iter().for_each(|change| self.change(change));
             }
             Command::Initialize { cluster_version } => self.u32(*cluster_version),
+            Command::Report { token, report } => {
+                self.u64(token.as_u64());
+                self.report(report);
+            }
+            Command::ForgetJob { key } => self.key(key),
         }
     }
 
@@ -203,6 +210,8 @@ fn kind_of(command: &Command) -> u8 {
         Command::ExtendWithValue { .. } => EXTEND_WITH_VALUE,
         Command::ReleaseWithCooldown { .. } => RELEASE_WITH_COOLDOWN,
         Command::Initialize { .. } => INITIALIZE,
+        Command::Report { .. } => REPORT,
+        Command::ForgetJob { .. } => FORGET_JOB,
     }
 }
 
@@ -210,7 +219,7 @@ impl Reader<'_> {
     fn request(&mut self) -> Result<Request, DecodeError> {
         let kind = self.u8()?;
         // Check the kind now, so that the error points at the first invalid byte.
-        if !(CLAIM..=GRANT_NEXT_WITH_SEQ).contains(&kind) {
+        if !(CLAIM..=FORGET_JOB).contains(&kind) {
             return self.damaged_before(1);
         }
         let not_after = self.option(Reader::time)?;
@@ -251,6 +260,8 @@ impl Reader<'_> {
                 Command::ReleaseWithCooldown { token: self.token()?, cooldown: self.ttl()? }
             }
             INITIALIZE => Command::Initialize { cluster_version: self.u32()? },
+            REPORT => Command::Report { token: self.token()?, report: self.report()? },
+            FORGET_JOB => Command::ForgetJob { key: self.key()? },
             _ => return self.damaged(),
         })
     }

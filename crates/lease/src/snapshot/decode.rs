@@ -6,13 +6,13 @@ use crate::codec::Reader;
 use crate::names::Names;
 use crate::record::{Lease, NamespaceId, Slot};
 use crate::snapshot::record::{ITEM_BYTES_MIN, LEASE_BYTES_MIN};
-use crate::snapshot::{CREDENTIALS, ENDS, HEAD, LEASES, NAMESPACES, SETTINGS, TAIL, VERSION};
+use crate::snapshot::{CREDENTIALS, ENDS, HEAD, JOBS, LEASES, NAMESPACES, SETTINGS, TAIL, VERSION, jobs};
 use crate::tokens::TokenState;
 use crate::versions::format_for;
 use crate::{
     CLUSTER_VERSION_KNOWN, COOLDOWN_LIMIT_SINCE, CREDENTIALS_MAX, CREDENTIALS_SINCE, CredentialId,
-    DecodeError, LOCKS_SINCE, NAMESPACES_MAX, Namespace, RELEASE_COOLDOWN_MAX, Revision, SLOTS_MAX, Table,
-    Time, Token,
+    DecodeError, Key, LOCKS_SINCE, NAMESPACES_MAX, Namespace, RELEASE_COOLDOWN_MAX, Revision, SLOTS_MAX,
+    Table, Time, Token,
 };
 
 /// The minimum size of an encoded credential with its id.
@@ -26,6 +26,8 @@ struct Decoder {
     tag: u8,
     /// For each namespace of the snapshot: its id in the table, and the slots decoded so far.
     spaces: Vec<(NamespaceId, Vec<Slot>)>,
+    /// The key of the attempt read last.
+    last_job: Option<Key>,
     next_slot: Slot,
     leases: u64,
     ends: u64,
@@ -70,6 +72,7 @@ impl Decoder {
             HEAD => self.head(&mut reader)?,
             SETTINGS => self.settings(version, &mut reader)?,
             CREDENTIALS => self.credentials(&mut reader)?,
+            JOBS => jobs::decode(&mut reader, &mut self.table, &mut self.last_job)?,
             NAMESPACES => self.namespaces(&mut reader)?,
             LEASES => self.leases(&mut reader)?,
             ENDS => self.ends(&mut reader)?,
@@ -266,7 +269,8 @@ fn follows(last: u8, tag: u8) -> bool {
         (last, tag),
         (0, HEAD)
             | (HEAD, SETTINGS)
-            | (SETTINGS | CREDENTIALS, CREDENTIALS | NAMESPACES)
+            | (SETTINGS | CREDENTIALS, CREDENTIALS | JOBS | NAMESPACES)
+            | (JOBS, JOBS | NAMESPACES)
             | (NAMESPACES | LEASES, LEASES | ENDS | TAIL)
             | (ENDS, ENDS | TAIL)
     )
@@ -277,6 +281,7 @@ fn name_of(tag: u8) -> &'static str {
         HEAD => "a snapshot's head section",
         SETTINGS => "a snapshot's settings section",
         CREDENTIALS => "a snapshot's credentials section",
+        JOBS => "a snapshot's jobs section",
         NAMESPACES => "a snapshot's namespaces section",
         LEASES => "a snapshot's leases section",
         ENDS => "a snapshot's history section",

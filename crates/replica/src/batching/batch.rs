@@ -450,6 +450,8 @@ fn size_of_command(command: &Command) -> usize {
         }
         Command::Pin { key, entity, why } => size_of_key(key) + entity.as_str().len() + why.as_str().len(),
         Command::Unpin { key, entity } => size_of_key(key) + entity.as_str().len(),
+        Command::Report { report, .. } => report.occurrence.as_str().len(),
+        Command::ForgetJob { key } => size_of_key(key),
         Command::Extend { .. }
         | Command::Release { .. }
         | Command::ReleaseWithCooldown { .. }

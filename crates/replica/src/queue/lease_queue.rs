@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use lease::{CONFIRM_MAX, CONFIRM_MIN, GrantNext, Holder, Instance, Key, Seq, Successor, Ttl};
+use lease::{CONFIRM_MAX, CONFIRM_MIN, GrantNext, Holder, Instance, Key, Seq, Successor, Time, Ttl};
 
 use crate::clock::Mono;
 use crate::request::PoolRequest;
@@ -37,6 +37,17 @@ pub(super) struct Waiter {
     pub(super) pool: Option<PoolRequest>,
     /// Whether the queue's `offers` name this waiter.
     pub(super) has_offer: bool,
+    /// For display only. `None` until a waiter from a handover has returned.
+    pub(super) arrival: Option<Arrival>,
+}
+
+/// When a waiter joined this leader's queue.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Arrival {
+    /// The time on the lease clock.
+    pub at: Time,
+    /// If false, the waiter had its place before, for an unknown time.
+    pub is_exact: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -137,21 +148,6 @@ impl LeaseQueue {
         self.tickets.remove(&waiter.identity);
         Some(waiter)
     }
-}
-
-/// A waiter in the leader's queue.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct WaiterView {
-    /// The term in which it joined, and its sequence number.
-    pub ticket: (u64, u64),
-    /// The waiting holder.
-    pub holder: Holder,
-    /// The holder's instance.
-    pub instance: Instance,
-    /// Whether it is connected, and can therefore be granted the lease.
-    pub live: bool,
-    /// Its pool size, if it waits for any slot of a pool.
-    pub slots: Option<u32>,
 }
 
 /// The confirmation timeout of a grant with this ttl. A holder must confirm a grant if it cannot

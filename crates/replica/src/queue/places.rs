@@ -198,14 +198,18 @@ impl Queue {
         if queue.waiters.contains_key(&ticket) || current.is_some_and(|current| current < ticket) {
             return None;
         }
-        let waiter = current.and_then(|current| queue.remove(current)).unwrap_or_else(|| Waiter {
+        let mut waiter = current.and_then(|current| queue.remove(current)).unwrap_or_else(|| Waiter {
             identity: identity.clone(),
             seq: claim.seq,
             ttl: claim.ttl,
             presence: Presence::Absent(Retention { until: now.after(remaining), absence }),
             pool,
             has_offer: false,
+            arrival: None,
         });
+        if let Some(arrival) = &mut waiter.arrival {
+            arrival.is_exact = false;
+        }
         if let Presence::Absent(retention) = waiter.presence {
             self.absent.insert((retention.until, id.clone(), ticket));
         }

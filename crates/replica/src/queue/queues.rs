@@ -11,7 +11,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use lease::{GrantNext, Key, Table};
+use lease::{Filter, GrantNext, Key, Table};
 
 use super::lease_queue::{LeaseQueue, Ticket, Waiter};
 use crate::request::PoolRequest;
@@ -73,6 +73,20 @@ impl Queues {
         let queues = self.leases.iter().chain(self.pools.iter().map(|(key, pool)| (key, &pool.queue)));
         queues
             .flat_map(|(key, queue)| queue.waiters.iter().map(move |(ticket, waiter)| (*ticket, key, waiter)))
+    }
+
+    /// The queues that may match `filter`, pools first. A pool's queue comes with its size.
+    pub(super) fn range<'a>(
+        &'a self,
+        filter: &'a Filter,
+    ) -> impl Iterator<Item = (&'a Key, Option<u32>, &'a LeaseQueue)> {
+        let pools = filter.range(&self.pools).map(|(key, pool)| (key, Some(pool.size), &pool.queue));
+        pools.chain(filter.range(&self.leases).map(|(key, queue)| (key, None, queue)))
+    }
+
+    /// The size and the queue of the pool `key`.
+    pub(super) fn pool(&self, key: &Key) -> Option<(u32, &LeaseQueue)> {
+        self.pools.get(key).map(|pool| (pool.size, &pool.queue))
     }
 
     /// Returns the queue for a new waiter, and creates it if necessary.

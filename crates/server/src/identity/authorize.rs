@@ -15,7 +15,7 @@
 //!
 //! * *Prefix*: the app's leases in its namespace, with any holder. (1) An app may revoke these, but
 //!   it cannot end a grant in which a holder may still believe: it cannot revoke with `now`, or
-//!   release without the instance. It cannot pin.
+//!   release without the instance. It cannot pin, or forget a job.
 //! * *Own*: the leases of the unit's application in its namespace, with the unit itself as holder.
 //! * *Application*: the leases of the app-admin's application in its namespace, with one of that
 //!   application's units as holder (`mysql/0` for `mysql`).

@@ -44,6 +44,8 @@ operations! {
     Pin = "pin";
     /// Remove a pin.
     Unpin = "unpin";
+    /// Delete the reports of a job.
+    ForgetJob = "forget the job";
     /// Wait until a lease is free.
     Wait = "wait";
     /// Read one lease.
@@ -115,7 +117,8 @@ impl Operation {
 
     /// Whether this operation overrules a holder.
     pub(super) fn manages(self) -> bool {
-        matches!(self, Operation::Revoke | Operation::RevokeNow | Operation::Pin | Operation::Unpin)
+        use Operation::{ForgetJob, Pin, Revoke, RevokeNow, Unpin};
+        matches!(self, Revoke | RevokeNow | Pin | Unpin | ForgetJob)
     }
 
     /// Whether this operation reads leases.

@@ -3,14 +3,17 @@
 //! Names follow [Prometheus' conventions](https://prometheus.io/docs/practices/naming/), except for
 //! six counters that were released without `_total`. Metrics that Juju also has use Juju's names.
 
+use lease::Job;
+
 use super::metric::Kind::{Counter, Gauge, Histogram};
 use super::metric::{Metric, Series, Value, by, one, optional};
-use super::sample::VERSION;
+use super::sample::{Sample, VERSION};
 use crate::tls::Expiry;
 
 /// The metrics, under the headings of the documentation.
 pub(super) const SECTIONS: &[(&str, &[Metric])] = &[
     ("Leases", LEASES),
+    ("Jobs", JOBS),
     ("Latency", LATENCY),
     ("Clients", CLIENTS),
     ("Members", MEMBERS),
@@ -32,6 +35,24 @@ const LEASES: &[Metric] = &[
     Gauge.of("tenure_waiters", "Waiters in all queues of the cluster. A follower reports 0.", |it| {
         one(it.waiters())
     }),
+];
+
+const JOBS: &[Metric] = &[
+    Gauge.of(
+        "tenure_job_last_success_timestamp_seconds",
+        "When the job's last success ended, on its runner's wall clock. 0 if it has never succeeded.",
+        |it| {
+            by_job(it, |job| {
+                let report = &job.last_success()?.report;
+                Some(report.started_at_ms.saturating_add(report.end?.ran_ms))
+            })
+        },
+    ),
+    Gauge.of(
+        "tenure_job_last_start_timestamp_seconds",
+        "When the job's last attempt started, on its runner's wall clock.",
+        |it| by_job(it, |job| Some(job.recent().first()?.report.started_at_ms)),
+    ),
 ];
 
 const LATENCY: &[Metric] = &[
@@ -213,4 +234,14 @@ const RAFT_AND_JUJU: &[Metric] = &[
 
 fn certificate(expiry: &Expiry) -> Series {
     Series::new(Value::timestamp(expiry.until)).label("port", expiry.port).label("kind", expiry.kind)
+}
+
+/// One timestamp for each job. The label `namespace` would collide with that of Kubernetes.
+fn by_job(sample: &Sample, unix_ms: fn(&Job) -> Option<u64>) -> Vec<Series> {
+    let series = sample.jobs.iter().map(|(namespace, name, job)| {
+        Series::new(unix_ms(job).unwrap_or_default() / 1_000)
+            .label("job_namespace", namespace.as_str())
+            .label("job_name", name.as_str())
+    });
+    series.collect()
 }

@@ -7,7 +7,7 @@
 //! ```
 //!
 //! Requests only add to atomic counters. Everything else is read on demand, in a time that does not
-//! depend on the number of leases. No label contains a lease, holder or namespace.
+//! depend on the number of leases. Only the metrics of jobs have names in their labels.
 
 mod catalog;
 mod encode;
@@ -15,6 +15,7 @@ mod leadership;
 mod metric;
 mod overview;
 mod process;
+mod recent;
 mod report;
 mod requests;
 mod resources;
@@ -27,7 +28,8 @@ pub(crate) use encode::encode;
 pub(crate) use leadership::LeadershipTracker;
 pub(crate) use overview::{QueryError, overview};
 pub(crate) use process::{Process, open_files};
-pub(crate) use report::SelfReport;
+pub(crate) use recent::RecentCounters;
+pub(crate) use report::{SelfReport, histogram};
 pub(crate) use requests::RequestMetrics;
 pub(crate) use resources::{DiskProbe, Resources, file_system_usage};
 pub(crate) use sample::{Sample, Store, token_expiries};

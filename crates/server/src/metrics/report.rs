@@ -100,7 +100,7 @@ fn figures(sample: &Sample) -> MemberReport {
     }
 }
 
-fn histogram(durations: &Distribution) -> LatencyHistogram {
+pub(crate) fn histogram(durations: &Distribution) -> LatencyHistogram {
     LatencyHistogram {
         count: durations.count(),
         sum_ms: durations.sum.as_millis() as u64,

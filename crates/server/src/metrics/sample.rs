@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use api::wire::{Code, DiskUsage, MemberTiming, RoundTrip};
 use juju::introspection::History;
-use lease::{Credential, Role, Ttl};
+use lease::{Credential, Jobs, Role, Ttl};
 use replica::metrics::{Distribution, END_REASONS, Metrics};
 use replica::{MemberView, Status};
 
@@ -42,6 +42,7 @@ pub(crate) struct Sample {
     pub(crate) handshakes: [(&'static str, u64); 2],
     /// As [`token_expiries`].
     pub(crate) tokens: Vec<(Role, i64)>,
+    pub(crate) jobs: Jobs,
     pub(crate) audit_lines_lost: u64,
     pub(crate) process: Process,
     /// Only in a scrape: the open file descriptors.

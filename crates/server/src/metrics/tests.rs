@@ -16,6 +16,43 @@ fn view(id: u64) -> MemberView {
     MemberView { id, address, is_voter: true, leads: false, drains: false, lacks: None, heard_ago }
 }
 
+/// The reports of a job that started at 1,000 s, and succeeded a minute later.
+fn one_job() -> lease::Jobs {
+    use lease::{AttemptEnd, AttemptOutcome, Command, Name};
+    let mut table = lease::Table::new(0);
+    let claim = lease::Claim {
+        key: lease::Key {
+            namespace: lease::Namespace::parse("n").unwrap(),
+            name: Name::parse(r#"a"b\c"#).unwrap(),
+        },
+        holder: lease::Holder::parse("h").unwrap(),
+        instance: lease::Instance(1),
+        seq: lease::Seq(1),
+        ttl: lease::TTL_DEFAULT,
+        value: None,
+    };
+    let end = Some(AttemptEnd { outcome: AttemptOutcome::Succeeded, ran_ms: 60_000, exit_code: None });
+    let report = lease::Report { occurrence: Name::parse("1").unwrap(), started_at_ms: 1_000_000, end };
+    let commands = [
+        Command::Initialize { cluster_version: lease::JOBS_SINCE },
+        Command::Claim(claim),
+        Command::Report { token: table.next_token(), report },
+    ];
+    let requests = commands.map(|command| lease::Request { not_after: None, command }).into();
+    table.apply(1, &lease::Batch { term: 1, stamp: lease::Time::ZERO, sweep: 0, requests });
+    table.jobs().clone()
+}
+
+#[test]
+fn job_metrics_escape_names() {
+    let text = encode(sample());
+    for (metric, seconds) in [("success", 1_060), ("start", 1_000)] {
+        let labels = r#"{job_namespace="n",job_name="a\"b\\c"}"#;
+        let line = format!("tenure_job_last_{metric}_timestamp_seconds{labels} {seconds}");
+        assert!(text.lines().any(|it| it == line), "{line} is not in\n{text}");
+    }
+}
+
 /// A leader with every labelled metric, exactly at the healthy side of each threshold.
 fn sample() -> Sample {
     let leadership = LeadershipTracker::new();
@@ -56,6 +93,7 @@ fn sample() -> Sample {
         certificates: vec![Expiry { port: "client", kind: "leaf", until: 30 * DAY_SECONDS }],
         handshakes: [("full", 0), ("resumed", 0)],
         tokens: vec![(Role::Operator, 7 * DAY_SECONDS), (Role::Unit, 1)],
+        jobs: one_job(),
         audit_lines_lost: 0,
         process: Process::default(),
         open_files: None,

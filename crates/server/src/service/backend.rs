@@ -5,9 +5,9 @@ use std::time::Duration;
 use lease::{Claim, CredentialId, Key, Revision, Table, Token, Ttl};
 use replica::metrics::{GrantAge, Metrics};
 use replica::{
-    Absence, Age, Answer, EventPage, FrozenState, Handle, MemberChange, MemberChangeError, MemberView,
-    PoolRequest, Proposal, Read, Reading, ReplyFn, ResponseFuture, Status, Unavailable, WaitId, WaitOutcome,
-    WaiterView, Wake, WatchError, WatchTarget,
+    Absence, Age, Answer, Contention, EventPage, FrozenState, Handle, MemberChange, MemberChangeError,
+    MemberView, PoolRequest, PoolView, Proposal, Read, Reading, ReplyFn, ResponseFuture, Status, Unavailable,
+    WaitId, WaitOutcome, WaiterView, Wake, WatchError, WatchTarget,
 };
 
 /// A replica as the service sees it.
@@ -74,6 +74,10 @@ pub(crate) trait Backend: Send + Sync + 'static {
     fn grant_age(&self, token: Token) -> Option<GrantAge>;
     /// As [`Handle::waiters`].
     fn waiters(&self, key: &Key, limit: usize) -> (Vec<WaiterView>, usize);
+    /// As [`Handle::pool_queue`].
+    fn pool_queue(&self, key: &Key, limit: usize) -> Option<PoolView>;
+    /// As [`Handle::contention`].
+    fn contention(&self, filter: &lease::Filter, limit: usize) -> Contention;
     /// As [`Handle::ask`].
     fn ask(&self, member: u64, frame: Vec<u8>, timeout: Duration) -> ResponseFuture;
     /// As [`Handle::is_under_pressure`].
@@ -209,6 +213,14 @@ impl Backend for Handle {
 
     fn waiters(&self, key: &Key, limit: usize) -> (Vec<WaiterView>, usize) {
         Handle::waiters(self, key, limit)
+    }
+
+    fn pool_queue(&self, key: &Key, limit: usize) -> Option<PoolView> {
+        Handle::pool_queue(self, key, limit)
+    }
+
+    fn contention(&self, filter: &lease::Filter, limit: usize) -> Contention {
+        Handle::contention(self, filter, limit)
     }
 
     fn ask(&self, member: u64, frame: Vec<u8>, timeout: Duration) -> ResponseFuture {

@@ -167,6 +167,10 @@ pub(crate) enum LeaseAction {
     Pin,
     /// Remove a pin.
     Unpin,
+    /// Report an attempt under this grant.
+    Report(Token),
+    /// Delete a job's reports.
+    ForgetJob,
 }
 
 impl LeaseAction {
@@ -177,8 +181,9 @@ impl LeaseAction {
             | LeaseAction::Release(token)
             | LeaseAction::Transfer(token)
             | LeaseAction::Revoke(token)
+            | LeaseAction::Report(token)
             | LeaseAction::Check(token) => Some(token),
-            LeaseAction::Claim | LeaseAction::Pin | LeaseAction::Unpin => None,
+            LeaseAction::Claim | LeaseAction::Pin | LeaseAction::Unpin | LeaseAction::ForgetJob => None,
         }
     }
 }

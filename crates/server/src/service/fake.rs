@@ -306,6 +306,14 @@ impl Backend for Fake {
         (Vec::new(), 0)
     }
 
+    fn pool_queue(&self, _: &Key, _: usize) -> Option<replica::PoolView> {
+        None
+    }
+
+    fn contention(&self, _: &lease::Filter, _: usize) -> replica::Contention {
+        replica::Contention::default()
+    }
+
     fn ask(&self, _: u64, frame: Vec<u8>, _: Duration) -> ResponseFuture {
         NoNetwork.ask(frame)
     }

@@ -56,7 +56,7 @@ pub(crate) use calls::watch::WatchHandle;
 use legacy_spelling::LegacySpelling;
 pub(crate) use monitoring::key_exchange::KeyExchange;
 pub(crate) use monitoring::peer_query::PeerQuery;
-pub(crate) use parse::bounds;
+pub(crate) use parse::{REPORT_MS_MAX, bounds};
 use prepare::Draft;
 pub(crate) use replies::time::retry_after_ms;
 pub(crate) use responder::Responder;
@@ -65,7 +65,7 @@ pub(crate) use rights::lookup_rate_exceeded;
 
 use crate::connection_limit::ConcurrencyLimit;
 use crate::identity::{AccessControl, CallPermit, Caller};
-use crate::metrics::{LeadershipTracker, RequestMetrics, Resources};
+use crate::metrics::{LeadershipTracker, RecentCounters, RequestMetrics, Resources};
 use crate::store::DatabaseProbe;
 
 /// How long after a call's deadline the protocol reports a timeout itself. This lets the replica's
@@ -99,6 +99,7 @@ pub(crate) struct Service {
     overviews: Arc<ConcurrencyLimit>,
     queue_reads: Arc<ConcurrencyLimit>,
     leadership: LeadershipTracker,
+    recent: RecentCounters,
     started: Instant,
     resources: Resources,
     /// `None` if the member has neither a store nor a mirror in PostgreSQL.
@@ -140,6 +141,7 @@ impl Service {
             overviews: ConcurrencyLimit::new(monitoring::peer_query::QUERIES_MAX),
             queue_reads: ConcurrencyLimit::new(monitoring::peer_query::QUERIES_MAX),
             leadership,
+            recent: RecentCounters::default(),
             started: Instant::now(),
             resources: Resources::default(),
             database: None,
@@ -187,10 +189,11 @@ impl Service {
         self.backend.is_under_pressure()
     }
 
-    /// Periodic upkeep: records leadership changes, and tends to the legacy spellings.
+    /// Periodic upkeep: records leadership changes and counters, and tends to the legacy spellings.
     pub(crate) fn run_upkeep(&self, status: &Status) {
         self.maintain_legacy_spellings();
         self.leadership.observe(status.leads);
+        self.recent.record(self.started.elapsed(), || self.counters());
         self.held.store(status.held, Ordering::Relaxed);
     }
 
@@ -227,6 +230,10 @@ impl Service {
             Call::Revoke(revoke) => self.propose(caller, self.prepare_revoke(revoke), responder),
             Call::Pin(pin) => self.propose(caller, prepare::pin(pin), responder),
             Call::Unpin(unpin) => self.propose(caller, prepare::unpin(unpin), responder),
+            Call::Search(search) => self.find(caller, &search, responder),
+            Call::Report(report) => self.propose(caller, prepare::report(report), responder),
+            Call::Jobs(jobs) => self.jobs(caller, &jobs, responder),
+            Call::ForgetJob(forget) => self.propose(caller, prepare::forget_job(forget), responder),
             Call::History(history) => self.history(caller, &history, responder),
             Call::Check(check) => self.check(caller, check, responder),
             Call::Members(members) => self.members(caller.credential(), members, responder),
@@ -234,10 +241,15 @@ impl Service {
             Call::Namespaces(namespaces) => self.namespaces(caller.credential(), namespaces, responder),
             Call::Upgrade(upgrade) => self.upgrade(caller.credential(), &upgrade, responder),
             Call::Hello(hello) => self.hello_with_needs(caller, &hello, responder),
-            Call::Wait(_) | Call::Acquire(_) | Call::Watch(_) | Call::Cancel(_) | Call::Queue(_) => {
+            Call::Wait(_)
+            | Call::Acquire(_)
+            | Call::Watch(_)
+            | Call::Cancel(_)
+            | Call::Queue(_)
+            | Call::Queues(_) => {
                 responder.reject(Problem::new(
                     Code::NotFound,
-                    "wait, acquire, watch, cancel and queue cannot be submitted as ordinary calls",
+                    "wait, acquire, watch, cancel, queue and queues cannot be submitted as ordinary calls",
                 ));
             }
         }
@@ -304,6 +316,8 @@ pub(crate) fn response_timeout(call: &Call) -> Duration {
         Call::Revoke(revoke) => revoke.deadline_ms,
         Call::Pin(pin) => pin.deadline_ms,
         Call::Unpin(unpin) => unpin.deadline_ms,
+        Call::Report(report) => report.deadline_ms,
+        Call::ForgetJob(forget) => forget.deadline_ms,
         Call::Members(members) => members.deadline_ms,
         Call::Tokens(tokens) => tokens.deadline_ms,
         Call::Namespaces(namespaces) => namespaces.deadline_ms,

@@ -1,6 +1,8 @@
 //! Validates client input and converts it to the types of `lease`, which are trusted from then on.
 //! Names from all protocols are normalized here ([`crate::spelling`]).
 
+mod report;
+
 use std::time::Duration;
 
 use api::wire::{Code, Problem, Span};
@@ -11,6 +13,8 @@ use lease::{
     WAIT_MAX, WHY_BYTES_MAX,
 };
 
+pub(crate) use self::report::REPORT_MS_MAX;
+pub(super) use self::report::report;
 use crate::spelling::composed;
 
 /// The key of `namespace` and `name`.
@@ -23,7 +27,11 @@ pub(super) fn namespace(text: &str) -> Result<Namespace, Problem> {
 }
 
 pub(super) fn name(text: &str) -> Result<Name, Problem> {
-    Name::parse(&composed(text)).map_err(|why| bad_name("name", text, &why, NAME_BYTES_MAX))
+    name_in("name", text)
+}
+
+fn name_in(field: &str, text: &str) -> Result<Name, Problem> {
+    Name::parse(&composed(text)).map_err(|why| bad_name(field, text, &why, NAME_BYTES_MAX))
 }
 
 pub(super) fn holder(text: &str) -> Result<Holder, Problem> {
@@ -65,12 +73,17 @@ pub(super) fn reason(text: &str) -> Result<Reason, Problem> {
 
 /// A name prefix: any text that is no longer than a name.
 pub(super) fn prefix(text: &str) -> Result<String, Problem> {
+    part_of_name("prefix", text)
+}
+
+/// Parses a text that names are compared with, and reports errors under `field`.
+pub(super) fn part_of_name(field: &str, text: &str) -> Result<String, Problem> {
     let text = composed(text);
     if text.len() <= NAME_BYTES_MAX {
         Ok(text.into_owned())
     } else {
         let why = InvalidName::TooLong { bytes: text.len(), limit: NAME_BYTES_MAX };
-        Err(bad_name("prefix", &text, &why, NAME_BYTES_MAX))
+        Err(bad_name(field, &text, &why, NAME_BYTES_MAX))
     }
 }
 

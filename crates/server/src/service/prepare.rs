@@ -194,6 +194,20 @@ pub(super) fn unpin(unpin: api::wire::Unpin) -> PrepareResult<Draft> {
     Ok((request, draft))
 }
 
+pub(super) fn report(report: api::wire::Report) -> PrepareResult<Draft> {
+    let token = parse::token(report.token)?;
+    let command = Command::Report { token, report: parse::report(&report)? };
+    let request = LeaseRequest::of(report.namespace, report.name, LeaseAction::Report(token));
+    let draft = Draft::of(&request, report.instance, command, report.deadline_ms)?;
+    Ok((request, draft))
+}
+
+pub(super) fn forget_job(forget: api::wire::ForgetJob) -> PrepareResult<Draft> {
+    let key = parse::key(&forget.namespace, &forget.name)?;
+    let draft = Draft::new(Command::ForgetJob { key }, forget.deadline_ms)?;
+    Ok((LeaseRequest::of(forget.namespace, forget.name, LeaseAction::ForgetJob), draft))
+}
+
 /// The lease or prefix of a watch.
 pub(super) fn watched(watch: &api::wire::Watch) -> Result<WatchTarget, Problem> {
     match (&watch.name, &watch.prefix) {

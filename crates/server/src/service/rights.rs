@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use api::wire::{Call, ClaimAll, Code, Problem, Release, Step, Watch};
+use api::wire::{Call, ClaimAll, Code, ListJobs, NAMESPACE_DEFAULT, Problem, Release, Step, Watch};
 use lease::{Filter, RETRY_AFTER_MIN, Ttl};
 
 use super::{Service, retry_after_ms, unauthenticated};
@@ -33,6 +33,14 @@ pub(super) fn operation_of(call: &Call) -> Option<(Operation, Scope<'_>)> {
         Call::Wait(it) => (Operation::Wait, lease(&it.namespace, &it.name, None)),
         Call::Get(it) => (Operation::Get, lease(&it.namespace, &it.name, None)),
         Call::Queue(it) => (Operation::Get, lease(&it.namespace, &it.name, None)),
+        Call::Queues(it) => (Operation::List, many(it.namespace.as_deref(), it.prefix.as_deref())),
+        Call::Search(it) => (Operation::List, many(it.namespace.as_deref(), it.prefix.as_deref())),
+        Call::Report(it) => (Operation::Extend, lease(&it.namespace, &it.name, None)),
+        Call::Jobs(ListJobs { namespace, name: Some(name), .. }) => {
+            (Operation::Get, lease(namespace.as_deref().unwrap_or(NAMESPACE_DEFAULT), name, None))
+        }
+        Call::Jobs(it) => (Operation::List, many(it.namespace.as_deref(), it.prefix.as_deref())),
+        Call::ForgetJob(it) => (Operation::ForgetJob, lease(&it.namespace, &it.name, None)),
         Call::Check(it) => (Operation::Check, lease(&it.namespace, &it.name, None)),
         Call::Watch(it) => (Operation::Watch, scope_of_watch(it)),
         Call::History(it) => (Operation::History, one_or_many(&it.namespace, it.name.as_deref(), None)),
@@ -63,11 +71,13 @@ pub(super) fn scopes_of(claim: &ClaimAll) -> impl Iterator<Item = Scope<'_>> {
     claim.names.iter().map(|name| lease(&claim.namespace, name, Some(&claim.holder)))
 }
 
-/// Restricts a list or count without a namespace to the caller's namespace, if it has one.
+/// Restricts a read of many leases or jobs without a namespace to the caller's namespace, if it has one.
 pub(super) fn narrowed(caller: &Caller, mut call: Call) -> Call {
     match &mut call {
         Call::List(list) => list.namespace = caller.principal.narrowed(list.namespace.take()),
         Call::Count(count) => count.namespace = caller.principal.narrowed(count.namespace.take()),
+        Call::Search(search) => search.namespace = caller.principal.narrowed(search.namespace.take()),
+        Call::Jobs(jobs) => jobs.namespace = caller.principal.narrowed(jobs.namespace.take()),
         _ => {}
     }
     call
@@ -77,7 +87,7 @@ fn lease<'a>(namespace: &'a str, name: &'a str, holder: Option<&'a str>) -> Scop
     Scope::Lease { namespace, name, holder }
 }
 
-fn many<'a>(namespace: Option<&'a str>, prefix: Option<&'a str>) -> Scope<'a> {
+pub(super) fn many<'a>(namespace: Option<&'a str>, prefix: Option<&'a str>) -> Scope<'a> {
     Scope::Prefix { namespace, prefix: prefix.unwrap_or_default() }
 }
 

@@ -109,7 +109,7 @@ impl Search {
     }
 }
 
-fn has_key(filter: &Filter, namespace: &str, name: &str) -> bool {
+pub(super) fn has_key(filter: &Filter, namespace: &str, name: &str) -> bool {
     filter.namespace.as_ref().is_none_or(|wanted| wanted.as_str() == namespace)
         && filter.prefix.as_deref().is_none_or(|prefix| name.starts_with(prefix))
         && filter.has_root_of(name)

@@ -20,7 +20,7 @@ impl Twin {
         live_grant.or_else(|| self.end_of(token).map(|(key, _)| key))
     }
 
-    fn unknown_token(&self, token: Token) -> Refusal {
+    pub(crate) fn unknown_token(&self, token: Token) -> Refusal {
         match token.as_u64() < self.next_token {
             true => Refusal::Lost { end: None },
             // This epoch has issued no token yet.

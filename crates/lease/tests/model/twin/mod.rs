@@ -1,6 +1,7 @@
 //! The reference model: a second implementation of the lease rules, with plain maps and full scans
 //! instead of indexes.
 
+mod jobs;
 mod locks;
 mod lookup;
 
@@ -17,6 +18,8 @@ pub(crate) struct Twin {
     pub(crate) leases: BTreeMap<Key, Lease>,
     /// Oldest first.
     pub(crate) history: Vec<(Key, End)>,
+    /// Every attempt of each job. The model's runs are too short to reach a limit.
+    pub(crate) jobs: BTreeMap<Key, BTreeMap<Token, Attempt>>,
     pub(crate) last: BatchResult,
     free_before: BTreeMap<Key, bool>,
 }
@@ -257,6 +260,8 @@ impl Twin {
             Command::ClaimAll(all) => self.claim_all(all.claims()),
             Command::ExtendWithValue { token, ttl, value } => self.extend_with_value(*token, *ttl, value),
             Command::ReleaseWithCooldown { token, cooldown } => self.release_with_cooldown(*token, *cooldown),
+            Command::Report { token, report } => self.report(*token, report),
+            Command::ForgetJob { key } => self.forget_job(key),
             Command::Initialize { cluster_version } => self.initialize(*cluster_version),
         }
     }
@@ -281,6 +286,9 @@ impl Twin {
             }
             self.not_ending(key)?;
             let Outcome::Extended(granted) = self.prolong(key, *ttl) else { unreachable!() };
+            if grant.ttl < *ttl {
+                self.reset_remained(key);
+            }
             let grant = self.leases.get_mut(key).unwrap().grant.as_mut().unwrap();
             grant.instance = *instance;
             grant.seq = *seq;
@@ -348,6 +356,7 @@ impl Twin {
         let was = std::mem::replace(&mut grant.confirmed, true);
         let granted = GrantInfo { token: grant.token, ttl, deadline: grant.deadline, confirmed: true };
         if !was {
+            self.reset_remained(key);
             self.event(EventKind::Confirmed { key: key.clone(), token: granted.token });
         }
         Outcome::Extended(granted)

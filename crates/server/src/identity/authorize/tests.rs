@@ -75,7 +75,11 @@ fn column(operation: Operation) -> Column {
             Column::SeesOne
         }
         Operation::List | Operation::Count => Column::SeesMany,
-        Operation::Revoke | Operation::RevokeNow | Operation::Pin | Operation::Unpin => Column::Manages,
+        Operation::Revoke
+        | Operation::RevokeNow
+        | Operation::Pin
+        | Operation::Unpin
+        | Operation::ForgetJob => Column::Manages,
         Operation::Members | Operation::Namespaces | Operation::Tokens => Column::SeesCluster,
         Operation::ChangeMembers
         | Operation::Backup

@@ -22,6 +22,9 @@ pub(super) async fn no_query(request: Request, next: Next) -> Response {
             | "/v1/check"
             | "/v1/watch"
             | "/v1/queue"
+            | "/v1/queues"
+            | "/v1/search"
+            | "/v1/jobs"
             | "/v1/hello"
     );
     let introspects = uri.path().strip_prefix("/introspection").unwrap_or(uri.path());
@@ -60,7 +63,7 @@ pub(crate) async fn not_found(uri: Uri) -> Response {
 pub(super) async fn method_not_allowed(method: Method, uri: Uri) -> Response {
     let takes = match uri.path() {
         "/v1/claim" | "/v1/extend" | "/v1/release" | "/v1/acquire" | "/v1/transfer" | "/v1/revoke"
-        | "/v1/pin" | "/v1/unpin" | "/v1/upgrade" => Method::POST,
+        | "/v1/pin" | "/v1/unpin" | "/v1/upgrade" | "/v1/report" | "/v1/jobs/forget" => Method::POST,
         _ => Method::GET,
     };
     let message = format!("{} does not take {method}: use {takes}", clean(uri.path()));

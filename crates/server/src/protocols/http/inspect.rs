@@ -1,12 +1,15 @@
-//! HTTP handlers for a lease's queue, the namespaces in use, and the caller's identity.
+//! HTTP handlers for queues, the search, the namespaces in use, and the caller's identity.
 
-use api::wire::{CallerIdentity, ErrorBody, GetQueue, LeaseQueue, NamespacesInUse};
+use api::wire::{
+    Call, CallerIdentity, Contention, ErrorBody, GetQueue, LeaseQueue, ListQueues, NamespacesInUse, Search,
+    SearchPage,
+};
 use axum::Json;
 use axum::http::Uri;
 use axum::response::Response;
 use lease::Role;
 
-use super::respond::read_query;
+use super::respond::{answer_query, read_query};
 use crate::identity::Source;
 use crate::protocols::authentication::RequestContext;
 use crate::protocols::reply::{json_or_problem, problem};
@@ -25,6 +28,34 @@ pub(super) async fn queue(context: RequestContext, uri: Uri) -> Response {
         Ok(request) => json_or_problem(context.service.queue(&context.caller, request).await),
         Err(error) => problem(error),
     }
+}
+
+/// List the leases and pools that have waiters, the one with the longest wait first.
+#[utoipa::path(
+    get, path = "/v1/queues", tag = "leases", params(ListQueues),
+    responses(
+        (status = 200, description = "The queues", body = Contention),
+        (status = 400, description = "`bad_request`, `bad_name`", body = ErrorBody),
+        (status = 404, description = "`not_found`: the leader's version lacks this call", body = ErrorBody),
+    )
+)]
+pub(super) async fn queues(context: RequestContext, uri: Uri) -> Response {
+    match read_query(&uri) {
+        Ok(request) => json_or_problem(context.service.queues(&context.caller, request).await),
+        Err(error) => problem(error),
+    }
+}
+
+/// Search leases by a part of their name or holder, as a list or as one level of a tree.
+#[utoipa::path(
+    get, path = "/v1/search", tag = "leases", params(Search),
+    responses(
+        (status = 200, description = "A page of leases and folders", body = SearchPage),
+        (status = 400, description = "`bad_request`, `bad_name`", body = ErrorBody),
+    )
+)]
+pub(super) async fn search(context: RequestContext, uri: Uri) -> Response {
+    answer_query(&context, &uri, Call::Search).await
 }
 
 /// Count the held leases of each namespace in use, from this member's local state.

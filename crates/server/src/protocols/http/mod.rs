@@ -11,6 +11,7 @@ mod heartbeat;
 mod hello;
 mod inspect;
 mod introspection;
+mod jobs;
 mod leases;
 mod members;
 pub(super) mod openapi;
@@ -45,8 +46,14 @@ pub(super) fn routes() -> Router<RouterState> {
         .route("/v1/count", get(leases::count))
         .route("/v1/usage", get(inspect::usage))
         .route("/v1/queue", get(inspect::queue))
+        .route("/v1/queues", get(inspect::queues))
+        .route("/v1/search", get(inspect::search))
+        .route("/v1/report", post(jobs::report))
+        .route("/v1/jobs", get(jobs::jobs))
+        .route("/v1/jobs/forget", post(jobs::forget_job))
         .route("/v1/whoami", get(inspect::whoami))
         .route("/v1/status", get(status::status))
+        .route("/v1/status/recent", get(status::recent))
         .route("/v1/diagnostics", get(status::diagnostics))
         .route("/v1/wait", get(leases::wait))
         .route("/v1/members", get(members::list).post(members::change))

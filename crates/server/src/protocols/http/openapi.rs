@@ -15,7 +15,7 @@ use axum::http::{HeaderValue, header};
 use axum::response::{IntoResponse, Response};
 use utoipa::OpenApi;
 
-use super::{backup, health, hello, inspect, introspection, leases, members, status, tokens, watch};
+use super::{backup, health, hello, inspect, introspection, jobs, leases, members, status, tokens, watch};
 use crate::protocols::session;
 
 #[derive(OpenApi)]
@@ -36,11 +36,13 @@ use crate::protocols::session;
         tokens::list, tokens::change, tokens::namespaces, tokens::change_namespace,
         session::session, health::healthz, health::readyz, introspection::depengine, introspection::leases,
         introspection::revoke, introspection::metrics, status::status, inspect::queue, inspect::usage,
-        inspect::whoami, status::diagnostics, openapi,
+        inspect::whoami, status::diagnostics, openapi, inspect::queues, inspect::search, status::recent,
+        jobs::report, jobs::jobs, jobs::forget_job,
     ),
     components(schemas(ClientFrame, ServerFrame)),
     tags(
         (name = "leases", description = "Lease operations, one per request"),
+        (name = "jobs", description = "The reports of scheduled jobs"),
         (name = "operator", description = "Administrative operations"),
         (name = "session", description = "Many calls on one WebSocket"),
         (name = "member", description = "Member status"),

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use api::wire::Overview;
+use api::wire::{Overview, RecentStatus};
 use axum::extract::State;
 use axum::response::Response;
 use tokio::sync::mpsc::Receiver;
@@ -34,6 +34,22 @@ pub(super) async fn status(State(protocols): State<RouterState>, context: Reques
     }
     let (sample, report) = own_report(&protocols).await;
     json_or_problem(context.service.overview(&sample, &report).await)
+}
+
+/// Get the counters of all members over the last five minutes.
+///
+/// Members that do not answer within a second are left out. This needs no leader.
+#[utoipa::path(
+    get, path = "/v1/status/recent", tag = "member",
+    responses(
+        (status = 200, description = "The samples of each member", body = RecentStatus),
+    )
+)]
+pub(super) async fn recent(context: RequestContext) -> Response {
+    match context.service.permit(&context.caller, Operation::Members, Scope::Cluster) {
+        Ok(_) => json_or_problem(context.service.recent_status().await),
+        Err(error) => problem(error),
+    }
 }
 
 /// Get the measurements of this member's machine.
@@ -74,6 +90,8 @@ pub(crate) async fn answer_queries(
             }
             Ok(PeerQuery::Report) => serde_json::to_vec(&own_report(&protocols).await.1),
             Ok(PeerQuery::Queue(request)) => serde_json::to_vec(&protocols.service.local_queue(&request)),
+            Ok(PeerQuery::Queues(query)) => serde_json::to_vec(&protocols.service.local_queues(query)),
+            Ok(PeerQuery::Samples) => serde_json::to_vec(&protocols.service.local_samples()),
             Ok(PeerQuery::TicketKeys(keys)) => {
                 serde_json::to_vec(&key_exchange.as_ref().and_then(|it| it.receive(query.caller, keys)))
             }

@@ -69,17 +69,25 @@ fn begin_call(
     let serial = outbox.begin(id, kind, Some(due));
     let serial = serial.inspect_err(|problem| service.audit_rejection(caller, &call, problem))?;
     let responder = SessionResponder { outbox: Arc::clone(outbox), id, serial };
-    if let Call::Queue(request) = call {
-        // This is the only call with a task of its own, because a follower must ask the leader.
-        let (service, caller) = (Arc::clone(service), Arc::clone(caller));
-        tokio::spawn(async move {
-            let reply = service.queue(&caller, request).await.map_or_else(Reply::Error, Reply::Queue);
-            responder.respond(CallResult::Reply(reply));
-        });
-    } else {
-        service.submit(caller, call, responder);
+    match call {
+        // Only these calls have a task of their own, because a follower must ask the leader.
+        Call::Queue(request) => {
+            let (service, caller) = (Arc::clone(service), Arc::clone(caller));
+            spawn(responder, async move { service.queue(&caller, request).await.map(Reply::Queue) });
+        }
+        Call::Queues(request) => {
+            let (service, caller) = (Arc::clone(service), Arc::clone(caller));
+            spawn(responder, async move { service.queues(&caller, request).await.map(Reply::Queues) });
+        }
+        call => service.submit(caller, call, responder),
     }
     Ok(Some(due))
+}
+
+fn spawn(responder: SessionResponder, call: impl Future<Output = Result<Reply, Problem>> + Send + 'static) {
+    tokio::spawn(
+        async move { responder.respond(CallResult::Reply(call.await.unwrap_or_else(Reply::Error))) },
+    );
 }
 
 /// The number of steps that a bulk call counts against the session's quota. The number is capped,

@@ -116,7 +116,7 @@ impl Service {
     }
 
     /// Like [`Service::read`], for a search that may continue on the scan thread.
-    fn search<T: 'static>(
+    pub(super) fn search<T: 'static>(
         &self,
         stale: bool,
         responder: impl Responder,

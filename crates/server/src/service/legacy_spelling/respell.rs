@@ -137,10 +137,14 @@ fn respell(known: &LegacyKeys, table: &Table, proposal: &mut Proposal) -> bool {
         }
         Command::Extend { token, .. }
         | Command::ExtendWithValue { token, .. }
+        | Command::Report { token, .. }
         | Command::Release { token } => (*token, false),
         Command::Transfer { token, .. } | Command::ReleaseWithCooldown { token, .. } => (*token, true),
         Command::Revoke { token, heir, .. } => (*token, heir.is_some()),
-        Command::GrantNext(_) | Command::Set { .. } | Command::Initialize { .. } => return true,
+        Command::GrantNext(_)
+        | Command::ForgetJob { .. }
+        | Command::Set { .. }
+        | Command::Initialize { .. } => return true,
     };
     let Some(named) = &mut proposal.expected_grant else { return true };
     legacy_keys::respell(table, named, token);

@@ -4,4 +4,5 @@ pub(super) mod diagnose;
 pub(super) mod introspect;
 pub(super) mod key_exchange;
 pub(super) mod peer_query;
-pub(super) mod status;
+pub(super) mod recent;
+mod status;

@@ -33,6 +33,20 @@ pub(crate) enum PeerQuery {
     Queue(GetQueue),
     /// The response is the result of [`crate::service::KeyExchange::receive`].
     TicketKeys(KeySet),
+    /// The response is the result of [`Service::local_queues`].
+    Queues(QueuesQuery),
+    /// The response is the result of [`Service::local_samples`].
+    Samples,
+}
+
+/// A list of queues, limited to the leases that its caller may see.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct QueuesQuery {
+    pub(in crate::service) namespace: Option<String>,
+    pub(in crate::service) prefix: Option<String>,
+    /// As [`lease::Filter::roots`].
+    pub(in crate::service) roots: Option<Vec<String>>,
+    pub(in crate::service) limit: usize,
 }
 
 impl Service {

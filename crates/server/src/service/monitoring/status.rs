@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use api::wire::{Overview, Problem};
 use futures_util::future::join_all;
-use lease::Ttl;
+use lease::{Jobs, Ttl};
 use replica::{MemberChange, MemberView};
 use tokio::sync::oneshot;
 
@@ -31,10 +31,11 @@ impl Service {
             None => (Store::Postgresql, None),
         };
         let (status, now) = (self.status(), wall_seconds());
-        let (mut credentials, mut cluster_version) = (Arc::default(), 0);
+        let (mut credentials, mut cluster_version, mut jobs) = (Arc::default(), 0, Jobs::default());
         self.backend.peek(&mut |table, _| {
             credentials = Arc::clone(&table.settings().credentials);
             cluster_version = table.settings().cluster_version;
+            jobs = table.jobs().clone();
         });
         Sample {
             cluster: self.cluster,
@@ -56,6 +57,7 @@ impl Service {
             certificates: certificates.iter().flat_map(|port| port.expiries()).collect(),
             handshakes: self.resources.handshakes.read(),
             tokens: metrics::token_expiries(credentials.values(), now),
+            jobs,
             audit_lines_lost: self.access_control.audit_lines_lost(),
             process: Process::read(),
             open_files: None,

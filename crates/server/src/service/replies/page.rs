@@ -9,7 +9,12 @@ use lease::{Key, Name, Namespace, PAGE_LEASES_DEFAULT, PAGE_LEASES_MAX, Quoted};
 
 /// The cursor for the page after `key`.
 pub(in crate::service) fn cursor(key: &Key) -> String {
-    let (namespace, name) = (key.namespace.as_str().as_bytes(), key.name.as_str().as_bytes());
+    cursor_of(key.namespace.as_str(), key.name.as_str())
+}
+
+/// The cursor for the page after this name.
+pub(in crate::service) fn cursor_of(namespace: &str, name: &str) -> String {
+    let (namespace, name) = (namespace.as_bytes(), name.as_bytes());
     format!("{:02x}{}", namespace.len(), HEXLOWER_PERMISSIVE.encode(&[namespace, name].concat()))
 }
 

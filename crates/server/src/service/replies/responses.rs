@@ -76,6 +76,7 @@ fn mark_stale(stale: Stale, mut reply: Reply) -> Reply {
     let mark = match &mut reply {
         Reply::Lease(lease) => &mut lease.stale,
         Reply::Page(page) => &mut page.stale,
+        Reply::Rows(page) => &mut page.stale,
         Reply::Counted(counted) => &mut counted.stale,
         Reply::Members(members) => &mut members.stale,
         _ => return reply,

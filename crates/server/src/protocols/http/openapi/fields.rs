@@ -26,7 +26,18 @@ fn limits(owner: &str, field: &str) -> Value {
     match (owner, field) {
         ("/leases", "app") => json!({"maxItems": lease::LEASES_APPS_MAX}),
         ("/leases/revoke", _) => Value::Null,
-        ("/v1/leases" | "List", "after") => json!({"pattern": "^([0-9a-fA-F]{2})+$"}),
+        ("/v1/search" | "Search", "text" | "holder") => text(NAME_BYTES_MAX),
+        ("/v1/search" | "Search", "state") => json!({"enum": ["held", "cooldown", "pinned", "lost"]}),
+        ("/v1/jobs" | "ListJobs", "attempts") => range(1, lease::JOB_ATTEMPTS_MAX as u64),
+        ("Report", "occurrence") => name(NAME_BYTES_MAX),
+        ("Report", "started_at_ms" | "ran_ms") => range(0, crate::service::REPORT_MS_MAX),
+        ("Report", "exit_code") => range(0, u8::MAX.into()),
+        ("Report", "outcome") => {
+            json!({"enum": lease::AttemptOutcome::KNOWN.iter().map(|it| it.as_str()).collect::<Vec<_>>()})
+        }
+        ("/v1/leases" | "List" | "/v1/search" | "Search" | "/v1/jobs" | "ListJobs", "after") => {
+            json!({"pattern": "^([0-9a-fA-F]{2})+$"})
+        }
         ("MemberChange", "id" | "old" | "new" | "to") => decimal(),
         ("MemberChange", "ids") => json!({"items": string(decimal())}),
         ("TokenChange" | "CreateToken", "id") => json!({"pattern": "^[0-9a-fA-F]{16}$"}),

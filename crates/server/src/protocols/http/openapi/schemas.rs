@@ -37,6 +37,10 @@ fn add_dependencies(schemas: &mut Value) {
     let mut rules = vec![
         ("Acquire", has("timeout_ms", json!({"const": 0})), given("slots")),
         ("ChangeMembers", has("stale", json!({"const": true})), lacks("change")),
+        ("ListJobs", given("name"), lacks("prefix")),
+        ("Report", given("outcome"), given("ran_ms")),
+        ("Report", given("ran_ms"), given("outcome")),
+        ("Report", given("exit_code"), given("outcome")),
         ("Watch", given("name"), lacks("prefix")),
         ("CreateToken", role(&["unit", "app-admin"]), given("namespace")),
         ("CreateToken", given("lease"), role(&["unit"])),

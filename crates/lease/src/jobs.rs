@@ -1,0 +1,227 @@
+//! The reports of scheduled jobs: who ran which occurrence, when, and how it ended.
+//!
+//! A *job* is a lease name, and an *attempt* is one run under a grant of that lease. The runner
+//! reports an attempt when it starts, and again when it ends. Reports are for display only: no rule
+//! reads them, and their times come from the runner's wall clock. They are kept apart from the
+//! records, so that they outlast the job's markers and the history (docs/adr/0029).
+//!
+//! * The first reported end of an attempt stays, so reports may repeat or arrive out of order.
+//! * A job keeps its newest [`JOB_ATTEMPTS_MAX`] attempts, and its last success.
+//! * A namespace keeps the [`JOBS_MAX`] jobs that ran last.
+
+use std::collections::BTreeMap;
+use std::ops::Bound::{Excluded, Included, Unbounded};
+use std::sync::Arc;
+
+use crate::error::broken;
+use crate::record::{Lease, Slot};
+use crate::{
+    Filter, Holder, JOB_ATTEMPTS_MAX, JOBS_MAX, Key, NAMESPACES_MAX, Name, Namespace, Outcome, Refusal,
+    Resource, Table, Token,
+};
+
+/// What separates a job's name from an occurrence's key in the name of a marker.
+pub const MARKER_INFIX: &str = "/for/";
+
+/// What a runner reports about an attempt.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Report {
+    /// The occurrence's key.
+    pub occurrence: Name,
+    /// When the attempt started, in Unix milliseconds.
+    pub started_at_ms: u64,
+    /// How it ended. `None` in the report of its start.
+    pub end: Option<AttemptEnd>,
+}
+
+/// How an attempt ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct AttemptEnd {
+    /// Whether it succeeded.
+    pub outcome: AttemptOutcome,
+    /// How long it ran.
+    pub ran_ms: u64,
+    /// The command's exit code, if it has one.
+    pub exit_code: Option<u8>,
+}
+
+/// Whether an attempt succeeded.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AttemptOutcome {
+    /// It finished its work.
+    Succeeded,
+    /// It ended by itself, with an error.
+    Failed,
+    /// It was stopped or interrupted.
+    Terminated,
+}
+
+impl AttemptOutcome {
+    /// All outcomes. The position of each is its stored number.
+    pub const KNOWN: &[AttemptOutcome] =
+        &[AttemptOutcome::Succeeded, AttemptOutcome::Failed, AttemptOutcome::Terminated];
+
+    /// The outcome's name in the API.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            AttemptOutcome::Succeeded => "succeeded",
+            AttemptOutcome::Failed => "failed",
+            AttemptOutcome::Terminated => "terminated",
+        }
+    }
+}
+
+/// One run of a job.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Attempt {
+    /// The token of the grant under which it ran. It identifies and orders the attempts.
+    pub token: Token,
+    /// The holder of that grant.
+    pub holder: Holder,
+    /// The runner's last report.
+    pub report: Report,
+}
+
+impl Attempt {
+    /// Whether its runner has reported a success.
+    pub fn has_succeeded(&self) -> bool {
+        self.report.end.is_some_and(|end| end.outcome == AttemptOutcome::Succeeded)
+    }
+}
+
+/// The retained attempts of one job.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Job {
+    /// Newest first, and never empty. An item beyond [`JOB_ATTEMPTS_MAX`] is the last success.
+    pub(crate) attempts: Vec<Attempt>,
+}
+
+impl Job {
+    /// The most recent attempts, newest first.
+    pub fn recent(&self) -> &[Attempt] {
+        &self.attempts[..self.attempts.len().min(JOB_ATTEMPTS_MAX)]
+    }
+
+    /// The newest attempt that succeeded, however many have failed since.
+    pub fn last_success(&self) -> Option<&Attempt> {
+        self.attempts.iter().find(|attempt| attempt.has_succeeded())
+    }
+
+    pub(crate) fn add(&mut self, attempt: Attempt) {
+        match self.attempts.binary_search_by(|present| attempt.token.cmp(&present.token)) {
+            Ok(at) if self.attempts[at].report.end.is_some() => {}
+            Ok(at) => self.attempts[at] = attempt,
+            Err(at) => self.attempts.insert(at, attempt),
+        }
+        let oldest = self.recent().last().map(|attempt| attempt.token);
+        let success = self.last_success().map(|attempt| attempt.token);
+        self.attempts.retain(|attempt| Some(attempt.token) >= oldest || Some(attempt.token) == success);
+    }
+
+    fn newest_token(&self) -> Option<Token> {
+        self.attempts.first().map(|attempt| attempt.token)
+    }
+}
+
+type NamespaceJobs = BTreeMap<Name, Arc<Job>>;
+
+/// The reports of all jobs. A clone is cheap, and does not change with the original.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Jobs(Arc<BTreeMap<Namespace, Arc<NamespaceJobs>>>);
+
+impl Jobs {
+    /// The job with this name, if it has reports.
+    pub fn get(&self, namespace: &Namespace, name: &str) -> Option<&Arc<Job>> {
+        self.0.get(namespace)?.get(name)
+    }
+
+    /// All jobs, in key order.
+    pub fn iter(&self) -> impl Iterator<Item = (&Namespace, &Name, &Job)> {
+        self.0.iter().flat_map(|(space, jobs)| jobs.iter().map(move |(name, job)| (space, name, &**job)))
+    }
+
+    /// The jobs after `after` whose keys match `filter`, in key order.
+    pub fn list<'a>(
+        &'a self,
+        filter: &'a Filter,
+        after: Option<&'a Key>,
+    ) -> impl Iterator<Item = (Key, Arc<Job>)> + 'a {
+        let prefix = filter.prefix.as_deref().unwrap_or_default();
+        let spaces = self.0.iter().filter(move |(namespace, _)| {
+            filter.namespace.as_ref().is_none_or(|wanted| wanted == *namespace)
+                && after.is_none_or(|after| after.namespace <= **namespace)
+        });
+        spaces.flat_map(move |(namespace, jobs)| {
+            let after = after.filter(|key| key.namespace == *namespace && key.name.as_str() >= prefix);
+            let start = after.map_or(Included(prefix), |key| Excluded(key.name.as_str()));
+            jobs.range::<str, _>((start, Unbounded))
+                .take_while(move |(name, _)| name.as_str().starts_with(prefix))
+                .filter(|(name, _)| filter.has_root_of(name.as_str()))
+                .map(|(name, job)| {
+                    (Key { namespace: namespace.clone(), name: name.clone() }, Arc::clone(job))
+                })
+        })
+    }
+
+    pub(crate) fn has_room_for(&self, namespace: &Namespace) -> bool {
+        self.0.len() < NAMESPACES_MAX || self.0.contains_key(namespace)
+    }
+
+    pub(crate) fn count_in(&self, namespace: &Namespace) -> usize {
+        self.0.get(namespace).map_or(0, |jobs| jobs.len())
+    }
+
+    pub(crate) fn add(&mut self, key: Key, attempt: Attempt) {
+        let jobs = Arc::make_mut(Arc::make_mut(&mut self.0).entry(key.namespace).or_default());
+        Arc::make_mut(jobs.entry(key.name).or_default()).add(attempt);
+        if jobs.len() > JOBS_MAX
+            && let Some(idlest) = jobs.iter().min_by_key(|(_, job)| job.newest_token()).map(|it| it.0.clone())
+        {
+            jobs.remove(&idlest);
+        }
+    }
+
+    pub(crate) fn forget(&mut self, key: &Key) {
+        let spaces = Arc::make_mut(&mut self.0);
+        let Some(jobs) = spaces.get_mut(&key.namespace) else { return };
+        Arc::make_mut(jobs).remove(&key.name);
+        if jobs.is_empty() {
+            spaces.remove(&key.namespace);
+        }
+    }
+}
+
+impl Table {
+    /// The reports of all jobs.
+    pub fn jobs(&self) -> &Jobs {
+        &self.jobs
+    }
+
+    /// A report needs a grant that is live, or whose end is retained.
+    pub(crate) fn validate_report(&self, lease: Option<&Lease>, token: Token) -> Result<(), Refusal> {
+        let Some(lease) = lease.filter(|lease| self.holder_of(lease, token).is_some()) else {
+            return Err(self.unknown_token(token));
+        };
+        if self.jobs.has_room_for(&self.spaces.get(lease.space).namespace) {
+            Ok(())
+        } else {
+            Err(Refusal::Full { what: Resource::Namespaces, limit: NAMESPACES_MAX as u64 })
+        }
+    }
+
+    pub(crate) fn report(&mut self, slot: Slot, token: Token, report: &Report) -> Outcome {
+        let Some(holder) = self.holder_of(self.lease(slot), token) else {
+            broken("a validated report has no grant")
+        };
+        let key = self.key(slot);
+        self.jobs.add(key, Attempt { token, holder, report: report.clone() });
+        Outcome::Done
+    }
+
+    fn holder_of(&self, lease: &Lease, token: Token) -> Option<Holder> {
+        match &lease.grant {
+            Some(grant) if grant.token == token => Some(Holder::unchecked(lease.holder())),
+            _ => self.end_of(lease, token).map(|end| end.holder.clone()),
+        }
+    }
+}

@@ -1,0 +1,35 @@
+//! The reference model's rules of cluster version 6.
+
+use lease::*;
+
+use super::Twin;
+
+impl Twin {
+    pub(super) fn report(&mut self, token: Token, report: &Report) -> Result<Outcome, Refusal> {
+        self.require(6)?;
+        let (key, holder) = match self.live_grant(token) {
+            Ok(key) => (key.clone(), self.leases[&key].grant.clone().unwrap().holder),
+            Err(_) => {
+                self.end_of(token).map(|(key, end)| (key, end.holder)).ok_or(self.unknown_token(token))?
+            }
+        };
+        let attempts = self.jobs.entry(key).or_default();
+        if attempts.get(&token).is_none_or(|attempt| attempt.report.end.is_none()) {
+            attempts.insert(token, Attempt { token, holder, report: report.clone() });
+        }
+        Ok(Outcome::Done)
+    }
+
+    pub(super) fn forget_job(&mut self, key: &Key) -> Result<Outcome, Refusal> {
+        self.require(6)?;
+        self.jobs.remove(key);
+        Ok(Outcome::Done)
+    }
+
+    pub(super) fn reset_remained(&mut self, key: &Key) {
+        if self.require(6).is_ok() {
+            let lease = self.leases.get_mut(key).unwrap();
+            lease.remained = self.now.until(lease.grant.as_ref().unwrap().deadline);
+        }
+    }
+}

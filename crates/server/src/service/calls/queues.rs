@@ -1,0 +1,161 @@
+//! Reads of queues. Only the leader has them, so a follower asks the leader.
+
+use api::wire::{
+    Code, Contention, GetQueue, GrantAge, HeldSlot, LeaseQueue, ListQueues, PoolQueue, Problem, QueueSummary,
+    QueuedWaiter,
+};
+use lease::{Filter, Key, POOL_SLOTS_MAX, Table, Time};
+use replica::{PoolView, QueueView, Unavailable, WaiterView};
+use serde::de::DeserializeOwned;
+
+use crate::identity::{Caller, Operation, Scope};
+use crate::metrics::QueryError;
+use crate::service::monitoring::peer_query::{PeerQuery, QueuesQuery, admit};
+use crate::service::replies::{page, unavailable};
+use crate::service::{Service, parse, rights};
+
+/// The most slots that are looked up under one hold of the table's lock.
+const LOOKUPS_MAX: u32 = 2 * POOL_SLOTS_MAX;
+
+impl Service {
+    /// The queue of a lease, and that of the pool with the same name.
+    pub(crate) async fn queue(&self, caller: &Caller, request: GetQueue) -> Result<LeaseQueue, Problem> {
+        let scope = Scope::Lease { namespace: &request.namespace, name: &request.name, holder: None };
+        let _permit = self.permit(caller, Operation::Get, scope)?;
+        validate(&request)?;
+        self.at_leader(&PeerQuery::Queue(request.clone()), || self.local_queue(&request)).await
+    }
+
+    /// The leases and pools that have waiters, as far as the caller may list them.
+    pub(crate) async fn queues(&self, caller: &Caller, request: ListQueues) -> Result<Contention, Problem> {
+        let namespace = caller.principal.narrowed(request.namespace);
+        let scope = rights::many(namespace.as_deref(), request.prefix.as_deref());
+        let _permit = self.permit(caller, Operation::List, scope)?;
+        let filter =
+            rights::visible(caller, parse::filter(namespace.as_deref(), request.prefix.as_deref(), None)?);
+        let limit = page::newest(request.limit)?;
+        let query = QueuesQuery { namespace, prefix: filter.prefix, roots: filter.roots, limit };
+        self.at_leader(&PeerQuery::Queues(query.clone()), || self.local_queues(query)).await
+    }
+
+    /// Returns the result of `local` if this member leads, and otherwise the leader's response to
+    /// `query`.
+    async fn at_leader<T: DeserializeOwned>(
+        &self,
+        query: &PeerQuery,
+        local: impl FnOnce() -> Result<T, Problem>,
+    ) -> Result<T, Problem> {
+        // The barrier applies the admission control of reads, and rules out a deposed leader.
+        self.barrier().await?;
+        let leader = self.status().leader.ok_or_else(no_leader)?;
+        if leader == self.welcome.member {
+            return local();
+        }
+        let _query = admit(&self.queue_reads)?;
+        self.query(leader, query).await.unwrap_or_else(|error| {
+            let code = if matches!(error, QueryError::Unsupported) { Code::NotFound } else { Code::NoLeader };
+            Err(Problem::new(code, format!("the queue is at the leader, member {leader}, but {error}")))
+        })
+    }
+
+    /// [`Service::queue`], if this member leads. The caller must have been authorized.
+    pub(crate) fn local_queue(&self, request: &GetQueue) -> Result<LeaseQueue, Problem> {
+        let (key, limit) = validate(request)?;
+        if !self.status().leads {
+            return Err(no_leader());
+        }
+        let (waiters, total) = self.backend.waiters(&key, limit);
+        let pool_view = self.backend.pool_queue(&key, limit);
+        let (mut grant, mut held, mut now) = (None, Vec::new(), Time::ZERO);
+        self.backend.peek(&mut |table, at| {
+            now = at.now;
+            grant = self.legacy.keys.get(table, &key).and_then(|lease| lease.grant);
+            if pool_view.is_some() || held_slots(table, &key, 1).next().is_some() {
+                held = held_slots(table, &key, POOL_SLOTS_MAX).collect();
+            }
+        });
+        let grant = grant.and_then(|grant| {
+            let (age, exact) = match grant.since {
+                Some(since) => (since.until(now), true),
+                None => self.backend.grant_age(grant.token).map(|known| (known.age, known.is_exact))?,
+            };
+            Some(GrantAge { token: grant.token.as_u64(), held_for_ms: age.as_millis(), exact })
+        });
+        let waiters_of = |waiters: &[WaiterView]| waiters.iter().map(|it| waiter_of(it, now)).collect();
+        let pool = match pool_view {
+            Some(PoolView { slots, waiters, total }) => Some(PoolQueue {
+                slots: Some(slots),
+                held,
+                waiters: waiters_of(&waiters),
+                total: total as u64,
+            }),
+            None => (!held.is_empty()).then(|| PoolQueue { held, ..PoolQueue::default() }),
+        };
+        Ok(LeaseQueue { waiters: waiters_of(&waiters), total: total as u64, grant, pool })
+    }
+
+    /// [`Service::queues`], if this member leads. The caller must have been authorized.
+    pub(crate) fn local_queues(&self, query: QueuesQuery) -> Result<Contention, Problem> {
+        let QueuesQuery { namespace, prefix, roots, limit } = query;
+        let filter = Filter { roots, ..parse::filter(namespace.as_deref(), prefix.as_deref(), None)? };
+        if !self.status().leads {
+            return Err(no_leader());
+        }
+        let found = self.backend.contention(&filter, limit);
+        let mut queues = Vec::new();
+        while queues.len() < found.queues.len() {
+            let mut lookups = 0;
+            self.backend.peek(&mut |table, at| {
+                while let Some(view) = found.queues.get(queues.len()).filter(|_| lookups < LOOKUPS_MAX) {
+                    lookups += view.slots.unwrap_or(1);
+                    queues.push(self.summary(table, view, at.now));
+                }
+            });
+        }
+        Ok(Contention { queues, total: found.total as u64, truncated: found.is_truncated })
+    }
+
+    fn summary(&self, table: &Table, view: &QueueView, now: Time) -> QueueSummary {
+        let (held, holder) = match view.slots {
+            Some(slots) => (held_slots(table, &view.key, slots).count() as u64, None),
+            None => {
+                let grant = self.legacy.keys.get(table, &view.key).and_then(|lease| lease.grant);
+                (u64::from(grant.is_some()), grant.map(|grant| grant.holder.as_str().to_owned()))
+            }
+        };
+        QueueSummary {
+            namespace: view.key.namespace.as_str().to_owned(),
+            name: view.key.name.as_str().to_owned(),
+            slots: view.slots,
+            held,
+            holder,
+            waiters: view.waiters as u64,
+            first: waiter_of(&view.first, now),
+        }
+    }
+}
+
+/// The held ones among the first `slots` slots of `pool`.
+fn held_slots<'a>(table: &'a Table, pool: &'a Key, slots: u32) -> impl Iterator<Item = HeldSlot> + 'a {
+    (0..slots).filter_map(|slot| {
+        let grant = table.get(&pool.pool_slot(slot)?)?.grant?;
+        Some(HeldSlot { slot, holder: grant.holder.as_str().to_owned(), token: grant.token.as_u64() })
+    })
+}
+
+fn waiter_of(waiter: &WaiterView, now: Time) -> QueuedWaiter {
+    QueuedWaiter {
+        holder: waiter.holder.as_str().to_owned(),
+        connected: waiter.live,
+        waited_ms: waiter.arrival.map(|arrival| arrival.at.until(now).as_millis()),
+        exact: waiter.arrival.map(|arrival| arrival.is_exact),
+    }
+}
+
+fn validate(request: &GetQueue) -> Result<(Key, usize), Problem> {
+    Ok((parse::key(&request.namespace, &request.name)?, page::newest(request.limit)?))
+}
+
+fn no_leader() -> Problem {
+    unavailable::unavailable(Unavailable::NoLeader, rand::random())
+}
