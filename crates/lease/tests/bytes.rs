@@ -8,7 +8,7 @@ use proptest::sample::Index;
 use proptest::test_runner::Config;
 use proptest::{option, proptest};
 
-use crate::snapshot_bytes::{apply, claimed, sections, upgrade};
+use crate::snapshot_bytes::{apply, claimed, rich, sections, thaw, upgrade};
 
 fn text<T: 'static + std::fmt::Debug>(parse: fn(&str) -> Result<T, InvalidName>) -> BoxedStrategy<T> {
     proptest::string::string_regex("[a-zä-ü0-9/-]{1,12}")

@@ -33,7 +33,7 @@ pub(crate) fn upgrade(version: u64, to: u32) -> Command {
 }
 
 /// A table with one of everything that a snapshot can hold.
-fn rich() -> Table {
+pub(crate) fn rich() -> Table {
     let mut table = Table::new(3);
     let limits = NamespaceSettings {
         cooldown: Ttl::from_millis(60_000),
