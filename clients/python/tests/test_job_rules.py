@@ -20,6 +20,7 @@ RELEASED = {"token": str(MARKER_TOKEN), "holder": "h", "why": "released", "ago_m
 
 class JobRules(unittest.IsolatedAsyncioTestCase):
     async def asyncSetUp(self) -> None:
+        asyncio.get_running_loop().set_debug(False)
         self.member = Member()
         self.member.welcome["cluster_version_max"] = 6
         self.session = await self.enterAsyncContext(session_with(self.member))
