@@ -46,20 +46,22 @@ fn cases() -> Vec<Case> {
         cluster("members", ("GET /depengine", None), None),
         cluster("members", ("GET /metrics", None), None),
         cluster("members", ("GET /v1/status", None), None),
+        cluster("members", ("GET /v1/status/recent", None), None),
         cluster("members", ("GET /v1/diagnostics", None), None),
         cluster("usage", ("GET /v1/usage", None), None),
         cluster("list-all", ("GET /leases", None), None),
         cluster("change", (REVOKE, None), None),
     ]);
     for namespace in [None, Some("mine"), Some("theirs")] {
-        for verb in ["list", "count"] {
-            let path = if verb == "list" { "/v1/leases" } else { "/v1/count" };
+        for call in ["list", "count", "search", "queues", "jobs"] {
+            let verb = if call == "count" { call } else { "list" };
+            let path = format!("/v1/{}", if call == "list" { "leases" } else { call });
             let query = namespace.map_or(String::new(), |namespace| format!("?namespace={namespace}"));
             let mut body = json!({});
             if let Some(namespace) = namespace {
                 body["namespace"] = namespace.into();
             }
-            let (http, session) = ((format!("GET {path}{query}"), None), Some(json!({verb: body})));
+            let (http, session) = ((format!("GET {path}{query}"), None), Some(json!({call: body})));
             cases.push(Case { verb, namespace, name: None, holder: None, http, session });
         }
     }
