@@ -48,8 +48,11 @@ class Cluster:
         """The job's reports, once none of its attempts counts as running."""
 
         def ended() -> Json | None:
-            [job] = self._read(f"jobs?name={name}")["jobs"]
-            return None if any(run["state"] == "running" for run in job["attempts"]) else job
+            jobs: list[Json] = self._read(f"jobs?name={name}")["jobs"]
+            assert jobs, f"the cluster has no reports of {name}"
+            return (
+                None if any(run["state"] == "running" for run in jobs[0]["attempts"]) else jobs[0]
+            )
 
         return wait_for("the last attempt to end", ended)
 

@@ -6,6 +6,7 @@ The rig sets JOB_FOLDER, JOB_CALLER (a number) and JOB_DUE (the occurrence that 
 import fcntl
 import json
 import os
+import select
 import signal
 import sys
 import time
@@ -41,7 +42,8 @@ def main() -> None:
     )
     order = FOLDER / f"{CALLER}.order"
     while not order.is_symlink():
-        time.sleep(0.05)
+        # libfaketime shifts the absolute deadline of `time.sleep`, although it is monotonic.
+        select.select([], [], [], 0.05)
     code = int(os.readlink(order))
     record(code=code, ran_ms=int((time.monotonic() - began) * 1_000))
     if code > 128:

@@ -122,6 +122,8 @@ def overrun(schedule: Schedule, day: date) -> None:
     period, machine = timedelta(seconds=15), schedule.machines.all[1]
     for due in (at(day), at(day) + period):
         for _ in range(2):
+            # On a busy machine, the previous steps can take the rest of the period.
+            schedule.machines.set(machine, due)
             schedule.call(machine, due, due.strftime("%Y-%m-%dT%H:%M:%SZ"))
         if due == at(day):
             time.sleep(period.total_seconds())
