@@ -3,7 +3,16 @@ import { readFileSync } from "node:fs";
 import openapiTS, { astToString } from "openapi-typescript";
 import ts from "typescript";
 
-const REQUESTS = ["Acquire", "Claim", "ClaimAll", "Extend", "Release", "Revoke", "Transfer"];
+const REQUESTS = [
+  "Acquire",
+  "Claim",
+  "ClaimAll",
+  "Extend",
+  "Release",
+  "Report",
+  "Revoke",
+  "Transfer",
+];
 const RESPONSES = [
   "Checked",
   "Ends",

@@ -15,10 +15,10 @@ import {
 } from "./limits.js";
 import type { Terms } from "./options.js";
 import type { Session } from "./session.js";
-import type { Command, Grant, Report, Schemas } from "./wire.js";
+import type { Command, Grant, Schemas } from "./wire.js";
 
 type GrantId = Pick<Grant, "name" | "token">;
-type RunFields = Omit<Report, keyof GrantId | "namespace" | "instance">;
+type RunFields = Omit<Schemas["Report"], keyof GrantId | "namespace" | "instance">;
 
 export type ExtendOptions = { value?: string } & Pick<Request, "isKeepAlive">;
 

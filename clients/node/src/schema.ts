@@ -367,6 +367,18 @@ export interface components {
             /** @description The value that the holder has set. */
             value?: string;
         };
+        /** @description A slot and its holder. */
+        HeldSlot: {
+            /** @description The holder. */
+            holder: string;
+            /**
+             * Format: int32
+             * @description The slot's number.
+             */
+            slot: number;
+            /** @description The grant's token. */
+            token: bigint;
+        };
         /** @description One lease, as returned by get and list. */
         Lease: {
             /** @description The cooldown, if one is in effect. */
@@ -396,6 +408,8 @@ export interface components {
         LeaseQueue: {
             /** @description The age of the current grant. Absent if the lease is free, or the leader cannot tell. */
             grant?: components["schemas"]["GrantAge"];
+            /** @description The pool of the same name, if it has waiters or its slot 0 is held. */
+            pool?: components["schemas"]["PoolQueue"];
             /**
              * Format: int64
              * @description The number of all waiters.
@@ -421,6 +435,23 @@ export interface components {
             entity: string;
             /** @description The operator's reason. */
             why: string;
+        };
+        /** @description The slots and the queue of a pool. */
+        PoolQueue: {
+            /** @description The slots that are held, in order. */
+            held: components["schemas"]["HeldSlot"][];
+            /**
+             * Format: int32
+             * @description The largest size that a waiter has requested. Without waiters, the size is unknown.
+             */
+            slots?: number;
+            /**
+             * Format: int64
+             * @description The number of all waiters.
+             */
+            total: number;
+            /** @description The first waiters, in the order in which they get a slot. */
+            waiters: components["schemas"]["QueuedWaiter"][];
         };
         /** @description An error response. */
         Problem: {
@@ -466,8 +497,15 @@ export interface components {
         QueuedWaiter: {
             /** @description If false, the waiter is skipped. It keeps its position if it reconnects soon. */
             connected: boolean;
+            /** @description If false, it already waited under an earlier leader, and `waited_ms` is a lower bound. */
+            exact?: boolean;
             /** @description The waiting holder. */
             holder: string;
+            /**
+             * Format: int64
+             * @description How long it has waited, on the lease clock. Absent if the leader cannot tell.
+             */
+            waited_ms?: number;
         };
         /** @description End a grant, so that the lease can be granted again. */
         Release: {
@@ -500,6 +538,44 @@ export interface components {
              * @description The token of the grant that ended.
              * @example 41
              */
+            token: bigint;
+        };
+        /** @description Report the start or the end of an attempt to run a job. Idempotent: the first reported end stays. */
+        Report: {
+            /**
+             * Format: int64
+             * @description The request timeout in milliseconds: 1 to 60,000. Default 5,000.
+             */
+            deadline_ms?: number | null;
+            /**
+             * Format: int64
+             * @description The command's exit code.
+             */
+            exit_code?: number | null;
+            /** @description The instance that claimed the lease. Only an operator or an app-admin may omit it. */
+            instance?: bigint;
+            /** @description The job's name: that of the lease under which it runs, not that of its marker. */
+            name: string;
+            /** @description The job's namespace. */
+            namespace?: string;
+            /** @description The occurrence's key, 1 to 256 bytes. */
+            occurrence: string;
+            /**
+             * @description `succeeded`, `failed` or `terminated`. Omit it in the report of a start.
+             * @enum {string|null}
+             */
+            outcome?: "succeeded" | "failed" | "terminated" | null;
+            /**
+             * Format: int64
+             * @description How long it ran. Required with `outcome`.
+             */
+            ran_ms?: number | null;
+            /**
+             * Format: int64
+             * @description When the attempt started on the runner's wall clock, in Unix milliseconds.
+             */
+            started_at_ms: number;
+            /** @description The token of that lease's grant, which may have ended recently. */
             token: bigint;
         };
         /** @description Revoke a grant, as an operator. The grant can no longer be extended, and ends at its deadline. */

@@ -12,20 +12,13 @@ export type LeaseState = Schemas["Lease"];
 export type LeaseEvent = Schemas["Event"];
 export type Grant = Schemas["Grant"];
 
-export type Report = Pick<Schemas["Release"], "namespace" | "name" | "token" | "instance"> & {
-  occurrence: string;
-  started_at_ms: number;
-  ran_ms?: number;
-  outcome?: string;
-};
-
 /** A call that changes state. */
 export type Command =
   | { path: "/v1/claim"; body: Schemas["Claim"] | Schemas["ClaimAll"] }
   | { path: "/v1/acquire"; body: Schemas["Acquire"] }
   | { path: "/v1/extend"; body: Schemas["Extend"] }
   | { path: "/v1/release"; body: Schemas["Release"] }
-  | { path: "/v1/report"; body: Report }
+  | { path: "/v1/report"; body: Schemas["Report"] }
   | { path: "/v1/revoke"; body: Schemas["Revoke"] }
   | { path: "/v1/transfer"; body: Schemas["Transfer"] };
 
