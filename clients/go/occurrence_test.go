@@ -1,0 +1,156 @@
+package tenure_test
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"tenure"
+	"tenure/tenuretest"
+)
+
+var errBroken = errors.New("broken")
+
+func noJob(context.Context, *tenure.Lease, string) error     { return nil }
+func brokenJob(context.Context, *tenure.Lease, string) error { return errBroken }
+
+func TestOccurrenceRunsUntilOneRunSucceeds(t *testing.T) {
+	f := setUp(t)
+	failed, err := f.OnceFor(ctx, "a", "v1", brokenJob)
+	is(t, err, errBroken)
+	equal(t, failed, tenure.Occurrence{Key: "v1", Ran: true})
+	func() {
+		defer func() { equal(t, recover(), any(errBroken)) }()
+		_, _ = f.OnceFor(ctx, "a", "v1", func(context.Context, *tenure.Lease, string) error { panic(errBroken) }, longTTL)
+	}()
+	equal(t, f.isFree("a"), true)
+
+	job := func(working context.Context, _ *tenure.Lease, key string) error {
+		equal(t, must(f.Get(ctx, "a")).Held.Value, "x")
+		equal(t, must(f.Get(ctx, "a/for/"+key)).Held.Value, "")
+		for _, nested := range []string{key, "v2"} {
+			is(t, failure(f.OnceFor(working, "a", nested, noJob)), tenure.ErrInvalid)
+		}
+		return nil
+	}
+	equal(t, must(f.OnceFor(ctx, "a", "v1", job, longTTL, tenure.WithValue("x"), tenure.WithHolder("first"))).Ran, true)
+	done := must(f.OnceFor(ctx, "a", "v1", brokenJob))
+	equal(t, done, tenure.Occurrence{Key: "v1", DoneBy: "first", DoneAgo: done.DoneAgo})
+}
+
+func TestOccurrenceCountsFailuresButNotCancellations(t *testing.T) {
+	f := setUp(t)
+	interrupted, cancel := context.WithCancel(ctx)
+	defer cancel()
+	interrupt := func(ctx context.Context, _ *tenure.Lease, _ string) error { cancel(); return ctx.Err() }
+	is(t, failure(f.OnceFor(interrupted, "a", "k", interrupt, tenure.CountFailures())), context.Canceled)
+	is(t, failure(f.OnceFor(ctx, "a", "k", brokenJob, tenure.CountFailures())), errBroken)
+	equal(t, must(f.OnceFor(ctx, "a", "k", brokenJob)).Ran, false)
+}
+
+func TestJobOptionsAreCheckedWithoutACluster(t *testing.T) {
+	t.Parallel()
+	client := open(t, tenure.Config{Endpoints: []string{startGateway(t).address}})
+	noWait := tenure.WithTimeout(0)
+	for _, err := range []error{
+		failure(client.OnceEach(ctx, "a", tenure.Every(1500*time.Millisecond), noJob, noWait)),
+		failure(client.OnceEach(ctx, "a", tenure.Every(-time.Hour), noJob, noWait)),
+		failure(client.OnceEach(ctx, "a", tenure.Day, nil, noWait)),
+		failure(client.OnceFor(ctx, "a", "\xff", noJob, noWait)),
+		failure(client.OnceFor(ctx, "a", "k", noJob, tenure.WithSlots(2), noWait)),
+		failure(client.OnceFor(ctx, "a", "k", noJob, tenure.WithRemember(0), noWait)),
+		failure(client.Once(ctx, "a", time.Hour, noWork, tenure.AtMostOnce(), noWait)),
+	} {
+		is(t, err, tenure.ErrInvalid)
+	}
+}
+
+func TestLeaseOutlastsALostMarkerUntilTheJobReturns(t *testing.T) {
+	t.Parallel()
+	server := tenuretest.Start(t)
+	client := connect(t, tenure.Config{Endpoints: []string{server.Endpoint}, RequestTimeout: patience})
+	_, err := client.OnceFor(ctx, "a", "k", func(working context.Context, lease *tenure.Lease, _ string) error {
+		check(server.Lose("a/for/k"))
+		receive(t, working.Done())
+		receive(t, lease.Context().Done())
+		is(t, failure(client.Lock(ctx, "a", tenure.WithTimeout(500*time.Millisecond))), tenure.ErrLocked)
+		return nil
+	}, longTTL)
+	equal(t, as[*tenure.LostError](t, err).Name, "a/for/k")
+	equal(t, must(client.OnceFor(ctx, "a", "k", noJob, tenure.WithTimeout(patience))).Ran, true)
+}
+
+func TestCancelEndsTheWaitForTheRecordOfARun(t *testing.T) {
+	f := setUp(t)
+	g, proxy := startGateway(t), proxyTo(f.config.Endpoints[0])
+	g.target.Store(proxy)
+	config := f.config
+	config.Endpoints, config.RequestTimeout = []string{g.address}, 300*time.Millisecond
+	calling, cancel := context.WithCancel(ctx)
+	defer cancel()
+	client := open(t, config)
+	err := receive(t, async(func() error {
+		return failure(client.OnceFor(calling, "a", "k", func(context.Context, *tenure.Lease, string) error {
+			g.target.Store(nil)
+			cancel()
+			return nil
+		}, longTTL))
+	}))
+	is(t, err, tenure.ErrUnknown)
+
+	// The release continues in the background, and keeps its cooldown.
+	g.target.Store(proxy)
+	equal(t, must(f.OnceFor(ctx, "a", "k", noJob, tenure.WithTimeout(patience))).Ran, false)
+}
+
+func TestOnceOfAConnectedClientWaitsForTheCluster(t *testing.T) {
+	f := setUp(t)
+	g, proxy := startGateway(t), proxyTo(f.config.Endpoints[0])
+	g.target.Store(proxy)
+	client := connect(t, tenure.Config{Endpoints: []string{g.address}, Namespace: f.config.Namespace})
+	g.target.Store(nil)
+	before := g.requests.Load()
+	result := async(func() error { return failure(client.Once(ctx, "a", time.Hour, noWork)) })
+	until(t, func() bool { return g.requests.Load() > before })
+	is(t, failure(client.Get(ctx, "a")), tenure.ErrUnavailable) // This takes one request timeout.
+	g.target.Store(proxy)
+	check(receive(t, result))
+}
+
+func TestOnceBeginsAgainIfItsLeaseIsLostBeforeTheJob(t *testing.T) {
+	t.Parallel()
+	server := tenuretest.Start(t)
+	proxy := proxyTo(server.Endpoint)
+	var reads atomic.Int64
+	address := serve(t, "127.0.0.1:0", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasPrefix(r.URL.Path, "/v1/leases/") && reads.Add(1) == 1 {
+			check(server.Lose("a"))
+			<-r.Context().Done()
+			return
+		}
+		proxy.ServeHTTP(w, r)
+	}))
+	client := connect(t, tenure.Config{Endpoints: []string{address}, RequestTimeout: patience})
+	check(failure(client.Once(ctx, "a", time.Hour, noWork, longTTL)))
+}
+
+func TestQueueShowsAPool(t *testing.T) {
+	f := setUp(t)
+	one := tenure.WithSlots(1)
+	slot := must(f.Lock(ctx, "gpu", one, longTTL))
+	next := async(func() *tenure.Lease { return must(f.Lock(ctx, "gpu", one, tenure.WithHolder("next"))) })
+	var pool *tenure.Pool
+	until(t, func() bool {
+		pool = must(f.Queue(ctx, "gpu")).Pool
+		return pool.Total == 1 && pool.Waiters[0].Waited > 0
+	})
+	equal(t, pool.Slots, 1)
+	equal(t, pool.Held[0], tenure.HeldSlot{Holder: slot.Holder(), Token: slot.Token()})
+	equal(t, pool.Waiters[0].Holder, "next")
+	check(slot.Unlock(ctx))
+	receive(t, next)
+}

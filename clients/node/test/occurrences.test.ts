@@ -1,0 +1,107 @@
+// What the conformance suite cannot see of occurrences: results, options, signals and nesting.
+
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { after, describe, it } from "node:test";
+import {
+  type Job,
+  LeaseLostError,
+  RefusedError,
+  TenureError,
+  UsageError,
+  occurrenceKey,
+  open,
+} from "tenure-client";
+import { startServer } from "tenure-client/testing";
+import { startRelay } from "./network.js";
+import { BINARY, LONG, PATIENCE, start, testsOn, until } from "./servers.js";
+
+process.env.TENURE_BIN = BINARY;
+const servers = await start(1);
+const test = testsOn(servers);
+
+const KEY = { ...LONG, key: "k" };
+const succeed = (): void => {};
+const fail = (): Promise<never> => Promise.reject(new RangeError());
+
+describe("occurrences", { concurrency: true, timeout: PATIENCE }, () => {
+  after(() => servers[Symbol.asyncDispose]());
+
+  test("an occurrence runs until one run succeeds", async (client) => {
+    await assert.rejects(client.onceFor("a", KEY, fail), RangeError);
+    const job: Job<number> = async (_, key) => {
+      assert.equal((await client.get("a")).held?.value, "x");
+      assert.equal((await client.get(`a/for/${key}`)).held?.value, undefined);
+      await assert.rejects(client.onceFor("a", KEY, succeed), UsageError);
+      return 7;
+    };
+    const ran = await client.onceFor("a", { ...KEY, holder: "first", value: "x" }, job);
+    assert.deepEqual(ran, { ran: true, key: "k", result: 7 });
+    const done = await client.onceFor("a", KEY, fail);
+    assert(!done.ran && done.doneBy === "first" && done.doneAgoMs >= 0);
+  });
+
+  test("a failure can count, but an abort does not", async (client) => {
+    const options = { ...KEY, countFailures: true };
+    const abort = (): void => AbortSignal.abort().throwIfAborted();
+    await assert.rejects(client.onceFor("a", options, abort), DOMException);
+    await assert.rejects(client.onceFor("a", options, fail), RangeError);
+    assert.equal((await client.onceFor("a", KEY, fail)).ran, false);
+  });
+
+  test("wrong options start no job", async (client) => {
+    for (const options of [{}, { unit: 900 }, { unit: "15m" }, { unit: "day", key: "k" }])
+      await assert.rejects(client.onceEach("a", options as never, fail), UsageError);
+    for (const options of [{}, { key: 7 }, { key: "k", remember: 1000 }, { key: "k", slots: 2 }])
+      await assert.rejects(client.onceFor("a", options as never, fail), UsageError);
+    assert.throws(() => occurrenceKey("day", new Date(NaN)), UsageError);
+  });
+
+  it("every calendar unit has a key", () => {
+    const newYear = new Date(2027, 0, 1, 12);
+    assert.deepEqual(
+      (["day", "week", "month"] as const).map((unit) => occurrenceKey(unit, newYear)),
+      ["2027-01-01", "2026-W53", "2027-01"],
+    );
+  });
+
+  test("a cooldown of the job's own lease names its cause", async (client) => {
+    await client.once("a", { periodMs: 3_600_000 }, succeed);
+    const error = await client.onceFor("a", KEY, fail).catch((error: unknown) => error);
+    assert(error instanceof RefusedError && error.code === "cooldown");
+    assert.match(error.stack!, /--once-per/);
+  });
+
+  it("the lease outlasts a lost marker until the job returns", async () => {
+    await using server = await startServer({ requestTimeoutMs: PATIENCE });
+    const { client } = server;
+    const job: Job<void> = async ({ signal }) => {
+      await Promise.all([once(signal, "abort"), server.lose("a/for/k")]);
+      await assert.rejects(client.lock("a", { timeoutMs: 500 }), RefusedError);
+    };
+    const error = await client.onceFor("a", KEY, job).catch((error: unknown) => error);
+    assert(error instanceof LeaseLostError && error.leaseName === "a/for/k", String(error));
+    assert((await client.onceFor("a", KEY, succeed)).ran);
+  });
+
+  it("an abort ends the wait for the record of a run", async (context) => {
+    context.mock.method(process, "emitWarning", () => {});
+    const relay = await startRelay(context, "127.0.0.1", servers);
+    await using client = open({ endpoints: `127.0.0.1:${relay.port}`, requestTimeoutMs: 300 });
+    const caller = new AbortController();
+    const job = (): void => {
+      relay.close();
+      relay.cut();
+      caller.abort();
+    };
+    await assert.rejects(client.onceFor("a", { ...KEY, signal: caller.signal }, job), TenureError);
+  });
+
+  test("the queue shows a pool", async (client) => {
+    const { holder, token } = await client.lock("gpu", { ...LONG, slots: 1 });
+    client.lock("gpu", { slots: 1, holder: "next" }).catch(() => {});
+    await until(async () => ((await client.queue("gpu")).pool?.waiters[0]?.waited_ms ?? 0) > 0);
+    const { pool } = await client.queue("gpu");
+    assert.deepEqual([pool?.slots, pool?.held], [1, [{ slot: 0, holder, token }]]);
+  });
+});
