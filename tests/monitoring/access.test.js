@@ -1,5 +1,6 @@
 // Tokens and roles over TLS, and the responses at `/` to clients that are not browsers.
 
+/** @import { Page } from "playwright-core" */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
@@ -12,16 +13,21 @@ import {
   closeTabs,
   column,
   fact,
+  follow,
   open,
   shows,
   shutDown,
   signIn,
 } from "./support/browser.js";
 import { initCluster, startCluster, startDevMember } from "./support/cluster.js";
+import { runJob } from "./support/scene.js";
 
 const [member] = await startCluster(1);
 await member.claim("mysql", "mysql/0", { namespace: "shop" });
 await member.claim("other", "alice");
+
+/** @param {Page} page */
+const menu = (page) => page.getByRole("navigation", { name: "Main" }).getByRole("link");
 
 describe("access", () => {
   afterEach(closeTabs);
@@ -48,8 +54,9 @@ describe("access", () => {
   it("shows a reader its namespace without actions, until its token is revoked", async () => {
     const token = await member.createToken("guest", "reader", "--namespace", "shop");
     const page = await open(member, "", token);
-    await shows(page.getByRole("link"), ["Leases", "mysql"]);
-    await page.getByRole("link", { name: "mysql" }).click();
+    await shows(menu(page), ["Leases", "Jobs"]);
+    await shows(column(card(page, "Current leases"), "Name"), ["mysql"]);
+    await follow(page, "mysql");
     await shows(fact(page, "Holder"), ["mysql/0"]);
     await shows(page.getByRole("button"), ["Sign out"]);
     await member.cli("token", "revoke", token.split("-")[2]);
@@ -64,15 +71,31 @@ describe("access", () => {
       await member.createToken("mysql/1", "unit", "--namespace", "shop"),
     );
     await shows(fact(page, "Holder"), ["mysql/0"]);
+    await shows(page.getByRole("link"), ["Own lease"]);
+    const run = { namespace: "shop", holder: "mysql/0", startedAt: Date.now(), state: "failed" };
+    await runJob(member, "mysql/dump", run);
+    await page.goto(`${member.url}/#/lease?name=mysql/dump`);
+    await shows(column(card(page, "Runs"), "Outcome"), ["failed, exit 3"]);
   });
 
-  it("shows an app only its own leases", async () => {
+  it("shows an app only its own leases, queues and jobs", async () => {
     await member.claim("billing/leader", "pod-7", { namespace: "prod" });
     await member.claim("payroll", "pod-8", { namespace: "prod" });
+    for (const name of ["billing/leader", "payroll"]) {
+      await member.enqueue(name, "pod-9", { namespace: "prod" });
+      const run = { namespace: "prod", holder: "cron", startedAt: Date.now(), state: "succeeded" };
+      await runJob(member, `${name}/report`, run);
+    }
     const token = await member.createToken("billing", "app", "--namespace", "prod");
     const page = await open(member, "", token);
-    await shows(page.getByRole("link"), ["Leases", "billing/leader"]);
-    await page.getByRole("link", { name: "billing/leader" }).click();
+    await shows(column(card(page, "Current leases"), "Name"), ["billing/"]);
+    await follow(page, "Jobs");
+    await shows(column(card(page, "Last runs"), "Job"), ["billing/leader/report"]);
+    await page.goBack();
+    await follow(page, "1 waiting");
+    await follow(page, "All names");
+    await shows(column(card(page, "Contended leases"), "Name"), ["billing/leader"]);
+    await follow(page, "billing/leader");
     await shows(fact(page, "Holder"), ["pod-7"]);
   });
 

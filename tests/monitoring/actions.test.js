@@ -74,7 +74,7 @@ describe("actions", () => {
     await click(dialog, "Transfer");
     await shows(fact(page, "Holder"), ["carol"]);
     await shows(fact(page, "State"), ["held"]);
-    await shows(card(page, "Queue").getByRole("listitem"), ["bob"]);
+    await shows(card(page, "Queue").locator("bdi"), ["bob"]);
   });
 
   it("pins and unpins", async () => {

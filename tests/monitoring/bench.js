@@ -13,7 +13,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { Api } from "../../crates/server/dashboard/api.js";
 import { watch } from "../../crates/server/dashboard/events.js";
-import { readPage } from "../../crates/server/dashboard/listing.js";
+import { parseFilter } from "../../crates/server/dashboard/filters.js";
+import { readPage, readQueues } from "../../crates/server/dashboard/listing.js";
 import { keepFresh } from "../../crates/server/dashboard/live.js";
 import { TENURE, numbered, startDevCluster } from "./support/cluster.js";
 import { run, stopAll } from "./support/system.js";
@@ -72,15 +73,25 @@ async function streamClient(member, signal) {
 async function dashboardClient(member, signal) {
   const api = new Api(member.url);
   const overview = { refresh: async () => void (await api.get("v1/status")) };
+  const filter = parseFilter(new URLSearchParams());
+  const highlights = {
+    restMs: () => 5000,
+    async refresh() {
+      await api.get("v1/queues", { limit: 4 });
+      await api.get("v1/jobs", { limit: 200, attempts: 1 });
+      await api.get("v1/search", { state: "lost", limit: 200 });
+    },
+  };
   const list = {
     watch: { namespace },
     async refresh() {
       await api.get("v1/usage");
-      await readPage(api, {}, { sort: "", descending: false }, { offset: 0 });
-      await api.get("v1/history", { namespace, limit: 10 });
+      await readPage(api, filter, { offset: 0 });
+      await readQueues(api, filter);
+      await api.get("v1/history", { namespace, limit: 20 });
     },
   };
-  const counts = [overview, list].map(async (feed) => {
+  const counts = [overview, highlights, list].map(async (feed) => {
     let refreshes = 0;
     await keepFresh(api, feed, signal, (error) => (refreshes += Number(!error)));
     return refreshes;

@@ -10,6 +10,7 @@ import {
   closeTabs,
   column,
   fact,
+  follow,
   newTab,
   open,
   shows,
@@ -34,7 +35,7 @@ describe("leases", () => {
       const original = setTimeout;
       window.setTimeout = (callback, ms) => (ms > 1000 ? 0 : original(callback, ms));
     }`);
-    await page.goto(`${member.url}/#/leases`);
+    await page.goto(`${member.url}/#/leases?prefix=live/`);
     await shows(card(page, "Current leases"), /No leases/);
     const claims = numbered("live/", 3);
     for (const [index, name] of claims.entries()) {
@@ -54,18 +55,17 @@ describe("leases", () => {
     await shows(card(page, "Recently ended").getByRole("row"), /brief.*alice.*expired/);
   });
 
-  it("searches by prefix, holder and namespace, and keeps the search in the address", async () => {
+  it("searches by prefix, text, holder and namespace, and keeps the search in the address", async () => {
     await member.claim("db/a", "alice");
     await member.claim("db/b", "bob");
     await member.claim("db/c", "bob", { namespace: "team/x" });
     await member.claim("web", "bob");
-    const page = await open(member, "leases");
-    await page.getByLabel("Name starts with").fill("db/");
-    await click(page, "Search");
-    await shows(names(page), ["db/a", "db/b", "db/c"]);
-    await page.getByLabel("Holder is").fill("bob");
-    await click(page, "Search");
+    await member.claim("db/d", "bobby");
+    const page = await open(member, "leases?prefix=db/&holder=bob");
     await shows(names(page), ["db/b", "db/c"]);
+    await page.getByLabel("Name or holder contains").fill("OB");
+    await click(page, "Search");
+    await shows(names(page), ["db/b", "db/d", "db/c"]);
     await page.getByRole("combobox").selectOption("team/x");
     await shows(names(page), ["db/c"]);
     await page.getByRole("link", { name: "db/c" }).click();
@@ -82,16 +82,31 @@ describe("leases", () => {
     await opened;
     let reads = 0;
     const started = performance.now();
-    page.on("request", (request) => (reads += Number(request.url().includes("/v1/leases"))));
+    page.on("request", (request) => (reads += Number(request.url().includes("/v1/search"))));
     const closed = page.waitForEvent("requestfailed", (request) =>
       request.url().includes("/v1/watch"),
     );
     await Promise.all([closed, flooded.claimAll(numbered("n", 20_001))]);
-    await shows(card(page, "Current leases"), /20,001 held/);
+    await shows(card(page, "Current leases"), /20,001 leases/);
     assert.ok(reads <= 3 + (performance.now() - started) / 500, `${reads} reads`);
-    await page.getByLabel("Holder is").fill("worker");
-    await click(page, "Search");
-    await shows(page.getByRole("main"), /does not update itself/);
+    await shows(page.getByRole("main"), /the list updates every/);
+  });
+
+  it("does not repeat the search of a large table, until the user asks", async () => {
+    const page = await newTab();
+    await page.clock.install();
+    // The page learns the table's size from this response.
+    const usage = { namespaces: [{ namespace: "default", held: 1_000_000 }] };
+    await page.route("**/v1/usage", (route) => route.fulfill({ json: usage }));
+    await page.goto(`${member.url}/#/leases?prefix=large/`);
+    await shows(page.getByRole("main"), /updates every 1 min 40 s/);
+    let reads = 0;
+    page.on("request", (request) => (reads += Number(request.url().includes("/v1/usage"))));
+    await member.claim("large/a", "alice");
+    await page.clock.runFor(20_000);
+    await click(page, "Update");
+    await shows(names(page), ["large/a"]);
+    assert.equal(reads, 1);
   });
 
   it("pages and sorts", async () => {
@@ -108,10 +123,11 @@ describe("leases", () => {
     await click(page, "Previous");
     await shows(names(page), all.slice(0, 50));
     await click(page, "TTL");
-    await shows(names(page), all.slice(950, 1000).reverse());
+    const batch = (await member.call("/v1/search?namespace=many&limit=1000")).rows.length;
+    await shows(names(page), all.slice(batch - 50, batch).reverse());
     await shows(page.getByRole("main"), /Sorted only within/);
     await click(page, "Next");
-    await shows(names(page), all.slice(900, 950).reverse());
+    await shows(names(page), all.slice(batch - 100, batch - 50).reverse());
     await click(page, "TTL");
     await shows(names(page), all.slice(0, 50));
   });
@@ -130,7 +146,10 @@ describe("leases", () => {
     await shows(fact(page, "Holder"), ["dave"]);
     await shows(fact(page, "Held for"), /\d m?s/);
     await shows(fact(page, "Time left"), /^5\d min/);
-    await shows(card(page, "Queue").getByRole("listitem"), ["zoe", "erin"]);
+    await shows(
+      card(page, "Queue").getByRole("listitem"),
+      /^zoe waiting for \d.*\nerin waiting for \d.*$/,
+    );
     await shows(column(card(page, "History"), "Holder"), ["carol", "bob", "alice"]);
     await shows(column(card(page, "History"), "Reason"), /^expired.*\nrevoked bad disk\nreleased/);
   });
@@ -140,10 +159,12 @@ describe("leases", () => {
     for (const text of texts) {
       const claim = () => member.claim(text, text, { namespace: "<b>", value: text });
       await member.call("/v1/revoke", { ...(await claim()), now: true, why: text });
-      await claim();
+      const grant = await claim();
+      await member.call("/v1/report", { ...grant, occurrence: text, started_at_ms: Date.now() });
+      await member.enqueue(text, text, { namespace: "<b>" });
       await member.call("/v1/pin", { namespace: "<b>", name: text, entity: text, why: text });
     }
-    const page = await open(member, "leases?namespace=<b>");
+    const page = await open(member, "leases?namespace=<b>&flat");
     await shows(names(page), texts);
     await assertAccessible(page);
     for (const text of texts) {
@@ -158,6 +179,16 @@ describe("leases", () => {
       }
       await page.goBack();
     }
+    await follow(page, "Contended");
+    await shows(column(card(page, "Contended leases"), "First waiter"), texts);
+    await assertAccessible(page);
+    await follow(page, "Jobs");
+    await shows(column(card(page, "Last runs"), "Occurrence"), texts);
+    await assertAccessible(page);
+    await follow(page, "Overview");
+    for (const title of ["Longest waits", "Jobs", "Recently lost"])
+      await shows(card(page, title), /<script>alert\(1\)<\/script> in <b>/);
+    await assertAccessible(page);
     await assert.rejects(page.evaluate("document.body.innerHTML = '<b>'"), /TrustedHTML/);
   });
 

@@ -8,13 +8,20 @@ import {
   closeTabs,
   column,
   fact,
+  follow,
+  newTab,
   open,
   shows,
   shutDown,
 } from "./support/browser.js";
-import { startDevCluster, startDevMember } from "./support/cluster.js";
+import { startDevCluster, startDevMember, startOldCluster } from "./support/cluster.js";
 import { startPostgres } from "./support/postgres.js";
 import { eventually } from "./support/system.js";
+
+// Starts before the other tests, so that it has samples when it is needed.
+const early = await startDevMember();
+await early.claim("taken", "alice");
+await assert.rejects(early.claim("taken", "bob"));
 
 describe("overview", () => {
   afterEach(closeTabs);
@@ -39,8 +46,40 @@ describe("overview", () => {
     await assertAccessible(page);
     await second.kill();
     await shows(fact(page, "Leader"), ["none"]);
-    await page.getByRole("link", { name: "Leases" }).click();
-    await shows(page.getByRole("main"), /out of date.*busy/);
+    await follow(page, "Leases");
+    await shows(page.getByRole("main"), /out of date.*busy.*waiters are unknown/);
+  });
+
+  it("has a past when it opens, and counts no ordinary refusal as a rejection", async () => {
+    await eventually(async () => {
+      await assert.rejects(early.claim("taken", "bob"));
+      const [{ samples }] = (await early.call("/v1/status/recent")).members;
+      assert.ok(samples.at(-1).rejections.held > (samples.at(-2).rejections.held ?? 0));
+    });
+    const page = await newTab();
+    // With one status only, the page cannot compute a rate by itself.
+    await page.clock.install();
+    await page.clock.pauseAt(Date.now() + 3_600_000);
+    await page.goto(early.url);
+    await shows(card(page, "Rates"), /Rejections 0\/s/);
+    await shows(card(page, "Rejections"), /None/);
+    await shows(fact(card(page, "Ordinary refusals"), "held"), /^[1-9]/);
+  });
+
+  it("works below cluster version 6, without causing rejections", async () => {
+    const old = await startOldCluster(5);
+    const page = await open(old, "");
+    await shows(card(page, "Jobs"), /need cluster version 6/);
+    await follow(page, "Jobs");
+    await shows(page.getByRole("main"), /^Jobs.*need cluster version 6/);
+    await follow(page, "Leases");
+    await follow(page, "db/");
+    await follow(page, "db/primary");
+    await shows(card(page, "Queue"), /No waiters/);
+    assert.ok(!(await old.status()).members[0].report?.rejections.version);
+    await old.call("/v1/upgrade", {});
+    await follow(page, "Jobs");
+    await shows(card(page, "Last runs"), /No job has reported/);
   });
 
   it("shows servers on PostgreSQL with their long ids and tokens, and no disk", async (test) => {

@@ -2,8 +2,18 @@
 
 /** @import { Page } from "playwright-core" */
 import { setTimeout as sleep } from "node:timers/promises";
-import { DESKTOP, PHONE, card, closeTabs, open, shutDown } from "./support/browser.js";
+import {
+  DESKTOP,
+  PHONE,
+  card,
+  closeTabs,
+  follow,
+  open,
+  shows,
+  shutDown,
+} from "./support/browser.js";
 import { startCluster } from "./support/cluster.js";
+import { populate } from "./support/scene.js";
 import { eventually } from "./support/system.js";
 
 /** Long enough to fill the charts. */
@@ -19,18 +29,24 @@ function save(page, name) {
 
 const [member] = await startCluster(3);
 await member.call("/v1/members", { change: { drain: { id: "3" } } });
+await eventually(() => member.exercise("warm-up"));
+await populate(member);
 const name = "db/orders";
-await member.call("/v1/release", await eventually(() => member.claim(name, "postgres/0")));
-await member.claim(name, "postgres/1", { ttl_ms: 2000 });
-const revoked = await eventually(() => member.claim(name, "postgres/0"));
-await member.call("/v1/revoke", { ...revoked, now: true, why: "replacing its disk" });
-await member.claim(name, "postgres/2", { ttl_ms: 180_000, value: "10.0.0.7:5432" });
-for (const holder of ["postgres/1", "postgres/0"]) await member.enqueue(name, holder);
-await member.call("/v1/pin", { name, entity: "admin", why: "kernel upgrade" });
-for (const [index, database] of ["billing", "catalog", "search", "sessions"].entries()) {
-  await member.claim(`db/${database}`, `mysql/${index}`, { ttl_ms: 120_000 * (index + 1) });
+
+/** Hands a lease from holder to holder, with pauses that spread the ends over its timeline. */
+async function changeHolders() {
+  const first = await member.claim(name, "postgres/0");
+  await sleep(LOAD_MS / 6);
+  await member.call("/v1/release", first);
+  await member.claim(name, "postgres/1", { ttl_ms: Math.round(LOAD_MS / 4) });
+  await member.call(`/v1/wait?name=${name}`);
+  const revoked = await member.claim(name, "postgres/0");
+  await sleep(LOAD_MS / 4);
+  await member.call("/v1/revoke", { ...revoked, now: true, why: "replacing its disk" });
+  await member.claim(name, "postgres/2", { ttl_ms: 180_000, value: "10.0.0.7:5432" });
+  for (const holder of ["postgres/1", "postgres/0"]) await member.enqueue(name, holder);
+  await member.call("/v1/pin", { name, entity: "admin", why: "kernel upgrade" });
 }
-await member.exercise("scheduler");
 
 const load = member.cli(
   "claimer",
@@ -46,23 +62,29 @@ const load = member.cli(
   "fleet",
   "--quiet",
 );
+await Promise.all([changeHolders(), sleep(LOAD_MS)]);
 const page = await open(member, "");
-await card(page, "Members").waitFor();
-await sleep(LOAD_MS);
+await shows(card(page, "Rates"), /Extends \d/);
+await shows(card(page, "Recently lost"), /db\/orders/);
 await save(page, "overview");
 
-await page.goto(`${member.url}/#/leases?namespace=default&prefix=db/`);
+await page.setViewportSize({ ...DESKTOP, height: 400 });
+await follow(page, "Jobs");
+await card(page, "Last runs").waitFor();
+await save(page, "jobs");
+
+await page.goto(`${member.url}/#/leases?namespace=default`);
 await card(page, "Current leases").waitFor();
 await save(page, "leases");
 
+await page.setViewportSize(PHONE);
+await page.screenshot({ path: "docs/images/dashboard-phone.png" });
+
 await page.emulateMedia({ colorScheme: "dark" });
-await page.setViewportSize({ ...DESKTOP, height: 600 });
-await page.getByRole("link", { name }).first().click();
+await page.setViewportSize(DESKTOP);
+await page.goto(`${member.url}/#/lease?name=${name}`);
 await card(page, "History").waitFor();
 await save(page, "lease");
-
-await page.setViewportSize(PHONE);
-await save(page, "phone");
 
 await load;
 await closeTabs();

@@ -9,7 +9,7 @@
 import { hasCode } from "./api.js";
 import { html, render } from "./dom.js";
 import { errorMessage } from "./format.js";
-import { banner, button, field, userText } from "./widgets.js";
+import { banner, button, checkbox, field, userText } from "./widgets.js";
 
 /**
  * @typedef {object} Action
@@ -37,12 +37,7 @@ export function revoke(held) {
         ` can no longer extend its grant (token ${held.token}), which ends at its deadline.`,
       ),
       field("Reason", why),
-      html(
-        "label",
-        { class: "check" },
-        now,
-        "End it at once. The holder may keep acting while the next one starts.",
-      ),
+      checkbox("End it at once. The holder may keep acting while the next one starts.", now),
     ],
     path: "v1/revoke",
     fields: () => ({ token: held.token, why: why.value || undefined, now: now.checked }),

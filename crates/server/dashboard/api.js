@@ -3,6 +3,8 @@
 
 /** Longer than a call's default deadline of 5 s, so that the member's own error arrives first. */
 const TIMEOUT_MS = 7000;
+/** A leader of an earlier release refuses a new call each time, and each refusal counts as a rejection. */
+const UNSUPPORTED_RETRY_MS = 60_000;
 
 /** @typedef {Record<string, string | number | boolean | undefined>} Fields */
 
@@ -46,6 +48,10 @@ function unreachable() {
 export class Api {
   #base;
   #headers;
+  /** @type {Map<string, number>} When each path was last refused as unsupported. */
+  #unsupported = new Map();
+  /** The shortest time that a read has taken. It estimates the network's round trip. */
+  roundTripMs = Infinity;
 
   /**
    * @param {string} base The URL of the dashboard's page. Paths are relative to it.
@@ -63,7 +69,9 @@ export class Api {
    * @returns {Promise<T>}
    */
   async get(path, query = {}) {
+    const started = performance.now();
     const response = await this.send(path + queryString(query), AbortSignal.timeout(TIMEOUT_MS));
+    this.roundTripMs = Math.min(this.roundTripMs, performance.now() - started);
     return response.json().catch(() => Promise.reject(unreachable()));
   }
 
@@ -91,10 +99,13 @@ export class Api {
    * @returns {Promise<T | undefined>}
    */
   async getOptional(path, query) {
+    const refusedAt = this.#unsupported.get(path) ?? -Infinity;
+    if (performance.now() - refusedAt < UNSUPPORTED_RETRY_MS) return undefined;
     try {
       return await this.get(path, query);
     } catch (error) {
       if (hasCode(error, "unauthenticated", "unreachable")) throw error;
+      if (hasCode(error, "not_found", "version")) this.#unsupported.set(path, performance.now());
       return undefined;
     }
   }

@@ -2,7 +2,7 @@
 // legend states the current values, so the chart needs neither colour nor sight.
 
 import { html, svg } from "./dom.js";
-import { duration, rounded } from "./format.js";
+import { duration } from "./format.js";
 
 const SPAN_STEP_MS = 30_000;
 
@@ -25,16 +25,16 @@ function axisTop(largest) {
 /**
  * @param {number[]} times In milliseconds, ascending.
  * @param {Series[]} series
- * @param {string} unit
+ * @param {(value: number) => string} format Adds the unit.
  */
-export function chart(times, series, unit) {
+export function chart(times, series, format) {
   const now = times.at(-1) ?? 0;
   const span = Math.max(1, Math.ceil((now - (times[0] ?? 0)) / SPAN_STEP_MS)) * SPAN_STEP_MS;
   const top = axisTop(
     Math.max(...series.flatMap(({ values }) => values.map((value) => value ?? 0))),
   );
   const withUnit = (/** @type {number | undefined} */ value) =>
-    value === undefined ? "–" : rounded(value) + unit;
+    value === undefined ? "–" : format(value);
 
   const lines = series.map(({ values }, line) => {
     const steps = values.map((value, index) => {

@@ -8,6 +8,14 @@ export function count(value) {
   return WHOLE.format(value);
 }
 
+/**
+ * @param {number} value
+ * @param {string} noun
+ */
+export function plural(value, noun) {
+  return `${count(value)} ${noun}${value === 1 ? "" : "s"}`;
+}
+
 /** @param {number} value */
 export function rounded(value) {
   return ROUNDED.format(value);

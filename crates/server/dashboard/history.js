@@ -5,7 +5,8 @@
 import { html } from "./dom.js";
 import { duration } from "./format.js";
 import { leaseLink } from "./route.js";
-import { badge, note, table, userText } from "./widgets.js";
+import { table } from "./table.js";
+import { badge, note, userText } from "./widgets.js";
 
 /** @type {Record<string, [Tone, string] | undefined>} */
 const REASONS = {
@@ -16,6 +17,20 @@ const REASONS = {
   revoked: ["warning", "no reason given"],
   restored: ["warning", "the cluster was restored from a backup"],
 };
+
+/** @param {string} why */
+export function toneOf(why) {
+  return REASONS[why]?.[0] ?? "neutral";
+}
+
+/**
+ * Who held the grant, and why and when it ended.
+ * @param {End} end
+ */
+export function endSummary({ holder, why, reason, ago_ms }) {
+  const parts = [userText(holder), " ", badge(toneOf(why), why), ` ${duration(ago_ms)} ago`];
+  return html("span", { class: "sentence" }, ...parts, ...(reason ? [": ", userText(reason)] : []));
+}
 
 /** @param {End} end */
 function reason(end) {
@@ -36,12 +51,26 @@ function reason(end) {
 export function historyTable(ends, { withNames }) {
   if (ends.length === 0) return note("The history has no ended grant.");
   const rows = table(ends, ({ end }) => end.token, [
-    withNames && { title: "Lease", cell: leaseLink },
-    { title: "Holder", cell: ({ end }) => userText(end.holder) },
+    withNames && { title: "Lease", phone: "lead", cell: leaseLink },
+    {
+      title: "Holder",
+      phone: withNames ? undefined : "lead",
+      cell: ({ end }) => userText(end.holder),
+    },
     { title: "Reason", cell: ({ end }) => reason(end) },
-    { title: "Ended", numeric: true, cell: ({ end }) => `${duration(end.ago_ms)} ago` },
-    { title: "Left at last extend", numeric: true, cell: ({ end }) => duration(end.remained_ms) },
-    { title: "Token", numeric: true, cell: ({ end }) => end.token },
+    {
+      title: "Ended",
+      numeric: true,
+      phone: "status",
+      cell: ({ end }) => `${duration(end.ago_ms)} ago`,
+    },
+    {
+      title: "Left at last extend",
+      numeric: true,
+      phone: "hidden",
+      cell: ({ end }) => duration(end.remained_ms),
+    },
+    { title: "Token", numeric: true, phone: "hidden", cell: ({ end }) => end.token },
   ]);
   const clock = note("These times are on the lease clock, which stops while no lease is held.");
   return html("div", { class: "stack" }, rows, clock);

@@ -1,18 +1,34 @@
-// One lease: its grant, queue, pins and history, and the actions on it.
+// One name: its lease with the grant, queue, pins and history, and the actions on it. If a pool or
+// a job has that name, the page also shows its slots or runs.
 
 /** @import { Action } from "./actions.js" */
-/** @import { Context, Ends, Held, Lease, LeaseKey, Queue, View } from "./types.js" */
+/** @import { Child } from "./dom.js" */
+/** @import { Context, Ends, Held, JobPage, Lease, LeaseKey, Pool, Queue, View } from "./types.js" */
 import { confirmAction, endCooldown, pin, revoke, transfer, unpin } from "./actions.js";
 import { html, render } from "./dom.js";
-import { count, dateAndTime, duration } from "./format.js";
-import { historyTable } from "./history.js";
+import { dateAndTime, duration } from "./format.js";
+import { endSummary, historyTable } from "./history.js";
+import { poolSummary, readPool, slotsCard } from "./pool.js";
+import { queueCard } from "./queues.js";
+import { holderLink } from "./route.js";
+import { readJobs, runsCard } from "./runs.js";
 import { staleWarning, stateBadges, timeLeft } from "./state.js";
-import { badge, button, card, definitions, heading, note, table, userText } from "./widgets.js";
+import { table } from "./table.js";
+import { timelineCard } from "./timeline.js";
+import {
+  NO_ANSWER,
+  button,
+  card,
+  definitions,
+  heading,
+  loading,
+  note,
+  userText,
+} from "./widgets.js";
 
 const HISTORY_ENDS = 100;
 /** The roles that are offered actions. The member checks each call itself. */
 const ADMIN_ROLES = ["operator", "app-admin"];
-const NO_ANSWER = "Not available: the leader did not provide it.";
 
 /**
  * A grant from below cluster version 3 has no start time. The leader may know a lower bound.
@@ -30,14 +46,15 @@ function ageFacts({ token, held_for_ms }, estimate) {
 /**
  * @param {Lease} lease
  * @param {Queue | undefined} queue
+ * @param {(holder: string) => Child} showHolder
  */
-function grantCard(lease, queue) {
-  const { held, cooldown } = lease;
+function grantCard(lease, queue, showHolder) {
+  const { held, cooldown, last_end } = lease;
   return card(
     "Grant",
     definitions("facts", {
       State: html("span", { role: "status" }, stateBadges(lease)),
-      Holder: held && userText(held.holder),
+      Holder: held && showHolder(held.holder),
       ...(held && ageFacts(held, queue?.grant)),
       "Time left": held && timeLeft(held),
       Namespace: userText(lease.namespace),
@@ -48,18 +65,25 @@ function grantCard(lease, queue) {
       "Next holder": held?.ending_heir && userText(held.ending_heir),
       "Cooldown left": cooldown && duration(cooldown.remaining_ms),
       "Reserved for": cooldown?.admitted && userText(cooldown.admitted),
+      "Previous holder": last_end && endSummary(last_end),
     }),
   );
 }
 
-/** @param {Queue | undefined} queue */
-function queueCard(queue) {
-  if (!queue?.total) return card("Queue", note(queue ? "No waiters." : NO_ANSWER));
-  const waiters = queue.waiters.map(({ holder, connected }) =>
-    html("li", {}, userText(holder), " ", !connected && badge("warning", "disconnected")),
-  );
-  const others = queue.total - waiters.length;
-  return card("Queue", html("ol", {}, ...waiters), others > 0 && note(`and ${count(others)} more`));
+/**
+ * @param {Lease} lease
+ * @param {Pool} pool
+ * @param {(holder: string) => Child} showHolder
+ */
+function poolCards(lease, pool, showHolder) {
+  const cards = [slotsCard(lease, pool, showHolder), queueCard("Waiters for a slot", pool.queue)];
+  return [
+    card(
+      "Pool",
+      definitions("facts", { Slots: poolSummary(pool), Namespace: userText(lease.namespace) }),
+    ),
+    html("div", { class: "columns", "data-key": "pool" }, ...cards),
+  ];
 }
 
 /**
@@ -106,11 +130,14 @@ function pathSegment(text) {
  * @param {LeaseKey} key
  * @returns {View}
  */
-export function leaseView({ api, identity, restart }, key) {
+export function leaseView(context, key) {
+  const { api, identity, restart } = context;
   const buttons = html("div", { class: "buttons" });
   const outcome = html("div", { role: "status" });
-  const details = html("div", { class: "stack" }, note("Loading…"));
+  const details = html("div", { class: "stack" }, loading());
   const mayAct = ADMIN_ROLES.includes(identity.role);
+  // A unit may not list leases.
+  const showHolder = identity.role === "unit" ? userText : holderLink;
   const pinOwner = identity.authentication === "disabled" ? "dashboard" : identity.principal;
 
   /** @param {Action} action */
@@ -127,18 +154,23 @@ export function leaseView({ api, identity, restart }, key) {
     const path = `v1/leases/${pathSegment(key.namespace)}/${pathSegment(key.name)}`;
     /** @type {Lease} */
     const lease = await api.getOrStale(path);
-    /** @type {[Queue?, Ends?]} */
-    const [queue, history] = lease.stale
+    /** @type {[Queue?, Ends?, JobPage?]} */
+    const [queue, history, reports] = lease.stale
       ? []
       : await Promise.all([
           api.getOptional("v1/queue", { ...key }),
           api.getOptional("v1/history", { ...key, limit: HISTORY_ENDS }),
+          readJobs(api, { ...key }),
         ]);
+    const pool = await readPool(context, lease, queue);
     if (signal.aborted) return;
 
     const { held, cooldown, last_end } = lease;
     const waiters = queue?.waiters.map(({ holder }) => holder) ?? [];
-    if (mayAct) {
+    // The lease with a pool's name is unrelated to the pool, and usually was never used.
+    const isPoolOnly = pool && !(held || cooldown || last_end || lease.pins || queue?.total);
+    if (isPoolOnly) render(buttons);
+    else if (mayAct) {
       render(
         buttons,
         button("Pin", () => offer(pin(pinOwner))),
@@ -147,12 +179,26 @@ export function leaseView({ api, identity, restart }, key) {
         cooldown && last_end && button("End cooldown", () => offer(endCooldown(last_end))),
       );
     }
+    const leaseCards = [
+      reports?.jobs[0] && runsCard(reports.jobs[0], reports.now_ms),
+      grantCard(lease, queue, showHolder),
+      html(
+        "div",
+        { class: "columns" },
+        queueCard("Queue", queue),
+        pinsCard(lease, mayAct && offer),
+      ),
+      timelineCard(lease, history?.ends.map(({ end }) => end) ?? []),
+      historyCard(history),
+    ];
     render(
       details,
       lease.stale && staleWarning(lease.stale),
-      grantCard(lease, queue),
-      html("div", { class: "columns" }, queueCard(queue), pinsCard(lease, mayAct && offer)),
-      historyCard(history),
+      ...(pool ? poolCards(lease, pool, showHolder) : []),
+      pool &&
+        !isPoolOnly &&
+        note("The lease below has the same name, but is not part of the pool."),
+      ...(isPoolOnly ? [] : leaseCards),
     );
   }
 
@@ -160,6 +206,6 @@ export function leaseView({ api, identity, restart }, key) {
   return {
     title: key.name,
     element: html("div", { class: "stack" }, title, outcome, details),
-    feed: () => ({ refresh, watch: { ...key } }),
+    feeds: () => [{ refresh, watch: { ...key } }],
   };
 }

@@ -1,34 +1,46 @@
-// The list of leases, with its search form and the namespace's recent ends.
+// The list of leases, with its filters and the namespace's recent ends.
 
+/** @import { Child } from "./dom.js" */
 /** @import { Position } from "./listing.js" */
-/** @import { Context, Ends, Feed, Lease, Usage, View } from "./types.js" */
-/** @import { Column } from "./widgets.js" */
+/** @import { Context, Ends, Feed, Filter, Usage, View } from "./types.js" */
 import { html, render } from "./dom.js";
-import { count, duration } from "./format.js";
+import { FilterBar, parseFilter } from "./filters.js";
+import { duration, plural, timeOfDay } from "./format.js";
 import { historyTable } from "./history.js";
-import { BATCH_LEASES, readPage } from "./listing.js";
+import * as listing from "./listing.js";
+import { REFRESH_EVERY_MS } from "./live.js";
+import { withoutMarkers } from "./names.js";
+import { SearchPace } from "./pace.js";
+import { NO_QUEUES, queuesTable } from "./queues.js";
 import { address, leaseLink } from "./route.js";
+import { leaseTable } from "./rows.js";
 import { sum } from "./samples.js";
-import { staleWarning, stateBadges, timeLeft } from "./state.js";
-import { banner, button, card, field, heading, note, table, userText } from "./widgets.js";
+import { staleWarning } from "./state.js";
+import { pager } from "./table.js";
+import { banner, button, card, heading, loading, note, userText } from "./widgets.js";
 
 const RECENT_ENDS = 10;
-/** A search by holder scans every lease, and delays the member meanwhile. */
-const REPEATED_SCAN_LEASES_MAX = 20_000;
+/** The API cannot leave out the ends of markers and of other folders. */
+const CANDIDATE_ENDS = 100;
+const PARTLY_SORTED =
+  "Sorted only within batches of consecutive names. Narrow the search to sort all results.";
+const SOME_QUEUES =
+  "There are too many queues to show all. Choose a namespace or a folder to see the others.";
 
 /** @implements {View} */
 export class LeaseList {
   title = "Leases";
   #context;
-  /** The search as it was submitted. An empty namespace stands for all. */
   #filter;
-  #order;
+  #filterBar;
   /** @type {Position[]} The pages up to the current one. Never empty. */
   #pages = [{ offset: 0 }];
   /** @type {Usage["namespaces"]} */
   #namespaces = [];
-  #namespaceSelect = html("select");
-  #results = html("div", { class: "stack" }, note("Loading…"));
+  /** The number of results of the last search. */
+  #matches = 0;
+  #pace = new SearchPace();
+  #results = html("div", { class: "stack" }, loading());
 
   /**
    * @param {Context} context
@@ -36,48 +48,35 @@ export class LeaseList {
    */
   constructor(context, parameters) {
     this.#context = context;
-    this.#filter = {
-      namespace: parameters.get("namespace") ?? context.identity.namespace ?? "",
-      prefix: parameters.get("prefix") ?? "",
-      holder: parameters.get("holder") ?? "",
-    };
-    this.#order = { sort: parameters.get("sort") ?? "", descending: parameters.has("descending") };
-    this.#showNamespaces();
-    this.element = html(
-      "div",
-      { class: "stack" },
-      heading(this.title),
-      this.#searchForm(),
-      this.#results,
-    );
+    this.#filter = parseFilter(parameters, context.identity.namespace);
+    this.#filterBar = new FilterBar(this.#filter, context.identity, this.#change);
+    const parts = [heading(this.title), this.#filterBar.element, this.#results];
+    this.element = html("div", { class: "stack" }, ...parts);
   }
 
-  /** @returns {Feed} */
-  feed() {
-    const namespace = this.#soleNamespace();
-    const once = this.#isExpensive();
-    return {
-      watch: namespace ? { namespace, prefix: this.#filter.prefix } : undefined,
-      once,
-      refresh: async (signal) => {
-        const usage = await this.#readUsage();
-        if (signal.aborted) return;
-        this.#namespaces = usage.namespaces;
-        this.#showNamespaces();
-        if (namespace !== this.#soleNamespace() || once !== this.#isExpensive())
-          this.#context.restart();
-        else await this.#showResults(namespace, signal);
-      },
+  /** @returns {Feed[]} */
+  feeds() {
+    const watched = this.#soleNamespace();
+    /** @param {AbortSignal} signal */
+    const refresh = async (signal) => {
+      const { namespaces } = await this.#readUsage();
+      if (signal.aborted) return;
+      this.#namespaces = namespaces;
+      this.#filterBar.showNamespaces(namespaces.map(({ namespace }) => namespace));
+      if (watched !== this.#soleNamespace()) return this.#context.restart();
+      const results = await (this.#filter.state === "contended" ? this.#queues() : this.#leases());
+      if (!signal.aborted) render(this.#results, this.#slowUpdatesNote(), ...results);
     };
+    const watch = watched ? { namespace: watched, prefix: this.#filter.prefix } : undefined;
+    return [{ refresh, watch, restMs: () => this.#restMs() }];
   }
 
   /** @returns {Promise<Usage>} */
   async #readUsage() {
     const { api, identity } = this.#context;
     if (identity.role !== "app") return api.get("v1/usage");
-    // An app may count only its own leases.
-    const { held } = await api.get("v1/count");
-    return { namespaces: [{ namespace: identity.namespace ?? "", held }] };
+    // An app may not read the usage, and a count of its leases would be a second scan.
+    return { namespaces: [{ namespace: identity.namespace ?? "", held: 0 }] };
   }
 
   /** The namespace of all listed leases, if they share one. A watch or a history needs one. */
@@ -86,162 +85,117 @@ export class LeaseList {
     return this.#namespaces.length > 1 ? undefined : (this.#namespaces[0]?.namespace ?? "default");
   }
 
-  /** @param {string} wanted */
-  #heldIn(wanted) {
-    return sum(
-      this.#namespaces.map(({ namespace, held }) => (!wanted || namespace === wanted ? held : 0)),
-    );
+  #restMs() {
+    // This list needs no search, but a read of the queues holds the leader's lock.
+    if (this.#filter.state === "contended") return REFRESH_EVERY_MS;
+    const held = sum(this.#namespaces.map(({ held }) => held));
+    return this.#pace.restMs(Math.max(held, this.#matches));
   }
 
-  #isExpensive() {
-    return (
-      this.#filter.holder !== "" && this.#heldIn(this.#filter.namespace) > REPEATED_SCAN_LEASES_MAX
-    );
+  #slowUpdatesNote() {
+    if (this.#restMs() <= REFRESH_EVERY_MS) return undefined;
+    const text = `To spare the member, the list updates every ${duration(this.#restMs())}. It is from ${timeOfDay(Date.now())}.`;
+    return html("div", { class: "buttons" }, note(text), button("Update", this.#context.restart));
   }
 
-  #searchForm() {
-    const attributes = { type: "search", autocapitalize: "off", spellcheck: "false" };
-    const prefix = html("input", { ...attributes, value: this.#filter.prefix });
-    const holder = html("input", { ...attributes, value: this.#filter.holder });
-    const form = html(
-      "form",
-      { class: "search", role: "search" },
-      field("Namespace", this.#namespaceSelect),
-      field("Name starts with", prefix),
-      field("Holder is", holder),
-      html("div", {}, html("button", { class: "primary" }, "Search")),
-    );
-    form.onsubmit = (event) => {
-      event.preventDefault();
-      this.#filter = {
-        namespace: this.#namespaceSelect.value,
-        prefix: prefix.value,
-        holder: holder.value,
-      };
-      this.#turnTo([{ offset: 0 }]);
-    };
-    this.#namespaceSelect.onchange = () => form.requestSubmit();
-    return form;
-  }
+  /** @param {Partial<Filter>} change */
+  #change = (change) => {
+    this.#filter = { ...this.#filter, ...change };
+    this.#filterBar.showFilter(this.#filter);
+    history.replaceState(null, "", address("leases", { ...this.#filter }));
+    this.#turnTo([{ offset: 0 }]);
+  };
 
   /** @param {Position[]} pages */
-  #turnTo(pages) {
+  #turnTo = (pages) => {
     this.#pages = pages;
-    history.replaceState(null, "", address("leases", { ...this.#filter, ...this.#order }));
     this.#context.restart();
+  };
+
+  /** @returns {Promise<Child[]>} */
+  async #queues() {
+    const [filter, pages] = [this.#filter, this.#pages];
+    const contention = await listing.readQueues(this.#context.api, filter);
+    if (!contention) return [card("Contended leases", note(NO_QUEUES))];
+    const queues = listing.matchingQueues(contention, filter);
+    const { offset } = pages[pages.length - 1];
+    const end = offset + listing.PAGE_ROWS;
+    const waiters = plural(sum(queues.map(({ waiters }) => waiters)), "waiter");
+    return [
+      contention.truncated && banner("accent", SOME_QUEUES),
+      card(
+        "Contended leases",
+        note(`${waiters} in ${plural(queues.length, "queue")}, the longest wait first`),
+        queues.length > 0 && queuesTable(queues.slice(offset, end), !this.#soleNamespace()),
+        pager(pages, end < queues.length ? { offset: end } : undefined, this.#turnTo),
+      ),
+    ];
   }
 
-  #showNamespaces() {
-    const chosen = this.#filter.namespace;
-    const inUse = this.#namespaces.map(({ namespace }) => namespace);
-    const options = [...new Set([this.#context.identity.namespace ?? "", ...inUse, chosen])].map(
-      (value) =>
-        html("option", { value, "data-key": value, selected: value === chosen }, value || "All"),
-    );
-    render(this.#namespaceSelect, ...options);
-  }
-
-  /**
-   * @param {string | undefined} namespace
-   * @param {AbortSignal} signal
-   */
-  async #showResults(namespace, signal) {
+  /** @returns {Promise<Child[]>} */
+  async #leases() {
     const { api } = this.#context;
-    const pages = this.#pages;
-    const page = await readPage(api, this.#filter, this.#order, pages[pages.length - 1]);
-    /** @type {Ends | undefined} */
-    const recent =
-      namespace && !page.stale
-        ? await api.getOptional("v1/history", { namespace, limit: RECENT_ENDS })
-        : undefined;
-    if (signal.aborted) return;
+    const [filter, pages, namespace] = [this.#filter, this.#pages, this.#soleNamespace()];
+    const started = performance.now();
+    const page = await listing.readPage(api, filter, pages[pages.length - 1]);
+    this.#matches = page.matches ?? 0;
+    if (!page.stale) this.#pace.record(performance.now() - started, api.roundTripMs);
+    const [contention, recent] = page.stale
+      ? []
+      : await Promise.all([listing.readQueues(api, filter), this.#recentEnds(namespace)]);
 
-    const { next } = page;
-    const pager = html(
-      "div",
-      { class: "buttons" },
-      button("Previous", pages.length > 1 && (() => this.#turnTo(pages.slice(0, -1)))),
-      html("span", { role: "status" }, `Page ${pages.length}`),
-      button("Next", next !== undefined && (() => this.#turnTo([...pages, next]))),
-    );
-    const held = note(
-      `In total, ${count(this.#heldIn(this.#filter.namespace))} held in `,
-      namespace ? userText(namespace) : "all namespaces",
-    );
-    render(
-      this.#results,
+    const options = { filter, withNamespaces: !namespace, onSort: this.#change };
+    return [
       page.stale && staleWarning(page.stale),
-      this.#isExpensive() &&
-        banner(
-          "accent",
-          "A search by holder among this many leases does not update itself. Search again to update it.",
-        ),
-      page.partlySorted &&
-        banner(
-          "accent",
-          `Sorted only within each ${count(BATCH_LEASES)} consecutive names. Narrow the search to sort all results.`,
-        ),
+      page.partlySorted && banner("accent", PARTLY_SORTED),
       card(
         "Current leases",
-        html("div", { class: "title" }, held, pager),
-        page.leases.length > 0 ? this.#table(page.leases, !namespace) : this.#noResults(namespace),
+        page.rows.length > 0 ? this.#summary(page.matches) : this.#noResults(namespace),
+        page.rows.length > 0 && leaseTable(page.rows, { ...options, queues: contention?.queues }),
+        contention ? contention.truncated && note(SOME_QUEUES) : note(NO_QUEUES),
+        pager(pages, page.next, this.#turnTo),
       ),
-      recent &&
-        card("Recently ended in this namespace", historyTable(recent.ends, { withNames: true })),
-      !namespace && note("Choose a namespace to see its recently ended grants."),
+      recent,
+    ];
+  }
+
+  /** @param {string | undefined} namespace */
+  async #recentEnds(namespace) {
+    const { prefix, text, holder, state, markers } = this.#filter;
+    if (text || holder || state) return undefined;
+    if (!namespace) return note("Choose a namespace to see its recently ended grants.");
+    /** @type {Ends | undefined} */
+    const recent = await this.#context.api.getOptional("v1/history", {
+      namespace,
+      limit: CANDIDATE_ENDS,
+    });
+    if (!recent) return undefined;
+    const ends = (markers ? recent.ends : withoutMarkers(recent.ends))
+      .filter(({ name }) => name.startsWith(prefix))
+      .slice(0, RECENT_ENDS);
+    return ends.length > 0 && card("Recently ended", historyTable(ends, { withNames: true }));
+  }
+
+  /** @param {number | undefined} matches */
+  #summary(matches) {
+    const { holder, state } = this.#filter;
+    return note(
+      matches === undefined ? "Leases" : plural(matches, "lease"),
+      ...(holder ? [" held by ", userText(holder)] : []),
+      state === "lost" && " whose last grant expired or was revoked within the past hour",
     );
   }
 
   /** @param {string | undefined} namespace */
-  #noResults(namespace) {
-    const name = this.#filter.prefix;
-    if (!namespace || !name) return note("No leases found.");
+  #noResults(namespace = "default") {
+    const { prefix, text, holder, state } = this.#filter;
+    if (holder) return note("No leases are held by ", userText(holder), ".");
+    const name = prefix + text;
+    if (!name || state || name.endsWith("/")) return note("No leases found.");
     return note(
       "No leases found. Free leases are not listed: see the history of ",
       leaseLink({ namespace, name }),
       ".",
     );
-  }
-
-  /**
-   * @param {Lease[]} leases
-   * @param {boolean} withNamespaces
-   */
-  #table(leases, withNamespaces) {
-    return table(leases, ({ namespace, name }) => JSON.stringify([namespace, name]), [
-      this.#sortable("", { title: "Name", cell: leaseLink }),
-      withNamespaces && { title: "Namespace", cell: ({ namespace }) => userText(namespace) },
-      this.#sortable("holder", {
-        title: "Holder",
-        cell: ({ held }) => held && userText(held.holder),
-      }),
-      { title: "State", cell: stateBadges },
-      this.#sortable("age", {
-        title: "Held for",
-        cell: ({ held }) => held?.held_for_ms !== undefined && duration(held.held_for_ms),
-      }),
-      this.#sortable("left", { title: "Time left", cell: ({ held }) => held && timeLeft(held) }),
-      this.#sortable("ttl", {
-        title: "TTL",
-        numeric: true,
-        cell: ({ held }) => held && duration(held.ttl_ms),
-      }),
-      this.#sortable("token", { title: "Token", numeric: true, cell: ({ held }) => held?.token }),
-    ]);
-  }
-
-  /**
-   * @param {string} sort
-   * @param {Column<Lease>} column
-   * @returns {Column<Lease>}
-   */
-  #sortable(sort, column) {
-    const direction = this.#order.descending ? "descending" : "ascending";
-    const order = sort === this.#order.sort ? direction : undefined;
-    const onSort = () => {
-      this.#order = { sort, descending: order === "ascending" };
-      this.#turnTo([{ offset: 0 }]);
-    };
-    return { ...column, order, onSort };
   }
 }

@@ -1,21 +1,22 @@
-// Pages and sorts the list of leases.
+// Reads one page of the list of leases, and the queues that go with it.
 //
 // The API lists in the order of names only. In that order, each page is one read. For another
-// order, the listing reads a batch of consecutive names, sorts it, and pages within it. The cost of
-// a read therefore does not grow with the number of leases.
+// order, the listing reads a batch of consecutive names, sorts it, and pages within it. The size of
+// a response therefore does not grow with the number of leases.
 
-/** @import { Api, Fields } from "./api.js" */
-/** @import { Lease, Page } from "./types.js" */
+/** @import { Api } from "./api.js" */
+/** @import { Contention, Filter, Lease, Matches, Page, Row } from "./types.js" */
+import { withoutMarkers } from "./names.js";
 
-const PAGE_LEASES = 50;
-/** The most that the API returns at once. */
-export const BATCH_LEASES = 1000;
+export const PAGE_ROWS = 50;
+/** The largest limit that the API accepts. A search may return fewer rows. */
+const BATCH_ROWS = 1000;
 
-/** @type {Record<string, (lease: Lease) => string | number | bigint>} */
+/** @type {Record<string, (lease: Partial<Lease>) => string | number | bigint>} */
 const SORT_KEYS = {
   holder: ({ held }) => held?.holder ?? "",
   age: ({ held }) => held?.held_for_ms ?? (held ? Infinity : -1),
-  left: ({ held }) => held?.remaining_ms ?? Infinity,
+  left: ({ held, cooldown }) => (held ?? cooldown)?.remaining_ms ?? Infinity,
   ttl: ({ held }) => held?.ttl_ms ?? Infinity,
   token: ({ held }) => BigInt(held?.token ?? 0),
 };
@@ -25,32 +26,86 @@ const SORT_KEYS = {
  * @property {string} [after] The API's cursor of the batch.
  * @property {number} offset The page's first row in the sorted batch.
  */
-/** @typedef {{sort: string, descending: boolean}} Order */
+
+/**
+ * Whether the filter allows folders. They would hide the results of a search or a sort.
+ * @param {Filter} filter
+ */
+export function allowsFolders({ text, holder, state, sort }) {
+  return !text && !holder && !state && !sort;
+}
 
 /**
  * @param {Api} api
- * @param {Fields} filter
- * @param {Order} order
+ * @param {Filter} filter
+ * @param {{after?: string, limit: number}} range
+ * @returns {Promise<Omit<Matches, "matches"> & {matches?: number}>}
+ */
+async function readBatch(api, filter, range) {
+  const { namespace, prefix, text, holder, state, markers, flat } = filter;
+  if (!holder) {
+    const tree = allowsFolders(filter) && !flat;
+    return api.getOrStale("v1/search", { namespace, prefix, text, state, markers, tree, ...range });
+  }
+  // A search matches substrings, so it would list the leases of `pod-12` for `pod-1`.
+  /** @type {Page} */
+  const page = await api.getOrStale("v1/leases", { namespace, prefix, holder, ...range });
+  const rows = (markers ? page.leases : withoutMarkers(page.leases)).map((lease) => ({
+    namespace: lease.namespace,
+    name: lease.name,
+    lease,
+  }));
+  return { ...page, rows, matches: (range.after ?? page.next) ? undefined : rows.length };
+}
+
+/**
+ * @param {Api} api
+ * @param {Filter} filter
  * @param {Position} position
  */
-export async function readPage(api, filter, { sort, descending }, { after, offset }) {
+export async function readPage(api, filter, { after, offset }) {
+  const { sort, descending } = filter;
   const key = Object.hasOwn(SORT_KEYS, sort) ? SORT_KEYS[sort] : undefined;
   const reorders = key !== undefined || descending;
-  /** @type {Page} */
-  const batch = await api.getOrStale("v1/leases", {
-    ...filter,
-    after,
-    limit: reorders ? BATCH_LEASES : PAGE_LEASES,
-  });
-  if (key) batch.leases.sort((a, b) => Number(key(a) > key(b)) - Number(key(a) < key(b)));
-  if (descending) batch.leases.reverse();
+  const batch = await readBatch(api, filter, { after, limit: reorders ? BATCH_ROWS : PAGE_ROWS });
+  if (key) {
+    const keyOf = (/** @type {Row} */ row) => key(row.lease ?? {});
+    batch.rows.sort((a, b) => Number(keyOf(a) > keyOf(b)) - Number(keyOf(a) < keyOf(b)));
+  }
+  if (descending) batch.rows.reverse();
 
-  const end = offset + PAGE_LEASES;
+  const end = offset + PAGE_ROWS;
   const nextBatch = batch.next ? { after: batch.next, offset: 0 } : undefined;
   return {
-    leases: batch.leases.slice(offset, end),
-    next: end < batch.leases.length ? { after, offset: end } : nextBatch,
+    ...batch,
+    rows: batch.rows.slice(offset, end),
+    next: end < batch.rows.length ? { after, offset: end } : nextBatch,
     partlySorted: reorders && Boolean(after ?? batch.next),
-    stale: batch.stale,
   };
+}
+
+/**
+ * The queues under the filter's prefix, or `undefined` if the leader does not provide them.
+ * @param {Api} api
+ * @param {Filter} filter
+ * @returns {Promise<Contention | undefined>}
+ */
+export function readQueues(api, { namespace, prefix }) {
+  // The queue of the slots in `gpu/` has the name `gpu`.
+  const start = prefix.replace(/\/\d*$/, "");
+  return api.getOptional("v1/queues", { namespace, prefix: start, limit: BATCH_ROWS });
+}
+
+/**
+ * The queues that match the filter. The API cannot search them.
+ * @param {Contention} contention
+ * @param {Filter} filter
+ */
+export function matchingQueues({ queues }, { prefix, text }) {
+  const wanted = text.normalize().toLowerCase();
+  return queues.filter(
+    ({ name, slots, holder = "", first }) =>
+      (slots ? `${name}/` : name).startsWith(prefix.normalize()) &&
+      [name, holder, first.holder].some((part) => part.toLowerCase().includes(wanted)),
+  );
 }

@@ -9,9 +9,11 @@
 /** @import { Feed } from "./types.js" */
 import { watch } from "./events.js";
 
-const REFRESH_EVERY_MS = 2000;
+export const REFRESH_EVERY_MS = 2000;
 /** The shortest time between two reads, however many events arrive. */
 const REFRESH_GAP_MS = 500;
+/** After a failure, even an expensive read is repeated this soon. */
+const REST_AFTER_FAILURE_MAX_MS = 10_000;
 /** Beyond this rate the stream is closed for a while, and the timer alone refreshes the view. */
 const EVENTS_PER_SECOND_MAX = 200;
 const REOPEN_AFTER_MS = 3000;
@@ -69,14 +71,17 @@ async function follow(api, filter, signal, onChange) {
 export async function keepFresh(api, feed, signal, report) {
   let wake = new AbortController();
   signal.addEventListener("abort", () => wake.abort());
-  if (feed.watch && !feed.once) void follow(api, feed.watch, signal, () => wake.abort());
+  if (feed.watch) void follow(api, feed.watch, signal, () => wake.abort());
   while (!signal.aborted) {
     wake = new AbortController();
     const error = await feed.refresh(signal).catch((/** @type {unknown} */ error) => error);
     if (signal.aborted) return;
     report(error);
-    if (feed.once) return;
-    await sleep(REFRESH_GAP_MS, signal);
-    await sleep(REFRESH_EVERY_MS - REFRESH_GAP_MS, wake.signal);
+    const finished = performance.now();
+    const restMs = () =>
+      Math.min(feed.restMs?.() ?? 0, error ? REST_AFTER_FAILURE_MAX_MS : Infinity);
+    do await sleep(REFRESH_GAP_MS, signal);
+    while (performance.now() - finished < restMs() && !signal.aborted);
+    await sleep(finished + REFRESH_EVERY_MS - performance.now(), wake.signal);
   }
 }

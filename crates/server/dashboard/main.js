@@ -1,13 +1,14 @@
 // The dashboard's entry point: identifies the user, shows the view that the address names, and
 // reports failures.
 //
-//   main ──▶ overview | leases | lease ──▶ widgets ──▶ dom
+//   main ──▶ overview | leases | lease | jobs ──▶ widgets ──▶ dom
 //     └────▶ live: repeats the view's refresh ──▶ events ──▶ api
 
 /** @import { Context, Identity, View } from "./types.js" */
 import { Api, hasCode } from "./api.js";
 import { html, render } from "./dom.js";
 import { errorMessage, timeOfDay } from "./format.js";
+import { jobsView } from "./jobs.js";
 import { leaseView } from "./lease.js";
 import { LeaseList } from "./leases.js";
 import { keepFresh } from "./live.js";
@@ -37,8 +38,14 @@ function restart() {
   running.abort();
   running = new AbortController();
   // A hidden tab costs the member nothing, and frees one of the browser's six connections to it.
-  if (view.feed && !document.hidden)
-    void keepFresh(context?.api ?? anonymous, view.feed(), running.signal, report);
+  if (document.hidden) return;
+  for (const [index, feed] of (view.feeds?.() ?? []).entries())
+    void keepFresh(
+      context?.api ?? anonymous,
+      feed,
+      running.signal,
+      index === 0 ? report : () => {},
+    );
 }
 
 /** @param {unknown} [error] The outcome of a refresh. */
@@ -81,7 +88,7 @@ function show(next) {
 function menuOf({ role, namespace }) {
   if (role === "unit") return { lease: "Own lease" };
   const seesCluster = (role === "operator" || role === "auditor") && !namespace;
-  return seesCluster ? { overview: "Overview", leases: "Leases" } : { leases: "Leases" };
+  return { ...(seesCluster && { overview: "Overview" }), leases: "Leases", jobs: "Jobs" };
 }
 
 function navigate() {
@@ -97,6 +104,7 @@ function navigate() {
 
   if (current === "overview") return show(overview(context));
   if (current === "leases") return show(new LeaseList(context, parameters));
+  if (current === "jobs") return show(jobsView(context, parameters));
   const namespace = parameters.get("namespace") ?? identity.namespace ?? "default";
   show(leaseView(context, { namespace, name: parameters.get("name") ?? identity.lease ?? "" }));
 }
@@ -130,5 +138,5 @@ document.addEventListener("visibilitychange", restart);
 show({
   title: "Connecting",
   element: html("div", {}, heading("Connecting…")),
-  feed: () => ({ refresh: () => signIn(anonymous) }),
+  feeds: () => [{ refresh: () => signIn(anonymous) }],
 });

@@ -3,7 +3,8 @@
 /** @import { Health, Member, Status } from "./types.js" */
 import { html } from "./dom.js";
 import { bytes, count, duration } from "./format.js";
-import { badge, banner, card, note, table, userText } from "./widgets.js";
+import { table } from "./table.js";
+import { badge, banner, card, note, userText } from "./widgets.js";
 
 const TONES = /** @type {const} */ ({
   ok: "good",

@@ -24,3 +24,11 @@ export function currentRoute() {
 export function leaseLink({ namespace, name }) {
   return html("a", { href: address("lease", { namespace, name }) }, userText(name));
 }
+
+/**
+ * A link to all leases of exactly this holder.
+ * @param {string} holder
+ */
+export function holderLink(holder) {
+  return html("a", { href: address("leases", { holder }), class: "quiet" }, userText(holder));
+}

@@ -20,7 +20,7 @@ export function stateBadges(lease) {
 /** @param {Held} held */
 export function timeLeft({ remaining_ms, ttl_ms }) {
   const bar = html("progress", { max: ttl_ms, value: remaining_ms, "aria-hidden": "true" });
-  return html("span", { class: "time-left" }, bar, duration(remaining_ms));
+  return html("span", { class: "time-left" }, duration(remaining_ms), bar);
 }
 
 /** @param {Stale} stale */

@@ -9,20 +9,21 @@ export interface Feed {
   refresh(signal: AbortSignal): Promise<void>;
   /** The filter of the events that trigger a refresh. */
   watch?: Fields;
-  /** Set if the read is too expensive to repeat. */
-  once?: boolean;
+  /** The shortest pause after a refresh, for a read that is expensive. */
+  restMs?(): number;
 }
 
 export interface View {
   title: string;
   element: HTMLElement;
-  feed?(): Feed;
+  /** The page reports the failures of the first feed. */
+  feeds?(): Feed[];
 }
 
 export interface Context {
   api: Api;
   identity: Identity;
-  /** Stops the view's feed, and asks the view for a new one. */
+  /** Stops the view's feeds, and asks the view for new ones. */
   restart(): void;
 }
 
@@ -74,6 +75,36 @@ export interface Page {
   stale?: Stale;
 }
 
+/** The search of the list of leases. An empty string stands for any. */
+export interface Filter {
+  namespace: string;
+  prefix: string;
+  /** A part of the name or of the holder. */
+  text: string;
+  /** The whole name of the holder. If it is set, `text` and `state` are empty. */
+  holder: string;
+  /** A state of `/v1/search`, or `contended`. */
+  state: string;
+  markers: boolean;
+  /** Set if the user has turned folders off. */
+  flat: boolean;
+  /** The column to sort by. Empty for the name. */
+  sort: string;
+  descending: boolean;
+}
+
+export interface Row extends LeaseKey {
+  lease?: Lease;
+  folder?: { leases: number; held: number; pool: boolean };
+}
+
+export interface Matches {
+  rows: Row[];
+  matches: number;
+  next?: string;
+  stale?: Stale;
+}
+
 export interface End {
   token: string;
   holder: string;
@@ -91,10 +122,68 @@ export interface Ends {
   ends: EndOf[];
 }
 
-export interface Queue {
-  waiters: { holder: string; connected: boolean }[];
+export interface Waiter {
+  holder: string;
+  connected: boolean;
+  waited_ms?: number;
+  exact?: boolean;
+}
+
+export interface Waiters {
+  waiters: Waiter[];
   total: number;
+}
+
+export interface Slots {
+  slots?: number;
+  held: { slot: number; holder: string; token: string }[];
+}
+
+export interface Queue extends Waiters {
   grant?: { token: string; held_for_ms: number; exact: boolean };
+  pool?: Slots & Waiters;
+}
+
+/** What the page knows of a pool. */
+export interface Pool extends Slots {
+  /** Set if more slots may be held. */
+  partial?: boolean;
+  queue?: Waiters;
+}
+
+export interface QueueSummary extends LeaseKey {
+  slots?: number;
+  held: number;
+  holder?: string;
+  waiters: number;
+  first: Waiter;
+}
+
+export interface Contention {
+  queues: QueueSummary[];
+  total: number;
+  truncated: boolean;
+}
+
+export interface Attempt {
+  occurrence: string;
+  holder: string;
+  token: string;
+  started_at_ms: number;
+  ran_ms?: number;
+  state: string;
+  exit_code?: number;
+}
+
+export interface Job extends LeaseKey {
+  attempts: Attempt[];
+  last_success?: Attempt;
+}
+
+export interface JobPage {
+  jobs: Job[];
+  next?: string;
+  now_ms: number;
 }
 
 export interface Health {
@@ -122,14 +211,21 @@ export interface Member extends Health {
   report?: Report;
 }
 
-export interface Report {
+export interface Report extends Counters {
   version: string;
-  uptime_ms: number;
   connections: number;
   connections_limit: number;
   memory_bytes?: number;
   disk?: { free_bytes: number; size_bytes: number };
   certificate_expires_in_ms?: number;
+}
+
+export interface Recent {
+  members: { id: string; samples: (Counters & { ago_ms: number })[] }[];
+}
+
+export interface Counters {
+  uptime_ms: number;
   grants: number;
   ends: Record<string, number>;
   rejections: Record<string, number>;

@@ -5,15 +5,7 @@ import { html } from "./dom.js";
 
 /** @typedef {"good" | "warning" | "bad" | "neutral" | "accent"} Tone */
 
-/**
- * @template Row
- * @typedef {object} Column
- * @property {string} title
- * @property {(row: Row) => Child} cell
- * @property {boolean} [numeric]
- * @property {() => void} [onSort] Makes the header a button.
- * @property {"ascending" | "descending"} [order] Set if the rows are sorted by this column.
- */
+export const NO_ANSWER = "Not available: the leader did not provide it.";
 
 /**
  * A view's heading. It takes the focus after a navigation, so that screen readers announce it.
@@ -42,6 +34,10 @@ export function badge(tone, text) {
 /** @param {Child[]} children */
 export function note(...children) {
   return html("p", { class: "note" }, ...children);
+}
+
+export function loading() {
+  return html("p", { class: "note loading" }, "Loading…");
 }
 
 /**
@@ -85,6 +81,24 @@ export function field(label, control) {
 }
 
 /**
+ * @param {string} label
+ * @param {HTMLInputElement} control
+ */
+export function checkbox(label, control) {
+  return html("label", { class: "check" }, control, label);
+}
+
+/** @param {Attributes} attributes */
+export function searchInput(attributes) {
+  return html("input", {
+    type: "search",
+    autocapitalize: "off",
+    spellcheck: "false",
+    ...attributes,
+  });
+}
+
+/**
  * A list of terms and their values. Terms without a value are left out.
  * @param {"facts" | "tiles" | "counts"} style
  * @param {Record<string, Child>} values
@@ -95,31 +109,4 @@ export function definitions(style, values) {
       value && html("div", { "data-key": term }, html("dt", {}, term), html("dd", {}, value)),
   );
   return html("dl", { class: style }, ...items);
-}
-
-/**
- * A table. On a narrow screen, each row becomes a block of labelled values.
- * @template Row
- * @param {Row[]} rows
- * @param {(row: Row, index: number) => string} keyOf Identifies a row across refreshes.
- * @param {(Column<Row> | false)[]} optionalColumns
- */
-export function table(rows, keyOf, optionalColumns) {
-  const columns = optionalColumns.filter((column) => column !== false);
-  const headers = columns.map(({ title, numeric, onSort, order }) => {
-    const attributes = { scope: "col", class: numeric && "numeric", "aria-sort": order };
-    return html("th", attributes, onSort ? button(title, onSort) : title);
-  });
-  const body = rows.map((row, index) => {
-    const cells = columns.map(({ title, numeric, cell }) =>
-      html("td", { class: numeric && "numeric", "data-title": title }, cell(row) || "–"),
-    );
-    return html("tr", { "data-key": keyOf(row, index) }, ...cells);
-  });
-  return html(
-    "table",
-    {},
-    html("thead", {}, html("tr", {}, ...headers)),
-    html("tbody", {}, ...body),
-  );
 }

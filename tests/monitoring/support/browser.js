@@ -93,6 +93,27 @@ export function click(scope, name) {
 }
 
 /**
+ * Clicks the first link with this name.
+ * @param {Page | Locator} scope
+ * @param {string} name
+ */
+export function follow(scope, name) {
+  return scope.getByRole("link", { name, exact: true }).first().click();
+}
+
+/**
+ * The first row of a table that has a link with this name.
+ * @param {Page} page
+ * @param {string} name
+ */
+export function row(page, name) {
+  return page
+    .getByRole("row")
+    .filter({ has: page.getByRole("link", { name, exact: true }) })
+    .first();
+}
+
+/**
  * @param {Page} page
  * @param {string} name
  */

@@ -138,19 +138,30 @@ export class Member {
    * Returns once `holder` is in the queue. The waiter confirms its grant if it gets one.
    * @param {string} name
    * @param {string} holder
+   * @param {{namespace?: string, slots?: number}} [fields]
    */
-  async enqueue(name, holder) {
-    const length = async () => (await this.call(`/v1/queue?name=${name}`)).total;
+  async enqueue(name, holder, { namespace = "default", slots } = {}) {
+    const length = async () => {
+      const queue = await this.call(`/v1/queue?${new URLSearchParams({ namespace, name })}`);
+      return (slots ? queue.pool : queue)?.total ?? 0;
+    };
     const before = await length();
-    this.call("/v1/acquire", { name, holder, ttl_ms: HOUR_MS, timeout_ms: HOUR_MS })
-      .then(({ token }) => this.call("/v1/extend", { name, token }))
+    this.call("/v1/acquire", {
+      namespace,
+      name,
+      holder,
+      slots,
+      ttl_ms: HOUR_MS,
+      timeout_ms: HOUR_MS,
+    })
+      .then(({ name, token }) => this.call("/v1/extend", { namespace, name, token }))
       // Most waiters are still waiting when their member is killed.
       .catch(() => {});
     await eventually(async () => assert.equal(await length(), before + 1));
   }
 
   /**
-   * Claims, extends and hands over a lease, with one rejection, so that every histogram has data.
+   * Claims, extends and hands over a lease, with one refusal, so that every histogram has data.
    * @param {string} name
    */
   async exercise(name) {
@@ -190,6 +201,18 @@ export class Member {
 export async function startDevMember(...flags) {
   const [port] = await freePorts(1);
   return new Member(port, newFolder(), ["--dev", ...flags]).start();
+}
+
+/**
+ * Starts a lone member from the data that an earlier format version wrote. It keeps that cluster version.
+ * @param {number} version
+ */
+export async function startOldCluster(version) {
+  const [[port], folder] = [await freePorts(1), newFolder()];
+  await run("tar", ["-xf", `tests/released/data/${version}/single.tar.gz`, "-C", folder]);
+  const member = new Member(port, folder, ["--config", "tenure.toml"]);
+  member.token = readFileSync(join(folder, "admin.token"), "utf8").trim();
+  return member.start();
 }
 
 /** @param {number} size */

@@ -1,0 +1,96 @@
+// The list of jobs, each with its last run. A job's name leads to its lease, which has all runs.
+
+/** @import { Context, Job, JobPage, View } from "./types.js" */
+import { html, render } from "./dom.js";
+import { idOf } from "./names.js";
+import { address, leaseLink } from "./route.js";
+import * as runs from "./runs.js";
+import { pager, table } from "./table.js";
+import { card, field, heading, loading, note, searchInput, userText } from "./widgets.js";
+
+const PAGE_JOBS = 50;
+const RECENT_RUNS = 7;
+
+export function noJobsNote() {
+  const [each, once] = ["--once-each", "--once-for"].map((flag) => html("code", {}, flag));
+  return note("No job has reported a run. Jobs that use ", each, " or ", once, " appear here.");
+}
+
+/** @param {JobPage} page */
+function jobsTable({ jobs, now_ms: now }) {
+  const lastRun = runs.attemptColumns(now).map((column) => ({
+    ...column,
+    cell: (/** @type {Job} */ { attempts: [last] }) => last && column.cell(last),
+  }));
+  return table(jobs, idOf, [
+    { title: "Job", phone: "lead", cell: leaseLink },
+    jobs.some(({ namespace }) => namespace !== "default") && {
+      title: "Namespace",
+      cell: ({ namespace }) => userText(namespace),
+    },
+    { title: "Occurrence", cell: ({ attempts: [last] }) => last && userText(last.occurrence) },
+    {
+      title: "Outcome",
+      phone: "status",
+      cell: ({ attempts: [last] }) => last && runs.outcome(last),
+    },
+    ...lastRun,
+    {
+      title: "Last success",
+      numeric: true,
+      phone: "labelled",
+      cell: (job) => runs.lastSuccess(job, now),
+    },
+    { title: "Recent runs", numeric: true, phone: "hidden", cell: runs.recentRuns },
+  ]);
+}
+
+/**
+ * @param {Context} context
+ * @param {URLSearchParams} parameters
+ * @returns {View}
+ */
+export function jobsView({ api, identity, restart }, parameters) {
+  const namespace = parameters.get("namespace") ?? identity.namespace;
+  let prefix = parameters.get("prefix") ?? "";
+  /** The API's cursor of each page up to the current one. */
+  let pages = [""];
+  const results = html("div", { class: "stack" }, loading());
+
+  /** @param {string[]} cursors */
+  function turnTo(cursors) {
+    pages = cursors;
+    restart();
+  }
+
+  /** @param {AbortSignal} signal */
+  async function refresh(signal) {
+    if (!(await runs.keepsReports(api))) return render(results, runs.upgradeNote());
+    const range = { after: pages.at(-1), limit: PAGE_JOBS, attempts: RECENT_RUNS };
+    /** @type {JobPage} */
+    const page = await api.get("v1/jobs", { namespace, prefix, ...range });
+    if (signal.aborted) return;
+    const empty = prefix ? note("No jobs found.") : noJobsNote();
+    const content = page.jobs.length > 0 ? jobsTable(page) : empty;
+    render(results, card("Last runs", content, pager(pages, page.next, turnTo)));
+  }
+
+  const input = searchInput({ value: prefix });
+  const form = html(
+    "form",
+    { class: "search", role: "search" },
+    field("Name starts with", input),
+    html("button", { class: "primary" }, "Search"),
+  );
+  form.onsubmit = (event) => {
+    event.preventDefault();
+    prefix = input.value;
+    history.replaceState(null, "", address("jobs", { namespace, prefix }));
+    turnTo([""]);
+  };
+  return {
+    title: "Jobs",
+    element: html("div", { class: "stack" }, heading("Jobs"), form, results),
+    feeds: () => [{ refresh }],
+  };
+}
