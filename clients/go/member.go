@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
+	"strings"
 	"time"
 
 	"tenure/internal/dial"
@@ -84,6 +85,10 @@ func (m *member) open(ctx context.Context, r httpRequest) (io.ReadCloser, error)
 	}
 	if response.StatusCode == http.StatusOK {
 		return response.Body, nil
+	}
+	if response.StatusCode == http.StatusNoContent && r.path == pathReport {
+		response.Body.Close()
+		return io.NopCloser(strings.NewReader("{}")), nil
 	}
 	var failure struct{ Error Problem }
 	if decode(response.Body, &failure) != nil || failure.Error.Code == "" {

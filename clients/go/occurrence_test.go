@@ -52,6 +52,25 @@ func TestOccurrenceCountsFailuresButNotCancellations(t *testing.T) {
 	equal(t, must(f.OnceFor(ctx, "a", "k", brokenJob)).Ran, false)
 }
 
+func TestAcceptedReportsAreNotRepeated(t *testing.T) {
+	f := setUp(t)
+	proxy := proxyTo(f.config.Endpoints[0])
+	var accepted atomic.Int64
+	calling, cancel := context.WithCancel(ctx)
+	defer cancel()
+	proxy.ModifyResponse = func(response *http.Response) error {
+		// A slow attempt may be repeated, but not this often.
+		if response.StatusCode == http.StatusNoContent && accepted.Add(1) > 4 {
+			cancel()
+		}
+		return nil
+	}
+	config := f.config
+	config.Endpoints = []string{serve(t, "127.0.0.1:0", proxy)}
+	must(connect(t, config).OnceFor(calling, "a", "k", noJob, longTTL))
+	equal(t, accepted.Load() >= 2, true)
+}
+
 func TestJobOptionsAreCheckedWithoutACluster(t *testing.T) {
 	t.Parallel()
 	client := open(t, tenure.Config{Endpoints: []string{startGateway(t).address}})

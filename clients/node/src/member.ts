@@ -1,5 +1,7 @@
 import http from "node:http";
 import type net from "node:net";
+import { Readable } from "node:stream";
+import { finished } from "node:stream/promises";
 import { now } from "./clock.js";
 import type { TlsSource } from "./credentials.js";
 import { Dialer } from "./dial.js";
@@ -123,6 +125,10 @@ export class Member {
     });
     response.setEncoding("utf8");
     if (response.statusCode === 200) return response;
+    if (response.statusCode === 204 && path === "/v1/report") {
+      await finished(response.resume()); // This frees the connection.
+      return Readable.from(["{}"]);
+    }
     const failure = await readJson<Partial<Schemas["ErrorBody"]>>(response).catch(() => undefined);
     if (typeof failure?.error?.code !== "string") {
       throw new Error(
