@@ -66,6 +66,23 @@ describe("overview", () => {
     await shows(fact(card(page, "Ordinary refusals"), "held"), /^[1-9]/);
   });
 
+  it("labels a long latency in seconds", async () => {
+    const bounds = (await early.status()).latency_bounds_ms;
+    const samples = [0, 1].map((count) => ({
+      ago_ms: 5000 * (1 - count),
+      uptime_ms: 5000 * count,
+      grants: 0,
+      ends: {},
+      rejections: {},
+      latency: { extend: { count, buckets: [...bounds.map(() => 0), count] } },
+    }));
+    const page = await newTab();
+    const json = { members: [{ id: "1", samples }] };
+    await page.route("**/v1/status/recent", (route) => route.fulfill({ json }));
+    await page.goto(early.url);
+    await shows(card(page, "Extend latency").locator(".y-axis span").first(), /^\d+ s$/);
+  });
+
   it("works below cluster version 6, without causing rejections", async () => {
     const old = await startOldCluster(5);
     const page = await open(old, "");

@@ -106,7 +106,8 @@ export function leaseTable(rows, { queues, filter, withNamespaces, onSort }) {
       title: "Value",
       phone: "hidden",
       cell: ({ lease }) =>
-        lease?.held?.value && html("span", { class: "clipped" }, userText(lease.held.value)),
+        lease?.held?.value &&
+        html("span", { class: "clipped", title: lease.held.value }, userText(lease.held.value)),
     },
     {
       title: "Held for",
