@@ -1,6 +1,8 @@
 // The panels of the Grafana dashboard. `tests/monitoring/run fix` writes deploy/grafana/tenure.json
 // from them.
 
+import { ORDINARY_REFUSALS } from "../../../crates/server/dashboard/samples.js";
+
 /**
  * @typedef {object} Graph
  * @property {string} title
@@ -94,10 +96,10 @@ export const ROWS = {
     },
     {
       title: "Rejections by code",
-      description: "The code held is normal when holders compete.",
+      description: `The line "all" leaves out the ordinary refusals of a taken lease: ${ORDINARY_REFUSALS.join(", ")}.`,
       unit: "ops",
       queries: {
-        all: `sum(${rate("tenure_rejections_total")})`,
+        all: `sum(rate(tenure_rejections_total{job="$job",code!~"${ORDINARY_REFUSALS.join("|")}"}[$__rate_interval]))`,
         "{{code}}": `sum by (code) (${rate("tenure_rejections_total")}) > 0`,
       },
     },
