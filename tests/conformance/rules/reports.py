@@ -39,6 +39,7 @@ async def unanswered_report_is_given_up(rig: Rig) -> None:
 
 
 @rule(27, needs="occurrence")
-async def cluster_without_reports_causes_no_warning(rig: Rig) -> None:
-    await run_jobs(rig, {code: fail(code) for code in ("version", "bad_request", "not_found")})
+async def accepted_or_unsupported_report_causes_no_warning(rig: Rig) -> None:
+    unsupported = {code: fail(code) for code in ("version", "bad_request", "not_found")}
+    await run_jobs(rig, {"accepted": rig.cluster.answer, **unsupported})
     assert not rig.client.logged
