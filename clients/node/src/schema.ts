@@ -408,7 +408,7 @@ export interface components {
         LeaseQueue: {
             /** @description The age of the current grant. Absent if the lease is free, or the leader cannot tell. */
             grant?: components["schemas"]["GrantAge"];
-            /** @description The pool of the same name, if it has waiters or its slot 0 is held. */
+            /** @description The pool of the same name, if it has waiters or a held slot. */
             pool?: components["schemas"]["PoolQueue"];
             /**
              * Format: int64
