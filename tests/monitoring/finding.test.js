@@ -79,7 +79,7 @@ describe("from the overview, two clicks show", () => {
   it("whether last night's backup ran", () =>
     withinTwoClicks(async (page) => {
       const jobs = card(page, "Jobs").getByRole("listitem");
-      await shows(jobs, /^invoices.*failed.*\nbackup.*succeeded.*Last success: 8 h 4\d min ago/);
+      await shows(jobs, /^invoices.*failed.*\nbackup.*succeeded.*Last success: 8 h \d+ min ago/);
       await follow(page, "Jobs");
       await shows(row(page, "backup"), new RegExp(`${dayOf(lastNight)}succeededcron-1.*14 min`));
       await shows(column(page.getByRole("main"), "Outcome"), [

@@ -54,7 +54,9 @@ describe("overview", () => {
     await eventually(async () => {
       await assert.rejects(early.claim("taken", "bob"));
       const [{ samples }] = (await early.call("/v1/status/recent")).members;
-      assert.ok(samples.at(-1).rejections.held > (samples.at(-2).rejections.held ?? 0));
+      // A refusal in the earlier sample shows that the rejections of the member's start are over.
+      const [before, after] = samples.slice(-2);
+      assert.ok(after.rejections.held > before.rejections.held && before.rejections.held > 0);
     });
     const page = await newTab();
     // With one status only, the page cannot compute a rate by itself.
@@ -62,8 +64,8 @@ describe("overview", () => {
     await page.clock.pauseAt(Date.now() + 3_600_000);
     await page.goto(early.url);
     await shows(card(page, "Rates"), /Rejections 0\/s/);
-    await shows(card(page, "Rejections"), /None/);
     await shows(fact(card(page, "Ordinary refusals"), "held"), /^[1-9]/);
+    await shows(fact(card(page, "Rejections"), "held"), []);
   });
 
   it("labels a long latency in seconds", async () => {
