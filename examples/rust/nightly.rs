@@ -7,7 +7,7 @@
 
 use std::time::Duration;
 
-use tenure_client::{Acquire, Namespace, Once, Options, Period, Session};
+use tenure_client::{Acquire, Namespace, Once, OnceOptions, Options, Session, TimeUnit};
 use tokio::time::sleep;
 
 #[tokio::main(flavor = "current_thread")]
@@ -16,7 +16,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let session = Session::connect(Options::from_env()?).await?;
     let namespace = Namespace::from_env()?;
     let acquire = Acquire { ttl: Duration::from_secs(5), ..namespace.acquire("nightly", &holder) };
-    let Once::Due(job) = session.once(acquire, Period::new(Duration::from_hours(24))?).await? else {
+    let Once::Due(job) = session.once_each(acquire, TimeUnit::DAY, OnceOptions::default()).await? else {
         println!("{holder} has nothing to do: the job is done");
         return Ok(());
     };

@@ -43,6 +43,30 @@ impl Error {
             _ => false,
         }
     }
+
+    /// For a job that runs [at most once](crate::OnceOptions::at_most_once): whether the job was
+    /// not started, but its occurrence may count as done. The error is then [`Error::Unknown`]. To
+    /// repeat the occurrence, first revoke its [marker](crate::marker_name) with the option `now`.
+    pub fn may_count_as_done(&self) -> bool {
+        matches!(self, Error::Unknown(Unknown { last: Some(problem), .. }) if is_unconfirmed_start(problem))
+    }
+}
+
+/// With the code `unknown`, this field marks [`Error::may_count_as_done`]. No request has it.
+const AT_MOST_ONCE_FIELD: &str = "at_most_once";
+
+pub(crate) fn unconfirmed_start(marker: &str, key: &str) -> Error {
+    let message = format!(
+        "the job was not started, because the cluster did not confirm the start of occurrence {key:?} while \
+         the job's lease was held. The occurrence may count as done; to repeat it, revoke {marker:?} with \
+         the option `now`, and run the job for the same key"
+    );
+    let last = Some(Problem::new(Code::Unknown, message).in_field(AT_MOST_ONCE_FIELD));
+    Error::Unknown(Unknown { unanswered: 1, last })
+}
+
+fn is_unconfirmed_start(problem: &Problem) -> bool {
+    problem.code == Code::Unknown && problem.field.as_deref() == Some(AT_MOST_ONCE_FIELD)
 }
 
 /// With the code `conflict`, this field marks [`Error::is_other_cluster`]. No request has it.
@@ -170,6 +194,9 @@ impl fmt::Display for Unknown {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if let Some(problem) = self.last.as_ref().filter(|problem| is_other_cluster(problem)) {
             return write!(f, "{problem}. The call may have taken effect in the session's own cluster");
+        }
+        if let Some(problem) = self.last.as_ref().filter(|problem| is_unconfirmed_start(problem)) {
+            return f.write_str(&problem.message);
         }
         write!(f, "unknown: {} of the call's attempts ", self.unanswered)?;
         f.write_str(if self.unanswered == 1 { "was not answered" } else { "were not answered" })?;

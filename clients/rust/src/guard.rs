@@ -32,7 +32,7 @@ const CLOCK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// ttl ends; use [`Guard::release`] to wait for the response.
 #[must_use = "a guard that is dropped releases its lease"]
 pub struct Guard {
-    session: Session,
+    pub(crate) session: Session,
     grant: Grant,
     /// Set by `into_grant`: dropping the guard must not release the lease.
     detached: bool,
@@ -196,6 +196,15 @@ impl Guard {
     /// Releases the lease with a cooldown. See [`Session::release_with_cooldown`].
     pub async fn release_with_cooldown(self, cooldown: Duration) -> Result<(), Error> {
         self.session.release_with_cooldown(&self.grant, cooldown).await
+    }
+
+    /// Keeps the session from releasing the grant when the belief ends. That plain release would
+    /// overtake a job's release with a cooldown.
+    pub(crate) fn reserve(&mut self) {
+        self.releases_on_expiry = false;
+        let (namespace, name) = (self.grant.namespace().to_owned(), self.grant.name().to_owned());
+        let (token, instance) = (self.token(), self.grant.own_instance);
+        self.session.shared.mailbox.post(Command::Reserve { namespace, name, token, instance });
     }
 
     /// Ends the belief, and releases the lease in the background.

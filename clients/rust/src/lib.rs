@@ -39,7 +39,8 @@
 //! | [`Election`], [`Term`] | leader election; [`Election::lead`] leads for a service's whole life |
 //! | [`Grant`] | a lease that the program extends and releases itself |
 //! | [`LeaseSet`], [`Guards`] | several leases that are held together; see [`Session::hold_all`] |
-//! | [`Period`], [`Job`] | a job that runs once a period; see [`Session::once`] |
+//! | [`Job`], [`TimeUnit`] | a scheduled job that runs on one machine; see [`Session::once_each`] |
+//! | [`Period`] | a minimum spacing between the runs of a job; see [`Session::once`] |
 //! | [`Watcher`] | a stream of changes |
 //! | [`Error`] | a call was refused, the cluster was unavailable, or the outcome is unknown |
 //! | [`api::wire`] | all messages of the protocol |
@@ -89,12 +90,14 @@ mod fork;
 mod grant;
 mod guard;
 mod holder;
+mod job;
 mod lease_set;
 mod loss;
 pub mod machine;
 mod mailbox;
 mod namespace;
 mod namespace_warning;
+mod occurrence;
 mod once;
 mod operations;
 mod options;
@@ -108,6 +111,7 @@ mod small_map;
 mod task;
 #[cfg(feature = "testing")]
 pub mod testing;
+mod time_unit;
 mod tls;
 mod token;
 mod transport;
@@ -139,14 +143,16 @@ pub use error::*;
 pub use fetch::{Download, DownloadError, fetch};
 pub use grant::Grant;
 pub use guard::Guard;
+pub use job::{Job, JobEnd, JobReceipt, Once};
 pub use lease_set::{Guards, LeaseSet};
 pub use loss::{Loss, LossReason};
 pub use machine::{ForeignEndpoint, normalized};
 pub use namespace::Namespace;
-pub use once::{Job, Once};
+pub use occurrence::{OnceOptions, marker_name};
 pub use options::*;
 pub use period::{InvalidPeriod, Period};
 pub use session::Session;
+pub use time_unit::{InvalidTimeUnit, TimeUnit};
 pub use tls::{ClientCertFiles, Tls, TlsError, TlsFiles};
 pub use token::{BEARER_START, Bearer, InvalidToken};
 pub use watcher::Watcher;

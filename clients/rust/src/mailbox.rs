@@ -44,6 +44,8 @@ pub(crate) enum Command {
     Keep { namespace: String, name: String, token: u64, instance: Option<Instance> },
     /// Release this grant, because no caller uses it.
     Disown { namespace: String, name: String, token: u64, instance: Option<Instance> },
+    /// Leave the release of this grant to the caller.
+    Reserve { namespace: String, name: String, token: u64, instance: Option<Instance> },
     /// Close the session.
     Close { done: oneshot::Sender<()> },
 }

@@ -45,7 +45,17 @@ impl Session {
 
     /// Like [`Session::get`], as the first step of a waiting call.
     pub(crate) async fn get_for_watch(&self, namespace: &str, name: &str) -> Result<wire::Lease, Error> {
-        self.reply(CallMode::Waiting, get(namespace, name), Some(self.deadline)).await.and_then(lease)
+        self.get_within(CallMode::Waiting, namespace, name, Some(self.deadline)).await
+    }
+
+    pub(crate) async fn get_within(
+        &self,
+        mode: CallMode,
+        namespace: &str,
+        name: &str,
+        within: Option<Duration>,
+    ) -> Result<wire::Lease, Error> {
+        self.reply(mode, get(namespace, name), within).await.and_then(lease)
     }
 
     /// Lists the waiters of a lease, in order. An older server refuses with `bad_request`.
@@ -94,13 +104,18 @@ impl Session {
     /// Checks that the cluster version is at least `version`. Otherwise the call is refused with
     /// the code `version`.
     pub async fn require_cluster_version(&self, version: u32) -> Result<(), Error> {
-        self.check_cluster_version(CallMode::Immediate, version).await
+        self.check_cluster_version(CallMode::Immediate, version, Some(self.deadline)).await.map(|_| ())
     }
 
-    pub(crate) async fn check_cluster_version(&self, mode: CallMode, version: u32) -> Result<(), Error> {
+    pub(crate) async fn check_cluster_version(
+        &self,
+        mode: CallMode,
+        version: u32,
+        within: Option<Duration>,
+    ) -> Result<wire::Welcome, Error> {
         // The state machine fills in the field `agent`.
         let hello = wire::Hello { version: api::VERSION, agent: String::new(), needs: Some(version) };
-        match self.reply(mode, wire::Call::Hello(hello), Some(self.deadline)).await {
+        match self.reply(mode, wire::Call::Hello(hello), within).await {
             // An old server does not know the field `needs`.
             Err(Error::Refused(problem)) if problem.code == wire::Code::BadRequest => {
                 let message = format!(
@@ -109,7 +124,7 @@ impl Session {
                 );
                 Err(Error::Refused(wire::Problem::new(wire::Code::Version, message)))
             }
-            result => result.map(|_| ()),
+            result => result.and_then(welcome),
         }
     }
 
@@ -120,6 +135,10 @@ impl Session {
 
 fn get(namespace: &str, name: &str) -> wire::Call {
     wire::Call::Get(wire::Get { namespace: namespace.to_owned(), name: name.to_owned(), stale: false })
+}
+
+fn welcome(reply: wire::Reply) -> Result<wire::Welcome, Error> {
+    if let wire::Reply::Welcome(welcome) = reply { Ok(welcome) } else { Err(unexpected()) }
 }
 
 fn waiters(reply: wire::Reply) -> Result<wire::LeaseQueue, Error> {

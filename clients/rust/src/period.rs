@@ -1,4 +1,4 @@
-//! The arithmetic of a job that runs once a period.
+//! The arithmetic of a job that keeps a minimum spacing between its runs.
 //!
 //! A scheduler's next tick often comes slightly early. If a run blocked other runs for the whole
 //! period, that tick would be refused, and a whole period would pass without a run. So a successful
@@ -14,8 +14,10 @@ use crate::clock::millis;
 
 const PERIOD_MIN: Duration = Duration::from_secs(1);
 const PERIOD_MAX: Duration = Duration::from_millis(api::rules::RELEASE_COOLDOWN_MAX.as_millis());
+/// A success leaves a cooldown of at least a tenth of the period, or this time if that is less.
+const COOLDOWN_LEAST: Duration = Duration::from_secs(10);
 
-/// The interval of a job's schedule, such as 24 hours for a nightly job.
+/// The time between two runs of a job. See [`Session::once`](crate::Session::once).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Period(Duration);
 
@@ -45,15 +47,22 @@ impl Period {
         self.0 - self.tolerance()
     }
 
-    /// The cooldown after a run that took `ran_for`. Zero if the next run is already due.
+    /// The cooldown after a run that took `ran_for`. It is at least a tenth of the period or 10 s,
+    /// whichever is less, so that the waiters of a long run learn of its success.
     pub fn cooldown(self, ran_for: Duration) -> Duration {
-        self.counted().saturating_sub(ran_for)
+        self.counted().saturating_sub(ran_for).max(self.tolerance().min(COOLDOWN_LEAST))
     }
 
     /// How long to wait before trying again, if `refusal` reports a cooldown that is nearly over.
     pub fn retry_after(self, refusal: &Problem) -> Option<Duration> {
         let remaining = Duration::from_millis(refusal.remaining_ms?);
         (is_done(refusal) && remaining <= self.tolerance()).then_some(remaining)
+    }
+
+    /// Whether skipping the job because of `refusal` probably drops a scheduled run: the last
+    /// success ended more than a tenth of the period ago, so it belongs to an earlier tick.
+    pub fn may_drop_run(self, refusal: &Problem) -> bool {
+        is_done(refusal) && !is_done_within(refusal, self.tolerance())
     }
 
     /// Refuses a period above the limit that the namespace of `lease` has for a release's cooldown.
@@ -81,6 +90,11 @@ pub(crate) fn is_done(refusal: &Problem) -> bool {
     refusal.code == Code::Cooldown && refusal.end.as_ref().is_some_and(|end| end.why == "released")
 }
 
+/// Whether a refusal reports a job that finished at most `length` ago.
+pub(crate) fn is_done_within(refusal: &Problem, length: Duration) -> bool {
+    is_done(refusal) && refusal.end.as_ref().is_some_and(|end| end.ago_ms <= millis(length))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -89,7 +103,12 @@ mod tests {
     fn run_counts_for_nine_tenths_from_its_start() {
         let day = Period::new(Duration::from_hours(24)).unwrap();
         assert_eq!(day.cooldown(Duration::from_secs(1)), Duration::from_millis(77_759_000));
-        assert_eq!(day.cooldown(Duration::from_hours(22)), Duration::ZERO);
+    }
+
+    #[test]
+    fn long_run_leaves_a_short_cooldown() {
+        let cooldown = |seconds| Period(Duration::from_secs(seconds)).cooldown(Duration::from_hours(22));
+        assert_eq!([20, 86_400].map(cooldown), [2, 10].map(Duration::from_secs));
     }
 
     #[test]

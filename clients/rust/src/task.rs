@@ -153,6 +153,10 @@ impl Task {
             Command::Disown { namespace, name, token, instance } => {
                 Input::Disown { namespace, name, token, instance }
             }
+            Command::Reserve { namespace, name, token, instance } => {
+                self.machine.reserve(&namespace, &name, token, instance);
+                Input::Wake
+            }
             Command::Close { done } => self.end(Some(done)),
         }
     }

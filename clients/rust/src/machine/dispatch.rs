@@ -84,6 +84,10 @@ impl Machine {
             abandoned: false,
             watching: false,
         };
+        if op.starts_cooldown() && op.purpose == Purpose::Caller && self.connections.current().is_none() {
+            // The pause before the next connection may be from a time when no grant was at stake.
+            self.timers.set(Timer::Connect, Some(now));
+        }
         self.ops.insert(id, Box::new(op));
         self.dispatch(now, id);
     }

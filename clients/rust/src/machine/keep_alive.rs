@@ -15,7 +15,7 @@ use super::lease_name::LeaseName;
 use super::lease_state::Cleanup;
 use super::op::{Op, Purpose};
 use super::part::parts;
-use super::{Effect, End, Machine, OpId, Request, Response};
+use super::{Effect, End, Instance, Machine, OpId, Request, Response};
 use crate::belief::Belief;
 use crate::clock::millis;
 use crate::{Error, Instant};
@@ -35,9 +35,29 @@ impl Machine {
         }
     }
 
+    /// Leaves the release of a grant to its caller, even after the belief has ended, until
+    /// [`Input::Disown`](super::Input::Disown). A job needs this: a plain release by the session's
+    /// cleanup would overtake its release with a cooldown.
+    pub fn reserve(&mut self, namespace: &str, name: &str, token: u64, instance: Option<Instance>) {
+        if let Some(lease) = self.leases.get_mut(&LeaseName::new(namespace, name, instance)) {
+            lease.reserved_token = Some(token);
+        }
+    }
+
+    /// Releases a grant that its caller has given up.
+    pub(super) fn disown(&mut self, now: Instant, name: &LeaseName, token: u64) {
+        if let Some(lease) = self.leases.get_mut(name) {
+            lease.reserved_token.take_if(|reserved| *reserved == token);
+        }
+        self.release_unwanted(now, name, token);
+    }
+
     /// Releases a grant that no caller uses.
     pub(super) fn release_unwanted(&mut self, now: Instant, name: &LeaseName, token: u64) {
         let lease = self.leases.entry(name.clone()).or_default();
+        if lease.reserved_token == Some(token) && lease.last_ended_token < token {
+            return;
+        }
         let cooldown_ms = lease.release_cooldown_ms.filter(|_| lease.last_ended_token == token);
         if lease.cleanup == Cleanup::Releasing {
             // Only one release runs at a time. The check after the pending release will find this

@@ -47,6 +47,9 @@ pub(super) struct LeaseState {
     /// holder's next claim takes it over, under the same token.
     pub(super) late_release_until: Option<Instant>,
 
+    /// A grant that the session's cleanup must not release (see `Machine::reserve`).
+    pub(super) reserved_token: Option<u64>,
+
     /// When to check the lease for an unwanted grant. This is the time after which no unanswered
     /// claim can take effect, or the retry time of a failed check or release. `None` if no claim
     /// has an unknown outcome.

@@ -116,14 +116,18 @@ impl Machine {
     }
 
     /// The shortest ttl among the grants that may still exist: grants that the session believes in,
-    /// and grants with a pending extend.
+    /// and grants with a pending extend, or a pending release with a cooldown.
     ///
     /// A locally expired grant can survive a long outage, because the cluster does not count its
     /// downtime. A holder that reconnects promptly keeps its grant.
     pub(super) fn ttl_at_stake(&self) -> Option<Duration> {
         let believed = self.leases.values().filter_map(|lease| lease.belief()).map(Belief::ttl);
         let extends = self.ops.values().filter(|op| op.call().is_some_and(has_extend));
-        believed.chain(extends.filter_map(|op| op.ttl)).min()
+        let releases = self.ops.values().filter(|op| op.starts_cooldown());
+        believed
+            .chain(extends.filter_map(|op| op.ttl))
+            .chain(releases.filter_map(|op| op.ttl_at_stake()))
+            .min()
     }
 
     /// Whether a claim or acquire was answered with a grant that has ended, or that this session

@@ -145,7 +145,7 @@ impl Machine {
             Input::Ask { op, ask, ends } => self.ask(now, op, ask, ends),
             Input::Abandon { op } => self.abandon(now, op),
             Input::Disown { namespace, name, token, instance } => {
-                self.release_unwanted(now, &LeaseName::new(&namespace, &name, instance), token)
+                self.disown(now, &LeaseName::new(&namespace, &name, instance), token)
             }
             Input::Keep { namespace, name, token, instance } => {
                 self.keep(now, &LeaseName::new(&namespace, &name, instance), token)

@@ -21,6 +21,10 @@ pub(super) const ATTEMPT_TIMEOUT_MAX: Duration = Duration::from_secs(2);
 /// How often the timeouts of one call can double.
 const DOUBLINGS_MAX: usize = 3;
 
+/// A release with a cooldown is retried as if its grant had at most this ttl, so at least once a
+/// second. The session may have forgotten the real ttl, and part of it has passed.
+const COOLDOWN_RETRY_TTL: Duration = Duration::from_secs(8);
+
 /// A call that has no outcome yet.
 #[derive(Debug)]
 pub(super) struct Op {
@@ -137,6 +141,20 @@ impl Op {
     /// Whether a grant could expire while the call backs off.
     pub(super) fn is_urgent(&self) -> bool {
         matches!(self.call(), Some(Call::Extend(_))) || matches!(self.purpose, Purpose::Confirm { .. })
+    }
+
+    /// Whether the call is a release with a cooldown. If its grant expires first, a finished job
+    /// runs again.
+    pub(super) fn starts_cooldown(&self) -> bool {
+        matches!(self.call(), Some(Call::Release(wire::Release { cooldown_ms: Some(_), .. })))
+    }
+
+    /// The ttl that limits the pauses between the call's attempts, if a grant could expire in them.
+    pub(super) fn ttl_at_stake(&self) -> Option<Duration> {
+        if self.starts_cooldown() {
+            return Some(self.ttl.map_or(COOLDOWN_RETRY_TTL, |ttl| ttl.min(COOLDOWN_RETRY_TTL)));
+        }
+        self.ttl.filter(|_| self.is_urgent())
     }
 
     /// Whether the call may have a place in a queue.

@@ -272,13 +272,12 @@ impl Machine {
         }
         op.tries = op.tries.saturating_add(1);
         op.avoid = (several && !matches!(code, Code::Overloaded | Code::Queued)).then_some(link);
-        let (tries, ttl) = (op.tries, op.ttl);
+        let (tries, at_stake) = (op.tries, op.ttl_at_stake());
         let rejoins = op.is_acquire() && code != Code::Overloaded;
         if code == Code::Late {
             self.renumber(id);
         }
         // Shorten the server's delay only if an existing grant could expire.
-        let at_stake = self.ops.get(&id).filter(|op| op.is_urgent()).and(ttl);
         let pause = match retry_after_ms.map(std::time::Duration::from_millis) {
             Some(said) => at_stake.map_or(said, |ttl| said.min(ttl / 8)),
             None if code == Code::Late && tries == 1 => std::time::Duration::ZERO,

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use api::wire::{self, Call, Code, Problem, Reply};
 
+use crate::job::Attempt;
 use crate::machine::{Request, Response};
 use crate::mailbox::{Command, Mailbox};
 use crate::validity::Validity;
@@ -65,7 +66,14 @@ impl FakeLease {
 
     /// A job that is due, as [`Session::once`] returns it.
     pub fn job(&self, period: Period) -> Job {
-        Job::new(self.guard(), period)
+        Job::periodic(self.guard(), period)
+    }
+
+    /// A job that is due, as [`Session::once_each`] and [`Session::once_for`] return it. It has no
+    /// marker.
+    pub fn occurrence(&self, key: impl Into<String>) -> Job {
+        let attempt = Attempt { key: key.into(), remember: Duration::ZERO, marker: None, reporter: None };
+        Job::occurrence(self.guard(), attempt)
     }
 
     /// The guards of several leases, as [`Session::hold_all`] returns them.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use api::wire::{self, Call, Code, Problem, Reply};
 use serde_json::{Value, json};
-use tenure_client::{Acquire, Error, LeaseSet, Once, Period, Session};
+use tenure_client::{Acquire, Error, LeaseSet, Once, Options, Period, Session};
 
 use crate::member::*;
 
@@ -139,6 +139,50 @@ async fn once_waits_only_for_the_last_tenth() {
     let replies = [welcome(), cooldown("released", 100), cooldown("released", 101)];
     let (result, _) = exchange(&mut peer, once(&session, 1, None), &replies).await;
     assert!(matches!(result, Ok(Once::Done(refusal)) if refusal.remaining_ms == Some(101)));
+}
+
+#[tokio::test]
+async fn waiter_is_done_however_little_cooldown_remains() {
+    let (clock, _member, mut peer, session) = connected_with_manual_clock().await;
+    let member = async {
+        exchange(&mut peer, async {}, &[welcome()]).await;
+        let (id, _) = peer.call().await;
+        clock.pass(Duration::from_secs(85));
+        peer.reply(id, cooldown("released", 5_000)).await;
+    };
+    let (result, ()) = in_time(async { tokio::join!(once(&session, 100, None), member) }).await;
+    assert!(matches!(result, Ok(Once::Done(_))));
+}
+
+#[tokio::test]
+async fn once_waits_for_the_cluster_beyond_the_deadline() {
+    let member = Member::start().await;
+    let deadline = Duration::from_millis(50);
+    let session = Session::open(Options { deadline, ..options(vec![member.endpoint()]) }).unwrap();
+    let member = async {
+        // This read starts after `once`, so the deadline of that call has passed too.
+        session.get("default", "a").await.unwrap_err();
+        let mut peer = member.accept().await;
+        exchange(&mut peer, async {}, &[welcome(), cooldown("released", 50_000)]).await;
+        std::future::pending().await
+    };
+    let result =
+        tokio::select! { biased; result = once(&session, 100, None) => result, never = member => never };
+    assert!(matches!(result, Ok(Once::Done(_))), "{result:?}");
+}
+
+#[tokio::test]
+async fn noticed_loss_does_not_release_a_job_before_its_cooldown() {
+    let (clock, _member, mut peer, session) = connected_with_manual_clock().await;
+    let replies = [welcome(), Reply::Granted(grant("a", 5)), lease("a")];
+    let Ok(Once::Due(job)) = exchange(&mut peer, once(&session, 1_000, None), &replies).await.0 else {
+        panic!()
+    };
+    clock.pass(Duration::from_secs(600));
+    job.lost().await;
+    let (result, calls) = exchange(&mut peer, job.finish(), &[released(5)]).await;
+    assert!(matches!(&calls[0], Call::Release(it) if it.cooldown_ms == Some(300_000)), "{calls:?}");
+    result.unwrap();
 }
 
 #[tokio::test]

@@ -2,17 +2,22 @@
 
 #![allow(clippy::unwrap_used, clippy::result_large_err, reason = "a malformed request is a bug in the suite")]
 
+mod elections;
+mod occurrences;
+mod protocol;
+
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 
 use futures_util::future::{BoxFuture, FutureExt, Shared};
 use serde_json::{Value, json};
 use tenure_client::{
-    Acquire, Election, Error, GetQueue, Grant, Guard, Guards, History, Job, Leader, List, Loss, LossReason,
-    Namespace, Once, Options, Period, Revoke, Session, Term, Transfer, Watch,
+    Acquire, Error, GetQueue, Grant, Guard, Guards, History, Job, List, Loss, LossReason, Namespace, Once,
+    Options, Period, Revoke, Session, Transfer, Watch,
 };
-use tokio_util::sync::CancellationToken;
+
+use crate::elections::Candidate;
+use crate::protocol::{Failure, describe, describe_holder, duration, number, text};
 
 /// The object that a release consumes.
 enum Lock {
@@ -27,23 +32,6 @@ struct Handle {
     grant: Grant,
     lost: Shared<BoxFuture<'static, Loss>>,
     ending: Shared<BoxFuture<'static, LossReason>>,
-}
-
-/// The election of a `campaign` or `lead`.
-#[derive(Clone)]
-struct Candidate {
-    election: Election,
-    shutdown: CancellationToken,
-}
-
-#[derive(Debug, thiserror::Error)]
-enum Failure {
-    #[error(transparent)]
-    Client(#[from] Error),
-    #[error("the work failed")]
-    Work,
-    #[error("unknown operation")]
-    Unsupported,
 }
 
 /// The maps use the id of the request that created the object.
@@ -79,7 +67,7 @@ impl Driver {
             "claim" | "acquire" | "slot" | "once" | "all" => {
                 Ok(self.store(request, self.take(request).await?))
             }
-            "held" | "lost" | "ending" | "set_value" | "transfer" | "release" => {
+            "held" | "lost" | "ending" | "set_value" | "transfer" | "release" | "fail" => {
                 Ok(self.use_guard(request).await?)
             }
             "get" | "check" | "list" | "history" | "queue" | "revoke" | "watch" => {
@@ -88,19 +76,22 @@ impl Driver {
             "campaign" | "proclaim" | "resign" | "leader" | "observe" | "stop" | "health" => {
                 Ok(self.use_election(request).await?)
             }
-            "lead" => {
-                let Candidate { election, shutdown } = self.add_candidate(request);
-                election.lead(shutdown.cancelled(), |term| work(request, term)).await.map(|_| json!({}))
-            }
+            "lead" => self.lead(request).await,
+            "occurrence" => self.occurrence(request).await,
+            "occurrence_key" => occurrences::key(request),
             _ => Err(Failure::Unsupported),
         }
     }
 
-    async fn take(&self, request: &Value) -> Result<Lock, Error> {
-        let (session, holder) = (&self.session, self.holder(request).await?);
+    async fn acquire(&self, request: &Value) -> Result<Acquire, Error> {
+        let holder = self.holder(request).await?;
         let (ttl, timeout) =
             (duration(&request["ttl_ms"]).unwrap_or_default(), duration(&request["timeout_ms"]));
-        let acquire = Acquire { ttl, timeout, ..self.namespace.acquire(text(&request["name"]), &holder) };
+        Ok(Acquire { ttl, timeout, ..self.namespace.acquire(text(&request["name"]), holder) })
+    }
+
+    async fn take(&self, request: &Value) -> Result<Lock, Error> {
+        let (session, acquire) = (&self.session, self.acquire(request).await?);
         Ok(match text(&request["op"]) {
             "claim" => Lock::One(session.try_hold(acquire).await?),
             "acquire" if request["queued"] == true => Lock::One(session.hold_queued(acquire).await?),
@@ -115,7 +106,8 @@ impl Driver {
             }
             _ => {
                 let names = request["names"].as_array().unwrap().iter().map(text);
-                let leases = self.namespace.lease_set(names, holder).ttl(ttl).timeout(timeout);
+                let leases =
+                    self.namespace.lease_set(names, acquire.holder).ttl(acquire.ttl).timeout(acquire.timeout);
                 Lock::All(session.hold_all(leases).await?)
             }
         })
@@ -140,6 +132,12 @@ impl Driver {
             Lock::All(guards) => guards,
         };
         let mut response = self.add_handle(request, &guards[0]);
+        if let Lock::Job(job) = &lock {
+            // A job also ends with its marker.
+            let (lost, ending) = (job.lost().boxed().shared(), job.until_ending().boxed().shared());
+            let handle = Handle { grant: job.grant().clone(), lost, ending };
+            self.handles.lock().unwrap().insert(number(&request["id"]), handle);
+        }
         response["tokens"] =
             guards.iter().map(|guard| (guard.grant().name(), guard.token().to_string())).collect();
         self.locks.lock().unwrap().insert(number(&request["id"]), lock);
@@ -174,6 +172,7 @@ impl Driver {
                 match (lock, cooldown) {
                     (Some(Lock::One(guard)), None) => guard.release().await?,
                     (Some(Lock::One(guard)), Some(cooldown)) => guard.release_with_cooldown(cooldown).await?,
+                    (Some(Lock::Job(job)), _) if request["op"] == "fail" => job.fail().await?,
                     (Some(Lock::Job(job)), _) => job.finish().await?,
                     (Some(Lock::All(guards)), _) => guards.release().await?,
                     (None, _) => {
@@ -183,7 +182,11 @@ impl Driver {
             }
         }
         let reports_held = matches!(text(&request["op"]), "held" | "ending");
-        Ok(if reports_held { json!({"held": grant.is_held()}) } else { json!({}) })
+        let is_held = match self.locks.lock().unwrap().get(&id) {
+            Some(Lock::Job(job)) => job.is_held(),
+            _ => grant.is_held(),
+        };
+        Ok(if reports_held { json!({"held": is_held}) } else { json!({}) })
     }
 
     async fn inspect(&self, request: &Value) -> Result<Value, Error> {
@@ -229,107 +232,4 @@ impl Driver {
             }
         })
     }
-
-    async fn use_election(&self, request: &Value) -> Result<Value, Error> {
-        let candidate = |field: &str| self.candidates.lock().unwrap()[&number(&request[field])].clone();
-        match text(&request["op"]) {
-            "campaign" => {
-                let term = self.add_candidate(request).election.campaign().await?;
-                return Ok(self.add_handle(request, &term));
-            }
-            "proclaim" => candidate("guard").election.proclaim(text(&request["value"])).await?,
-            "resign" => candidate("guard").election.resign().await?,
-            "leader" => {
-                return Ok(json!({"leader": describe_leader(self.election(request).leader().await?)}));
-            }
-            "observe" => {
-                let mut observer = self.election(request).observe();
-                loop {
-                    emit(request, "leader", describe_leader(observer.next().await?));
-                }
-            }
-            "stop" => candidate("call").shutdown.cancel(),
-            _ => {
-                let health = candidate("call").election.health();
-                return Ok(json!({"healthy": health.healthy, "leading": health.leading}));
-            }
-        }
-        Ok(json!({}))
-    }
-
-    fn election(&self, request: &Value) -> Election {
-        let mut election = self.session.election(text(&request["name"]));
-        if let Some(ttl) = duration(&request["ttl_ms"]) {
-            election = election.ttl(ttl);
-        }
-        if let Some(holder) = request["holder"].as_str() {
-            election = election.holder(holder);
-        }
-        if let Some(value) = request["value"].as_str() {
-            election = election.value(value);
-        }
-        election
-    }
-
-    fn add_candidate(&self, request: &Value) -> Candidate {
-        let candidate = Candidate { election: self.election(request), shutdown: CancellationToken::new() };
-        self.candidates.lock().unwrap().insert(number(&request["id"]), candidate.clone());
-        candidate
-    }
-}
-
-async fn work(request: &Value, term: Term) -> Result<(), Failure> {
-    let report = |stage| emit(request, stage, term.token().to_string().into());
-    report("started");
-    if request["fail"] == true {
-        return Err(Failure::Work);
-    }
-    term.cancelled().await;
-    report("cancelled");
-    tokio::time::sleep(duration(&request["linger_ms"]).unwrap_or_default()).await;
-    report("stopped");
-    Ok(())
-}
-
-fn emit(request: &Value, field: &str, value: Value) {
-    println!("{}", json!({"event": request["id"], field: value}));
-}
-
-fn text(field: &Value) -> &str {
-    field.as_str().unwrap_or_default()
-}
-
-fn number(field: &Value) -> u64 {
-    field.as_u64().unwrap()
-}
-
-fn duration(field: &Value) -> Option<Duration> {
-    field.as_u64().map(Duration::from_millis)
-}
-
-fn describe_leader(leader: Option<Leader>) -> Value {
-    leader.map_or(Value::Null, |leader| describe_holder(leader.holder, leader.token, leader.value))
-}
-
-fn describe_holder(holder: String, token: u64, value: Option<String>) -> Value {
-    let mut fields = json!({"holder": holder, "token": token.to_string()});
-    if let Some(value) = value {
-        fields["value"] = value.into();
-    }
-    fields
-}
-
-fn describe(failure: &Failure) -> Value {
-    let message = failure.to_string();
-    let error = match failure {
-        Failure::Client(error) if error.is_other_cluster() => "other_cluster",
-        Failure::Client(Error::Refused(problem)) => {
-            return json!({"error": "refused", "code": problem.code, "message": message});
-        }
-        Failure::Client(Error::Unavailable(_)) => "unavailable",
-        Failure::Client(Error::Unknown(_)) => "unknown",
-        Failure::Work => "work",
-        Failure::Unsupported => "unsupported",
-    };
-    json!({"error": error, "message": message})
 }

@@ -1,0 +1,86 @@
+//! The operations of elections.
+
+use serde_json::{Value, json};
+use tenure_client::{Election, Error, Leader, Term};
+use tokio_util::sync::CancellationToken;
+
+use crate::Driver;
+use crate::protocol::{Failure, describe_holder, duration, emit, number, text};
+
+/// The election of a `campaign` or `lead`.
+#[derive(Clone)]
+pub(crate) struct Candidate {
+    election: Election,
+    shutdown: CancellationToken,
+}
+
+impl Driver {
+    pub(crate) async fn lead(&self, request: &Value) -> Result<Value, Failure> {
+        let Candidate { election, shutdown } = self.add_candidate(request);
+        election.lead(shutdown.cancelled(), |term| work(request, term)).await.map(|_| json!({}))
+    }
+
+    pub(crate) async fn use_election(&self, request: &Value) -> Result<Value, Error> {
+        let candidate = |field: &str| self.candidates.lock().unwrap()[&number(&request[field])].clone();
+        match text(&request["op"]) {
+            "campaign" => {
+                let term = self.add_candidate(request).election.campaign().await?;
+                return Ok(self.add_handle(request, &term));
+            }
+            "proclaim" => candidate("guard").election.proclaim(text(&request["value"])).await?,
+            "resign" => candidate("guard").election.resign().await?,
+            "leader" => {
+                return Ok(json!({"leader": describe_leader(self.election(request).leader().await?)}));
+            }
+            "observe" => {
+                let mut observer = self.election(request).observe();
+                loop {
+                    emit(request, "leader", describe_leader(observer.next().await?));
+                }
+            }
+            "stop" => candidate("call").shutdown.cancel(),
+            _ => {
+                let health = candidate("call").election.health();
+                return Ok(json!({"healthy": health.healthy, "leading": health.leading}));
+            }
+        }
+        Ok(json!({}))
+    }
+
+    fn election(&self, request: &Value) -> Election {
+        let mut election = self.session.election(text(&request["name"]));
+        if let Some(ttl) = duration(&request["ttl_ms"]) {
+            election = election.ttl(ttl);
+        }
+        if let Some(holder) = request["holder"].as_str() {
+            election = election.holder(holder);
+        }
+        if let Some(value) = request["value"].as_str() {
+            election = election.value(value);
+        }
+        election
+    }
+
+    fn add_candidate(&self, request: &Value) -> Candidate {
+        let candidate = Candidate { election: self.election(request), shutdown: CancellationToken::new() };
+        self.candidates.lock().unwrap().insert(number(&request["id"]), candidate.clone());
+        candidate
+    }
+}
+
+async fn work(request: &Value, term: Term) -> Result<(), Failure> {
+    let report = |stage| emit(request, stage, term.token().to_string().into());
+    report("started");
+    if request["fail"] == true {
+        return Err(Failure::Work);
+    }
+    term.cancelled().await;
+    report("cancelled");
+    tokio::time::sleep(duration(&request["linger_ms"]).unwrap_or_default()).await;
+    report("stopped");
+    Ok(())
+}
+
+fn describe_leader(leader: Option<Leader>) -> Value {
+    leader.map_or(Value::Null, |leader| describe_holder(leader.holder, leader.token, leader.value))
+}

@@ -1,0 +1,223 @@
+//! A job that is due, from [`Session::once`](crate::Session::once),
+//! [`once_each`](crate::Session::once_each) or [`once_for`](crate::Session::once_for).
+//!
+//! A cooldown marks a job as done. A periodic job puts it on its own lease. An occurrence puts it
+//! on a second lease, the *marker*, and ends in this order:
+//!
+//! ```text
+//!   release the marker ──▶ report the outcome ──▶ release the job's lease
+//! ```
+//!
+//! The report needs a grant of the job's lease, so that lease is released last.
+
+mod end;
+pub(crate) mod release;
+pub(crate) mod reporter;
+pub(crate) mod wait;
+
+use std::future::pending;
+use std::ops::Deref;
+use std::time::Duration;
+
+use api::wire::Problem;
+
+pub use self::end::{JobEnd, JobReceipt};
+use self::reporter::Reporter;
+use crate::{Error, Guard, Instant, Loss, LossReason, Period};
+
+/// Whether this program must run a job.
+#[derive(Debug)]
+#[must_use = "a job that is due must be run"]
+pub enum Once {
+    /// This program must run the job.
+    Due(Job),
+    /// The job has already run. The refusal's `end` says which holder ran it, and how long ago.
+    Done(Problem),
+}
+
+/// The [`Guard`] of a job that is due. Call [`Job::finish`] after a success. Dropping the job
+/// releases its leases without a cooldown, so the next waiter runs it.
+#[derive(Debug)]
+#[must_use = "a job that is dropped counts as failed"]
+pub struct Job {
+    /// Declared before `guard`, so that a drop keeps the order of the module's drawing.
+    kind: Kind,
+    guard: Guard,
+}
+
+#[derive(Debug)]
+enum Kind {
+    Periodic {
+        period: Period,
+        /// How long the lease was held before the job began. The period counts from the job's start.
+        held_before: Duration,
+    },
+    Occurrence(Box<Attempt>),
+}
+
+/// One run of an occurrence.
+#[derive(Debug)]
+pub(crate) struct Attempt {
+    pub(crate) key: String,
+    /// The length of the marker's cooldown.
+    pub(crate) remember: Duration,
+    /// `None` if the marker's cooldown has started before the job.
+    pub(crate) marker: Option<Guard>,
+    /// `None` if the cluster keeps no reports.
+    pub(crate) reporter: Option<Reporter>,
+}
+
+impl Job {
+    pub(crate) fn periodic(mut guard: Guard, period: Period) -> Job {
+        guard.reserve();
+        Job { kind: Kind::Periodic { period, held_before: guard.held_for() }, guard }
+    }
+
+    pub(crate) fn occurrence(mut guard: Guard, mut attempt: Attempt) -> Job {
+        for guard in attempt.marker.iter_mut().chain([&mut guard]) {
+            guard.reserve();
+        }
+        Job { kind: Kind::Occurrence(Box::new(attempt)), guard }
+    }
+
+    /// The key of the occurrence. `None` for a job from [`Session::once`](crate::Session::once).
+    pub fn key(&self) -> Option<&str> {
+        self.attempt().map(|attempt| attempt.key.as_str())
+    }
+
+    /// The guard of the occurrence's marker, if the job runs under it. Fence with
+    /// [`Guard::token`] of the job, not of the marker.
+    pub fn marker(&self) -> Option<&Guard> {
+        self.attempt()?.marker.as_ref()
+    }
+
+    fn attempt(&self) -> Option<&Attempt> {
+        if let Kind::Occurrence(attempt) = &self.kind { Some(attempt) } else { None }
+    }
+
+    /// Like [`Guard::is_held`], for the job's lease and its marker.
+    pub fn is_held(&self) -> bool {
+        self.guard.is_held() && self.marker().is_none_or(Guard::is_held)
+    }
+
+    /// Like [`Guard::safe_until`], for the job's lease and its marker.
+    pub fn safe_until(&self) -> Option<Instant> {
+        let own = self.guard.safe_until();
+        self.marker().map_or(own, |marker| own.min(marker.safe_until()))
+    }
+
+    /// Like [`Guard::remaining`], for the job's lease and its marker.
+    pub fn remaining(&self) -> Duration {
+        self.guard.remaining().min(self.marker().map_or(Duration::MAX, Guard::remaining))
+    }
+
+    /// Like [`Guard::ending`], for the job's lease or its marker.
+    pub fn ending(&self) -> Option<LossReason> {
+        self.guard.ending().or_else(|| self.marker()?.ending())
+    }
+
+    /// Like [`Guard::until_ending`], for the job's lease or its marker.
+    pub fn until_ending(&self) -> impl Future<Output = LossReason> + Send + use<> {
+        first(self.guard.until_ending(), self.marker().map(Guard::until_ending))
+    }
+
+    /// Like [`Guard::lost`], for the job's lease or its marker.
+    pub fn lost(&self) -> impl Future<Output = Loss> + Send + use<> {
+        first(self.guard.lost(), self.marker().map(Guard::lost))
+    }
+
+    /// Records a success: starts the cooldown that marks the job as done, and releases its lease.
+    ///
+    /// The call waits through an outage, for at most the length of the cooldown. It also does so
+    /// after `safe_until`, because the cluster does not count its downtime.
+    ///
+    /// # Errors
+    /// The cooldown is not confirmed, so the job may run again. The code is `bad_ttl` if the
+    /// namespace's limit for a cooldown was lowered during the job, and `lost` if the grant has
+    /// ended.
+    pub async fn finish(self) -> Result<(), Error> {
+        self.end(JobEnd::SUCCEEDED).await.cooldown.map(|_| ())
+    }
+
+    /// Records a failure. Unlike a drop, it waits for the releases.
+    pub async fn fail(self) -> Result<(), Error> {
+        self.end(JobEnd::FAILED).await.release
+    }
+
+    /// The general form of [`Job::finish`] and [`Job::fail`].
+    pub async fn end(mut self, end: JobEnd) -> JobReceipt {
+        match &mut self.kind {
+            Kind::Periodic { period, held_before } => {
+                let cooldown = period.cooldown(self.guard.held_for().saturating_sub(*held_before));
+                release_once(&self.guard, end.is_done.then_some(cooldown)).await
+            }
+            Kind::Occurrence(attempt) => attempt.end(&self.guard, end).await,
+        }
+    }
+
+    /// Returns the guard of the job's lease. An occurrence then counts as failed.
+    pub fn into_guard(mut self) -> Guard {
+        self.guard.releases_on_expiry = true;
+        self.guard
+    }
+}
+
+impl Deref for Job {
+    type Target = Guard;
+
+    fn deref(&self) -> &Guard {
+        &self.guard
+    }
+}
+
+impl Attempt {
+    async fn end(&mut self, guard: &Guard, end: JobEnd) -> JobReceipt {
+        if let Some(reporter) = &mut self.reporter {
+            reporter.stop(end);
+        }
+        let (cooldown, has_responded) = match &self.marker {
+            Some(marker) => {
+                let receipt = release_once(marker, end.is_done.then_some(self.remember)).await;
+                (receipt.cooldown, receipt.release.is_ok())
+            }
+            None => (Ok(Some(self.remember)), false),
+        };
+        if let Some(reporter) = self.reporter.take() {
+            reporter.report_end().await;
+        }
+        // After an outage, the grant can exist although the belief has ended.
+        let release = if has_responded {
+            guard.session.release(guard.grant()).await
+        } else {
+            release::while_held(guard).await
+        };
+        JobReceipt { cooldown, release }
+    }
+}
+
+/// Releases the lease that excludes a second run.
+async fn release_once(guard: &Guard, cooldown: Option<Duration>) -> JobReceipt {
+    let Some(length) = cooldown else {
+        return JobReceipt { cooldown: Ok(None), release: release::while_held(guard).await };
+    };
+    let result = release::with_cooldown(guard, length).await;
+    let release = match &result {
+        Err(error) if error.is_cooldown_refused() => release::after_refused_cooldown(guard).await,
+        result => result.clone(),
+    };
+    JobReceipt { cooldown: result.map(|()| cooldown), release }
+}
+
+async fn first<T>(own: impl Future<Output = T>, marker: Option<impl Future<Output = T>>) -> T {
+    let marker = async {
+        match marker {
+            Some(marker) => marker.await,
+            None => pending().await,
+        }
+    };
+    tokio::select! {
+        biased;
+        output = own => output,
+        output = marker => output,
+    }
+}

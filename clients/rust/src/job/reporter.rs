@@ -1,0 +1,92 @@
+//! Reports the start and the end of an occurrence's run, for `tenure jobs` and the dashboard.
+//!
+//! A report is for display only. It takes at most one request timeout, and its failure never
+//! changes the result of a call.
+
+use api::rules::Quoted;
+use api::wire::{self, Call, Code, JOBS_CLUSTER_VERSION};
+use chrono::Utc;
+use tokio::sync::oneshot;
+
+use super::end::JobEnd;
+use crate::clock::millis;
+use crate::machine::Request;
+use crate::mailbox::{CallMode, Command};
+use crate::{Error, Grant, Guard, Instant, Session, warning};
+
+/// A run whose end is still to be reported. Dropping it reports a failure in the background.
+#[derive(Debug)]
+pub(crate) struct Reporter {
+    session: Session,
+    /// The grant of the job's name.
+    grant: Grant,
+    started: Instant,
+    /// The next report. `None` once the end has been sent.
+    report: Option<wire::Report>,
+}
+
+impl Reporter {
+    /// Reports the start of a run. Returns `None` if the member is too old for reports: it could
+    /// not parse the frame, and would fail the other calls in flight with it.
+    pub(crate) async fn start(welcome: &wire::Welcome, guard: &Guard, key: &str) -> Option<Reporter> {
+        welcome.cluster_version_max.filter(|version| *version >= JOBS_CLUSTER_VERSION)?;
+        let (session, grant) = (guard.session.clone(), guard.grant().clone());
+        let report = wire::Report {
+            namespace: grant.namespace().to_owned(),
+            name: grant.name().to_owned(),
+            token: grant.token(),
+            instance: Some(grant.instance()),
+            occurrence: key.to_owned(),
+            started_at_ms: Utc::now().timestamp_millis().try_into().unwrap_or_default(),
+            ..wire::Report::default()
+        };
+        let reporter = Reporter { started: session.now(), session, grant, report: Some(report.clone()) };
+        reporter.send(report).await;
+        Some(reporter)
+    }
+
+    /// Records the end now, so that a slow release does not count as part of the run.
+    pub(crate) fn stop(&mut self, end: JobEnd) {
+        if let Some(report) = self.report.as_mut().filter(|report| report.outcome.is_none()) {
+            report.outcome = Some(end.outcome.to_owned());
+            report.ran_ms = Some(millis(self.started.until(self.session.now())));
+            report.exit_code = end.exit_code;
+        }
+    }
+
+    /// Reports the end that [`Reporter::stop`] has recorded.
+    pub(crate) async fn report_end(mut self) {
+        if let Some(report) = self.report.take() {
+            self.send(report).await;
+        }
+    }
+
+    async fn send(&self, report: wire::Report) {
+        let what = if report.outcome.is_some() { "end" } else { "start" };
+        match self.session.call(Call::Report(report), self.session.deadline).await {
+            Ok(_) => {}
+            // The cluster is older than reports.
+            Err(Error::Refused(it))
+                if matches!(it.code, Code::Version | Code::BadRequest | Code::NotFound) => {}
+            Err(error) => warning::warn(&format!(
+                "could not report the {what} of job {}, which affects only the list of its runs: {error}",
+                Quoted(self.grant.name())
+            )),
+        }
+    }
+}
+
+impl Drop for Reporter {
+    fn drop(&mut self) {
+        self.stop(if self.grant.is_held() { JobEnd::FAILED } else { JobEnd::TERMINATED });
+        let Some(report) = self.report.take() else { return };
+        let (session, mailbox) = (&self.session, &self.session.shared.mailbox);
+        mailbox.post(Command::Ask {
+            op: mailbox.next_op(),
+            ask: Request::Call(Call::Report(report)),
+            mode: CallMode::Immediate,
+            ends: Some(session.now().after(session.deadline)),
+            answer: oneshot::channel().0,
+        });
+    }
+}

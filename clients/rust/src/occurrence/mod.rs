@@ -1,0 +1,160 @@
+//! Jobs that many machines start, and that run once for each named *occurrence*.
+//!
+//! A *key*, such as a date, names the occurrence. Its *marker* is the lease `NAME/for/KEY`.
+//!
+//! ```text
+//!   acquire the marker ──▶ acquire NAME ──▶ report the start ──▶ the job is due
+//!      │    ▲                   │                  │
+//!      │    └─── a lease is lost before the start ─┘
+//!      └── the marker is in the cooldown of a release: the job is done
+//! ```
+//!
+//! The marker keeps an occurrence from succeeding twice. `NAME` keeps occurrences from
+//! overlapping, and gives the fencing token. `job` describes the end of a run.
+
+mod at_most_once;
+mod options;
+
+use std::time::Duration;
+
+use api::rules::Quoted;
+use api::wire::{self, Code, Problem, Span};
+
+pub use self::options::{OnceOptions, marker_name};
+use crate::job::reporter::Reporter;
+use crate::job::wait::{Wait, Waiter};
+use crate::job::{Attempt, release};
+use crate::period::is_done;
+use crate::{Acquire, Error, Guard, Job, JobEnd, Once, Session, TimeUnit};
+
+/// The default of [`OnceOptions::remember`] for [`Session::once_for`].
+const REMEMBER_DEFAULT: Duration = Duration::from_hours(30 * 24);
+
+impl Session {
+    /// Like [`Session::once_for`], with the [key](TimeUnit::current_key) of the current day, week,
+    /// month or interval. Without a timeout, the call waits for one unit.
+    pub async fn once_each(
+        &self,
+        acquire: Acquire,
+        unit: TimeUnit,
+        options: OnceOptions,
+    ) -> Result<Once, Error> {
+        let acquire = Acquire { timeout: acquire.timeout.or(Some(unit.length())), ..acquire };
+        let options = options.remember(options.remember.unwrap_or(unit.default_remember()));
+        self.once_for(acquire, &unit.current_key(), options).await
+    }
+
+    /// Waits until the occurrence `key` of a job is either due for this program, or done. The job
+    /// must be idempotent, unless it runs [at most once](OnceOptions::at_most_once): if this
+    /// program crashes before [`Job::finish`] succeeds, another one runs it.
+    ///
+    /// The timeout covers both leases and any outage, and may exceed a day. Zero tries once. The
+    /// tasks of one session wait for each other like separate programs.
+    ///
+    /// # Errors
+    /// | refusal | cause |
+    /// |---|---|
+    /// | `bad_name` | the key is blank, or the [marker's name](marker_name) is invalid |
+    /// | `bad_request` | `remember` is out of range |
+    /// | `bad_ttl` | `remember` exceeds the namespace's limit for a cooldown |
+    /// | `version` | the cluster version is below 3 |
+    /// | `still_held` | another run has outlasted the timeout |
+    /// | `cooldown` | the job's own lease is in a cooldown, as [`Session::once`] leaves one |
+    /// | `lost` | a lease was lost before the job could start, and the timeout has passed |
+    ///
+    /// With `at_most_once`, also see [`Error::may_count_as_done`].
+    pub async fn once_for(&self, acquire: Acquire, key: &str, options: OnceOptions) -> Result<Once, Error> {
+        let marker = Acquire { name: marker_name(&acquire.name, key)?, value: None, ..acquire.clone() };
+        let remember = options.remember.unwrap_or(REMEMBER_DEFAULT);
+        options::check_range(remember)?;
+        let wait = Wait::begin(self, acquire.timeout);
+        let welcome = wait.reach_cluster().await?;
+        options::check_limit(remember, &wait.read(&acquire.namespace, &acquire.name).await?)?;
+        let at_most_once = options.at_most_once;
+        let request = Request { wait, welcome, acquire, marker, key, remember, at_most_once };
+        loop {
+            if let Some(once) = request.try_to_start().await? {
+                return Ok(once);
+            }
+            if request.wait.left() == Some(Duration::ZERO) {
+                let message = format!(
+                    "a lease of job {} was lost before the job could start, and the timeout has passed. \
+                     The job was not started; try again",
+                    Quoted(&request.acquire.name)
+                );
+                return Err(Error::Refused(Problem::new(Code::Lost, message)));
+            }
+        }
+    }
+}
+
+/// One call for an occurrence.
+struct Request<'a> {
+    wait: Wait<'a>,
+    welcome: wire::Welcome,
+    /// The acquires of `NAME`, and of the marker.
+    acquire: Acquire,
+    marker: Acquire,
+    key: &'a str,
+    remember: Duration,
+    at_most_once: bool,
+}
+
+impl Request<'_> {
+    /// Returns `None` if a lease was lost before the start. Dropping the guards then releases what
+    /// is left.
+    async fn try_to_start(&self) -> Result<Option<Once>, Error> {
+        let marker = match self.wait.hold(&self.marker, Waiter::Call).await {
+            Err(Error::Refused(refusal)) if is_done(&refusal) => return Ok(Some(Once::Done(refusal))),
+            result => result?,
+        };
+        let result = tokio::select! {
+            biased;
+            _ = marker.until_ending() => return Ok(None),
+            result = self.wait.hold(&self.acquire, Waiter::Call) => result,
+        };
+        let guard = match result {
+            Ok(guard) => guard,
+            Err(error) => {
+                // Wait for the response, because a program often exits after an error.
+                let _ = release::while_held(&marker).await;
+                return Err(self.explain_cooldown(error));
+            }
+        };
+        let reporter = Reporter::start(&self.welcome, &guard, self.key).await;
+        let (key, remember) = (self.key.to_owned(), self.remember);
+        let mut attempt = Attempt { key, remember, marker: Some(marker), reporter };
+        let can_start = |guard: &Guard| guard.is_held() && guard.ending().is_none();
+        if !attempt.marker.iter().chain([&guard]).all(can_start) {
+            if let Some(reporter) = &mut attempt.reporter {
+                reporter.stop(JobEnd::TERMINATED);
+            }
+            return Ok(None);
+        }
+        if let Some(marker) = attempt.marker.take_if(|_| self.at_most_once)
+            && let Err(error) = at_most_once::mark_as_done(&marker, &guard, self.key, self.remember).await
+        {
+            let _ = Job::occurrence(guard, attempt).end(JobEnd::TERMINATED).await;
+            return Err(error);
+        }
+        Ok(Some(Once::Due(Job::occurrence(guard, attempt))))
+    }
+
+    /// A cooldown of `NAME` says nothing about this occurrence, but its message says "done".
+    fn explain_cooldown(&self, error: Error) -> Error {
+        match error {
+            Error::Refused(problem) if is_done(&problem) => {
+                let message = format!(
+                    "lease {} is in a cooldown for another {}, as --once-per (`once`) leaves one. Occurrence \
+                     {} was not run; use only one kind of job for each name, and revoke that lease with the \
+                     option `now` to end its cooldown",
+                    Quoted(&self.acquire.name),
+                    Span(problem.remaining_ms.unwrap_or_default()),
+                    Quoted(self.key),
+                );
+                Error::Refused(Problem { message, ..problem })
+            }
+            error => error,
+        }
+    }
+}

@@ -1,0 +1,111 @@
+//! The options of an occurrence, the name of its marker, and their checks.
+
+use std::time::Duration;
+
+use api::rules::{InvalidName, Name, Quoted};
+use api::wire::{self, Code, Problem, Span};
+
+use crate::clock::millis;
+use crate::{Error, normalized};
+
+const REMEMBER_MIN: Duration = Duration::from_secs(1);
+const REMEMBER_MAX: Duration = Duration::from_millis(api::rules::RELEASE_COOLDOWN_MAX.as_millis());
+
+/// The options of [`Session::once_each`](crate::Session::once_each) and
+/// [`Session::once_for`](crate::Session::once_for).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct OnceOptions {
+    pub(super) remember: Option<Duration>,
+    pub(super) at_most_once: bool,
+}
+
+impl OnceOptions {
+    /// How long the occurrence counts as done, from 1 s to 366 days. The default is ten units and
+    /// at least an hour for `once_each`, and 30 days for `once_for`.
+    #[must_use]
+    pub fn remember(self, remember: impl Into<Option<Duration>>) -> OnceOptions {
+        OnceOptions { remember: remember.into(), ..self }
+    }
+
+    /// Whether the occurrence counts as done before the job starts. A failure or a crash is then
+    /// not followed by another run.
+    #[must_use]
+    pub fn at_most_once(self, at_most_once: bool) -> OnceOptions {
+        OnceOptions { at_most_once, ..self }
+    }
+}
+
+/// The name of an occurrence's marker, `NAME/for/KEY`. Revoke the marker with the option `now` to
+/// let a finished occurrence run again.
+///
+/// # Errors
+/// `bad_name` in the field `key`: the key is blank, or the result is not a valid name.
+pub fn marker_name(name: &str, key: &str) -> Result<String, Error> {
+    let marker = normalized(&format!("{name}/for/{key}"));
+    let fault = match Name::parse(&marker) {
+        _ if key.trim().is_empty() => {
+            "the key of the occurrence is empty, perhaps because a variable is unset. The job was not \
+             started; give a key, such as a date or a version"
+                .to_owned()
+        }
+        Ok(_) => return Ok(marker),
+        Err(error) => {
+            let verb = if matches!(error, InvalidName::TooLong { .. }) { "shorten" } else { "change" };
+            format!(
+                "the marker {} is not a valid lease name: {error}. The job was not started; {verb} the key \
+                 or the name",
+                Quoted(&marker)
+            )
+        }
+    };
+    Err(Error::Refused(Problem::new(Code::BadName, fault).in_field("key")))
+}
+
+pub(super) fn check_range(remember: Duration) -> Result<(), Error> {
+    if (REMEMBER_MIN..=REMEMBER_MAX).contains(&remember) {
+        return Ok(());
+    }
+    let message = format!(
+        "the option remember is {}. The job was not started; use {} to {} days",
+        Span(millis(remember)),
+        Span(millis(REMEMBER_MIN)),
+        REMEMBER_MAX.as_secs() / 86_400
+    );
+    Err(Error::Refused(Problem::new(Code::BadRequest, message).in_field("remember")))
+}
+
+/// Checks that the namespace of `lease` will accept the marker's cooldown. Otherwise the job would
+/// succeed on every machine in turn.
+pub(super) fn check_limit(remember: Duration, lease: &wire::Lease) -> Result<(), Error> {
+    let remember = millis(remember);
+    let Some(limit) = lease.release_cooldown_ms_max.filter(|limit| remember > *limit) else { return Ok(()) };
+    let (namespace, remember, limit) = (&lease.namespace, Span(remember), Span(limit));
+    let message = format!(
+        "the occurrence would be remembered for {remember}, but {limit} is the longest cooldown in namespace \
+         {namespace:?}. The job was not started; set the option remember (--remember) to {limit} or less, or \
+         have an operator raise the limit with `tenure namespace set {namespace} --release-cooldown-max \
+         {remember}`"
+    );
+    Err(Error::Refused(Problem::new(Code::BadTtl, message)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn marker_is_a_valid_name_with_a_key() {
+        assert_eq!(marker_name("a", "cafe\u{301}").unwrap(), "a/for/caf\u{e9}");
+        assert_eq!(marker_name("a", &"k".repeat(250)).unwrap().len(), 256);
+        for key in ["", " ", "..", "v1\n", &"k".repeat(251)] {
+            assert!(matches!(marker_name("a", key), Err(Error::Refused(it)) if it.code == Code::BadName));
+        }
+    }
+
+    #[test]
+    fn remember_is_one_second_to_366_days() {
+        let year = 366 * 86_400_000;
+        let is_valid = |ms| check_range(Duration::from_millis(ms)).is_ok();
+        assert_eq!([999, 1_000, year, year + 1].map(is_valid), [false, true, true, false]);
+    }
+}
