@@ -47,7 +47,8 @@ pub(crate) struct ClusterArgs {
     #[arg(long, env = "TENURE_ENDPOINTS", default_value = ENDPOINTS_DEFAULT, value_parser = parse::endpoints())]
     endpoints: Endpoints,
     /// How long to retry if the cluster does not respond. This does not limit the wait for a held
-    /// lease: `run`, `acquire` and `wait` have --timeout for that.
+    /// lease: `run`, `acquire` and `wait` have --timeout for that. By default, `run` with
+    /// --once-each, --once-for or --once-per waits for the cluster as long as for its lease.
     #[arg(long, value_name = "TIME", default_value = PATIENCE_DEFAULT, value_parser = parse::patience())]
     pub(crate) patience: Duration,
     #[command(flatten)]

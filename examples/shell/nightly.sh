@@ -4,7 +4,7 @@
 # shellcheck disable=SC2016  # the inner shell expands the variables that `tenure run` sets
 export TENURE_HOLDER="${1:?usage: nightly.sh NAME}"
 
-exec tenure run --ttl 5s --once-per 24h nightly -- sh -c '
+exec tenure run --ttl 5s --once-each day nightly -- sh -c '
   for _ in 1 2 3 4 5 6; do
     echo "$TENURE_HOLDER works on $TENURE_LEASE with token $TENURE_TOKEN"
     sleep 0.5

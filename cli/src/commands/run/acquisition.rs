@@ -2,9 +2,11 @@
 
 use std::time::Duration;
 
-use tenure_client::{Acquire, Guard, LeaseSet, Once, Session};
+use tenure_client::{Acquire, LeaseSet, Once, Session};
 
 use super::args::Run;
+use super::held::Held;
+use super::job::JobRequest;
 use super::nesting::EnclosingGrant;
 use super::report::LeaseRecord;
 use super::reuse::{enclosing_grants, order_warning, reuse};
@@ -16,16 +18,18 @@ use crate::wait_notice::{Notice, describe_queue, lease_to_read, with_notice};
 
 /// The result of waiting for the leases.
 pub(crate) enum Acquisition {
-    /// The run holds these guards. It has none if it reuses all its leases.
-    Held(Vec<Guard>),
-    /// With `--once-per`: the job is done for this period. Contains the cluster's refusal.
+    Held(Held),
+    /// The job is done. Contains the cluster's refusal.
     Done(Box<api::wire::Problem>),
 }
 
 /// Reuses or acquires all leases. Also returns their records, in the order of the command line.
+/// `outage` is the time for which the run has waited for the cluster.
 pub(crate) async fn obtain(
     args: &Run,
+    job: Option<&JobRequest>,
     session: &Session,
+    outage: Duration,
 ) -> Result<(Acquisition, Vec<LeaseRecord>), Failure> {
     let enclosing = enclosing_grants(args, session).await?;
     let (mut reused, mut missing) = (Vec::new(), Vec::new());
@@ -36,14 +40,18 @@ pub(crate) async fn obtain(
         }
         reused.push(record);
     }
+    if let Some(marker) = job.and_then(JobRequest::marker) {
+        // A job cannot have `--reuse`, so this fails if an enclosing run holds the marker.
+        reuse(args, session, &enclosing, marker).await?;
+    }
     let holder = match &args.holder {
         Some(holder) => holder.clone(),
         None => holder_default(&args.cluster, session).await?,
     };
-    let request = Request { args, session, holder: &holder, names: &missing };
+    let request = Request { args, job, session, outage, holder: &holder, names: &missing };
     let acquisition = request.acquire_with_notices(&enclosing).await?;
-    let Acquisition::Held(guards) = &acquisition else { return Ok((acquisition, Vec::new())) };
-    let mut acquired = guards.iter().map(|guard| LeaseRecord::of(guard.grant(), &holder));
+    let Acquisition::Held(held) = &acquisition else { return Ok((acquisition, Vec::new())) };
+    let mut acquired = held.named().iter().map(|guard| LeaseRecord::of(guard.grant(), &holder));
     let records = reused.into_iter().filter_map(|record| record.or_else(|| acquired.next())).collect();
     Ok((acquisition, records))
 }
@@ -51,7 +59,9 @@ pub(crate) async fn obtain(
 /// The leases that this run must acquire itself, because no enclosing run holds them.
 struct Request<'a> {
     args: &'a Run,
+    job: Option<&'a JobRequest>,
     session: &'a Session,
+    outage: Duration,
     holder: &'a str,
     names: &'a [String],
 }
@@ -66,8 +76,8 @@ impl Request<'_> {
         };
         let leases = (self.session, self.args.cluster.namespace.as_str(), watched.as_slice());
         let (acquisition, notice) = with_notice(self.acquire(), leases, Some(self.holder), text).await;
-        if let Ok(Acquisition::Held(guards)) = &acquisition {
-            for guard in guards {
+        if let Ok(Acquisition::Held(held)) = &acquisition {
+            for guard in held.named() {
                 if notice == Notice::Printed {
                     say(format!("holding {} under token {}", quoted(guard.grant().name()), guard.token()));
                 }
@@ -84,7 +94,7 @@ impl Request<'_> {
 
     async fn acquire(&self) -> Result<Acquisition, Failure> {
         match self.names {
-            [] => Ok(Acquisition::Held(Vec::new())),
+            [] => Ok(Acquisition::Held(Held::Leases(Vec::new()))),
             [name] => self.acquire_one(name).await,
             _ => self.acquire_all().await,
         }
@@ -100,16 +110,18 @@ impl Request<'_> {
             value: args.value.clone(),
             timeout: args.timeout,
         };
-        let guard = match (args.once_per, args.slots) {
-            (Some(period), _) => match session.once(acquire, period).await? {
-                Once::Due(job) => job.into_guard(),
-                Once::Done(problem) => return Ok(Acquisition::Done(Box::new(problem))),
-            },
+        let guard = match (self.job, args.slots) {
+            (Some(job), _) => {
+                return Ok(match job.wait(args, session, acquire, self.outage).await? {
+                    Once::Due(job) => Acquisition::Held(Held::Job(job)),
+                    Once::Done(problem) => Acquisition::Done(Box::new(problem)),
+                });
+            }
             (None, Some(slots)) => session.hold_slot(acquire, slots).await?,
             (None, None) if args.timeout == Some(Duration::ZERO) => session.try_hold(acquire).await?,
             (None, None) => session.hold(acquire).await?,
         };
-        Ok(Acquisition::Held(vec![guard]))
+        Ok(Acquisition::Held(Held::Leases(vec![guard])))
     }
 
     async fn acquire_all(&self) -> Result<Acquisition, Failure> {
@@ -119,7 +131,7 @@ impl Request<'_> {
             .value(self.args.value.clone())
             .timeout(self.args.timeout);
         match self.session.hold_all(leases).await {
-            Ok(guards) => Ok(Acquisition::Held(guards.into_iter().collect())),
+            Ok(guards) => Ok(Acquisition::Held(Held::Leases(guards.into_iter().collect()))),
             Err(failure) => Err(Failure { lease: failure.name, ..failure.error.into() }),
         }
     }
@@ -135,13 +147,7 @@ impl Request<'_> {
         if failure.code != api::wire::Code::StillHeld.as_str() {
             return with_pins(failure, session, namespace, &name).await;
         }
-        let longest_wait = args.once_per.map(|period| period.cooldown(Duration::ZERO));
-        let goal = match longest_wait {
-            Some(longest) if args.timeout.is_none_or(|timeout| timeout > longest) => {
-                "acquired within 90% of --once-per"
-            }
-            _ => "acquired within --timeout",
-        };
-        explain_timeout(failure, (session, namespace, &name), goal).await
+        let limit = self.job.and_then(|job| job.timeout(args)).map_or("--timeout", |(_, limit)| limit);
+        explain_timeout(failure, (session, namespace, &name), &format!("acquired within {limit}")).await
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use clap::Args;
 use input::duration::GoDuration;
-use tenure_client::Period;
+use tenure_client::{Period, TimeUnit};
 
 use super::{program, schedule};
 use crate::claim_args::check_names;
@@ -34,7 +34,8 @@ use crate::parse;
 /// The exit code is the command's, or 128 + N if signal N killed it. Otherwise it is 1 if the lease
 /// is still held at --timeout, or was revoked; 2 if the command was not found, or an enclosing run
 /// holds the lease; 3 if the cluster is unreachable, the lease could not be extended in time, or
-/// the health check failed; 126 if the command could not be executed.
+/// the health check failed; 4 if --at-most-once could not confirm its start; 126 if the command
+/// could not be executed.
 #[derive(Debug, Args)]
 pub(crate) struct Run {
     /// The lease's name. With 2 to 16 names, the command runs while all of them are held.
@@ -50,20 +51,36 @@ pub(crate) struct Run {
     /// A value that readers of the lease can see, such as the holder's address.
     #[arg(long, value_parser = parse::value())]
     pub(super) value: Option<String>,
-    /// How long to wait in the queue before giving up; 0 tries once [default: no limit].
+    /// How long to wait in the queue before giving up; 0 tries once [default: no limit; for
+    /// --once-each, one unit].
     #[arg(long, visible_alias = "wait", value_name = "TIME", allow_hyphen_values = true, value_parser = parse::wait_timeout())]
     pub(super) timeout: Option<Duration>,
     /// The exit code (0 to 255) if the command is not run because the lease is taken [default: 1].
     #[arg(short = 'E', long, value_name = "N", allow_negative_numbers = true, value_parser = parse::exit_code())]
     pub(super) conflict_exit_code: Option<u8>,
-    /// Skip the command and exit with 0 if it has succeeded on any machine in this period. Give the
-    /// interval of your schedule, such as 24h. Further runs are skipped for 90% of the period,
-    /// counted from the start of the successful run.
-    #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = parse::period())]
+    /// Run the command once for each day, week or month in local time, or for each interval from
+    /// midnight UTC, such as 15m or 1h. Skip it and exit with 0 if it has succeeded on any machine
+    /// for the current one. TENURE_OCCURRENCE is its key, such as 2026-12-26.
+    #[arg(long, value_name = "UNIT", groups = ["job", "occurrence"], value_parser = parse::time_unit())]
+    pub(super) once_each: Option<TimeUnit>,
+    /// Like --once-each, for the occurrence with this key: a date, a version or an order's id.
+    #[arg(long, value_name = "KEY", groups = ["job", "occurrence"], value_parser = parse::any_text())]
+    pub(super) once_for: Option<String>,
+    /// Count the occurrence as done before the command starts, so that it is not repeated after a
+    /// failure or a crash.
+    #[arg(long, requires = "occurrence")]
+    pub(super) at_most_once: bool,
+    /// How long an occurrence counts as done [default: ten units and at least 1h; for --once-for,
+    /// 30 days].
+    #[arg(long, value_name = "TIME", requires = "occurrence", allow_hyphen_values = true, value_parser = parse::remember())]
+    pub(super) remember: Option<Duration>,
+    /// Keep a minimum spacing between runs: skip the command and exit with 0 for 90% of this
+    /// period, counted from the start of the last successful run. For a schedule, use --once-each.
+    #[arg(long, value_name = "TIME", group = "job", allow_hyphen_values = true, value_parser = parse::period())]
     pub(super) once_per: Option<Period>,
-    /// With --once-per: treat the job as done even if it fails, instead of letting the next machine
-    /// try.
-    #[arg(long, requires = "once_per")]
+    /// With --once-each, --once-for or --once-per: treat the job as done even if it fails, instead
+    /// of letting the next machine try.
+    #[arg(long, requires = "job")]
     pub(super) count_failures: bool,
     /// Hold any one of the leases NAME/0 to NAME/(N-1), so that at most N commands run at once.
     /// TENURE_SLOT is the slot's number.
@@ -97,6 +114,15 @@ pub(crate) struct Run {
     pub(super) command: Vec<OsString>,
 }
 
+impl Run {
+    /// The flag that makes this run a job, and the name of its value.
+    pub(super) fn job_flag(&self) -> Option<(&'static str, &'static str)> {
+        let each = self.once_each.map(|_| ("--once-each", "UNIT"));
+        let named = self.once_for.as_ref().map(|_| ("--once-for", "KEY"));
+        each.or(named).or(self.once_per.map(|_| ("--once-per", "TIME")))
+    }
+}
+
 /// Rejects invalid combinations, and a command that cannot be executed.
 pub(crate) fn check(args: &Run) -> Result<(), Failure> {
     check_names(&args.names)?;
@@ -119,22 +145,21 @@ fn incompatibility(args: &Run) -> Option<String> {
     let one_name = |flag: &str| {
         format!("{flag} takes one name, but {} are given: {}", args.names.len(), quoted_list(&args.names))
     };
-    let is_periodic = args.once_per.is_some();
-    let problem = if is_periodic && args.reuse {
-        return Some(
-            "--once-per cannot be used with --reuse, because only the outer run releases a reused lease; \
-             give --once-per to the outer run"
-                .to_owned(),
-        );
-    } else if is_periodic && args.slots.is_some() {
-        "--once-per cannot be used with --slots".to_owned()
-    } else if is_periodic && args.names.len() > 1 {
-        one_name("--once-per")
-    } else if args.slots.is_some() && args.names.len() > 1 {
-        one_name("--slots")
-    } else {
-        return None;
+    let (problem, outer) = match args.job_flag() {
+        Some((flag, _)) if args.reuse => {
+            return Some(format!(
+                "{flag} cannot be used with --reuse, because only the outer run releases a reused lease; \
+                 give {flag} to the outer run"
+            ));
+        }
+        Some((flag, value)) if args.slots.is_some() => {
+            (format!("{flag} cannot be used with --slots"), format!("{flag} {value} JOB"))
+        }
+        Some((flag, value)) if args.names.len() > 1 => (one_name(flag), format!("{flag} {value} JOB")),
+        None if args.slots.is_some() && args.names.len() > 1 => {
+            (one_name("--slots"), "--slots N POOL".to_owned())
+        }
+        _ => return None,
     };
-    let outer = if is_periodic { "--once-per TIME JOB" } else { "--slots N POOL" };
     Some(format!("{problem}; nest two runs, as in `tenure run {outer} -- tenure run … -- COMMAND`"))
 }

@@ -1,28 +1,34 @@
 //! The variables that `tenure run` sets for its command.
 
+use tenure_client::Grant;
+
 use super::args::Run;
 use super::nesting::{EnclosingGrant, HELD};
-use super::report::LeaseRecord;
+use super::report::{LeaseRecord, Report};
 use super::tree::ProcessId;
 use crate::credentials::CREDENTIAL;
 
-/// The variables to set, or to remove if the value is `None`.
+/// The variables to set, or to remove if the value is `None`. `marker` is that of an occurrence.
 pub(crate) fn variables(
     args: &Run,
     cluster: &str,
-    leases: &[LeaseRecord],
+    report: &Report,
+    marker: Option<&Grant>,
     guardian: ProcessId,
 ) -> Vec<(String, Option<String>)> {
-    let first = leases.first();
+    let (leases, first) = (&report.leases, report.leases.first());
+    // Only the search for nested runs needs the marker, and it does not compare holders.
+    let marker = marker.map(|marker| LeaseRecord::of(marker, ""));
     let variables = [
         ("TENURE_TOKEN", first.map(|lease| lease.token.to_string())),
         ("TENURE_LEASE", first.map(|lease| lease.name.clone())),
         ("TENURE_NAMESPACE", first.map(|lease| lease.namespace.clone())),
         ("TENURE_HOLDER", first.map(|lease| lease.holder.clone())),
         ("TENURE_SLOT", first.and_then(|lease| lease.slot).map(|slot| slot.to_string())),
+        ("TENURE_OCCURRENCE", report.occurrence.clone()),
         ("TENURE_TOKENS", Some(lines(leases.iter().map(|lease| lease.token)))),
         ("TENURE_LEASES", Some(lines(leases.iter().map(|lease| &lease.name)))),
-        (HELD, Some(lines(grants(args, cluster, leases, guardian)))),
+        (HELD, Some(lines(grants(args, cluster, leases.iter().chain(&marker), guardian)))),
         // A `tenure` started by the command cannot see our flags.
         ("TENURE_ENDPOINTS", Some(args.cluster.endpoints())),
         // TENURE_TOKEN now holds the fencing token, which scripts print. The secret therefore goes
@@ -36,7 +42,12 @@ pub(crate) fn variables(
 }
 
 /// All grants under which the command runs.
-fn grants(args: &Run, cluster: &str, leases: &[LeaseRecord], guardian: ProcessId) -> Vec<EnclosingGrant> {
+fn grants<'a>(
+    args: &Run,
+    cluster: &str,
+    leases: impl Iterator<Item = &'a LeaseRecord>,
+    guardian: ProcessId,
+) -> Vec<EnclosingGrant> {
     let mut grants = EnclosingGrant::all();
     if args.pid_namespace {
         // A PID namespace hides the outer guardians from the command. Name this run's guardian
@@ -45,7 +56,7 @@ fn grants(args: &Run, cluster: &str, leases: &[LeaseRecord], guardian: ProcessId
             grant.guardian = guardian;
         }
     }
-    grants.extend(leases.iter().filter(|lease| !lease.reused).map(|lease| EnclosingGrant {
+    grants.extend(leases.filter(|lease| !lease.reused).map(|lease| EnclosingGrant {
         cluster: cluster.to_owned(),
         namespace: lease.namespace.clone(),
         name: lease.name.clone(),

@@ -20,7 +20,8 @@
 //! `tenure run` itself goes through these stages:
 //!
 //! ```text
-//!   args, program ─▶ nesting, reuse ─▶ acquisition ─▶ environment ─▶ supervisor ─▶ release ─▶ report
+//!   args, program, job ─▶ outage ─▶ nesting, reuse ─▶ acquisition, held ─▶ environment
+//!       ─▶ supervisor ─▶ release ─▶ report
 //! ```
 //!
 //! Guarantees:
@@ -46,8 +47,11 @@ mod forward;
 mod guardian;
 mod guardian_handle;
 mod health;
+mod held;
+mod job;
 mod killed;
 mod nesting;
+mod outage;
 mod program;
 mod reaper;
 mod release;
@@ -64,6 +68,7 @@ mod wire;
 
 use std::ffi::{CString, OsString};
 use std::process::ExitCode;
+use std::time::Duration;
 
 use api::wire::Code;
 use nix::unistd::Pid;
@@ -72,12 +77,14 @@ use tenure_client::{Guard, Session};
 
 use super::lease_commands::millis;
 use crate::connect::runtime;
-use crate::exit::{Exit, Failure, quoted, quoted_list};
-use crate::output::{format_seconds, say};
+use crate::exit::{Exit, Failure, quoted_list};
+use crate::output::say;
 
 use acquisition::Acquisition;
 pub(crate) use args::Run;
 use guardian_handle::GuardianHandle;
+use held::Held;
+use job::JobRequest;
 use report::{Outcome, Report};
 use signals::{ReceivedSignal, Signals};
 use supervisor::Supervisor;
@@ -132,21 +139,30 @@ fn misused() -> u8 {
 pub(crate) fn run(args: &Run) -> Result<Exit, Failure> {
     let file = args.report.as_deref().map(report::create_file).transpose()?;
     let mut report = Report::default();
-    let result = execute(args, &mut report);
+    let (job, result) = match args::check(args).and_then(|()| JobRequest::of(args)) {
+        Ok(job) => {
+            report.occurrence = job.as_ref().and_then(JobRequest::key).map(str::to_owned);
+            let result = execute(args, job.as_ref(), &mut report);
+            (job, result)
+        }
+        Err(failure) => (None, Err(failure)),
+    };
     report.killed.print();
     let exit = result.unwrap_or_else(|failure| {
         say(&failure);
         report.error.insert(failure).exit
     });
     report.exit_code = exit.shell_code();
+    if let Some(job) = job {
+        job.print_repeat(args, &report);
+    }
     if let Err(error) = report.write(args.json, file) {
         say(format!("warning: cannot write the report: {error}"));
     }
     Ok(exit)
 }
 
-fn execute(args: &Run, report: &mut Report) -> Result<Exit, Failure> {
-    args::check(args)?;
+fn execute(args: &Run, job: Option<&JobRequest>, report: &mut Report) -> Result<Exit, Failure> {
     let cannot = |error: std::io::Error| {
         Failure::unavailable(format!("cannot set up the command's supervision: {error}"))
     };
@@ -157,45 +173,49 @@ fn execute(args: &Run, report: &mut Report) -> Result<Exit, Failure> {
         let mut guardian = GuardianHandle::register(guardian).map_err(cannot)?;
         let guardian_id = guardian.ready().await.ok_or_else(|| guardian_failed(args))?;
         let wait = async {
-            let session = tokio::select! {
-                session = args.cluster.connect_reporting_outages() => session?,
-                received = interruption(&mut signals) => return Err(interrupted(args, received)),
+            let (session, outage) = tokio::select! {
+                connected = outage::connect(args, job) => connected?,
+                received = signals.interruption() => return Err(interrupted(args, received)),
             };
-            let guards = wait_for_leases(args, &session, &mut signals, report).await?;
-            Ok((session, guards))
+            let held = wait_for_leases(args, job, (&session, outage), &mut signals, report).await?;
+            Ok((session, held))
         };
-        let (session, Some(guards)) = systemd::reset_watchdog_during(relay.as_ref(), wait).await? else {
+        let (session, Some(held)) = systemd::reset_watchdog_during(relay.as_ref(), wait).await? else {
             return Ok(Exit::Done);
         };
         let cluster = session.cluster().unwrap_or_default();
-        let mut environment = environment::variables(args, &cluster, &report.leases, guardian_id);
+        let marker = held.marker().map(Guard::grant);
+        let mut environment = environment::variables(args, &cluster, report, marker, guardian_id);
         environment.extend(relay.as_ref().map(Relay::variable));
         let program =
             Program { argv: args.command.clone(), environment, command_only: systemd::pid_variables() };
-        Supervisor::new(args, session, guards, guardian, signals, report).run(program).await
+        Supervisor::new(args, session, held, guardian, signals, report).run(program).await
     })
 }
 
-/// Waits for the leases, or for a signal. Returns `None` if the job is done for this period.
+/// Waits for the leases, or for a signal. Returns `None` if the job is done.
 async fn wait_for_leases(
     args: &Run,
-    session: &Session,
+    job: Option<&JobRequest>,
+    (session, outage): (&Session, Duration),
     signals: &mut Signals,
     report: &mut Report,
-) -> Result<Option<Vec<Guard>>, Failure> {
+) -> Result<Option<Held>, Failure> {
     let start = session.now();
     let result = tokio::select! {
-        result = acquisition::obtain(args, session) => result,
-        received = interruption(signals) => Err(interrupted(args, received)),
+        result = acquisition::obtain(args, job, session, outage) => result,
+        received = signals.interruption() => Err(interrupted(args, received)),
     };
-    report.waited_ms = millis(start.until(session.now()));
+    report.waited_ms = millis(outage + start.until(session.now()));
     match result {
-        Ok((Acquisition::Held(guards), leases)) => {
+        Ok((Acquisition::Held(held), leases)) => {
             report.leases = leases;
-            Ok(Some(guards))
+            Ok(Some(held))
         }
         Ok((Acquisition::Done(refusal), _)) => {
-            skip(&args.names[0], *refusal, report);
+            if let Some(job) = job {
+                job.skip(&args.names[0], *refusal, report);
+            }
             Ok(None)
         }
         Err(mut failure) => {
@@ -217,23 +237,6 @@ fn is_conflict(failure: &Failure) -> bool {
     matches!(code, Some(Code::Held | Code::StillHeld | Code::Queued | Code::Cooldown))
 }
 
-/// Reports that the job is done for this period.
-fn skip(name: &str, refusal: api::wire::Problem, report: &mut Report) {
-    let by = refusal
-        .end
-        .as_ref()
-        .map(|end| format!(" ({} ran it {} ago)", quoted(&end.holder), format_seconds(end.ago_ms)));
-    say(format!(
-        "skipped: {} is done for this period{}, and can run again in {}",
-        quoted(name),
-        by.unwrap_or_default(),
-        format_seconds(refusal.remaining_ms.unwrap_or_default())
-    ));
-    report.outcome = Outcome::Skipped;
-    report.cooldown_ms = refusal.remaining_ms;
-    report.done_by = refusal.end.map(|end| end.holder);
-}
-
 /// The failure for a guardian that did not start. The guardian or `unshare` has already printed the
 /// cause.
 fn guardian_failed(args: &Run) -> Failure {
@@ -243,15 +246,6 @@ fn guardian_failed(args: &Run) -> Failure {
         ""
     };
     Failure::unavailable(format!("the command's guardian process did not start; nothing was claimed{remedy}"))
-}
-
-async fn interruption(signals: &mut Signals) -> ReceivedSignal {
-    loop {
-        let received = signals.next().await;
-        if received.ends() {
-            return received;
-        }
-    }
 }
 
 fn interrupted(args: &Run, received: ReceivedSignal) -> Failure {

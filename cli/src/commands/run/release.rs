@@ -1,28 +1,29 @@
-//! Releases the leases of a run after its process tree is gone, with a cooldown for `--once-per`.
+//! Releases the leases of a run after its process tree is gone, and records the results in the
+//! report. A failure is only a warning: the exit code remains the command's.
 
 use std::time::Duration;
 
 use api::wire::{Call, Code, Release};
-use tenure_client::{Error, Grant, Guard, LossReason, Session};
+use tenure_client::{Error, Grant, Guard, Job, JobEnd, JobReceipt, LossReason, Session};
 use tokio::task::JoinSet;
+use tokio::time::sleep;
 
 use super::args::Run;
 use super::report::{Outcome, Report};
+use super::signals::Signals;
 use super::stop::StopReason;
 use crate::commands::lease_commands::millis;
 use crate::connect::ClusterArgs;
 use crate::exit::{Failure, escaped, quoted};
 use crate::output::say;
 
-/// The timeout of a release.
+/// The timeout of a release without a cooldown.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The timeout of a release with a cooldown. It is longer, because the job runs again if the
-/// release fails.
-const COOLDOWN_TIMEOUT: Duration = Duration::from_nanos(api::rules::DEADLINE_MAX.as_nanos());
+/// After this time, the wait for the release of a job is explained on stderr.
+const NOTICE_AFTER: Duration = Duration::from_secs(5);
 
-/// Releases the leases that are still ours, and records the results in the report. A failure is
-/// only a warning: the exit code remains the command's.
+/// Releases the leases that are still ours.
 pub(crate) async fn release_all(
     args: &Run,
     session: &Session,
@@ -31,87 +32,109 @@ pub(crate) async fn release_all(
     report: &mut Report,
 ) {
     let mut releases = JoinSet::new();
-    let cooldown = guards.first().and_then(|_| cooldown(args, report));
     for grant in guards.iter().map(|guard| guard.grant().clone()) {
         let (session, cluster) = (session.clone(), args.cluster.clone());
         match why {
-            Some(StopReason::Unhealthy(_)) => releases
-                .spawn(async move { (release_in_new_session(&cluster, &grant, cooldown).await, grant) }),
+            Some(StopReason::Unhealthy(_)) => {
+                releases.spawn(async move { (release_in_new_session(&cluster, &grant).await, grant) })
+            }
             Some(StopReason::Lost(name, LossReason::Ended(_))) if name == grant.name() => continue,
             _ if grant.is_over() => continue,
             // A release is pointless once the grant has expired.
             _ => releases.spawn(async move {
-                let timeout = if cooldown.is_some() { COOLDOWN_TIMEOUT } else { TIMEOUT };
-                (release(&session, &grant, cooldown, grant.remaining().min(timeout)).await, grant)
+                (release(&session, &grant, grant.remaining().min(TIMEOUT)).await, grant)
             }),
         };
     }
     for (result, grant) in releases.join_all().await {
-        match result {
-            Ok(cooldown) => {
-                if let Some(lease) = report.leases.iter_mut().find(|lease| lease.token == grant.token()) {
-                    lease.released = true;
-                    report.cooldown_ms = cooldown.map(millis);
-                }
-            }
-            Err(failure) => {
-                let (name, cause) = (quoted(grant.name()), escaped(&failure.message));
-                say(format!("could not release {name}, so it will expire after its ttl: {cause}"));
-            }
-        }
-    }
-    if cooldown.is_some() && report.cooldown_ms.is_none() {
-        say("warning: the cluster did not confirm the cooldown, so the job may run again in this period");
+        record(&grant, result, report);
     }
 }
 
-/// The rest of the period, if this run marks the job as done.
-fn cooldown(args: &Run, report: &Report) -> Option<Duration> {
-    // Many programs exit with 0 at SIGTERM, although their work is unfinished.
-    let is_complete = report.outcome == Outcome::Succeeded && !report.interrupted;
-    let counts = is_complete || (args.count_failures && report.outcome != Outcome::NotStarted);
-    let cooldown = args.once_per?.cooldown(Duration::from_millis(report.ran_ms.unwrap_or_default()));
-    (counts && millis(cooldown) > 0).then_some(cooldown)
-}
-
-/// Releases a grant, and returns the cooldown that the cluster has accepted. If the cluster refuses
-/// the cooldown, releases the grant without it.
-async fn release(
-    session: &Session,
-    grant: &Grant,
-    cooldown: Option<Duration>,
-    timeout: Duration,
-) -> Result<Option<Duration>, Failure> {
-    let call = |cooldown: Option<Duration>| {
-        Call::Release(Release {
-            namespace: grant.namespace().to_owned(),
-            name: grant.name().to_owned(),
-            token: grant.token(),
-            instance: Some(grant.instance()),
-            cooldown_ms: cooldown.map(millis),
-            deadline_ms: None,
-        })
+/// Ends a job. If it counts as done, this waits through an outage, unless a signal arrives.
+pub(crate) async fn end_job(args: &Run, job: Job, signals: &mut Signals, report: &mut Report) {
+    let (grant, is_occurrence) = (job.grant().clone(), job.key().is_some());
+    let end = match report.outcome {
+        _ if report.is_success() => JobEnd::SUCCEEDED,
+        Outcome::Failed if !report.interrupted => JobEnd::FAILED,
+        _ => JobEnd::TERMINATED,
     };
-    match session.call(call(cooldown), timeout).await {
-        Ok(_) => Ok(cooldown),
-        Err(error) if cooldown.is_some() && error.is_cooldown_refused() => {
-            let (name, cause) = (quoted(grant.name()), escaped(&Failure::from(error).message));
-            say(format!("{cause}\nreleasing {name} without its cooldown instead"));
-            match session.call(call(None), timeout.min(TIMEOUT)).await {
-                // The session's own cleanup may have released the grant first.
-                Err(Error::Refused(problem)) if problem.code == Code::Lost => Ok(None),
-                result => Ok(result.map(|_| None)?),
+    let counts = report.is_success() || (args.count_failures && report.outcome != Outcome::NotStarted);
+    let end = if counts { end.count_as_done() } else { end }.exit_code(report.command_exit_code);
+    let starts_cooldown = counts && !args.at_most_once;
+    let receipt = tokio::select! {
+        biased;
+        receipt = job.end(end) => Some(receipt),
+        () = cancellation(signals, report.interrupted, starts_cooldown) => None,
+    };
+    match receipt {
+        Some(JobReceipt { cooldown, release, .. }) => {
+            if let Some(error) = cooldown.as_ref().err().filter(|error| error.is_cooldown_refused()) {
+                let cause = escaped(&Failure::from(error.clone()).message);
+                say(format!("{cause}\nreleasing {} without its cooldown instead", quoted(grant.name())));
+            }
+            report.cooldown_ms = cooldown.ok().flatten().map(millis);
+            // A lost lease needs no release.
+            if !matches!(&release, Err(Error::Refused(problem)) if problem.code == Code::Lost) {
+                record(&grant, release.map_err(Failure::from), report);
             }
         }
-        Err(error) => Err(error.into()),
+        None => {
+            report.cooldown_ms = None;
+            record(&grant, Err(Failure::unavailable("a signal ended the wait for the cluster")), report);
+        }
     }
+    if starts_cooldown && report.cooldown_ms.is_none() {
+        let what = if is_occurrence {
+            "this occurrence may run again"
+        } else {
+            "the job may run again in this period"
+        };
+        say(format!("warning: the cluster did not confirm the cooldown, so {what}"));
+    }
+}
+
+/// Resolves some time after a signal. That signal may be the one that ended the command, so the
+/// release still gets its usual time.
+async fn cancellation(signals: &mut Signals, is_interrupted: bool, starts_cooldown: bool) {
+    if !is_interrupted && tokio::time::timeout(NOTICE_AFTER, signals.interruption()).await.is_err() {
+        if starts_cooldown {
+            say("the command has ended; waiting for the cluster to record that the job is done");
+        }
+        signals.interruption().await;
+        return;
+    }
+    sleep(TIMEOUT).await;
+}
+
+fn record(grant: &Grant, result: Result<(), Failure>, report: &mut Report) {
+    match result {
+        Ok(()) => {
+            if let Some(lease) = report.leases.iter_mut().find(|lease| lease.token == grant.token()) {
+                lease.released = true;
+            }
+        }
+        Err(failure) => {
+            let (name, cause) = (quoted(grant.name()), escaped(&failure.message));
+            say(format!("could not release {name}, so it will expire after its ttl: {cause}"));
+        }
+    }
+}
+
+async fn release(session: &Session, grant: &Grant, timeout: Duration) -> Result<(), Failure> {
+    let release = Release {
+        namespace: grant.namespace().to_owned(),
+        name: grant.name().to_owned(),
+        token: grant.token(),
+        instance: Some(grant.instance()),
+        cooldown_ms: None,
+        deadline_ms: None,
+    };
+    session.call(Call::Release(release), timeout).await?;
+    Ok(())
 }
 
 /// Releases through a new session, because the original one was closed to stop its extends.
-async fn release_in_new_session(
-    cluster: &ClusterArgs,
-    grant: &Grant,
-    cooldown: Option<Duration>,
-) -> Result<Option<Duration>, Failure> {
-    release(&cluster.connect().await?, grant, cooldown, TIMEOUT).await
+async fn release_in_new_session(cluster: &ClusterArgs, grant: &Grant) -> Result<(), Failure> {
+    release(&cluster.connect().await?, grant, TIMEOUT).await
 }

@@ -21,7 +21,7 @@ pub(crate) enum Outcome {
     NotStarted,
     /// Another holder, a waiter or a cooldown prevented the start.
     Conflict,
-    /// The job is done for this period.
+    /// The job is done.
     Skipped,
     /// The command started, and did not exit by itself.
     Terminated,
@@ -78,6 +78,9 @@ pub(crate) struct Report {
     pub(crate) interrupted: bool,
     /// The leases in the order of the command line. Empty unless all were obtained.
     pub(crate) leases: Vec<LeaseRecord>,
+    /// The key of the occurrence, with `--once-each` or `--once-for`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) occurrence: Option<String>,
     /// How long the run waited for its leases.
     pub(crate) waited_ms: u64,
     /// How long the process tree existed, if the command started.
@@ -89,6 +92,9 @@ pub(crate) struct Report {
     /// The holder that ran the job, if this run skipped it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) done_by: Option<String>,
+    /// How long ago that holder marked the job as done, on the lease clock.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) done_ago_ms: Option<u64>,
     /// The processes that the run has terminated.
     #[serde(flatten)]
     pub(crate) killed: KillList,
@@ -98,6 +104,12 @@ pub(crate) struct Report {
 }
 
 impl Report {
+    /// Whether the command has completed its work. Many programs exit with 0 at SIGTERM, although
+    /// their work is unfinished.
+    pub(crate) fn is_success(&self) -> bool {
+        self.outcome == Outcome::Succeeded && !self.interrupted
+    }
+
     /// Writes the report to stdout with `--json`, and to a file with `--report`.
     pub(crate) fn write(&self, to_stdout: bool, file: Option<File>) -> io::Result<()> {
         let line = json_line(self)?;

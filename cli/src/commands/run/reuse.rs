@@ -38,9 +38,9 @@ pub(crate) async fn reuse(
     let Some((grant, slot)) = found else { return Ok(None) };
     let (name, token) = (grant.name.clone(), grant.token);
     if !args.reuse {
-        let remedy = match args.once_per {
-            Some(_) => "move --once-per to the outer run, or use another name",
-            None => "add --reuse to continue under the same grant",
+        let remedy = match args.job_flag() {
+            Some((flag, _)) => format!("move {flag} to the outer run, or use another name"),
+            None => "add --reuse to continue under the same grant".to_owned(),
         };
         let message = format!("an enclosing run already holds {} (token {token}): {remedy}", quoted(&name));
         return Err(Failure::new(Exit::Usage, api::wire::Code::Held.as_str(), message));

@@ -65,6 +65,16 @@ impl Signals {
             None => std::future::pending().await,
         }
     }
+
+    /// Receives the next signal that requests termination, and discards the others. Cancel-safe.
+    pub(crate) async fn interruption(&mut self) -> ReceivedSignal {
+        loop {
+            let received = self.next().await;
+            if received.ends() {
+                return received;
+            }
+        }
+    }
 }
 
 fn parse_siginfo(info: &siginfo) -> Option<ReceivedSignal> {

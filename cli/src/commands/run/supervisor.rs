@@ -10,7 +10,8 @@ use tokio::time::MissedTickBehavior;
 use super::args::Run;
 use super::guardian_handle::GuardianHandle;
 use super::health::{HealthAction, HealthSchedule};
-use super::release::release_all;
+use super::held::Held;
+use super::release::{end_job, release_all};
 use super::report::{Outcome, Report};
 use super::revocation;
 use super::schedule::Belief;
@@ -35,8 +36,8 @@ const NO_DEADLINE: Duration = Duration::from_secs(100 * 365 * 24 * 60 * 60);
 pub(crate) struct Supervisor<'a> {
     args: &'a Run,
     session: Session,
-    /// The leases that this run extends. Empty if it reuses all its leases.
-    guards: Vec<Guard>,
+    /// The leases that this run extends.
+    held: Held,
     guardian: GuardianHandle,
     signals: Signals,
     report: &'a mut Report,
@@ -56,19 +57,19 @@ impl<'a> Supervisor<'a> {
     pub(crate) fn new(
         args: &'a Run,
         session: Session,
-        guards: Vec<Guard>,
+        held: Held,
         guardian: GuardianHandle,
         signals: Signals,
         report: &'a mut Report,
     ) -> Supervisor<'a> {
-        let ttl = guards.iter().map(|guard| guard.grant().ttl()).min().unwrap_or(args.ttl);
+        let ttl = held.guards().map(|guard| guard.grant().ttl()).min().unwrap_or(args.ttl);
         let hold = api::rules::surely_within(api::rules::Ttl::from_millis(millis(ttl)));
         let started_at = session.now();
         let health_every = args.health_every.unwrap_or(args.ttl / 3);
         Supervisor {
             args,
             session,
-            guards,
+            held,
             guardian,
             signals,
             report,
@@ -102,7 +103,7 @@ impl<'a> Supervisor<'a> {
         let mut poll = tokio::time::interval((self.hold / 40).clamp(POLL_MIN, POLL_MAX));
         poll.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut losses: JoinSet<_> =
-            self.guards.iter().map(|guard| revocation::loss(&self.session, guard)).collect();
+            self.held.guards().map(|guard| revocation::loss(&self.session, guard)).collect();
         loop {
             tokio::select! {
                 biased;
@@ -137,7 +138,7 @@ impl<'a> Supervisor<'a> {
     /// Sends the earliest `safe_until` to the guardian if it has changed, unless the command is
     /// being stopped.
     fn send_belief(&mut self) {
-        let safe_until = match self.guards.iter().map(Guard::safe_until).min() {
+        let safe_until = match self.held.guards().map(Guard::safe_until).min() {
             Some(Some(earliest)) => earliest,
             // A lease is lost.
             Some(None) => return,
@@ -188,7 +189,7 @@ impl<'a> Supervisor<'a> {
     /// Kills the command without SIGTERM, because another holder may already have the lease.
     fn lost(&mut self, name: String, why: LossReason) {
         // We closed the session ourselves after a failed health check.
-        if matches!(self.why, Some(StopReason::Unhealthy(_))) {
+        if matches!((&self.why, &self.held), (Some(StopReason::Unhealthy(_)), Held::Leases(_))) {
             return;
         }
         self.guardian.send(&Order::Kill);
@@ -210,7 +211,7 @@ impl<'a> Supervisor<'a> {
     }
 
     /// Handles a failed health check. Extends stop at once, but the release waits until the command
-    /// has exited.
+    /// has exited. A job keeps its session until then, to report its end and start its cooldown.
     async fn on_unhealthy(&mut self, how: &str) {
         if self.is_ending() {
             return;
@@ -218,7 +219,9 @@ impl<'a> Supervisor<'a> {
         let script = self.args.health.as_deref().unwrap_or_default();
         self.set_reason(StopReason::Unhealthy(format!("the health check {} {how}", quoted(script))));
         self.guardian.send(&Order::End);
-        self.session.clone().close().await;
+        if matches!(self.held, Held::Leases(_)) {
+            self.session.clone().close().await;
+        }
     }
 
     /// Kills the process tree in place of a failed guardian.
@@ -229,7 +232,7 @@ impl<'a> Supervisor<'a> {
         // at fault.
         let why = if now() >= safe_until { StopReason::NotExtended } else { StopReason::GuardianFailed };
         let soon = now().after(KILL_TIMEOUT);
-        let until = if self.guards.is_empty() { soon } else { safe_until.max(soon) };
+        let until = if self.held.named().is_empty() { soon } else { safe_until.max(soon) };
         let emptied = match self.guardian.kill_all(now, until) {
             Ok(left) if left.is_empty() => Ok(()),
             Ok(left) => Err(stuck(&format!("cannot kill processes {left:?}"))),
@@ -247,8 +250,8 @@ impl<'a> Supervisor<'a> {
     }
 
     /// Releases the leases, and returns the result. The process tree must be empty.
-    async fn end(self) -> Result<Exit, Failure> {
-        let refusal = self.guards.iter().find_map(|guard| Some((guard.grant().name(), guard.ending()?)));
+    async fn end(mut self) -> Result<Exit, Failure> {
+        let refusal = self.held.guards().find_map(|guard| Some((guard.grant().name(), guard.ending()?)));
         let why = match (self.why, refusal) {
             // Prefer the cluster's reason if it has arrived by now.
             (Some(StopReason::NotExtended), Some((name, why))) => {
@@ -256,8 +259,14 @@ impl<'a> Supervisor<'a> {
             }
             (why, _) => why,
         };
-        release_all(self.args, &self.session, &self.guards, why.as_ref(), self.report).await;
-        let names: Vec<&str> = self.guards.iter().map(|guard| guard.grant().name()).collect();
+        let grants: Vec<_> = self.held.named().iter().map(|guard| guard.grant().clone()).collect();
+        let names: Vec<&str> = grants.iter().map(|grant| grant.name()).collect();
+        match self.held {
+            Held::Leases(guards) => {
+                release_all(self.args, &self.session, &guards, why.as_ref(), self.report).await
+            }
+            Held::Job(job) => end_job(self.args, job, &mut self.signals, self.report).await,
+        }
         match (why, self.report.command_exit_code) {
             (Some(why), _) => Err(why.failure(&names)),
             (None, Some(code)) => Ok(Exit::Command(code)),

@@ -8,7 +8,9 @@ use crate::node::{Node, until};
 
 mod commands;
 mod nested;
+mod occurrences;
 mod once;
+mod outages;
 mod pools;
 mod scripting;
 mod several;

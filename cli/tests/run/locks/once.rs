@@ -79,25 +79,24 @@ fn slightly_early_run_waits_for_the_end_of_the_cooldown() {
 }
 
 #[test]
-fn job_longer_than_its_period_times_out_waiters_and_leaves_no_cooldown() {
+fn job_longer_than_its_period_times_out_early_waiters_and_skips_later_ones() {
     let node = Node::start();
     let first = holder(&node, "--once-per 1s job");
+    let waiting = waiter(&node, "--once-per 1h job", "true");
     let ended = start(&node, "--once-per 2s job", "true").ends_as("conflict", 1);
     assert!(ended.stderr.contains("--once-per"), "{}", ended.stderr);
-    assert!(finish(first).report()["cooldown_ms"].is_null());
-    json(&node, "claim job", 0);
+    assert_eq!(finish(first).report()["cooldown_ms"], 100);
+    waiting.ends_as("skipped", 0);
+    start(&node, "--once-per 1h job", "true").ends_as("succeeded", 0);
 }
 
 #[test]
-fn cooldown_is_set_after_an_outage_at_the_end_of_the_job() {
-    let mut node = Node::start();
-    let first = holder(&node, "--once-per 24h --ttl 1m nightly");
-    node.kill();
-    first.signal(Signal::SIGUSR1);
-    until("the job has ended", || !crate::run::runs::is_alive(first.guardian()));
-    node.start_again();
-    first.ends_as("succeeded", 0);
-    start(&node, NIGHTLY, "true").ends_as("skipped", 0);
+fn skip_long_after_the_success_names_once_each() {
+    let node = Node::start();
+    start(&node, "--once-per 1h job", "true").ends_as("succeeded", 0);
+    let warns = |args| start(&node, args, "true").ends_as("skipped", 0).stderr.contains("--once-each");
+    assert!(!warns("--once-per 1h job"));
+    until("a tenth of the shorter period has passed", || warns("--once-per 2s job"));
 }
 
 #[test]

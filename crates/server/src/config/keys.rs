@@ -155,7 +155,7 @@ impl Setting {
 
 /// Variables that are not settings. The program reads them, or sets them for a command that runs
 /// under a lease.
-const ENV_ELSE: [&str; 15] = [
+const ENV_ELSE: [&str; 16] = [
     "TENURE_CA",
     "TENURE_CERT",
     "TENURE_CONFIG",
@@ -167,6 +167,7 @@ const ENV_ELSE: [&str; 15] = [
     "TENURE_LEASE",
     "TENURE_LEASES",
     "TENURE_NAMESPACE",
+    "TENURE_OCCURRENCE",
     "TENURE_SLOT",
     "TENURE_TOKEN",
     "TENURE_TOKENS",

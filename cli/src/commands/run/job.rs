@@ -1,0 +1,152 @@
+//! What `--once-each`, `--once-for` and `--once-per` ask for, and the messages about a skipped or
+//! failed job. The client library implements the jobs themselves.
+
+use std::path::Path;
+use std::time::Duration;
+
+use api::wire::Problem;
+use tenure_client::{Acquire, Error, Once, OnceOptions, Period, Session, TimeUnit, marker_name};
+
+use super::args::Run;
+use super::report::{Outcome, Report};
+use crate::exit::{Exit, Failure, quoted};
+use crate::output::{format_seconds, say};
+
+/// The job that a run asks for.
+pub(crate) enum JobRequest {
+    Periodic(Period),
+    Occurrence {
+        key: String,
+        /// The name of the marker.
+        marker: String,
+        /// The unit from which the key was derived, if it was.
+        unit: Option<TimeUnit>,
+    },
+}
+
+impl JobRequest {
+    /// `None` without a job flag. Reads the wall clock, so it must be called before any wait.
+    pub(crate) fn of(args: &Run) -> Result<Option<JobRequest>, Failure> {
+        let unit = args.once_each;
+        let Some(key) = unit.map(TimeUnit::current_key).or_else(|| args.once_for.clone()) else {
+            return Ok(args.once_per.map(JobRequest::Periodic));
+        };
+        if unit.is_some_and(TimeUnit::is_local)
+            && let Some(zone) = std::env::var("TZ").ok().filter(|zone| is_unknown_zone(zone))
+        {
+            say(format!(
+                "warning: TZ is {}, but this machine has no such time zone, so the occurrence {} may be \
+                 wrong; correct TZ, or install tzdata",
+                quoted(&zone),
+                quoted(&key)
+            ));
+        }
+        let marker = marker_name(&args.names[0], &key)?;
+        Ok(Some(JobRequest::Occurrence { key, marker, unit }))
+    }
+
+    pub(crate) fn key(&self) -> Option<&str> {
+        if let JobRequest::Occurrence { key, .. } = self { Some(key) } else { None }
+    }
+
+    pub(crate) fn marker(&self) -> Option<&str> {
+        if let JobRequest::Occurrence { marker, .. } = self { Some(marker) } else { None }
+    }
+
+    /// How long the run waits, and that limit in terms of the command line. `None` for no limit.
+    pub(crate) fn timeout(&self, args: &Run) -> Option<(Duration, &'static str)> {
+        let given = args.timeout.map(|timeout| (timeout, "--timeout"));
+        match self {
+            JobRequest::Periodic(period) => given
+                .filter(|(timeout, _)| *timeout <= period.counted())
+                .or(Some((period.counted(), "90% of --once-per"))),
+            JobRequest::Occurrence { unit, .. } => {
+                given.or(unit.map(|unit| (unit.length(), "one unit of --once-each")))
+            }
+        }
+    }
+
+    /// Waits until the job is due or done. An outage has already used up `spent` of the timeout.
+    pub(crate) async fn wait(
+        &self,
+        args: &Run,
+        session: &Session,
+        acquire: Acquire,
+        spent: Duration,
+    ) -> Result<Once, Failure> {
+        let with = |timeout: Option<Duration>| Acquire {
+            timeout: timeout.map(|timeout| timeout.saturating_sub(spent)),
+            ..acquire
+        };
+        let result = match self {
+            JobRequest::Periodic(period) => session.once(with(args.timeout), *period).await,
+            JobRequest::Occurrence { key, unit, .. } => {
+                let remember = args.remember.or(unit.map(TimeUnit::default_remember));
+                let options = OnceOptions::default().remember(remember).at_most_once(args.at_most_once);
+                session.once_for(with(self.timeout(args).map(|(timeout, _)| timeout)), key, options).await
+            }
+        };
+        result.map_err(|error: Error| {
+            if error.may_count_as_done() { Failure::unknown(error.to_string()) } else { error.into() }
+        })
+    }
+
+    /// Reports that the job is done.
+    pub(crate) fn skip(&self, name: &str, refusal: Problem, report: &mut Report) {
+        let (name, end) = (quoted(name), refusal.end.as_deref());
+        let by =
+            end.map(|end| format!(" ({} ran it {} ago)", quoted(&end.holder), format_seconds(end.ago_ms)));
+        let by = by.unwrap_or_default();
+        match self {
+            JobRequest::Occurrence { key, .. } => {
+                say(format!("skipped: {name} is done for {}{by}", quoted(key)))
+            }
+            JobRequest::Periodic(period) => {
+                let left = format_seconds(refusal.remaining_ms.unwrap_or_default());
+                say(format!("skipped: {name} is done for this period{by}, and can run again in {left}"));
+                if period.may_drop_run(&refusal) {
+                    say("warning: this skip probably drops a scheduled run, because --once-per counts from \
+                         the last success, which ended more than a tenth of the period ago. For a \
+                         schedule, use --once-each");
+                }
+            }
+        }
+        report.outcome = Outcome::Skipped;
+        report.cooldown_ms = refusal.remaining_ms;
+        report.done_ago_ms = end.map(|end| end.ago_ms);
+        report.done_by = end.map(|end| end.holder.clone());
+    }
+
+    /// After an occurrence has not succeeded, prints how to repeat it. Running `--once-each` again
+    /// after midnight would use up the next day instead.
+    pub(crate) fn print_repeat(&self, args: &Run, report: &Report) {
+        let JobRequest::Occurrence { key, marker, .. } = self else { return };
+        let exit = report.error.as_ref().map(|failure| failure.exit);
+        if report.is_success() || report.outcome == Outcome::Skipped || exit == Some(Exit::Usage) {
+            return;
+        }
+        // Without `=`, a key that starts with a dash would be read as a flag.
+        let separator = if key.starts_with('-') { '=' } else { ' ' };
+        say(format!("to repeat this occurrence, use: --once-for{separator}{}", server::shell_quoted(key)));
+        let may_count = args.at_most_once && matches!(exit, Some(Exit::Unknown | Exit::Signal(_)));
+        let condition = match report.cooldown_ms {
+            Some(_) => "it counts as done, so first run",
+            None if may_count => "if that is skipped as done, first run",
+            None => return,
+        };
+        let namespace = match args.cluster.namespace.as_str() {
+            api::NAMESPACE_DEFAULT => String::new(),
+            namespace => format!(" --namespace {}", server::shell_quoted(namespace)),
+        };
+        say(format!("{condition}: tenure revoke {} --now{namespace}", server::shell_quoted(marker)));
+    }
+}
+
+/// Whether `TZ` names a zone that has no file. The key would silently follow another zone.
+fn is_unknown_zone(zone: &str) -> bool {
+    let name = zone.trim_start_matches(':');
+    // A POSIX rule such as `CET-1CEST` has a number, and needs no file.
+    let needs_file = !["", "UTC", "Etc/UTC", "localtime"].contains(&name) && !name.contains(char::is_numeric);
+    let folders = ["/usr/share/zoneinfo", "/share/zoneinfo", "/etc/zoneinfo", "/usr/share/lib/zoneinfo"];
+    needs_file && !folders.iter().any(|folder| Path::new(folder).join(name).is_file())
+}

@@ -1,0 +1,58 @@
+//! Waits for the cluster at the start of a job. Cron starts the job on all machines at once, so a
+//! short outage at that moment would otherwise drop the run.
+
+use std::time::{Duration, Instant};
+
+use input::duration::GoDuration;
+use tenure_client::Session;
+
+use super::args::Run;
+use super::job::JobRequest;
+use crate::exit::{Exit, Failure, escaped};
+use crate::output::say;
+use crate::usage::is_given;
+
+/// The pause between two attempts to reach the cluster.
+const RETRY_PAUSE: Duration = Duration::from_millis(500);
+
+/// Connects. For a job, retries for `--patience` if that is given, and otherwise for as long as the
+/// job would wait for its lease. Also returns the time that the failed attempts took.
+pub(crate) async fn connect(args: &Run, job: Option<&JobRequest>) -> Result<(Session, Duration), Failure> {
+    let Some(job) = job else { return Ok((args.cluster.connect_reporting_outages().await?, Duration::ZERO)) };
+    let patience = if is_given("--patience") {
+        Some(args.cluster.patience)
+    } else {
+        job.timeout(args).map(|(timeout, _)| timeout)
+    };
+    let (began, mut spent) = (Instant::now(), Duration::ZERO);
+    loop {
+        let failure = match probe(args).await {
+            Ok(session) => return Ok((session, spent)),
+            Err(failure) => failure,
+        };
+        let left = patience.map_or(Duration::MAX, |patience| patience.saturating_sub(began.elapsed()));
+        if failure.exit != Exit::Unavailable || left.is_zero() {
+            return Err(failure);
+        }
+        if spent.is_zero() {
+            let limit = patience.map(|patience| format!(" for up to {}", GoDuration::from(patience)));
+            say(format!(
+                "waiting for the cluster{}: {}",
+                limit.unwrap_or_default(),
+                escaped(&failure.message)
+            ));
+        }
+        tokio::time::sleep(RETRY_PAUSE.min(left)).await;
+        spent = began.elapsed();
+    }
+}
+
+/// Connects, and checks that the cluster serves. A member also accepts sessions without a leader.
+async fn probe(args: &Run) -> Result<Session, Failure> {
+    let session = args.cluster.connect_reporting_outages().await?;
+    match session.get(&args.cluster.namespace, &args.names[0]).await {
+        Err(error @ tenure_client::Error::Unavailable(_)) => Err(error.into()),
+        // The job's own calls report a refusal.
+        _ => Ok(session),
+    }
+}
