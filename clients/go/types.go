@@ -52,7 +52,7 @@ type End struct {
 type Queue struct {
 	Waiters []Waiter `json:"waiters"` // the first 1,000, in order
 	Total   int      `json:"total"`   // the number of all waiters
-	Pool    *Pool    `json:"pool"`    // nil unless the name has waiters for slots, or its slot 0 is held
+	Pool    *Pool    `json:"pool"`    // nil unless the name has waiters for slots, or a held slot
 }
 
 // Pool lists the held slots of a pool, and the waiters for a slot.

@@ -16,8 +16,9 @@ import { watch } from "../../crates/server/dashboard/events.js";
 import { parseFilter } from "../../crates/server/dashboard/filters.js";
 import { readPage, readQueues } from "../../crates/server/dashboard/listing.js";
 import { keepFresh } from "../../crates/server/dashboard/live.js";
-import { TENURE, numbered, startDevCluster } from "./support/cluster.js";
-import { run, stopAll } from "./support/system.js";
+import { numbered, startDevCluster } from "./support/cluster.js";
+import { bench, median } from "./support/measure.js";
+import { stopAll } from "./support/system.js";
 
 const { values: flags } = parseArgs({
   options: {
@@ -30,23 +31,6 @@ const { values: flags } = parseArgs({
 });
 const SCRAPES_PER_MEMBER = 10;
 const namespace = "default";
-
-/** @param {number[]} values */
-function median(values) {
-  const sorted = [...values].sort((a, b) => a - b);
-  const middle = (sorted.length - 1) / 2;
-  return (sorted[Math.floor(middle)] + sorted[Math.ceil(middle)]) / 2;
-}
-
-/**
- * @param {Member[]} members
- * @param {string[]} args
- */
-async function bench(members, ...args) {
-  const endpoints = members.map(({ address }) => address).join();
-  const { stdout } = await run(TENURE, ["bench", ...args, "--endpoints", endpoints, "--json", "-"]);
-  return JSON.parse(stdout).results.tenure;
-}
 
 /**
  * Follows the event stream without a pause. Returns the number of events.

@@ -31,7 +31,7 @@ pub struct LeaseQueue {
     /// The age of the current grant. Absent if the lease is free, or the leader cannot tell.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub grant: Option<GrantAge>,
-    /// The pool of the same name, if it has waiters or its slot 0 is held.
+    /// The pool of the same name, if it has waiters or a held slot.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pool: Option<PoolQueue>,
 }

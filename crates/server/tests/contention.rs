@@ -23,7 +23,7 @@ fn wait(node: &Node, name: &str, holder: &str, slots: Option<u32>) -> Session {
 #[test]
 fn every_member_lists_the_longest_wait_first() {
     let (_ports, nodes) = three_with(|_| {});
-    for name in ["a", "z", "gpu/0", "gpu/1", "idle/0", "order/17"] {
+    for name in ["a", "z", "gpu/0", "gpu/1", "idle/3", "order/x"] {
         claim(&nodes[0], name);
     }
     let _waiters = [

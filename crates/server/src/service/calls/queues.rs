@@ -4,7 +4,7 @@ use api::wire::{
     Code, Contention, GetQueue, GrantAge, HeldSlot, LeaseQueue, ListQueues, PoolQueue, Problem, QueueSummary,
     QueuedWaiter,
 };
-use lease::{Filter, Key, POOL_SLOTS_MAX, Table, Time};
+use lease::{Filter, Key, LeaseView, POOL_SLOTS_MAX, Table, Time};
 use replica::{PoolView, QueueView, Unavailable, WaiterView};
 use serde::de::DeserializeOwned;
 
@@ -70,7 +70,7 @@ impl Service {
         self.backend.peek(&mut |table, at| {
             now = at.now;
             grant = self.legacy.keys.get(table, &key).and_then(|lease| lease.grant);
-            if pool_view.is_some() || held_slots(table, &key, 1).next().is_some() {
+            if pool_view.is_some() || may_be_pool(table, &key) {
                 held = held_slots(table, &key, POOL_SLOTS_MAX).collect();
             }
         });
@@ -133,6 +133,15 @@ impl Service {
             first: waiter_of(&view.first, now),
         }
     }
+}
+
+/// Whether one of the first leases under `key` is named like a slot. Digits sort before letters, so
+/// this saves most reads of a queue the lookup of every slot.
+fn may_be_pool(table: &Table, key: &Key) -> bool {
+    let prefix = Some(format!("{}/", key.name));
+    let filter = Filter { namespace: Some(key.namespace.clone()), prefix, ..Filter::default() };
+    let is_slot = |lease: &LeaseView| lease.key.pool().is_some_and(|(pool, _)| pool == *key);
+    table.list_within(&filter, None, 4, LOOKUPS_MAX as usize).is_none_or(|first| first.iter().any(is_slot))
 }
 
 /// The held ones among the first `slots` slots of `pool`.
