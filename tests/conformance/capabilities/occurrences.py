@@ -154,7 +154,7 @@ async def key_is_that_of_the_calls_start_despite_an_outage(trial: Trial) -> None
     relay = trial.new_relay()
     client = await trial.new_client(relay.address, DRIVER_OPEN="1")
     began = time.time()
-    call = client.ask("occurrence", each=1, timeout_ms=LONG_TTL_MS)
+    call = client.ask("occurrence", holder="a", each=1, timeout_ms=LONG_TTL_MS)
     # The read fails after the request timeout of 5 s.
     assert (await client.start("get").response).get("error") == "unavailable"
     outage_ended = time.time()
