@@ -126,6 +126,22 @@ bugs! {
     WaiterSeqDropped = "delayed acquire granted after its grant from the queue" in 1_000,
     ;
 
+    /// The bugs in a caller of a job with named occurrences. They are in the simulated caller.
+    JOBS:
+    /// An at-most-once job starts although the release of its marker has an unknown outcome.
+    UnknownReleaseStartsJob = "at-most-once job started after an unknown release" in 5_000,
+    /// The release of a marker is retried only while its holder believes in the grant.
+    ReleaseEndsWithBelief = "marker's release given up at the end of the belief" in 1_000,
+    /// A job starts although its marker was lost during the wait for the job's lease.
+    MarkerLossIgnored = "job started without its marker" in 5_000,
+    /// A job continues after the loss of its leases.
+    JobOutlivesLease = "job continued after the loss of its lease" in 1_000,
+    /// A failed run starts the marker's cooldown too.
+    FailureCountsAsDone = "failed run remembered as done" in 100,
+    /// A caller that stops waiting for the job's lease keeps its marker.
+    MarkerKeptAtTimeout = "marker kept after a timeout" in 1_000,
+    ;
+
     /// The bugs that reorder a queue at a clean stop or a closed request.
     STOPS:
     /// A leader that stops or transfers its leadership passes no places to the next one.

@@ -13,7 +13,8 @@
 //! Raft, and `--planted` covers all stores. The suffix `+locks` adds the requests of cluster
 //! version 3: `raft+locks`, `postgres+locks`, and `ideal+locks` in the leader simulation. The
 //! suffix `+stops` checks the order of waiters across clean stops and closed requests. The suffix
-//! `+slow` counts the needless elections of far, paused and slowly writing members.
+//! `+slow` counts the needless elections of far, paused and slowly writing members. The suffix
+//! `+jobs` calls a job with named occurrences.
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -17,6 +17,11 @@ macro_rules! define_counters {
             const fn as_str(self) -> &'static str {
                 match self { $(Counter::$counter => $text,)* }
             }
+
+            /// The store or workload that its text begins with, if any.
+            fn group(self) -> Option<&'static str> {
+                self.as_str().split_once(':').map(|(group, _)| group)
+            }
         }
     };
 }
@@ -96,6 +101,22 @@ define_counters! {
     GrantedAll = "locks: claims of several names",
     ValueSet = "locks: extends with a value",
     CooldownStarted = "locks: releases with a cooldown",
+    JobStarted = "jobs: runs started",
+    JobStartedOnce = "jobs: runs started with at-most-once",
+    JobSucceeded = "jobs: runs that succeeded",
+    JobFailed = "jobs: runs that failed",
+    JobTerminated = "jobs: runs terminated by the loss of a lease",
+    JobFoundDone = "jobs: callers that found their occurrence done",
+    JobCrashed = "jobs: callers that crashed",
+    JobTimedOut = "jobs: timeouts while holding a marker",
+    JobBegunAgain = "jobs: calls begun again after the loss of a lease",
+    JobNotStarted = "jobs: runs prevented by at-most-once",
+    JobCooldownAfterBelief = "jobs: cooldowns confirmed after the belief had ended",
+    JobCooldownRefused = "jobs: cooldowns requested too late",
+    JobRepeatedAfterCrash = "jobs: successes repeated after a crash",
+    JobRepeatedAfterExpiry = "jobs: successes repeated after the marker had ended",
+    JobReported = "jobs: reports accepted",
+    JobExcused = "jobs: other runs excused by a revoke or by lost commits",
 }
 
 /// The counts of one run.
@@ -120,6 +141,7 @@ impl Counters {
 }
 
 /// The counts of many runs. `Display` prints how often each event occurred, and in how many runs.
+/// It omits a group, such as `postgres`, if none of its events occurred.
 #[derive(Clone, Debug, Default)]
 pub struct Totals(BTreeMap<Counter, (u64, u64)>);
 
@@ -139,7 +161,8 @@ impl fmt::Display for Totals {
             return Ok(());
         }
         writeln!(f, "{:>12}  in seeds", "times")?;
-        for counter in Counter::ALL {
+        let is_used = |counter: &&Counter| self.0.keys().any(|other| other.group() == counter.group());
+        for counter in Counter::ALL.iter().filter(is_used) {
             let (sum, runs) = self.0.get(counter).copied().unwrap_or_default();
             writeln!(f, "{sum:>12}  {runs:>8}  {}", counter.as_str())?;
         }
@@ -161,6 +184,7 @@ mod tests {
         let table = totals.to_string();
         assert!(table.contains("           2         1  members paused\n"), "{table}");
         assert!(table.contains("           0         0  members killed\n"), "{table}");
+        assert!(!table.contains("postgres:"), "{table}");
         assert_eq!(Totals::default().to_string(), "", "empty totals print no table");
     }
 }

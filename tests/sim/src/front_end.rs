@@ -5,8 +5,8 @@ mod replies;
 
 use api::wire::{Call, Code, Reply};
 use lease::{
-    ClaimAll, Command, DEADLINE_DEFAULT, Holder, Instance, Key, Name, Namespace, Seq, Successor, TTL_DEFAULT,
-    Token, Ttl, Value,
+    AttemptEnd, AttemptOutcome, ClaimAll, Command, DEADLINE_DEFAULT, Holder, Instance, Key, Name, Namespace,
+    Seq, Successor, TTL_DEFAULT, Token, Ttl, Value,
 };
 use replica::{
     Absence, Answer, GrantIdentity, Handle, Patience, PoolRequest, Reading, ReplyFn, TransferPolicy,
@@ -126,6 +126,31 @@ impl Leases {
                 let command = Command::Transfer { token: Token::from_u64(transfer.token), to };
                 let named = self.named(&transfer.name, Some(transfer.instance));
                 ReplicaRequest::Command(command, Some(named), heir, deadline(transfer.deadline_ms))
+            }
+            Call::Report(report) => {
+                let outcome = |name: &String| {
+                    parsed(AttemptOutcome::KNOWN.iter().find(|it| it.as_str() == name).ok_or("outcome"))
+                };
+                let end = report.outcome.as_ref().map(outcome).zip(report.ran_ms);
+                let command = Command::Report {
+                    token: Token::from_u64(report.token),
+                    report: lease::Report {
+                        occurrence: parsed(Name::parse(&report.occurrence)),
+                        started_at_ms: report.started_at_ms,
+                        end: end.map(|(outcome, ran_ms)| AttemptEnd {
+                            outcome: *outcome,
+                            ran_ms,
+                            exit_code: None,
+                        }),
+                    },
+                };
+                let named = self.named(&report.name, report.instance);
+                ReplicaRequest::Command(
+                    command,
+                    Some(named),
+                    TransferPolicy::Wait,
+                    deadline(report.deadline_ms),
+                )
             }
             Call::Wait(wait) => {
                 ReplicaRequest::Wait(self.key(&wait.name), wait.after.map(lease::Revision), wait.timeout_ms)

@@ -12,8 +12,9 @@
 //! Both simulations share the `invariants`, the random requests of `caller` and
 //! `operator_commands`, and the `front_end`.
 //!
-//! Each simulation has two workloads. The basic one stays at cluster version 0. The *locks*
-//! workload adds the requests of cluster version 3 (`lock_user`).
+//! Each simulation has three workloads. The basic one stays at cluster version 0. The *locks*
+//! workload adds the requests of cluster version 3 (`lock_user`). The *jobs* workload calls a job
+//! with named occurrences (`job_user`).
 
 #![allow(clippy::result_large_err, reason = "a violation ends the run, so it is moved only once")]
 
@@ -25,6 +26,7 @@ pub mod counters;
 mod disruption;
 mod front_end;
 mod invariants;
+mod job_user;
 pub mod leader_sim;
 mod lock_user;
 mod operator_commands;
@@ -68,7 +70,7 @@ pub struct RunSummary {
     pub events: u64,
     /// One line per event, if tracing is on.
     pub trace: String,
-    /// Counts of faults and outcomes. Empty in the leader simulation.
+    /// Counts of faults and outcomes. The leader simulation counts only those of jobs.
     pub counters: counters::Counters,
 }
 

@@ -30,8 +30,8 @@ pub(crate) fn revoke<H: AsRef<str>>(rng: &mut Rng, token: Token, holders: &[H]) 
     Command::Revoke { token, why: front_end::parsed(Reason::parse("r")), when, heir }
 }
 
-/// Sometimes picks a command of the locks workload: the upgrade, a revoke of one of the last two
-/// grants that ended, or a new value.
+/// Sometimes picks a command of the locks or jobs workload: the upgrade, the deletion of a job's
+/// reports, a revoke of one of the last two grants that ended, or a new value.
 pub(crate) fn for_locks<H: AsRef<str>>(
     rng: &mut Rng,
     table: &Table,
@@ -42,6 +42,9 @@ pub(crate) fn for_locks<H: AsRef<str>>(
     if settings.cluster_version < CLUSTER_VERSION_KNOWN {
         let changes = vec![Change::ClusterVersion(LOCKS_SINCE.max(settings.cluster_version + 1))];
         return rng.one_in(2).then_some(Command::Set { version: settings.version, changes });
+    }
+    if table.jobs().get(&key.namespace, key.name.as_str()).is_some() && rng.one_in(8) {
+        return Some(Command::ForgetJob { key: key.clone() });
     }
     let lease = table.get(key)?;
     if lease.cooldown.is_some() {

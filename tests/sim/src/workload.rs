@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use crate::rng::Rng;
 
-/// The names of all simulated leases, followed by the name of the pool.
-pub(crate) const NAMES: [&str; 8] = ["a", "b", "c", "job", "p/0", "p/1", "p/2", "p"];
+/// The names of all simulated leases, and of the pool.
+pub(crate) const NAMES: [&str; 12] =
+    ["a", "b", "c", "job", "p/0", "p/1", "p/2", "p", "n", "n/for/mon", "n/for/tue", "n/for/wed"];
 /// The leases of the basic workload. The locks workload also claims several of them at once.
 pub(crate) const PLAIN: Range<usize> = 0..3;
 /// The lease of the job that runs once in each [`PERIOD`].
@@ -15,6 +16,10 @@ pub(crate) const JOB: usize = 3;
 pub(crate) const SLOTS: Range<usize> = 4..7;
 pub(crate) const POOL: usize = 7;
 pub(crate) const PERIOD: Duration = Duration::from_millis(1_500);
+/// The lease of the job with named occurrences, and its markers. Later occurrences reuse the keys.
+pub(crate) const NIGHTLY: usize = 8;
+pub(crate) const MARKERS: Range<usize> = 9..12;
+pub(crate) const NIGHTLY_LEASES: Range<usize> = NIGHTLY..MARKERS.end;
 
 /// Which requests a run makes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,6 +28,33 @@ pub(crate) enum Workload {
     Basic,
     /// Also those of cluster versions 3 and 4.
     Locks,
+    /// Those of a job with named occurrences.
+    Jobs,
+}
+
+/// The settings that all callers of the job with named occurrences share.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Schedule {
+    /// The true time between two occurrences, in nanoseconds.
+    pub(crate) unit: u64,
+    pub(crate) remember: Duration,
+    pub(crate) at_most_once: bool,
+    /// The shortest ttl of a caller's grants.
+    pub(crate) ttl_ms: u64,
+    /// No call begins and no caller crashes after this true time.
+    pub(crate) calls_end: u64,
+}
+
+impl Schedule {
+    pub(crate) fn pick(rng: &mut Rng, ttl_ms: u64, calls_end: u64) -> Schedule {
+        Schedule {
+            unit: rng.millis(ttl_ms, 3 * ttl_ms),
+            remember: Duration::from_millis(rng.pick(&[3, 6, 12]) * ttl_ms),
+            at_most_once: rng.one_in(3),
+            ttl_ms,
+            calls_end,
+        }
+    }
 }
 
 /// Picks the leases of a locks run. Most runs use only one feature, so that its leases are
@@ -34,6 +66,11 @@ pub(crate) fn pick_leases(rng: &mut Rng) -> Range<usize> {
 /// Picks the first cluster version of a locks run. The operator upgrades an older cluster later.
 pub(crate) fn pick_version(rng: &mut Rng) -> u32 {
     if rng.one_in(4) { 0 } else { lease::CLUSTER_VERSION_KNOWN }
+}
+
+/// Picks the first cluster version of a jobs run. Jobs need version 3.
+pub(crate) fn pick_jobs_version(rng: &mut Rng) -> u32 {
+    pick_version(rng).max(lease::LOCKS_SINCE)
 }
 
 /// The index of a name, or 0 if it is not simulated.

@@ -1,7 +1,8 @@
 //! Runs sample and regression seeds of the cluster simulation, and checks that it is deterministic.
 
 use sim::cluster_sim::{
-    run, run_locks, run_outage, run_postgres, run_postgres_locks, run_postgres_stops, run_stops,
+    run, run_jobs, run_locks, run_outage, run_postgres, run_postgres_jobs, run_postgres_locks,
+    run_postgres_stops, run_stops,
 };
 use sim::counters::Counter;
 use sim::{RunSummary, Trace, Violation};
@@ -47,6 +48,18 @@ fn both_stores_run_every_request_of_cluster_version_3() {
     for run in [run_locks, run_postgres_locks] {
         check_coverage(run, 40, &[Initialized, Upgraded, SlotGranted, GrantedAll, ValueSet, CooldownStarted]);
         check_determinism(run);
+    }
+}
+
+#[test]
+fn both_stores_run_jobs_through_outages() {
+    use Counter::*;
+    for run in [run_jobs, run_postgres_jobs] {
+        check_coverage(
+            run,
+            40,
+            &[JobStarted, JobStartedOnce, JobFoundDone, JobCooldownAfterBelief, JobReported],
+        );
     }
 }
 

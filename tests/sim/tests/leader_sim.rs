@@ -2,7 +2,8 @@
 
 use sim::{
     RunSummary, Trace, Violation,
-    leader_sim::{run, run_locks, run_stops},
+    counters::Counter,
+    leader_sim::{run, run_jobs, run_locks, run_stops},
 };
 
 #[test]
@@ -22,6 +23,21 @@ fn waiters_keep_their_order_through_stops_and_closed_requests() {
             panic!("{violation}");
         }
     }
+}
+
+#[test]
+fn jobs_meet_every_outcome_and_exception() {
+    use Counter::*;
+    let of_runs = [JobSucceeded, JobFailed, JobTerminated, JobStartedOnce, JobNotStarted, JobReported];
+    let of_callers = [JobFoundDone, JobCrashed, JobTimedOut, JobBegunAgain, JobCooldownAfterBelief];
+    let of_exceptions = [JobRepeatedAfterCrash, JobRepeatedAfterExpiry, JobExcused];
+    let mut missing = [&of_runs[..], &of_callers, &of_exceptions].concat();
+    for seed in 1_000_000..1_000_300 {
+        let (summary, checked) = run_jobs(seed, Trace::Off);
+        assert_eq!(checked, Ok(()));
+        missing.retain(|event| summary.counters.get(*event) == 0);
+    }
+    assert_eq!(missing, []);
 }
 
 #[test]
@@ -45,7 +61,7 @@ fn check_regressions(run: impl Fn(u64, Trace) -> (RunSummary, Result<(), Violati
 fn the_same_seed_gives_the_same_trace() {
     let mut other = String::new();
     for seed in 0..20 {
-        let run = if seed % 2 == 0 { run } else { run_locks };
+        let run = [run, run_locks, run_jobs][seed as usize % 3];
         let (first, _) = run(seed, Trace::On);
         let (again, _) = run(seed, Trace::On);
         assert!(!first.trace.is_empty() && first == again, "seed {seed} differs");

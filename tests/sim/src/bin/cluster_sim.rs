@@ -13,6 +13,10 @@ const QUEUE_BUGS: &[Bug] =
 /// The bugs of [`Bug::SLOW`] that show with the PostgreSQL store too.
 const SLOW_POSTGRES_BUGS: &[Bug] = &[Bug::SlowLeaderResigns, Bug::TransferTimeoutFixed];
 
+/// The bugs of [`Bug::JOBS`] that need few seeds. The leader simulation catches all of them.
+const JOB_BUGS: &[Bug] =
+    &[Bug::ReleaseEndsWithBelief, Bug::JobOutlivesLease, Bug::FailureCountsAsDone, Bug::MarkerKeptAtTimeout];
+
 fn main() -> ExitCode {
     sim::command::main(Program {
         name: "cluster_sim",
@@ -30,6 +34,8 @@ fn main() -> ExitCode {
                 run: sim::cluster_sim::run_postgres_slow,
                 bugs: SLOW_POSTGRES_BUGS,
             },
+            Store { name: "raft+jobs", run: sim::cluster_sim::run_jobs, bugs: JOB_BUGS },
+            Store { name: "postgres+jobs", run: sim::cluster_sim::run_postgres_jobs, bugs: JOB_BUGS },
         ],
     })
 }

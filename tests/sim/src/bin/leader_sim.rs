@@ -6,13 +6,12 @@ use lease::mutants::Bug;
 use sim::command::{Program, Store};
 
 fn main() -> ExitCode {
-    sim::command::main(Program {
-        name: "leader_sim",
-        chunk: 64,
-        stores: &[
-            Store { name: "ideal", run: sim::leader_sim::run, bugs: Bug::LEADER_SIM },
-            Store { name: "ideal+locks", run: sim::leader_sim::run_locks, bugs: Bug::LOCKS },
-            Store { name: "ideal+stops", run: sim::leader_sim::run_stops, bugs: Bug::STOPS },
-        ],
-    })
+    let job_bugs = [Bug::JOBS, &[Bug::DoneKeyClaimed]].concat().leak();
+    let stores = vec![
+        Store { name: "ideal", run: sim::leader_sim::run, bugs: Bug::LEADER_SIM },
+        Store { name: "ideal+locks", run: sim::leader_sim::run_locks, bugs: Bug::LOCKS },
+        Store { name: "ideal+stops", run: sim::leader_sim::run_stops, bugs: Bug::STOPS },
+        Store { name: "ideal+jobs", run: sim::leader_sim::run_jobs, bugs: job_bugs },
+    ];
+    sim::command::main(Program { name: "leader_sim", chunk: 64, stores: stores.leak() })
 }

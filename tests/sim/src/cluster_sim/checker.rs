@@ -18,10 +18,11 @@ use crate::counters::Counter;
 use crate::disruption::Disruption;
 use crate::front_end::Leases;
 use crate::invariants::{
-    AWAITED_FOR, Belief, CheckResult, CommittedEntry, Invariants, Liveness, Model, MonotonicClock, OneLeader,
-    ReplicaAgreement, Responses, SERVED_WITHIN, TicketOrder, WaiterKind,
+    AWAITED_FOR, Belief, CheckResult, CommittedEntry, Invariants, Liveness, Model, MonotonicClock,
+    Occurrences, OneLeader, ReplicaAgreement, Responses, SERVED_WITHIN, TicketOrder, WaiterKind,
 };
 use crate::rng::MILLI;
+use crate::workload::Schedule;
 use crate::{RunSummary, Trace, Violation};
 
 /// Interval between two runs of the liveness checks.
@@ -164,6 +165,19 @@ pub(crate) fn may_await() -> bool {
 /// Calls `act` on the check of the order of waiters.
 pub(crate) fn with_order<T>(act: impl FnOnce(&mut TicketOrder) -> T) -> T {
     CHECKER.with_borrow_mut(|it| act(&mut it.invariants.ticket_order))
+}
+
+/// Calls `act` on the check of the runs of a job.
+pub(crate) fn with_occurrences<T>(act: impl FnOnce(&mut Occurrences) -> T) -> T {
+    CHECKER.with_borrow_mut(|it| act(&mut it.invariants.occurrences))
+}
+
+/// Checks all runs of the jobs workload.
+pub(crate) fn check_jobs(schedule: Schedule) {
+    let checked = CHECKER.with_borrow_mut(|it| it.invariants.check_jobs(schedule, &mut it.summary.counters));
+    if let Err((rule, what)) = checked {
+        record_check(rule, Err(what));
+    }
 }
 
 /// Records that a member's clock drifts by more than rho.

@@ -15,6 +15,7 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use super::checker;
 use super::cluster::Cluster;
 use super::executor::{Incarnation, now, sleep, sleep_until, spawn_in, with_rng};
+use super::jobs;
 use super::requests;
 use super::responder::ReplyAddress;
 use super::runtime::SimRuntime;
@@ -23,9 +24,10 @@ use crate::clock::Rate;
 use crate::counters::Counter;
 use crate::front_end::Leases;
 use crate::invariants::Belief;
+use crate::job_user::{JobUser, Output, TICK_MS};
 use crate::lock_user::LockUser;
 use crate::rng::{MICRO, MILLI};
-use crate::workload::{self, JOB, NAMES, PLAIN};
+use crate::workload::{self, JOB, NAMES, PLAIN, Schedule};
 
 /// Maximum clients in a basic run.
 pub(crate) const CLIENTS_MAX: usize = 4;
@@ -53,6 +55,10 @@ struct Client {
     queue_use: QueueUse,
     /// If set, it makes all calls of this client.
     lock_user: Option<LockUser>,
+    /// The same for the jobs workload.
+    job_user: Option<JobUser>,
+    /// The job user's process has ended.
+    has_exited: bool,
     /// If set, this client only acquires [`JOB`] with this ttl, and keeps it.
     steady_ttl_ms: Option<u64>,
 }
@@ -67,6 +73,16 @@ pub(crate) async fn run(number: usize, rate: Rate, cluster: Cluster, lock_keys: 
 pub(crate) async fn hold(number: usize, cluster: Cluster, ttl_ms: u64) {
     let (client, inputs) = new_client(number, with_rng(Rate::any), cluster, None);
     Client { steady_ttl_ms: Some(ttl_ms), ..client }.run(inputs).await;
+}
+
+/// Runs one machine's job users, one process after another. Each is a client with a new number.
+pub(crate) async fn call_jobs(first: usize, cluster: Cluster, schedule: Schedule) {
+    // The step exceeds the number of every first client.
+    for number in (first..).step_by(2 * CLIENTS_MAX) {
+        let (client, inputs) = new_client(number, with_rng(Rate::any), cluster.clone(), None);
+        let user = JobUser::new(client.holder, client.instance, client.rate, schedule, now());
+        Client { job_user: Some(user), interval_ms: TICK_MS, ..client }.run(inputs).await;
+    }
 }
 
 fn new_client(
@@ -98,6 +114,8 @@ fn new_client(
         interval_ms: with_rng(|it| it.pick(&[60, 300, 800, 2_000])),
         lock_user: lock_keys
             .map(|keys| LockUser::new(holder, instance, keys, with_rng(|it| it.between(1_000, 3_000)))),
+        job_user: None,
+        has_exited: false,
         steady_ttl_ms: None,
     };
     (client, inputs)
@@ -106,7 +124,7 @@ fn new_client(
 impl Client {
     async fn run(mut self, mut inputs: UnboundedReceiver<Input>) {
         let mut act_at = now() + with_rng(|it| it.millis(1, 1_500));
-        loop {
+        while !self.has_exited {
             let wake = self.machine.next_wake().map_or(u64::MAX, |at| self.rate.when(at.as_nanos()));
             let wake = wake.max(now() + 10 * MICRO);
             let input = SimRuntime::select2(Box::pin(inputs.recv()), sleep_until(wake.min(act_at))).await;
@@ -154,9 +172,40 @@ impl Client {
             checker::trace_event(|| format!("c{c}: {effect}"));
         }
         checker::with_order(|order| order.effect(c, &effect, now()));
-        if self.lock_user.is_some() {
+        if self.lock_user.is_some() || self.job_user.is_some() {
             checker::lock_effect(c, &effect);
         }
+        let outputs = self.job_user.as_mut().map(|user| user.observe(now(), &effect));
+        let mut inputs = self.job_outputs(outputs.unwrap_or_default());
+        inputs.extend(self.perform(effect));
+        inputs
+    }
+
+    /// Carries out the outputs of the job user. Returns the inputs for the state machine.
+    fn job_outputs(&mut self, outputs: Vec<Output>) -> Vec<Input> {
+        let (c, mut inputs) = (self.number, Vec::new());
+        for output in outputs {
+            match output {
+                Output::Input(input) => {
+                    checker::lock_input(c, self.instance, self.rate, &input);
+                    inputs.push(input);
+                }
+                Output::Reserve(name, token) => {
+                    self.machine.reserve(api::NAMESPACE_DEFAULT, name, token, None)
+                }
+                Output::Event(at, event) => {
+                    checker::trace_event(|| format!("c{c}: {event:?}"));
+                    checker::with_occurrences(|occurrences| occurrences.record(c, at, event));
+                }
+                Output::Count(counter) => checker::count(counter),
+                Output::Fault => jobs::inject_fault(&self.cluster),
+                Output::Exit => self.has_exited = true,
+            }
+        }
+        inputs
+    }
+
+    fn perform(&mut self, effect: Effect) -> Vec<Input> {
         match effect {
             Effect::Open { link, endpoint } => self.open(link, endpoint),
             Effect::Send { link, frame } => self.send(link, frame),
@@ -169,7 +218,7 @@ impl Client {
             }
             Effect::Close { link } => drop(self.links.remove(&link)),
             Effect::Done { op, result } => {
-                checker::record_completion(c, op.0);
+                checker::record_completion(self.number, op.0);
                 let now = self.local();
                 if let Some(user) = &mut self.lock_user {
                     return user.done(now, op, result);
@@ -257,6 +306,10 @@ impl Client {
         // First complete the calls that timed out while the client was paused.
         self.input(Input::Wake);
         checker::check_client(self.number);
+        if let Some(user) = &mut self.job_user {
+            let outputs = if self.has_exited { Vec::new() } else { user.tick(now()) };
+            return self.job_outputs(outputs).into_iter().for_each(|input| self.input(input));
+        }
         let now = self.local();
         if let Some(user) = &mut self.lock_user {
             for input in user.act(now) {

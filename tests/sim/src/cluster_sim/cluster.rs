@@ -23,7 +23,7 @@ use crate::caller::QueueUse;
 use crate::clock::Rate;
 use crate::disruption::RECOVERY_TIME;
 use crate::rng::MILLI;
-use crate::workload::{PLAIN, POOL, Workload};
+use crate::workload::{JOB, NIGHTLY_LEASES, PLAIN, POOL, Workload};
 
 /// Time allowed for the cluster to recover after faults stop.
 pub(crate) const RECOVERY_TIMEOUT: u64 = 15_000 * MILLI;
@@ -62,8 +62,12 @@ pub(crate) struct Parameters {
 
 impl Parameters {
     /// The leases that clients may use.
-    pub(crate) fn keys(self) -> std::ops::Range<usize> {
-        if self.workload == Workload::Locks { 0..POOL } else { PLAIN }
+    pub(crate) fn keys(self) -> impl Iterator<Item = usize> {
+        PLAIN.chain(match self.workload {
+            Workload::Basic => 0..0,
+            Workload::Locks => JOB..POOL,
+            Workload::Jobs => NIGHTLY_LEASES,
+        })
     }
 }
 

@@ -15,8 +15,8 @@
 //!
 //! * Environment: `executor`, its adapter for openraft in `runtime`, `network` and `disk`.
 //! * Members: `cluster` and `restarts`.
-//! * Load: `clients`, `requests`, `sessions`, `operator`, `membership_operator`, `faults` and
-//!   `catch_up`. `stops`, `outage` and `conditions` are scenarios of their own.
+//! * Load: `clients`, `jobs`, `requests`, `sessions`, `operator`, `membership_operator`, `faults`
+//!   and `catch_up`. `stops`, `outage` and `conditions` are scenarios of their own.
 //! * Checks: `monitor` polls the members, and `checker` evaluates the invariants.
 //!
 //! With the PostgreSQL store, `servers` run the real engine over a simulated `database`.
@@ -33,6 +33,7 @@ mod database_faults;
 mod disk;
 mod executor;
 mod faults;
+mod jobs;
 mod membership_operator;
 mod monitor;
 mod network;
@@ -62,7 +63,7 @@ use crate::caller::QueueUse;
 use crate::clock::Rate;
 use crate::counters::Counter;
 use crate::rng::SECOND;
-use crate::workload::{self, Workload};
+use crate::workload::{self, NIGHTLY_LEASES, Schedule, Workload};
 use crate::{RunSummary, Trace, Violation};
 
 /// The environment of a simulated member.
@@ -142,6 +143,16 @@ pub fn run_postgres_locks(seed: u64, trace: Trace) -> (RunSummary, Result<(), Vi
     on_a_thread(seed, || run_here(seed, trace, END, random_scenario(Store::Postgres, Workload::Locks)))
 }
 
+/// Like [`run`], with a job that has named occurrences.
+pub fn run_jobs(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) {
+    on_a_thread(seed, || run_here(seed, trace, END, random_scenario(Store::Raft, Workload::Jobs)))
+}
+
+/// Like [`run_postgres`], with a job that has named occurrences.
+pub fn run_postgres_jobs(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) {
+    on_a_thread(seed, || run_here(seed, trace, END, random_scenario(Store::Postgres, Workload::Jobs)))
+}
+
 /// Runs one seed with Raft, in which members only stop cleanly and requests are only closed.
 pub fn run_stops(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) {
     on_a_thread(seed, || run_here(seed, trace, stops::END, stops::run(Store::Raft)))
@@ -219,19 +230,29 @@ async fn random_scenario(store: Store, workload: Workload) {
         FIRST_VERSION.set(executor::with_rng(workload::pick_version));
         executor::with_rng(workload::pick_leases)
     });
+    let schedule = (workload == Workload::Jobs).then(|| {
+        FIRST_VERSION.set(executor::with_rng(workload::pick_jobs_version));
+        executor::with_rng(|it| Schedule::pick(it, 1_000, FAULTS + 5 * SECOND))
+    });
     let cluster = Cluster::new(parameters, database);
     let _over = ClusterGuard(cluster.clone());
     checker::set_waits(cluster.waits.clone());
     cluster.ids().into_iter().for_each(|id| cluster.start(id));
     let count = executor::with_rng(|it| it.between(2, clients::CLIENTS_MAX as u64)) as usize;
-    // In the locks workload, two basic clients run beside the lock users.
-    let clients: Vec<_> = (0..count + if lock_keys.is_some() { 3 } else { 0 })
-        .map(|number| begin_client(number, &cluster, lock_keys.clone().filter(|_| number >= 2)))
+    // Two basic clients run beside the lock users or the job users.
+    let clients: Vec<_> = (0..count + if workload == Workload::Basic { 0 } else { 3 })
+        .map(|number| match schedule.filter(|_| number >= 2) {
+            Some(schedule) => begin_job_users(number, &cluster, schedule),
+            None => begin_client(number, &cluster, lock_keys.clone().filter(|_| number >= 2)),
+        })
         .collect();
     executor::spawn_in(0, requests::read(cluster.clone()));
     executor::spawn_in(0, requests::keep_waits_pending(cluster.clone()));
     executor::spawn_in(0, monitor::run(cluster.clone()));
-    executor::spawn_in(0, operator::run(cluster.clone(), FAULTS, lock_keys));
+    executor::spawn_in(
+        0,
+        operator::run(cluster.clone(), FAULTS, lock_keys.or(schedule.map(|_| NIGHTLY_LEASES))),
+    );
     if let Some(database) = &cluster.database {
         executor::spawn_in(0, attempts::run(cluster.clone()));
         faults::inject(&cluster, FAULTS, || database_faults::inject_one(&cluster, database, &clients)).await;
@@ -240,6 +261,9 @@ async fn random_scenario(store: Store, workload: Workload) {
         faults::inject(&cluster, FAULTS, || faults::inject_one(&cluster, &clients)).await;
     }
     check_recovery(&cluster).await;
+    if let Some(schedule) = schedule {
+        jobs::check(schedule).await;
+    }
     catch_up::run(&cluster, ENTRIES_KEPT.get()).await;
     checker::close();
     // Keep the cluster alive until the executor is cleared.
@@ -264,6 +288,12 @@ fn begin_client(number: usize, cluster: &Cluster, lock_keys: Option<Range<usize>
         executor::with_rng(Rate::any)
     };
     executor::spawn_in(incarnation, clients::run(number, rate, cluster.clone(), lock_keys));
+    incarnation
+}
+
+fn begin_job_users(number: usize, cluster: &Cluster, schedule: Schedule) -> Incarnation {
+    let incarnation = cluster.new_incarnation();
+    executor::spawn_in(incarnation, clients::call_jobs(number, cluster.clone(), schedule));
     incarnation
 }
 

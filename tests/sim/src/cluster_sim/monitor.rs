@@ -15,6 +15,7 @@ type LeaderId = (u64, Incarnation, u64);
 
 pub(crate) async fn run(cluster: Cluster) {
     let leases = Leases::new();
+    let keys = || cluster.parameters.keys().map(|key| (key, &leases.keys[key]));
     let mut led: Option<LeaderId> = None;
     loop {
         sleep(checker::POLL_INTERVAL).await;
@@ -34,7 +35,7 @@ pub(crate) async fn run(cluster: Cluster) {
             if status.leads && leads.is_none_or(|(_, _, term)| term < status.term) {
                 leads = Some((member, incarnation, status.term));
             }
-            for (key, of) in leases.keys[cluster.parameters.keys()].iter().enumerate() {
+            for (key, of) in keys() {
                 let arrival = cluster.waits.oldest(&[incarnation], key);
                 let arrival = arrival.filter(|_| handle.peek(|table, _| table.is_free(of)));
                 let is_served = stays && status.serving && cluster.is_settled(member);
@@ -53,7 +54,7 @@ pub(crate) async fn run(cluster: Cluster) {
         let leader = leads.and_then(|(member, _, _)| cluster.handle_of(member)).map(|(_, handle)| handle);
         let at_leader =
             |test: &dyn Fn(&Table) -> bool| leader.as_ref().is_some_and(|it| it.peek(|table, _| test(table)));
-        for (key, of) in leases.keys[cluster.parameters.keys()].iter().enumerate() {
+        for (key, of) in keys() {
             let own = cluster.acquires.oldest(&incarnations, key);
             let any = own.into_iter().chain(cluster.pool_acquires.oldest(&incarnations, key)).min();
             let has_absent =

@@ -14,7 +14,7 @@ use crate::rng::MILLI;
 use crate::workload::PLAIN;
 
 /// Sends random commands until `faults_end`, and then removes all pins. `lock_keys` are the
-/// leases of the locks workload.
+/// leases of the locks or jobs workload.
 pub(crate) async fn run(cluster: Cluster, faults_end: u64, lock_keys: Option<Range<usize>>) {
     let leases = Leases::new();
     let interval_ms =
@@ -47,6 +47,7 @@ pub(crate) async fn run(cluster: Cluster, faults_end: u64, lock_keys: Option<Ran
             }
         };
         checker::trace_event(|| format!("the operator: {command:?}"));
+        checker::with_occurrences(|occurrences| occurrences.operator_sent(&command));
         let named = operator_commands::named(&command, key);
         let deadline = lease::Ttl::from_millis(with_rng(|it| it.pick(&[20, 200, 1_000, 5_000])));
         handle.propose(Proposal {

@@ -150,9 +150,9 @@ pub(crate) async fn keep_waits_pending(cluster: Cluster) {
         sleep(with_rng(|it| it.millis(50, interval_ms))).await;
         for member in cluster.ids() {
             let Some((incarnation, handle)) = cluster.handle_of(member) else { continue };
-            for name in &NAMES[cluster.parameters.keys()] {
-                if cluster.waits.count(incarnation, workload::index(name)) == 0 {
-                    wait_long(&cluster, &leases, name, &handle, incarnation);
+            for key in cluster.parameters.keys() {
+                if cluster.waits.count(incarnation, key) == 0 {
+                    wait_long(&cluster, &leases, NAMES[key], &handle, incarnation);
                 }
             }
         }

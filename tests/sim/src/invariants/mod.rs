@@ -20,6 +20,7 @@ mod never_early;
 mod no_absent_holder;
 mod no_deadlock;
 mod not_after;
+mod occurrences;
 mod on_time;
 mod one_believer;
 mod one_leader;
@@ -37,7 +38,8 @@ use lease::{Batch, BatchResult, Command, GrantInfo, Instance, Outcome, Request, 
 use tenure_client::machine::{self, Effect, Input, LinkId, Response};
 
 use crate::clock::Rate;
-use crate::workload::{JOB, NAMES, index};
+use crate::counters::Counters;
+use crate::workload::{JOB, NAMES, Schedule, index};
 pub(crate) use at_most_once::AtMostOnce;
 pub(crate) use call_completion::CallCompletion;
 pub(crate) use durability::same_bytes;
@@ -48,6 +50,7 @@ pub(crate) use log_order::LogOrder;
 pub(crate) use model::Model;
 pub(crate) use monotonic_clock::MonotonicClock;
 pub(crate) use never_early::EarlyEndCheck;
+pub(crate) use occurrences::{JobEvent, Occurrences};
 pub(crate) use on_time::LateExpiryCheck;
 pub(crate) use one_believer::{Belief, OneBeliever};
 pub(crate) use one_leader::OneLeader;
@@ -119,6 +122,10 @@ pub(crate) struct Invariants {
     stable_grants: stable_grants::StableGrants,
     pool_slots: pool_slots::PoolSlots,
     pub(crate) no_deadlock: no_deadlock::NoDeadlock,
+    pub(crate) occurrences: Occurrences,
+    /// Leaves a broken cooldown to `occurrences`, so that a planted bug can test that check. The
+    /// checks of cooldowns would end the seed first.
+    pub(crate) skips_cooldowns: bool,
     /// A clock drifts by more than rho, so beliefs and expiry times are not checked.
     pub(crate) strays: bool,
 }
@@ -137,7 +144,9 @@ impl Invariants {
         self.no_absent_holder.committed(entry).map_err(named("no absent caller holds a lease"))?;
         self.ledger.committed(entry);
         self.cooldowns_seen.committed(entry);
-        self.cooldowns.committed(entry).map_err(named("a cooldown keeps everyone out"))?;
+        if !self.skips_cooldowns {
+            self.cooldowns.committed(entry).map_err(named("a cooldown keeps everyone out"))?;
+        }
         self.stable_grants.committed(entry).map_err(named("a grant keeps its token and start time"))?;
         all_or_none::committed(entry).map_err(named("a claim grants all its names or none"))?;
         self.pool_slots.committed(&self.ledger, entry).map_err(named("one slot for each waiter"))?;
@@ -145,7 +154,7 @@ impl Invariants {
         dead_waiter::committed(&self.ledger, entry).map_err(named("unconfirmed grants end"))
     }
 
-    /// Observes an input that a `LockUser` gives to its session.
+    /// Observes an input that a `LockUser` or `JobUser` gives to its session.
     pub(crate) fn lock_input(&mut self, client: usize, instance: u64, rate: Rate, input: &Input, now: u64) {
         match input {
             Input::Ask { op, ask, ends: Some(ends) } => {
@@ -162,7 +171,7 @@ impl Invariants {
         }
     }
 
-    /// Observes an effect of a `LockUser`'s session, and checks for a deadlock. `strays` says
+    /// Observes an effect of such a user's session, and checks for a deadlock. `strays` says
     /// whether the client's clock drifts by more than rho.
     pub(crate) fn lock_effect(
         &mut self,
@@ -173,6 +182,7 @@ impl Invariants {
     ) -> CheckResult {
         if let Effect::Send { link, frame } = effect {
             self.no_deadlock.sends(client);
+            self.occurrences.sent(client, &frame.call);
             self.exchanges.sent(client, *link, frame, now);
         }
         match effect {
@@ -205,8 +215,18 @@ impl Invariants {
     ) -> Result<(), (&'static str, String)> {
         let Some(exchange) = self.exchanges.received(client, link, frame, now) else { return Ok(()) };
         self.late_requests.answered(&exchange).map_err(|what| ("a call wins at most one grant", what))?;
-        let checked = if self.strays { Ok(()) } else { self.cooldowns_seen.answered(&exchange) };
+        let is_skipped = self.strays || self.skips_cooldowns;
+        let checked = if is_skipped { Ok(()) } else { self.cooldowns_seen.answered(&exchange) };
         checked.map_err(|what| ("no client sees a grant during a cooldown", what))
+    }
+
+    /// Checks the runs of the jobs workload, at the end of a seed.
+    pub(crate) fn check_jobs(
+        &self,
+        schedule: Schedule,
+        counters: &mut Counters,
+    ) -> Result<(), (&'static str, String)> {
+        self.occurrences.check(schedule, self.strays, counters)
     }
 
     /// Records that `tokens` are all grants after lost history, and that each has its ttl again.

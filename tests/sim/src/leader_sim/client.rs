@@ -12,6 +12,7 @@ use super::{Event, World};
 use crate::caller;
 use crate::clock::Rate;
 use crate::invariants::Belief;
+use crate::job_user::JobUser;
 use crate::lock_user::LockUser;
 use crate::rng::MILLI;
 use crate::workload::{self, NAMES, Workload};
@@ -37,6 +38,10 @@ pub(crate) struct Client {
     beliefs: Vec<Belief>,
     /// Makes all calls of this client in the locks workload.
     lock_user: Option<LockUser>,
+    /// The same in the jobs workload.
+    job_user: Option<JobUser>,
+    /// Its process has ended, so it gets no more inputs.
+    pub(crate) has_exited: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -57,9 +62,13 @@ impl World {
         // Half of the clients return to their preferred endpoint within a run.
         let home_after = Duration::from_millis(if seed % 2 == 0 { 200 + seed % 800 } else { 30_000 });
         let config = Config { endpoints: names, home_after, instance, seed, agent: None };
+        let rate = Rate::any(&mut self.rng);
+        let job_user = |schedule| JobUser::new(&format!("h{holder}"), instance, rate, schedule, self.now);
         Client {
+            job_user: self.schedule.map(job_user),
+            has_exited: false,
             machine: Machine::new(config),
-            rate: Rate::any(&mut self.rng),
+            rate,
             holder: format!("h{holder}"),
             instance,
             links: BTreeMap::new(),
@@ -84,6 +93,9 @@ impl World {
 
     /// Delivers an input to a client, or defers it while the client is paused.
     pub(crate) fn input(&mut self, c: usize, input: Input) {
+        if self.clients[c].has_exited {
+            return;
+        }
         if self.now < self.clients[c].paused_until {
             return self.clients[c].deferred.push(input);
         }
@@ -166,9 +178,14 @@ impl World {
             }
         }
         self.invariants.ticket_order.effect(c, &effect, self.now);
-        if self.workload == Workload::Locks {
+        if self.workload != Workload::Basic {
             let checked = self.invariants.lock_effect(c, false, &effect, self.now);
             self.record_check("no deadlock", checked);
+        }
+        if let Some(user) = &mut self.clients[c].job_user {
+            let outputs = user.observe(self.now, &effect);
+            let inputs = self.job_outputs(c, outputs);
+            self.clients[c].todo.extend(inputs);
         }
         match effect {
             Effect::Open { link, endpoint } => self.open(c, link, endpoint),
@@ -268,7 +285,7 @@ impl World {
 
     /// Makes a random call and schedules the next.
     pub(crate) fn caller(&mut self, c: usize) {
-        if self.now + 300 * MILLI < self.end {
+        if self.now + 300 * MILLI < self.end && !self.clients[c].has_exited {
             let next = self.rng.millis(30, self.interval_ms);
             self.after(next, Event::Caller { c });
         }
@@ -276,8 +293,12 @@ impl World {
     }
 
     pub(crate) fn act(&mut self, c: usize) {
-        if self.now < self.clients[c].paused_until {
+        if self.now < self.clients[c].paused_until || self.clients[c].has_exited {
             return;
+        }
+        if let Some(user) = &mut self.clients[c].job_user {
+            let outputs = user.tick(self.now);
+            return self.job_outputs(c, outputs).into_iter().for_each(|input| self.input(c, input));
         }
         let now = self.local(c);
         if let Client { lock_user: Some(user), instance, rate, .. } = &mut self.clients[c] {

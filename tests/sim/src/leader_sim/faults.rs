@@ -18,6 +18,18 @@ impl World {
         self.after(next, Event::Fault);
     }
 
+    /// Pauses client `c`, or starts an outage.
+    pub(super) fn fault_at(&mut self, c: usize) {
+        if self.now >= self.faults_end {
+            return;
+        }
+        match self.rng.below(4) {
+            0 => self.stall_log(),
+            1 => (0..self.members.len()).for_each(|m| self.crash(m)),
+            _ => self.pause_client(c),
+        }
+    }
+
     fn harsh_fault(&mut self) {
         match self.rng.below(10) {
             0 => self.stall_leader(),
@@ -26,7 +38,7 @@ impl World {
             4 => self.restart_any(),
             5 => self.break_links(),
             6 => self.slow_network(),
-            7 => self.pause_client(),
+            7 => self.pause_any_client(),
             8 => self.depose_while_stalled(),
             _ => {
                 // Model a lost quorum: the log stalls, and then a new term starts.
@@ -123,8 +135,13 @@ impl World {
         self.trace_event(format!("the network is slow until {}", crate::clock::Seconds(until)));
     }
 
-    fn pause_client(&mut self) {
-        let c = self.rng.index(self.clients.len());
+    fn pause_any_client(&mut self) {
+        let running: Vec<usize> = (0..self.clients.len()).filter(|c| !self.clients[*c].has_exited).collect();
+        let c = self.rng.pick(&running);
+        self.pause_client(c);
+    }
+
+    fn pause_client(&mut self, c: usize) {
         let until = self.now + self.length();
         if self.clients[c].paused_until < self.now {
             self.clients[c].paused_until = until;

@@ -18,6 +18,7 @@
 mod client;
 mod consensus;
 mod faults;
+mod jobs;
 mod log;
 mod member;
 mod operator;
@@ -44,7 +45,7 @@ use crate::disruption::Disruption;
 use crate::front_end::Leases;
 use crate::invariants::{CheckResult, Invariants, SERVED_WITHIN, WaiterKind, same_bytes};
 use crate::rng::{MILLI, Rng, SECOND};
-use crate::workload::{self, Workload};
+use crate::workload::{self, Schedule, Workload};
 use crate::{RunSummary, Trace, Violation};
 
 /// Runs one seed.
@@ -55,6 +56,11 @@ pub fn run(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) {
 /// Runs one seed with the requests of cluster version 3.
 pub fn run_locks(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) {
     run_workload(Workload::Locks, FaultMix::Harsh, seed, trace)
+}
+
+/// Runs one seed with a job that has named occurrences.
+pub fn run_jobs(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) {
+    run_workload(Workload::Jobs, FaultMix::Harsh, seed, trace)
 }
 
 /// Runs one seed with clean stops or closed requests.
@@ -159,6 +165,8 @@ pub(crate) struct World {
     pub(crate) interval_ms: u64,
     pub(crate) fault_interval_ms: u64,
     pub(crate) workload: Workload,
+    /// `Some` in the jobs workload.
+    schedule: Option<Schedule>,
     fault_mix: FaultMix,
     /// A free lease may wait for an absent waiter until then, because of a clean stop.
     awaited_until: u64,
@@ -203,6 +211,7 @@ impl World {
             interval_ms: rng.pick(&[200, 500, 900]),
             fault_interval_ms: rng.pick(&[400, 1_200, 2_500]),
             workload,
+            schedule: None,
             fault_mix,
             awaited_until: 0,
             unsettled_until: 0,
@@ -215,7 +224,7 @@ impl World {
                 late: if faulty { rng.below(10) } else { 0 },
                 slow: 0,
                 slow_until: 0,
-                stalls_attempts: faulty && workload == Workload::Locks && fault_mix == FaultMix::Harsh,
+                stalls_attempts: faulty && workload != Workload::Basic && fault_mix == FaultMix::Harsh,
             },
             log: log::new(members),
             log_stalled_until: 0,
@@ -241,6 +250,9 @@ impl World {
             // The liveness checks start only after the recovery from the last fault.
             world.faults_end += 2 * SECOND;
             world.end += 7 * SECOND;
+        }
+        if workload == Workload::Jobs {
+            world.prepare_jobs();
         }
         if fault_mix != FaultMix::Harsh {
             world.faults_end += 4 * SECOND;
@@ -402,6 +414,7 @@ impl World {
     fn check_overdue(&mut self) {
         self.after(50 * MILLI, Event::Check);
         self.poll_order();
+        self.end_after_last_job();
         let leader = self.log.get().leader;
         let healthy = self.now > self.disruption.until();
         for key in self.keys.clone() {
@@ -440,7 +453,7 @@ impl World {
             }
         }
         for c in 0..self.clients.len() {
-            if self.clients[c].paused_until + 50 * MILLI < self.now {
+            if !self.clients[c].has_exited && self.clients[c].paused_until + 50 * MILLI < self.now {
                 let checked = self.invariants.call_completion.check_overdue(c, self.now);
                 self.record_check("every call ends exactly once", checked);
             }
@@ -465,6 +478,7 @@ impl World {
 
     /// Checks that the final table is consistent, and that replaying the log reproduces it.
     fn check_final_state(&mut self) {
+        self.check_jobs();
         let checked = self.table.check();
         self.record_check("the table is consistent", checked);
         if self.seed.is_multiple_of(4) {

@@ -47,6 +47,7 @@ impl World {
         if self.tracing() {
             self.trace_event(format!("operator to m{m}: {command:?}"));
         }
+        self.invariants.occurrences.operator_sent(&command);
         let deadline = Ttl::from_millis(self.rng.pick(&[20, 200, 1_000, 5_000]));
         let named = operator_commands::named(&command, &self.leases.keys[key]);
         self.submit(

@@ -6,6 +6,7 @@
 //! | lost in the failover | no longer checked |
 //! |---|---|
 //! | a grant, its instance or its higher ttl, with an asynchronous standby | beliefs in that grant, and its early end |
+//! | any entry, with an asynchronous standby | the runs of the job calls that were pending at its time |
 //! | a term that is ahead of the new primary's clock | that terms, tokens and revisions exceed the lost ones |
 //! | every entry since the cluster was created | that the loss is reported, and that revisions exceed the lost ones |
 
@@ -29,6 +30,8 @@ pub(super) struct LogChecker {
     durable: (Revision, Time),
     /// The highest revision of any entry, lost or not.
     highest_revision: u64,
+    /// When each entry of the current log became visible.
+    commit_times: Vec<u64>,
 }
 
 /// Selects the PostgreSQL store for this run.
@@ -39,6 +42,7 @@ pub(crate) fn begin() {
         at_most_once: AtMostOnce::default(),
         durable: Default::default(),
         highest_revision: 0,
+        commit_times: Vec::new(),
     };
     CHECKER.with_borrow_mut(|it| it.postgres = Some(log));
 }
@@ -63,6 +67,7 @@ pub(crate) fn appended(entry: &Entry) {
     trace_event(|| format!("the database commits {id:?}: {:?}", body.content));
     check(|it, log| {
         let record = log.history.append(id, body.content);
+        log.commit_times.push(at);
         log.order.appended(id, &record.content).map_err(|what| ("the log is in order", what))?;
         let (table, disruption) = (&log.history.table, it.disruption.so_far(at));
         log.highest_revision = log.highest_revision.max(table.revision().0);
@@ -128,7 +133,9 @@ pub(crate) fn failed_over(last: u64, seconds: u64, is_synchronous: bool) {
         let before = last_id(log);
         if last < before.index {
             let unprotected = log.history.truncate(last);
+            let lost_since = log.commit_times.split_off(last as usize)[0];
             if !is_synchronous {
+                it.invariants.occurrences.commits_lost(lost_since..now());
                 it.summary.counters.add(Counter::GrantLost, unprotected.len() as u64);
                 it.invariants.ledger.cut.extend(unprotected);
             }
