@@ -117,6 +117,10 @@ impl Driver {
         if let Some(holder) = request["holder"].as_str() {
             return Ok(holder.to_owned());
         }
+        if request["op"] == "occurrence" {
+            // The library chooses the holder after it has derived the key.
+            return Ok(String::new());
+        }
         // `default_holder` would wait for the cluster without a limit.
         let is_limited = request["op"] == "claim" || !request["timeout_ms"].is_null();
         if is_limited && std::env::var_os("TENURE_HOLDER").is_none() {

@@ -51,6 +51,9 @@ impl Session {
     /// The timeout covers both leases and any outage, and may exceed a day. Zero tries once. The
     /// tasks of one session wait for each other like separate programs.
     ///
+    /// An empty holder stands for the [default holder](Session::default_holder). Prefer that to a
+    /// separate call, which can wait for the cluster until the next occurrence has begun.
+    ///
     /// # Errors
     /// | refusal | cause |
     /// |---|---|
@@ -63,13 +66,24 @@ impl Session {
     /// | `lost` | a lease was lost before the job could start, and the timeout has passed |
     ///
     /// With `at_most_once`, also see [`Error::may_count_as_done`].
-    pub async fn once_for(&self, acquire: Acquire, key: &str, options: OnceOptions) -> Result<Once, Error> {
-        let marker = Acquire { name: marker_name(&acquire.name, key)?, value: None, ..acquire.clone() };
+    pub async fn once_for(
+        &self,
+        mut acquire: Acquire,
+        key: &str,
+        options: OnceOptions,
+    ) -> Result<Once, Error> {
+        let marker = marker_name(&acquire.name, key)?;
         let remember = options.remember.unwrap_or(REMEMBER_DEFAULT);
         options::check_range(remember)?;
         let wait = Wait::begin(self, acquire.timeout);
         let welcome = wait.reach_cluster().await?;
         options::check_limit(remember, &wait.read(&acquire.namespace, &acquire.name).await?)?;
+        if acquire.holder.is_empty() {
+            // This spares `default_holder` a request, which could outlast the timeout.
+            self.shared.credential_holder.get_or_init(|| welcome.holder.as_deref().map(Box::from));
+            acquire.holder = self.default_holder().await?;
+        }
+        let marker = Acquire { name: marker, value: None, ..acquire.clone() };
         let at_most_once = options.at_most_once;
         let request = Request { wait, welcome, acquire, marker, key, remember, at_most_once };
         loop {
