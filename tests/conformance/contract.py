@@ -23,6 +23,9 @@ TIME_LIMIT_SECONDS = 180
 STARTING_MAX = 2
 #: If all tests started at once, calls would exceed their request timeout on a slow machine.
 HEAD_START_SECONDS = 0.5
+#: On a busy machine, the head start is this multiple of the server's response time. Otherwise the
+#: running tests would pile up, and starve the server.
+HEAD_START_RESPONSES = 15
 #: A driver that supports nothing. Every test must fail with it.
 EMPTY_DRIVER = ["sed", "-uE", r's/^(\{"id": [0-9]+).*/\1,"error":"unsupported"}/']
 #: The type at the start of a call's name.
@@ -119,8 +122,11 @@ async def run_tests(tests: list[Test], subject: Subject, servers: Servers) -> li
     """Starts each test when the previous one has finished, or is probably only waiting."""
     runs = []
     for test in tests:
+        asked_at = time.monotonic()
+        await servers.home.ask("hello")
+        seconds = max(HEAD_START_SECONDS, HEAD_START_RESPONSES * (time.monotonic() - asked_at))
         runs.append(asyncio.create_task(run_test(test, subject, servers)))
-        await asyncio.wait(runs[-1:], timeout=HEAD_START_SECONDS)
+        await asyncio.wait(runs[-1:], timeout=seconds)
     return await asyncio.gather(*runs)
 
 

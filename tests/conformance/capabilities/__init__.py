@@ -1,9 +1,10 @@
 """The tests of the table in docs/clients.md. Importing this package registers them."""
 
-from . import clusters, election, environment, health, lead, locks, occurrences, reads, restart
+from . import clusters, downtime, election, environment, health, lead, locks, occurrences, reads
 
 __all__ = [
     "clusters",
+    "downtime",
     "election",
     "environment",
     "health",
@@ -11,5 +12,4 @@ __all__ = [
     "locks",
     "occurrences",
     "reads",
-    "restart",
 ]
