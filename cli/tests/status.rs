@@ -25,6 +25,19 @@ fn status_has_one_line_for_a_member() {
 }
 
 #[test]
+fn refusals_of_a_taken_lease_are_no_errors() {
+    let node = Node::start();
+    node.done(&["claim", "a", "--ttl", "5m"]);
+    node.fails(&["claim", "a"], 1);
+    node.fails(&["acquire", "a", "--timeout", "50ms"], 1);
+    node.fails(&["extend", "b", "--token", "1"], 1);
+    let status: Value = serde_json::from_str(&node.done(&["status", "--json"])).unwrap();
+    assert!(status["members"][0]["report"]["rejections"]["held"].as_u64() >= Some(1), "{status}");
+    let lines = node.on_terminal("status");
+    assert!(lines.iter().any(|line| line.ends_with(", errors 1")), "only the extend: {lines:#?}");
+}
+
+#[test]
 fn status_needs_a_credential_and_shows_the_certificate() {
     let member = secured::Member::start();
     until("it serves", || member.operator(&["status"]).output().unwrap().status.success());

@@ -24,6 +24,9 @@ const CLEAR_SCREEN: &str = "\x1b[H\x1b[J";
 /// their limit, memory, time until a certificate expires, and health. In a pipe, stdout has only
 /// these lines, and the problems go to stderr.
 ///
+/// The count of errors leaves out the refusals of a lease that is taken: held, queued, cooldown and
+/// still_held.
+///
 /// Exits with 3 if the cluster cannot serve clients. Warnings do not change the exit code.
 #[derive(Debug, Args)]
 pub(crate) struct Status {

@@ -92,6 +92,11 @@ impl Node {
         String::from_utf8(output.stdout).expect("output is UTF-8")
     }
 
+    /// See [`on_terminal`].
+    pub(crate) fn on_terminal(&self, line: &str) -> Vec<String> {
+        on_terminal(self.program("script"), line)
+    }
+
     /// Runs a command that must exit with `code`, and returns its stderr.
     pub(crate) fn fails(&self, args: &[&str], code: i32) -> String {
         let output = self.tenure(args);
@@ -99,6 +104,16 @@ impl Node {
         assert_eq!(output.status.code(), Some(code), "{args:?}: {stderr}");
         stderr
     }
+}
+
+/// Runs a command line that must succeed, on the terminal that the program `script` provides.
+/// Returns the lines of stdout and stderr, with single spaces.
+pub(crate) fn on_terminal(mut script: Command, line: &str) -> Vec<String> {
+    let line = format!("'{}' {line}", env!("CARGO_BIN_EXE_tenure"));
+    let output = script.args(["-qec", &line, "/dev/null"]).output().expect("script runs");
+    let text = String::from_utf8(output.stdout).expect("output is UTF-8");
+    assert!(output.status.success(), "{line}: {text}");
+    text.lines().map(|line| line.split_whitespace().collect::<Vec<_>>().join(" ")).collect()
 }
 
 /// The extra time allowed on a machine that is busy with other tests.

@@ -2,7 +2,10 @@
 
 use std::fmt;
 
-use api::wire::{ClusterStatus, MemberReport};
+use api::wire::{ClusterStatus, Code, MemberReport};
+
+/// The responses that say that a lease is taken. Healthy contention causes them.
+const ORDINARY_REFUSALS: [Code; 4] = [Code::Held, Code::Queued, Code::Cooldown, Code::StillHeld];
 
 /// The counts of the whole cluster in one period.
 pub(super) struct Activity<'a> {
@@ -49,6 +52,12 @@ impl<'a> Activity<'a> {
     }
 }
 
+/// Counts a member's error responses, also those with a code of a later release.
+fn errors(report: &MemberReport) -> u64 {
+    let is_ordinary = |code: &str| ORDINARY_REFUSALS.iter().any(|ordinary| ordinary.as_str() == code);
+    report.rejections.iter().filter(|(code, _)| !is_ordinary(code)).map(|(_, count)| count).sum()
+}
+
 impl fmt::Display for Activity<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let period = if self.is_since_start { "the members started" } else { "the last update" };
@@ -58,7 +67,7 @@ impl fmt::Display for Activity<'_> {
             self.count(|it| Some(it.grants)),
             self.count(|it| Some(it.latency.get("extend")?.count)),
             self.count(|it| it.ends.get("expired").copied()),
-            self.count(|it| Some(it.rejections.values().sum())),
+            self.count(|it| Some(errors(it))),
         )?;
         let [extend, claim, commit, sync] =
             ["extend", "claim", "commit", "disk_sync"].map(|name| self.p99(name));
