@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use api::rules::JOIN_TOKEN_LIFE_DEFAULT;
-use api::wire::{Call, ChangeMembers, MemberChange, Reply};
+use api::wire::{Call, ChangeMembers, Member, MemberChange, Reply};
 use clap::{Args, Subcommand};
 
 use super::invite;
 use super::upgrade::upgrade;
 use crate::connect::{AdminArgs, unexpected_reply};
 use crate::exit::{Exit, Failure};
-use crate::output::{format_millis, print};
+use crate::output::{Format, format_millis, print};
 use crate::pages::report_stale;
 use crate::parse;
 
@@ -37,14 +37,13 @@ const _: () =
 enum Command {
     /// List the members as the leader sees them.
     ///
-    /// Columns: ID; PART (leader, voter or observer, and whether it is draining); ADDRESS (for
-    /// peers); LACKS (number of log entries behind the leader); HEARD (time since its last contact
-    /// with the leader). LACKS and HEARD show dashes for the leader itself, and for members that it
-    /// has never heard from.
+    /// Columns: MEMBER (its id); ROLE (leader, follower or observer, and whether it is draining);
+    /// ADDRESS (for peers); LAG (number of log entries behind the leader); LAST CONTACT (time since
+    /// the leader heard from it). A dash means no value. Piped output has `voter` for a follower.
     #[command(alias = "ls")]
     List {
         /// Use the contacted member's local view, which needs no quorum but may be out of date.
-        /// LACKS and HEARD show dashes.
+        /// LAG and LAST CONTACT show dashes.
         #[arg(long)]
         stale: bool,
         #[command(flatten)]
@@ -191,27 +190,28 @@ pub(crate) fn members(args: &Members) -> Result<Exit, Failure> {
         failure
     });
     let Reply::Members(members) = done? else { return Err(unexpected_reply()) };
-    let dash = || "-".to_owned();
-    let rows: Vec<Vec<String>> = members
-        .members
-        .iter()
-        .map(|member| {
-            let part = match (member.leads, member.voter) {
-                (true, _) => "leader",
-                (false, true) => "voter",
-                (false, false) => "observer",
-            };
-            let draining = if member.draining { ", draining" } else { "" };
-            vec![
-                member.id.to_string(),
-                format!("{part}{draining}"),
-                if member.address.is_empty() { dash() } else { member.address.clone() },
-                member.lacks.map_or_else(dash, |lacks| lacks.to_string()),
-                member.heard_ago_ms.map_or_else(dash, format_millis),
-            ]
-        })
-        .collect();
+    let format = admin.json.format();
+    let rows: Vec<_> = members.members.iter().map(|member| row(member, format)).collect();
     report_stale(members.stale);
-    print(admin.json.format(), &["ID", "PART", "ADDRESS", "LACKS", "HEARD"], &rows, &members)?;
+    print(format, &["MEMBER", "ROLE", "ADDRESS", "LAG", "LAST CONTACT"], &rows, &members)?;
     Ok(Exit::Done)
+}
+
+/// A table agrees with `tenure status`. Scripts rely on `voter` in a pipe.
+fn row(member: &Member, format: Format) -> Vec<String> {
+    let dash = || "-".to_owned();
+    let role = match (member.leads, member.voter) {
+        (true, _) => "leader",
+        (false, true) if format == Format::Table => "follower",
+        (false, true) => "voter",
+        (false, false) => "observer",
+    };
+    let draining = if member.draining { ", draining" } else { "" };
+    vec![
+        member.id.to_string(),
+        format!("{role}{draining}"),
+        if member.address.is_empty() { dash() } else { member.address.clone() },
+        member.lacks.map_or_else(dash, |lag| lag.to_string()),
+        member.heard_ago_ms.map_or_else(dash, format_millis),
+    ]
 }

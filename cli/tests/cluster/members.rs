@@ -25,6 +25,23 @@ fn until_caught_up(cluster: &DevCluster) {
 }
 
 #[test]
+fn members_list_and_status_use_the_same_words() {
+    let folder = tempfile::tempdir().unwrap();
+    let cluster = DevCluster::start_with(folder.path(), 3, 0);
+    until_caught_up(&cluster);
+    for command in ["members list", "status"] {
+        let line = format!("{command} --endpoints {}", cluster.member(1).clients);
+        let text = crate::node::on_terminal(std::process::Command::new("script"), &line).join("\n");
+        assert!(
+            ["MEMBER ", " ROLE ", " LAG ", " follower "].iter().all(|word| text.contains(word)),
+            "{text}"
+        );
+    }
+    let piped = cluster.done(&["members", "list"]);
+    assert!(piped.contains("\tvoter\t") && !piped.contains("follower"), "{piped}");
+}
+
+#[test]
 fn observers_are_promoted_and_removed_for_good() {
     let folder = tempfile::tempdir().unwrap();
     let cluster = DevCluster::start_with(folder.path(), 3, 2);
