@@ -383,9 +383,8 @@ fn secured_member() -> Member {
     Member::start_with(&[("TENURE_JUJU_ENABLED", "true")])
 }
 
-#[test]
-fn a_unit_logs_in_by_tls_with_its_token_as_the_password() {
-    let member = secured_member();
+/// Creates a token for the unit `mysql/0`, and returns its file.
+fn unit_token(member: &Member) -> String {
     let token = member.path("mysql.token");
     let (code, words) = said(
         member
@@ -393,7 +392,33 @@ fn a_unit_logs_in_by_tls_with_its_token_as_the_password() {
             .args(["--out", &token]),
     );
     assert_eq!(code, Some(0), "{words}");
-    let port = member.port.to_string();
+    token
+}
+
+#[test]
+fn blocked_call_describes_a_dead_member_plainly() {
+    let member = secured_member();
+    let (token, port) = (unit_token(&member), member.port.to_string());
+    let claim = ["claim", "mysql", "--holder", "mysql/1", "--ttl", "5m", "--namespace", &namespace()];
+    assert_eq!(said(&mut member.operator(&claim)).0, Some(0));
+    let mut claimer = tenure(&["claimer", "--target", "juju", "--hosts", "localhost", "--port", &port]);
+    claimer.args(["--uuid", MODEL, "--unit", "mysql/0", "--token-file", &token]);
+    claimer.args(["--sleep", "0s", "--duration", "1m", "--json", "-"]);
+    let mut claimer = claimer.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
+    let mut lines = BufReader::new(claimer.stderr.take().unwrap()).lines().map(Result::unwrap);
+    assert!(lines.any(|line| line.contains("blocking until released")));
+    drop(member);
+    let line = lines.find(|line| line.contains("blocking of")).unwrap();
+    claimer.kill().unwrap();
+    claimer.wait().unwrap();
+    // The kernel resets the connection if the member had not read the call yet.
+    assert!(line.ends_with("closed by the server") || line.ends_with("connection reset"), "{line}");
+}
+
+#[test]
+fn a_unit_logs_in_by_tls_with_its_token_as_the_password() {
+    let member = secured_member();
+    let (token, port) = (unit_token(&member), member.port.to_string());
     let flags =
         ["--target", "juju", "--hosts", "localhost", "--port", &port, "--uuid", MODEL, "--unit", "mysql/0"];
     let pace = ["--claimtime", "10s", "--renewtime", "1s", "--sleep", "0s", "--duration", "3s"];

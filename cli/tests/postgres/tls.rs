@@ -1,6 +1,7 @@
 //! Only connections to the database may use TLS 1.2 or fall back to plain text.
 
 use std::fs;
+use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::sync::Arc;
 
@@ -96,15 +97,37 @@ fn client_and_peer_ports_refuse_tls_1_2() {
     }
 }
 
-#[test]
-fn rust_client_does_not_offer_tls_1_2() {
-    let (folder, listener) = (Folder::new(), TcpListener::bind("127.0.0.1:0").unwrap());
+/// Creates the folder `tenure`, and the TLS 1.2 side of a server with its certificate.
+fn tls_1_2_server(folder: &Folder) -> ServerConnection {
     done(folder.command("init"));
     let read = |name| fs::read(folder.path("tenure/node").join(name)).unwrap();
     let chain = input::pem::certificates(&read("server.crt")).unwrap();
     let key = input::pem::private_key(&read("server.key")).unwrap();
     let config = ServerConfig::builder_with_protocol_versions(&[&TLS12]).with_no_client_auth();
-    let mut server = ServerConnection::new(Arc::new(config.with_single_cert(chain, key).unwrap())).unwrap();
+    ServerConnection::new(Arc::new(config.with_single_cert(chain, key).unwrap())).unwrap()
+}
+
+#[test]
+fn database_that_dies_during_the_login_is_described_plainly() {
+    let (folder, listener) = (Folder::new(), TcpListener::bind("127.0.0.1:0").unwrap());
+    let mut server = tls_1_2_server(&folder);
+    let url = format!("postgres://postgres@{}?sslmode=require", listener.local_addr().unwrap());
+    std::thread::spawn(move || {
+        let mut socket = listener.accept().unwrap().0;
+        // The request for TLS, its acceptance, and the whole startup message.
+        socket.read_exact(&mut [0; 8]).unwrap();
+        socket.write_all(b"S").unwrap();
+        rustls::Stream::new(&mut server, &mut socket).read_exact(&mut [0; 8]).unwrap();
+    });
+    fs::write(folder.path("stored.toml"), format!("store.url = {url:?}")).unwrap();
+    let (_, message) = finding(folder.command("doctor --config stored.toml"), "database");
+    assert!(message.contains("closed by the server") && !message.contains("rustls"), "{message}");
+}
+
+#[test]
+fn rust_client_does_not_offer_tls_1_2() {
+    let (folder, listener) = (Folder::new(), TcpListener::bind("127.0.0.1:0").unwrap());
+    let mut server = tls_1_2_server(&folder);
     let address = listener.local_addr().unwrap();
     let line = format!("get a --patience 60s --endpoints https://{address} --ca tenure/ca/client.crt");
     let _client = Process::spawn(folder.command(&line));

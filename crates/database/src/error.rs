@@ -181,14 +181,24 @@ fn certificate_error(error: &tokio_postgres::Error) -> Option<&Error> {
     }
 }
 
+/// Describes an error that is no response. For a server that has died, rustls blames its protocol,
+/// and adds a link to its manual.
+fn describe_driver_error(error: &tokio_postgres::Error) -> String {
+    let Some(source) = error.source() else { return error.to_string() };
+    if source.downcast_ref::<io::Error>().is_some_and(|io| io.kind() == io::ErrorKind::UnexpectedEof) {
+        "connection closed by the server".to_owned()
+    } else {
+        source.to_string()
+    }
+}
+
 impl From<tokio_postgres::Error> for Error {
     fn from(error: tokio_postgres::Error) -> Error {
         if let Some(explanation) = certificate_error(&error) {
             return explanation.clone();
         }
         let Some(response) = error.as_db_error() else {
-            let cause = error.source().map_or_else(|| error.to_string(), ToString::to_string);
-            return Error::new(ErrorKind::of_driver(&error), cause);
+            return Error::new(ErrorKind::of_driver(&error), describe_driver_error(&error));
         };
         let kind = ErrorKind::of_response(response);
         let cause = format!("{} (SQLSTATE {})", EscapedText(response.message()), response.code().code());

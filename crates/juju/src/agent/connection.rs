@@ -5,6 +5,7 @@
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::future::pending;
+use std::io::ErrorKind;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -13,8 +14,9 @@ use tokio::net::TcpStream;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep_until, timeout};
 use tokio_rustls::TlsConnector;
-use tokio_tungstenite::tungstenite::Message;
+use tokio_tungstenite::tungstenite::error::ProtocolError;
 use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
+use tokio_tungstenite::tungstenite::{Error, Message};
 use tokio_tungstenite::{WebSocketStream, client_async_with_config};
 
 use super::Login;
@@ -33,6 +35,8 @@ const SENT_WITHIN: Duration = Duration::from_secs(30);
 /// The buffers are small, because a process may have thousands of connections.
 const READ_BUFFER: usize = 2 * 1024;
 const WRITE_BUFFER: usize = 4 * 1024;
+
+const CLOSED: &str = "connection closed by the server";
 
 type Socket = WebSocketStream<Box<dyn Transport>>;
 
@@ -114,7 +118,21 @@ async fn connect(host: &str, port: u16, tls: Option<&TlsConnector>, model: &str)
     let url = format!("{scheme}://{authority}/model/{model}/api");
     let config = WebSocketConfig::default().read_buffer_size(READ_BUFFER).write_buffer_size(WRITE_BUFFER);
     let handshake = client_async_with_config(url, transport, Some(config)).await;
-    Ok(handshake.map_err(|error| format!("{error}: does this port serve Juju's API?"))?.0)
+    Ok(handshake.map_err(|error| format!("{}: does this port serve Juju's API?", describe(&error)))?.0)
+}
+
+/// Describes a failure of the socket. For a server that has died, the libraries blame its protocol,
+/// and rustls adds a link to its manual.
+fn describe(error: &Error) -> String {
+    match error {
+        Error::Protocol(ProtocolError::ResetWithoutClosingHandshake) => CLOSED.to_owned(),
+        Error::Io(error) => match error.kind() {
+            ErrorKind::UnexpectedEof => CLOSED.to_owned(),
+            ErrorKind::ConnectionReset | ErrorKind::BrokenPipe => "connection reset".to_owned(),
+            _ => error.to_string(),
+        },
+        error => error.to_string(),
+    }
 }
 
 /// The state of the background task.
@@ -164,22 +182,19 @@ impl ConnectionTask {
         self.next += 1;
         let sent = timeout(SENT_WITHIN, self.socket.send(Message::text(request.text(id)))).await;
         sent.map_err(|_| format!("the server has read nothing for {SENT_WITHIN:?}"))?
-            .map_err(|error| error.to_string())?;
+            .map_err(|error| describe(&error))?;
         Ok(id)
     }
 
-    fn take(
-        &mut self,
-        message: Option<Result<Message, tokio_tungstenite::tungstenite::Error>>,
-    ) -> Result<(), String> {
+    fn take(&mut self, message: Option<Result<Message, Error>>) -> Result<(), String> {
         let text = match message {
             Some(Ok(Message::Text(text))) => text,
             Some(Ok(Message::Close(Some(frame)))) if !frame.reason.is_empty() => {
-                return Err(format!("closed by the server: {}", frame.reason));
+                return Err(format!("{CLOSED}: {}", frame.reason));
             }
-            Some(Ok(Message::Close(_))) | None => return Err("closed by the server".to_owned()),
+            Some(Ok(Message::Close(_))) | None => return Err(CLOSED.to_owned()),
             Some(Ok(_)) => return Ok(()),
-            Some(Err(error)) => return Err(error.to_string()),
+            Some(Err(error)) => return Err(describe(&error)),
         };
         let frame: Frame = serde_json::from_str(&text)
             .map_err(|error| format!("the server sent an invalid response: {error}"))?;
