@@ -74,10 +74,44 @@ fn figures_mark_faults_and_omit_missing_data() {
     let files = ["plots/claims.svg", "plots/claims.png", "plots/latency.svg", "plots/latency.png"];
     assert_eq!(folder.json("plot log --name <b> --mark 1m=restart --json"), json!({"files": files}));
     let latency = folder.read("plots/latency.svg");
-    for text in ["&lt;b&gt;: leases lost", "calls failed", "restart", "(ms)", "(s)"] {
+    for text in ["&lt;b&gt;: leases lost", "calls failed", "restart", "\n10 ms\n", "(s)"] {
         assert!(latency.contains(text), "{text}");
     }
     assert!(folder.read("plots/claims.png").starts_with("\u{fffd}PNG\r\n"));
+}
+
+#[test]
+fn axes_have_units_that_suit_their_values() {
+    let folder = Folder::new();
+    let sample = |seconds: u32, millis: u32| {
+        json!({"seconds": seconds, "claimed": 1, "extended": 0, "lost": 0, "failed": 0,
+            "claim_mean_ms": millis, "rss_bytes": 1_700_000_000})
+    };
+    let timeline =
+        json!({"system": "a", "claim_times": [], "samples": [sample(1, 400), sample(3_600, 20_000)]});
+    folder.write("run.json", json!({"timeline": timeline}).to_string());
+    folder.run("plot run.json", 0);
+    let figures = folder.read("plots/latency.svg") + &folder.read("plots/memory.svg");
+    for text in ["\n500 ms\n", "\n20 s\n", "(min)", "(GB)"] {
+        assert!(figures.contains(text), "{text}");
+    }
+    assert!(!figures.contains("k\n"), "{figures}");
+}
+
+#[test]
+fn separate_runs_in_one_log_are_reported_and_not_joined() {
+    let folder = Folder::new();
+    let plot = |log: String| {
+        folder.write("log", log);
+        let output = folder.command("plot log --name x --out claims.svg").output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        (String::from_utf8(output.stderr).unwrap(), folder.read("claims.svg").matches("x, run ").count())
+    };
+    assert_eq!(plot(LOG.to_owned()), (String::new(), 0));
+    let (warning, runs) = plot(LOG.repeat(2));
+    assert!(warning.contains("2 separate runs") && warning.contains("line 9") && runs == 2, "{warning}");
+    let (warning, runs) = plot(LOG.to_owned() + &LOG.replace("a000", "b000"));
+    assert!(warning.contains("processes of one run") && runs == 0, "{warning}");
 }
 
 #[test]

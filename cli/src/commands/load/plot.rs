@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use clap::Args;
 use input::duration::GoDuration;
-use loadtest::plot::{self, Annotations, Counts};
+use loadtest::plot::{self, Annotations, Counts, Input};
 use loadtest::timeline::Timeline;
 
 use super::create_out;
@@ -34,8 +34,8 @@ pub(crate) struct Plot {
     /// times. Existing figures are replaced.
     #[arg(long, short, value_name = "PATH", default_value = "plots")]
     out: PathBuf,
-    /// The name of a run in the legend; give it once for each run, in order [default: the name of
-    /// the system or file].
+    /// The name of a run in the legend; give it once for each run or for each file, in order
+    /// [default: the name of the system or file].
     #[arg(long)]
     name: Vec<String>,
     /// Mark a fault in the latency figure, as in "30s=leader killed"; can be repeated.
@@ -69,8 +69,8 @@ impl Plot {
         }
         if runs.len() > RUNS_MAX {
             return Err(Failure::usage(format!(
-                "there are {} runs, and a figure shows at most {RUNS_MAX}; give fewer files, or \
-                 concatenate the logs that belong to one run",
+                "there are {} runs, and a figure shows at most {RUNS_MAX}; give fewer runs, or \
+                 concatenate the logs of one run's processes",
                 runs.len()
             )));
         }
@@ -100,26 +100,32 @@ impl Plot {
         Ok(Exit::Done)
     }
 
-    /// Reads all runs, and names them.
+    /// Reads all runs, and names them. Runs with the same name are numbered.
     fn runs(&self) -> Result<Vec<Timeline>, Failure> {
         let mut runs = Vec::new();
-        for file in &self.files {
-            runs.extend(self.read(file)?.into_iter().map(|run| (file, run)));
+        for (index, file) in self.files.iter().enumerate() {
+            runs.extend(self.read(file)?.into_iter().map(|run| (index, run)));
         }
-        if !self.name.is_empty() && self.name.len() != runs.len() {
+        if ![0, runs.len(), self.files.len()].contains(&self.name.len()) {
             let (names, runs) = (self.name.len(), runs.len());
             return Err(Failure::usage(format!(
-                "give --name once for each run (names: {names}, runs: {runs})"
+                "give --name once for each run, or for each file (names: {names}, runs: {runs})"
             )));
         }
-        let named = runs.iter().enumerate().map(|(at, (file, run))| {
-            let is_unique = runs.iter().filter(|(_, other)| other.system == run.system).count() == 1;
-            let system = match self.name.get(at) {
+        let name = |(at, (file, run)): (usize, &(usize, Timeline))| {
+            let is_unique = runs.iter().all(|other| other.0 == *file || other.1.system != run.system);
+            match self.name.get(if self.name.len() == runs.len() { at } else { *file }) {
                 Some(name) => name.clone(),
                 None if is_unique => run.system.clone(),
-                None => format!("{} ({})", run.system, file.display()),
-            };
-            Timeline { system, ..run.clone() }
+                None => format!("{} ({})", run.system, self.files[*file].display()),
+            }
+        };
+        let names: Vec<String> = runs.iter().enumerate().map(name).collect();
+        let named = runs.into_iter().zip(&names).enumerate().map(|(at, ((_, run), name))| {
+            let count = |names: &[String]| names.iter().filter(|other| *other == name).count();
+            let number = count(&names[..=at]);
+            let system = if count(&names) == 1 { name.clone() } else { format!("{name}, run {number}") };
+            Timeline { system, ..run }
         });
         Ok(named.collect())
     }
@@ -138,6 +144,9 @@ impl Plot {
             let count = input.damaged_lines.len();
             say(format!("{shown}: skipped line {first}: invalid time or latency ({count} in all)"));
         }
+        if !self.counts {
+            warn_of_restarts(&shown, &input);
+        }
         if Counts::of(&input.timelines) == Counts::default() {
             let message = format!(
                 "{shown} has no calls; expected plain JSON, or lines like \"1.500s claimed a/0 in 2ms\""
@@ -148,6 +157,22 @@ impl Plot {
             say(message);
         }
         Ok(input.timelines)
+    }
+}
+
+fn warn_of_restarts(file: &str, input: &Input) {
+    if let Some(line) = input.run_starts.first() {
+        say(format!(
+            "{file} has {} separate runs, which are drawn separately: at line {line}, the time restarts \
+             with the same holders",
+            input.timelines.len()
+        ));
+    }
+    if let Some(line) = input.restart {
+        say(format!(
+            "{file}: at line {line}, the time restarts with other holders. The parts are drawn as \
+             processes of one run that started together; if they are separate runs, give a file for each"
+        ));
     }
 }
 

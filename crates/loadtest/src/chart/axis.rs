@@ -13,24 +13,40 @@ pub(crate) enum Axis {
     Linear(&'static str),
     /// Logarithmic, and covers at least a factor of ten.
     Log(&'static str),
+    /// Logarithmic, for milliseconds. Each tick has its own unit.
+    Latency(&'static str),
 }
 
 impl Axis {
     pub(super) fn label(self) -> String {
         match self {
             Axis::Linear(label) => label.to_owned(),
-            Axis::Log(label) => format!("{label}, log scale"),
+            Axis::Log(label) | Axis::Latency(label) => format!("{label}, log scale"),
         }
+    }
+
+    /// The text of a tick or a value.
+    pub(super) fn format(self, value: f64) -> String {
+        let Axis::Latency(_) = self else { return abbreviate(value) };
+        match three_digits(value) {
+            ..1.0 => format!("{} µs", three_digits(value * 1e3)),
+            ..1e3 => format!("{} ms", three_digits(value)),
+            _ => format!("{} s", three_digits(value / 1e3)),
+        }
+    }
+
+    fn is_logarithmic(self) -> bool {
+        !matches!(self, Axis::Linear(_))
     }
 
     /// Whether the axis can represent `value`. The bounds keep the arithmetic of ticks finite.
     pub(super) fn shows(self, value: f64) -> bool {
-        let least = if let Axis::Log(_) = self { 1e-6 } else { -1e15 };
+        let least = if self.is_logarithmic() { 1e-6 } else { -1e15 };
         (least..1e15).contains(&value)
     }
 
     fn position(self, value: f64) -> f64 {
-        if let Axis::Log(_) = self { value.log10() } else { value }
+        if self.is_logarithmic() { value.log10() } else { value }
     }
 
     /// Covers `values`, and adds the fraction `headroom` at the upper end.
@@ -39,7 +55,7 @@ impl Axis {
         let (low, high) = positions.reduce(|a, b| (a.0.min(b.0), a.1.max(b.1))).unwrap_or_default();
         let (low, high) = match self {
             Axis::Linear(_) => (low.min(0.0) * 1.2, high.max(1.0)),
-            Axis::Log(_) => (low - 0.2, high.max(low + 0.8)),
+            Axis::Log(_) | Axis::Latency(_) => (low - 0.2, high.max(low + 0.8)),
         };
         Scale { axis: self, low, length: (high - low) * (1.0 + headroom) }
     }
@@ -71,20 +87,23 @@ impl Ranged for Scale {
     }
 
     fn range(&self) -> Range<f64> {
-        let value = |at| if let Axis::Log(_) = self.axis { 10_f64.powf(at) } else { at };
+        let value = |at| if self.axis.is_logarithmic() { 10_f64.powf(at) } else { at };
         value(self.low)..value(self.low + self.length)
     }
 }
 
 /// Formats 2500 with three significant digits, as `2.5k`.
-pub(super) fn abbreviate(value: &f64) -> String {
+fn abbreviate(value: f64) -> String {
     let (unit, suffix) = match value.abs().round() {
         1e6.. => (1e6, "M"),
         1e3.. => (1e3, "k"),
         _ => (1.0, ""),
     };
-    let rounded: f64 = format!("{:.2e}", value / unit).parse().unwrap_or_default();
-    format!("{rounded}{suffix}")
+    format!("{}{suffix}", three_digits(value / unit))
+}
+
+fn three_digits(value: f64) -> f64 {
+    format!("{value:.2e}").parse().unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -93,8 +112,14 @@ mod tests {
 
     #[test]
     fn numbers_are_abbreviated() {
-        let texts = [0.0, 0.25, 20.0, 1_000.0, 2_500.0, 100_000.0, 1e6].each_ref().map(abbreviate);
+        let texts = [0.0, 0.25, 20.0, 1_000.0, 2_500.0, 100_000.0, 1e6].map(abbreviate);
         assert_eq!(texts, ["0", "0.25", "20", "1k", "2.5k", "100k", "1M"]);
+    }
+
+    #[test]
+    fn latency_ticks_have_their_own_units() {
+        let texts = [0.05, 1.0, 500.0, 999.9, 20_000.0].map(|millis| Axis::Latency("").format(millis));
+        assert_eq!(texts, ["50 µs", "1 ms", "500 ms", "1 s", "20 s"]);
     }
 
     #[test]

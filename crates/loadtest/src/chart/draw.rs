@@ -4,9 +4,8 @@ use plotters::coord::Shift;
 use plotters::prelude::*;
 use plotters::style::text_anchor::{HPos, Pos, VPos};
 
-use super::axis::abbreviate;
 use super::style::Pen;
-use super::{Chart, Kind, Series};
+use super::{Axis, Chart, Kind, Series};
 
 const FONT: &str = "sans-serif";
 const WIDTH: i32 = 800;
@@ -50,7 +49,7 @@ impl Chart {
             .margin(14 * zoom)
             .margin_right(28 * zoom)
             .x_label_area_size(46 * zoom)
-            .y_label_area_size(66 * zoom)
+            .y_label_area_size(if let Axis::Latency(_) = self.y { 84 } else { 66 } * zoom)
             .build_cartesian_2d(x, y)?;
         plot.configure_mesh()
             .disable_x_mesh()
@@ -59,8 +58,8 @@ impl Chart {
             .label_style((FONT, 16 * zoom))
             .x_desc(self.x.label())
             .y_desc(self.y.label())
-            .x_label_formatter(&abbreviate)
-            .y_label_formatter(&abbreviate)
+            .x_label_formatter(&|x| self.x.format(*x))
+            .y_label_formatter(&|y| self.y.format(*y))
             .draw()?;
 
         let height = plot.plotting_area().get_pixel_range().1;
@@ -87,7 +86,7 @@ impl Chart {
                 for ((x, y), (column, row)) in series.points.iter().zip(pixels) {
                     let offset = if values().any(|other| other.0 == *x && other.1 > *y) { 18 } else { -16 };
                     area.draw_text(
-                        &abbreviate(y),
+                        &self.y.format(*y),
                         &text_style(HPos::Center, zoom),
                         (column, row + offset * zoom),
                     )?;

@@ -17,7 +17,17 @@ const ARTICLE: [(&str, &[(u32, u32)]); 2] = [
     ),
 ];
 
-const TIME: Axis = Axis::Linear("time since the start (s)");
+/// The units of an axis in ascending order: the size of each, and the axis's label.
+type Units = [(f64, &'static str)];
+
+const TIME: &Units = &[
+    (1.0, "time since the start (s)"),
+    (60.0, "time since the start (min)"),
+    (3_600.0, "time since the start (h)"),
+];
+const MEMORY: &Units = &[(1e6, "resident memory (MB)"), (1e9, "resident memory (GB)")];
+/// An axis takes the next unit for a higher value, so that its ticks stay below 1,000.
+const VALUE_MAX: f64 = 800.0;
 /// The number of intervals on a latency line, for one run and for several.
 const INTERVALS: (f64, f64) = (120.0, 30.0);
 
@@ -40,17 +50,12 @@ pub fn figures(runs: &[Timeline], annotations: &Annotations) -> Vec<(&'static st
                 run.samples.iter().filter_map(|sample| Some((sample.seconds, value(sample)?))),
             )
         };
-        Chart {
-            title: title.to_owned(),
-            x: TIME,
-            y: Axis::Linear(label),
-            series: runs.iter().map(line).collect(),
-        }
+        over_time(title, Axis::Linear(label), runs.iter().map(line).collect())
     };
     let connections =
         gauge("Client connections", "open connections", |sample| Some(sample.connections? as f64));
-    let memory =
-        gauge("Memory of all servers", "resident memory (MB)", |sample| Some(sample.rss_bytes? as f64 / 1e6));
+    let mut memory = gauge("Memory of all servers", "", |sample| Some(sample.rss_bytes? as f64));
+    memory.y = fit_unit(MEMORY, &mut memory.series, |point| &mut point.1);
     let all = [
         ("claims", claims(runs, annotations.article)),
         ("latency", latency(runs, &annotations.marks)),
@@ -71,6 +76,24 @@ pub fn save(figures: &[(&str, Chart)], folder: &Path) -> Result<Vec<PathBuf>, Ru
     files.map(|(path, chart)| chart.save(&path).map(|()| path)).collect()
 }
 
+/// A chart of series whose x is in seconds.
+fn over_time(title: &str, y: Axis, mut series: Vec<Series>) -> Chart {
+    let x = fit_unit(TIME, &mut series, |point| &mut point.0);
+    Chart { title: title.to_owned(), x, y, series }
+}
+
+/// Converts one coordinate of all points to the smallest unit that suits them, and returns its axis.
+fn fit_unit(units: &Units, series: &mut [Series], coordinate: fn(&mut (f64, f64)) -> &mut f64) -> Axis {
+    let values: Vec<_> = series.iter_mut().flat_map(|series| &mut series.points).map(coordinate).collect();
+    let most = values.iter().map(|value| **value).fold(0.0, f64::max);
+    let suitable = units.iter().position(|(size, _)| most / size <= VALUE_MAX);
+    let (size, label) = units[suitable.unwrap_or(units.len() - 1)];
+    for value in values {
+        *value /= size;
+    }
+    Axis::Linear(label)
+}
+
 fn claims(runs: &[Timeline], with_article: bool) -> Chart {
     let line = |run: &Timeline| {
         Series::new(
@@ -88,7 +111,7 @@ fn claims(runs: &[Timeline], with_article: bool) -> Chart {
         }));
     }
     let title = "Mean claim time as leases are added".to_owned();
-    Chart { title, x: Axis::Linear("successful claims"), y: Axis::Log("claim time (ms)"), series }
+    Chart { title, x: Axis::Linear("successful claims"), y: Axis::Latency("claim time"), series }
 }
 
 /// One run has lines for claims, extends and the slowest call. Several runs have one line each.
@@ -130,5 +153,5 @@ fn latency(runs: &[Timeline], marks: &[(Duration, String)]) -> Chart {
     });
     series.extend(faults.filter(|faults| !faults.points.is_empty()));
     series.extend(marks.iter().map(|(at, text)| Series::new(text, Kind::Events, [(at.as_secs_f64(), 0.0)])));
-    Chart { title: title.to_owned(), x: TIME, y: Axis::Log("latency (ms)"), series }
+    over_time(title, Axis::Latency("latency"), series)
 }

@@ -7,7 +7,8 @@ use std::time::Duration;
 use input::duration::GoDuration;
 
 use super::Input;
-use crate::timeline::{Outcome, TimelineBuilder};
+use super::restarts::Restarts;
+use crate::timeline::{Outcome, Timeline, TimelineBuilder};
 
 /// Latencies are rounded to milliseconds, and a logarithmic axis cannot show `0s`. This value is
 /// the highest latency that `0s` can stand for.
@@ -24,16 +25,33 @@ enum Line {
 }
 
 pub(super) fn read(text: &str, name: &str) -> Input {
-    let (mut timeline, mut changes, mut damaged_lines) = (TimelineBuilder::default(), Vec::new(), Vec::new());
+    let (mut events, mut restarts, mut damaged_lines) = (Vec::new(), Restarts::default(), Vec::new());
     for (number, line) in (1..).zip(text.lines().flat_map(|line| line.split('\r'))) {
         // Concatenated files have a byte-order mark at the start of each part.
         let line = console::strip_ansi_codes(line).replace(['\0', '\u{feff}'], " ");
         let words: Vec<&str> = line.split_whitespace().collect();
-        match (0..words.len()).find_map(|start| parse(&words[start..])) {
-            Some(Line::Call(at, outcome)) => timeline.record(at, outcome),
-            Some(Line::Connections(at, change)) => changes.push((at, change)),
-            Some(Line::Damaged) => damaged_lines.push(number),
+        match (0..words.len()).find_map(|start| Some((parse(&words[start..])?, &words[start..]))) {
+            Some((event @ (Line::Call(at, _) | Line::Connections(at, _)), words)) => {
+                restarts.observe(number, at, holder(words));
+                events.push((number, event));
+            }
+            Some((Line::Damaged, _)) => damaged_lines.push(number),
             None => {}
+        }
+    }
+    let runs = events.chunk_by(|_, (number, _)| restarts.runs.binary_search(number).is_err());
+    let timelines = runs.map(|events| timeline(events, name)).collect();
+    let restart = restarts.within_runs.first().map(|(number, _)| *number);
+    Input { timelines, damaged_lines, run_starts: restarts.runs, restart }
+}
+
+fn timeline(events: &[(usize, Line)], name: &str) -> Timeline {
+    let (mut timeline, mut changes) = (TimelineBuilder::default(), Vec::new());
+    for (_, event) in events {
+        match *event {
+            Line::Call(at, outcome) => timeline.record(at, outcome),
+            Line::Connections(at, change) => changes.push((at, change)),
+            Line::Damaged => {}
         }
     }
     changes.sort_by_key(|(at, _)| *at);
@@ -48,7 +66,17 @@ pub(super) fn read(text: &str, name: &str) -> Input {
         latest = sample.connections.or(latest);
         sample.connections = latest;
     }
-    Input { timelines: vec![timeline], damaged_lines }
+    timeline
+}
+
+/// The holder of an event on stdout. Lines on stderr can be repeated or out of order.
+fn holder<'a>(words: &[&'a str]) -> Option<&'a str> {
+    match words {
+        [_, "claimed" | "extended" | "lost" | "connected", rest @ ..] => {
+            rest.iter().rfind(|word| word.contains('/')).map(|word| word.trim_matches('"'))
+        }
+        _ => None,
+    }
 }
 
 /// Parses the event that starts at the first word, if there is one.

@@ -8,6 +8,7 @@
 
 mod figures;
 mod log;
+mod restarts;
 
 use serde::{Deserialize, Serialize};
 
@@ -22,6 +23,10 @@ pub struct Input {
     pub timelines: Vec<Timeline>,
     /// The numbers of the lines that begin like an event, but cannot be read.
     pub damaged_lines: Vec<usize>,
+    /// In a log with separate runs: the number of the first line of each run after the first.
+    pub run_starts: Vec<usize>,
+    /// The first line at which the time restarts within a run, as it does for another process.
+    pub restart: Option<usize>,
 }
 
 /// Why an input file cannot be read.
@@ -46,7 +51,7 @@ struct Document {
     systems: Vec<Document>,
 }
 
-/// Reads JSON reports or log lines. A log is one run, which gets the name `name`.
+/// Reads JSON reports or log lines. The runs of a log get the name `name`.
 ///
 /// # Errors
 /// See [`InvalidInput`].
