@@ -7,7 +7,9 @@
 //!   help, leading_flags        the groups of `--help`; connection flags before the command
 //!   connect, credentials       connection flags, sessions, certificates and bearer tokens
 //!   claim_args                 flags of claim and acquire
-//!   pages, listing             long lists, a page at a time
+//!   selection                  --prefix and --all-namespaces
+//!   contention, queue_view     waiters and pools: reading and formatting them
+//!   pages, listing, lease_row  long lists, a page at a time; the row of a lease
 //!   output, shell              tables, plain text and JSON; paths in suggested commands
 //!   exit, signals              exit codes and errors; SIGINT and SIGTERM
 //!   process_one                signals and orphans in a container
@@ -22,15 +24,19 @@
 mod claim_args;
 mod commands;
 mod connect;
+mod contention;
 mod credentials;
 mod exit;
 mod help;
 mod leading_flags;
+mod lease_row;
 mod listing;
 mod output;
 mod pages;
 mod parse;
 mod process_one;
+mod queue_view;
+mod selection;
 mod shell;
 mod signals;
 mod still_held;
@@ -44,9 +50,9 @@ use std::process::ExitCode;
 use clap::{Parser, Subcommand};
 
 use crate::commands::{
-    acquire, admin_commands, backup, ca, config, dev_cluster, docs, doctor, init, join, juju, lease_commands,
-    load, members, namespace, read_commands, recover, report, restore, run, serve, sql, status, test_server,
-    token, wait, watch_commands,
+    acquire, admin_commands, backup, ca, config, dev_cluster, docs, doctor, init, jobs, join, juju,
+    lease_commands, load, members, namespace, queue, read_commands, recover, report, restore, run, serve,
+    sql, status, test_server, token, wait, watch_commands,
 };
 use crate::exit::{Exit, Failure, quoted};
 use crate::output::{say, write_out};
@@ -89,6 +95,8 @@ enum Command {
     #[command(alias = "ls")]
     List(read_commands::List),
     Count(read_commands::Count),
+    Queue(queue::Queue),
+    Jobs(jobs::Jobs),
     Status(status::Status),
     Doctor(doctor::Doctor),
     Members(members::Members),
@@ -170,6 +178,8 @@ impl Command {
             Command::Get(args) => read_commands::get(args),
             Command::List(args) => read_commands::list(args),
             Command::Count(args) => read_commands::count(args),
+            Command::Queue(args) => queue::queue(args),
+            Command::Jobs(args) => jobs::jobs(args),
             Command::Status(args) => status::status(args),
             Command::Doctor(args) => doctor::doctor(args),
             Command::Members(args) => members::members(args),

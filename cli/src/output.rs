@@ -199,6 +199,11 @@ fn line(row: &[String], widths: &[usize]) -> String {
     cells.collect::<Vec<_>>().join("  ").trim_end().to_owned()
 }
 
+/// Formats a value for a row. A missing value is a dash, so that every row has the same columns.
+pub(crate) fn cell(value: Option<impl ToString>) -> String {
+    value.map_or_else(|| "-".to_owned(), |value| value.to_string())
+}
+
 /// Formats milliseconds from the API as a duration, such as `1m30s`.
 pub(crate) fn format_millis(millis: u64) -> String {
     GoDuration::from(Duration::from_millis(millis)).to_string()

@@ -1,6 +1,7 @@
 //! Reads a list of leases one page at a time.
 
 use api::wire::{Lease, List, Stale};
+use tenure_client::Session;
 
 use crate::connect::{ClusterArgs, runtime};
 use crate::exit::Failure;
@@ -16,7 +17,7 @@ const PAGE: u64 = api::rules::PAGE_LEASES_MAX as u64;
 pub(crate) fn for_each_page(
     cluster: &ClusterArgs,
     list: List,
-    mut write: impl FnMut(&[Lease]) -> Result<PipeState, Failure>,
+    mut write: impl AsyncFnMut(&Session, &[Lease]) -> Result<PipeState, Failure>,
 ) -> Result<(), Failure> {
     let mut list = List { limit: Some(PAGE), ..list };
     runtime()?.block_on(async {
@@ -26,7 +27,7 @@ pub(crate) fn for_each_page(
             if list.after.is_none() {
                 report_stale(page.stale);
             }
-            if write(&page.leases)? == PipeState::Closed || page.next.is_none() {
+            if write(&session, &page.leases).await? == PipeState::Closed || page.next.is_none() {
                 return Ok(());
             }
             list.after = page.next;

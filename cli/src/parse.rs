@@ -206,6 +206,11 @@ pub(crate) fn patience() -> impl TypedValueParser<Value = Duration> {
     between("bad_duration", Duration::from_millis(1), Duration::from_nanos(DEADLINE_MAX.as_nanos()))
 }
 
+/// The longest time without a success of a job: 1 s to ten years.
+pub(crate) fn max_age() -> impl TypedValueParser<Value = Duration> {
+    between("bad_duration", Duration::from_secs(1), Duration::from_hours(10 * 366 * 24))
+}
+
 /// A duration in a load test, from 0 to 30 days.
 pub(crate) fn span() -> impl TypedValueParser<Value = Duration> {
     between("bad_duration", Duration::ZERO, Duration::from_secs(30 * 24 * 60 * 60))

@@ -201,6 +201,13 @@ fn only_stale_reads_work_without_a_quorum() {
     assert!(cluster.done_at(member, &["get", "a", "--stale"]).contains("\th1\t"));
     assert!(cluster.done_at(member, &["list", "--stale"]).contains("\th1\t"));
     assert_eq!(cluster.done_at(member, &["count", "--stale"]), "1\n");
+    // A read of the queues would wait for a quorum, for half of the patience.
+    let start = std::time::Instant::now();
+    for command in [["get", "free"], ["list", "--prefix=a"]] {
+        let row =
+            cluster.done_at(member, &[&command[..], &["--stale", "--waiters", "--patience=1m"]].concat());
+        assert!(row.ends_with("\t-\t-\n") && start.elapsed().as_secs() < 30, "{row}");
+    }
     let lease: serde_json::Value =
         serde_json::from_str(&cluster.done_at(member, &["get", "a", "--stale", "--json"])).unwrap();
     assert_eq!(lease["stale"]["member"], member.id.to_string(), "{lease}");

@@ -1,6 +1,6 @@
 //! Waiters keep their places across clean stops and leadership transfers, with both stores.
 
-mod cluster;
+pub(crate) mod cluster;
 mod waiter;
 
 use cluster::Cluster;

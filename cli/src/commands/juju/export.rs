@@ -44,7 +44,7 @@ fn stream(
     mut write: impl FnMut(&str) -> Result<PipeState, Failure>,
 ) -> Result<(), Failure> {
     let mut snapshot = SnapshotStream::new(Snapshot::empty());
-    for_each_page(cluster, List::default(), |leases| {
+    for_each_page(cluster, List::default(), async |_, leases| {
         leases.iter().for_each(|lease| take(&mut snapshot.pending, lease));
         write(&snapshot.take_entries())
     })?;

@@ -3,6 +3,7 @@
 use api::wire::{ClusterStatus, HealthReason, MemberReport, MemberStatus, MemberTiming, Span};
 
 use crate::exit::escaped;
+use crate::output::cell;
 
 pub(super) const TITLES: [&str; 10] = [
     "MEMBER",
@@ -71,10 +72,6 @@ pub(super) fn problems(status: &ClusterStatus) -> Vec<String> {
         lines.extend(member.reasons.iter().map(|reason| line(&format!("member {}", member.id), reason)));
     }
     lines
-}
-
-fn cell(value: Option<impl ToString>) -> String {
-    value.map_or_else(|| "-".to_owned(), |value| value.to_string())
 }
 
 fn size(bytes: u64) -> String {

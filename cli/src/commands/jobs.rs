@@ -1,0 +1,138 @@
+//! `tenure jobs`: shows, checks and deletes the reports of scheduled jobs.
+
+mod check;
+mod view;
+
+use std::time::Duration;
+
+use api::wire::{Call, ForgetJob, JobPage, JobView, ListJobs, Reply};
+use clap::Args;
+use serde_json::json;
+use tenure_client::Session;
+
+use crate::connect::{NamespaceArgs, runtime, unexpected_reply};
+use crate::exit::{Exit, Failure, quoted};
+use crate::output::{Format, JsonFlag, print, print_done, say};
+use crate::parse;
+use crate::selection::Selection;
+use view::View;
+
+/// Says which runs are reported, for a user who finds none.
+const ORIGIN: &str = "only runs with --once-each or --once-for are reported";
+
+/// Show what scheduled jobs ran, or check that one has succeeded.
+///
+/// Jobs are the runs with --once-each or --once-for, and their equivalents in the client libraries.
+///
+/// Without a name, each job has a row for its last attempt. Columns: NAMESPACE (only with
+/// --all-namespaces); NAME; OCCURRENCE; STATE; HOLDER; STARTED; RAN FOR; LAST SUCCESS (its end).
+///
+/// With a name, each recent attempt has a row, the newest first. Columns: OCCURRENCE; STATE;
+/// HOLDER; STARTED; RAN FOR; EXIT CODE; TOKEN.
+///
+/// STATE is running, succeeded, failed, terminated (stopped or interrupted) or lost (the grant
+/// ended without a report, as after a crash). Times are in UTC; on a terminal, the list of
+/// jobs has ages instead. A dash means no value.
+/// Piped output is tab-separated, without a header.
+#[derive(Debug, Args)]
+pub(crate) struct Jobs {
+    /// The job's name. If it has no reports, the exit code is 1.
+    #[arg(value_parser = parse::name(), conflicts_with_all = ["prefix", "all_namespaces"])]
+    name: Option<String>,
+    #[command(flatten)]
+    selection: Selection,
+    /// Exit with 1 unless a successful run of the job has ended within this time, such as 26h.
+    #[arg(long, value_name = "TIME", requires = "name", value_parser = parse::max_age())]
+    #[arg(conflicts_with_all = ["prefix", "all_namespaces"])]
+    max_age: Option<Duration>,
+    /// Delete the reports and metrics of a retired job. Its occurrences stay done.
+    #[arg(long, requires = "name", conflicts_with_all = ["max_age", "prefix", "all_namespaces"])]
+    forget: bool,
+    #[command(flatten)]
+    cluster: NamespaceArgs,
+    #[command(flatten)]
+    json: JsonFlag,
+}
+
+pub(crate) fn jobs(args: &Jobs) -> Result<Exit, Failure> {
+    let call = ListJobs {
+        namespace: args.selection.namespace(&args.cluster)?,
+        name: args.name.clone(),
+        prefix: args.selection.prefix.clone(),
+        attempts: (args.name.is_none() || args.max_age.is_some()).then_some(1),
+        ..ListJobs::default()
+    };
+    runtime()?.block_on(async {
+        let session = args.cluster.connect().await?;
+        let page = read(&session, call, args.cluster.patience).await?;
+        match &args.name {
+            None => show_jobs(args, &page),
+            Some(name) if args.forget => forget(args, &session, name, page.jobs.first()).await,
+            Some(name) => show_job(args, name, &page),
+        }
+    })?;
+    Ok(Exit::Done)
+}
+
+/// Reads all pages, and joins them.
+async fn read(session: &Session, mut call: ListJobs, patience: Duration) -> Result<JobPage, Failure> {
+    let mut jobs = Vec::new();
+    loop {
+        let reply = session.call(Call::Jobs(call.clone()), patience).await;
+        let reply = reply.map_err(|error| Failure::from(error).of_new_command("`tenure jobs`"))?;
+        let Reply::Jobs(page) = reply else { return Err(unexpected_reply()) };
+        jobs.extend(page.jobs);
+        if page.next.is_none() {
+            return Ok(JobPage { jobs, ..page });
+        }
+        call.after = page.next;
+    }
+}
+
+fn show_jobs(args: &Jobs, page: &JobPage) -> Result<(), Failure> {
+    let view = View { format: args.json.format(), now_ms: page.now_ms };
+    if view.format == Format::Table && page.jobs.is_empty() {
+        say(format!("found no jobs; {ORIGIN}"));
+        return Ok(());
+    }
+    let rows: Vec<_> =
+        page.jobs.iter().map(|job| args.selection.row(&job.namespace, view.job(job))).collect();
+    Ok(print(view.format, &args.selection.titles(&view::JOB_TITLES), &rows, page)?)
+}
+
+fn show_job(args: &Jobs, name: &str, page: &JobPage) -> Result<(), Failure> {
+    let Some(job) = page.jobs.first() else {
+        let message =
+            format!("{} has no reports: it never ran, or was forgotten; {ORIGIN}", subject(args, name));
+        return Err(Failure::new(Exit::Refused, "no_job", message));
+    };
+    let view = View { format: args.json.format(), now_ms: page.now_ms };
+    if let Some(max_age) = args.max_age {
+        check::has_recent_success(job, page.now_ms, max_age).map_err(|finding| {
+            Failure::new(Exit::Refused, "overdue", format!("{} {finding}", subject(args, name)))
+        })?;
+        return show_jobs(args, page);
+    }
+    let rows: Vec<_> = job.attempts.iter().map(|attempt| view.attempt(attempt)).collect();
+    Ok(print(view.format, &view::ATTEMPT_TITLES, &rows, page)?)
+}
+
+/// A job without reports is no error, so that the command can be repeated.
+async fn forget(args: &Jobs, session: &Session, name: &str, job: Option<&JobView>) -> Result<(), Failure> {
+    let (namespace, subject) = (&args.cluster.namespace, subject(args, name));
+    if job.is_some() {
+        let call = ForgetJob { namespace: namespace.clone(), name: name.to_owned(), deadline_ms: None };
+        let reply = session.call(Call::ForgetJob(call), args.cluster.patience).await;
+        reply.map_err(|error| Failure::of_call(error, ". Retry it, or check with `tenure jobs`"))?;
+    } else {
+        say(format!("{subject} has no reports; nothing was done"));
+    }
+    let result = if job.is_some() { "forgotten" } else { "absent" };
+    let json = json!({"namespace": namespace, "name": name, "forgotten": job.is_some()});
+    let rows = [vec![name.to_owned(), result.to_owned()]];
+    print_done(args.json.format(), &["NAME", "RESULT"], &rows, &json, &format!("{subject} is {result}"))
+}
+
+fn subject(args: &Jobs, name: &str) -> String {
+    format!("job {} in namespace {}", quoted(name), quoted(&args.cluster.namespace))
+}

@@ -1,0 +1,101 @@
+//! Formats waiters and pools, for `queue` and `get`.
+
+use api::wire::QueuedWaiter;
+
+use crate::contention::{LeaseContention, Pool, Waiters};
+use crate::exit::quoted;
+use crate::output::{Table, format_seconds};
+
+/// The columns of [`LeaseContention::waiter_rows`].
+pub(crate) const WAITER_TITLES: [&str; 5] = ["POSITION", "HOLDER", "WAITED", "STATE", "WAITS FOR"];
+
+impl LeaseContention {
+    /// The lease's queue and the pool's, each with what its waiters want.
+    fn queues(&self) -> impl Iterator<Item = (&'static str, &Waiters)> {
+        let slot = self.pool.as_ref().and_then(|pool| pool.queue.as_ref());
+        [("lease", self.queue.as_ref()), ("slot", slot)]
+            .into_iter()
+            .filter_map(|(kind, it)| Some((kind, it?)))
+    }
+
+    /// The number of waiters for the lease and for the pool's slots, if it is known.
+    pub(crate) fn total(&self) -> Option<u64> {
+        self.queues().map(|(_, queue)| queue.total).reduce(|a, b| a + b)
+    }
+
+    /// One row for each waiter that was read.
+    pub(crate) fn waiter_rows(&self) -> Vec<Vec<String>> {
+        let rows = self.queues().flat_map(|(kind, queue)| {
+            (1_u64..).zip(&queue.waiters).map(move |(position, waiter)| {
+                let state = if waiter.connected { "connected" } else { "disconnected" };
+                vec![position.to_string(), waiter.holder.clone(), waited(waiter), state.into(), kind.into()]
+            })
+        });
+        rows.collect()
+    }
+
+    /// What a terminal shows below the row of the lease `name`.
+    pub(crate) fn details(&self, name: &str) -> String {
+        let mut text = String::new();
+        if let Some(pool) = &self.pool {
+            let rows = pool
+                .held
+                .iter()
+                .map(|it| vec![format!("{name}/{}", it.slot), it.token.to_string(), it.holder.clone()]);
+            let table = Table::new(&["SLOT", "TOKEN", "HOLDER"]).format(&rows.collect::<Vec<_>>());
+            text += &format!("\n{}\n{table}", summary(name, pool));
+        }
+        let rows = self.waiter_rows();
+        if !rows.is_empty() {
+            text += &format!("\n{}", Table::new(&WAITER_TITLES).format(&rows));
+        }
+        match self.total().unwrap_or_default().saturating_sub(rows.len() as u64) {
+            0 => text,
+            more => format!("{text}and {more} more, which `tenure queue` with this name lists\n"),
+        }
+    }
+}
+
+/// One line such as `pool "gpu": 4 of 4 slots held, 7 waiting`.
+pub(crate) fn summary(name: &str, pool: &Pool) -> String {
+    let held = match (pool.held.len(), pool.slots) {
+        (held, Some(slots)) => format!("{held} of {slots} slots"),
+        (1, None) => "1 slot".to_owned(),
+        (held, None) => format!("{held} slots"),
+    };
+    let waiting =
+        pool.queue.as_ref().map_or("waiters unknown".to_owned(), |it| format!("{} waiting", it.total));
+    format!("pool {}: {held} held, {waiting}", quoted(name))
+}
+
+/// How long a waiter has waited. A lower bound begins with `>=`.
+pub(crate) fn waited(waiter: &QueuedWaiter) -> String {
+    match (waiter.waited_ms, waiter.exact) {
+        (None, _) => "-".to_owned(),
+        (Some(millis), Some(false)) => format!(">={}", format_seconds(millis - millis % 1_000)),
+        (Some(millis), _) => format_seconds(millis),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn waiter(waited_ms: Option<u64>, exact: Option<bool>) -> QueuedWaiter {
+        QueuedWaiter { holder: "h".into(), connected: false, waited_ms, exact }
+    }
+
+    #[test]
+    fn unknown_and_inexact_waits_are_marked() {
+        let waiters =
+            [waiter(Some(61_500), Some(true)), waiter(Some(61_500), Some(false)), waiter(None, None)];
+        assert_eq!(waiters.each_ref().map(waited), ["1m2s", ">=1m1s", "-"]);
+    }
+
+    #[test]
+    fn omitted_waiters_are_counted() {
+        let queue = Some(Waiters { waiters: vec![waiter(None, None)], total: 12 });
+        let details = LeaseContention { queue, pool: None }.details("a");
+        assert!(details.contains("disconnected") && details.contains("\nand 11 more"), "{details}");
+    }
+}

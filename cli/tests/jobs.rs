@@ -1,0 +1,124 @@
+//! `tenure jobs` against a real server. The tests send the reports, so that they choose the times.
+
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use serde_json::{Value, json};
+
+use crate::node::Node;
+use crate::places::cluster::post;
+
+const HOUR_MS: u64 = 3_600_000;
+/// 2024-02-29T03:00:00Z.
+const LEAP_DAY_MS: u64 = 1_709_175_600_000;
+
+fn hours_ago(hours: u64) -> u64 {
+    SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_millis() as u64 - hours * HOUR_MS
+}
+
+fn call(node: &Node, path: &str, body: &Value) -> Value {
+    let answer = support::http(node.address.parse().unwrap(), &post(path, body));
+    assert_eq!(answer.status, 200, "{answer:?}");
+    answer.json()
+}
+
+/// Reports an attempt. It has run for an hour, unless its state is `running` or `lost`.
+fn attempt(node: &Node, name: &str, occurrence: &str, started_at_ms: u64, state: &str) {
+    let grant = call(node, "/v1/claim", &json!({"name": name, "holder": "m1", "ttl_ms": HOUR_MS}));
+    let lease = json!({"name": name, "token": grant["token"]});
+    let mut report = lease.clone();
+    (report["occurrence"], report["started_at_ms"]) = (occurrence.into(), started_at_ms.into());
+    if !["running", "lost"].contains(&state) {
+        (report["outcome"], report["ran_ms"]) = (state.into(), HOUR_MS.into());
+        report["exit_code"] = if state == "failed" { 7 } else { 0 }.into();
+    }
+    call(node, "/v1/report", &report);
+    if state != "running" {
+        call(node, "/v1/release", &lease);
+    }
+}
+
+#[test]
+fn jobs_show_their_last_attempt_and_their_recent_ones() {
+    let node = Node::start();
+    assert_eq!(node.done(&["jobs"]), "");
+    for (day, state) in (0..).zip(["succeeded", "lost", "failed"]) {
+        attempt(&node, "backup", &format!("day-{day}"), LEAP_DAY_MS + day * 24 * HOUR_MS, state);
+    }
+    attempt(&node, "report", "v1", hours_ago(2), "running");
+
+    let backup = "backup\tday-2\tfailed\tm1\t2024-03-02T03:00:00Z\t1h0m0s\t2024-02-29T04:00:00Z\n";
+    assert_eq!(node.done(&["jobs", "--prefix", "b"]), backup);
+    assert!(
+        node.done(&["jobs", "--all-namespaces"]).starts_with(&format!("default\t{backup}default\treport"))
+    );
+    let lines = node.on_terminal("jobs");
+    assert!(
+        lines[2].starts_with("report v1 running m1 2h0m ago 2h0m") && lines[2].ends_with(" -"),
+        "{lines:#?}"
+    );
+
+    let attempts = node.done(&["jobs", "backup"]);
+    let without_tokens: Vec<_> = attempts.lines().map(|line| line.rsplit_once('\t').unwrap().0).collect();
+    let expected = [
+        "day-2\tfailed\tm1\t2024-03-02T03:00:00Z\t1h0m0s\t7",
+        "day-1\tlost\tm1\t2024-03-01T03:00:00Z\t-\t-",
+        "day-0\tsucceeded\tm1\t2024-02-29T03:00:00Z\t1h0m0s\t0",
+    ];
+    assert_eq!(without_tokens, expected);
+    let page: api::wire::JobPage = serde_json::from_str(&node.done(&["jobs", "backup", "--json"])).unwrap();
+    assert_eq!((page.jobs.len(), page.jobs[0].attempts.len()), (1, 3));
+}
+
+#[test]
+fn list_of_jobs_has_all_pages() {
+    let node = Node::start();
+    // A page has 100 jobs. Concurrent reports share their syncs.
+    std::thread::scope(|scope| {
+        for first in 0..17 {
+            let node = &node;
+            scope.spawn(move || {
+                for second in 0..6 {
+                    attempt(node, &format!("job-{first}-{second}"), "a", LEAP_DAY_MS, "running");
+                }
+            });
+        }
+    });
+    assert_eq!(node.done(&["jobs"]).lines().count(), 102);
+}
+
+#[test]
+fn max_age_fails_with_one_line_unless_a_success_is_recent() {
+    let node = Node::start();
+    let finding = |max_age: &str| {
+        let stderr = node.fails(&["jobs", "backup", "--max-age", max_age], 1);
+        assert!(stderr.lines().count() == 1 && stderr.contains("\"backup\""), "{stderr}");
+        stderr
+    };
+    assert!(finding("26h").starts_with("error[no_job]: "));
+    attempt(&node, "backup", "a", hours_ago(50), "failed");
+    assert!(finding("100h").contains("never succeeded"));
+    attempt(&node, "backup", "b", hours_ago(28), "succeeded");
+    attempt(&node, "backup", "c", hours_ago(2), "failed");
+    let late = finding("26h");
+    assert!(
+        ["error[overdue]: ", "27h0m ago", "26h0m0s", "failed"].iter().all(|it| late.contains(it)),
+        "{late}"
+    );
+    assert!(node.done(&["jobs", "backup", "--max-age", "27h30m"]).starts_with("backup\tc\tfailed"));
+    for flags in [&["--max-age", "1h"][..], &["--forget"], &["backup", "--max-age", "26"]] {
+        node.fails(&[&["jobs"], flags].concat(), 2);
+    }
+}
+
+#[test]
+fn forget_deletes_only_that_job() {
+    let node = Node::start();
+    for name in ["old", "older"] {
+        attempt(&node, name, "a", LEAP_DAY_MS, "succeeded");
+    }
+    node.fails(&["jobs", "old", "--forget", "--max-age", "1h"], 2);
+    assert_eq!(node.done(&["jobs", "old", "--forget"]), "old\tforgotten\n");
+    assert_eq!(node.done(&["jobs", "old", "--forget"]), "old\tabsent\n");
+    node.fails(&["jobs", "old"], 1);
+    assert!(node.done(&["jobs"]).starts_with("older\t"));
+}
