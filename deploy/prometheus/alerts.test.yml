@@ -359,3 +359,62 @@ tests:
             exp_annotations:
               summary: Member a could not write lines of its audit log.
               runbook_url: docs/monitoring.md#lost-audit-lines
+
+  - name: a job stops succeeding, and then succeeds again
+    interval: 1m
+    input_series:
+      - series: tenure:job_max_age_seconds{job="tenure",job_namespace="default",job_name="late"}
+        values: 600x30
+      - series: tenure_job_last_success_timestamp_seconds{job="tenure",instance="a",job_namespace="default",job_name="late"}
+        values: 60x19 1200x10
+      - series: tenure_job_last_success_timestamp_seconds{job="tenure",instance="b",job_namespace="default",job_name="late"}
+        values: 60x19 1200x10
+      # The same name succeeds in another namespace, and in a cluster with one lagging member.
+      - series: tenure_job_last_success_timestamp_seconds{job="tenure",instance="a",job_namespace="other",job_name="late"}
+        values: 0+60x30
+      - series: tenure:job_max_age_seconds{job="tenure-healthy",job_namespace="default",job_name="late"}
+        values: 600x30
+      - series: tenure_job_last_success_timestamp_seconds{job="tenure-healthy",instance="c",job_namespace="default",job_name="late"}
+        values: 0+60x30
+      - series: tenure_job_last_success_timestamp_seconds{job="tenure-healthy",instance="d",job_namespace="default",job_name="late"}
+        values: 60x30
+      # One job has a longer age, and one has none.
+      - series: tenure:job_max_age_seconds{job="tenure",job_namespace="default",job_name="weekly"}
+        values: 3600x30
+      - series: tenure_job_last_success_timestamp_seconds{job="tenure",instance="a",job_namespace="default",job_name="weekly"}
+        values: 60x30
+      - series: tenure_job_last_success_timestamp_seconds{job="tenure",instance="a",job_namespace="default",job_name="migration"}
+        values: 60x30
+    alert_rule_test:
+      - { alertname: TenureJobOverdue, eval_time: 16m, exp_alerts: [] }
+      - alertname: TenureJobOverdue
+        eval_time: 17m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: tenure, job_namespace: default, job_name: late }
+            exp_annotations:
+              summary: Job late in namespace default of cluster tenure has reported no success for 10m 0s.
+              runbook_url: docs/monitoring.md#overdue-job
+      - { alertname: TenureJobOverdue, eval_time: 20m, exp_alerts: [] }
+
+  - name: a job has only failed, and another never ran
+    interval: 1m
+    input_series:
+      - series: tenure:job_max_age_seconds{job="tenure",job_namespace="default",job_name="failing"}
+        values: 600x30
+      - series: tenure_job_last_success_timestamp_seconds{job="tenure",instance="a",job_namespace="default",job_name="failing"}
+        values: 0x30
+      - series: tenure:job_max_age_seconds{job="tenure",job_namespace="default",job_name="absent"}
+        values: 600x30
+    alert_rule_test:
+      - { alertname: TenureJobOverdue, eval_time: 4m, exp_alerts: [] }
+      - alertname: TenureJobOverdue
+        eval_time: 17m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: tenure, job_namespace: default, job_name: failing }
+            exp_annotations:
+              summary: Job failing in namespace default of cluster tenure has reported no success for 10m 0s.
+              runbook_url: docs/monitoring.md#overdue-job
+          - exp_labels: { severity: warning, job: tenure, job_namespace: default, job_name: absent }
+            exp_annotations:
+              summary: Job absent in namespace default of cluster tenure has reported no success for 10m 0s.
+              runbook_url: docs/monitoring.md#overdue-job

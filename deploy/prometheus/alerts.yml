@@ -37,6 +37,20 @@ groups:
           summary: Leases of cluster {{ $labels.job }} expired in the last 5 minutes.
           runbook_url: docs/monitoring.md#leases-lost
 
+      # The ages are in job-ages.yml. With `unless`, a job that has no metric fires too: it never ran.
+      - alert: TenureJobOverdue
+        expr: |
+          tenure:job_max_age_seconds unless on (job, job_namespace, job_name) (
+            time() - max by (job, job_namespace, job_name) (tenure_job_last_success_timestamp_seconds)
+            <= max by (job, job_namespace, job_name) (tenure:job_max_age_seconds)
+          )
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: Job {{ $labels.job_name }} in namespace {{ $labels.job_namespace }} of cluster {{ $labels.job }} has reported no success for {{ $value | humanizeDuration }}.
+          runbook_url: docs/monitoring.md#overdue-job
+
       - alert: TenureSlowExtends
         expr: |
           histogram_quantile(0.99, sum by (job, le) (rate(tenure_extend_duration_seconds_bucket[5m]))) > 0.5

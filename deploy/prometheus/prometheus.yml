@@ -5,6 +5,7 @@ global:
 
 rule_files:
   - alerts.yml
+  - job-ages.yml
 
 scrape_configs:
   # The alerts and the Grafana dashboard expect one job for each cluster, with a name that starts

@@ -57,6 +57,19 @@ describe("deploy", () => {
         });
       }
     }
+
+    const isOverdue = async () => (await prometheus.alerts()).includes("TenureJobOverdue");
+    await eventually(async () => assert.ok(await isOverdue(), "the job never ran"));
+    const grant = await members[0].claim("nightly", "alice", { instance: "7", seq: "1" });
+    const attempt = { occurrence: "today", started_at_ms: Date.now(), ran_ms: 1 };
+    await members[0].call("/v1/report", {
+      ...grant,
+      ...attempt,
+      instance: "7",
+      outcome: "succeeded",
+    });
+    await eventually(async () => assert.ok(!(await isOverdue()), "the job has succeeded"));
+
     for (const metric of (rules + JSON.stringify(BOARD.templating)).match(/tenure_\w+/g) ??
       assert.fail()) {
       await eventually(async () => assert.notDeepEqual(await prometheus.query(metric), [], metric));

@@ -1,4 +1,5 @@
-// Runs a real Prometheus with the files in deploy/prometheus. Only the targets and intervals differ.
+// Runs a real Prometheus with the files in deploy/prometheus. Only the targets and intervals differ,
+// and the example of a job's age is in force.
 
 /** @import { Member } from "./cluster.js" */
 import assert from "node:assert/strict";
@@ -29,6 +30,8 @@ export class Prometheus {
     );
     copyFileSync(members[0].caFile, join(cwd, "tenure-ca.crt"));
     copyFileSync("deploy/prometheus/alerts.yml", join(cwd, "alerts.yml"));
+    const ages = readFileSync("deploy/prometheus/job-ages.yml", "utf8");
+    writeFileSync(join(cwd, "job-ages.yml"), ages.replaceAll("  # ", "  "));
 
     const [port] = await freePorts(1);
     const prometheus = new Prometheus(`127.0.0.1:${port}`);
