@@ -104,7 +104,9 @@ impl Reader<'_> {
 
     /// Counts the waiters of the leases that `list` selects.
     pub(crate) async fn counts(&self, list: &List) -> WaiterCounts {
-        if list.stale || !self.welcome().await.is_some_and(|welcome| reports_pools(&welcome)) {
+        // The list of queues came with the reports of jobs.
+        let lists_queues = |welcome: Welcome| welcome.cluster_version_max >= Some(JOBS_CLUSTER_VERSION);
+        if list.stale || !self.welcome().await.is_some_and(lists_queues) {
             return WaiterCounts::default();
         }
         let prefix = list.prefix.as_deref().map(|prefix| with_pool(prefix).to_owned());
@@ -116,6 +118,11 @@ impl Reader<'_> {
         let counts =
             found.queues.into_iter().map(|it| ((it.namespace, it.name, it.slots.is_some()), it.waiters));
         WaiterCounts { counts: counts.collect(), is_complete }
+    }
+
+    /// Whether the leader may be too old to report the queues of pools.
+    pub(crate) async fn may_omit_pools(&self) -> bool {
+        self.welcome().await.is_some_and(|welcome| !reports_pools(&welcome))
     }
 
     async fn queue(&self, lease: &Lease) -> Option<LeaseQueue> {
@@ -152,9 +159,9 @@ impl Reader<'_> {
     }
 }
 
-/// Whether the member lists queues, and reports those of pools. Both came with the reports of jobs.
+/// Whether every member, and thus the leader, reports the queues of pools.
 fn reports_pools(welcome: &Welcome) -> bool {
-    welcome.cluster_version_max >= Some(JOBS_CLUSTER_VERSION)
+    welcome.cluster_version >= Some(JOBS_CLUSTER_VERSION)
 }
 
 /// The pool and the number of a slot with this name.

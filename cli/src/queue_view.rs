@@ -20,7 +20,8 @@ impl LeaseContention {
 
     /// The number of waiters for the lease and for the pool's slots, if it is known.
     pub(crate) fn total(&self) -> Option<u64> {
-        self.queues().map(|(_, queue)| queue.total).reduce(|a, b| a + b)
+        let for_slots = self.pool.as_ref().map_or(Some(0), |pool| Some(pool.queue.as_ref()?.total));
+        Some(self.queue.as_ref()?.total + for_slots?)
     }
 
     /// One row for each waiter that was read.
@@ -90,6 +91,12 @@ mod tests {
         let waiters =
             [waiter(Some(61_500), Some(true)), waiter(Some(61_500), Some(false)), waiter(None, None)];
         assert_eq!(waiters.each_ref().map(waited), ["1m2s", ">=1m1s", "-"]);
+    }
+
+    #[test]
+    fn total_is_unknown_without_the_queue_of_the_pool() {
+        let pool = Some(Pool { slots: None, held: Vec::new(), queue: None });
+        assert_eq!(LeaseContention { queue: Some(Waiters::default()), pool }.total(), None);
     }
 
     #[test]

@@ -167,5 +167,5 @@ fn restricted_tokens_cause_no_denials() {
 
     let mut status = tenure(&["status", "--json", "--endpoints", &member.server().address().to_string()]);
     let (status, _) = streams(status.env("TENURE_CREDENTIAL", &member.admin));
-    assert!(status.contains("\"rejections\"") && !status.contains("forbidden"), "{status}");
+    assert!(status.contains("\"forbidden\":0,"), "{status}");
 }

@@ -3,6 +3,7 @@
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use serde_json::{Value, json};
+use support::Answer;
 
 use crate::node::Node;
 use crate::places::cluster::post;
@@ -15,15 +16,15 @@ fn hours_ago(hours: u64) -> u64 {
     SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_millis() as u64 - hours * HOUR_MS
 }
 
-fn call(node: &Node, path: &str, body: &Value) -> Value {
+fn call(node: &Node, path: &str, body: &Value) -> Answer {
     let answer = support::http(node.address.parse().unwrap(), &post(path, body));
-    assert_eq!(answer.status, 200, "{answer:?}");
-    answer.json()
+    assert!(answer.status < 300, "{answer:?}");
+    answer
 }
 
 /// Reports an attempt. It has run for an hour, unless its state is `running` or `lost`.
 fn attempt(node: &Node, name: &str, occurrence: &str, started_at_ms: u64, state: &str) {
-    let grant = call(node, "/v1/claim", &json!({"name": name, "holder": "m1", "ttl_ms": HOUR_MS}));
+    let grant = call(node, "/v1/claim", &json!({"name": name, "holder": "m1", "ttl_ms": HOUR_MS})).json();
     let lease = json!({"name": name, "token": grant["token"]});
     let mut report = lease.clone();
     (report["occurrence"], report["started_at_ms"]) = (occurrence.into(), started_at_ms.into());
@@ -40,12 +41,12 @@ fn attempt(node: &Node, name: &str, occurrence: &str, started_at_ms: u64, state:
 #[test]
 fn jobs_show_their_last_attempt_and_their_recent_ones() {
     let node = Node::start();
-    assert_eq!(node.done(&["jobs"]), "");
     for (day, state) in (0..).zip(["succeeded", "lost", "failed"]) {
         attempt(&node, "backup", &format!("day-{day}"), LEAP_DAY_MS + day * 24 * HOUR_MS, state);
     }
     attempt(&node, "report", "v1", hours_ago(2), "running");
 
+    assert_eq!(node.done(&["jobs", "--namespace", "other"]), "");
     let backup = "backup\tday-2\tfailed\tm1\t2024-03-02T03:00:00Z\t1h0m0s\t2024-02-29T04:00:00Z\n";
     assert_eq!(node.done(&["jobs", "--prefix", "b"]), backup);
     assert!(
@@ -94,6 +95,7 @@ fn max_age_fails_with_one_line_unless_a_success_is_recent() {
         assert!(stderr.lines().count() == 1 && stderr.contains("\"backup\""), "{stderr}");
         stderr
     };
+    attempt(&node, "backup2", "a", hours_ago(1), "succeeded");
     assert!(finding("26h").starts_with("error[no_job]: "));
     attempt(&node, "backup", "a", hours_ago(50), "failed");
     assert!(finding("100h").contains("never succeeded"));

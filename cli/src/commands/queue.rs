@@ -3,8 +3,8 @@
 use api::wire::{Call, GetQueue, ListQueues, QueueSummary, Reply};
 use clap::Args;
 
-use crate::connect::{NamespaceArgs, unexpected_reply};
-use crate::contention::{LIMIT_MAX, LeaseContention, Pool, Waiters};
+use crate::connect::{NamespaceArgs, runtime, unexpected_reply};
+use crate::contention::{LIMIT_MAX, LeaseContention, Pool, Reader, Waiters};
 use crate::exit::{Exit, Failure, quoted};
 use crate::output::{Format, JsonFlag, cell, print, say};
 use crate::parse;
@@ -51,8 +51,17 @@ pub(crate) fn queue(args: &Queue) -> Result<Exit, Failure> {
 fn show_waiters(args: &Queue, name: &str) -> Result<(), Failure> {
     let namespace = args.cluster.namespace.clone();
     let call = Call::Queue(GetQueue { namespace, name: name.to_owned(), limit: Some(args.limit) });
-    let reply = args.cluster.call(call).map_err(|failure| failure.of_new_command("`tenure queue`"))?;
-    let Reply::Queue(queue) = reply else { return Err(unexpected_reply()) };
+    let queue = runtime()?.block_on(async {
+        let (session, patience) = (args.cluster.connect().await?, args.cluster.patience);
+        let reply = session.call(call, patience).await;
+        let reply = reply.map_err(|error| Failure::from(error).of_new_command("`tenure queue`"))?;
+        let Reply::Queue(queue) = reply else { return Err(unexpected_reply()) };
+        if queue.total == 0 && queue.pool.is_none() && Reader::new(&session, patience).may_omit_pools().await
+        {
+            say("waiters for a pool's slots may be missing until the cluster is upgraded to this release");
+        }
+        Ok(queue)
+    })?;
     let contention = LeaseContention {
         queue: Some(Waiters { waiters: queue.waiters.clone(), total: queue.total }),
         pool: queue.pool.clone().map(Pool::from),
@@ -62,7 +71,7 @@ fn show_waiters(args: &Queue, name: &str) -> Result<(), Failure> {
         say(summary(name, pool));
     }
     if format == Format::Table && rows.is_empty() {
-        say(format!("no client waits for {}", quoted(name)));
+        say(format!("found no waiters for {}", quoted(name)));
         return Ok(());
     }
     print(format, &WAITER_TITLES, &rows, &queue)?;

@@ -202,7 +202,7 @@ fn only_stale_reads_work_without_a_quorum() {
     assert!(cluster.done_at(member, &["list", "--stale"]).contains("\th1\t"));
     assert_eq!(cluster.done_at(member, &["count", "--stale"]), "1\n");
     // A read of the queues would wait for a quorum, for half of the patience.
-    let start = std::time::Instant::now();
+    let start = Instant::now();
     for command in [["get", "free"], ["list", "--prefix=a"]] {
         let row =
             cluster.done_at(member, &[&command[..], &["--stale", "--waiters", "--patience=1m"]].concat());
