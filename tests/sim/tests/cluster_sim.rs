@@ -80,6 +80,13 @@ fn far_members_fail_over_in_time() {
 }
 
 #[test]
+fn candidate_does_not_wait_long_for_a_hung_commit() {
+    for seed in 0..5 {
+        assert_eq!(sim::cluster_sim::run_hung_commits(seed, Trace::Off).1, Ok(()));
+    }
+}
+
+#[test]
 fn a_few_seeds_are_clean() {
     for seed in 1_000_000..1_000_003 {
         if let (_, Err(violation)) = run(seed, Trace::Off) {

@@ -245,11 +245,14 @@ pub(super) async fn within<R: AsyncRuntime, T>(
     timeout: Duration,
     statement: DatabaseFuture<T>,
 ) -> Result<T, DatabaseError> {
-    R::timeout(timeout, statement).await.unwrap_or_else(|_| {
-        let message = format!(
-            "the database did not respond within {timeout:?}: check its load, its synchronous standby \
-             and the network"
-        );
-        Err(DatabaseError { kind: DatabaseErrorKind::Connection, message })
-    })
+    R::timeout(timeout, statement).await.unwrap_or_else(|_| Err(timed_out(timeout)))
+}
+
+/// The error of a statement that got no response within `timeout`.
+pub(super) fn timed_out(timeout: Duration) -> DatabaseError {
+    let message = format!(
+        "the database did not respond within {timeout:?}: check its load, its synchronous standby and \
+         the network"
+    );
+    DatabaseError { kind: DatabaseErrorKind::Connection, message }
 }

@@ -16,13 +16,13 @@ use openraft_rt::AsyncRuntime;
 use super::body::{Body, Content};
 use super::context::{Context, within};
 use super::database::{AppendOutcome, Entry, EntryId, FOLLOW_ENTRIES_MAX};
-use super::election::Election;
+use super::election::{ELECTION_TIMEOUT, Election};
 use super::error::StoreError;
 use super::machine::Machine;
 use super::pipeline::HEARTBEAT_INTERVAL;
 use super::snapshots::{self, SnapshotSchedule};
 use super::unsettled::UnsettledBatches;
-use super::{leader, registry};
+use super::{candidate, leader, registry};
 use crate::World;
 use crate::clock::{Mono, duration};
 
@@ -54,8 +54,10 @@ pub(super) struct Follower<W> {
     known_end: Option<EntryId>,
     /// The last entry of the last loaded state; `None` before the first load.
     loaded: Option<EntryId>,
-    /// When a poll last found new entries.
+    /// When a poll last found new entries; `None` if the polls have been interrupted since.
     grown_at: Option<Mono>,
+    /// When a poll last reached the end of the log.
+    polled_at: Mono,
     /// The last entry, if the database has been checked since and is still the one of that entry.
     checked_tip: Option<EntryId>,
 }
@@ -78,6 +80,7 @@ impl<W: World> Follower<W> {
             known_end: None,
             loaded: None,
             grown_at: None,
+            polled_at: context.now(),
             checked_tip: None,
             context,
         }
@@ -178,6 +181,11 @@ impl<W: World> Follower<W> {
         if self.has_live_leader() {
             context.control().checked_at = Some(now);
         }
+        // A pause of this server would look like a slow commit.
+        let poll_gap = now.since(std::mem::replace(&mut self.polled_at, now));
+        if poll_gap > self.election.slowdown.stretch_ttl(ELECTION_TIMEOUT) {
+            self.grown_at = None;
+        }
         if self.known_end.replace(tip.id).is_none_or(|before| before == tip.id) {
             return;
         }
@@ -257,14 +265,7 @@ impl<W: World> Follower<W> {
             return Ok(());
         };
         let (id, bytes) = (append.id(), append.body.len());
-        let (timing, sent) = (&self.context.shared.timing, self.context.now());
-        let timeout = timing.write_timeout(self.context.statement_timeout());
-        let outcome = within::<W::Runtime, _>(timeout, self.context.database.append(append)).await;
-        // After a timeout, this gives the next attempt more time.
-        let took = duration(self.context.now().since(sent));
-        if took >= timeout || outcome == Ok(AppendOutcome::Committed) {
-            timing.record_write(took);
-        }
+        let outcome = candidate::append_first_entry::<W::Runtime>(&self.context, append).await;
         // The server that begins the first term creates the cluster.
         if self.machine.tip.body.is_none() && !matches!(outcome, Ok(AppendOutcome::Rejected)) {
             self.context.shared.state().first_version = W::first_cluster_version();

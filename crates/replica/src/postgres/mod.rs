@@ -16,6 +16,7 @@
 //! | `engine`, `context` | the driver's interface, and the data that it shares with the tasks |
 //! | `follower`, `leader` | the log task in its two roles |
 //! | `election` | decides when to begin a term, and which |
+//! | `candidate` | waits for the commit of a term's first entry |
 //! | `pipeline`, `unsettled` | decide what to append, and what may be acknowledged |
 //! | `patience` | decides how long a leader waits for a commit |
 //! | `machine` | applies entries and snapshots |
@@ -24,6 +25,7 @@
 //! | `wire`, `peers`, `remotes`, `probe` | requests between servers, and the failure detector |
 
 mod body;
+mod candidate;
 mod context;
 mod database;
 mod election;

@@ -92,7 +92,7 @@ pub(super) async fn run(store: Store) {
     ENTRIES_KEPT.set(100);
     let (condition, is_initial, load) = (Condition::pick(store), with_rng(|it| it.one_in(2)), pick_load());
     let is_initial = is_initial && condition.may_be_initial();
-    let cluster = new_cluster(store);
+    let cluster = new_cluster(store, pick_voters(store));
     let _over = ClusterGuard(cluster.clone());
     if is_initial {
         condition.begin(&cluster);
@@ -149,9 +149,13 @@ fn pick_load() -> usize {
     with_rng(|it| it.pick(&[0, 1, 3, 3]))
 }
 
-fn new_cluster(store: Store) -> Cluster {
+fn pick_voters(store: Store) -> u64 {
+    with_rng(|it| it.pick(if store == Store::Raft { &[3, 3, 3, 5] } else { &[1, 2, 3, 3] }))
+}
+
+pub(super) fn new_cluster(store: Store, voters: u64) -> Cluster {
     let parameters = Parameters {
-        voters: with_rng(|it| it.pick(if store == Store::Raft { &[3, 3, 3, 5] } else { &[1, 2, 3, 3] })),
+        voters,
         segment_bytes: 64 * 1_024,
         snapshot_log_bytes: 4_000,
         queue_use: QueueUse::Often,
@@ -269,7 +273,7 @@ async fn inject_faults(cluster: &Cluster) {
 }
 
 /// Waits until `holds`, and reports a violation of `rule` if that takes longer than `limit`.
-async fn expect(rule: &'static str, limit: u64, holds: impl Fn() -> bool) {
+pub(super) async fn expect(rule: &'static str, limit: u64, holds: impl Fn() -> bool) {
     let until = now() + limit;
     while !holds() && now() < until {
         sleep(POLL_INTERVAL).await;
@@ -277,6 +281,6 @@ async fn expect(rule: &'static str, limit: u64, holds: impl Fn() -> bool) {
     require(rule, holds(), || format!("not within {}", Seconds(limit)));
 }
 
-fn require(rule: &'static str, holds: bool, problem: impl FnOnce() -> String) {
+pub(super) fn require(rule: &'static str, holds: bool, problem: impl FnOnce() -> String) {
     checker::record_check(rule, if holds { Ok(()) } else { Err(problem()) });
 }

@@ -16,7 +16,7 @@
 //! * Environment: `executor`, its adapter for openraft in `runtime`, `network` and `disk`.
 //! * Members: `cluster` and `restarts`.
 //! * Load: `clients`, `jobs`, `requests`, `sessions`, `operator`, `membership_operator`, `faults`
-//!   and `catch_up`. `stops`, `outage` and `conditions` are scenarios of their own.
+//!   and `catch_up`. `stops`, `outage`, `conditions` and `hung_commits` are scenarios of their own.
 //! * Checks: `monitor` polls the members, and `checker` evaluates the invariants.
 //!
 //! With the PostgreSQL store, `servers` run the real engine over a simulated `database`.
@@ -33,6 +33,7 @@ mod database_faults;
 mod disk;
 mod executor;
 mod faults;
+mod hung_commits;
 mod jobs;
 mod membership_operator;
 mod monitor;
@@ -176,6 +177,11 @@ pub fn run_postgres_slow(seed: u64, trace: Trace) -> (RunSummary, Result<(), Vio
 /// Runs one seed in which the only fault is a complete partition of three members for 75 s.
 pub fn run_outage(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) {
     on_a_thread(seed, || run_here(seed, trace, outage::END, outage::run()))
+}
+
+/// Runs one seed with the PostgreSQL store, in which servers are paused and commits hang.
+pub fn run_hung_commits(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) {
+    on_a_thread(seed, || run_here(seed, trace, hung_commits::END, hung_commits::run()))
 }
 
 fn on_a_thread<T: Send>(seed: u64, run: impl FnOnce() -> T + Send) -> T {
