@@ -87,6 +87,13 @@ fn candidate_does_not_wait_long_for_a_hung_commit() {
 }
 
 #[test]
+fn refused_handover_does_not_bring_back_a_cancelled_place() {
+    for seed in 0..5 {
+        assert_eq!(sim::cluster_sim::run_early_handover(seed, Trace::Off).1, Ok(()));
+    }
+}
+
+#[test]
 fn a_few_seeds_are_clean() {
     for seed in 1_000_000..1_000_003 {
         if let (_, Err(violation)) = run(seed, Trace::Off) {

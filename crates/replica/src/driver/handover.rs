@@ -7,6 +7,9 @@
 //!
 //! The second rule covers a leadership transfer, and a next leader that was not running or not
 //! reachable at the stop. A lost handover only costs places, so no term waits for one.
+//!
+//! A follower repeats a handover until its leader accepts it, or the places expire. If it kept them
+//! for the next leader instead, that leader would restore places that were used or given up since.
 
 use std::pin::Pin;
 use std::task::{Context, Poll};
@@ -24,7 +27,7 @@ use crate::queue::Place;
 
 /// The timeout of a handover. A member that hangs delays a stop by this much.
 const TIMEOUT: Duration = Duration::from_millis(1_000);
-/// The pause after a lost handover.
+/// The pause after a lost or refused handover.
 const PAUSE: Ttl = Ttl::from_millis(100);
 
 /// The handovers that this member sends.
@@ -32,9 +35,9 @@ const PAUSE: Ttl = Ttl::from_millis(100);
 pub(super) struct Handovers {
     /// The requests in flight, each with the term in which it was sent.
     in_flight: Vec<(u64, ResponseFuture)>,
-    /// The completed requests: the term, and whether the receiver led. `None` without a response.
-    completed: Vec<(u64, Option<bool>)>,
-    /// The last term whose leader has been sent the places, unless that request was lost.
+    /// The completed requests: the term, and whether the receiver accepted the places as the leader.
+    completed: Vec<(u64, bool)>,
+    /// The last term whose leader has been sent the places, unless that request has failed.
     sent_in: Option<u64>,
     /// No handover is sent to the leader before this time.
     not_before: Mono,
@@ -47,7 +50,7 @@ impl Handovers {
             let Poll::Ready(response) = Pin::new(response).poll(cx) else { return true };
             let leads =
                 |bytes: Vec<u8>| matches!(decode_response(&bytes), Ok(PeerResponse::Sync(it)) if it.known);
-            self.completed.push((*term, response.ok().map(leads)));
+            self.completed.push((*term, response.is_ok_and(leads)));
             false
         });
         !self.completed.is_empty()
@@ -57,7 +60,7 @@ impl Handovers {
         self.in_flight.is_empty()
     }
 
-    /// When a lost handover is sent again.
+    /// When a failed handover is sent again.
     pub(super) fn retry_at(&self, now: Mono) -> Option<Mono> {
         Some(self.not_before).filter(|at| now < *at)
     }
@@ -85,7 +88,7 @@ impl<E: Engine> Driver<E> {
         self.send_places(&others, now);
     }
 
-    /// Sends a follower's places to its leader, once in each term.
+    /// Sends a follower's places to its leader, until that leader has accepted them.
     pub(super) fn hand_over_to_leader(&mut self, now: Mono) {
         let completed = std::mem::take(&mut self.handovers.completed);
         let Role::Follower(leader) = self.role else { return };
@@ -94,11 +97,11 @@ impl<E: Engine> Driver<E> {
         }
         let term = self.leadership.term;
         for (_, leads) in completed.into_iter().filter(|(sent_in, _)| *sent_in == term) {
-            match leads {
-                Some(true) => self.shared.state().queue.forget_places(),
-                // The leader is stopping, or is too old for handovers. Keep the places for the next.
-                Some(false) => {}
-                None => (self.handovers.sent_in, self.handovers.not_before) = (None, now.after(PAUSE)),
+            if leads {
+                self.shared.state().queue.forget_places();
+            } else {
+                // A leader also refuses if it has not yet learned that it has won the election.
+                (self.handovers.sent_in, self.handovers.not_before) = (None, now.after(PAUSE));
             }
         }
         let is_due = self.handovers.sent_in != Some(term) && self.handovers.not_before <= now;

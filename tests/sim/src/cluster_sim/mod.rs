@@ -16,7 +16,8 @@
 //! * Environment: `executor`, its adapter for openraft in `runtime`, `network` and `disk`.
 //! * Members: `cluster` and `restarts`.
 //! * Load: `clients`, `jobs`, `requests`, `sessions`, `operator`, `membership_operator`, `faults`
-//!   and `catch_up`. `stops`, `outage`, `conditions` and `hung_commits` are scenarios of their own.
+//!   and `catch_up`. `stops`, `outage`, `conditions`, `hung_commits` and `early_handover` are
+//!   scenarios of their own.
 //! * Checks: `monitor` polls the members, and `checker` evaluates the invariants.
 //!
 //! With the PostgreSQL store, `servers` run the real engine over a simulated `database`.
@@ -31,6 +32,7 @@ mod conditions;
 mod database;
 mod database_faults;
 mod disk;
+mod early_handover;
 mod executor;
 mod faults;
 mod hung_commits;
@@ -182,6 +184,11 @@ pub fn run_outage(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>
 /// Runs one seed with the PostgreSQL store, in which servers are paused and commits hang.
 pub fn run_hung_commits(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) {
     on_a_thread(seed, || run_here(seed, trace, hung_commits::END, hung_commits::run()))
+}
+
+/// Runs one seed with the PostgreSQL store, in which a handover reaches a leader too early.
+pub fn run_early_handover(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) {
+    on_a_thread(seed, || run_here(seed, trace, early_handover::END, early_handover::run()))
 }
 
 fn on_a_thread<T: Send>(seed: u64, run: impl FnOnce() -> T + Send) -> T {
