@@ -81,7 +81,7 @@ stage_lints() {
   (cd clients/python && "$python/bin/mypy")
   (cd tests/released && MYPYPATH=../../clients/python "$python/bin/mypy" --strict .)
   "$python/bin/mypy" --strict --cache-dir target/python/mypy docs/book.py
-  for suite in clients/{go,node} tests/{conformance,examples,install,monitoring,openapi,peers,services}; do
+  for suite in clients/{go,node} tests/{conformance,examples,install,monitoring,openapi,peers,schedule,services}; do
     "$suite/run" lint
   done
   shellcheck --external-sources test tests/{stages,tools}.sh docs/build examples/{shell,recipes}/*.sh tests/guard/* \
@@ -176,6 +176,12 @@ stage_clients() {
 stage_examples() {
   need golang-github-lib-pq-dev npm postgresql procps python3-venv
   tests/examples/run
+}
+
+# Scheduled jobs on three machines, with faked clocks and a real cron daemon.
+stage_schedule() {
+  need faketime iproute2 python3-venv tzdata
+  tests/schedule/run
 }
 
 # Three replicas of a service in each language, through a kill, a revoke, an outage and a restore.

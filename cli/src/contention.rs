@@ -135,6 +135,9 @@ impl Reader<'_> {
     async fn listed_pool(&self, lease: &Lease, stale: bool, is_queue_read: bool) -> Option<Pool> {
         // Only a unit's credential names a holder, and a unit may not list.
         let welcome = self.welcome().await.filter(|welcome| welcome.holder.is_none())?;
+        if is_queue_read && reports_pools(&welcome) {
+            return None;
+        }
         let (namespace, prefix) = (Some(lease.namespace.clone()), Some(format!("{}/", lease.name)));
         let call = Call::List(List { namespace, prefix, stale, limit: Some(LIMIT_MAX), ..List::default() });
         let Reply::Page(page) = self.read(call).await? else { return None };
@@ -144,8 +147,7 @@ impl Reader<'_> {
         };
         let mut held: Vec<_> = page.leases.into_iter().filter_map(held_slot).collect();
         held.sort_by_key(|held| held.slot);
-        let queue = (is_queue_read && reports_pools(&welcome)).then(Waiters::default);
-        (!held.is_empty()).then_some(Pool { slots: None, held, queue })
+        (!held.is_empty()).then_some(Pool { slots: None, held, queue: None })
     }
 
     async fn welcome(&self) -> Option<Welcome> {
