@@ -43,7 +43,7 @@ build_simulations=("${with_planted_bugs[@]}" cargo nextest list "${simulation_te
 
 # Each store and workload, with the number of seeds that two cores run in about 20 s.
 simulated=(ideal:20000 ideal+locks:3000 ideal+stops:1500 raft:30 raft+locks:24 raft+stops:40 postgres:60 postgres+locks:60 postgres+stops:110
-  raft+slow:30 postgres+slow:40)
+  raft+slow:30 postgres+slow:40 ideal+jobs:2500 raft+jobs:10 postgres+jobs:24)
 simulate() { # first seed, multiple of those numbers
   local entry program
   for entry in "${simulated[@]}"; do
