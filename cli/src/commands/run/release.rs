@@ -52,14 +52,23 @@ pub(crate) async fn release_all(
 }
 
 /// Ends a job. If it counts as done, this waits through an outage, unless a signal arrives.
-pub(crate) async fn end_job(args: &Run, job: Job, signals: &mut Signals, report: &mut Report) {
+pub(crate) async fn end_job(
+    args: &Run,
+    job: Job,
+    why: Option<&StopReason>,
+    signals: &mut Signals,
+    report: &mut Report,
+) {
     let (grant, is_occurrence) = (job.grant().clone(), job.key().is_some());
     let end = match report.outcome {
         _ if report.is_success() => JobEnd::SUCCEEDED,
         Outcome::Failed if !report.interrupted => JobEnd::FAILED,
         _ => JobEnd::TERMINATED,
     };
-    let counts = report.is_success() || (args.count_failures && report.outcome != Outcome::NotStarted);
+    // A job that an outage or a revoke has stopped did not fail, so another machine must run it.
+    let is_lost = matches!(why, Some(StopReason::NotExtended | StopReason::Lost(..)));
+    let has_failed = report.outcome != Outcome::NotStarted && !is_lost;
+    let counts = report.is_success() || (args.count_failures && has_failed);
     let end = if counts { end.count_as_done() } else { end }.exit_code(report.command_exit_code);
     let starts_cooldown = counts && !args.at_most_once;
     let receipt = tokio::select! {

@@ -34,6 +34,20 @@ fn job_stays_done_after_an_outage_longer_than_the_ttl() {
 }
 
 #[test]
+fn job_that_an_outage_stops_is_not_counted_as_a_failure() {
+    let mut node = Node::start();
+    let runs = JOBS.map(|job| holder(&node, &format!("--ttl 5s --count-failures {job}")));
+    let guardians = runs.each_ref().map(RunProcess::guardian);
+    node.kill();
+    until("the jobs are stopped", || !guardians.into_iter().any(is_alive));
+    node.start_again();
+    for (run, job) in runs.into_iter().zip(JOBS) {
+        run.ends_as("terminated", 3);
+        start(&node, job, "true").ends_as("succeeded", 0);
+    }
+}
+
+#[test]
 fn signal_ends_the_wait_for_the_cooldown() {
     let mut node = Node::start();
     let run = holder(&node, "--ttl 1m --once-for v1 job");

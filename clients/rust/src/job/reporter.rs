@@ -26,10 +26,10 @@ pub(crate) struct Reporter {
 }
 
 impl Reporter {
-    /// Reports the start of a run. Returns `None` if the member is too old for reports: it could
+    /// Reports the start of a run. Returns `None` if the cluster keeps no reports: an old member could
     /// not parse the frame, and would fail the other calls in flight with it.
     pub(crate) async fn start(welcome: &wire::Welcome, guard: &Guard, key: &str) -> Option<Reporter> {
-        welcome.cluster_version_max.filter(|version| *version >= JOBS_CLUSTER_VERSION)?;
+        welcome.cluster_version.filter(|version| *version >= JOBS_CLUSTER_VERSION)?;
         let (session, grant) = (guard.session.clone(), guard.grant().clone());
         let report = wire::Report {
             namespace: grant.namespace().to_owned(),

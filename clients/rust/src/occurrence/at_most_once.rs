@@ -45,10 +45,7 @@ async fn start_cooldown(marker: &Guard, remember: Duration) -> Result<bool, Erro
     release::with_cooldown(marker, remember).await?;
     let grant = marker.grant();
     let lease = Wait::begin(&marker.session, None).read(grant.namespace(), grant.name()).await;
-    // A busy namespace's history may have dropped the end already.
-    Ok(lease.is_ok_and(|it| {
-        release::shows_cooldown(&it, marker) || (it.cooldown.is_some() && it.last_end.is_none())
-    }))
+    Ok(lease.is_ok_and(|it| release::shows_cooldown(&it, marker)))
 }
 
 /// Whether the refusal of a release proves that no attempt has started the cooldown.

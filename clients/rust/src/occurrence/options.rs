@@ -48,6 +48,9 @@ pub fn marker_name(name: &str, key: &str) -> Result<String, Error> {
              started; give a key, such as a date or a version"
                 .to_owned()
         }
+        Ok(_) if key.starts_with(char::is_whitespace) => {
+            format!("the key {} starts with white space. The job was not started; remove that", Quoted(key))
+        }
         Ok(_) => return Ok(marker),
         Err(error) => {
             let verb = if matches!(error, InvalidName::TooLong { .. }) { "shorten" } else { "change" };
@@ -97,7 +100,7 @@ mod tests {
     fn marker_is_a_valid_name_with_a_key() {
         assert_eq!(marker_name("a", "cafe\u{301}").unwrap(), "a/for/caf\u{e9}");
         assert_eq!(marker_name("a", &"k".repeat(250)).unwrap().len(), 256);
-        for key in ["", " ", "..", "v1\n", &"k".repeat(251)] {
+        for key in ["", " ", " k", "..", "v1\n", &"k".repeat(251)] {
             assert!(matches!(marker_name("a", key), Err(Error::Refused(it)) if it.code == Code::BadName));
         }
     }
