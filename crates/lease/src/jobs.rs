@@ -7,7 +7,7 @@
 //!
 //! * The first reported end of an attempt stays, so reports may repeat or arrive out of order.
 //! * A job keeps its newest [`JOB_ATTEMPTS_MAX`] attempts, and its last success.
-//! * A namespace keeps the [`JOBS_MAX`] jobs that ran last.
+//! * A namespace has at most [`JOBS_MAX`] jobs. A job stays until an operator forgets it.
 
 use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Included, Unbounded};
@@ -117,10 +117,6 @@ impl Job {
         let success = self.last_success().map(|attempt| attempt.token);
         self.attempts.retain(|attempt| Some(attempt.token) >= oldest || Some(attempt.token) == success);
     }
-
-    fn newest_token(&self) -> Option<Token> {
-        self.attempts.first().map(|attempt| attempt.token)
-    }
 }
 
 type NamespaceJobs = BTreeMap<Name, Arc<Job>>;
@@ -163,22 +159,19 @@ impl Jobs {
         })
     }
 
-    pub(crate) fn has_room_for(&self, namespace: &Namespace) -> bool {
-        self.0.len() < NAMESPACES_MAX || self.0.contains_key(namespace)
-    }
-
-    pub(crate) fn count_in(&self, namespace: &Namespace) -> usize {
-        self.0.get(namespace).map_or(0, |jobs| jobs.len())
+    /// Checks that the job exists, or that there is room for it.
+    pub(crate) fn validate_capacity(&self, namespace: &Namespace, name: &str) -> Result<(), Refusal> {
+        let (what, limit) = match self.0.get(namespace) {
+            None if self.0.len() >= NAMESPACES_MAX => (Resource::Namespaces, NAMESPACES_MAX),
+            Some(jobs) if jobs.len() >= JOBS_MAX && !jobs.contains_key(name) => (Resource::Jobs, JOBS_MAX),
+            _ => return Ok(()),
+        };
+        Err(Refusal::Full { what, limit: limit as u64 })
     }
 
     pub(crate) fn add(&mut self, key: Key, attempt: Attempt) {
         let jobs = Arc::make_mut(Arc::make_mut(&mut self.0).entry(key.namespace).or_default());
         Arc::make_mut(jobs.entry(key.name).or_default()).add(attempt);
-        if jobs.len() > JOBS_MAX
-            && let Some(idlest) = jobs.iter().min_by_key(|(_, job)| job.newest_token()).map(|it| it.0.clone())
-        {
-            jobs.remove(&idlest);
-        }
     }
 
     pub(crate) fn forget(&mut self, key: &Key) {
@@ -202,11 +195,7 @@ impl Table {
         let Some(lease) = lease.filter(|lease| self.holder_of(lease, token).is_some()) else {
             return Err(self.unknown_token(token));
         };
-        if self.jobs.has_room_for(&self.spaces.get(lease.space).namespace) {
-            Ok(())
-        } else {
-            Err(Refusal::Full { what: Resource::Namespaces, limit: NAMESPACES_MAX as u64 })
-        }
+        self.jobs.validate_capacity(&self.spaces.get(lease.space).namespace, lease.name())
     }
 
     pub(crate) fn report(&mut self, slot: Slot, token: Token, report: &Report) -> Outcome {

@@ -39,7 +39,7 @@ pub const BATCH_BYTES_SEAL: usize = 64 * 1024;
 pub const SWEEP_MAX: u32 = 1_024;
 /// Ended grants kept in a namespace's history, unless the namespace sets a lower limit.
 pub const HISTORY_MAX: usize = 10_000;
-/// The most jobs whose reports a namespace keeps. One more replaces the job that ran longest ago.
+/// The most jobs whose reports a namespace keeps.
 pub const JOBS_MAX: usize = 10_000;
 /// The most recent attempts that a job keeps, besides its last success.
 pub const JOB_ATTEMPTS_MAX: usize = 32;

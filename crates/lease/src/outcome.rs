@@ -123,7 +123,7 @@ pub enum Refusal {
         /// The longest allowed.
         max: Ttl,
     },
-    /// The limit on leases, pins or namespaces is reached.
+    /// The limit on leases, pins, namespaces or jobs is reached.
     Full {
         /// The exhausted resource.
         what: Resource,
@@ -151,6 +151,8 @@ pub enum Resource {
     Pins,
     /// Namespaces.
     Namespaces,
+    /// Jobs with reports in the namespace.
+    Jobs,
 }
 
 /// The record of a grant that has ended.

@@ -44,17 +44,20 @@ fn last_success_outlasts_any_number_of_failures() {
 }
 
 #[test]
-fn full_namespace_drops_the_job_that_ran_longest_ago() {
+fn full_namespace_refuses_only_new_jobs() {
     let mut table = table();
-    attempt(&mut table, "b-other-namespace", None);
-    for number in (0..JOBS_MAX).chain([0, JOBS_MAX]) {
+    for number in (0..=JOBS_MAX).chain([0]) {
         attempt(&mut table, &format!("a{number}"), None);
     }
-    assert_eq!(
-        ["a0", "a1", "a2", "b-other-namespace"].map(|it| job(&table, it).is_some()),
-        [true, false, true, true]
-    );
-    assert_eq!(table.jobs().iter().count(), JOBS_MAX + 1);
+    let token = attempt(&mut table, "a-late", None);
+    attempt(&mut table, "b-other-namespace", None);
+    let attempts = |name| job(&table, name).map(|job| job.recent().len());
+    assert_eq!(["a0", "a1", "a-late", "b-other-namespace"].map(attempts), [Some(2), Some(1), None, Some(1)]);
+    let report = Command::Report { token, report: job(&table, "a0").unwrap().recent()[0].report.clone() };
+    let full = Refusal::Full { what: Resource::Jobs, limit: JOBS_MAX as u64 };
+    assert_eq!(table.refusal(table.now(), &report), Some(full));
+    apply(&mut table, 0, vec![Command::ForgetJob { key: name("a1") }, report]);
+    assert!(job(&table, "a-late").is_some());
     assert_eq!(thaw(&sections(&table)).unwrap().jobs(), table.jobs());
 }
 

@@ -34,7 +34,7 @@ fn refusals() -> Vec<Refusal> {
         EndReason::Restored,
     ];
     let lost = whys.map(|why| Refusal::Lost { end: Some(end(why)) });
-    let fulls = [Resource::Leases, Resource::Pins, Resource::Namespaces]
+    let fulls = [Resource::Leases, Resource::Pins, Resource::Namespaces, Resource::Jobs]
         .map(|what| Refusal::Full { what, limit: 16 });
     let others = [
         Refusal::Held { holder: holder.clone(), token: token(1), remaining, by_you: true },

@@ -103,6 +103,13 @@ fn search_jobs_and_queues_show_only_own_leases() {
     assert_eq!((names(&tree["rows"]), &tree["matches"]), (vec!["billing", "billing/"], &json!(3)));
     assert_eq!(guarded.get(Some(&one), "/v1/queues").json()["total"], 3);
     assert_eq!(guarded.get(Some(&one), "/v1/jobs?name=payroll").status, 403);
+    let mut report = claimed(&guarded, "prod", "billing/c");
+    release(&guarded, &report);
+    (report["occurrence"], report["started_at_ms"]) = (json!("k"), json!(1));
+    for (instance, status) in [(Value::Null, 400), (json!("8"), 409), (json!("7"), 204)] {
+        report["instance"] = instance;
+        assert_eq!(guarded.post(Some(&one), "/v1/report", &report).status, status);
+    }
     let forget = json!({"namespace": "prod", "name": "billing"});
     assert_eq!(guarded.post(Some(&one), "/v1/jobs/forget", &forget).status, 403);
 }

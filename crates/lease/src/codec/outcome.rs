@@ -143,6 +143,7 @@ impl Writer<'_> {
                     Resource::Leases => 0,
                     Resource::Pins => 1,
                     Resource::Namespaces => 2,
+                    Resource::Jobs => 3,
                 });
                 self.u64(*limit);
             }
@@ -218,6 +219,7 @@ impl Reader<'_> {
                     0 => Resource::Leases,
                     1 => Resource::Pins,
                     2 => Resource::Namespaces,
+                    3 => Resource::Jobs,
                     _ => return self.damaged_before(1),
                 };
                 Refusal::Full { what, limit: self.u64()? }

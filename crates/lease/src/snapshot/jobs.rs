@@ -1,7 +1,7 @@
 //! Encodes and decodes the attempts of jobs. The parent module describes the format.
 
 use crate::codec::{Reader, Writer};
-use crate::{Attempt, DecodeError, Holder, JOBS_MAX, JOBS_SINCE, Key, Name, Namespace, Table};
+use crate::{Attempt, DecodeError, Holder, JOBS_SINCE, Key, Name, Namespace, Table};
 
 /// The minimum size of an encoded attempt.
 const ATTEMPT_BYTES_MIN: usize = 2 * 2 + 8 + 2 + 2 + 8 + 1;
@@ -33,7 +33,7 @@ pub(super) fn decode(
             |table: &Table| Some(table.jobs.get(&key.namespace, key.name.as_str())?.attempts.last()?.token);
         let fits = match oldest(table) {
             Some(newer) => token < newer,
-            None => table.jobs.has_room_for(&key.namespace) && table.jobs.count_in(&key.namespace) < JOBS_MAX,
+            None => table.jobs.validate_capacity(&key.namespace, key.name.as_str()).is_ok(),
         };
         if !fits || token >= table.next_token || last.as_ref() > Some(&key) {
             return reader.damaged();

@@ -231,7 +231,7 @@ impl Service {
             Call::Pin(pin) => self.propose(caller, prepare::pin(pin), responder),
             Call::Unpin(unpin) => self.propose(caller, prepare::unpin(unpin), responder),
             Call::Search(search) => self.find(caller, &search, responder),
-            Call::Report(report) => self.propose(caller, prepare::report(report), responder),
+            Call::Report(report) => self.propose(caller, prepare::report(caller, report), responder),
             Call::Jobs(jobs) => self.jobs(caller, &jobs, responder),
             Call::ForgetJob(forget) => self.propose(caller, prepare::forget_job(forget), responder),
             Call::History(history) => self.history(caller, &history, responder),

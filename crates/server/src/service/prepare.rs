@@ -194,7 +194,13 @@ pub(super) fn unpin(unpin: api::wire::Unpin) -> PrepareResult<Draft> {
     Ok((request, draft))
 }
 
-pub(super) fn report(report: api::wire::Report) -> PrepareResult<Draft> {
+pub(super) fn report(caller: &Caller, report: api::wire::Report) -> PrepareResult<Draft> {
+    // The leader cannot check the holder of an ended grant, so only the instance shows whose it was.
+    if report.instance.is_none() && caller.principal.roots().is_some() {
+        let message =
+            "an app or a unit may report only its own attempts: give the instance that claimed the lease";
+        return Err(Problem::new(Code::BadRequest, message).in_field("instance"));
+    }
     let token = parse::token(report.token)?;
     let command = Command::Report { token, report: parse::report(&report)? };
     let request = LeaseRequest::of(report.namespace, report.name, LeaseAction::Report(token));

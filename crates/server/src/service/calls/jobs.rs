@@ -54,11 +54,13 @@ impl Service {
             responder,
             move |table| {
                 let (version, jobs) = look(table);
-                // Copying thousands of attempts would hold the table's lock for too long.
-                Found::Later(Box::new(move || match version {
+                let is_short = jobs.len() <= 1;
+                let reply = move || match version {
                     JOBS_SINCE.. => Reply::Jobs(page_of(&jobs, limit, attempts)),
                     _ => Reply::Error(version_too_low(JOBS_SINCE, version)),
-                }))
+                };
+                // Copying thousands of attempts would hold the table's lock for too long.
+                if is_short { Found::Now(reply()) } else { Found::Later(Box::new(reply)) }
             },
             |reply, _| CallResult::Reply(reply),
         );

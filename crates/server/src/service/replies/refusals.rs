@@ -104,8 +104,14 @@ pub(in crate::service) fn refused(
                 Resource::Leases => format!("leases in namespace {}", Quoted(&request.namespace)),
                 Resource::Pins => format!("pins on {lease}"),
                 Resource::Namespaces => "namespaces".to_owned(),
+                Resource::Jobs => format!("jobs in namespace {}", Quoted(&request.namespace)),
             };
-            let message = format!("the limit of {limit} {what} is reached: remove some, or raise the limit");
+            let remedy = if matches!(request.action, LeaseAction::Report(_)) {
+                "delete the reports of retired jobs with `tenure jobs NAME --forget`"
+            } else {
+                "remove some, or raise the limit"
+            };
+            let message = format!("the limit of {limit} {what} is reached: {remedy}");
             Problem::new(Code::Full, message)
         }
         Refusal::Version { current } => Problem::new(
