@@ -180,7 +180,8 @@ stage_examples() {
 
 # Scheduled jobs on three machines, with faked clocks and a real cron daemon.
 stage_schedule() {
-  need faketime iproute2 python3-venv tzdata
+  need python3-venv
+  need_as_root faketime iproute2 tzdata
   tests/schedule/run
 }
 

@@ -14,6 +14,7 @@ has_package() {
     fonts-dejavu-core) [ -d /usr/share/fonts/truetype/dejavu ] ;;
     ca-certificates) [ -e /etc/ssl/certs/ca-certificates.crt ] ;;
     debian-archive-keyring) [ -e /usr/share/keyrings/debian-archive-keyring.gpg ] ;;
+    tzdata) [ -e /usr/share/zoneinfo/America/Havana ] ;;
     libc6-dev) [ -e /usr/include/stdio.h ] ;;
     gcc) command -v cc ;;
     binutils) command -v strip ;;
