@@ -85,12 +85,18 @@ class Claimer:
         self._guards.setdefault(lease, []).append(guard)
 
         def forget() -> None:
-            self._guards[lease].remove(guard)
+            self._guards[lease] = [one for one in self._guards[lease] if one._grant is not grant]
             if not self._guards[lease]:
                 del self._guards[lease]
 
         grant.listeners.append(forget)
         return guard
+
+    def substitute(self, guard: Guard) -> None:
+        """Makes `guard` the guard of its grant, which `reuse` returns. Another guard would not know
+        the blocks of this one, and could release the grant inside them."""
+        guards = self._guards[guard.namespace, guard.name]
+        guards[:] = [guard if one._grant is guard._grant else one for one in guards]
 
     async def send(
         self, keys: Sequence[Key], verb: str, body: Fields, ends: int | None, **timing: Any

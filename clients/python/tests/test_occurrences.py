@@ -61,6 +61,19 @@ class Occurrences(SessionTest):
             clock.time_ns.return_value = 1_798_254_920 * SECOND
             await asyncio.to_thread(run)
 
+    async def test_tasks_that_reuse_the_lease_do_not_release_it(self) -> None:
+        both_inside = asyncio.Barrier(2)
+
+        async def step() -> tenure.Guard:
+            async with self.session.hold(self.name, reuse=True) as reused:
+                await both_inside.wait()
+            return reused
+
+        async with self.session.once_for(self.name, "1") as guard:
+            guards = await asyncio.gather(step(), step())
+            self.assertTrue(guard.is_held())
+            self.assertEqual(list(guards), [guard, guard])
+
     async def test_failed_run_counts_only_on_request(self) -> None:
         cases: tuple[tuple[str, type[BaseException], dict[str, Any], bool], ...] = (
             ("1", KeyError, {}, False),
