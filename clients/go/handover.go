@@ -56,7 +56,6 @@ func (l *Lease) handOver() {
 	if l.result = cmp.Or(r.refusal, err); isGone && errors.Is(err, ErrRefused) {
 		l.result = l.lostBy(err)
 	}
-	l.isAcknowledged = r.isAcknowledged
 	close(l.settled)
 	if err != nil && !isGone {
 		c.client.schedule(clock.Now(), func() { c.insist(func() error { return r.try(c.client.cleanup) }) })
@@ -65,17 +64,15 @@ func (l *Lease) handOver() {
 
 // releaser releases one grant. Every repeat keeps the cooldown, unless the cluster has refused it.
 type releaser struct {
-	claimant       *claimant
-	how            handover
-	refusal        error // of the cooldown
-	isAcknowledged bool  // the cluster has answered the release with a success
+	claimant *claimant
+	how      handover
+	refusal  error // of the cooldown
 }
 
 // try makes one call, and a second one without the cooldown if the cluster refuses that.
 func (r *releaser) try(ctx context.Context) error {
 	c := r.claimant
-	a, err := c.send(ctx, c.releaseRequest(r.how.cooldownLeft()))
-	r.isAcknowledged = a != nil
+	_, err := c.send(ctx, c.releaseRequest(r.how.cooldownLeft()))
 	problem := problemOf(err)
 	if !r.how.hasCooldown() || !problem.isRefusal() || problem.isGone() || problem.is("unauthenticated") {
 		return err

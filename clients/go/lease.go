@@ -32,9 +32,6 @@ type Lease struct {
 
 	settled chan struct{} // closed when result is set
 	result  error         // the outcome of the release or transfer
-
-	// isAcknowledged is set with result. It is false if only the refusal of a retry shows the release.
-	isAcknowledged bool
 }
 
 func newLease(ctx context.Context, c *claimant, b belief) *Lease {

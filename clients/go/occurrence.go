@@ -175,7 +175,7 @@ func (r *jobRun) spendMarker(ctx context.Context) error {
 	ctx, cancel := whileHeld(ctx, r.lease)
 	defer cancel()
 	err := r.marker.giveUp(context.Background(), handover{cooldown: r.cooldown, caller: ctx})
-	if err == nil && !r.marker.isAcknowledged {
+	if err == nil {
 		err = r.verifyCooldown(ctx)
 	}
 	if err == nil {
@@ -189,8 +189,8 @@ func (r *jobRun) spendMarker(ctx context.Context) error {
 		"`tenure revoke %s --now`, and call OnceFor with this key: %w", r.key, r.markerName(), err)
 }
 
-// verifyCooldown checks a release whose response was lost. Another program that knows the token may
-// have released the marker first, without a cooldown.
+// verifyCooldown reads the marker, because the response to its release proves no cooldown: a retry
+// also succeeds after an operator's plain release, and a revoke may have named an heir.
 func (r *jobRun) verifyCooldown(ctx context.Context) error {
 	var state State
 	read := request{path: r.client.leasePath(r.marker.Name()), deadline: clock.Now() + r.cooldown, waits: true}

@@ -21,8 +21,6 @@ export interface Success<T> {
   response: T;
   /** When the successful attempt was sent. */
   sentAt: number;
-  /** The response was lost, but the refusal of a retry shows the success. */
-  isInferred?: boolean;
 }
 
 /**
@@ -77,7 +75,7 @@ export class Call {
     const sentAt = Math.min(...this.#unanswered.map((attempt) => attempt.sentAt));
     judgeRetry(command, this.#refusal, now() - sentAt);
     // Only a call that ends a grant gets here. Its response is the token, which `end` has too.
-    return { response: this.#refusal.end as T, sentAt, isInferred: true };
+    return { response: this.#refusal.end as T, sentAt };
   }
 
   async #repeat(signal: AbortSignal): Promise<Attempt | undefined> {

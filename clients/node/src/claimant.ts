@@ -100,11 +100,8 @@ export class Claimant {
     return beliefOf(await this.#send(this.#extendCommand(grant, value), timing, signal));
   }
 
-  /**
-   * Releases a grant, with a cooldown if `cooldownMs` is at least 1. Returns false if only the refusal
-   * of a retry shows the success.
-   */
-  release(grant: GrantId, cooldownMs = 0, signal?: AbortSignal): Promise<boolean> {
+  /** Releases a grant, with a cooldown if `cooldownMs` is at least 1. */
+  release(grant: GrantId, cooldownMs = 0, signal?: AbortSignal): Promise<void> {
     const cooldown = Math.floor(cooldownMs);
     const body = { ...this.#grantFields(grant), cooldown_ms: cooldown > 0 ? cooldown : undefined };
     const { ttlMs } = this.terms;
@@ -217,10 +214,9 @@ export class Claimant {
     command: Command,
     pace: Partial<Request>,
     signal = this.session.cleanup.signal,
-  ): Promise<boolean> {
+  ): Promise<void> {
     try {
-      const timing = { ...pace, deadline: this.session.deadline() };
-      return !(await this.#send(command, timing, signal)).isInferred;
+      await this.#send(command, { ...pace, deadline: this.session.deadline() }, signal);
     } catch (error) {
       if (error !== signal.reason) throw error;
       const cause = this.session.isClosing ? "the client has closed" : "the call was aborted";

@@ -145,7 +145,7 @@ export class JobRun {
     using scope = new Scope(terms.signal, keeper.scope.signal);
     try {
       await marker.giveUp(this.#done(scope.signal));
-      if (!marker.isAcknowledged) await this.#verifyCooldown(scope.signal);
+      await this.#verifyCooldown(scope.signal);
       keeper.scope.signal.throwIfAborted();
     } catch (error) {
       await this.#finish("terminated", 0);
@@ -158,8 +158,8 @@ export class JobRun {
   }
 
   /**
-   * Checks a release whose response was lost. Another program that knows the token may have released
-   * the marker first, without a cooldown.
+   * Reads the marker, because the response to its release proves no cooldown: a retry also succeeds
+   * after an operator's plain release, and a revoke may have named an heir.
    */
   async #verifyCooldown(signal: AbortSignal): Promise<void> {
     const { name, token } = this.marker.grant;

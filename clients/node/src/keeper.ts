@@ -76,11 +76,6 @@ export class Keeper {
     return !this.check() && this.#reason instanceof LeaseLostError ? this.#reason : undefined;
   }
 
-  /** False if only the refusal of a retry shows that the release has succeeded. */
-  get isAcknowledged(): boolean {
-    return this.#releaser?.isAcknowledged ?? false;
-  }
-
   /**
    * Treats a revoke or the loss of `marker` as one of this lease. After that loss, the release waits
    * for `giveUp`, so that the next job does not start early.

@@ -16,8 +16,6 @@ import type { Grant } from "./wire.js";
 export class Releaser {
   /** Why the cluster has refused the cooldown. */
   cooldownError: Error | undefined;
-  /** Whether the cluster has answered the release with a success. */
-  isAcknowledged = false;
 
   /** `cooldown` returns milliseconds, whenever a release is sent. */
   constructor(
@@ -29,7 +27,7 @@ export class Releaser {
   /** If the cluster refuses the cooldown, releases without it, and sets `cooldownError`. */
   async release(signal?: AbortSignal): Promise<void> {
     try {
-      this.isAcknowledged = await this.claimant.release(this.grant, this.cooldown?.(), signal);
+      await this.claimant.release(this.grant, this.cooldown?.(), signal);
     } catch (error) {
       const refusal = refusalOf(error);
       const isFinal = refusal && !isGone(refusal) && refusal.code !== "unauthenticated";

@@ -37,8 +37,6 @@ class Grant:
         self.is_given_up = False
         #: Whether a cooldown of this grant records a job's run, so that its release must arrive.
         self.is_job = False
-        #: Whether only the refusal of a retry shows that the release or transfer has succeeded.
-        self.is_end_inferred = False
         #: Called once, when belief has ended and before any release is sent.
         self.listeners: list[Callable[[], None]] = []
         #: Called when the grant is still held, but is not extended any more.
@@ -158,7 +156,7 @@ class Grant:
         try:
             if after is not None:
                 await asyncio.wait([after])
-            self.is_end_inferred = "is_inferred" in await self._call_end(verb, fields, cooldown_end)
+            await self._call_end(verb, fields, cooldown_end)
             retry = None
         except Refused as no:
             # After a refused transfer or cooldown, the grant still needs a plain release.
@@ -180,7 +178,7 @@ class Grant:
             self._keys.leave(self.key, retry)
         return None
 
-    async def _call_end(self, verb: str, fields: Fields, cooldown_end: int) -> Fields:
+    async def _call_end(self, verb: str, fields: Fields, cooldown_end: int) -> None:
         body, ttl = self.key.body(self.belief.token) | fields, self.ttl
         ends = self.channel.after(DEADLINE_SECONDS)
         with contextlib.ExitStack() as stack:
@@ -192,8 +190,7 @@ class Grant:
                 stack.enter_context(self.channel.links.urging(ttl))
                 if self.is_job:
                     stack.enter_context(self.channel.waiting())
-            response, _ = await self.channel.call(verb, body, ttl=ttl, ends=ends).run()
-        return response
+            await self.channel.call(verb, body, ttl=ttl, ends=ends).run()
 
     async def _keep(self) -> None:
         belief, is_retry = self.belief, False

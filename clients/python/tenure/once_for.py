@@ -14,7 +14,7 @@ import asyncio
 import contextlib
 from dataclasses import replace
 
-from .call import DEADLINE_SECONDS, NEVER
+from .call import NEVER
 from .cancel import CancelScope
 from .channel import Channel
 from .claimer import Claimer
@@ -65,10 +65,11 @@ async def _try_to_start(
                 raise _mixed_with_once(request.name, lease)
             lease._grant.listeners.append(scope.cancel)
             guard = OccurrenceGuard(lease._grant, marker._grant, occurrence)
+            claimer.substitute(guard)
             await guard._report_start()
         if guard is None or guard._ending():
             return None
-        if occurrence.at_most_once and not await _mark_early(guard, occurrence, ends):
+        if occurrence.at_most_once and not await _mark_early(guard, occurrence):
             return None
         is_ready = True
         return guard
@@ -110,12 +111,13 @@ def _mixed_with_once(name: str, problem: Fields) -> Refused:
 
 
 # False if the marker was lost before its release was sent.
-async def _mark_early(guard: OccurrenceGuard, occurrence: Occurrence, ends: int) -> bool:
+async def _mark_early(guard: OccurrenceGuard, occurrence: Occurrence) -> bool:
     channel = guard._channel
     if (release := guard._mark_early()) is None:
         return False
     try:
-        ends = max(ends, channel.after(DEADLINE_SECONDS))
+        # The caller's timeout no longer applies: if this call gives up, the job never runs.
+        ends = channel.after(occurrence.remember_ms / 1_000)
         await guard.run(_confirm_cooldown, channel, guard._marker, release, ends)
     except TenureError as error:
         explained(
@@ -133,10 +135,12 @@ async def _confirm_cooldown(
     await asyncio.wait([release], timeout=channel.until(ends))
     if failure := release.result() if release.done() else Unknown(1, None):
         raise failure
-    if marker.is_end_inferred:
-        # An operator's plain release leaves the same end as an unanswered attempt of ours.
-        body = {"namespace": marker.key.namespace, "name": marker.key.name}
-        lease = Lease((await channel.call("get", body, ends=ends).run())[0])
-        is_ours = lease.last_end is None or lease.last_end.token == marker.belief.token
-        if lease.cooldown is None or not is_ours:
-            raise Unknown(1, None)
+    # The response proves no cooldown: a retry also succeeds after an operator's plain release, and
+    # a revoke may have named an heir.
+    body = {"namespace": marker.key.namespace, "name": marker.key.name}
+    lease = Lease((await channel.call("get", body, ends=ends).run())[0])
+    is_ours = lease.last_end is None or lease.last_end.token == marker.belief.token
+    if lease.cooldown is None or not is_ours:
+        error = Unknown(0, None)
+        error.args = (f"{marker.key.name!r} was released, but does not have this call's cooldown",)
+        raise error

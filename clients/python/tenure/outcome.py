@@ -268,7 +268,7 @@ def refused_repeat(
     if asked is not None:
         # A grant ends once. If it ended as asked, an attempt of ours did it; otherwise none did.
         return (
-            (Verdict.DONE, {"token": end["token"], "is_inferred": True})
+            (Verdict.DONE, {"token": end["token"]})
             if end["why"] == asked
             else (Verdict.REFUSED, problem)
         )

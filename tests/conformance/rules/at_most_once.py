@@ -2,7 +2,7 @@
 
 from fake.cluster import Call, Disconnect, Handler, fail
 from fake.table import Json
-from rig import Rig, rule, until
+from rig import Rig, rule, sleep_after, until
 
 from client import success
 
@@ -40,6 +40,29 @@ async def marker_that_ended_without_a_cooldown_starts_no_job(rig: Rig) -> None:
     # An operator's plain release looks like the client's own, except in a `get`.
     for why in ("released", "expired"):
         await expect_no_start(rig, end_marker_silently(rig, why), rig.cluster.answer)
+
+
+@rule(26, needs="occurrence")
+async def acknowledged_release_without_a_cooldown_starts_no_job(rig: Rig) -> None:
+    # If a revoke has named an heir, the release succeeds and starts no cooldown.
+    async def ignore_the_cooldown(call: Call) -> Json:
+        return rig.cluster.table.apply("release", call.body | {"cooldown_ms": 0})
+
+    await expect_no_start(rig, ignore_the_cooldown)
+
+
+@rule(26, needs="occurrence")
+async def marked_job_starts_although_its_timeout_has_passed(rig: Rig) -> None:
+    async def reject_reads(call: Call) -> Json:
+        rig.cluster.on("get", fail("overloaded", retry_after_ms=500))
+        return await rig.cluster.answer(call)
+
+    rig.cluster.on("release", reject_reads, rig.cluster.answer)
+    response = rig.client.ask("occurrence", key="k", at_most_once=True, timeout_ms=0)
+    # The overload outlasts the usual deadline of a call. No other caller can run the job now.
+    await sleep_after(await rig.call("release"), 6_000)
+    rig.cluster.on("get", rig.cluster.answer)
+    success(await response)
 
 
 @rule(26, needs="occurrence")
