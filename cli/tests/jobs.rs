@@ -1,6 +1,6 @@
 //! `tenure jobs` against a real server. The tests send the reports, so that they choose the times.
 
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::UNIX_EPOCH;
 
 use serde_json::{Value, json};
 use support::Answer;
@@ -13,7 +13,7 @@ const HOUR_MS: u64 = 3_600_000;
 const LEAP_DAY_MS: u64 = 1_709_175_600_000;
 
 fn hours_ago(hours: u64) -> u64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_millis() as u64 - hours * HOUR_MS
+    UNIX_EPOCH.elapsed().unwrap().as_millis() as u64 - hours * HOUR_MS
 }
 
 fn call(node: &Node, path: &str, body: &Value) -> Answer {

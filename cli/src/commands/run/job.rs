@@ -120,14 +120,20 @@ impl JobRequest {
     /// After an occurrence has not succeeded, prints how to repeat it. Running `--once-each` again
     /// after midnight would use up the next day instead.
     pub(crate) fn print_repeat(&self, args: &Run, report: &Report) {
-        let JobRequest::Occurrence { key, marker, .. } = self else { return };
+        let JobRequest::Occurrence { key, marker, unit } = self else { return };
         let exit = report.error.as_ref().map(|failure| failure.exit);
         if report.is_success() || report.outcome == Outcome::Skipped || exit == Some(Exit::Usage) {
             return;
         }
         // Without `=`, a key that starts with a dash would be read as a flag.
         let separator = if key.starts_with('-') { '=' } else { ' ' };
-        say(format!("to repeat this occurrence, use: --once-for{separator}{}", server::shell_quoted(key)));
+        // The default of `--once-for` is shorter than a month, and may exceed the namespace's limit.
+        let remember = unit.filter(|_| args.remember.is_none()).map(TimeUnit::default_remember);
+        let remember = remember.map(|time| format!(" --remember {}", flag_value(time))).unwrap_or_default();
+        say(format!(
+            "to repeat this occurrence, use: --once-for{separator}{}{remember}",
+            server::shell_quoted(key)
+        ));
         let may_count = args.at_most_once && matches!(exit, Some(Exit::Unknown | Exit::Signal(_)));
         let condition = match report.cooldown_ms {
             Some(_) => "it counts as done, so first run",
@@ -140,6 +146,15 @@ impl JobRequest {
         };
         say(format!("{condition}: tenure revoke {} --now{namespace}", server::shell_quoted(marker)));
     }
+}
+
+/// Whole seconds in the largest unit that divides them, such as `10d`.
+fn flag_value(time: Duration) -> String {
+    let seconds = time.as_secs();
+    let units = [(86_400, 'd'), (3_600, 'h'), (60, 'm')];
+    let (length, unit) =
+        units.into_iter().find(|(length, _)| seconds.is_multiple_of(*length)).unwrap_or((1, 's'));
+    format!("{}{unit}", seconds / length)
 }
 
 /// Whether `TZ` names a zone that has no file. The key would silently follow another zone.

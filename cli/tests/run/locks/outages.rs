@@ -68,7 +68,11 @@ fn job_waits_for_the_cluster_unless_its_patience_or_timeout_ends() {
     let runs = [JOBS[0], JOBS[1], "--once-each day daily"].map(|job| start(&node, job, "true"));
     for limit in ["--patience 200ms", "--timeout 200ms", "--timeout 0"] {
         let ended = start(&node, &format!("{limit} --once-each day other"), "true").ends_as("not_started", 3);
-        assert!(ended.stderr.contains("--once-for 2"), "{}", ended.stderr);
+        assert!(
+            ended.stderr.contains("--once-for 2") && ended.stderr.contains(" --remember 10d"),
+            "{}",
+            ended.stderr
+        );
     }
     until("they wait", || runs.iter().all(|run| run.stderr().contains("waiting for the cluster")));
     node.start_again();
