@@ -18,6 +18,7 @@ use crate::counters::Counter;
 use crate::invariants::JobEvent;
 
 /// What a job user asks of its simulation.
+#[allow(clippy::large_enum_variant, reason = "most outputs are inputs, and none is stored")]
 pub(crate) enum Output {
     /// An input for the state machine.
     Input(Input),
