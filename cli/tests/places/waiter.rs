@@ -55,10 +55,11 @@ impl Waiter {
 
     /// Waits until the leader lists this waiter as connected, or no longer does.
     pub(crate) fn until_listed(&self, cluster: &Cluster, is_connected: bool) {
-        let connected = json!({"holder": format!("w{}", self.number), "connected": true});
+        let is_it =
+            |waiter: &Value| waiter["holder"] == format!("w{}", self.number) && waiter["connected"] == true;
         until("the queue shows the waiter's state", || {
             let queue = cluster.get(self.member, "/v1/queue?name=a").json();
-            queue["waiters"].as_array().is_some_and(|waiters| waiters.contains(&connected) == is_connected)
+            queue["waiters"].as_array().is_some_and(|waiters| waiters.iter().any(is_it) == is_connected)
         });
     }
 

@@ -74,7 +74,11 @@ fn counted_failure_starts_the_cooldown() {
 fn slightly_early_run_waits_for_the_end_of_the_cooldown() {
     let node = Node::start();
     json(&node, "claim nightly", 0);
-    json(&node, "release nightly --token 1 --cooldown 2s", 0);
+    json(&node, "release nightly --token 1 --cooldown 5s", 0);
+    // A run cannot tell a very recent release from one that happened during its wait.
+    until("the release has aged", || {
+        json(&node, "get nightly", 0)["last_end"]["ago_ms"].as_u64() > Some(3_000)
+    });
     start(&node, NIGHTLY, "true").ends_as("succeeded", 0);
 }
 
@@ -87,6 +91,7 @@ fn job_longer_than_its_period_times_out_early_waiters_and_skips_later_ones() {
     assert!(ended.stderr.contains("--once-per"), "{}", ended.stderr);
     assert_eq!(finish(first).report()["cooldown_ms"], 100);
     waiting.ends_as("skipped", 0);
+    until("the cooldown has ended", || json(&node, "get job", 0)["cooldown"].is_null());
     start(&node, "--once-per 1h job", "true").ends_as("succeeded", 0);
 }
 
