@@ -81,7 +81,7 @@ def breaks_unstated_rule(case: Case[Any], error: dict[str, Any]) -> bool:
             return exceeds_bytes("name", f"{value}/{body['slots'] - 1}")
         case _, "bad_name" | "too_large", str(field):
             return exceeds_bytes(field, value)
-        case "/v1/leases", "bad_request", "after":
+        case "/v1/leases" | "/v1/jobs" | "/v1/search", "bad_request", "after":
             # A cursor must come from a page.
             return True
         case "/v1/watch", "bad_request", "prefix":
