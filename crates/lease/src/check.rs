@@ -7,6 +7,7 @@
 //! * Every token is unique and below the next token. No end or event is later than the lease clock.
 //! * Everything that can expire is in the deadline index, at or before its deadline.
 //! * The counters match the records.
+//! * The lease of every key is a live grant, and the history of a keyspace has no gap.
 
 use std::collections::BTreeSet;
 
@@ -34,6 +35,7 @@ impl Table {
         }
         self.check_tokens()?;
         self.check_namespaces()?;
+        self.check_keys()?;
         let records = self.slab.iter().count();
         let named: usize = self.spaces.iter().map(|(_, space)| space.names.len()).sum();
         holds!(records == named, "{records} records have {named} names");

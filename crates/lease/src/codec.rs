@@ -1,7 +1,7 @@
 //! The binary encoding of a batch of commands, and the primitives that snapshots share with it.
 //!
-//! All numbers are little-endian. A *text* is a u16 length followed by that many bytes of UTF-8. An
-//! *option* is the byte 0, or the byte 1 followed by the value.
+//! All numbers are little-endian. A *text* is a u16 length followed by that many bytes of UTF-8.
+//! *Bytes* are the same with any content. An *option* is the byte 0, or the byte 1 followed by the value.
 //!
 //! ```text
 //! batch     ┌───────────┬────────┬─────────┬─────────┬─────────┬──────────────────────────┐
@@ -29,6 +29,7 @@
 //!     14  grant next with seq    key, successor, seq u64 (not 0)
 //!     15  report      token u64, report
 //!     16  forget job  key
+//!     17  txn         namespace text, branch
 //!
 //! key        namespace text, name text
 //! successor  holder text, instance u64, ttl u64 ns, confirm u64 ns
@@ -43,11 +44,20 @@
 //! role       u8: 0 unit, 1 app-admin, 2 reader, 3 operator, 4 auditor, 5 backup, 6 app
 //! report     occurrence text, start u64 Unix ms, option (outcome, ran u64 ms, exit code: option u8)
 //! outcome    u8: 0 succeeded, 1 failed, 2 terminated
+//! branch     count u32, count x compare; twice (success, failure): count u32, count x operation
+//! compare    key bytes, end bytes, relation u8 (0 =, 1 >, 2 <, 3 ≠), target u8, and its operand:
+//!            0 version i64, 1 create revision i64, 2 mod revision i64, 3 value bytes, 4 lease i64
+//! operation  u8 = 1: range   key bytes, end bytes, revision i64
+//!            u8 = 2: put     key bytes, value: option bytes,
+//!                            lease u8: 0 none, 1 keep, 2 followed by id i64, token u64
+//!            u8 = 3: delete  key bytes, end bytes
+//!            u8 = 4: branch
 //! ```
 //!
 //! Kinds 10 to 12 need cluster version 3. Kind 14 and change 4 need cluster version 4, role 6
-//! needs 5, and kinds 15 and 16 need 6. A batch that sets the cluster version to N, from 3 on, has
-//! version N - 1. All other batches have version 1. Older programs therefore stop at exactly that batch.
+//! needs 5, kinds 15 and 16 need 6, and kind 17 needs 7. A batch that sets the cluster version to N,
+//! from 3 on, has version N - 1. All other batches have version 1. Older programs therefore stop at
+//! exactly that batch.
 //!
 //! The decoder never panics, and checks every length against the remaining bytes before it
 //! allocates. Its errors name the structure and the byte offset. It rejects:
@@ -55,6 +65,7 @@
 //! * an unknown version, kind or tag
 //! * an option or `when` byte other than 0 and 1
 //! * a text that is too long for its type or is not UTF-8
+//! * a transaction that exceeds a limit, has an empty key, or writes a key twice
 //! * trailing bytes
 //!
 //! A batch has no checksum of its own. The checksum of the enclosing log record detects bit flips
@@ -65,6 +76,7 @@ mod event;
 mod outcome;
 mod parts;
 mod report;
+mod txn;
 
 use crate::{DecodeError, Namespace};
 

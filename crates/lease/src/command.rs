@@ -1,8 +1,10 @@
 //! The table's input: batches of commands.
 
+use crate::keys::Txn;
 use crate::{
-    CLAIM_NAMES_MAX, Credential, CredentialId, Entity, Holder, Instance, JOBS_SINCE, Key, LATE_CLAIMS_SINCE,
-    LOCKS_SINCE, Namespace, NamespaceSettings, Reason, Report, Seq, Time, Token, Ttl, Value,
+    CLAIM_NAMES_MAX, Credential, CredentialId, Entity, Holder, Instance, JOBS_SINCE, KEYS_SINCE, Key,
+    LATE_CLAIMS_SINCE, LOCKS_SINCE, Namespace, NamespaceSettings, Reason, Report, Seq, Time, Token, Ttl,
+    Value,
 };
 
 /// The payload of one log entry, and the input of [`crate::Table::apply`].
@@ -125,6 +127,8 @@ pub enum Command {
         /// The job's key.
         key: Key,
     },
+    /// Compares and changes [keys](crate::keys), atomically.
+    Txn(Txn),
 }
 
 impl Command {
@@ -144,6 +148,7 @@ impl Command {
             | Command::Pin { .. }
             | Command::Unpin { .. }
             | Command::ForgetJob { .. }
+            | Command::Txn(_)
             | Command::Set { .. }
             | Command::Initialize { .. } => None,
         }
@@ -166,6 +171,7 @@ impl Command {
             }
             Command::GrantNext(grant) if grant.seq > Seq(0) => LATE_CLAIMS_SINCE,
             Command::Report { .. } | Command::ForgetJob { .. } => JOBS_SINCE,
+            Command::Txn(_) => KEYS_SINCE,
             _ => 0,
         }
     }

@@ -1,6 +1,7 @@
 //! Events for watches and waits. Each change produces one event with the next revision.
 
-use crate::{End, Entity, Holder, Key, Outcome, Reason, Revision, Token, Value};
+use crate::keys::KeyChange;
+use crate::{End, Entity, Holder, Key, Namespace, Outcome, Reason, Revision, Token, Value};
 
 /// One change of the table. Ordinary extends produce no event.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -108,4 +109,6 @@ pub struct BatchResult {
     /// Keys that were held or in a cooldown before the batch and are free after it. They are listed
     /// once each, in the order in which they became free.
     pub freed: Vec<Key>,
+    /// The changes of [keys](crate::keys), in order, each with the namespace of its keyspace.
+    pub changed_keys: Vec<(Namespace, KeyChange)>,
 }

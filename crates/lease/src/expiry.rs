@@ -5,7 +5,8 @@
 //!
 //! Each batch starts with a *sweep*, which ends at most N such grants and cooldowns in (deadline,
 //! token) order. A cooldown sorts by the token of the preceding grant. Anything that the sweep
-//! leaves ends when a command touches its lease, so no outcome depends on N.
+//! leaves ends when a command touches its lease, so no outcome depends on N. The exception is a
+//! transaction, which sees the [keys](crate::keys) of an overdue grant until that grant ends.
 //!
 //! * An expired grant ends at the time of the batch that ends it, not at its deadline, because
 //!   readers saw it as held until then. Its cooldown starts at the same time.
@@ -17,7 +18,7 @@
 use crate::record::{Expiry, Slot};
 use crate::table::BatchState;
 use crate::tokens::TokenState;
-use crate::{EndReason, EventKind, Holder, Key, Successor, Table, Time, Ttl};
+use crate::{EndReason, EventKind, Holder, Key, Successor, Table, Time, Ttl, planted};
 
 /// How far beyond the lease clock a deadline counts as upcoming. The leader ticks far more often.
 const LOOKAHEAD: Ttl = Ttl::from_millis(2_000);
@@ -92,8 +93,8 @@ impl Table {
         step.maybe_unused = Some(slot);
     }
 
-    /// Ends the live grant of `slot`. In the same step, grants the key to `heir`, or else to the
-    /// successor that a revoke named.
+    /// Ends the live grant of `slot`, and deletes its [keys](crate::keys). In the same step, grants
+    /// the lease to `heir`, or else to the successor that a revoke named.
     pub(crate) fn end(&mut self, slot: Slot, why: EndReason, heir: Option<Successor>, step: &mut BatchState) {
         let (now, next, key) = (self.now, self.next_token, self.key(slot));
         let lease = self.lease(slot);
@@ -108,6 +109,9 @@ impl Table {
         }
         self.tokens.set(end.token, slot, TokenState::InHistory);
         self.spaces.get_mut(space).push_end(slot, end.clone());
+        if !(planted!(KeysOutliveGrant) && end.why == EndReason::Expired) {
+            self.keys.end_grant(&key.namespace, end.token, &mut step.applied.changed_keys);
+        }
         step.maybe_unused = Some(slot);
         // If this batch made the grant, its key was free before the batch or is already in `freed`.
         if end.token < step.first {

@@ -28,6 +28,7 @@
 //! | `rules`, `overtaken` | decide which commands are refused |
 //! | `expiry` | ends grants and cooldowns |
 //! | `record`, `namespace`, `history`, `settings`, `access`, `jobs` | the state |
+//! | [`keys`] | the keys of etcd's API |
 //! | `slab`, `span`, `names`, `tokens`, `deadline`, `ended_claims`, `retention` | storage and indexes |
 //! | `views`, `scan`, `pool`, `non_ascii` | reads |
 //! | `codec`, `snapshot` | binary formats |
@@ -47,6 +48,7 @@ mod event;
 mod expiry;
 mod history;
 mod jobs;
+pub mod keys;
 mod limits;
 mod lineage;
 pub mod mutants;

@@ -149,7 +149,41 @@ pub const RHO_PER_MILLE: u64 = 10;
 /// Records in one table, including those kept only for history. Memory runs out far earlier. The
 /// limit bounds the allocation that a corrupt snapshot can cause.
 pub const SLOTS_MAX: u32 = 1 << 26;
+/// Bytes of one transaction on keys, as encoded in the log.
+pub const TXN_BYTES_MAX: usize = 60 * 1024;
+/// Compares of a transaction, and operations on each of its sides. This is etcd's default.
+pub const TXN_OPERATIONS_MAX: usize = 128;
+/// Levels of nested transactions, including the outermost.
+pub const TXN_DEPTH_MAX: usize = 4;
+/// Longest key of etcd's API, in bytes.
+pub const KEY_BYTES_MAX: usize = 1024;
+/// Keys that one transaction visits. It bounds the time under the table's lock.
+pub const KEY_VISITS_MAX: usize = 250_000;
+/// Bytes of the keys and values in one response.
+pub const KEY_RESPONSE_BYTES_MAX: usize = 64 * 1024 * 1024;
+/// Keys in one keyspace.
+pub const KEYSPACE_KEYS_MAX: usize = 100_000;
+/// Bytes of the keys and values in one keyspace.
+pub const KEYSPACE_BYTES_MAX: usize = 32 * 1024 * 1024;
+/// Changes in the history of one keyspace. Its newest revision is always kept.
+pub const KEY_HISTORY_MAX: usize = 131_072;
+/// Bytes of the old and new keys and values in the history of one keyspace.
+pub const KEY_HISTORY_BYTES_MAX: usize = 32 * 1024 * 1024;
+/// Namespaces with a keyspace.
+pub const KEYSPACES_MAX: usize = 64;
+/// Watches of key ranges at one member. Each is checked in every batch that changes its keyspace.
+pub const RANGE_WATCHES_MAX: usize = 10_000;
+/// Epochs count seconds, so this allows for 4 million revisions a second. With an epoch of 31 bits, a
+/// revision still fits into the 53 bits of a JSON number.
+pub(crate) const REVISION_BITS_PER_EPOCH: u32 = 22;
 
+const _: () = assert!(TXN_BYTES_MAX < BATCH_BYTES_SEAL, "a batch must stay below twice the sealing size");
+const _: () = assert!(TXN_BYTES_MAX <= u16::MAX as usize, "lengths are stored in 16 bits");
+const _: () = assert!(KEY_HISTORY_MAX > KEYSPACE_KEYS_MAX, "the history must hold the expiry of every key");
+const _: () = assert!(
+    KEY_VISITS_MAX >= KEYSPACE_KEYS_MAX + KEY_HISTORY_MAX,
+    "a full keyspace must be readable at its oldest revision"
+);
 const _: () = assert!(TTL_MIN_DEFAULT.as_nanos() <= TTL_DEFAULT.as_nanos());
 const _: () = assert!(DEADLINE_DEFAULT.as_nanos() <= DEADLINE_MAX.as_nanos());
 const _: () = assert!(WAIT_DEFAULT.as_nanos() <= WAIT_MAX.as_nanos());

@@ -231,6 +231,20 @@ bugs! {
     /// A disconnected writer that holds the lock on the next index is not terminated.
     WriterNotUnblocked = "blocking writer not terminated" in 40,
     ;
+
+    /// The bugs of etcd's keys.
+    KEYS:
+    /// The keys of an expired grant stay.
+    KeysOutliveGrant = "keys outlive their grant" in 40,
+    /// The response to a write has the keyspace's newest revision instead of its own.
+    HeaderOfBatch = "write answered with a later revision" in 40,
+    /// A member reports a lease as gone although it may only be behind.
+    LeaseGoneWithoutBarrier = "lease reported as gone without a barrier" in 40,
+    /// A keyspace that is read from a snapshot has no history.
+    HistoryNotInSnapshot = "history of keys missing from a snapshot" in 40,
+    /// A restore ends a grant that has keys, and so frees its lock.
+    RestoreFreesLock = "restore frees a lock" in 40,
+    ;
 }
 
 /// Enables `bug` in this process, and disables the previous one.

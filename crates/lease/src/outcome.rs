@@ -1,5 +1,6 @@
 //! The table's output: one outcome for each request.
 
+use crate::keys::KeyError;
 use crate::{Holder, Instance, Name, Reason, Seq, Time, Token, Ttl};
 
 /// The result of one request.
@@ -29,6 +30,11 @@ pub enum Outcome {
     Set {
         /// Their new version.
         version: u64,
+    },
+    /// A transaction changed keys.
+    Written {
+        /// The revision of its changes.
+        revision: i64,
     },
     /// The command was refused. All members reach the same decision.
     Refused(Refusal),
@@ -140,6 +146,13 @@ pub enum Refusal {
         /// A message that names the setting, its value and the bound.
         String,
     ),
+    /// The operations that a transaction chose change nothing, so it needs no log entry.
+    Unchanged {
+        /// The revision of the keyspace that it saw.
+        revision: i64,
+    },
+    /// A transaction cannot run.
+    Keys(KeyError),
 }
 
 /// A resource that has reached its limit.

@@ -9,19 +9,25 @@
 //!   longest that a belief can last.
 //!
 //! Keys that are missing from the table are not protected.
+//!
+//! The revisions of [keyspaces](crate::keys) also continue in the new epoch.
 
-use crate::record::{Lease, Slot};
+use crate::record::{Lease, Revocation, Slot};
 use crate::table::BatchState;
-use crate::{BatchResult, EndReason, Revision, Table, Time, Token};
+use crate::{
+    BatchResult, EndReason, KEYS_SINCE, REVISION_BITS_PER_EPOCH, Reason, Revision, RevokeWhen, Table, Time,
+    Token, planted,
+};
 
-/// Terms count seconds, so this allows for 4 million events a second. With a term of 31 bits, a
-/// revision still fits into the 53 bits of a JSON number.
-const REVISION_BITS_PER_TERM: u32 = 22;
+/// The reason with which a restore revokes a grant that has keys.
+const RESTORED: &str = "restored from a backup";
 
 /// The kind of recovery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Recovery {
     /// From a backup: every grant ends as `restored`, and its key is unclaimable for its whole ttl.
+    /// A grant that has [keys](crate::keys) is renewed and revoked instead, because only its keys keep
+    /// other clients of etcd from the lock.
     Restore,
     /// From a cluster's last member: every grant stays valid for at least its ttl from now.
     SoleSurvivor,
@@ -43,6 +49,9 @@ impl Table {
         for slot in self.slots_where(|lease| lease.grant.is_some()) {
             match how {
                 Recovery::SoleSurvivor => self.renew_grant(slot),
+                Recovery::Restore if self.has_keys(slot) && !planted!(RestoreFreesLock) => {
+                    self.revoke_restored(slot, &mut step);
+                }
                 Recovery::Restore | Recovery::DiscardGrants => self.end_restored(slot, how, &mut step),
             }
         }
@@ -53,6 +62,9 @@ impl Table {
         }
         let next = (u64::from(self.next_token.epoch()) + 1).max(u64::from(epoch)).min(u64::from(u32::MAX));
         self.next_token = self.next_token.max(Token::from_u64(next << 32 | 1));
+        if self.settings.cluster_version >= KEYS_SINCE {
+            self.keys.raise_floor(self.next_token.epoch());
+        }
         self.finish(step)
     }
 
@@ -65,9 +77,9 @@ impl Table {
     pub fn begin_term(&mut self, term: u32, lost: bool) {
         if lost {
             self.recover(term, Recovery::SoleSurvivor);
-            self.revision = self.revision.max(Revision(u64::from(term) << REVISION_BITS_PER_TERM));
+            self.revision = self.revision.max(Revision(u64::from(term) << REVISION_BITS_PER_EPOCH));
         }
-        crate::planted!(TokensNotRaised => return);
+        planted!(TokensNotRaised => return);
         self.next_token = self.next_token.max(Token::from_u64(u64::from(term) << 32 | 1));
     }
 
@@ -91,6 +103,15 @@ impl Table {
         if let Some(slot) = step.maybe_unused.take() {
             self.collect_garbage(slot);
         }
+    }
+
+    /// Lets the grant end after its whole ttl, without a successor.
+    fn revoke_restored(&mut self, slot: Slot, step: &mut BatchState) {
+        let Some(token) = self.lease(slot).grant.as_ref().map(|grant| grant.token) else { return };
+        self.renew_grant(slot);
+        self.edit(slot, |lease| lease.forget_revoke());
+        let by = Revocation { why: Reason::unchecked(RESTORED), heir: None };
+        self.revoke(slot, token, by, RevokeWhen::AtDeadline, step);
     }
 
     fn free_unclaimable(&mut self, slot: Slot, step: &mut BatchState) {

@@ -89,6 +89,7 @@ impl Table {
                 self.validate_capacity(&claim.key, lease)
             }
             Command::ClaimAll(all) => self.validate_claim_all(now, all),
+            Command::Txn(txn) => self.validate_txn(now, txn),
             Command::GrantNext(grant_next) => {
                 self.validate_grant_next(now, lease, &grant_next.key, &grant_next.to)
             }

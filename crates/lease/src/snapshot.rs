@@ -21,6 +21,13 @@
 //!     3  namespaces  count u32, count x text: those with records, sorted, numbered from 0
 //!     4* leases      count u32, count x lease, sorted by slot
 //!     5* ends        count u32, count x history item, by namespace, oldest first
+//!     9  keys        floor i64, number of keyspaces u32. Present from cluster version 7 on, and
+//!                    followed by sections 10 to 12 for each keyspace, sorted by namespace
+//!    10  keyspace    namespace text, revision i64, first revision of the history i64,
+//!                    number of entries u32, number of changes u32
+//!    11* entries     count u32, count x (key bytes, entry), sorted by key
+//!    12* changes     count u32, count x (key bytes, revision i64, the entry before: option entry),
+//!                    newest first
 //!     6  tail        number of leases u64, number of history items u64
 //!
 //! lease     ┌──────────┬───────────────┬───────────┬──────────┬──────────────────────────────┐
@@ -40,9 +47,11 @@
 //! why           u8: 0 expired, 1 unconfirmed, 2 released, 3 transferred,
 //!               4 revoked (followed by a text), 5 restored
 //! history item  namespace u32, slot u32, u8: 1 = that slot's last end, 0 = an end follows
+//! entry         value bytes, create revision i64, mod revision i64, version i64,
+//!               lease: option (id i64, token u64)
 //! ```
 //!
-//! Texts, options, successors, limits, credentials and reports use the batch [codec](crate::codec).
+//! Texts, bytes, options, successors, limits, credentials and reports use the batch [codec](crate::codec).
 //! A table without credentials has no section 7, so versions that predate credentials can read it.
 //! The settings section has version N - 1 at cluster version N, from 3 on, so that older
 //! programs refuse the snapshot. In all other cases, a section has version 1.
@@ -56,12 +65,14 @@
 
 mod decode;
 mod jobs;
+mod keys;
 mod record;
 
 use std::sync::Arc;
 
 use crate::codec::Writer;
 use crate::history::History;
+use crate::keys::Keys;
 use crate::record::{Lease, NamespaceId};
 use crate::slab::{Page, walk};
 use crate::versions::format_for;
@@ -76,6 +87,10 @@ const ENDS: u8 = 5;
 const TAIL: u8 = 6;
 const CREDENTIALS: u8 = 7;
 const JOBS: u8 = 8;
+const KEYS: u8 = 9;
+const KEYSPACE: u8 = 10;
+const KEY_ENTRIES: u8 = 11;
+const KEY_CHANGES: u8 = 12;
 
 /// A section is closed once it reaches this many bytes.
 const SECTION_BYTES: usize = 248 * 1024;
@@ -88,6 +103,7 @@ pub struct FrozenTable {
     next_token: Token,
     settings: Settings,
     jobs: Jobs,
+    keys: Keys,
     pages: Vec<Arc<Page>>,
     /// The number of records in `pages`.
     records: u64,
@@ -111,6 +127,7 @@ impl Table {
             next_token: self.next_token,
             settings: self.settings.clone(),
             jobs: self.jobs.clone(),
+            keys: self.keys.clone(),
             pages: self.slab.share(),
             records: used().map(|(_, space)| space.names.len() as u64).sum(),
             spaces: used().map(|(_, space)| (space.namespace.clone(), space.history.clone())).collect(),
@@ -141,7 +158,11 @@ impl FrozenTable {
         let ends = self.spaces.iter().enumerate();
         let ends = ends.flat_map(|(rank, (_, history))| history.iter().map(move |item| (rank as u32, item)));
         let ends = packed(ENDS, ends, |writer, (rank, item)| writer.item(rank, item, self.lease(item.slot)));
-        first.chain(leases).chain(ends).chain(std::iter::once_with(|| self.tail()))
+        first
+            .chain(leases)
+            .chain(ends)
+            .chain(keys::sections(&self.keys))
+            .chain(std::iter::once_with(|| self.tail()))
     }
 
     fn rank(&self, space: NamespaceId) -> u32 {
@@ -211,6 +232,16 @@ fn packed<T>(
     things: impl Iterator<Item = T>,
     write: impl Fn(&mut Writer<'_>, T),
 ) -> impl Iterator<Item = Vec<u8>> {
+    packed_within(SECTION_BYTES, tag, things, write)
+}
+
+/// Like [`packed`], but closes a section once it reaches `bytes`.
+fn packed_within<T>(
+    bytes: usize,
+    tag: u8,
+    things: impl Iterator<Item = T>,
+    write: impl Fn(&mut Writer<'_>, T),
+) -> impl Iterator<Item = Vec<u8>> {
     let mut things = things.peekable();
     std::iter::from_fn(move || {
         things.peek()?;
@@ -218,7 +249,7 @@ fn packed<T>(
             let head = writer.0.len();
             writer.u32(0);
             let mut count = 0u32;
-            while let Some(thing) = things.next_if(|_| writer.0.len() < SECTION_BYTES) {
+            while let Some(thing) = things.next_if(|_| writer.0.len() < bytes) {
                 write(writer, thing);
                 count += 1;
             }

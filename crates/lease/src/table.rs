@@ -33,6 +33,7 @@ use std::hint::black_box;
 
 use crate::deadline::Deadlines;
 use crate::error::broken;
+use crate::keys::Keys;
 use crate::namespace::Namespaces;
 use crate::non_ascii::Journal;
 use crate::record::{Lease, Revocation, Slot, StartTime};
@@ -74,6 +75,8 @@ pub struct Table {
     pub(crate) non_ascii: Journal,
     /// The reports of jobs.
     pub(crate) jobs: Jobs,
+    /// The keys of etcd's API. Each key's lease is a live grant in its namespace.
+    pub(crate) keys: Keys,
 }
 
 /// The state of a batch while it is applied.
@@ -165,8 +168,10 @@ impl Table {
         if let Err(refusal) = self.settings.require(request.command.since()) {
             return Outcome::Refused(refusal);
         }
-        if let Command::ClaimAll(all) = &request.command {
-            return self.apply_claim_all(all, step);
+        match &request.command {
+            Command::ClaimAll(all) => return self.apply_claim_all(all, step),
+            Command::Txn(txn) => return self.apply_txn(txn, step),
+            _ => {}
         }
         let slot = self.locate(&request.command);
         if let Some(slot) = slot {
@@ -187,7 +192,7 @@ impl Table {
     fn execute(&mut self, slot: Option<Slot>, command: &Command, step: &mut BatchState) -> Outcome {
         match command {
             Command::Claim(claim) => Outcome::Granted(self.claim(slot, claim, step)),
-            Command::ClaimAll(_) => broken("a claim of several names has no single record"),
+            Command::ClaimAll(_) | Command::Txn(_) => broken("this command has no single record"),
             Command::GrantNext(grant_next) => self.grant_next(slot, grant_next, step),
             Command::Extend { ttl, .. } => Outcome::Extended(self.extend(existing(slot), *ttl, step)),
             Command::ExtendWithValue { token, ttl, value } => {
@@ -217,6 +222,7 @@ impl Table {
             Command::Set { version, changes } => self.set(*version, changes, step),
             Command::Initialize { cluster_version } => {
                 self.settings.cluster_version = self.settings.cluster_version.max(*cluster_version);
+                self.enable_keys();
                 Outcome::Done
             }
         }
@@ -323,7 +329,7 @@ impl Table {
         Outcome::Granted(granted(self.lease(slot), to.ttl))
     }
 
-    fn revoke(
+    pub(crate) fn revoke(
         &mut self,
         slot: Slot,
         token: Token,
@@ -391,6 +397,7 @@ impl Table {
             broken("a validated settings change failed")
         };
         self.settings = next;
+        self.enable_keys();
         for namespace in changes.iter().filter_map(Change::namespace) {
             let settings = self.settings.of(namespace);
             let id = self.spaces.get_or_create(namespace, settings);

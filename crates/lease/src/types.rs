@@ -227,6 +227,13 @@ impl Holder {
     }
 }
 
+impl Reason {
+    /// Wraps a reason of our own.
+    pub(crate) fn unchecked(text: &'static str) -> Reason {
+        Reason(text.into())
+    }
+}
+
 fn check_length(text: &str, limit: usize) -> Result<(), InvalidName> {
     if text.len() > limit { Err(InvalidName::TooLong { bytes: text.len(), limit }) } else { Ok(()) }
 }

@@ -18,8 +18,10 @@ pub const APP_ROLE_SINCE: u32 = 5;
 /// The first `cluster_version` that keeps the reports of jobs, and in which [`End::remained`](crate::End)
 /// does not count a confirmation as an extend.
 pub const JOBS_SINCE: u32 = 6;
+/// The first `cluster_version` that supports [keys](crate::keys).
+pub const KEYS_SINCE: u32 = 7;
 /// The newest `cluster_version` that this program supports.
-pub const CLUSTER_VERSION_KNOWN: u32 = JOBS_SINCE;
+pub const CLUSTER_VERSION_KNOWN: u32 = KEYS_SINCE;
 
 /// The format version of a batch or snapshot section that sets `cluster_version`.
 ///
@@ -27,6 +29,7 @@ pub const CLUSTER_VERSION_KNOWN: u32 = JOBS_SINCE;
 /// The higher format version makes them stop instead.
 pub(crate) const fn format_for(cluster_version: u32) -> u8 {
     match cluster_version {
+        KEYS_SINCE.. => 6,
         JOBS_SINCE.. => 5,
         APP_ROLE_SINCE.. => 4,
         LATE_CLAIMS_SINCE.. => 3,

@@ -62,6 +62,7 @@ impl Inbox {
         self.proposals[first..].iter().any(|pending| match pending.request.command {
             Command::Extend { .. } => self.proposals.len() >= self.wake_thresholds.extend,
             Command::Claim(_) => self.proposals.len() >= self.wake_thresholds.claim,
+            Command::Txn(ref txn) if txn.puts() => self.proposals.len() >= self.wake_thresholds.claim,
             _ => true,
         })
     }

@@ -35,6 +35,8 @@ pub mod engine;
 mod events;
 mod handle;
 mod inbox;
+mod key_calls;
+mod key_watches;
 pub mod log;
 mod member;
 mod membership;
@@ -68,6 +70,7 @@ mod world;
 pub use clock::{Clock, Mono};
 pub use events::{EventPage, LedgerPage, Wake, WatchError, WatchTarget, Window};
 pub use handle::Handle;
+pub use key_watches::{KeyPage, KeyWatchError};
 pub use member::{Member, start};
 pub use membership::bootstrap::WriteMark;
 pub use membership::members::{

@@ -25,6 +25,7 @@ use crate::clock::Clock;
 use crate::commit_demand::CommitDemand;
 use crate::events::{Events, Window};
 use crate::inbox::{Inbox, Stage};
+use crate::key_watches::KeyWatches;
 use crate::log::LogId;
 use crate::membership::bootstrap::BootstrapStage;
 use crate::membership::roster::Roster;
@@ -80,6 +81,7 @@ impl Shared {
             waits: Waits::default(),
             queue: Queue::default(),
             events: Events::new(window),
+            key_watches: KeyWatches::default(),
             applied: None,
             roster: Roster::default(),
             removed: BTreeSet::new(),
@@ -160,14 +162,17 @@ impl Shared {
     }
 
     /// Changes the state without events, as a snapshot does. Then checks every wait, because any
-    /// lease may have been freed, and ends every watch as `compacted`.
+    /// lease may have been freed, and ends every watch of leases as `compacted`.
     pub(crate) fn replace_state<T>(&self, replace: impl FnOnce(&mut State) -> T) -> T {
         let mut state = self.state();
+        let State { table, key_watches, .. } = &mut *state;
+        let mut watches = key_watches.rouse_all(table);
         let result = replace(&mut state);
         let reading = state.reading();
-        let State { table, waits, events, .. } = &mut *state;
+        let State { table, waits, events, key_watches, .. } = &mut *state;
+        key_watches.notify_arrivals(table);
         let due = waits.recheck(reading.revision, |key| table.is_free(key));
-        let watches = events.restart(reading.revision);
+        watches.extend(events.restart(reading.revision));
         drop(state);
         notify_free(due, reading);
         watches.iter().for_each(|wake| wake());

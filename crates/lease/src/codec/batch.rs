@@ -30,6 +30,7 @@ const INITIALIZE: u8 = 13;
 const GRANT_NEXT_WITH_SEQ: u8 = 14;
 const REPORT: u8 = 15;
 const FORGET_JOB: u8 = 16;
+const TXN: u8 = 17;
 
 const CLUSTER_VERSION: u8 = 1;
 const NAMESPACE: u8 = 2;
@@ -157,6 +158,7 @@ impl Writer<'_> {
                 self.report(report);
             }
             Command::ForgetJob { key } => self.key(key),
+            Command::Txn(txn) => self.txn(txn),
         }
     }
 
@@ -212,6 +214,7 @@ fn kind_of(command: &Command) -> u8 {
         Command::Initialize { .. } => INITIALIZE,
         Command::Report { .. } => REPORT,
         Command::ForgetJob { .. } => FORGET_JOB,
+        Command::Txn(_) => TXN,
     }
 }
 
@@ -219,7 +222,7 @@ impl Reader<'_> {
     fn request(&mut self) -> Result<Request, DecodeError> {
         let kind = self.u8()?;
         // Check the kind now, so that the error points at the first invalid byte.
-        if !(CLAIM..=FORGET_JOB).contains(&kind) {
+        if !(CLAIM..=TXN).contains(&kind) {
             return self.damaged_before(1);
         }
         let not_after = self.option(Reader::time)?;
@@ -262,6 +265,7 @@ impl Reader<'_> {
             INITIALIZE => Command::Initialize { cluster_version: self.u32()? },
             REPORT => Command::Report { token: self.token()?, report: self.report()? },
             FORGET_JOB => Command::ForgetJob { key: self.key()? },
+            TXN => Command::Txn(self.txn()?),
             _ => return self.damaged(),
         })
     }

@@ -5,6 +5,7 @@
 //!      3  released   token u64                4  ending     token u64, deadline u64 ns
 //!      5  done                                6  set        version u64
 //!      7  refused    refusal                  8  granted all  count u32, count x grant
+//!      9  written    revision i64
 //!
 //! grant     token u64, ttl u64 ns, deadline u64 ns, confirmed u8
 //! refusal   1  held         holder text, token u64, remaining u64 ns, by you u8
@@ -17,9 +18,11 @@
 //!          12  settings     text                  13  done         remaining u64 ns, end
 //!          14  one of       name text, any other refusal
 //!          15  cluster version  needed u32, current u32
+//!          16  unchanged    revision i64           17  keys         error u8
 //! ```
 
 use super::{Reader, Writer};
+use crate::keys::KeyError;
 use crate::{DecodeError, GrantInfo, Holder, Name, Outcome, Refusal, Resource, Token};
 
 /// The text of a settings refusal is truncated to this many bytes.
@@ -60,6 +63,10 @@ impl Outcome {
                 to.u8(7);
                 to.refusal(refusal);
             }
+            Outcome::Written { revision } => {
+                to.u8(9);
+                to.i64(*revision);
+            }
             Outcome::GrantedAll(grants) => {
                 to.u8(8);
                 to.u32(grants.len() as u32);
@@ -86,6 +93,7 @@ impl Outcome {
                 let count = from.count(GRANT_BYTES)?;
                 Outcome::GrantedAll((0..count).map(|_| from.granted()).collect::<Result<_, _>>()?)
             }
+            9 => Outcome::Written { revision: from.i64()? },
             _ => return from.damaged_before(1),
         };
         from.end()?;
@@ -165,6 +173,14 @@ impl Writer<'_> {
                 self.text(name.as_str());
                 self.refusal(refusal);
             }
+            Refusal::Unchanged { revision } => {
+                self.u8(16);
+                self.i64(*revision);
+            }
+            Refusal::Keys(error) => {
+                self.u8(17);
+                self.u8(*error as u8);
+            }
             Refusal::ClusterVersion { needed, current } => {
                 self.u8(15);
                 self.u32(*needed);
@@ -231,6 +247,11 @@ impl Reader<'_> {
             }
             13 => Refusal::Done { remaining: self.ttl()?, end: Box::new(self.ended()?) },
             15 => Refusal::ClusterVersion { needed: self.u32()?, current: self.u32()? },
+            16 => Refusal::Unchanged { revision: self.i64()? },
+            17 => match KeyError::KNOWN.get(usize::from(self.u8()?)) {
+                Some(error) => Refusal::Keys(*error),
+                None => return self.damaged_before(1),
+            },
             _ => return self.damaged_before(1),
         })
     }

@@ -5,8 +5,12 @@ use std::sync::Arc;
 use crate::codec::Reader;
 use crate::names::Names;
 use crate::record::{Lease, NamespaceId, Slot};
+use crate::snapshot::keys::KeysDecoder;
 use crate::snapshot::record::{ITEM_BYTES_MIN, LEASE_BYTES_MIN};
-use crate::snapshot::{CREDENTIALS, ENDS, HEAD, JOBS, LEASES, NAMESPACES, SETTINGS, TAIL, VERSION, jobs};
+use crate::snapshot::{
+    CREDENTIALS, ENDS, HEAD, JOBS, KEY_CHANGES, KEY_ENTRIES, KEYS, KEYSPACE, LEASES, NAMESPACES, SETTINGS,
+    TAIL, VERSION, jobs,
+};
 use crate::tokens::TokenState;
 use crate::versions::format_for;
 use crate::{
@@ -28,6 +32,7 @@ struct Decoder {
     spaces: Vec<(NamespaceId, Vec<Slot>)>,
     /// The key of the attempt read last.
     last_job: Option<Key>,
+    keys: KeysDecoder,
     next_slot: Slot,
     leases: u64,
     ends: u64,
@@ -45,6 +50,7 @@ impl Table {
         }
         crate::planted!(TokensNotRestored => decoder.table.next_token = Token::from_u64(1));
         crate::planted!(ClockNotRestored => decoder.table.now = Time::ZERO);
+        crate::planted!(HistoryNotInSnapshot => decoder.table.keys.forget_histories());
         match decoder.tag {
             TAIL => Ok(decoder.table),
             _ => Err(DecodeError::damaged("a snapshot that has no tail section", 0)),
@@ -65,7 +71,7 @@ impl Decoder {
             return reader.damaged_before(4);
         }
         // All leases have been read, so their names can be indexed.
-        if matches!(self.tag, NAMESPACES | LEASES) && matches!(tag, ENDS | TAIL) {
+        if matches!(self.tag, NAMESPACES | LEASES) && matches!(tag, ENDS | KEYS | TAIL) {
             self.index_names(&reader)?;
         }
         match tag {
@@ -76,6 +82,10 @@ impl Decoder {
             NAMESPACES => self.namespaces(&mut reader)?,
             LEASES => self.leases(&mut reader)?,
             ENDS => self.ends(&mut reader)?,
+            KEYS => self.keys.head(&mut reader)?,
+            KEYSPACE => self.keys.keyspace(&mut reader)?,
+            KEY_ENTRIES => self.keys.entries(&mut reader)?,
+            KEY_CHANGES => self.keys.changes(&mut reader)?,
             _ => self.tail(&mut reader)?,
         }
         self.tag = tag;
@@ -251,7 +261,12 @@ impl Decoder {
         if (reader.u64()?, reader.u64()?) != (self.leases, self.ends) {
             return reader.damaged_before(16);
         }
+        let Some(keys) = std::mem::take(&mut self.keys).finish() else { return reader.damaged_before(16) };
+        self.table.keys = keys;
         let table = &self.table;
+        if table.check_keys().is_err() {
+            return Err(DecodeError::damaged(name_of(KEYS), 0));
+        }
         let in_history = |lease: &Lease| {
             let trace = lease.last_end().and_then(|end| table.tokens.get(end.token));
             matches!(trace, Some((_, TokenState::InHistory)))
@@ -271,8 +286,11 @@ fn follows(last: u8, tag: u8) -> bool {
             | (HEAD, SETTINGS)
             | (SETTINGS | CREDENTIALS, CREDENTIALS | JOBS | NAMESPACES)
             | (JOBS, JOBS | NAMESPACES)
-            | (NAMESPACES | LEASES, LEASES | ENDS | TAIL)
-            | (ENDS, ENDS | TAIL)
+            | (NAMESPACES | LEASES, LEASES | ENDS | KEYS | TAIL)
+            | (ENDS, ENDS | KEYS | TAIL)
+            | (KEYS, KEYSPACE | TAIL)
+            | (KEYSPACE | KEY_ENTRIES, KEY_ENTRIES)
+            | (KEYSPACE | KEY_ENTRIES | KEY_CHANGES, KEY_CHANGES | KEYSPACE | TAIL)
     )
 }
 
@@ -285,6 +303,10 @@ fn name_of(tag: u8) -> &'static str {
         NAMESPACES => "a snapshot's namespaces section",
         LEASES => "a snapshot's leases section",
         ENDS => "a snapshot's history section",
+        KEYS => "a snapshot's keys section",
+        KEYSPACE => "a snapshot's keyspace section",
+        KEY_ENTRIES => "a snapshot's entries section",
+        KEY_CHANGES => "a snapshot's changes section",
         TAIL => "a snapshot's tail section",
         _ => "a snapshot section with an unknown tag",
     }

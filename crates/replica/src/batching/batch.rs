@@ -4,7 +4,8 @@
 //! `batch_delay` decides how long commands collect for the next one.
 //!
 //! Commands are served by class: first extends, then releases, then acquires and operators'
-//! commands, then claims. A flood of claims therefore cannot cost a holder its lease. Within a
+//! commands, then claims. A flood of claims therefore cannot cost a holder its lease. A
+//! transaction counts as a claim if it can put a key, and otherwise as a release. Within a
 //! class, commands are served in the order of their arrival. The queue of each class is bounded: a
 //! command that does not fit, or that cannot be done in time, is refused at once (`admission`).
 //! Otherwise its caller would wait behind the whole backlog, only to be refused.
@@ -427,8 +428,9 @@ fn class_of(pending: &PendingCommand) -> usize {
         (Command::Release { .. } | Command::ReleaseWithCooldown { .. } | Command::Transfer { .. }, _) => {
             RELEASE
         }
-        (Command::Claim(_) | Command::ClaimAll(_), Origin::Client(_)) => CLAIM,
-        (Command::Claim(_) | Command::ClaimAll(_), Origin::Follower(_)) => FORWARDED_CLAIM,
+        (Command::Txn(txn), _) if !txn.puts() => RELEASE,
+        (Command::Claim(_) | Command::ClaimAll(_) | Command::Txn(_), Origin::Client(_)) => CLAIM,
+        (Command::Claim(_) | Command::ClaimAll(_) | Command::Txn(_), Origin::Follower(_)) => FORWARDED_CLAIM,
         // Acquires of free leases and operators' commands are rare, and a caller is blocked on
         // each.
         _ => WAIT,
@@ -452,6 +454,7 @@ fn size_of_command(command: &Command) -> usize {
         Command::Unpin { key, entity } => size_of_key(key) + entity.as_str().len(),
         Command::Report { report, .. } => report.occurrence.as_str().len(),
         Command::ForgetJob { key } => size_of_key(key),
+        Command::Txn(txn) => txn.size(),
         Command::Extend { .. }
         | Command::Release { .. }
         | Command::ReleaseWithCooldown { .. }

@@ -232,8 +232,9 @@ impl<E: Engine> Driver<E> {
         let mut state = self.shared.state();
         self.waiters.mark_announced(&mut state.queue);
         state.queue.keep_all_places(now);
-        let (waits, acquires, watches) =
+        let (waits, acquires, mut watches) =
             (state.waits.drain(), state.queue.drain(Unavailable::Behind), state.events.fall_behind());
+        watches.extend(state.key_watches.end_all(Unavailable::Behind));
         drop(state);
         send_all(acquires);
         waits.into_iter().for_each(|reply| reply(WaitOutcome::Unavailable(Unavailable::Behind)));

@@ -88,7 +88,9 @@ impl<E: Engine> Driver<E> {
         let mut state = self.shared.state();
         self.waiters.mark_announced(&mut state.queue);
         let (waits, acquires) = (state.waits.drain(), state.queue.drain(Unavailable::Stopping));
+        let watches = state.key_watches.end_all(Unavailable::Stopping);
         drop(state);
+        watches.iter().for_each(|wake| wake());
         send_all(acquires);
         waits.into_iter().for_each(|reply| reply(WaitOutcome::Unavailable(Unavailable::Stopping)));
         self.clock = None;

@@ -6,6 +6,7 @@ use lease::{BatchResult, Table};
 
 use crate::clock::Mono;
 use crate::events::{Events, Wake};
+use crate::key_watches::KeyWatches;
 use crate::log::LogId;
 use crate::membership::roster::Roster;
 use crate::queue::{self, Queue};
@@ -18,6 +19,7 @@ pub(crate) struct State {
     pub(crate) waits: Waits,
     pub(crate) queue: Queue,
     pub(crate) events: Events,
+    pub(crate) key_watches: KeyWatches,
     pub(crate) applied: Option<LogId>,
     pub(crate) roster: Roster,
     /// The ids of removed members. They are never reused, because their votes and acknowledgements
@@ -56,11 +58,12 @@ impl State {
         at: Reading,
         now: Mono,
     ) -> Notifications {
-        let State { table, waits, queue, events, led, .. } = self;
+        let State { table, waits, queue, events, key_watches, led, .. } = self;
         let free = waits.batch_applied(&applied.freed, at.revision, |key| table.is_free(key));
         let granted = queue.on_applied(applied, table, at);
         let reader = led.filter(|led| *led == term).and_then(|_| events.lead(&applied.events));
-        let watches = events.on_applied(&applied.events, now).into_iter().chain(reader).collect();
+        let mut watches = events.on_applied(&applied.events, now);
+        watches.extend(reader.into_iter().chain(key_watches.on_applied(&applied.changed_keys, table)));
         Notifications { free, granted, watches }
     }
 

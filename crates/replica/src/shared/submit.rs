@@ -34,8 +34,9 @@ impl Shared {
             // The priorities match the batcher's: extends are rejected last, and claims first.
             let capacity = match &proposal.command {
                 Command::Extend { .. } | Command::ExtendWithValue { .. } => 2 * self.capacity,
-                Command::Claim(_) | Command::ClaimAll(_) if is_full => 0,
-                Command::Claim(_) | Command::ClaimAll(_) => self.capacity,
+                Command::Txn(txn) if !txn.puts() => self.capacity + self.capacity / 2,
+                Command::Claim(_) | Command::ClaimAll(_) | Command::Txn(_) if is_full => 0,
+                Command::Claim(_) | Command::ClaimAll(_) | Command::Txn(_) => self.capacity,
                 _ => self.capacity + self.capacity / 2,
             };
             if inbox.proposals.len() + backlog < capacity {

@@ -143,6 +143,7 @@ fn respell(known: &LegacyKeys, table: &Table, proposal: &mut Proposal) -> bool {
         Command::Revoke { token, heir, .. } => (*token, heir.is_some()),
         Command::GrantNext(_)
         | Command::ForgetJob { .. }
+        | Command::Txn(_)
         | Command::Set { .. }
         | Command::Initialize { .. } => return true,
     };

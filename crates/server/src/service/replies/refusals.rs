@@ -119,6 +119,9 @@ pub(in crate::service) fn refused(
             format!("the settings have changed to version {current}: read them again"),
         ),
         Refusal::Settings(why) => Problem::new(Code::BadRequest, why),
+        Refusal::Unchanged { .. } | Refusal::Keys(_) => {
+            Problem::new(Code::Internal, "a call on leases got the answer to a transaction: report this bug")
+        }
     }
 }
 

@@ -1,0 +1,51 @@
+//! An etcd lease is the grant of the name `etcd/ID`, if its instance has a mark.
+//!
+//! The mark keeps a keep-alive from extending a grant that another kind of client has got, such as
+//! the successor of a transfer.
+
+use std::ops::Bound::Included;
+
+use crate::{GrantView, Instance, Key, Name, Namespace, Table};
+
+const PREFIX: &str = "etcd/";
+/// The upper half of a marked instance.
+const MARK: u32 = u32::from_be_bytes(*b"etcd");
+
+/// The name of the etcd lease `id`.
+pub fn lease_name(id: i64) -> Name {
+    Name::unchecked(&format!("{PREFIX}{id:016x}"))
+}
+
+/// The inverse of [`lease_name`].
+pub fn lease_id(name: &str) -> Option<i64> {
+    let id = u64::from_str_radix(name.strip_prefix(PREFIX)?, 16).ok()?.cast_signed();
+    (lease_name(id).as_str() == name).then_some(id)
+}
+
+/// The instance for the claim of an etcd lease.
+pub fn marked_instance(random: u32) -> Instance {
+    Instance(u64::from(MARK) << 32 | u64::from(random))
+}
+
+fn is_marked(instance: Instance) -> bool {
+    instance.0 >> 32 == u64::from(MARK)
+}
+
+impl Table {
+    /// The grant of the etcd lease `id`. It may be ending or overdue.
+    pub fn etcd_lease(&self, namespace: &Namespace, id: i64) -> Option<GrantView> {
+        let slot = self.slot(&Key { namespace: namespace.clone(), name: lease_name(id) })?;
+        self.lease(slot).grant_view().filter(|grant| is_marked(grant.instance))
+    }
+
+    /// The ids of the etcd leases in `namespace`, in the order of their names.
+    pub fn etcd_leases(&self, namespace: &Namespace) -> Vec<i64> {
+        let Some(space) = self.spaces.find(namespace) else { return Vec::new() };
+        let leases = space.names.from(Included(PREFIX), &self.slab).map(|slot| self.lease(slot));
+        leases
+            .take_while(|lease| lease.name().starts_with(PREFIX))
+            .filter(|lease| lease.grant.as_ref().is_some_and(|grant| is_marked(grant.instance)))
+            .filter_map(|lease| lease_id(lease.name()))
+            .collect()
+    }
+}

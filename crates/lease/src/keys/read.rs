@@ -1,0 +1,130 @@
+//! Reads of keys: responses, and the changes for watches.
+
+use super::entry::{Bytes, KeyChange, KeyRange};
+use super::evaluate;
+use super::keyspace::Keyspace;
+use super::response::{Decided, KeyError, TxnResponse};
+use super::txn::Txn;
+use super::view::View;
+use crate::{Namespace, Table, Token};
+
+/// A page ends with the revision in which it has scanned this many changes.
+const PAGE_SCANS_MAX: usize = 4_096;
+/// A page ends with the revision in which its changes reach this size. Clients accept 4 MiB.
+const PAGE_BYTES_MAX: usize = 1024 * 1024;
+
+/// A keyspace as readers see it.
+#[derive(Clone, Copy, Debug)]
+pub struct KeyspaceView<'a> {
+    space: &'a Keyspace,
+    floor: i64,
+}
+
+/// Some changes of a watched range.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ChangePage {
+    /// The changes, oldest first. A revision is never split.
+    pub changes: Vec<KeyChange>,
+    /// The revision at which the next page starts.
+    pub next: i64,
+}
+
+impl<'a> KeyspaceView<'a> {
+    /// The newest revision.
+    pub fn revision(self) -> i64 {
+        self.space.revision
+    }
+
+    /// The oldest revision that can be read or watched.
+    pub fn first(self) -> i64 {
+        self.space.first
+    }
+
+    /// The number of keys.
+    pub fn len(self) -> usize {
+        self.space.entries.len()
+    }
+
+    /// Whether it has no keys.
+    pub fn is_empty(self) -> bool {
+        self.space.entries.is_empty()
+    }
+
+    /// The bytes of all keys and values.
+    pub fn bytes(self) -> usize {
+        self.space.bytes
+    }
+
+    /// The keys that end with the grant, in order.
+    pub fn keys_of(self, token: Token) -> impl Iterator<Item = &'a Bytes> {
+        self.space.keys_of(token)
+    }
+
+    /// About `limit` changes of `keys`, from revision `start` on. Returns `None` if the history may
+    /// have dropped one of them.
+    pub fn changes(self, keys: &KeyRange, start: i64, limit: usize) -> Option<ChangePage> {
+        if start < self.space.first && !self.is_unchanged(keys, start) {
+            return None;
+        }
+        let (mut changes, mut bytes, mut last) = (Vec::new(), 0, None);
+        for (scanned, change) in self.space.changes_from(start).enumerate() {
+            let is_full = changes.len() >= limit || bytes >= PAGE_BYTES_MAX || scanned >= PAGE_SCANS_MAX;
+            if last.replace(change.revision).is_some_and(|last| is_full && last < change.revision) {
+                return Some(ChangePage { changes, next: change.revision });
+            }
+            if keys.contains(&change.key) {
+                bytes += change.size();
+                changes.push(change.clone());
+            }
+        }
+        Some(ChangePage { changes, next: start.max(self.space.revision + 1) })
+    }
+
+    /// Whether `keys` is one key that existed without a change from `start` until the history
+    /// begins. A client that has waited long for a lock can then resume its watch.
+    fn is_unchanged(self, keys: &KeyRange, start: i64) -> bool {
+        // A recovery may have lost changes below the floor.
+        keys.is_one() && start > self.floor && {
+            let view = View::at(self.space, self.space.first - 1, |key| keys.contains(key));
+            view.get(&keys.key).is_some_and(|entry| entry.mod_revision < start)
+        }
+    }
+}
+
+impl Table {
+    /// The keyspace of `namespace`. It is empty if it has had no write.
+    pub fn keyspace(&self, namespace: &Namespace) -> KeyspaceView<'_> {
+        KeyspaceView { space: self.keys.get(namespace), floor: self.keys.floor() }
+    }
+
+    /// The keyspaces that have had a write, in order.
+    pub fn keyspaces(&self) -> impl Iterator<Item = (&Namespace, KeyspaceView<'_>)> {
+        self.keys.spaces.keys().map(|namespace| (namespace, self.keyspace(namespace)))
+    }
+
+    /// The response to a transaction that does not write, in the newest state.
+    ///
+    /// # Errors
+    /// It names a revision that cannot be read, or visits too many keys.
+    pub fn read_keys(&self, txn: &Txn) -> Result<TxnResponse, KeyError> {
+        self.txn_response(txn, Decided::Unchanged(self.keys.get(txn.namespace()).revision))
+    }
+
+    /// The response to a transaction that the table has decided. It is evaluated again, in the state
+    /// that the decision saw.
+    ///
+    /// # Errors
+    /// That state is not applied here yet, or has left the history. Or the ranges visit too many keys.
+    pub fn txn_response(&self, txn: &Txn, decided: Decided) -> Result<TxnResponse, KeyError> {
+        let space = self.keys.get(txn.namespace());
+        let seen = match decided {
+            _ if decided.revision() > space.revision => return Err(KeyError::FutureRevision),
+            _ if decided.revision() < space.first => return Err(KeyError::Compacted),
+            Decided::Written(revision) => revision - 1,
+            Decided::Unchanged(revision) => revision,
+        };
+        let mut response = evaluate::response(space, txn.branch(), seen)?;
+        crate::planted!(HeaderOfBatch => response.revision = space.revision);
+        Ok(response)
+    }
+}
