@@ -18,8 +18,9 @@ pub fn lease_name(id: i64) -> Name {
 
 /// The inverse of [`lease_name`].
 pub fn lease_id(name: &str) -> Option<i64> {
-    let id = u64::from_str_radix(name.strip_prefix(PREFIX)?, 16).ok()?.cast_signed();
-    (lease_name(id).as_str() == name).then_some(id)
+    let is_digit = |byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f');
+    let digits = name.strip_prefix(PREFIX).filter(|it| it.len() == 16 && it.bytes().all(is_digit))?;
+    u64::from_str_radix(digits, 16).ok().map(u64::cast_signed)
 }
 
 /// The instance for the claim of an etcd lease.

@@ -62,6 +62,8 @@ pub struct MemberStorage {
 pub struct RestoreSummary {
     /// The number of ended grants.
     pub ended: u64,
+    /// The grants that a restore has revoked instead, because they have keys. They end after their ttl.
+    pub kept: u64,
     /// The number of keys that are blocked for their grant's ttl, including those of an earlier
     /// restore.
     pub unclaimable: u64,
@@ -205,6 +207,7 @@ impl Backup {
         self.table.follow(self.owner.cluster, how);
         RestoreSummary {
             ended: held - self.held(),
+            kept: if how == Recovery::Restore { self.held() } else { 0 },
             unclaimable: self.table.unclaimable(),
             next_token: self.table.next_token(),
             forgotten: known - self.table.settings().credentials.len(),
