@@ -120,7 +120,7 @@ pub(in crate::service) fn refused(
         ),
         Refusal::Settings(why) => Problem::new(Code::BadRequest, why),
         Refusal::Unchanged { .. } | Refusal::Keys(_) => {
-            Problem::new(Code::Internal, "a call on leases got the answer to a transaction: report this bug")
+            Problem::new(Code::Unknown, "a call on leases got the answer to a transaction: report this bug")
         }
     }
 }
