@@ -1,0 +1,222 @@
+//! One caller's access to the member.
+//!
+//! etcd's clients do not repeat writes. So a call repeats an attempt until its deadline if the attempt
+//! certainly had no effect, which carries it across an election. It never repeats a transaction or a
+//! release whose outcome is unknown.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::{Stream, StreamExt, stream};
+use lease::{Command, DEADLINE_DEFAULT, Namespace, Outcome, Refusal, Table, Ttl};
+use prost::Message;
+use replica::{Answer, GrantIdentity, Handle, Patience, Reading, Unavailable};
+use serde::Serialize;
+use tokio::time::{Instant, sleep};
+
+use crate::budget::Budget;
+use crate::error::Error;
+use crate::service::{Caller, Right, Service, Write};
+use crate::transport::format::Format;
+use crate::transport::responses::Responses;
+use crate::wire::{HeaderResponse, ResponseHeader};
+
+/// The pause between two attempts.
+const PAUSE: Duration = Duration::from_millis(25);
+
+/// What all calls share.
+pub(crate) struct Port<S> {
+    pub(crate) service: Arc<S>,
+    pub(crate) budget: Budget,
+}
+
+impl<S: Service> Port<S> {
+    pub(crate) fn header(&self, revision: i64) -> Option<ResponseHeader> {
+        let (cluster_id, member_id) = self.service.identity();
+        Some(ResponseHeader {
+            cluster_id,
+            member_id,
+            revision,
+            raft_term: self.service.handle().applied_term(),
+        })
+    }
+}
+
+/// A call of an authenticated client.
+pub(crate) struct Call<S: Service> {
+    pub(crate) port: Arc<Port<S>>,
+    pub(crate) caller: S::Caller,
+    pub(crate) format: Format,
+    /// When attempts end. A stream or a wait has a new deadline for each step.
+    pub(crate) deadline: Instant,
+    /// Whether the client has set the metadata `hasleader`.
+    pub(crate) requires_leader: bool,
+}
+
+/// The table's decision on a command.
+pub(crate) struct Decision {
+    pub(crate) outcome: Outcome,
+    pub(crate) at: Reading,
+    /// A time before the leader stamped the command.
+    pub(crate) sent: Instant,
+}
+
+impl<S: Service> Call<S> {
+    /// The same call with the default deadline, counted from now.
+    pub(crate) fn next_step(&self) -> Call<S> {
+        let deadline = Instant::now() + Duration::from_nanos(DEADLINE_DEFAULT.as_nanos());
+        Call { port: Arc::clone(&self.port), caller: self.caller.clone(), deadline, ..*self }
+    }
+
+    pub(crate) fn handle(&self) -> &Handle {
+        self.port.service.handle()
+    }
+
+    pub(crate) fn namespace(&self) -> &Namespace {
+        self.caller.namespace()
+    }
+
+    pub(crate) fn authorize(&self, right: Right) -> Result<(), Error> {
+        Ok(self.port.service.authorize(&self.caller, right)?)
+    }
+
+    /// The revision of the keyspace at this member.
+    pub(crate) fn revision(&self) -> i64 {
+        self.handle().peek(|table, _| table.keyspace(self.namespace()).revision())
+    }
+
+    pub(crate) fn header(&self, revision: i64) -> Option<ResponseHeader> {
+        self.port.header(revision)
+    }
+
+    /// Encodes a response whose size does not depend on the number of keys.
+    pub(crate) fn encode(&self, response: &(impl Message + Serialize)) -> Bytes {
+        self.format.encode(response).into()
+    }
+
+    pub(crate) fn encode_header(&self, revision: i64) -> Bytes {
+        self.encode(&HeaderResponse { header: self.header(revision) })
+    }
+
+    /// Builds and encodes a response of about `bytes`, within the port's budget.
+    pub(crate) async fn encode_large<M: Message + Serialize>(
+        &self,
+        bytes: usize,
+        build: impl FnOnce() -> Result<M, Error> + Send + 'static,
+    ) -> Result<Bytes, Error> {
+        let format = self.format;
+        self.port.budget.build(bytes, self.deadline, move || Ok(format.encode(&build()?))).await
+    }
+
+    /// Repeats a read while there is no leader. `attempt` gets the remaining time.
+    pub(crate) async fn read<T, F>(&self, attempt: impl Fn(Ttl) -> F) -> Result<T, Error>
+    where
+        F: Future<Output = Result<T, Unavailable>>,
+    {
+        loop {
+            match attempt(self.remaining()).await {
+                Err(Unavailable::NoLeader) if self.has_time() => {}
+                result => return Ok(result?),
+            }
+            sleep(PAUSE).await;
+        }
+    }
+
+    /// Reads the table linearizably. `look` runs under the table's lock.
+    pub(crate) async fn look<T: Send + 'static>(
+        &self,
+        look: impl Fn(&Table, &Namespace, Reading) -> T + Clone + Send + Sync + 'static,
+    ) -> Result<T, Error> {
+        self.read(|remaining| {
+            let (look, namespace) = (look.clone(), self.namespace().clone());
+            self.handle().ask_table(false, remaining, move |table, at| look(table, &namespace, at))
+        })
+        .await
+    }
+
+    /// Proposes `command` until the table decides on it. Only the first attempt has `patience`.
+    pub(crate) async fn propose(
+        &self,
+        command: Command,
+        expected_grant: Option<GrantIdentity>,
+        mut patience: Option<Patience>,
+    ) -> Result<Decision, Error> {
+        let is_idempotent = matches!(command, Command::Claim(_) | Command::Extend { .. });
+        let mut is_unknown = false;
+        loop {
+            let (sent, patience) = (Instant::now(), patience.take());
+            let write = Write {
+                command: command.clone(),
+                expected_grant: expected_grant.clone(),
+                deadline: self.remaining(),
+                patience: patience.clone(),
+            };
+            let answer = self.port.service.propose(&self.caller, write).await;
+            let sent = sent + Duration::from_nanos(patience.map_or(0, |it| it.waited().as_nanos()));
+            let (error, may_repeat) = match answer {
+                Ok(Answer::Decided { outcome: Outcome::Refused(Refusal::Retry | Refusal::Late), .. }) => {
+                    (Error::Timeout, true)
+                }
+                Ok(Answer::Decided { outcome, at }) => return Ok(Decision { outcome, at, sent }),
+                Ok(Answer::NotYours { at, .. }) => {
+                    return Ok(Decision { outcome: Outcome::Refused(Refusal::Lost { end: None }), at, sent });
+                }
+                // A native client waits for the lease's name.
+                Ok(Answer::Queued { .. }) => (Error::LeaseExists, false),
+                Ok(Answer::Unauthenticated) => (Error::InvalidToken, false),
+                Ok(Answer::Unavailable(why)) => (why.into(), why == Unavailable::NoLeader),
+                Ok(_) => {
+                    is_unknown = true;
+                    (Error::Timeout, is_idempotent)
+                }
+                Err(why) => (why.into(), false),
+            };
+            if !(may_repeat && self.has_time()) {
+                return Err(if is_unknown { Error::Timeout } else { error });
+            }
+            sleep(PAUSE).await;
+        }
+    }
+
+    /// Completes when the caller's streams and waits must end.
+    pub(crate) fn interrupted(&self) -> impl Future<Output = Error> + Send + use<S> {
+        let interrupted = self.port.service.interrupted(&self.caller);
+        async move { interrupted.await.into() }
+    }
+
+    /// Ends `responses` at their first error, or when the caller is interrupted.
+    pub(crate) fn stream(
+        &self,
+        responses: impl Stream<Item = Result<Bytes, Error>> + Send + 'static,
+    ) -> Responses {
+        let requires_leader = self.requires_leader;
+        let start = Some((Box::pin(responses), Box::pin(self.interrupted())));
+        Box::pin(stream::unfold(start, move |state| async move {
+            let (mut responses, mut interrupted) = state?;
+            let response = tokio::select! {
+                biased;
+                error = &mut interrupted => Err(error),
+                response = responses.next() => response?,
+            };
+            Some(match response {
+                Ok(response) => (Ok(response), Some((responses, interrupted))),
+                // Go's client closes its watches for good on "no leader", and resumes them otherwise.
+                Err(Error::NoLeader) if !requires_leader => (Err(Error::Stopped), None),
+                Err(error) => (Err(error), None),
+            })
+        }))
+    }
+
+    fn remaining(&self) -> Ttl {
+        Ttl::from_nanos(self.deadline.saturating_duration_since(Instant::now()).as_nanos() as u64)
+    }
+
+    /// Whether another attempt can start after the pause, and still has some time.
+    fn has_time(&self) -> bool {
+        Instant::now() + 2 * PAUSE < self.deadline
+    }
+}
+
+#[cfg(test)]
+mod tests;

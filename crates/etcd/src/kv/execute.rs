@@ -1,0 +1,104 @@
+//! Runs a transaction: as a read if it cannot write, and otherwise through the log.
+//!
+//! A put names its lease by id, and the table wants the grant's token. The local table supplies it.
+//! That table may be stale, so only a linearizable read may conclude that a lease is gone.
+
+use std::time::Duration;
+
+use lease::keys::{Branch, BranchResponse, Decided, KeyError, LeaseRef, Operation, PutLease, Txn};
+use lease::{Command, Namespace, Outcome, Refusal, Table, Token};
+use tokio::time::{Instant, timeout_at};
+
+use super::translate::NO_TOKEN;
+use crate::call::Call;
+use crate::error::Error;
+use crate::service::{Right, Service};
+
+/// How long a decided transaction waits at least for this member to apply it.
+const APPLY_TIMEOUT_MIN: Duration = Duration::from_secs(1);
+
+/// A transaction's result.
+pub(crate) struct Executed {
+    /// The revision that it wrote or read.
+    pub(crate) revision: i64,
+    pub(crate) branch: BranchResponse,
+    pub(crate) has_written: bool,
+}
+
+/// Authorizes and runs `branch`, whose leases are unresolved. `stale` applies only to a read.
+pub(crate) async fn execute<S: Service>(
+    call: &Call<S>,
+    mut branch: Branch,
+    stale: bool,
+) -> Result<Executed, Error> {
+    let ids: Vec<i64> = leases_of(&mut branch).into_iter().map(|lease| lease.id).collect();
+    if ids.is_empty() {
+        let txn = Txn::new(call.namespace().clone(), branch)?;
+        return if txn.writes() { write(call, txn).await } else { read(call, txn, stale).await };
+    }
+    call.authorize(Right::WriteKeys)?;
+    let local = call.handle().peek(|table, _| tokens(table, call.namespace(), &ids));
+    let txn = resolve(call, branch.clone(), &local)?;
+    let is_complete = !local.contains(&NO_TOKEN);
+    if is_complete {
+        match write(call, txn).await {
+            Err(Error::LeaseNotFound) => {}
+            result => return result,
+        }
+    }
+    let current = call.look(move |table, namespace, _| tokens(table, namespace, &ids)).await?;
+    if is_complete && current == local {
+        return Err(Error::LeaseNotFound);
+    }
+    // A missing lease matters only on the side that runs, so the table decides.
+    write(call, resolve(call, branch, &current)?).await
+}
+
+async fn read<S: Service>(call: &Call<S>, txn: Txn, stale: bool) -> Result<Executed, Error> {
+    call.authorize(Right::ReadKeys)?;
+    let response = call.read(|remaining| call.handle().read_keys(txn.clone(), stale, remaining)).await??;
+    Ok(Executed { revision: response.revision, branch: response.branch, has_written: false })
+}
+
+async fn write<S: Service>(call: &Call<S>, txn: Txn) -> Result<Executed, Error> {
+    let (decided, has_written) = match call.propose(Command::Txn(txn.clone()), None, None).await?.outcome {
+        Outcome::Written { revision } => (Decided::Written(revision), true),
+        Outcome::Refused(Refusal::Unchanged { revision }) => (Decided::Unchanged(revision), false),
+        Outcome::Refused(Refusal::Keys(why)) => return Err(why.into()),
+        Outcome::Refused(Refusal::Full { .. }) => return Err(Error::NoSpace),
+        _ => return Err(Error::Timeout),
+    };
+    let deadline = call.deadline.max(Instant::now() + APPLY_TIMEOUT_MIN);
+    match timeout_at(deadline, call.handle().txn_response(txn, decided)).await {
+        Ok(Ok(Ok(response))) => {
+            Ok(Executed { revision: response.revision, branch: response.branch, has_written })
+        }
+        Ok(Ok(Err(KeyError::TooManyVisits))) if !has_written => Err(Error::TooManyVisits),
+        _ => Err(Error::Timeout),
+    }
+}
+
+fn tokens(table: &Table, namespace: &Namespace, ids: &[i64]) -> Vec<Token> {
+    ids.iter().map(|id| table.etcd_lease(namespace, *id).map_or(NO_TOKEN, |grant| grant.token)).collect()
+}
+
+/// `tokens` is in the order of [`leases_of`].
+fn resolve<S: Service>(call: &Call<S>, mut branch: Branch, tokens: &[Token]) -> Result<Txn, Error> {
+    for (lease, token) in leases_of(&mut branch).into_iter().zip(tokens) {
+        lease.token = *token;
+    }
+    Ok(Txn::new(call.namespace().clone(), branch)?)
+}
+
+/// The leases that the puts on all sides and levels name.
+fn leases_of(branch: &mut Branch) -> Vec<&mut LeaseRef> {
+    let mut leases = Vec::new();
+    for operation in branch.success.iter_mut().chain(&mut branch.failure) {
+        match operation {
+            Operation::Put { lease: PutLease::Grant(lease), .. } => leases.push(lease),
+            Operation::Branch(nested) => leases.extend(leases_of(nested)),
+            _ => {}
+        }
+    }
+    leases
+}

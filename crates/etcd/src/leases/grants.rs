@@ -1,0 +1,113 @@
+//! The commands on the grant behind a lease id.
+
+use lease::keys::{lease_name, marked_instance};
+use lease::{Claim, Command, GrantView, Key, Outcome, Refusal, Seq, Token, Ttl};
+use replica::{GrantIdentity, Patience};
+use tokio::time::Instant;
+
+use super::ttl;
+use crate::call::{Call, Decision};
+use crate::error::Error;
+use crate::service::{Caller, Right, Service};
+
+/// A claim or an extend that succeeded: the grant lasts for at least `ttl` from `sent`.
+pub(crate) struct Renewal {
+    ttl: Ttl,
+    sent: Instant,
+}
+
+/// Grants the lease `id`, or a random one if `id` is 0. Returns its id.
+pub(crate) async fn claim<S: Service>(
+    call: &Call<S>,
+    id: i64,
+    seconds: i64,
+) -> Result<(i64, Renewal), Error> {
+    call.authorize(Right::WriteKeys)?;
+    let ttl =
+        ttl::for_request(seconds, &call.handle().peek(|table, _| table.settings().of(call.namespace())))?;
+    let id = if id == 0 { rand::random_range(1..=i64::MAX) } else { id };
+    let (holder, instance) = (call.caller.holder().clone(), marked_instance(rand::random()));
+    let claim = Claim { key: key(call, id), holder, instance, seq: Seq(1), ttl, value: None };
+    let Decision { outcome, sent, .. } = call.propose(Command::Claim(claim), None, None).await?;
+    match outcome {
+        Outcome::Granted(grant) => Ok((id, Renewal { ttl: grant.ttl, sent })),
+        Outcome::Refused(Refusal::Ttl { .. }) => Err(Error::TtlTooLarge),
+        Outcome::Refused(Refusal::Full { .. }) => Err(Error::NoSpace),
+        Outcome::Refused(_) => Err(Error::LeaseExists),
+        _ => Err(Error::Timeout),
+    }
+}
+
+/// Extends the lease `id`. Returns `None` if it is gone or ending.
+pub(super) async fn extend<S: Service>(
+    call: &Call<S>,
+    id: i64,
+    may_wait: bool,
+) -> Result<Option<Renewal>, Error> {
+    match command(call, id, |token| Command::Extend { token, ttl: Ttl::ZERO }, may_wait).await? {
+        Some(Decision { outcome: Outcome::Extended(grant), sent, .. }) => {
+            Ok(Some(Renewal { ttl: grant.ttl, sent }))
+        }
+        _ => Ok(None),
+    }
+}
+
+/// The TTL for a response that is sent now: 0 if the lease is gone. If a delay has used up the whole
+/// renewal, the lease may still be live, and is extended again.
+pub(super) async fn seconds_left<S: Service>(
+    call: &Call<S>,
+    id: i64,
+    mut renewal: Option<Renewal>,
+) -> Result<i64, Error> {
+    while let Some(Renewal { ttl, sent }) = renewal {
+        let seconds = ttl::seconds_after(ttl, sent.elapsed());
+        if seconds > 0 || ttl::seconds(ttl) == 0 {
+            return Ok(seconds);
+        }
+        if Instant::now() >= call.deadline {
+            return Err(Error::Timeout);
+        }
+        renewal = extend(call, id, false).await?;
+    }
+    Ok(0)
+}
+
+/// Proposes a command on the grant of the lease `id`. Returns `None` if the lease is certainly gone.
+///
+/// The local table may still have an earlier grant of the id. If that one is lost, the command is
+/// proposed again for the current one.
+pub(super) async fn command<S: Service>(
+    call: &Call<S>,
+    id: i64,
+    command: fn(Token) -> Command,
+    may_wait: bool,
+) -> Result<Option<Decision>, Error> {
+    call.authorize(Right::WriteKeys)?;
+    let mut lost = None;
+    loop {
+        let found =
+            call.read(|remaining| call.handle().find_etcd_lease(call.namespace(), id, lost, remaining));
+        let Some(grant) = found.await?.filter(|grant| Some(grant.token) != lost) else { return Ok(None) };
+        let patience = if may_wait && lost.is_none() { patience(call, &grant) } else { None };
+        let identity = GrantIdentity { key: key(call, id), instance: Some(grant.instance), holder: None };
+        let decision = call.propose(command(grant.token), Some(identity), patience).await?;
+        match decision.outcome {
+            Outcome::Refused(
+                Refusal::Lost { .. } | Refusal::StaleToken { .. } | Refusal::NeverGiven { .. },
+            ) => {
+                lost = Some(grant.token);
+            }
+            _ => return Ok(Some(decision)),
+        }
+    }
+}
+
+/// A keep-alive waits for others only while at least half of the ttl is left.
+fn patience<S: Service>(call: &Call<S>, grant: &GrantView) -> Option<Patience> {
+    let left = call.handle().peek(|_, at| at.now.until(grant.deadline));
+    (left.as_nanos() >= grant.ttl.as_nanos() / 2).then(|| Patience::new(lease::patience_for(grant.ttl)))
+}
+
+fn key<S: Service>(call: &Call<S>, id: i64) -> Key {
+    Key { namespace: call.namespace().clone(), name: lease_name(id) }
+}
