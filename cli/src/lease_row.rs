@@ -1,6 +1,6 @@
 //! Formats a lease, for `get` and `list`.
 
-use api::wire::Lease;
+use api::wire::{Lease, LeaseKeys};
 
 use crate::output::format_millis;
 
@@ -37,6 +37,18 @@ pub(crate) fn lease_row(lease: &Lease) -> Vec<String> {
         with_pins(state, lease),
         held.value.clone().filter(|value| !value.is_empty()).unwrap_or_else(dash),
     ]
+}
+
+/// Lists the keys of a lease, below its row.
+pub(crate) fn key_lines(keys: &LeaseKeys) -> String {
+    let mut text = format!("\nKeys ({}):\n", keys.count);
+    for key in &keys.first {
+        text += &format!("  {key}\n");
+    }
+    match keys.count.saturating_sub(keys.first.len() as u64) {
+        0 => text,
+        more => format!("{text}  and {more} more\n"),
+    }
 }
 
 /// Appends the pins to the STATE column. For the state `held`, shows only the pins.
@@ -80,6 +92,13 @@ mod tests {
             ending_heir: None,
             value: None,
         }
+    }
+
+    #[test]
+    fn keys_that_are_not_listed_are_counted() {
+        let lines = |count| super::key_lines(&api::wire::LeaseKeys { count, first: vec!["/a".into()] });
+        assert_eq!(lines(1), "\nKeys (1):\n  /a\n");
+        assert_eq!(lines(3), "\nKeys (3):\n  /a\n  and 2 more\n");
     }
 
     #[test]

@@ -7,7 +7,7 @@ use serde::Serialize;
 use crate::connect::{NamespaceArgs, runtime, unexpected_reply};
 use crate::contention::{LeaseContention, Pool, Reader};
 use crate::exit::{Exit, Failure};
-use crate::lease_row::{STATE, lease_row};
+use crate::lease_row::{STATE, key_lines, lease_row};
 use crate::listing::Listing;
 use crate::output::{Format, JsonFlag, cell, format_millis, print, say, write_out};
 use crate::pages::{for_each_page, report_stale};
@@ -28,6 +28,7 @@ const TITLES: &[&str] = &["NAME", "TOKEN", "HOLDER", "REMAINING", "STATE", "VALU
 ///
 /// A terminal also shows the first waiters. For the name of a pool, it shows the state `pool` and the
 /// held slots. In a pipe, the row describes the lease with that name, and stderr describes the pool.
+/// For a lease of etcd's clients, a terminal and --json also show the first keys.
 #[derive(Debug, Args)]
 pub(crate) struct Get {
     /// The lease's name.
@@ -174,6 +175,9 @@ pub(crate) fn get(args: &Get) -> Result<Exit, Failure> {
     }
     print(format, TITLES, &[row], &LeaseJson { lease: &lease, waiters, pool })?;
     if format == Format::Table {
+        if let Some(keys) = &lease.keys {
+            write_out(key_lines(keys).as_bytes())?;
+        }
         write_out(contention.details(&lease.name).as_bytes())?;
     }
     Ok(Exit::Done)

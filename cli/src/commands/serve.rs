@@ -38,6 +38,10 @@ pub(crate) struct Serve {
     config: Option<PathBuf>,
     #[arg(long, value_name = "ADDRESS:PORT", help = format!("Where clients connect; port 0 picks a free port [default: {LISTEN_DEFAULT}]"))]
     listen: Option<String>,
+    /// Also serve etcd's v3 API at this address, such as 127.0.0.1:2379. Prints "etcd API on URL" on
+    /// stderr.
+    #[arg(long, value_name = "ADDRESS:PORT")]
+    etcd_listen: Option<String>,
     /// Where the other members of the cluster connect [default: 127.0.0.1:7401 with --peer-voters;
     /// a free port with --store]
     #[arg(long, value_name = "ADDRESS:PORT")]
@@ -122,6 +126,7 @@ fn flags(args: &Serve) -> Flags {
         mirror_postgres: args.mirror_postgres.clone(),
         peer_advertise: args.peer_advertise.clone(),
         listen: args.listen.clone(),
+        etcd_listen: args.etcd_listen.clone(),
         peer_listen: args.peer_listen.clone(),
         peer_voters: args.peer_voters.clone(),
         peer_join: args.peer_join,

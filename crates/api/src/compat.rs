@@ -91,7 +91,7 @@ frozen_response! {
     Lease {
         namespace: String, name: String, held: Option<Held> => optional, cooldown: Option<Cooldown>,
         pins: Vec<Pinned>, last_end: Option<End>, revision: u64, stale: Option<Stale>
-    } lacks release_cooldown_ms_max
+    } lacks release_cooldown_ms_max, keys
 }
 
 frozen_request! {

@@ -87,6 +87,10 @@ pub struct Lease {
     /// response to get, if its namespace allows less than 366 days.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub release_cooldown_ms_max: Option<u64>,
+    /// The keys that etcd's clients have attached to its grant. Present only in the response to get,
+    /// if there are any and the caller may read keys.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub keys: Option<LeaseKeys>,
     /// The revision of this read.
     #[serde(with = "decimal")]
     #[cfg_attr(feature = "openapi", schema(value_type = String))]
@@ -94,6 +98,17 @@ pub struct Lease {
     /// The source and age of the data. Present only for a stale read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stale: Option<Stale>,
+}
+
+/// The keys that end with a grant.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct LeaseKeys {
+    /// The number of keys.
+    pub count: u64,
+    /// The first 16, in order. Quotes, backslashes and bytes other than printable ASCII are escaped
+    /// with a backslash.
+    pub first: Vec<String>,
 }
 
 /// The source and age of a stale read.

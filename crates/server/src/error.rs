@@ -32,10 +32,10 @@ pub enum ServeError {
     /// The PostgreSQL store cannot be used.
     #[error(transparent)]
     Database(#[from] DatabaseError),
-    /// The client port or the peer port cannot be bound.
+    /// A port cannot be bound.
     #[error(
         "the {} listener ({listener}) cannot bind {address}: {error}; {}",
-        if *listener == "listen" { "client" } else { "peer" },
+        match *listener { "listen" => "client", "etcd.listen" => "etcd", _ => "peer" },
         bind_remedy(error.kind())
     )]
     Listen {

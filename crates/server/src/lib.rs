@@ -3,7 +3,8 @@
 //! ```text
 //! HTTP ─────┐                      ┌─▶ log, snapshots
 //! session ──┼─▶ service ─▶ replica ┤
-//! Juju ─────┘                      └─▶ lease::Table
+//! Juju ─────┤                      └─▶ lease::Table
+//! etcd ─────┘
 //! ```
 //!
 //! | module | purpose |

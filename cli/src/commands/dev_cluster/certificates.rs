@@ -65,8 +65,13 @@ pub(super) fn operator(folder: &Path) -> Result<Tls, Failure> {
     let member_folder = member_folder(folder, 1);
     let own = |end: &str| member_folder.join("operator").join(format!("{OPERATOR}.{end}"));
     let own = ClientCertFiles { cert: own("crt"), key: own("key") };
-    Tls::load(TlsFiles { ca: member_folder.join("ca/client.crt"), own: Some(own) })
+    Tls::load(TlsFiles { ca: client_ca(folder), own: Some(own) })
         .map_err(|error| Failure::usage(error.to_string()))
+}
+
+/// The CA of the client ports.
+pub(super) fn client_ca(folder: &Path) -> PathBuf {
+    member_folder(folder, 1).join("ca/client.crt")
 }
 
 /// The file that a shell sources to act as the operator.

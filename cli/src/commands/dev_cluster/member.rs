@@ -12,6 +12,9 @@ pub(super) struct Member {
     pub(super) clients: SocketAddr,
     /// Where the other members connect.
     pub(super) peers: SocketAddr,
+    /// Where etcd's clients connect. Chosen at the first start with `--etcd`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) etcd_clients: Option<SocketAddr>,
     /// An observer is added once the voters are running. It has no vote until an operator promotes
     /// it.
     #[serde(default)]

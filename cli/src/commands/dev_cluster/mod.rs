@@ -28,7 +28,7 @@ use nix::unistd::Pid;
 
 use crate::exit::{Exit, Failure};
 use crate::output::{JsonFlag, print, print_line, say};
-use crate::shell::{current_exe, source_path};
+use crate::shell::{current_exe, quoted_path, source_path};
 use plan::{Plan, PlanOptions};
 use process::MemberProcess;
 
@@ -60,6 +60,9 @@ pub(crate) struct DevCluster {
     /// peers.
     #[arg(long)]
     tls: bool,
+    /// Also serve etcd's v3 API, on a third port of each member.
+    #[arg(long)]
+    etcd: bool,
     /// Also serve Juju agents, without a rate limit on logins.
     #[arg(long)]
     juju: bool,
@@ -87,6 +90,7 @@ pub(crate) fn dev_cluster(args: &DevCluster) -> Result<Exit, Failure> {
         observers: args.observers,
         listen_from: args.listen_from,
         tls: args.tls,
+        etcd: args.etcd,
         juju: args.juju,
         load_test_any_holder: args.load_test_any_holder,
     };
@@ -172,6 +176,13 @@ impl Cluster<'_> {
             say(format!("  kill -9 {}", first.pid()));
             say(format!("  {tenure} claim try/more --holder me --ttl 10m --endpoints {all}"));
             say(format!("  {tenure} {}", first.start_args(&self.plan)));
+        }
+        if self.args.etcd {
+            say("For etcdctl:");
+            say(format!("export ETCDCTL_ENDPOINTS={}", self.plan.etcd_urls()));
+            if let Some(ca) = self.plan.client_ca() {
+                say(format!("export ETCDCTL_CACERT={}", quoted_path(&ca)));
+            }
         }
         say(match self.running.len() {
             1 => "Press Ctrl-C to stop the member.",

@@ -29,6 +29,8 @@ pub(super) struct PlanOptions {
     pub(super) listen_from: Option<u16>,
     /// Whether a new cluster uses TLS.
     pub(super) tls: bool,
+    /// Whether the members serve etcd's API. Only the ports are saved.
+    pub(super) etcd: bool,
     /// Whether the members serve Juju agents. This is not saved.
     pub(super) juju: bool,
     pub(super) load_test_any_holder: bool,
@@ -44,6 +46,8 @@ pub(super) struct Plan {
     manifest: Manifest,
     /// Extra TOML for each member, from the options that are not saved.
     extra_settings: String,
+    /// Whether the members serve etcd's API. If so, each has a port for it.
+    serves_etcd: bool,
     /// Bound sockets that do not listen. SO_REUSEADDR lets a member listen on the same port, and
     /// the kernel does not give the port away while the member is down.
     _ports: Vec<TcpSocket>,
@@ -79,7 +83,7 @@ impl Plan {
         fs::create_dir_all(folder).map_err(failed)?;
         let shown = folder.to_owned();
         let folder = folder.canonicalize().map_err(failed)?;
-        let (manifest, ports) = match fs::read_to_string(folder.join(FILE)) {
+        let (mut manifest, mut ports) = match fs::read_to_string(folder.join(FILE)) {
             Ok(text) => Manifest::load(&folder, &text, options)?,
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 check_empty(&folder)?;
@@ -91,7 +95,11 @@ impl Plan {
             }
             Err(error) => return Err(failed(error)),
         };
-        let plan = Plan { folder, shown, manifest, extra_settings: options.juju(), _ports: ports };
+        if options.etcd {
+            ports.extend(manifest.reserve_etcd_ports(options.listen_from)?);
+        }
+        let (extra_settings, serves_etcd) = (options.juju(), options.etcd);
+        let plan = Plan { folder, shown, manifest, extra_settings, serves_etcd, _ports: ports };
         plan.write().map_err(failed)?;
         Ok(plan)
     }
@@ -132,6 +140,22 @@ impl Plan {
         format!("{scheme}{}", member.clients)
     }
 
+    /// The URL of a member's etcd port, if that is on.
+    pub(super) fn etcd_url(&self, member: Member) -> Option<String> {
+        let scheme = if self.manifest.tls { "https" } else { "http" };
+        member.etcd_clients.filter(|_| self.serves_etcd).map(|address| format!("{scheme}://{address}"))
+    }
+
+    /// The comma-separated URLs of all etcd ports.
+    pub(super) fn etcd_urls(&self) -> String {
+        self.members().filter_map(|member| self.etcd_url(member)).collect::<Vec<_>>().join(",")
+    }
+
+    /// The CA of the client ports, if the cluster uses TLS.
+    pub(super) fn client_ca(&self) -> Option<PathBuf> {
+        self.manifest.tls.then(|| certificates::client_ca(&self.folder))
+    }
+
     /// The operator's TLS configuration, if the cluster uses TLS.
     pub(super) fn trust(&self) -> Result<Option<Tls>, Failure> {
         self.manifest.tls.then(|| certificates::operator(&self.folder)).transpose()
@@ -156,6 +180,9 @@ impl Plan {
             data.to_str().ok_or_else(|| io::Error::other("the path is not UTF-8; use another folder"))?;
         let certificates =
             if self.manifest.tls { certificates::settings(&self.folder, member) } else { String::new() };
+        let etcd = member.etcd_clients.filter(|_| self.serves_etcd).map_or(String::new(), |address| {
+            format!("etcd.listen = \"{address}\"\netcd.client_urls = \"{}\"\n", self.etcd_urls())
+        });
         let begins = if member.observer {
             "peer.join = true".to_owned()
         } else {
@@ -163,7 +190,7 @@ impl Plan {
         };
         Ok(format!(
             "# Member {} of a cluster run by `tenure dev-cluster`, which rewrites this file at each start.\n\
-             data = {}\nlisten = \"{}\"\ncluster = \"{}\"\nmember = {}\npeer.listen = \"{}\"\n{begins}\n{certificates}{}",
+             data = {}\nlisten = \"{}\"\ncluster = \"{}\"\nmember = {}\npeer.listen = \"{}\"\n{begins}\n{certificates}{etcd}{}",
             member.id,
             // A JSON string is also a valid TOML string.
             serde_json::to_string(data)?,
@@ -186,12 +213,13 @@ impl Manifest {
         let voters = options.members.unwrap_or(MEMBERS);
         let count = voters + options.observers.unwrap_or(0);
         let first = options.listen_from.unwrap_or(0);
-        let last = u64::from(first) + 2 * count - 1;
+        let (each, in_words) = if options.etcd { (3, "three") } else { (2, "two") };
+        let last = u64::from(first) + each * count - 1;
         if first > 0 && last > u64::from(u16::MAX) {
             return Err(Failure::usage(format!(
-                "--listen-from {first} is too high for {count} members with two ports each; use at \
+                "--listen-from {first} is too high for {count} members with {in_words} ports each; use at \
                  most {}",
-                u64::from(u16::MAX) + 1 - 2 * count
+                u64::from(u16::MAX) + 1 - each * count
             )));
         }
         let ports = (0..2 * count).map(|at| if first == 0 { 0 } else { first + at as u16 });
@@ -203,10 +231,24 @@ impl Manifest {
             id,
             clients: *clients,
             peers: *peers,
+            etcd_clients: None,
             observer: id > voters,
         });
         let cluster = format!("{:032x}", rand::random::<u128>());
         Ok((Manifest { cluster, members: members.collect(), tls: options.tls }, sockets))
+    }
+
+    /// Reserves each member's etcd port. With `listen_from`, new ones follow the other ports if there
+    /// is room.
+    fn reserve_etcd_ports(&mut self, listen_from: Option<u16>) -> Result<Vec<TcpSocket>, Failure> {
+        let others = 2 * self.members.len();
+        let reserve_one = |(at, member): (usize, &mut Member)| {
+            let next = listen_from.and_then(|first| u16::try_from(usize::from(first) + others + at).ok());
+            let (address, socket) = reserve(member.etcd_clients.map(|it| it.port()).or(next).unwrap_or(0))?;
+            member.etcd_clients = Some(address);
+            Ok(socket)
+        };
+        self.members.iter_mut().enumerate().map(reserve_one).collect()
     }
 
     fn load(folder: &Path, text: &str, options: PlanOptions) -> Result<(Manifest, Vec<TcpSocket>), Failure> {

@@ -38,6 +38,9 @@ pub(super) struct MemberOutput {
     member: Member,
     pid: u32,
     data: PathBuf,
+    /// The URL of its etcd port, if that is on.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    etcd: Option<String>,
 }
 
 impl MemberProcess {
@@ -105,7 +108,8 @@ impl MemberProcess {
     }
 
     pub(super) fn shown(&self, plan: &Plan) -> MemberOutput {
-        MemberOutput { member: self.member, pid: self.pid(), data: plan.data(self.member) }
+        let member = Member { etcd_clients: None, ..self.member };
+        MemberOutput { member, pid: self.pid(), data: plan.data(member), etcd: plan.etcd_url(self.member) }
     }
 
     /// The exit status, if the process has exited.

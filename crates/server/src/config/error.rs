@@ -204,7 +204,7 @@ impl ConfigError {
                  connects could take any lease. Set {} (`tenure init` creates the files), listen on \
                  127.0.0.1 or [::1], or pass --insecure-plain-listener",
                 match *key {
-                    "listen" => "tls.cert, tls.key and tls.client_ca",
+                    "listen" | "etcd.listen" => "tls.cert, tls.key and tls.client_ca",
                     _ => "peer.tls.cert, peer.tls.key and peer.tls.ca",
                 }
             ),

@@ -123,6 +123,12 @@ keys! {
          connections. Default 2s.";
     "snapshot.log_bytes" = Fixed(r#""64MiB""#): "The amount of log after which a snapshot is taken. The first snapshot after a start comes \
          earlier, at a different point on each member. 1MiB to 64GiB. Default 64MiB.";
+    "etcd.listen" = Varies(r#""127.0.0.1:2379""#): "The address for clients of etcd's v3 API, as ADDRESS:PORT. Port 0 picks a free port. The port \
+         has the TLS and the authentication of listen, and shares limits.connections with it. Default: none, \
+         so the API is off.";
+    "etcd.client_urls" = Varies(r#""https://a.example:2379,https://b.example:2379""#): "The comma-separated URLs of all members' etcd ports. etcd's member list reports them, and \
+         clients such as Patroni then use them instead of their configured endpoints. Default: each member's \
+         peer host, with this member's etcd port.";
     "juju.enabled" = Fixed(r#"false"#): "If true, the client port also serves Juju agents as Juju 2.5 does, over WebSockets at \
          /model/UUID/api, /api and /. Default false.";
     "juju.agent_ratelimit_max" = Fixed(r#"10"#): "The burst size for logins of Juju agents, or 0 for no limit. Further agents are asked to try \

@@ -12,6 +12,7 @@
 //! nothing.
 
 mod check;
+mod client_urls;
 mod error;
 mod former;
 mod juju;
@@ -77,6 +78,10 @@ pub struct Config {
     pub listen: SocketAddr,
     /// The addresses to try, in order, if `listen` is in use.
     pub(crate) spare_listen: Vec<SocketAddr>,
+    /// Where etcd's clients connect, or `None` if that API is off.
+    pub etcd_listen: Option<SocketAddr>,
+    /// The URLs in etcd's member list. If empty, they are derived from the members' addresses.
+    pub etcd_client_urls: Vec<String>,
     /// The client port's TLS files, or `None` for plain HTTP.
     pub tls: Option<TlsFiles>,
     /// Clients may resume TLS sessions.
@@ -166,6 +171,8 @@ pub struct Flags {
     pub mirror_postgres: Option<String>,
     /// `--listen ADDRESS:PORT`. Port 0 picks a free port.
     pub listen: Option<String>,
+    /// `--etcd-listen ADDRESS:PORT`. Port 0 picks a free port.
+    pub etcd_listen: Option<String>,
     /// `--peer-listen ADDRESS:PORT`. Port 0 picks a free port.
     pub peer_listen: Option<String>,
     /// `--peer-advertise HOST:PORT`.
@@ -296,6 +303,8 @@ impl Config {
             mirror: store::url(raws, "mirror.postgres"),
             listen,
             spare_listen: if has_spares { store::spare_addresses(listen) } else { Vec::new() },
+            etcd_listen: raws.get("etcd.listen", value::address),
+            etcd_client_urls: raws.get("etcd.client_urls", client_urls::urls).unwrap_or_default(),
             peer_advertise: raws.get("peer.advertise", store::advertised),
             tls: rules::tls_files(raws, CLIENT_TLS),
             tls_resumption: raws.get("tls.resumption", value::yes_or_no).unwrap_or(true),

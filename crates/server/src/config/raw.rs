@@ -152,6 +152,7 @@ impl RawSettings {
             ("mirror.postgres", "--mirror-postgres", &flags.mirror_postgres),
             ("peer.advertise", "--peer-advertise", &flags.peer_advertise),
             ("listen", "--listen", &flags.listen),
+            ("etcd.listen", "--etcd-listen", &flags.etcd_listen),
             ("peer.listen", "--peer-listen", &flags.peer_listen),
             ("peer.voters", "--peer-voters", &flags.peer_voters),
             ("cluster", "--cluster", &flags.cluster),

@@ -11,7 +11,7 @@ type Rule = fn(&Config, &RawSettings) -> Result<(), ConfigError>;
 
 /// Each rule, with the keys that it involves. A violation is reported at the location of the first
 /// key that has a value.
-const RULES: [(&[&str], Rule); 8] = [
+const RULES: [(&[&str], Rule); 9] = [
     (&["session.dead_after", "session.ping_every"], pings),
     (&["audit.lease_log", "audit.file"], logs),
     (&["peer.voters", "cluster", "member"], voters),
@@ -23,6 +23,12 @@ const RULES: [(&[&str], Rule); 8] = [
     (&["listen", CLIENT_TLS[0], CLIENT_TLS[1], CLIENT_TLS[2], "insecure_plain_listener"], |config, _| {
         reach(config, "listen", config.listen, config.tls.is_some())
     }),
+    (
+        &["etcd.listen", CLIENT_TLS[0], CLIENT_TLS[1], CLIENT_TLS[2], "insecure_plain_listener"],
+        |config, _| {
+            config.etcd_listen.map_or(Ok(()), |at| reach(config, "etcd.listen", at, config.tls.is_some()))
+        },
+    ),
     (&["peer.listen", PEER_TLS[0], PEER_TLS[1], PEER_TLS[2], "insecure_plain_listener"], |config, _| {
         let has_tls = config.peer_tls.is_some() || config.store.is_some();
         config.peer_listen.map_or(Ok(()), |at| reach(config, "peer.listen", at, has_tls))

@@ -198,8 +198,20 @@ impl AccessControl {
                 return Err(AccessDenied::Denied(denied));
             }
         }
-        if let (Operation::Claim, Principal { source: Source::Token(id), claims_per_second: Some(rate), .. }) =
-            (operation, &*caller.principal)
+        if operation == Operation::Claim { self.count_claims(caller, operation, scopes) } else { Ok(()) }
+    }
+
+    /// Counts one claim for each scope against the caller's claim rate.
+    ///
+    /// # Errors
+    /// The rate is exceeded. The refusal is audited as one of `operation`.
+    pub(crate) fn count_claims(
+        &self,
+        caller: &Caller,
+        operation: Operation,
+        scopes: &[Scope<'_>],
+    ) -> Result<(), AccessDenied> {
+        if let Principal { source: Source::Token(id), claims_per_second: Some(rate), .. } = &*caller.principal
             && let Err(again) = self.quotas.take(*id, scopes.len() as u32, *rate, Instant::now())
         {
             for &scope in scopes {

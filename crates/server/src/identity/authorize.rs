@@ -22,6 +22,11 @@
 //! * *Namespace*: the principal's namespace, or all namespaces if it has none.
 //! * *Cluster*: allowed only for a principal without a namespace.
 //!
+//! A keyspace has no rights by prefix. Readers and auditors may read the keys of their namespace, and
+//! app-admins and operators may also write them. Apps and units may do neither. Nor may they change a
+//! lease that is named like an etcd lease, even if it is under their prefix: an application called
+//! `etcd` could otherwise delete keys with a revoke, or forge such a lease with a claim.
+//!
 //! Everything else is denied. A principal's names are normalized, so a name in a call is normalized
 //! where it is compared with one.
 //!
@@ -34,7 +39,7 @@
 #[cfg(test)]
 mod tests;
 
-use lease::{Role, is_under};
+use lease::{Role, is_under, keys};
 
 use super::denial::{Cause, Denial};
 use super::operation::{Operation, Scope};
@@ -52,6 +57,8 @@ pub(crate) fn authorize(principal: &Principal, operation: Operation, scope: Scop
         Cause::Namespace
     } else if !has_lease(principal, operation, scope) {
         Cause::Lease
+    } else if changes_etcd_lease_without_keys(principal.role, operation, scope) {
+        Cause::EtcdLease
     } else if !has_holder(principal, operation, scope) {
         Cause::Holder
     } else {
@@ -61,23 +68,24 @@ pub(crate) fn authorize(principal: &Principal, operation: Operation, scope: Scop
 }
 
 /// Whether the scope suits the operation. Cluster operations need the cluster scope, and other
-/// operations must not have it. Only reads may have a prefix. A mismatch is a bug in the calling
-/// code, and the operation is denied.
+/// operations must not have it. Only reads may have a prefix. Keys belong to one whole namespace.
+/// A mismatch is a bug in the calling code, and the operation is denied.
 fn fits(operation: Operation, scope: Scope<'_>) -> bool {
     operation.is_of_the_cluster() == (scope == Scope::Cluster)
         && (operation.is_read() || !matches!(scope, Scope::Prefix { .. }))
+        && (!operation.is_of_keys() || matches!(scope, Scope::Namespace(Some(_))))
 }
 
 /// Whether the role may perform the operation on anything.
 fn has_operation(role: Role, operation: Operation) -> bool {
-    use Operation::{Backup, Claim, Count, Extend, List, Release, Revoke, Transfer};
+    use Operation::{Backup, Claim, Count, Extend, List, ReadKeys, Release, Revoke, Transfer};
     let is_read = operation.is_read();
     match role {
         Role::App => is_read || matches!(operation, Claim | Extend | Release | Transfer | Revoke),
         Role::Unit => operation.is_holders() || (is_read && !matches!(operation, List | Count)),
-        Role::Reader => is_read,
-        Role::AppAdmin => is_read || operation.is_holders() || operation.manages(),
-        Role::Auditor => is_read || operation.is_read_of_the_cluster(),
+        Role::Reader => is_read || operation == ReadKeys,
+        Role::AppAdmin => is_read || operation.is_holders() || operation.manages() || operation.is_of_keys(),
+        Role::Auditor => is_read || operation == ReadKeys || operation.is_read_of_the_cluster(),
         Role::Operator => true,
         Role::Backup => operation == Backup,
     }
@@ -103,6 +111,14 @@ fn has_lease(principal: &Principal, operation: Operation, scope: Scope<'_>) -> b
         }
         _ => true,
     }
+}
+
+/// Whether a role that may not write keys would change an etcd lease. No other spelling normalizes
+/// to the name of one.
+fn changes_etcd_lease_without_keys(role: Role, operation: Operation, scope: Scope<'_>) -> bool {
+    !has_operation(role, Operation::WriteKeys)
+        && operation.changes()
+        && matches!(scope, Scope::Lease { name, .. } if keys::lease_id(name).is_some())
 }
 
 /// Whether the principal may name the scope's holder or successor.

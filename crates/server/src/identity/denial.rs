@@ -15,6 +15,8 @@ pub(super) enum Cause {
     Role,
     Namespace,
     Lease,
+    /// The name is reserved for etcd's leases.
+    EtcdLease,
     Holder,
 }
 
@@ -28,6 +30,9 @@ impl Denial {
         let rest = match (cause, scope) {
             (Cause::Namespace, _) => wrong_namespace(principal, scope),
             (Cause::Lease, _) => wrong_lease(principal, scope),
+            (Cause::EtcdLease, _) => " a lease that is named etcd/ and 16 hexadecimal digits, because such \
+                 names are reserved for etcd's clients: use another name"
+                .to_owned(),
             (Cause::Holder, Scope::Lease { holder: Some(holder), .. }) => wrong_holder(principal, holder),
             (Cause::Role | Cause::Holder, _) => wrong_role(principal.role, operation),
         };

@@ -60,6 +60,10 @@ operations! {
     History = "history";
     /// Stream changes.
     Watch = "watch";
+    /// Read or watch the keys of a namespace, or look up its etcd leases.
+    ReadKeys = "read keys";
+    /// Write the keys of a namespace, or grant, keep alive or revoke its etcd leases.
+    WriteKeys = "write keys";
     /// List the members.
     Members = "see members";
     /// Change the members.
@@ -106,7 +110,7 @@ pub(crate) enum Scope<'a> {
 impl Operation {
     /// Whether the operation counts as a change for auditing.
     pub(crate) fn changes(self) -> bool {
-        !self.is_read() && !self.is_read_of_the_cluster()
+        !self.is_read() && !self.is_read_of_the_cluster() && self != Operation::ReadKeys
     }
 
     /// Whether this is an operation of a holder.
@@ -125,6 +129,11 @@ impl Operation {
     pub(super) fn is_read(self) -> bool {
         use Operation::{Check, Count, Get, History, List, Wait, Watch};
         matches!(self, Wait | Get | Check | History | Watch | List | Count)
+    }
+
+    /// Whether this is an operation on a keyspace.
+    pub(super) fn is_of_keys(self) -> bool {
+        matches!(self, Operation::ReadKeys | Operation::WriteKeys)
     }
 
     pub(super) fn is_read_of_the_cluster(self) -> bool {

@@ -28,6 +28,9 @@ pub fn serve(config: Config) -> Result<(), ServeError> {
     let signals = || Ok((StopSignals::new()?, signal(SignalKind::hangup())?));
     let no_signals = |error| ServeError::System { what: "listening for signals", error };
     let (mut stop, hangup) = runtime.block_on(async { signals() }).map_err(no_signals)?;
+    if let Some(address) = server.etcd_address() {
+        welcome::announce_etcd(&config, address);
+    }
     welcome::announce(&config, server.address());
     notifier.send("READY=1");
     let service = server.service();

@@ -26,6 +26,7 @@ use crate::lease_log::{BOUNDS, LeaseLog};
 use crate::metrics::{DiskProbe, Resources};
 use crate::protocols::listener::connection_admission::ConnectionAdmission;
 use crate::protocols::listener::handshake::Handshakes;
+use crate::protocols::listener::listen::{accept, bind};
 use crate::protocols::{self, GoAway, Registry, RouterState, SessionTimeouts};
 use crate::service::{KeyExchange, Service};
 use crate::store::Store;
@@ -44,6 +45,7 @@ const REREADS_A_DAY: u64 = 24 * 60 * 60 / REREAD_EVERY.as_secs();
 pub struct Server {
     runtime: Runtime,
     address: SocketAddr,
+    etcd_address: Option<SocketAddr>,
     protocols: RouterState,
     gate: Arc<ConcurrencyLimit>,
     certificates: Vec<Arc<dyn Reload>>,
@@ -68,13 +70,13 @@ impl Server {
         let peer_tls =
             config.peer_tls.clone().map(|files| tls::peer_port(files, config.cluster, config.member));
         let peer_tls = peer_tls.transpose()?.map(Arc::new);
-        let listener = {
+        let (listener, etcd_listener) = {
             let _runtime = runtime.enter();
-            listen_for_clients(config)?
+            (listen_for_clients(config)?, config.etcd_listen.map(listen_for_etcd).transpose()?)
         };
+        let etcd_address = etcd_listener.as_ref().map(|(_, address)| *address);
         let address = listener.local_addr().map_err(system("reading the listener's address"))?;
-        // The port is bound first, so that no data folder or schema is created if the port is in
-        // use.
+        // The ports are bound first, so that no data folder or schema is created if one is in use.
         let (Store { data, mut replica, peer_address }, database) = Store::open(config, peer_tls.clone())?;
         runtime.spawn(replica.handle().relay());
         let identity = replica.identity();
@@ -124,12 +126,7 @@ impl Server {
             juju: protocols::juju::JujuState::open(&config.juju),
             stop: stopping.clone(),
         };
-        // With TLS the client verifies the host name, which prevents DNS rebinding.
-        let names = if address.ip().is_loopback() && tls.is_none() {
-            protocols::origin::AllowedHosts::Loopback
-        } else {
-            protocols::origin::AllowedHosts::Any
-        };
+        let names = protocols::origin::AllowedHosts::of(address, tls.is_some());
         let key_exchange = start_key_exchange(&runtime, config, &protocols.service);
         let ticket_keys = key_exchange.as_ref().map(|exchange| Arc::clone(&exchange.keys));
         let handshakes = tls.clone().map(|tls| Arc::new(Handshakes::new(tls, ticket_keys, counters)));
@@ -140,7 +137,12 @@ impl Server {
             Arc::clone(&protocols.service),
             &protocols.times,
         );
-        runtime.spawn(protocols::listener::listen::accept(listener, router, connection_admission, stopping));
+        if let Some((listener, address)) = etcd_listener {
+            let router =
+                protocols::etcd_port::router(&runtime, config, address, &protocols, replica.handle());
+            runtime.spawn(accept(listener, router, connection_admission.for_etcd(), stopping.clone()));
+        }
+        runtime.spawn(accept(listener, router, connection_admission, stopping));
         runtime.spawn(redirect_while_unhealthy(protocols.clone(), replica.handle()));
         if let Some(queries) = replica.queries.take() {
             runtime.spawn(protocols::http::status::answer_queries(protocols.clone(), key_exchange, queries));
@@ -150,6 +152,7 @@ impl Server {
         }
         tracing::info!(
             %address,
+            etcd = etcd_address.map(tracing::field::display),
             peers = peer_address.map(tracing::field::display),
             cluster = format!("{:032x}", identity.cluster),
             member = identity.member,
@@ -164,6 +167,7 @@ impl Server {
         Ok(Server {
             runtime,
             address,
+            etcd_address,
             protocols,
             gate,
             certificates,
@@ -178,6 +182,11 @@ impl Server {
     /// The client address, with the actual port if port 0 was configured.
     pub fn address(&self) -> SocketAddr {
         self.address
+    }
+
+    /// The address of the etcd port, if it is on.
+    pub fn etcd_address(&self) -> Option<SocketAddr> {
+        self.etcd_address
     }
 
     /// The runtime that serves clients.
@@ -256,17 +265,19 @@ impl Server {
 
 /// Binds the client port. If it is in use, tries the spare addresses, if there are any.
 fn listen_for_clients(config: &Config) -> Result<TcpListener, ServeError> {
-    let bound = protocols::listener::listen::bind(config.listen).or_else(|error| {
+    let bound = bind(config.listen).or_else(|error| {
         if error.kind() != ErrorKind::AddrInUse {
             return Err(error);
         }
-        config
-            .spare_listen
-            .iter()
-            .find_map(|address| protocols::listener::listen::bind(*address).ok())
-            .ok_or(error)
+        config.spare_listen.iter().find_map(|address| bind(*address).ok()).ok_or(error)
     });
     bound.map_err(|error| ServeError::Listen { listener: "listen", address: config.listen, error })
+}
+
+/// Binds the etcd port, and returns its actual address.
+fn listen_for_etcd(address: SocketAddr) -> Result<(TcpListener, SocketAddr), ServeError> {
+    let bound = bind(address).and_then(|listener| listener.local_addr().map(|actual| (listener, actual)));
+    bound.map_err(|error| ServeError::Listen { listener: "etcd.listen", address, error })
 }
 
 /// Starts to maintain the keys of session tickets, if the client port resumes TLS sessions.

@@ -33,6 +33,13 @@ pub(crate) fn announce(config: &Config, address: SocketAddr) {
     }
 }
 
+/// Prints the URL of the etcd port to stderr. Programs parse this line too.
+pub(crate) fn announce_etcd(config: &Config, address: SocketAddr) {
+    let scheme = if config.tls.is_some() { "https" } else { "http" };
+    // One write, so that no log line can split it. A closed stderr must not stop the server.
+    drop(std::io::stderr().write_all(format!("etcd API on {scheme}://{address}\n").as_bytes()));
+}
+
 /// How `curl` reaches the client port.
 pub(crate) struct Curl {
     /// The command, with the CA that it needs.

@@ -16,6 +16,7 @@ pub(super) const SECTIONS: &[(&str, &[Metric])] = &[
     ("Jobs", JOBS),
     ("Latency", LATENCY),
     ("Clients", CLIENTS),
+    ("etcd's API", ETCD),
     ("Members", MEMBERS),
     ("Storage", STORAGE),
     ("Security", SECURITY),
@@ -103,6 +104,32 @@ const CLIENTS: &[Metric] = &[
         "Linearizable reads, each of which needed confirmation from the leader.",
         |it| one(it.status.reads),
     ),
+];
+
+const ETCD: &[Metric] = &[
+    Counter.of(
+        "tenure_etcd_calls_total",
+        "Finished calls on the etcd port. The code is gRPC's, and 0 means success. A series appears with \
+         its first call.",
+        |it| {
+            let series =
+                |(&(method, code), &count)| Series::new(count).label("method", method).label("code", code);
+            it.etcd_calls.iter().map(series).collect()
+        },
+    ),
+    Gauge.of("tenure_key_watches", "Active watches of keys.", |it| one(it.key_watches)),
+    Gauge.of("tenure_keyspace_keys", "Keys in a namespace.", |it| {
+        by("keyspace", it.keyspaces.iter().map(|usage| (usage.namespace.as_str(), usage.keys)))
+    }),
+    Gauge.of("tenure_keyspace_bytes", "Size of a namespace's keys and values.", |it| {
+        by("keyspace", it.keyspaces.iter().map(|usage| (usage.namespace.as_str(), usage.bytes)))
+    }),
+    Gauge.of("tenure_keyspace_keys_limit", "The most keys in a namespace.", |_| {
+        one(lease::KEYSPACE_KEYS_MAX as u64)
+    }),
+    Gauge.of("tenure_keyspace_bytes_limit", "The largest size of a namespace's keys and values.", |_| {
+        one(lease::KEYSPACE_BYTES_MAX as u64)
+    }),
 ];
 
 const MEMBERS: &[Metric] = &[

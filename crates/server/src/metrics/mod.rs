@@ -6,8 +6,8 @@
 //!                                   the other members' reports ──┘
 //! ```
 //!
-//! Requests only add to atomic counters. Everything else is read on demand, in a time that does not
-//! depend on the number of leases. Only the metrics of jobs have names in their labels.
+//! Requests only add to counters. Everything else is read on demand, in a time that does not depend
+//! on the number of leases. Only the metrics of jobs and keyspaces have names in their labels.
 
 mod catalog;
 mod encode;
@@ -32,4 +32,4 @@ pub(crate) use recent::RecentCounters;
 pub(crate) use report::{SelfReport, histogram};
 pub(crate) use requests::RequestMetrics;
 pub(crate) use resources::{DiskProbe, Resources, file_system_usage};
-pub(crate) use sample::{Sample, Store, token_expiries};
+pub(crate) use sample::{KeyspaceUsage, Sample, Store, token_expiries};

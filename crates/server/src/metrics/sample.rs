@@ -4,11 +4,12 @@ use std::time::Duration;
 
 use api::wire::{Code, DiskUsage, MemberTiming, RoundTrip};
 use juju::introspection::History;
-use lease::{Credential, Jobs, Role, Ttl};
+use lease::{Credential, Jobs, Namespace, Role, Table, Ttl};
 use replica::metrics::{Distribution, END_REASONS, Metrics};
 use replica::{MemberView, Status};
 
 use super::process::Process;
+use super::requests::EtcdCalls;
 use crate::tls::Expiry;
 
 /// The program's version.
@@ -43,6 +44,9 @@ pub(crate) struct Sample {
     /// As [`token_expiries`].
     pub(crate) tokens: Vec<(Role, i64)>,
     pub(crate) jobs: Jobs,
+    pub(crate) keyspaces: Vec<KeyspaceUsage>,
+    pub(crate) key_watches: u64,
+    pub(crate) etcd_calls: EtcdCalls,
     pub(crate) audit_lines_lost: u64,
     pub(crate) process: Process,
     /// Only in a scrape: the open file descriptors.
@@ -51,6 +55,26 @@ pub(crate) struct Sample {
     pub(crate) logins: Option<u32>,
     /// Only in a scrape of Raft's leader: the progress of each member.
     pub(crate) replication: Vec<MemberView>,
+}
+
+/// The size of one keyspace.
+#[derive(Clone, Debug)]
+pub(crate) struct KeyspaceUsage {
+    pub(super) namespace: Namespace,
+    pub(super) keys: u64,
+    pub(super) bytes: u64,
+}
+
+impl KeyspaceUsage {
+    /// The sizes of all keyspaces, of which there are at most [`lease::KEYSPACES_MAX`].
+    pub(crate) fn all(table: &Table) -> Vec<KeyspaceUsage> {
+        let all = table.keyspaces().map(|(namespace, keyspace)| KeyspaceUsage {
+            namespace: namespace.clone(),
+            keys: keyspace.len() as u64,
+            bytes: keyspace.bytes() as u64,
+        });
+        all.collect()
+    }
 }
 
 /// Where the log is stored.

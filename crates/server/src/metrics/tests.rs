@@ -94,6 +94,13 @@ fn sample() -> Sample {
         handshakes: [("full", 0), ("resumed", 0)],
         tokens: vec![(Role::Operator, 7 * DAY_SECONDS), (Role::Unit, 1)],
         jobs: one_job(),
+        keyspaces: vec![KeyspaceUsage {
+            namespace: lease::Namespace::parse("n").unwrap(),
+            keys: 1,
+            bytes: 2,
+        }],
+        key_watches: 0,
+        etcd_calls: [(("Range", 0), 1)].into(),
         audit_lines_lost: 0,
         process: Process::default(),
         open_files: None,

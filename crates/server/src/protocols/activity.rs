@@ -52,6 +52,11 @@ impl Activity {
         state.is_authenticated && state.last.elapsed() < period
     }
 
+    /// Whether the connection was active within `period`.
+    pub(super) fn is_active_within(&self, period: Duration) -> bool {
+        self.state().last.elapsed() < period
+    }
+
     pub(super) fn has_requests(&self) -> bool {
         self.state().requests > 0
     }

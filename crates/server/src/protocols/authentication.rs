@@ -97,7 +97,8 @@ pub(super) async fn authenticate(
         let error = Problem::new(Code::BadRequest, message).in_field("Tenure-Cluster");
         return problem_as(StatusCode::MISDIRECTED_REQUEST, error);
     }
-    match principal_of(&protocols.service, request.headers(), peer, presented.as_deref()).await {
+    let token = bearer(request.headers());
+    match principal_of(&protocols.service, token.as_deref(), peer, presented.as_deref()).await {
         Ok(principal) => {
             let caller = protocols.service.access_control.admit(principal, peer);
             // This second check registers the credential's expiry with the cache.
@@ -159,17 +160,18 @@ pub(super) enum AuthError {
     NotYet,
 }
 
-async fn principal_of(
+/// The principal of a request with this token, or else with this certificate.
+pub(super) async fn principal_of(
     service: &Service,
-    headers: &HeaderMap,
+    token: Option<&str>,
     peer: Option<SocketAddr>,
     presented: Option<&ClientCertificate>,
 ) -> Result<Arc<Principal>, AuthError> {
     if service.access_control.is_open() {
         return Ok(Principal::anyone());
     }
-    match (bearer(headers), presented) {
-        (Some(token), _) => by_token(service, &token, peer).await,
+    match (token, presented) {
+        (Some(token), _) => by_token(service, token, peer).await,
         (None, Some(presented)) => by_certificate(service, presented).map_err(AuthError::Unknown),
         (None, None) => Err(AuthError::Unknown(AuthFailure::Nothing)),
     }

@@ -1,9 +1,10 @@
-//! The front ends of the client port: HTTP, sessions and Juju. They share one router, and translate
-//! requests into calls of the service.
+//! The front ends, which translate requests into calls of the service. HTTP, sessions and Juju share
+//! the router of the client port. etcd's API has a port of its own.
 
 mod activity;
 pub(crate) mod authentication;
 mod dashboard;
+pub(crate) mod etcd_port;
 mod head;
 pub(crate) mod http;
 pub(crate) mod json;

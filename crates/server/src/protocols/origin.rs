@@ -3,6 +3,8 @@
 //! A web page can make a browser send requests to any address, including loopback. The browser
 //! reports the page's site in `Origin` and the name it resolved in `Host`.
 
+use std::net::SocketAddr;
+
 use api::wire::{Code, Problem};
 use axum::extract::{Request, State};
 use axum::http::uri::Authority;
@@ -22,6 +24,14 @@ pub(crate) enum AllowedHosts {
     Any,
 }
 
+impl AllowedHosts {
+    /// The names for a listener. With TLS the client verifies the host name, which prevents DNS
+    /// rebinding.
+    pub(crate) fn of(address: SocketAddr, has_tls: bool) -> AllowedHosts {
+        if address.ip().is_loopback() && !has_tls { AllowedHosts::Loopback } else { AllowedHosts::Any }
+    }
+}
+
 /// Middleware that rejects a foreign `Host` or `Origin` with 403.
 pub(super) async fn guard(State(names): State<AllowedHosts>, request: Request, next: Next) -> Response {
     match check(names, request.uri(), request.headers()) {
@@ -30,7 +40,8 @@ pub(super) async fn guard(State(names): State<AllowedHosts>, request: Request, n
     }
 }
 
-fn check(names: AllowedHosts, uri: &Uri, headers: &HeaderMap) -> Result<(), String> {
+/// Checks the `Host` and the `Origin` of a request. The error is a message for the client.
+pub(super) fn check(names: AllowedHosts, uri: &Uri, headers: &HeaderMap) -> Result<(), String> {
     // HTTP/2 and proxied HTTP/1.1 put the host in the request target. If the header is present too,
     // both must pass.
     let in_target = uri.authority().map(|authority| authority.as_str().to_owned());

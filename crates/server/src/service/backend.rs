@@ -70,6 +70,8 @@ pub(crate) trait Backend: Send + Sync + 'static {
     fn status(&self) -> Status;
     /// As [`Handle::metrics`].
     fn metrics(&self) -> Metrics;
+    /// As [`Handle::key_watches`].
+    fn key_watches(&self) -> usize;
     /// As [`Handle::grant_age`].
     fn grant_age(&self, token: Token) -> Option<GrantAge>;
     /// As [`Handle::waiters`].
@@ -205,6 +207,10 @@ impl Backend for Handle {
 
     fn metrics(&self) -> Metrics {
         Handle::metrics(self)
+    }
+
+    fn key_watches(&self) -> usize {
+        Handle::key_watches(self)
     }
 
     fn grant_age(&self, token: Token) -> Option<GrantAge> {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use api::wire::{Problem, Reply, Stale};
+use api::wire::{LeaseKeys, Problem, Reply, Stale};
 use lease::{Credential, CredentialId, End, GrantView, Key, LeaseView, Refusal, Revision, Token, Ttl};
 use replica::{Answer, Patience, Reading, Unavailable, WaitOutcome, WatchError};
 
@@ -36,6 +36,8 @@ pub(crate) enum CallResult {
         key: Key,
         /// The lease; `None` if it is in neither the table nor the history.
         view: Option<Box<LeaseView>>,
+        /// The keys of its grant, if it has any and the caller may see them.
+        keys: Option<Box<LeaseKeys>>,
         /// The longest cooldown of a release in its namespace.
         release_cooldown_max: Ttl,
         /// The state that was read.

@@ -298,6 +298,10 @@ impl Backend for Fake {
         Metrics::default()
     }
 
+    fn key_watches(&self) -> usize {
+        0
+    }
+
     fn grant_age(&self, _: Token) -> Option<GrantAge> {
         None
     }

@@ -223,7 +223,7 @@ impl Service {
             Call::Extend(extend) => self.propose(caller, prepare::extend(extend), responder),
             Call::Release(release) => self.propose(caller, prepare::release(release), responder),
             Call::Bulk(steps) => calls::bulk::begin(self, caller, steps, responder),
-            Call::Get(get) => self.get(&get, responder),
+            Call::Get(get) => self.get(caller, &get, responder),
             Call::List(list) => self.list(caller, &list, responder),
             Call::Count(count) => self.count(caller, &count, responder),
             Call::Transfer(transfer) => self.propose(caller, prepare::transfer(transfer), responder),

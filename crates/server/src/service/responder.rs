@@ -146,7 +146,13 @@ pub(super) fn audit_outcome(done: &CallResult, is_acquire: bool) -> (AuditOutcom
         CallResult::Unavailable(_) => return (AuditOutcome::Refused("unavailable"), None),
         _ => return (AuditOutcome::Refused("refused"), None),
     };
+    answer_outcome(answer, is_acquire)
+}
+
+/// Like [`audit_outcome`], for the replica's answer to a command.
+pub(super) fn answer_outcome(answer: &Answer, is_acquire: bool) -> (AuditOutcome, Option<Token>) {
     let (outcome, token) = match answer {
+        Answer::Decided { outcome: Outcome::Written { .. }, .. } => ("written", None),
         Answer::Decided { outcome: Outcome::Granted(it), .. } => ("granted", Some(it.token)),
         Answer::Decided { outcome: Outcome::Extended(it), .. } => ("extended", Some(it.token)),
         Answer::Decided { outcome: Outcome::Released { token }, .. } => ("released", Some(*token)),

@@ -61,6 +61,8 @@ enum Column {
     Manages,
     SeesCluster,
     ChangesCluster,
+    ReadsKeys,
+    WritesKeys,
 }
 
 fn column(operation: Operation) -> Column {
@@ -85,6 +87,8 @@ fn column(operation: Operation) -> Column {
         | Operation::Backup
         | Operation::ChangeNamespaces
         | Operation::ChangeTokens => Column::ChangesCluster,
+        Operation::ReadKeys => Column::ReadsKeys,
+        Operation::WriteKeys => Column::WritesKeys,
     }
 }
 
@@ -108,7 +112,11 @@ fn expected(role: Role, scoped: bool, operation: Operation, scope: Scope<'_>) ->
     let whole = of_cluster && !scoped;
     let may_match =
         mine && matches!(scope, Scope::Prefix { prefix, .. } if !matches!(prefix, "mysql2" | "redis"));
+    let keyspace = inside && matches!(scope, Scope::Namespace(Some(_)));
     match (role, column(operation)) {
+        (Role::Reader | Role::Auditor, ReadsKeys) => keyspace,
+        (Role::AppAdmin | Role::Operator, ReadsKeys | WritesKeys) => keyspace,
+        (_, ReadsKeys | WritesKeys) => false,
         (Role::App, Holders) => {
             mysqls && !matches!(operation, Operation::ReleaseAny | Operation::TransferAny)
         }

@@ -108,7 +108,7 @@ pub(crate) fn drains(member: u64) -> String {
 }
 
 /// Why the member is not ready, if it is not.
-pub(super) fn why_not(stopping: bool, status: &replica::Status) -> Option<Problem> {
+pub(in crate::protocols) fn why_not(stopping: bool, status: &replica::Status) -> Option<Problem> {
     if stopping {
         return Some(Problem::new(Code::Stopping, "not ready: the member is stopping"));
     }

@@ -6,22 +6,24 @@
 //!
 //! A connection may be idle for 10 s. After an authenticated HTTP/1 request, it may be idle for
 //! 5 minutes, so that a holder needs no TLS handshake for each extend. That gives it no rights:
-//! each request authenticates again.
+//! each request authenticates again. The etcd port allows every connection 2 minutes.
 //!
 //! A closing connection still answers its pending requests. HTTP/2 also announces the end, and
 //! serves a request that was already on its way.
 
 use std::convert::Infallible;
+use std::pin::Pin;
 use std::sync::Arc;
+use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
 use axum::Router;
-use axum::body::Body;
+use axum::body::{Body, Bytes};
 use axum::http::{StatusCode, Version};
 use axum::response::Response;
+use futures_util::TryFutureExt as _;
 use futures_util::future::BoxFuture;
-use futures_util::{StreamExt as _, TryFutureExt as _};
-use hyper::body::{Body as _, Incoming};
+use hyper::body::{Body as _, Frame, Incoming};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto::Builder;
 use hyper_util::service::TowerToHyperService;
@@ -47,14 +49,31 @@ const CLOSE_WITHIN: Duration = Duration::from_secs(5);
 
 static NO_HTTP: LogLimiter = LogLimiter::new(Duration::from_secs(1));
 
+/// The limits in which the ports differ.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct PortLimits {
+    /// How long any connection may be idle while connections are not scarce.
+    idle_max: Duration,
+    /// The concurrent requests of an HTTP/2 connection.
+    streams_max: u32,
+}
+
+impl PortLimits {
+    pub(crate) const CLIENT: PortLimits = PortLimits { idle_max: IDLE_MAX, streams_max: 128 };
+    /// Patroni sends a request every 10 s, which must not race the close. A client's waiting `Lock`
+    /// calls must leave a stream for its `Unlock`.
+    pub(crate) const ETCD: PortLimits =
+        PortLimits { idle_max: Duration::from_secs(120), streams_max: lease::SESSION_CALLS_MAX as u32 };
+}
+
 /// The settings of both HTTP versions.
-pub(crate) fn http() -> Builder<TokioExecutor> {
+pub(crate) fn http(limits: PortLimits) -> Builder<TokioExecutor> {
     let mut http = Builder::new(TokioExecutor::new());
     // hyper's own timeout would cover only HTTP/1, and only from its first byte.
     http.http1().header_read_timeout(None).max_buf_size(HEAD_BYTES_MAX);
     http.http2()
         .timer(TokioTimer::new())
-        .max_concurrent_streams(128)
+        .max_concurrent_streams(limits.streams_max)
         .max_header_list_size(HTTP2_DECODED_BYTES_MAX)
         .keep_alive_interval(Duration::from_secs(20))
         .keep_alive_timeout(Duration::from_secs(20));
@@ -67,6 +86,7 @@ pub(crate) struct Connection {
     pub(crate) router: TowerToHyperService<Router>,
     pub(crate) permit: Arc<Permit>,
     pub(crate) info: ConnectionInfo,
+    pub(crate) limits: PortLimits,
     /// Turns true when the member begins to stop.
     pub(crate) stop: watch::Receiver<bool>,
 }
@@ -86,7 +106,7 @@ impl Connection {
     where
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
-        let Connection { http, router, permit, info, mut stop } = self;
+        let Connection { http, router, permit, info, limits, mut stop } = self;
         let (peer, activity, is_overflow) = (info.peer, Activity::new(), permit.beyond().is_some());
         let mut transport = Transport::new(stream, Arc::clone(&activity), Arc::clone(&permit));
         if let Some(issuer) = issuer {
@@ -99,7 +119,7 @@ impl Connection {
             biased;
             ended = connection.as_mut() => Some(ended),
             () = tokio::time::sleep(overflow::WITHIN), if is_overflow => None,
-            () = idle_too_long(&activity, &permit) => None,
+            () = idle_too_long(&activity, &permit, limits) => None,
             _ = stop.wait_for(|stop| *stop) => None,
         };
         if ended.is_none() {
@@ -120,13 +140,15 @@ impl Connection {
     }
 }
 
-/// Completes when an idle connection must close. Above half of the connection limit, authenticated
+/// Completes when an idle connection must close. Above half of the connection limit,
 /// connections get no extra time. They would keep other clients out, and could exhaust the memory:
 /// an idle one takes 25 KB with TLS, and the default limit is made for sessions of 7 KB.
-async fn idle_too_long(activity: &Activity, permit: &Permit) {
+async fn idle_too_long(activity: &Activity, permit: &Permit, limits: PortLimits) {
     loop {
         activity.idle_for(IDLE_MAX).await;
-        if permit.is_scarce() || !activity.is_authenticated_within(AUTHENTICATED_IDLE_MAX) {
+        let has_extra_time = activity.is_active_within(limits.idle_max)
+            || activity.is_authenticated_within(AUTHENTICATED_IDLE_MAX);
+        if permit.is_scarce() || !has_extra_time {
             return;
         }
     }
@@ -163,11 +185,30 @@ fn with_guard(response: Response, guard: RequestGuard) -> Response {
     if response.body().size_hint().exact().is_some() {
         return response;
     }
-    response.map(|body| {
-        Body::from_stream(body.into_data_stream().inspect(move |_| {
-            let _held = &guard;
-        }))
-    })
+    response.map(|body| Body::new(GuardedBody { body, _guard: guard }))
+}
+
+/// A body that holds its request's guard. It passes on trailers, in which gRPC sends its status.
+struct GuardedBody {
+    body: Body,
+    _guard: RequestGuard,
+}
+
+impl hyper::body::Body for GuardedBody {
+    type Data = Bytes;
+    type Error = axum::Error;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
+        Pin::new(&mut self.body).poll_frame(cx)
+    }
+
+    // A gRPC error without a message must end its stream with its head.
+    fn is_end_stream(&self) -> bool {
+        self.body.is_end_stream()
+    }
 }
 
 #[cfg(test)]
@@ -179,8 +220,18 @@ mod tests {
     async fn authenticated_connection_is_closed_after_five_minutes() {
         let (activity, permit) = (Activity::new(), ConcurrencyLimit::new(10).enter().unwrap());
         activity.record_authentication();
-        let mut closed = std::pin::pin!(idle_too_long(&activity, &permit));
+        let mut closed = std::pin::pin!(idle_too_long(&activity, &permit, PortLimits::CLIENT));
         assert!(tokio::time::timeout(Duration::from_secs(299), &mut closed).await.is_err());
         assert!(tokio::time::timeout(IDLE_MAX, closed).await.is_ok());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn each_port_has_its_idle_time() {
+        for (limits, seconds) in [(PortLimits::CLIENT, 10), (PortLimits::ETCD, 120)] {
+            let (activity, permit) = (Activity::new(), ConcurrencyLimit::new(10).enter().unwrap());
+            let began = tokio::time::Instant::now();
+            idle_too_long(&activity, &permit, limits).await;
+            assert_eq!(began.elapsed().as_secs(), seconds);
+        }
     }
 }

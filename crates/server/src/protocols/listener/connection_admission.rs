@@ -17,6 +17,7 @@ use lease::CONNECTIONS_PRESSED_A_SECOND;
 use socket2::{SockRef, TcpKeepalive};
 use tokio::net::TcpStream;
 
+use super::connection::PortLimits;
 use super::handshake::Handshakes;
 use crate::connection_limit::ConcurrencyLimit;
 use crate::protocols::SessionTimeouts;
@@ -27,12 +28,14 @@ const TRIES: u32 = 3;
 /// The kernel's resolution for keepalive times.
 const SECOND: Duration = Duration::from_secs(1);
 
-/// The client port's limits on new connections.
+/// A port's limits on new connections. Clones share the limits on connections and handshakes.
+#[derive(Clone)]
 pub(crate) struct ConnectionAdmission {
     pub(crate) gate: Arc<ConcurrencyLimit>,
     /// Set if the port uses TLS.
     pub(crate) handshakes: Option<Arc<Handshakes>>,
     pub(crate) service: Arc<Service>,
+    pub(super) limits: PortLimits,
     keepalive: Keepalive,
 }
 
@@ -55,7 +58,18 @@ impl ConnectionAdmission {
         service: Arc<Service>,
         times: &SessionTimeouts,
     ) -> ConnectionAdmission {
-        ConnectionAdmission { gate, handshakes, service, keepalive: Keepalive::of(times) }
+        ConnectionAdmission {
+            gate,
+            handshakes,
+            service,
+            limits: PortLimits::CLIENT,
+            keepalive: Keepalive::of(times),
+        }
+    }
+
+    /// The admission of the etcd port, which shares the limits of the client port.
+    pub(crate) fn for_etcd(&self) -> ConnectionAdmission {
+        ConnectionAdmission { limits: PortLimits::ETCD, ..self.clone() }
     }
 
     /// Sets the socket options. A failure only delays the detection of a dead client, so the

@@ -1,4 +1,4 @@
-//! The client port: accepts connections, and starts a task for each.
+//! A port for clients: accepts connections, and starts a task for each.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
@@ -31,7 +31,7 @@ const REJECTIONS_MAX: usize = 128;
 static REJECTIONS: OnceLock<Arc<ConcurrencyLimit>> = OnceLock::new();
 static NOT_ACCEPTED: LogLimiter = LogLimiter::new(Duration::from_secs(1));
 
-/// Binds the client port.
+/// Binds a port for clients.
 ///
 /// # Errors
 /// The operating system's error.
@@ -50,7 +50,8 @@ pub(crate) async fn accept(
     connection_admission: ConnectionAdmission,
     mut stop: watch::Receiver<bool>,
 ) {
-    let http = Arc::new(http());
+    let limits = connection_admission.limits;
+    let http = Arc::new(http(limits));
     let router = TowerToHyperService::new(router);
     loop {
         let accepted = tokio::select! {
@@ -76,7 +77,7 @@ pub(crate) async fn accept(
                 connection_admission.tune(&stream);
                 let (http, info) = (Arc::clone(&http), ConnectionInfo { peer, presented: None });
                 let mut connection =
-                    Connection { http, router: router.clone(), permit, info, stop: stop.clone() };
+                    Connection { http, router: router.clone(), permit, info, limits, stop: stop.clone() };
                 match connection_admission.handshakes.clone() {
                     None => drop(tokio::spawn(connection.serve(stream, None))),
                     // The handshake's future is large. It runs in a task of its own, so that its

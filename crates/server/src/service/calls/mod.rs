@@ -8,6 +8,7 @@ pub(super) mod check;
 pub(super) mod claim_all;
 pub(super) mod hello;
 pub(super) mod jobs;
+mod keys;
 pub(super) mod members;
 pub(super) mod namespaces;
 mod queues;

@@ -6,6 +6,7 @@ use api::wire::Stale;
 use lease::{DEADLINE_DEFAULT, HISTORY_MAX, RETRY_AFTER_MIN, Table, Ttl};
 use replica::{Read, Reading, Unavailable};
 
+use super::keys::{keys_of, shows_keys};
 use crate::identity::Caller;
 use crate::service::replies::page;
 use crate::service::search::Found;
@@ -15,13 +16,15 @@ use crate::service::{CallResult, Responder, Service, parse, rights};
 pub(in crate::service) const LINEARIZABLE: bool = false;
 
 impl Service {
-    pub(in crate::service) fn get(&self, get: &api::wire::Get, responder: impl Responder) {
+    pub(in crate::service) fn get(&self, caller: &Caller, get: &api::wire::Get, responder: impl Responder) {
         let stored = Arc::clone(&self.legacy.keys);
-        match parse::key(&get.namespace, &get.name) {
-            Ok(key) => self.read(get.stale, responder, move |table, at| {
+        match parse::key(&get.namespace, &get.name).map(|key| (shows_keys(caller, &key), key)) {
+            Ok((with_keys, key)) => self.read(get.stale, responder, move |table, at| {
                 let view = stored.get(table, &key).map(Box::new);
                 let release_cooldown_max = table.settings().release_cooldown_max(&key.namespace);
-                CallResult::Lease { key, view, release_cooldown_max, at }
+                let grant = view.as_ref().and_then(|view| view.grant.as_ref()).filter(|_| with_keys);
+                let keys = grant.and_then(|grant| keys_of(table, &key.namespace, grant.token));
+                CallResult::Lease { key, view, keys, release_cooldown_max, at }
             }),
             Err(problem) => responder.reject(problem),
         }

@@ -10,7 +10,7 @@ use replica::{MemberChange, MemberView};
 use tokio::sync::oneshot;
 
 use super::peer_query::{PeerQuery, admit};
-use crate::metrics::{self, Process, Resources, Sample, SelfReport, Store};
+use crate::metrics::{self, KeyspaceUsage, Process, Resources, Sample, SelfReport, Store};
 use crate::os::clock::wall_seconds;
 use crate::service::Service;
 
@@ -32,7 +32,9 @@ impl Service {
         };
         let (status, now) = (self.status(), wall_seconds());
         let (mut credentials, mut cluster_version, mut jobs) = (Arc::default(), 0, Jobs::default());
+        let mut keyspaces = Vec::new();
         self.backend.peek(&mut |table, _| {
+            keyspaces = KeyspaceUsage::all(table);
             credentials = Arc::clone(&table.settings().credentials);
             cluster_version = table.settings().cluster_version;
             jobs = table.jobs().clone();
@@ -58,6 +60,9 @@ impl Service {
             handshakes: self.resources.handshakes.read(),
             tokens: metrics::token_expiries(credentials.values(), now),
             jobs,
+            keyspaces,
+            key_watches: self.backend.key_watches() as u64,
+            etcd_calls: self.requests.etcd_calls(),
             audit_lines_lost: self.access_control.audit_lines_lost(),
             process: Process::read(),
             open_files: None,

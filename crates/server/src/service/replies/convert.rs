@@ -72,6 +72,7 @@ pub(in crate::service) fn free_lease(key: &Key, at: Reading) -> Lease {
         pins: Vec::new(),
         last_end: None,
         release_cooldown_ms_max: None,
+        keys: None,
         revision: at.revision.0,
         stale: None,
     }

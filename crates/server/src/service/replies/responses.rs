@@ -28,8 +28,9 @@ impl CallResult {
             CallResult::ClaimedAll { namespace, names, answer } => {
                 claim_all_reply(&namespace, names, answer, random)
             }
-            CallResult::Lease { key, view, release_cooldown_max, at } => {
+            CallResult::Lease { key, view, keys, release_cooldown_max, at } => {
                 let mut lease = view.map_or_else(|| free_lease(&key, at), |view| lease_of(*view, at));
+                lease.keys = keys.map(|keys| *keys);
                 lease.release_cooldown_ms_max = lowered_cooldown_ms(release_cooldown_max);
                 Reply::Lease(Box::new(lease))
             }

@@ -1,0 +1,78 @@
+//! The port for etcd's v3 API. The crate `etcd` has the protocol, and this module connects it to the
+//! member.
+//!
+//! ```text
+//! listener ─▶ guard ─▶ etcd::router ─▶ EtcdService ─┬─ writes ─▶ Service::propose_for_etcd
+//!             origin,                  credentials, └─ reads and watches ─▶ replica::Handle
+//!             overflow                 members
+//! ```
+//!
+//! The port shares the client port's accept loop, connection limit, TLS and credentials.
+
+mod client_urls;
+mod health;
+mod service;
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use axum::extract::{Request, State};
+use axum::http::{StatusCode, Version};
+use axum::middleware::{Next, from_fn_with_state};
+use axum::response::{IntoResponse, Response};
+use axum::{Json, Router};
+use replica::Handle;
+use tokio::runtime::Runtime;
+
+use super::RouterState;
+use super::authentication::ConnectionInfo;
+use super::listener::listen::Permit;
+use super::listener::overflow;
+use super::origin::{self, AllowedHosts};
+use crate::config::Config;
+use client_urls::ClientUrls;
+use health::HealthNotices;
+use service::EtcdService;
+
+/// The paths that are served beyond the connection limit.
+const PROBES: [&str; 2] = ["/health", "/version"];
+/// gRPC's status codes.
+const PERMISSION_DENIED: u8 = 7;
+const UNAVAILABLE: u8 = 14;
+
+/// The routes of the etcd port at `address`. Starts the task that follows the member's health.
+pub(crate) fn router(
+    runtime: &Runtime,
+    config: &Config,
+    address: SocketAddr,
+    protocols: &RouterState,
+    handle: Handle,
+) -> Router {
+    let has_tls = config.tls.is_some();
+    let notices = HealthNotices::start(runtime, handle.clone(), protocols.stop.clone());
+    let urls = ClientUrls { configured: config.etcd_client_urls.clone(), address, has_tls };
+    let service = EtcdService::new(Arc::clone(&protocols.service), handle, notices, urls);
+    etcd::router(Arc::new(service)).layer(from_fn_with_state(AllowedHosts::of(address, has_tls), guard))
+}
+
+/// Middleware that rejects cross-site requests, and requests beyond the connection limit.
+async fn guard(State(names): State<AllowedHosts>, request: Request, next: Next) -> Response {
+    // Browsers do not speak HTTP/2 without TLS, so it needs no defence against DNS rebinding. gRPC
+    // clients with several endpoints may send an authority that names none of them.
+    let names = if request.version() == Version::HTTP_2 { AllowedHosts::Any } else { names };
+    if let Err(message) = origin::check(names, request.uri(), request.headers()) {
+        return rejection(StatusCode::FORBIDDEN, PERMISSION_DENIED, &message);
+    }
+    if let Some(limit) = request.extensions().get::<Arc<Permit>>().and_then(|permit| permit.beyond())
+        && !PROBES.contains(&request.uri().path())
+    {
+        overflow::log_rejection(request.extensions().get::<ConnectionInfo>().map(|it| it.peer), limit);
+        return rejection(StatusCode::SERVICE_UNAVAILABLE, UNAVAILABLE, &overflow::full(limit).message);
+    }
+    next.run(request).await
+}
+
+/// An error in the JSON gateway's format. A gRPC client derives the same code from the status.
+fn rejection(status: StatusCode, code: u8, message: &str) -> Response {
+    (status, Json(serde_json::json!({"error": message, "code": code, "message": message}))).into_response()
+}

@@ -1,0 +1,188 @@
+//! Implements [`etcd::Service`] with the member's credentials, rights and replica.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use axum::http::request::Parts;
+use etcd::{AccessError, Member, Right, Write};
+use lease::{DEADLINE_DEFAULT, Holder, KEYS_SINCE, Namespace, RETRY_AFTER_MIN, Table};
+use replica::{Answer, Handle, Unavailable};
+use tokio::sync::oneshot;
+
+use super::client_urls::ClientUrls;
+use super::health::HealthNotices;
+use crate::identity::{AccessDenied, AuthFailure, Caller, Operation, Scope, Source};
+use crate::protocols::authentication::{AuthError, ConnectionInfo, principal_of};
+use crate::protocols::http::health::why_not;
+use crate::service::Service;
+
+/// The namespace of a caller whose credential has none.
+const NAMESPACE_DEFAULT: &str = "etcd";
+const OVERLOADED: AccessError =
+    AccessError::Unavailable(Unavailable::Overloaded { retry_after: RETRY_AFTER_MIN });
+
+/// The member, as etcd's API sees it.
+pub(super) struct EtcdService {
+    service: Arc<Service>,
+    handle: Handle,
+    notices: HealthNotices,
+    urls: ClientUrls,
+    /// Whether the cluster version has been seen to allow keys.
+    has_keys: AtomicBool,
+}
+
+/// An authenticated client of the etcd port.
+#[derive(Clone)]
+pub(super) struct EtcdCaller {
+    caller: Arc<Caller>,
+    namespace: Namespace,
+    holder: Holder,
+}
+
+impl etcd::Caller for EtcdCaller {
+    fn namespace(&self) -> &Namespace {
+        &self.namespace
+    }
+
+    fn holder(&self) -> &Holder {
+        &self.holder
+    }
+}
+
+impl EtcdCaller {
+    /// `None` if the principal's names are not valid for a lease.
+    fn new(caller: Caller) -> Option<EtcdCaller> {
+        let principal = &caller.principal;
+        let namespace = Namespace::parse(principal.namespace.as_deref().unwrap_or(NAMESPACE_DEFAULT)).ok()?;
+        let holder = match (principal.source, caller.peer) {
+            (Source::Unasked, Some(peer)) => Holder::parse(&peer.ip().to_canonical().to_string()),
+            _ => Holder::parse(&principal.name),
+        };
+        Some(EtcdCaller { namespace, holder: holder.ok()?, caller: Arc::new(caller) })
+    }
+}
+
+impl EtcdService {
+    pub(super) fn new(
+        service: Arc<Service>,
+        handle: Handle,
+        notices: HealthNotices,
+        urls: ClientUrls,
+    ) -> EtcdService {
+        EtcdService { service, handle, notices, urls, has_keys: AtomicBool::new(false) }
+    }
+
+    /// Checks the cluster version. This member may lag behind an upgrade, so it refuses only after a
+    /// read barrier.
+    async fn check_version(&self) -> Result<(), AccessError> {
+        if self.has_keys.load(Ordering::Relaxed) {
+            return Ok(());
+        }
+        let version = |table: &Table, _| table.settings().cluster_version;
+        let mut current = self.handle.peek(version);
+        if current < KEYS_SINCE {
+            let read = self.handle.ask_table(false, DEADLINE_DEFAULT, version);
+            current = read.await.map_err(AccessError::Unavailable)?;
+        }
+        if current < KEYS_SINCE {
+            return Err(AccessError::NeedsUpgrade(format!(
+                "etcd's API needs cluster version {KEYS_SINCE}, and this cluster has version {current}. \
+                 Nothing was done; upgrade all members, then run `tenure members upgrade`"
+            )));
+        }
+        self.has_keys.store(true, Ordering::Relaxed);
+        Ok(())
+    }
+}
+
+impl etcd::Service for EtcdService {
+    type Caller = EtcdCaller;
+
+    fn handle(&self) -> &Handle {
+        &self.handle
+    }
+
+    fn authenticates(&self) -> bool {
+        !self.service.access_control.is_open()
+    }
+
+    async fn authenticate(&self, request: &Parts, token: Option<&str>) -> Result<EtcdCaller, AccessError> {
+        let (access, connection) = (&self.service.access_control, request.extensions.get::<ConnectionInfo>());
+        let peer = connection.map(|connection| connection.peer);
+        let presented = connection.and_then(|connection| connection.presented.as_deref());
+        let caller = match principal_of(&self.service, token, peer, presented).await {
+            Ok(principal) => access.admit(principal, peer),
+            Err(AuthError::Unknown(why)) => {
+                access.audit_auth_failure(peer, why);
+                let is_missing = matches!(why, AuthFailure::Nothing | AuthFailure::Nameless);
+                return Err(if is_missing { AccessError::Missing } else { AccessError::Invalid });
+            }
+            Err(AuthError::TooMany(_)) => return Err(OVERLOADED),
+            Err(AuthError::NotYet) => return Err(AccessError::Unavailable(Unavailable::NoLeader)),
+        };
+        // This second check registers the credential's expiry with the cache.
+        if !access.is_authenticated(&caller) {
+            return Err(AccessError::Invalid);
+        }
+        self.check_version().await?;
+        EtcdCaller::new(caller).ok_or(AccessError::Denied)
+    }
+
+    fn authorize(&self, caller: &EtcdCaller, right: Right) -> Result<(), AccessError> {
+        let operation = match right {
+            Right::ReadKeys => Operation::ReadKeys,
+            Right::WriteKeys => Operation::WriteKeys,
+        };
+        let scope = Scope::Namespace(Some(caller.namespace.as_str()));
+        self.service.access_control.check(&caller.caller, operation, scope).map_err(access_error)
+    }
+
+    fn propose(
+        &self,
+        caller: &EtcdCaller,
+        write: Write,
+    ) -> impl Future<Output = Result<Answer, AccessError>> + Send + 'static + use<> {
+        let (sender, answer) = oneshot::channel();
+        let proposed = self.service.propose_for_etcd(&caller.caller, &caller.namespace, write, sender);
+        async move {
+            proposed.map_err(access_error)?;
+            Ok(answer.await.unwrap_or(Answer::Unknown))
+        }
+    }
+
+    fn interrupted(&self, caller: &EtcdCaller) -> impl Future<Output = AccessError> + Send + 'static + use<> {
+        let (access, caller) = (Arc::clone(&self.service.access_control), Arc::clone(&caller.caller));
+        let notice = self.notices.next();
+        async move {
+            tokio::select! {
+                () = access.credential_ended(&caller) => AccessError::Invalid,
+                why = notice => AccessError::Unavailable(why),
+            }
+        }
+    }
+
+    fn identity(&self) -> (u64, u64) {
+        let (cluster, member) = self.service.identity();
+        (cluster as u64, member)
+    }
+
+    fn members(&self, request: &Parts) -> Vec<Member> {
+        self.urls.members(self.service.identity().1, &self.handle.members(), request)
+    }
+
+    fn is_ready(&self) -> bool {
+        why_not(self.service.is_stopping(), &self.service.status()).is_none()
+    }
+
+    fn count_call(&self, method: &'static str, code: i32) {
+        self.service.requests.count_etcd_call(method, code);
+    }
+}
+
+fn access_error(why: AccessDenied) -> AccessError {
+    match why {
+        AccessDenied::Unknown => AccessError::Invalid,
+        AccessDenied::Denied(_) => AccessError::Denied,
+        AccessDenied::RateExceeded(_) | AccessDenied::InflightQuotaExceeded(_) => OVERLOADED,
+    }
+}
