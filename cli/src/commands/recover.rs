@@ -26,7 +26,8 @@ const TITLES: &[&str] = &["DATA", "CLUSTER", "MEMBER", "LAST ENTRY", "HELD", "NE
 /// The new cluster has a new id, so old members cannot join it. Its fencing tokens are higher than
 /// all earlier ones. Every grant known to the survivor lasts at least its full ttl from now. A
 /// lease unknown to the survivor can be claimed at once, even if its old holder is still acting;
-/// only the fencing token protects the resource then.
+/// only the fencing token protects the resource then. The keys of etcd's clients are kept. Their
+/// revision jumps ahead, so earlier watches end as compacted.
 ///
 /// Columns: DATA (the new folder); CLUSTER (the new id); MEMBER; LAST ENTRY (TERM/INDEX in the old
 /// log); HELD (number of leases); NEXT TOKEN. Piped output is tab-separated, without a header.

@@ -26,6 +26,9 @@ const TITLES: &[&str] = &["DATA", "CLUSTER", "MEMBER", "ENDED", "UNCLAIMABLE", "
 /// cannot be claimed until the grant's full ttl has passed on the new cluster. Leases claimed after
 /// the backup have no such protection. Pins, settings and history are kept.
 ///
+/// The keys of etcd's clients are kept too. A grant that has keys is revoked instead of ended: it
+/// cannot be kept alive, and ends with its keys after its full ttl.
+///
 /// Bearer tokens are deleted, because a token revoked after the backup would become valid again.
 /// Create new ones with `tenure token create`, or use --keep-tokens.
 ///
@@ -48,8 +51,8 @@ pub(crate) struct Restore {
     /// The id of the new cluster's first member [default: 1, or the id in --config].
     #[arg(long, value_name = "N", conflicts_with_all = ["config", "from"], value_parser = parse::member())]
     member: Option<u64>,
-    /// Make all leases claimable at once. Use this only if all earlier holders have stopped. To
-    /// free a single lease after the restore, use `tenure revoke NAME --now`.
+    /// Make all leases claimable at once, and delete their keys. Use this only if all earlier holders
+    /// have stopped. To free a single lease after the restore, use `tenure revoke NAME --now`.
     #[arg(long)]
     discard_grants: bool,
     /// Keep the bearer tokens. If you revoked a token after the backup, you must revoke it again.
@@ -67,6 +70,8 @@ struct RestoreOutput {
     #[serde(skip_serializing_if = "Option::is_none")]
     member: Option<String>,
     ended: u64,
+    /// The grants that have not ended yet, because they have keys.
+    kept: u64,
     unclaimable: u64,
     next_token: String,
     forgotten_tokens: u64,
@@ -79,6 +84,13 @@ pub(crate) fn restore(args: &Restore) -> Result<Exit, Failure> {
         Some(database) => args.fill_database(&database)?,
         None => args.fill_folder(&args.destination.beginning(args.member, old)?)?,
     };
+    if restored.kept > 0 {
+        say(format!(
+            "grants that have keys ({}) were not ended: their etcd locks stay taken for one full ttl, \
+             because the old holders may still act",
+            restored.kept
+        ));
+    }
     if restored.forgotten > 0 {
         say(format!(
             "the backup's bearer tokens ({}) were not restored: create new ones with `tenure token \
@@ -142,6 +154,7 @@ impl Restore {
             cluster: format!("{cluster:032x}"),
             member: member.map(|member| member.to_string()),
             ended: restored.ended,
+            kept: restored.kept,
             unclaimable: restored.unclaimable,
             next_token: restored.next_token.as_u64().to_string(),
             forgotten_tokens: restored.forgotten as u64,
