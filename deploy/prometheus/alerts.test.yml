@@ -418,3 +418,36 @@ tests:
             exp_annotations:
               summary: Job absent in namespace default of cluster tenure has reported no success for 10m 0s.
               runbook_url: docs/monitoring.md#overdue-job
+
+  - name: one keyspace has many keys, and another large values
+    interval: 1m
+    input_series:
+      - series: tenure_keyspace_keys_limit{job="tenure",instance="a"}
+        values: 100x10
+      - series: tenure_keyspace_bytes_limit{job="tenure",instance="a"}
+        values: 1000x10
+      - series: tenure_keyspace_keys{job="tenure",instance="a",keyspace="many"}
+        values: 80 81x9
+      - series: tenure_keyspace_bytes{job="tenure",instance="a",keyspace="many"}
+        values: 100x10
+      - series: tenure_keyspace_keys{job="tenure",instance="a",keyspace="large"}
+        values: 1x10
+      - series: tenure_keyspace_bytes{job="tenure",instance="a",keyspace="large"}
+        values: 800 801x9
+      - series: tenure_keyspace_keys{job="tenure",instance="a",keyspace="healthy"}
+        values: 80x10
+      - series: tenure_keyspace_bytes{job="tenure",instance="a",keyspace="healthy"}
+        values: 800x10
+    alert_rule_test:
+      - { alertname: TenureKeyspaceFillingUp, eval_time: 5m, exp_alerts: [] }
+      - alertname: TenureKeyspaceFillingUp
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: tenure, keyspace: many }
+            exp_annotations:
+              summary: Keyspace many of cluster tenure is more than 80 % full.
+              runbook_url: docs/monitoring.md#keyspace-filling-up
+          - exp_labels: { severity: warning, job: tenure, keyspace: large }
+            exp_annotations:
+              summary: Keyspace large of cluster tenure is more than 80 % full.
+              runbook_url: docs/monitoring.md#keyspace-filling-up

@@ -135,6 +135,19 @@ groups:
           summary: The disk of {{ $labels.instance }} is nearly full, or will be within 4 hours.
           runbook_url: docs/monitoring.md#disk-filling-up
 
+      - alert: TenureKeyspaceFillingUp
+        expr: |
+          max by (job, keyspace) (
+            tenure_keyspace_keys / ignoring (keyspace) group_left tenure_keyspace_keys_limit > 0.8
+            or tenure_keyspace_bytes / ignoring (keyspace) group_left tenure_keyspace_bytes_limit > 0.8
+          )
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: Keyspace {{ $labels.keyspace }} of cluster {{ $labels.job }} is more than 80 % full.
+          runbook_url: docs/monitoring.md#keyspace-filling-up
+
       - alert: TenureConnectionsRunningOut
         expr: tenure_connections / tenure_connections_limit > 0.8
         for: 2m

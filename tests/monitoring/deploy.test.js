@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import { after, describe, it } from "node:test";
 import { BOARD, BOARD_FILE } from "./grafana/board.js";
 import { ROWS } from "./grafana/panels.js";
-import { startCluster } from "./support/cluster.js";
+import { initCluster } from "./support/cluster.js";
 import { Prometheus } from "./support/prometheus.js";
 import { eventually, run, stopAll } from "./support/system.js";
 
@@ -43,7 +43,10 @@ describe("deploy", () => {
   });
 
   it("a real cluster has data for every panel and every alert", async () => {
-    const members = await startCluster(3);
+    const members = await initCluster(3);
+    await members[0].withEtcdPort();
+    await Promise.all(members.map((member) => member.start()));
+    await eventually(() => members[0].call("/v3/kv/put", { key: btoa("key") }));
     const prometheus = await Prometheus.start(members);
     await members[0].createToken("temporary", "reader", "--expires", "720h");
     await members[0].exercise("lease");

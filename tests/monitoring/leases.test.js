@@ -44,6 +44,18 @@ describe("leases", () => {
     }
   });
 
+  it("an etcd lease shows its first keys", async () => {
+    const keys = numbered("/service/", 17);
+    await member.call("/v3/lease/grant", { ID: 26, TTL: 600 });
+    const success = keys.map((key) => ({ request_put: { key: btoa(key), lease: 26 } }));
+    await member.call("/v3/kv/txn", { success });
+    const page = await open(member, "lease?namespace=etcd&name=etcd/000000000000001a");
+    await shows(column(card(page, "Keys"), "Key"), keys.slice(0, 16));
+    await shows(card(page, "Keys"), /16 of 17 keys/);
+    await member.call("/v3/lease/revoke", { ID: 26 });
+    await shows(card(page, "Keys"), []);
+  });
+
   it("an expired lease moves to the recent ends", async () => {
     const pin = { name: "brief", entity: "test" };
     await member.call("/v1/pin", pin);

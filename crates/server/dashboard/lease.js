@@ -107,6 +107,15 @@ function pinsCard({ pins }, offer) {
   );
 }
 
+/** @param {NonNullable<Lease["keys"]>} keys */
+function keysCard({ count, first }) {
+  return card(
+    "Keys",
+    table(first, (key) => key, [{ title: "Key", cell: userText }]),
+    count > first.length && note(`These are the first ${first.length} of ${count} keys.`),
+  );
+}
+
 /** @param {Ends | undefined} history */
 function historyCard(history) {
   return card(
@@ -182,6 +191,7 @@ export function leaseView(context, key) {
     const leaseCards = [
       reports?.jobs[0] && runsCard(reports.jobs[0], reports.now_ms),
       grantCard(lease, queue, showHolder),
+      lease.keys && keysCard(lease.keys),
       html(
         "div",
         { class: "columns" },

@@ -66,6 +66,7 @@ export interface Lease extends LeaseKey {
   cooldown?: { admitted?: string; remaining_ms: number };
   last_end?: End;
   pins?: { entity: string; why: string }[];
+  keys?: { count: number; first: string[] };
   stale?: Stale;
 }
 

@@ -22,6 +22,8 @@ const CLAIMS_PER_FRAME = 800;
 export class Member {
   /** @type {ChildProcess | undefined} */
   process;
+  /** Set if the member serves etcd's API. Calls under /v3/ go there. */
+  etcdUrl = "";
 
   /**
    * @param {number} port
@@ -51,6 +53,14 @@ export class Member {
     return this;
   }
 
+  /** Turns on the etcd port for the next start. */
+  async withEtcdPort() {
+    const address = `127.0.0.1:${(await freePorts(1))[0]}`;
+    this.command.push("--etcd-listen", address);
+    this.etcdUrl = this.url.replace(this.address, address);
+    return this;
+  }
+
   #connectionOptions() {
     return {
       ca: this.caFile ? readFileSync(this.caFile) : undefined,
@@ -71,7 +81,8 @@ export class Member {
    * @param {object} [body] Makes the request a POST.
    */
   async call(path, body) {
-    const request = (this.caFile ? https : http).request(this.url + path, {
+    const url = path.startsWith("/v3/") ? this.etcdUrl : this.url;
+    const request = (this.caFile ? https : http).request(url + path, {
       method: body ? "POST" : "GET",
       ...this.#connectionOptions(),
     });
@@ -200,7 +211,7 @@ export class Member {
  */
 export async function startDevMember(...flags) {
   const [port] = await freePorts(1);
-  return new Member(port, newFolder(), ["--dev", ...flags]).start();
+  return (await new Member(port, newFolder(), ["--dev", ...flags]).withEtcdPort()).start();
 }
 
 /**
