@@ -13,6 +13,7 @@ mod claimer;
 mod cluster;
 mod commands;
 mod contention;
+mod etcd_port;
 mod extends;
 mod guard;
 mod jobs;

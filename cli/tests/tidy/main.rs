@@ -21,6 +21,7 @@ const CRATES: &[(&str, &[&str])] = &[
     ("clients/rust", &["crates/api", "crates/clock", "crates/input"]),
     ("client", &["clients/rust"]),
     ("crates/juju", &["crates/api", "crates/input", "crates/lease", "crates/replica"]),
+    ("crates/etcd", &["crates/lease", "crates/replica"]),
     ("crates/database", &["crates/input", "crates/lease", "crates/replica"]),
     (
         "crates/server",
@@ -28,6 +29,7 @@ const CRATES: &[(&str, &[&str])] = &[
             "crates/api",
             "crates/clock",
             "crates/database",
+            "crates/etcd",
             "crates/input",
             "crates/juju",
             "crates/lease",
@@ -36,7 +38,15 @@ const CRATES: &[(&str, &[&str])] = &[
     ),
     (
         "crates/loadtest",
-        &["crates/api", "clients/rust", "crates/clock", "crates/database", "crates/input", "crates/juju"],
+        &[
+            "crates/api",
+            "clients/rust",
+            "crates/clock",
+            "crates/database",
+            "crates/etcd",
+            "crates/input",
+            "crates/juju",
+        ],
     ),
     (
         "cli",

@@ -8,6 +8,7 @@
 mod app_role;
 mod connections;
 mod contention;
+mod etcd_port;
 mod http;
 mod identity;
 mod introspection;

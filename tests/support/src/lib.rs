@@ -2,6 +2,7 @@
 #![allow(missing_docs, clippy::should_implement_trait, reason = "only tests use this crate")]
 //! A real server on a free port, and blocking clients. Reads time out, so that tests cannot hang.
 
+pub mod etcd;
 pub mod guarded;
 pub mod juju;
 pub mod three;

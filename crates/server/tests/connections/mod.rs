@@ -1,5 +1,6 @@
 //! Tests that need control over the bytes of a connection, and their clients.
 
+mod etcd_port;
 mod heads;
 mod retired;
 mod silent;
@@ -40,7 +41,7 @@ fn folder(node: &Node) -> PathBuf {
     node.folder.path().join("tenure")
 }
 
-/// Starts a member with TLS and Juju's API.
+/// Starts a member with TLS, Juju's API and the etcd port.
 fn secured() -> Node {
     let mut node = Node { server: None, folder: tempfile::tempdir().unwrap() };
     let (hosts, listen) = (vec!["localhost".parse().unwrap()], "127.0.0.1:0".parse().ok());
@@ -50,6 +51,7 @@ fn secured() -> Node {
     std::fs::write(&file, settings).unwrap();
     let mut config = Config::load(&Flags { config: Some(file), ..Flags::default() }).unwrap();
     config.juju.enabled = true;
+    config.etcd_listen = listen;
     node.server = Some(Server::start(&config).unwrap());
     until("it serves", || node.server().status().serving);
     node
@@ -73,8 +75,12 @@ fn client(node: &Node, own: Option<&Path>) -> Arc<ClientConfig> {
 
 /// Connects, and completes the client's part of the handshake.
 fn tls(node: &Node, client: &Arc<ClientConfig>) -> Box<TlsLink> {
+    tls_over(tcp(node), client)
+}
+
+fn tls_over(stream: std::net::TcpStream, client: &Arc<ClientConfig>) -> Box<TlsLink> {
     let connection = ClientConnection::new(Arc::clone(client), "localhost".try_into().unwrap()).unwrap();
-    let mut link = StreamOwned::new(connection, tcp(node));
+    let mut link = StreamOwned::new(connection, stream);
     while link.conn.is_handshaking() {
         link.conn.complete_io(&mut link.sock).unwrap();
     }
@@ -174,8 +180,13 @@ impl Http2 {
         let _ = self.0.write_all(&frame).and_then(|()| self.0.flush());
     }
 
-    fn get(mut self, path: &str, headers: &[(&str, &str)]) -> Http2 {
-        let usual = [(":method", "GET"), (":scheme", "http"), (":authority", "localhost"), (":path", path)];
+    fn get(self, path: &str, headers: &[(&str, &str)]) -> Http2 {
+        self.head("GET", path, headers, Http2::END_OR_ACK)
+    }
+
+    /// Sends the head of a request. `end` is [`Http2::END_OR_ACK`] if no body follows, or else 0.
+    fn head(mut self, method: &str, path: &str, headers: &[(&str, &str)], end: u8) -> Http2 {
+        let usual = [(":method", method), (":scheme", "http"), (":authority", "localhost"), (":path", path)];
         let mut block = Vec::new();
         for (name, value) in usual.iter().chain(headers) {
             // A literal field without indexing (RFC 7541, 6.2.2).
@@ -193,8 +204,7 @@ impl Http2 {
             }
         }
         for (index, part) in block.chunks(16_384).enumerate() {
-            let (kind, flags) =
-                if index == 0 { (Http2::HEADERS, Http2::END_OR_ACK) } else { (Http2::CONTINUATION, 0) };
+            let (kind, flags) = if index == 0 { (Http2::HEADERS, end) } else { (Http2::CONTINUATION, 0) };
             let is_last = (index + 1) * 16_384 >= block.len();
             self.send(kind, if is_last { flags | Http2::END_HEADERS } else { flags }, 1, part);
         }

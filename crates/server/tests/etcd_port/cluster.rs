@@ -1,0 +1,68 @@
+//! The etcd port at followers, in unhealthy members, and in a cluster of an earlier version.
+
+use std::process::Command;
+
+use server::{Flags, Server};
+use support::three::three_with;
+
+use super::*;
+
+fn client_urls(gateway: &Gateway) -> Vec<Value> {
+    let list = gateway.done("cluster/member/list", &json!({}));
+    list["members"].as_array().unwrap().iter().map(|member| member["clientURLs"].clone()).collect()
+}
+
+#[test]
+fn every_member_serves_until_it_drains_or_is_cut_off() {
+    let (_reserved, mut nodes) = three_with(with_port);
+    let gateways: Vec<Gateway> = nodes.iter().map(|node| Gateway::of(node.server())).collect();
+    for (id, writer) in (1..).zip(&gateways) {
+        // A loaded machine may change the leader, and a call then fails as unavailable.
+        until("the lease exists", || matches!(code(&writer.grant(id)), 0 | FAILED_PRECONDITION));
+        until("the key is written", || code(&writer.put("k", &id.to_string(), id)) == 0);
+        for reader in &gateways {
+            assert_eq!((reader.value("k"), reader.keep_alive(id)), (Some(id.to_string()), 600));
+        }
+    }
+    assert_eq!(client_urls(&gateways[0]), vec![json!([format!("http://{}", gateways[0].address)]); 3]);
+
+    let (watch, drain) = (gateways[1].watch("k"), json!({"change": {"drain": {"id": "2"}}}));
+    until("member 2 drains", || nodes[0].post("/v1/members", &drain.to_string()).status == 200);
+    assert_eq!(watch.end(), UNAVAILABLE);
+    until("it still serves", || code(&gateways[1].range("k")) == 0);
+
+    let watch = gateways[2].watch("k");
+    nodes.drain(..2).for_each(Node::stop);
+    assert_eq!(watch.end(), UNAVAILABLE);
+}
+
+#[test]
+fn member_list_has_the_configured_urls_or_the_requested_one() {
+    let (_node, gateway) = started();
+    assert_eq!(client_urls(&gateway), [json!([format!("http://{}", gateway.address)])]);
+    let urls = ["http://a.example:1", "http://b.example:2"];
+    let node = Node::start_with(|config| {
+        with_port(config);
+        config.etcd_client_urls = urls.map(str::to_owned).into();
+    });
+    assert_eq!(client_urls(&Gateway::of(node.server())), [json!(urls)]);
+}
+
+#[test]
+fn old_cluster_names_the_upgrade_and_serves_after_it() {
+    let mut node = Node { server: None, folder: tempfile::tempdir().unwrap() };
+    let (folder, data) = (node.folder.path(), "../../tests/released/data/6/single.tar.gz");
+    let mut unpack = Command::new("tar");
+    unpack.current_dir(env!("CARGO_MANIFEST_DIR")).args(["-xf", data, "-C"]).arg(folder);
+    assert!(unpack.status().unwrap().success());
+    let (config, any) = (Some(folder.join("tenure.toml")), Some("127.0.0.1:0".to_owned()));
+    let flags = Flags { dev: true, config, listen: any.clone(), etcd_listen: any, ..Flags::default() };
+    node.server = Some(Server::start(&Config::load(&flags).unwrap()).unwrap());
+    let gateway = Gateway::of(node.server());
+    for refused in [gateway.range("k"), gateway.put("k", "v", 0), gateway.grant(26)] {
+        assert_eq!(code(&refused), FAILED_PRECONDITION);
+        assert!(refused.text.contains("tenure members upgrade"), "{refused:?}");
+    }
+    assert_eq!(node.post("/v1/upgrade", "{}").status, 200);
+    assert_eq!((code(&gateway.put("k", "v", 0)), gateway.value("k").as_deref()), (0, Some("v")));
+}
