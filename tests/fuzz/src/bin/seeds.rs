@@ -71,6 +71,12 @@ fn main() -> Result<(), Failure> {
         br#"{"request-id":1,"type":"Pinger","version":1,"request":"Ping","params":{"Name":"unit-a-0"}}"#,
     )?;
     put("server_frame", br#"{"id":2,"reply":{"bulk":["done",{"error":{"code":"held","message":"a"}}]}}"#)?;
+    // A transaction that puts the key `a` in a nested transaction.
+    put("etcd_grpc", &[0, 0, 0, 0, 11, 0x12, 9, 0x22, 7, 0x12, 5, 0x12, 3, 0x0a, 1, b'a'])?;
+    put(
+        "etcd_json",
+        br#"{"compare":[{"key":"YQ==","target":"MOD"}],"success":[{"requestPut":{"key":"YQ==","lease":"7"}}]}"#,
+    )?;
     put("juju_snapshot", SNAPSHOT.as_bytes())?;
     Ok(put("duration", b"1h2m3.5s")?)
 }
