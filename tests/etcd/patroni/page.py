@@ -1,0 +1,37 @@
+"""The examples of docs/etcd.md, so that the test runs what users read."""
+
+import re
+import textwrap
+from typing import Any
+
+import yaml
+from servers import ROOT
+
+
+def blocks(heading: str) -> list[str]:
+    """The code blocks between this heading and the next one."""
+    sections = re.split(r"^#+ (.*)\n", (ROOT / "docs/etcd.md").read_text(), flags=re.MULTILINE)
+    section = sections[sections.index(heading) + 1]
+    found = re.findall(r"```\w+\n(.*?) *```", section, flags=re.DOTALL)
+    return [textwrap.dedent(block) for block in found]
+
+
+def fill(text: str, values: dict[str, str]) -> str:
+    """Replaces an example's placeholders. Each must occur, so that no example host is contacted."""
+    for placeholder, value in values.items():
+        assert placeholder in text, f"docs/etcd.md no longer has {placeholder} in:\n{text}"
+        text = text.replace(placeholder, value)
+    assert ".example" not in text, f"a host of docs/etcd.md was not replaced in:\n{text}"
+    return text
+
+
+def configuration(hosts: str, ca: str, token: str) -> dict[str, Any]:
+    """The part of patroni.yml that the page shows."""
+    [text] = blocks("Patroni")
+    values = {
+        "a.example:2379,b.example:2379,c.example:2379": hosts,
+        "/etc/patroni/client.crt": ca,
+        "TOKEN": token,
+    }
+    settings: dict[str, Any] = yaml.safe_load(fill(text, values))
+    return settings
