@@ -6,6 +6,7 @@ import contextlib
 import json
 import os
 import pathlib
+import re
 import subprocess
 import time
 import urllib.error
@@ -18,6 +19,12 @@ TENURE = os.environ["TENURE_BIN"]
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("TENURE_")}
 #: In seconds, and long enough for an overloaded machine.
 PATIENCE = 60
+#: Programs before format version 7 lack the flag.
+ETCD_FLAGS = (
+    ["--etcd-listen", "127.0.0.1:0"]
+    if b"--etcd-listen" in subprocess.check_output([TENURE, "serve", "--help"], env=ENVIRONMENT)
+    else []
+)
 
 
 def wait_until(what: str, is_so: Callable[[], bool]) -> None:
@@ -40,6 +47,7 @@ class Member:
         self.log = folder / "stderr"
         self.folder, self.token = folder, token
         command = [TENURE, "serve", "--listen", "127.0.0.1:0", "--allow-volatile-data", *flags]
+        command += ETCD_FLAGS
         with open(self.log, "ab") as stderr:
             self.process = subprocess.Popen(
                 command,
@@ -70,16 +78,13 @@ class Member:
         headers = {"content-type": "application/json"} if body is not None else {}
         if self.token is not None:
             headers["authorization"] = f"Bearer {self.token}"
-        data = None if body is None else json.dumps(body).encode()
-        request = urllib.request.Request(
-            f"http://{self.listen}{path}", data, headers, method=method
-        )
-        try:
-            with urllib.request.urlopen(request, timeout=60) as response:
-                return response.status, parsed(response.read())
-        except urllib.error.HTTPError as error:
-            with error:
-                return error.code, parsed(error.read())
+        return send(method, f"http://{self.listen}{path}", headers, body)
+
+    def etcd(self, path: str, body: Any) -> tuple[int, Any]:
+        """Makes a call of etcd's JSON gateway."""
+        url = re.findall(r"etcd API on (\S+)", self.log.read_text())[-1]
+        headers = {} if self.token is None else {"authorization": self.token}
+        return send("POST", f"{url}/v3/{path}", headers, body)
 
     def tenure(self, *words: str) -> subprocess.CompletedProcess[str]:
         """A command against this member."""
@@ -95,6 +100,17 @@ class Member:
             timeout=60,
             check=False,
         )
+
+
+def send(method: str, url: str, headers: dict[str, str], body: Any) -> tuple[int, Any]:
+    data = None if body is None else json.dumps(body).encode()
+    request = urllib.request.Request(url, data, headers, method=method)
+    try:
+        with urllib.request.urlopen(request, timeout=60) as response:
+            return response.status, parsed(response.read())
+    except urllib.error.HTTPError as error:
+        with error:
+            return error.code, parsed(error.read())
 
 
 def parsed(answer: bytes) -> Any:

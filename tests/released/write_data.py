@@ -30,6 +30,7 @@ import tomllib
 from collections.abc import Callable
 from typing import Any
 
+from keys import fill_keys, has_keys, read_keys
 from member import TENURE, Member, wait_until
 from postgres import Postgres
 
@@ -118,6 +119,8 @@ def fill(member: Member) -> None:
         token = claim("nightly", "b")
         call("report", **attempt, token=token)
         call("release", name="nightly", token=token)
+    if has_keys(member):
+        fill_keys(member)
 
 
 def has_jobs(member: Member) -> bool:
@@ -155,6 +158,8 @@ def reads(member: Member) -> dict[str, Any]:
         assert status == 200, f"{path}: {answers[name]}"
     if has_jobs(member):
         answers["jobs"] = member.http("GET", "/v1/jobs")[1]["jobs"]
+    if has_keys(member):
+        answers |= read_keys(member)
     return answers
 
 
@@ -223,6 +228,8 @@ def postgresql(out: pathlib.Path) -> dict[str, Any]:
         fill_until_snapshot(member, lambda: bool(database.rows("TABLE tenure.snapshots")))
         database.rows("SELECT tenure.fence('counter', 41)")
         answers = reads(member)
+        # A server that finds its schema in another database clears the history of keys.
+        answers.pop("past_keys", None)
         held = member.http("GET", "/v1/count")[1]["held"]
         wait_until("all grants have rows", lambda: len(database.rows(LEASEHOLDERS)) == held)
         member.kill()
