@@ -8,6 +8,8 @@ use proptest::sample::Index;
 use proptest::test_runner::Config;
 use proptest::{option, proptest};
 
+use crate::keys::random::Random;
+use crate::keys::with_keys;
 use crate::snapshot_bytes::{apply, claimed, rich, sections, thaw, upgrade};
 
 fn text<T: 'static + std::fmt::Debug>(parse: fn(&str) -> Result<T, InvalidName>) -> BoxedStrategy<T> {
@@ -129,6 +131,8 @@ fn command() -> BoxedStrategy<Command> {
         (token(), ttl()).prop_map(|(token, cooldown)| Command::ReleaseWithCooldown { token, cooldown }),
         (token(), report()).prop_map(|(token, report)| Command::Report { token, report }),
         key().prop_map(|key| Command::ForgetJob { key }),
+        (any::<u64>(), text(Namespace::parse), any::<bool>())
+            .prop_map(|(seed, namespace, writes)| Command::Txn(Random::new(seed).txn(&namespace, writes))),
         (0..=CLUSTER_VERSION_KNOWN).prop_map(|cluster_version| Command::Initialize { cluster_version }),
         (key(), heir(), 0..3u64).prop_map(|(key, to, seq)| Command::GrantNext(GrantNext {
             key,
@@ -181,7 +185,7 @@ const MEMORY: u64 = 64 * 1024;
 const MEMORY_OF_SLOTS: u64 = 48 * 1024 * 1024;
 
 /// Runs `read`, and fails if it allocates more than an input of `length` bytes justifies.
-fn within_bounds<T>(length: usize, more: u64, read: impl FnOnce() -> T) -> T {
+pub(crate) fn within_bounds<T>(length: usize, more: u64, read: impl FnOnce() -> T) -> T {
     let mut result = None;
     let taken = measure(|| result = Some(read())).bytes_max;
     let most = MEMORY_PER_BYTE * length as u64 + MEMORY + more;
@@ -192,7 +196,7 @@ fn within_bounds<T>(length: usize, more: u64, read: impl FnOnce() -> T) -> T {
 /// Changes, inserts or removes bytes in the sections, and corrects their length fields.
 fn edited(mut sections: Vec<Vec<u8>>, edits: &[(Index, Index, u8, u8)]) -> Vec<Vec<u8>> {
     for (section, at, byte, how) in edits {
-        let section = &mut sections[section.index(6)];
+        let section = section.get_mut(&mut sections);
         let at = 6 + at.index(section.len() - 6);
         match how {
             0 => section.insert(at, *byte),
@@ -246,7 +250,7 @@ proptest! {
     fn mutated_snapshot_is_rejected_or_canonical(
         edits in proptest::collection::vec((any::<Index>(), any::<Index>(), prop_oneof![any::<u8>(), 0..12u8], 0..9u8), 1..4),
     ) {
-        let bad = edited(sections(&rich()), &edits);
+        let bad = edited(sections(&with_keys(rich())), &edits);
         let length = bad.iter().map(Vec::len).sum();
         if let Ok(table) = within_bounds(length, MEMORY_OF_SLOTS, || thaw(&bad)) {
             assert_eq!(table.check(), Ok(()));
@@ -272,8 +276,10 @@ fn record_in_the_last_slot_needs_little_memory() {
 
 #[test]
 fn impossible_count_does_not_allocate() {
-    for at in [1, 2, 3, 4, 5] {
-        let mut bad = sections(&rich());
+    let good = sections(&rich());
+    // The section before the tail has the floor of the keys, which is no count.
+    for at in [1, 2, 3, 4, good.len() - 1] {
+        let mut bad = good.clone();
         let count = if at == 1 { 6 + 12 } else { 6 };
         bad[at][count..count + 4].fill(0xff);
         let length = bad.iter().map(Vec::len).sum();
@@ -293,7 +299,7 @@ fn unknown_version_or_command_is_rejected_with_its_offset() {
     assert_eq!(refused(0, 2), 0, "version 2 without a new cluster version");
     assert_eq!(refused(0, 3), 0, "version 3");
     assert_eq!(refused(0, 0), 0, "version 0");
-    assert_eq!(refused(25, 17), 25, "an unknown command");
+    assert_eq!(refused(25, 18), 25, "an unknown command");
     assert_eq!(refused(24, 0xff), 21, "four billion requests");
 }
 
@@ -308,7 +314,7 @@ fn encoded_alone(command: Command) -> Vec<u8> {
 
 #[test]
 fn format_version_rises_with_the_cluster_version() {
-    for (cluster_version, format) in [(2, 1), (3, 2), (4, 3), (5, 4), (6, 5)] {
+    for (cluster_version, format) in [(2, 1), (3, 2), (4, 3), (5, 4), (6, 5), (7, 6)] {
         for command in [upgrade(0, cluster_version), Command::Initialize { cluster_version }] {
             assert_eq!(encoded_alone(command.clone())[0], format);
             let mut table = Table::new(0);

@@ -9,6 +9,7 @@ mod bytes;
 mod credentials;
 mod growth;
 mod jobs;
+mod keys;
 mod lineage;
 mod model;
 mod outcome_bytes;

@@ -2,7 +2,7 @@
 //! batches, and must agree on everything. So must a table that was loaded from a snapshot at a
 //! random moment.
 
-mod twin;
+pub(crate) mod twin;
 
 use lease::*;
 use proptest::prelude::{BoxedStrategy, Just, Strategy, prop_oneof};

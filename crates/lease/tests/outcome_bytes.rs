@@ -1,5 +1,6 @@
 //! Tests the encoding of the requests and outcomes that members exchange.
 
+use lease::keys::KeyError;
 use lease::*;
 use proptest::prelude::*;
 
@@ -54,8 +55,9 @@ fn refusals() -> Vec<Refusal> {
         Refusal::Ttl { ttl: remaining, min: Ttl::from_millis(1), max: Ttl::from_millis(2) },
         Refusal::Version { current: 6 },
         Refusal::Settings("ttl_min is too long".to_owned()),
+        Refusal::Unchanged { revision: 1 << 52 },
     ];
-    others.into_iter().chain(lost).chain(fulls).collect()
+    others.into_iter().chain(lost).chain(fulls).chain(KeyError::KNOWN.map(Refusal::Keys)).collect()
 }
 
 fn outcomes() -> Vec<Outcome> {
@@ -73,6 +75,7 @@ fn outcomes() -> Vec<Outcome> {
         Outcome::Done,
         Outcome::GrantedAll(vec![granted, GrantInfo { token: token(2), ..granted }]),
         Outcome::Set { version: 7 },
+        Outcome::Written { revision: 1 << 52 },
     ];
     others.into_iter().chain(refusals().into_iter().map(Outcome::Refused)).collect()
 }
@@ -137,9 +140,9 @@ proptest! {
     }
 
     #[test]
-    fn corrupt_outcome_is_rejected_or_canonical(which in 0_usize..32, at: prop::sample::Index, by in 1_u8..=255) {
+    fn corrupt_outcome_is_rejected_or_canonical(which: prop::sample::Index, at: prop::sample::Index, by in 1_u8..=255) {
         let outcomes = outcomes();
-        let mut bytes = encoded(&outcomes[which % outcomes.len()]);
+        let mut bytes = encoded(which.get(&outcomes));
         let at = at.index(bytes.len());
         bytes[at] ^= by;
         if let Ok(outcome) = Outcome::decode(&bytes) {

@@ -8,6 +8,8 @@
 //! `just fix` sets `UPDATE_GOLDENFILES=1`, which rewrites the expected output. Review that diff
 //! carefully.
 
+#[path = "script/keys.rs"]
+mod keys;
 #[path = "script/parse.rs"]
 mod parse;
 #[path = "script/show.rs"]
@@ -50,6 +52,7 @@ impl Runner for Script {
             "show" => self.show(&mut args)?,
             "list" => self.list(&mut args)?,
             "history" => self.history(&mut args)?,
+            "keys" => keys::list(&self.table, &mut args)?,
             "next" => show::moment(self.table.next_deadline()),
             "status" => self.status(),
             name => self.request(name, &mut args)?,
@@ -66,7 +69,10 @@ impl Script {
 
     fn request(&mut self, name: &str, args: &mut Args<'_>) -> Result<String, Box<dyn Error>> {
         let not_after = args.key("not_after").map(time).transpose()?;
-        let command = command(name, args, &mut self.seq)?;
+        let command = match name {
+            "put" | "delete" => keys::txn(name, args)?,
+            _ => command(name, args, &mut self.seq)?,
+        };
         let request = Request { not_after, command };
         match &mut self.begun {
             Some(requests) => {

@@ -4,6 +4,7 @@
 use lease::*;
 
 use crate::jobs::attempt;
+use crate::keys::{exercise, with_keys};
 
 pub(crate) fn name(text: &str) -> Key {
     Key { namespace: Namespace::parse(&text[..1]).unwrap(), name: Name::parse(text).unwrap() }
@@ -100,7 +101,7 @@ pub(crate) fn thaw(sections: &[Vec<u8>]) -> Result<Table, DecodeError> {
 
 /// Replaces each byte of a snapshot, in turn, with each value that `damages` returns for it.
 fn damage(damages: fn(u8) -> Vec<u8>) {
-    let good = sections(&with_jobs(rich()));
+    let good = sections(&with_keys(with_jobs(rich())));
     assert_eq!(sections(&thaw(&good).unwrap()), good);
     for (section, at) in
         good.iter().enumerate().flat_map(|(n, bytes)| (0..bytes.len()).map(move |at| (n, at)))
@@ -111,6 +112,7 @@ fn damage(damages: fn(u8) -> Vec<u8>) {
             if let Ok(table) = thaw(&bad) {
                 assert_eq!(table.check(), Ok(()), "section {section}, byte {at}");
                 assert!(sections(&table) == bad, "section {section}, byte {at}: read as something else");
+                exercise(table);
             }
         }
     }
@@ -129,7 +131,7 @@ fn snapshot_with_colliding_numbers_is_rejected_or_canonical() {
 
 #[test]
 fn missing_or_duplicate_section_is_rejected() {
-    let good = sections(&rich());
+    let good = sections(&with_keys(rich()));
     for at in 0..good.len() {
         let mut less = good.clone();
         less.remove(at);
@@ -146,8 +148,9 @@ fn missing_or_duplicate_section_is_rejected() {
 
 #[test]
 fn newer_snapshot_version_is_rejected() {
-    for at in 0..6 {
-        let mut newer = sections(&rich());
+    let good = sections(&with_keys(rich()));
+    for at in 0..good.len() {
+        let mut newer = good.clone();
         let known = newer[at][1];
         newer[at][1] += 1;
         let error = thaw(&newer).unwrap_err();

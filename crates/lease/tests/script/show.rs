@@ -1,12 +1,28 @@
 //! Formats outcomes, events and leases for the scripts.
 
+use lease::keys::{Entry, KeyChange};
 use lease::*;
 
 pub(crate) fn applied(applied: &BatchResult) -> String {
     let mut lines: Vec<String> = applied.outcomes.iter().map(outcome).collect();
     lines.extend(applied.events.iter().map(|event| format!("  #{} {}", event.revision.0, what(&event.what))));
+    lines.extend(applied.changed_keys.iter().map(|(namespace, it)| format!("  {namespace} {}", change(it))));
     lines.extend(applied.freed.iter().map(|key| format!("  freed {key}")));
     if lines.is_empty() { "nothing happened".into() } else { lines.join("\n") }
+}
+
+fn change(change: &KeyChange) -> String {
+    match &change.after {
+        Some(after) => format!("@{} put {}", change.revision, entry(after)),
+        None => format!("@{} deleted {}", change.revision, change.key.escape_ascii()),
+    }
+}
+
+pub(crate) fn entry(entry: &Entry) -> String {
+    let Entry { key, value, create_revision, mod_revision, version, lease } = entry;
+    let lease = lease.map_or(String::new(), |lease| format!(" token={}", token(lease.token)));
+    let (key, value) = (key.escape_ascii(), value.escape_ascii());
+    format!("{key}={value} create={create_revision} mod={mod_revision} version={version}{lease}")
 }
 
 pub(crate) fn time(time: Time) -> String {
@@ -48,6 +64,7 @@ pub(crate) fn outcome(outcome: &Outcome) -> String {
         }
         Outcome::Done => "done".into(),
         Outcome::Set { version } => format!("settings version={version}"),
+        Outcome::Written { revision } => format!("written revision={revision}"),
         Outcome::Refused(refusal) => format!("refused: {}", refused(refusal)),
     }
 }
@@ -85,6 +102,8 @@ fn refused(refusal: &Refusal) -> String {
         }
         Refusal::Full { what, limit } => format!("full, {what:?} {limit}"),
         Refusal::Version { current } => format!("settings are at version {current}"),
+        Refusal::Unchanged { revision } => format!("unchanged at revision {revision}"),
+        Refusal::Keys(error) => format!("{error:?}"),
         Refusal::Settings(why) => format!("settings: {why}"),
     }
 }

@@ -2,12 +2,17 @@
 //! instead of indexes.
 
 mod jobs;
+pub(crate) mod keys;
+pub(crate) mod keyspace;
 mod locks;
 mod lookup;
 
 use std::collections::BTreeMap;
 
+use lease::keys::{KeyError, TxnResponse};
 use lease::*;
+
+use self::keyspace::Keyspace;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Twin {
@@ -20,7 +25,12 @@ pub(crate) struct Twin {
     pub(crate) history: Vec<(Key, End)>,
     /// Every attempt of each job. The model's runs are too short to reach a limit.
     pub(crate) jobs: BTreeMap<Key, BTreeMap<Token, Attempt>>,
+    /// The revision of a new keyspace. Zero until the cluster version supports keys.
+    pub(crate) floor: i64,
+    pub(crate) keyspaces: BTreeMap<Namespace, Keyspace>,
     pub(crate) last: BatchResult,
+    /// The responses to the last batch's transactions that were written or unchanged.
+    pub(crate) responses: Vec<Result<TxnResponse, KeyError>>,
     free_before: BTreeMap<Key, bool>,
 }
 
@@ -63,7 +73,7 @@ impl Twin {
     }
 
     pub(crate) fn apply(&mut self, term: u64, batch: &Batch) {
-        self.last = BatchResult::default();
+        (self.last, self.responses) = Default::default();
         if term != batch.term {
             self.last.outcomes = batch.requests.iter().map(|_| Outcome::Refused(Refusal::Retry)).collect();
             return;
@@ -82,6 +92,7 @@ impl Twin {
                 _ => self.command(&request.command).unwrap_or_else(Outcome::Refused),
             };
             self.last.outcomes.push(outcome);
+            self.enable_keys();
             self.forget();
         }
         let mut freed = std::mem::take(&mut self.last.freed);
@@ -103,6 +114,10 @@ impl Twin {
                 grant.deadline = grant.deadline.max(until);
                 continue;
             }
+            if how == Recovery::Restore && !self.keys_of(&key.namespace, grant.token).is_empty() {
+                self.revoke_restored(&key);
+                continue;
+            }
             self.end(&key, EndReason::Restored, None);
             if how == Recovery::Restore {
                 let view = CooldownView { until, admitted: None, why: EndReason::Restored };
@@ -120,6 +135,7 @@ impl Twin {
             }
         }
         self.next_token = ((self.next_token >> 32) + 1).max(u64::from(epoch)) << 32 | 1;
+        self.raise_floor();
         let mut freed = std::mem::take(&mut self.last.freed);
         freed.retain(|key| self.leases.get(key).is_none_or(Lease::free));
         self.last.freed = freed;
@@ -183,6 +199,7 @@ impl Twin {
             let admitted = Some(grant.holder);
             lease.cooldown = Some((CooldownView { until: now.after(cooldown), admitted, why }, grant.token));
         }
+        self.delete_keys(&key.namespace, grant.token);
         self.history.push((key.clone(), end.clone()));
         self.note_freed(key);
         self.event(EventKind::Ended { key: key.clone(), end });
@@ -262,6 +279,7 @@ impl Twin {
             Command::ReleaseWithCooldown { token, cooldown } => self.release_with_cooldown(*token, *cooldown),
             Command::Report { token, report } => self.report(*token, report),
             Command::ForgetJob { key } => self.forget_job(key),
+            Command::Txn(txn) => self.txn(txn),
             Command::Initialize { cluster_version } => self.initialize(*cluster_version),
         }
     }
