@@ -14,7 +14,7 @@
 //! version 3: `raft+locks`, `postgres+locks`, and `ideal+locks` in the leader simulation. The
 //! suffix `+stops` checks the order of waiters across clean stops and closed requests. The suffix
 //! `+slow` counts the needless elections of far, paused and slowly writing members. The suffix
-//! `+jobs` calls a job with named occurrences.
+//! `+jobs` calls a job with named occurrences. The suffix `+keys` locks through etcd's API.
 
 use std::collections::BTreeMap;
 use std::fmt;

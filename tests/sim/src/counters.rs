@@ -117,6 +117,15 @@ define_counters! {
     JobRepeatedAfterExpiry = "jobs: successes repeated after the marker had ended",
     JobReported = "jobs: reports accepted",
     JobExcused = "jobs: other runs excused by a revoke or by lost commits",
+    KeyLocked = "keys: locks taken",
+    KeyLockAwaited = "keys: waits for another holder's key",
+    KeyClientDied = "keys: clients that died",
+    KeySessionLost = "keys: sessions lost",
+    KeyLeaseGone = "keys: leases reported as gone",
+    KeyChangeWatched = "keys: changes that watches saw",
+    KeyWatchResumed = "keys: attempts to resume a watch",
+    KeyWatchCompacted = "keys: watches that ended as compacted",
+    KeysRestored = "keys: restores from a backup",
 }
 
 /// The counts of one run.

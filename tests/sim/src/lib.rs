@@ -14,7 +14,8 @@
 //!
 //! Each simulation has three workloads. The basic one stays at cluster version 0. The *locks*
 //! workload adds the requests of cluster version 3 (`lock_user`). The *jobs* workload calls a job
-//! with named occurrences (`job_user`).
+//! with named occurrences (`job_user`). The cluster simulation also has the *keys* workload, whose
+//! clients lock through etcd's API.
 
 #![allow(clippy::result_large_err, reason = "a violation ends the run, so it is moved only once")]
 

@@ -2,13 +2,14 @@
 //! arrives.
 
 use lease::{
-    CLUSTER_VERSION_KNOWN, Change, Command, Entity, Instance, Key, LOCKS_SINCE, Reason, RevokeWhen,
-    Successor, Table, Token, Ttl, Value,
+    Change, Command, Entity, Instance, Key, LOCKS_SINCE, Reason, RevokeWhen, Successor, Table, Token, Ttl,
+    Value,
 };
 use replica::GrantIdentity;
 
 use crate::front_end;
 use crate::rng::Rng;
+use crate::workload::NATIVE_VERSION;
 
 pub(crate) fn pin(key: &Key) -> Command {
     let (entity, why) = (front_end::parsed(Entity::parse("op")), front_end::parsed(Reason::parse("")));
@@ -39,7 +40,7 @@ pub(crate) fn for_locks<H: AsRef<str>>(
     holders: &[H],
 ) -> Option<Command> {
     let settings = table.settings();
-    if settings.cluster_version < CLUSTER_VERSION_KNOWN {
+    if settings.cluster_version < NATIVE_VERSION {
         let changes = vec![Change::ClusterVersion(LOCKS_SINCE.max(settings.cluster_version + 1))];
         return rng.one_in(2).then_some(Command::Set { version: settings.version, changes });
     }

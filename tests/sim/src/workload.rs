@@ -4,6 +4,8 @@
 use std::ops::Range;
 use std::time::Duration;
 
+use lease::Namespace;
+
 use crate::rng::Rng;
 
 /// The names of all simulated leases, and of the pool.
@@ -30,6 +32,17 @@ pub(crate) enum Workload {
     Locks,
     /// Those of a job with named occurrences.
     Jobs,
+    /// Also those of etcd's clients.
+    Keys,
+}
+
+/// The newest cluster version of the locks and jobs workloads. A newer one has other snapshots, and
+/// would change the random draws of their regression seeds.
+pub(crate) const NATIVE_VERSION: u32 = lease::JOBS_SINCE;
+
+/// The namespace of etcd's clients.
+pub(crate) fn etcd_namespace() -> Namespace {
+    Namespace::parse("etcd").unwrap_or_else(|error| panic!("{error}"))
 }
 
 /// The settings that all callers of the job with named occurrences share.
@@ -65,12 +78,17 @@ pub(crate) fn pick_leases(rng: &mut Rng) -> Range<usize> {
 
 /// Picks the first cluster version of a locks run. The operator upgrades an older cluster later.
 pub(crate) fn pick_version(rng: &mut Rng) -> u32 {
-    if rng.one_in(4) { 0 } else { lease::CLUSTER_VERSION_KNOWN }
+    if rng.one_in(4) { 0 } else { NATIVE_VERSION }
 }
 
 /// Picks the first cluster version of a jobs run. Jobs need version 3.
 pub(crate) fn pick_jobs_version(rng: &mut Rng) -> u32 {
     pick_version(rng).max(lease::LOCKS_SINCE)
+}
+
+/// Picks the first cluster version of a keys run. An older cluster is upgraded later.
+pub(crate) fn pick_keys_version(rng: &mut Rng) -> u32 {
+    if rng.one_in(4) { lease::KEYS_SINCE - 1 } else { lease::KEYS_SINCE }
 }
 
 /// The index of a name, or 0 if it is not simulated.

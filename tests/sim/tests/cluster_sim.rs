@@ -1,8 +1,8 @@
 //! Runs sample and regression seeds of the cluster simulation, and checks that it is deterministic.
 
 use sim::cluster_sim::{
-    run, run_jobs, run_locks, run_outage, run_postgres, run_postgres_jobs, run_postgres_locks,
-    run_postgres_stops, run_stops,
+    run, run_jobs, run_keys, run_locks, run_outage, run_postgres, run_postgres_jobs, run_postgres_keys,
+    run_postgres_locks, run_postgres_stops, run_stops,
 };
 use sim::counters::Counter;
 use sim::{RunSummary, Trace, Violation};
@@ -61,6 +61,19 @@ fn both_stores_run_jobs_through_outages() {
             &[JobStarted, JobStartedOnce, JobFoundDone, JobCooldownAfterBelief, JobReported],
         );
     }
+}
+
+#[test]
+fn both_stores_lock_through_keys() {
+    use Counter::*;
+    for run in [run_keys, run_postgres_keys] {
+        let of_locks = [KeyLocked, KeyLockAwaited, KeyClientDied, KeySessionLost, KeyLeaseGone];
+        let of_watches = [KeyChangeWatched, KeyWatchResumed, KeyWatchCompacted, SnapshotInstalled];
+        check_coverage(run, 20, &[&of_locks[..], &of_watches].concat());
+    }
+    let (first, _) = run_keys(3, Trace::On);
+    assert_eq!(first.counters.get(KeysRestored), 1);
+    assert!(first == run_keys(3, Trace::On).0, "seed 3 differs");
 }
 
 #[test]

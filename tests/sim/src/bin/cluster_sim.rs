@@ -17,6 +17,10 @@ const SLOW_POSTGRES_BUGS: &[Bug] = &[Bug::SlowLeaderResigns, Bug::TransferTimeou
 const JOB_BUGS: &[Bug] =
     &[Bug::ReleaseEndsWithBelief, Bug::JobOutlivesLease, Bug::FailureCountsAsDone, Bug::MarkerKeptAtTimeout];
 
+/// The bugs of [`Bug::KEYS`] that need no restore.
+const POSTGRES_KEY_BUGS: &[Bug] =
+    &[Bug::KeysOutliveGrant, Bug::HeaderOfBatch, Bug::LeaseGoneWithoutBarrier, Bug::HistoryNotInSnapshot];
+
 fn main() -> ExitCode {
     sim::command::main(Program {
         name: "cluster_sim",
@@ -36,6 +40,12 @@ fn main() -> ExitCode {
             },
             Store { name: "raft+jobs", run: sim::cluster_sim::run_jobs, bugs: JOB_BUGS },
             Store { name: "postgres+jobs", run: sim::cluster_sim::run_postgres_jobs, bugs: JOB_BUGS },
+            Store { name: "raft+keys", run: sim::cluster_sim::run_keys, bugs: Bug::KEYS },
+            Store {
+                name: "postgres+keys",
+                run: sim::cluster_sim::run_postgres_keys,
+                bugs: POSTGRES_KEY_BUGS,
+            },
         ],
     })
 }

@@ -1,5 +1,6 @@
 //! Passes the events of a run to the invariants, writes the trace, and keeps the first violation.
 
+pub(crate) mod keys;
 pub(crate) mod postgres;
 
 use std::cell::RefCell;
@@ -60,6 +61,8 @@ struct Checker {
     repeatable_term: Option<u64>,
     /// The same for revisions.
     repeatable_revision: u64,
+    /// A new cluster has started from a backup. The checks of the log cannot follow it.
+    is_restored: bool,
 }
 
 impl Checker {
@@ -200,6 +203,9 @@ pub(crate) fn applied(member: u64, id: LogId, batch: &Batch, applied: &BatchResu
     });
     let at = now();
     let checked = CHECKER.with_borrow_mut(|it| {
+        if it.is_restored {
+            return Ok(());
+        }
         if let Some(log) = &it.postgres {
             return log
                 .history
@@ -260,6 +266,9 @@ fn count_entry(summary: &mut RunSummary, batch: &Batch, applied: &BatchResult) {
 /// Checks a table that a member has loaded from its disk or from a received snapshot.
 pub(crate) fn restored(member: u64, index: Option<u64>, table: &Table) {
     let checked = CHECKER.with_borrow_mut(|it| {
+        if it.is_restored {
+            return Ok(());
+        }
         it.monotonic_clock.reads(member, index.unwrap_or(0), table.now())?;
         it.replicas_agree.restored(member, index, table)
     });

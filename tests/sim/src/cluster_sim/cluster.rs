@@ -64,7 +64,7 @@ impl Parameters {
     /// The leases that clients may use.
     pub(crate) fn keys(self) -> impl Iterator<Item = usize> {
         PLAIN.chain(match self.workload {
-            Workload::Basic => 0..0,
+            Workload::Basic | Workload::Keys => 0..0,
             Workload::Locks => JOB..POOL,
             Workload::Jobs => NIGHTLY_LEASES,
         })

@@ -15,9 +15,9 @@
 //!
 //! * Environment: `executor`, its adapter for openraft in `runtime`, `network` and `disk`.
 //! * Members: `cluster` and `restarts`.
-//! * Load: `clients`, `jobs`, `requests`, `sessions`, `operator`, `membership_operator`, `faults`
-//!   and `catch_up`. `stops`, `outage`, `conditions`, `hung_commits` and `early_handover` are
-//!   scenarios of their own.
+//! * Load: `clients`, `jobs`, `keys`, `requests`, `sessions`, `operator`, `membership_operator`,
+//!   `faults` and `catch_up`. `stops`, `outage`, `conditions`, `hung_commits` and `early_handover`
+//!   are scenarios of their own.
 //! * Checks: `monitor` polls the members, and `checker` evaluates the invariants.
 //!
 //! With the PostgreSQL store, `servers` run the real engine over a simulated `database`.
@@ -37,6 +37,7 @@ mod executor;
 mod faults;
 mod hung_commits;
 mod jobs;
+mod keys;
 mod membership_operator;
 mod monitor;
 mod network;
@@ -62,6 +63,7 @@ use replica::log::{Log, LogId, OnFatal, OpenError, Writer};
 use self::cluster::{Cluster, Parameters};
 use self::database::SimDatabase;
 use self::executor::Incarnation;
+use self::keys::KeyClients;
 use crate::caller::QueueUse;
 use crate::clock::Rate;
 use crate::counters::Counter;
@@ -119,6 +121,8 @@ thread_local! {
 const FAULTS: u64 = 60 * SECOND;
 /// Time limit of a run: the faults, the recovery, and the phase `catch_up`.
 const END: u64 = FAULTS + 5 * cluster::RECOVERY_TIMEOUT;
+/// The same for the keys workload, which checks its progress before and after a restore.
+const KEYS_END: u64 = END + 70 * SECOND;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Store {
@@ -154,6 +158,16 @@ pub fn run_jobs(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) 
 /// Like [`run_postgres`], with a job that has named occurrences.
 pub fn run_postgres_jobs(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) {
     on_a_thread(seed, || run_here(seed, trace, END, random_scenario(Store::Postgres, Workload::Jobs)))
+}
+
+/// Like [`run`], with clients that lock through etcd's API. It ends with a restore.
+pub fn run_keys(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) {
+    on_a_thread(seed, || run_here(seed, trace, KEYS_END, random_scenario(Store::Raft, Workload::Keys)))
+}
+
+/// Like [`run_postgres`], with clients that lock through etcd's API.
+pub fn run_postgres_keys(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) {
+    on_a_thread(seed, || run_here(seed, trace, KEYS_END, random_scenario(Store::Postgres, Workload::Keys)))
 }
 
 /// Runs one seed with Raft, in which members only stop cleanly and requests are only closed.
@@ -247,37 +261,59 @@ async fn random_scenario(store: Store, workload: Workload) {
         FIRST_VERSION.set(executor::with_rng(workload::pick_jobs_version));
         executor::with_rng(|it| Schedule::pick(it, 1_000, FAULTS + 5 * SECOND))
     });
+    if workload == Workload::Keys {
+        FIRST_VERSION.set(executor::with_rng(workload::pick_keys_version));
+    }
     let cluster = Cluster::new(parameters, database);
     let _over = ClusterGuard(cluster.clone());
     checker::set_waits(cluster.waits.clone());
     cluster.ids().into_iter().for_each(|id| cluster.start(id));
     let count = executor::with_rng(|it| it.between(2, clients::CLIENTS_MAX as u64)) as usize;
-    // Two basic clients run beside the lock users or the job users.
-    let clients: Vec<_> = (0..count + if workload == Workload::Basic { 0 } else { 3 })
+    // Two basic clients run beside the lock users, the job users or etcd's clients.
+    let count = match workload {
+        Workload::Basic => count,
+        Workload::Locks | Workload::Jobs => count + 3,
+        Workload::Keys => 2,
+    };
+    let mut clients: Vec<_> = (0..count)
         .map(|number| match schedule.filter(|_| number >= 2) {
             Some(schedule) => begin_job_users(number, &cluster, schedule),
             None => begin_client(number, &cluster, lock_keys.clone().filter(|_| number >= 2)),
         })
         .collect();
-    executor::spawn_in(0, requests::read(cluster.clone()));
-    executor::spawn_in(0, requests::keep_waits_pending(cluster.clone()));
-    executor::spawn_in(0, monitor::run(cluster.clone()));
+    let key_clients = (workload == Workload::Keys).then(|| KeyClients::start(&cluster));
+    clients.extend(key_clients.iter().flat_map(|it| &it.incarnations));
+    // A restore must be able to end these tasks.
+    let tasks = if key_clients.is_some() { cluster.new_incarnation() } else { 0 };
+    executor::spawn_in(tasks, requests::read(cluster.clone()));
+    executor::spawn_in(tasks, requests::keep_waits_pending(cluster.clone()));
+    executor::spawn_in(tasks, monitor::run(cluster.clone()));
     executor::spawn_in(
-        0,
+        tasks,
         operator::run(cluster.clone(), FAULTS, lock_keys.or(schedule.map(|_| NIGHTLY_LEASES))),
     );
     if let Some(database) = &cluster.database {
         executor::spawn_in(0, attempts::run(cluster.clone()));
         faults::inject(&cluster, FAULTS, || database_faults::inject_one(&cluster, database, &clients)).await;
     } else {
-        executor::spawn_in(0, membership_operator::run(cluster.clone(), FAULTS));
+        executor::spawn_in(tasks, membership_operator::run(cluster.clone(), FAULTS));
         faults::inject(&cluster, FAULTS, || faults::inject_one(&cluster, &clients)).await;
     }
     check_recovery(&cluster).await;
     if let Some(schedule) = schedule {
         jobs::check(schedule).await;
     }
+    if let Some(key_clients) = &key_clients {
+        key_clients.check_progress().await;
+    }
     catch_up::run(&cluster, ENTRIES_KEPT.get()).await;
+    if let Some(key_clients) = key_clients {
+        if store == Store::Raft {
+            clients[..count].iter().chain([&tasks]).for_each(|incarnation| executor::kill(*incarnation));
+            keys::restore::run(&cluster).await;
+        }
+        key_clients.check_progress().await;
+    }
     checker::close();
     // Keep the cluster alive until the executor is cleared.
     std::future::pending::<()>().await;

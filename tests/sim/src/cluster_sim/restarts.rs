@@ -33,6 +33,8 @@ impl Clock for DriftingClock {
     }
 }
 
+/// The id of a Raft cluster.
+pub(crate) const CLUSTER_ID: u128 = 7;
 /// The offset of a segment's checkpoint. See docs/format.md.
 const CHECKPOINT_AT: u64 = 512;
 /// Bytes of a batch without records.
@@ -97,7 +99,7 @@ impl Cluster {
 
     fn options(&self, member: u64, first: BootstrapMode, begun: bool, corrupted: bool) -> Options {
         Options {
-            cluster: 7,
+            cluster: CLUSTER_ID,
             member,
             first,
             begun,

@@ -10,6 +10,7 @@ mod dead_waiter;
 mod durability;
 mod end_cause;
 mod exchanges;
+mod keys;
 mod ledger;
 mod liveness;
 mod log_history;
@@ -43,6 +44,7 @@ use crate::workload::{JOB, NAMES, Schedule, index};
 pub(crate) use at_most_once::AtMostOnce;
 pub(crate) use call_completion::CallCompletion;
 pub(crate) use durability::same_bytes;
+pub(crate) use keys::{KeyRules, Observation, Recovery};
 pub(crate) use ledger::Ledger;
 pub(crate) use liveness::{AWAITED_FOR, BOUND as SERVED_WITHIN, Liveness, WaiterKind};
 pub(crate) use log_history::LogHistory;
@@ -123,6 +125,7 @@ pub(crate) struct Invariants {
     pool_slots: pool_slots::PoolSlots,
     pub(crate) no_deadlock: no_deadlock::NoDeadlock,
     pub(crate) occurrences: Occurrences,
+    pub(crate) keys: KeyRules,
     /// Leaves a broken cooldown to `occurrences`, so that a planted bug can test that check. The
     /// checks of cooldowns would end the seed first.
     pub(crate) skips_cooldowns: bool,

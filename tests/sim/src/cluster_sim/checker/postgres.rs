@@ -17,7 +17,8 @@ use replica::postgres::{Body, Content, Entry, EntryId};
 use super::{CHECKER, Checker, count_entry, record_check, trace_event};
 use crate::cluster_sim::executor::now;
 use crate::counters::Counter;
-use crate::invariants::{AtMostOnce, CommittedEntry, LogHistory, LogOrder, Model};
+use crate::invariants::{AtMostOnce, CommittedEntry, LogHistory, LogOrder, Model, Recovery};
+use crate::workload::etcd_namespace;
 
 const AT_MOST_ONCE: &str = "an attempt takes effect at most once";
 
@@ -130,7 +131,8 @@ pub(crate) fn failed_over(last: u64, seconds: u64, is_synchronous: bool) {
     check(|it, log| {
         let last_id =
             |log: &LogChecker| log.history.log.last().map_or(EntryId::default(), |record| record.id);
-        let before = last_id(log);
+        let key_revision = |log: &LogChecker| log.history.table.keyspace(&etcd_namespace()).revision();
+        let (before, revision_before) = (last_id(log), key_revision(log));
         if last < before.index {
             let unprotected = log.history.truncate(last);
             let lost_since = log.commit_times.split_off(last as usize)[0];
@@ -150,7 +152,15 @@ pub(crate) fn failed_over(last: u64, seconds: u64, is_synchronous: bool) {
                 it.model.replay(record.id.term, &record.content);
             }
         }
-        if let Some(term) = log.order.failed_over(last_id(log), seconds) {
+        let repeatable_term = log.order.failed_over(last_id(log), seconds);
+        let recovery = Recovery {
+            loses_entries: last < before.index,
+            were_acknowledged: !is_synchronous,
+            lost_revisions: key_revision(log) + 1..revision_before + 1,
+            may_repeat_revisions: repeatable_term.is_some() || (last == 0 && before.index > 0),
+        };
+        it.invariants.keys.recovered(now(), recovery);
+        if let Some(term) = repeatable_term {
             it.summary.counters.count(Counter::TermRepeatable);
             it.repeatable_term = it.repeatable_term.max(Some(term));
             it.repeatable_revision = log.highest_revision;
