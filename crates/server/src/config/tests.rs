@@ -70,6 +70,7 @@ fn every_setting_can_be_set_in_the_file() {
             cluster = "000102030405060708090a0b0c0d0e0f"
             member = 3
             log = { level = "debug", format = "json" }
+            etcd = { listen = "[::1]:2379", client_urls = "https://a:2379" }
             limits.connections = 7
             limits.commands = 9
             [session]
@@ -99,6 +100,8 @@ fn every_setting_can_be_set_in_the_file() {
         spare_listen: Vec::new(),
         extend_after_max: None,
         peer_advertise: None,
+        etcd_listen: "[::1]:2379".parse().ok(),
+        etcd_client_urls: vec!["https://a:2379".to_owned()],
         listen: "[::1]:0".parse().unwrap(),
         tls: Some(TlsFiles {
             cert: folder.0.path().join("node/a.crt"),

@@ -14,6 +14,7 @@ listen = "[::1]:0"
 cluster = "000102030405060708090a0b0c0d0e0f"
 member = 2
 limits.connections = 100
+etcd.client_urls = "http://a:1,https://[::1]:2"
 session = { ping_every = "20s", dead_after = "41s" }
 peer.voters = "1=a:7401,2=b:7401,3=c:7401"
 [snapshot]
