@@ -94,7 +94,7 @@ fn restore_keeps_a_lock_and_says_so() {
         assert_eq!(String::from_utf8(output.stderr).unwrap().contains("have keys"), kept > 0);
         let new = Running::serve(&folder.path().join(name));
         let gateway = &new.gateways()[0];
-        assert_eq!((gateway.value("lock").is_some(), gateway.keep_alive(1)), (kept > 0, 0));
+        assert_eq!((gateway.value("lock").is_some(), gateway.keep_alive(1)), (kept > 0, false));
         assert_eq!(gateway.value("plain").as_deref(), Some("b"));
     }
 }

@@ -2,6 +2,7 @@
 
 mod connecting;
 mod dumps;
+mod etcd_port;
 mod failover;
 mod first_start;
 mod leaseholders;

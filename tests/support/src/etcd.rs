@@ -80,11 +80,11 @@ impl Gateway {
         self.call("lease/grant", &json!({"ID": id, "TTL": 600}))
     }
 
-    /// The ttl in the response to one keep-alive.
-    pub fn keep_alive(&self, id: i64) -> u64 {
+    /// Sends one keep-alive, and returns whether the lease was extended.
+    pub fn keep_alive(&self, id: i64) -> bool {
         let result = &self.done("lease/keepalive", &json!({"ID": id}))["result"];
         assert_eq!(result["ID"], id.to_string(), "{result}");
-        result["TTL"].as_str().map_or(0, |ttl| ttl.parse().unwrap())
+        result["TTL"].as_str().is_some_and(|ttl| ttl.parse::<i64>().unwrap() > 0)
     }
 
     /// Returns once the watch is created.

@@ -80,7 +80,7 @@ fn credential_selects_the_keyspace() {
     let (admin, default, prod) = (anonymous.with_token(&member.admin), of("etcd"), of("prod"));
     assert_eq!((code(&admin.grant(26)), code(&admin.put("k", "admin's", 26))), (0, 0));
     assert_eq!((default.value("k").as_deref(), prod.value("k")), (Some("admin's"), None));
-    assert_eq!((default.keep_alive(26), prod.keep_alive(26)), (600, 0));
+    assert_eq!((default.keep_alive(26), prod.keep_alive(26)), (true, false));
     assert_eq!(code(&prod.grant(26)), 0);
     let seen = member.get(Some(&member.admin), &format!("/v1/leases/prod/{LEASE}")).json();
     assert_eq!(seen["held"]["holder"], "db");
@@ -104,7 +104,7 @@ fn application_called_etcd_cannot_touch_etcd_leases() {
         assert_eq!(member.claim(&token, "prod", "etcd/000000000000001b", "etcd/0").status, 403);
         assert_eq!(member.claim(&token, "prod", &format!("etcd/{role}"), "etcd/0").status, 200);
     }
-    assert_eq!((owner.keep_alive(26), owner.value("k").as_deref()), (600, Some("v")));
+    assert_eq!((owner.keep_alive(26), owner.value("k").as_deref()), (true, Some("v")));
 }
 
 #[test]
@@ -128,7 +128,7 @@ fn claim_rate_limits_grants_and_puts_but_not_keep_alives_or_deletes() {
     until("a put is over the quota", || code(&gateway.put("k", "v", 26)) == UNAVAILABLE);
     until("a grant is over the quota", || code(&gateway.grant(0)) == UNAVAILABLE);
     gateway.done("kv/deleterange", &json!({"key": base64("k")}));
-    assert_eq!(gateway.keep_alive(26), 600);
+    assert!(gateway.keep_alive(26));
     gateway.done("lease/revoke", &json!({"ID": 26}));
 }
 
@@ -136,7 +136,7 @@ fn claim_rate_limits_grants_and_puts_but_not_keep_alives_or_deletes() {
 fn audit_log_has_keys_but_no_values() {
     let (member, anonymous) = guarded();
     let admin = anonymous.with_token(&member.admin);
-    assert_eq!((code(&admin.grant(26)), admin.keep_alive(26)), (0, 600));
+    assert_eq!((code(&admin.grant(26)), admin.keep_alive(26)), (0, true));
     let put = |key| json!({"request_put": {"key": base64(key), "value": base64("hunter2")}});
     admin.done("kv/txn", &json!({"success": [put("/b"), {"request_txn": {"success": [put("/a")]}}]}));
     admin.value("/a").unwrap();

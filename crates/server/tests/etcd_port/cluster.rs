@@ -21,7 +21,7 @@ fn every_member_serves_until_it_drains_or_is_cut_off() {
         until("the lease exists", || matches!(code(&writer.grant(id)), 0 | FAILED_PRECONDITION));
         until("the key is written", || code(&writer.put("k", &id.to_string(), id)) == 0);
         for reader in &gateways {
-            assert_eq!((reader.value("k"), reader.keep_alive(id)), (Some(id.to_string()), 600));
+            assert_eq!((reader.value("k"), reader.keep_alive(id)), (Some(id.to_string()), true));
         }
     }
     assert_eq!(client_urls(&gateways[0]), vec![json!([format!("http://{}", gateways[0].address)]); 3]);

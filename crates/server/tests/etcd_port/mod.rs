@@ -58,18 +58,18 @@ fn get_shows_the_first_keys_of_a_lease() {
 fn keep_alive_does_not_extend_the_successor_of_a_revoke() {
     let (node, gateway) = started();
     assert_eq!((code(&gateway.grant(26)), code(&gateway.put("k", "v", 26))), (0, 0));
-    assert_eq!(gateway.keep_alive(26), 600);
+    assert!(gateway.keep_alive(26));
     let token = lease(&node)["held"]["token"].clone();
     let revoke = json!({"namespace": "etcd", "name": LEASE, "token": token, "why": "test"});
     assert_eq!(node.post("/v1/revoke", &revoke.to_string()).status, 200);
-    assert_eq!((gateway.keep_alive(26), gateway.value("k").as_deref()), (0, Some("v")));
+    assert_eq!((gateway.keep_alive(26), gateway.value("k").as_deref()), (false, Some("v")));
 
     let mut now = revoke;
     (now["now"], now["heir"], now["heir_ttl_ms"]) = (json!(true), json!("127.0.0.1"), json!(600_000));
     assert_eq!(node.post("/v1/revoke", &now.to_string()).status, 200);
     let claim = json!({"namespace": "etcd", "name": LEASE, "holder": "127.0.0.1", "ttl_ms": 600_000});
     assert_eq!(node.post("/v1/claim", &claim.to_string()).status, 200);
-    assert_eq!((gateway.keep_alive(26), gateway.value("k")), (0, None));
+    assert_eq!((gateway.keep_alive(26), gateway.value("k")), (false, None));
 }
 
 #[test]
