@@ -385,6 +385,11 @@ export interface components {
             cooldown?: components["schemas"]["Cooldown"];
             /** @description The current grant. Absent if the lease is free. */
             held?: components["schemas"]["Held"];
+            /**
+             * @description The keys that etcd's clients have attached to its grant. Present only in the response to get,
+             *     if there are any and the caller may read keys.
+             */
+            keys?: components["schemas"]["LeaseKeys"];
             /** @description How its last grant ended, if the history still contains it. */
             last_end?: components["schemas"]["End"];
             /** @description Its name. */
@@ -403,6 +408,19 @@ export interface components {
             revision: bigint;
             /** @description The source and age of the data. Present only for a stale read. */
             stale?: components["schemas"]["Stale"];
+        };
+        /** @description The keys that end with a grant. */
+        LeaseKeys: {
+            /**
+             * Format: int64
+             * @description The number of keys.
+             */
+            count: number;
+            /**
+             * @description The first 16, in order. Quotes, backslashes and bytes other than printable ASCII are escaped
+             *     with a backslash.
+             */
+            first: string[];
         };
         /** @description The leader's queue for one lease. */
         LeaseQueue: {
