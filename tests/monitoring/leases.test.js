@@ -16,7 +16,7 @@ import {
   shows,
   shutDown,
 } from "./support/browser.js";
-import { numbered, startDevMember } from "./support/cluster.js";
+import { numbered, startDevMember, startEtcdMember } from "./support/cluster.js";
 import { eventually } from "./support/system.js";
 
 const member = await startDevMember();
@@ -45,6 +45,7 @@ describe("leases", () => {
   });
 
   it("an etcd lease shows its first keys", async () => {
+    const member = await startEtcdMember();
     const keys = numbered("/service/", 17);
     await member.call("/v3/lease/grant", { ID: 26, TTL: 600 });
     const success = keys.map((key) => ({ request_put: { key: btoa(key), lease: 26 } }));

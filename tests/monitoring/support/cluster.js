@@ -211,7 +211,13 @@ export class Member {
  */
 export async function startDevMember(...flags) {
   const [port] = await freePorts(1);
-  return (await new Member(port, newFolder(), ["--dev", ...flags]).withEtcdPort()).start();
+  return new Member(port, newFolder(), ["--dev", ...flags]).start();
+}
+
+/** Like `startDevMember`, with the etcd port. */
+export async function startEtcdMember() {
+  const [port] = await freePorts(1);
+  return (await new Member(port, newFolder(), ["--dev"]).withEtcdPort()).start();
 }
 
 /**
