@@ -2,10 +2,11 @@
 
 import base64
 import concurrent.futures
+import functools
 import threading
 from collections.abc import Callable, Mapping, Sequence
 
-from contest import Contender, Contest, State
+from contest import Contender, Contest
 from members import Member
 from process import Setting
 from programs import Program
@@ -111,18 +112,19 @@ def kill_leader(setting: Setting, leader: Member) -> None:
     leader.kill()
 
 
-def hold_through_kill(
-    setting: Setting, lineups: Lineups, place: Placement, must_stay: Callable[[Contender], bool]
+def hold_through(
+    fault: Callable[[], None],
+    setting: Setting,
+    contests: Sequence[Contest],
+    must_stay: Callable[[Contender], bool],
 ) -> str:
-    leader = setting.cluster.leader()
-    contests = new_contests(setting, lineups, place)
     together(contests, Contest.play_round)
     together(contests, Contest.line_up)
-    # The waiters need time to join their queues. A write that the kill interrupts may fail.
+    # The waiters need time to join their queues. A write that the fault interrupts may fail.
     together(contests, lambda contest: contest.hold(setting.ttl / 2))
     for contest in contests:
         contest.expect_fault(must_stay)
-    kill_leader(setting, leader)
+    fault()
     together(contests, lambda contest: contest.hold(LONG_TURN_TTLS * setting.ttl))
     together(contests, Contest.finish_round)
     return summary(contests)
@@ -130,24 +132,34 @@ def hold_through_kill(
 
 def leader_killed(setting: Setting, lineups: Lineups) -> str:
     """The leader is killed. At a follower, holders keep their locks, and queues their waiters."""
-    follower = setting.cluster.follower()
-    return hold_through_kill(
-        setting, lineups, lambda *_: [follower], lambda contender: contender.program.queues
-    )
+    leader, follower = setting.cluster.leader(), setting.cluster.follower()
+    contests = new_contests(setting, lineups, lambda *_: [follower])
+    kill = functools.partial(kill_leader, setting, leader)
+    return hold_through(kill, setting, contests, lambda contender: contender.program.queues)
 
 
-def own_member_killed(setting: Setting, lineups: Lineups) -> str:
-    """The leader is killed under clients that use all members. Holders keep their locks."""
+def hold_at_all_members(fault: Callable[[], None], setting: Setting, lineups: Lineups) -> str:
     lineups = {label: each for label, each in lineups.items() if all(p.fails_over for p in each)}
     if not lineups:
         return "these libraries take only one endpoint"
-    members = setting.cluster.members
-    return hold_through_kill(
-        setting,
-        lineups,
-        lambda *_: members,
-        lambda contender: contender.program.resumes and contender.state is State.WAITING,
-    )
+    contests = new_contests(setting, lineups, lambda *_: setting.cluster.members)
+    return hold_through(fault, setting, contests, lambda contender: contender.program.resumes)
+
+
+def own_member_killed(setting: Setting, lineups: Lineups) -> str:
+    """The leader is killed under clients of all members. Holders and Go's waiters stay."""
+    kill = functools.partial(kill_leader, setting, setting.cluster.leader())
+    return hold_at_all_members(kill, setting, lineups)
+
+
+def rolling_restart(setting: Setting, lineups: Lineups) -> str:
+    """The same while the members get SIGTERM and restart in turn, which ends every stream."""
+
+    def restart() -> None:
+        for member in setting.cluster.members:
+            member.restart()
+
+    return hold_at_all_members(restart, setting, lineups)
 
 
 def killed_between_turns(setting: Setting, lineups: Lineups) -> str:

@@ -27,6 +27,7 @@ LOCK_CASES = {
     "dead-holder": locks.dead_holder,
     "leader-killed": locks.leader_killed,
     "own-member-killed": locks.own_member_killed,
+    "rolling-restart": locks.rolling_restart,
     "killed-between-turns": locks.killed_between_turns,
 }
 OTHER_CASES: dict[str, Case] = {
@@ -81,7 +82,7 @@ def run(target: str, cases: Mapping[str, Case], ttl: int) -> int:
                     verdict, details = "FAILED", f"\n{error}\n{cluster.logs()}"
                     failures += 1
             seconds = time.monotonic() - started_at
-            print(f"{verdict:6} {target:8} {name:20} {seconds:5.1f} s  {details}", flush=True)
+            print(f"{verdict:6} {target:8} {name:21} {seconds:5.1f} s  {details}", flush=True)
     return failures
 
 

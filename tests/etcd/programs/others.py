@@ -7,9 +7,8 @@ from collections.abc import Sequence
 
 from contest import Contender
 from locks import HANDOVER_SECONDS_MAX, LONG_TURN_TTLS, kill_leader, new_contests
-from members import ENVIRONMENT
 from process import Process, Setting
-from programs import ELECTORS, ETCDCTL, OBSERVERS, STM, tooz
+from programs import ELECTORS, ETCDCTL, ETCDCTL_LOCK, OBSERVERS, STM, tooz
 from servers import WAIT_SECONDS_MAX, wait_for
 
 TRANSACTIONS = 25
@@ -22,7 +21,7 @@ def lock_command(setting: Setting) -> str:
     for member in setting.cluster.members:
         done = subprocess.run(
             [*ETCDCTL, "lock", setting.case, "--", "sh", "-c", script],
-            env=ENVIRONMENT | STM.environment(setting.access, [member], setting.ttl),
+            env=ETCDCTL_LOCK.environment(setting.access, [member], setting.ttl),
             capture_output=True,
             text=True,
             timeout=WAIT_SECONDS_MAX,

@@ -14,7 +14,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from clusters import Cluster
-from members import ENVIRONMENT, Member
+from members import Member
 from programs import Access, Program
 from servers import WAIT_SECONDS_MAX
 
@@ -58,7 +58,7 @@ class Process:
         self._errors = setting.stack.enter_context(tempfile.TemporaryFile(buffering=0))  # noqa: SIM115
         self._process = subprocess.Popen(
             program.arguments(name, value, setting.ttl),
-            env=ENVIRONMENT | program.environment(setting.access, members, setting.ttl),
+            env=program.environment(setting.access, members, setting.ttl),
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=self._errors,

@@ -13,7 +13,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from members import Member
+from members import ENVIRONMENT, Member
 from servers import ROOT
 
 HERE = Path(__file__).resolve().parent
@@ -72,6 +72,8 @@ class Program:
 
     def environment(self, access: Access, members: Sequence[Member], ttl: int) -> dict[str, str]:
         return {
+            # The package requests would prefer these to the CA that etcd3gw gives it.
+            **{name: value for name, value in ENVIRONMENT.items() if "_CA_BUNDLE" not in name},
             "ETCDCTL_ENDPOINTS": ",".join(member.url for member in members),
             "LEASE_TTL": str(ttl),
             **access.ca,
@@ -111,9 +113,10 @@ def tooz(recipe: str) -> list[Program]:
     ]
 
 
+ETCDCTL_LOCK = Program("etcdctl-lock", (), "lock", fails_over=True, resumes=True)
 #: Locks with a key for each waiter, below NAME/.
 QUEUE_LOCKS = [
-    Program("etcdctl-lock", (), "lock", fails_over=True, resumes=True),
+    ETCDCTL_LOCK,
     Program("go-lock", GO, "lock", fails_over=True, resumes=True),
     Program("rust-lock", RUST, "lock", fails_over=True),
 ]
