@@ -17,7 +17,8 @@ use tokio::time::{Instant, sleep};
 
 use crate::budget::Budget;
 use crate::error::Error;
-use crate::service::{Caller, Right, Service, Write};
+use crate::service::{AccessError, Caller, Right, Service, Write};
+use crate::transport::charge::{Charge, RequestPool};
 use crate::transport::format::Format;
 use crate::transport::responses::Responses;
 use crate::wire::{HeaderResponse, ResponseHeader};
@@ -28,10 +29,15 @@ const PAUSE: Duration = Duration::from_millis(25);
 /// What all calls share.
 pub(crate) struct Port<S> {
     pub(crate) service: Arc<S>,
-    pub(crate) budget: Budget,
+    pub(crate) requests: RequestPool,
+    responses: Budget,
 }
 
 impl<S: Service> Port<S> {
+    pub(crate) fn new(service: Arc<S>) -> Port<S> {
+        Port { service, requests: RequestPool::default(), responses: Budget::new() }
+    }
+
     pub(crate) fn header(&self, revision: i64) -> Option<ResponseHeader> {
         let (cluster_id, member_id) = self.service.identity();
         Some(ResponseHeader {
@@ -48,6 +54,8 @@ pub(crate) struct Call<S: Service> {
     pub(crate) port: Arc<Port<S>>,
     pub(crate) caller: S::Caller,
     pub(crate) format: Format,
+    /// The memory of its request.
+    pub(crate) charge: Arc<Charge>,
     /// When attempts end. A stream or a wait has a new deadline for each step.
     pub(crate) deadline: Instant,
     /// Whether the client has set the metadata `hasleader`.
@@ -66,7 +74,13 @@ impl<S: Service> Call<S> {
     /// The same call with the default deadline, counted from now.
     pub(crate) fn next_step(&self) -> Call<S> {
         let deadline = Instant::now() + Duration::from_nanos(DEADLINE_DEFAULT.as_nanos());
-        Call { port: Arc::clone(&self.port), caller: self.caller.clone(), deadline, ..*self }
+        Call {
+            port: Arc::clone(&self.port),
+            caller: self.caller.clone(),
+            charge: Arc::clone(&self.charge),
+            deadline,
+            ..*self
+        }
     }
 
     pub(crate) fn handle(&self) -> &Handle {
@@ -106,7 +120,7 @@ impl<S: Service> Call<S> {
         build: impl FnOnce() -> Result<M, Error> + Send + 'static,
     ) -> Result<Bytes, Error> {
         let format = self.format;
-        self.port.budget.build(bytes, self.deadline, move || Ok(format.encode(&build()?))).await
+        self.port.responses.build(bytes, self.deadline, move || Ok(format.encode(&build()?))).await
     }
 
     /// Repeats a read while there is no leader. `attempt` gets the remaining time.
@@ -152,7 +166,7 @@ impl<S: Service> Call<S> {
                 deadline: self.remaining(),
                 patience: patience.clone(),
             };
-            let answer = self.port.service.propose(&self.caller, write).await;
+            let answer = self.attempt(write).await;
             let sent = sent + Duration::from_nanos(patience.map_or(0, |it| it.waited().as_nanos()));
             let (error, may_repeat) = match answer {
                 Ok(Answer::Decided { outcome: Outcome::Refused(Refusal::Retry | Refusal::Late), .. }) => {
@@ -206,6 +220,20 @@ impl<S: Service> Call<S> {
                 Err(error) => (Err(error), None),
             })
         }))
+    }
+
+    async fn attempt(&self, write: Write) -> Result<Answer, AccessError> {
+        let answer = self.port.service.propose(&self.caller, write);
+        if self.charge.is_free() {
+            return answer.await;
+        }
+        // The command stays in the replica's queue if its call is cancelled, so a task keeps the charge.
+        let charge = Arc::clone(&self.charge);
+        let task = tokio::spawn(async move {
+            let _charge = charge;
+            answer.await
+        });
+        task.await.unwrap_or(Ok(Answer::Unknown))
     }
 
     fn remaining(&self) -> Ttl {

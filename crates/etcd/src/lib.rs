@@ -9,7 +9,7 @@
 //! | module | purpose |
 //! |---|---|
 //! | [`wire`] | the messages |
-//! | `transport` | bounds and decodes requests, and encodes responses, for both protocols |
+//! | `transport` | bounds, charges and decodes requests, and encodes responses, for both protocols |
 //! | `method`, `router` | the paths, and the function that serves each |
 //! | `call` | one caller's access to the member: deadline, repeated attempts, headers |
 //! | `budget` | bounds the memory of large responses, and encodes them on other threads |

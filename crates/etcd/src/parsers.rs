@@ -16,7 +16,7 @@ use crate::error::Error;
 use crate::kv::translate;
 use crate::transport::decode::{Request, decode};
 use crate::transport::format::Format;
-use crate::transport::framing::Splitter;
+use crate::transport::framing::{REQUEST_BYTES_MAX, Splitter};
 use crate::wire;
 
 /// The maximum length of an error message, in bytes.
@@ -41,7 +41,7 @@ fn check_body(format: Format, body: &[u8]) -> bool {
 /// The messages of `body`, which arrives in chunks of `chunk_bytes`, and how it ends.
 pub(crate) fn split(format: Format, body: &[u8], chunk_bytes: usize) -> (Vec<Bytes>, Result<(), Error>) {
     let (mut splitter, mut chunks, mut messages) =
-        (Splitter::new(format), body.chunks(chunk_bytes), Vec::new());
+        (Splitter::new(format, REQUEST_BYTES_MAX), body.chunks(chunk_bytes), Vec::new());
     loop {
         match splitter.pop() {
             Ok(Some(message)) => messages.push(message),

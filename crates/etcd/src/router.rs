@@ -14,11 +14,11 @@ use futures_util::{StreamExt, stream};
 use tokio::time::Instant;
 use tonic::Code;
 
-use crate::budget::Budget;
 use crate::call::{Call, Port};
 use crate::error::Error;
 use crate::method::{self, Method};
 use crate::service::Service;
+use crate::transport::charge::Charge;
 use crate::transport::format::Format;
 use crate::transport::metadata;
 use crate::transport::requests::Requests;
@@ -33,7 +33,7 @@ pub fn router<S: Service>(service: Arc<S>) -> Router {
         .route("/version", get(|| async { cluster::version() }))
         .route("/health", get(health))
         .fallback(serve::<S>)
-        .with_state(Arc::new(Port { service, budget: Budget::new() }))
+        .with_state(Arc::new(Port::new(service)))
 }
 
 /// A call's successful response.
@@ -116,7 +116,8 @@ async fn dispatch<S: Service>(
         _ => {
             let caller = port.service.authenticate(parts, metadata::token(&parts.headers)).await?;
             let requires_leader = metadata::requires_leader(&parts.headers);
-            let call = Call { port, caller, format, deadline, requires_leader };
+            let charge = Charge::new(&port.requests);
+            let call = Call { port, caller, format, charge, deadline, requires_leader };
             return if method.streams() {
                 open_stream(&call, method, requests).await.map(Reply::Stream)
             } else {
@@ -129,6 +130,7 @@ async fn dispatch<S: Service>(
 
 async fn answer<S: Service>(call: &Call<S>, method: Method, requests: &mut Requests) -> Result<Bytes, Error> {
     let deadline = call.deadline;
+    requests.allow_large(&call.charge);
     match method {
         Method::Range => kv::range(call, requests.only(deadline).await?).await,
         Method::Put => kv::put(call, requests.only(deadline).await?).await,

@@ -6,7 +6,7 @@ use lease::keys::{Branch, Txn};
 use lease::{Holder, Token};
 
 use super::*;
-use crate::service::{AccessError, Member};
+use crate::service::Member;
 
 /// Answers proposals from a script, and repeats the last answer. It interrupts every stream.
 struct Scripted {
@@ -78,8 +78,10 @@ const EXTEND: Command = Command::Extend { token: Token::from_u64(1), ttl: Ttl::Z
 
 fn call(answers: &[Answer]) -> Call<Scripted> {
     let service = Scripted { answers: Mutex::new(answers.to_vec().into()), writes: Mutex::default() };
+    let port = Arc::new(Port::new(Arc::new(service)));
     Call {
-        port: Arc::new(Port { service: Arc::new(service), budget: Budget::new() }),
+        charge: Charge::new(&port.requests),
+        port,
         caller: Client(Namespace::parse("etcd").unwrap(), Holder::parse("client").unwrap()),
         format: Format::Grpc,
         deadline: Instant::now() + Duration::from_secs(1),

@@ -6,13 +6,15 @@
 use std::time::Duration;
 
 use lease::keys::{Branch, BranchResponse, Decided, KeyError, LeaseRef, Operation, PutLease, Txn};
-use lease::{Command, Namespace, Outcome, Refusal, Table, Token};
+use lease::{Command, KEY_RESPONSE_BYTES_MAX, Namespace, Outcome, Refusal, Table, Token};
 use tokio::time::{Instant, timeout_at};
 
-use super::translate::NO_TOKEN;
+use super::shape;
+use super::translate::{NO_TOKEN, is_serializable};
 use crate::call::Call;
 use crate::error::Error;
 use crate::service::{Right, Service};
+use crate::wire::TxnRequest;
 
 /// How long a decided transaction waits at least for this member to apply it.
 const APPLY_TIMEOUT_MIN: Duration = Duration::from_secs(1);
@@ -25,23 +27,25 @@ pub(crate) struct Executed {
     pub(crate) has_written: bool,
 }
 
-/// Authorizes and runs `branch`, whose leases are unresolved. `stale` applies only to a read.
+/// Authorizes and runs `branch`, whose leases are unresolved. `request` is the client's, if the client
+/// wrote the transaction and gets its response.
 pub(crate) async fn execute<S: Service>(
     call: &Call<S>,
     mut branch: Branch,
-    stale: bool,
+    request: Option<&TxnRequest>,
 ) -> Result<Executed, Error> {
     let ids: Vec<i64> = leases_of(&mut branch).into_iter().map(|lease| lease.id).collect();
     if ids.is_empty() {
         let txn = Txn::new(call.namespace().clone(), branch)?;
-        return if txn.writes() { write(call, txn).await } else { read(call, txn, stale).await };
+        let stale = request.is_some_and(is_serializable);
+        return if txn.writes() { write(call, txn, request).await } else { read(call, txn, stale).await };
     }
     call.authorize(Right::WriteKeys)?;
     let local = call.handle().peek(|table, _| tokens(table, call.namespace(), &ids));
     let txn = resolve(call, branch.clone(), &local)?;
     let is_complete = !local.contains(&NO_TOKEN);
     if is_complete {
-        match write(call, txn).await {
+        match write(call, txn, request).await {
             Err(Error::LeaseNotFound) => {}
             result => return result,
         }
@@ -51,7 +55,7 @@ pub(crate) async fn execute<S: Service>(
         return Err(Error::LeaseNotFound);
     }
     // A missing lease matters only on the side that runs, so the table decides.
-    write(call, resolve(call, branch, &current)?).await
+    write(call, resolve(call, branch, &current)?, request).await
 }
 
 async fn read<S: Service>(call: &Call<S>, txn: Txn, stale: bool) -> Result<Executed, Error> {
@@ -60,7 +64,14 @@ async fn read<S: Service>(call: &Call<S>, txn: Txn, stale: bool) -> Result<Execu
     Ok(Executed { revision: response.revision, branch: response.branch, has_written: false })
 }
 
-async fn write<S: Service>(call: &Call<S>, txn: Txn) -> Result<Executed, Error> {
+async fn write<S: Service>(
+    call: &Call<S>,
+    txn: Txn,
+    request: Option<&TxnRequest>,
+) -> Result<Executed, Error> {
+    if let Some(request) = request {
+        check_response(call, &txn, request)?;
+    }
     let (decided, has_written) = match call.propose(Command::Txn(txn.clone()), None, None).await?.outcome {
         Outcome::Written { revision } => (Decided::Written(revision), true),
         Outcome::Refused(Refusal::Unchanged { revision }) => (Decided::Unchanged(revision), false),
@@ -76,6 +87,34 @@ async fn write<S: Service>(call: &Call<S>, txn: Txn) -> Result<Executed, Error> 
         Ok(Ok(Err(KeyError::TooManyVisits))) if !has_written => Err(Error::TooManyVisits),
         _ => Err(Error::Timeout),
     }
+}
+
+/// Refuses a write whose response would exceed a limit. The log runs no ranges, so the write would
+/// otherwise take effect and then lose its response. A single range always fits.
+fn check_response<S: Service>(call: &Call<S>, txn: &Txn, request: &TxnRequest) -> Result<(), Error> {
+    if wide_ranges(txn.branch()) < 2 {
+        return Ok(());
+    }
+    call.authorize(Right::WriteKeys)?;
+    match call.handle().peek(|table, _| table.read_keys(txn)) {
+        Err(KeyError::TooManyVisits) => Err(Error::TooManyVisits),
+        Ok(it) if shape::estimate(request, &it.branch) > KEY_RESPONSE_BYTES_MAX => {
+            Err(Error::ResponseTooLarge)
+        }
+        // The local table may be stale, so the leader decides everything else.
+        _ => Ok(()),
+    }
+}
+
+/// The compares and operations on more than one key, on all sides and levels.
+fn wide_ranges(branch: &Branch) -> usize {
+    let of_operation = |operation: &Operation| match operation {
+        Operation::Range { keys, .. } | Operation::Delete(keys) => usize::from(!keys.is_one()),
+        Operation::Put { .. } => 0,
+        Operation::Branch(nested) => wide_ranges(nested),
+    };
+    let compares = branch.compares.iter().filter(|compare| !compare.keys.is_one()).count();
+    compares + branch.success.iter().chain(&branch.failure).map(of_operation).sum::<usize>()
 }
 
 fn tokens(table: &Table, namespace: &Namespace, ids: &[i64]) -> Vec<Token> {

@@ -56,7 +56,7 @@ async fn run<S: Service, M: Message + Serialize + 'static>(
     extract: fn(TxnResponse) -> M,
 ) -> Result<Bytes, Error> {
     let branch = translate::branch(&request)?;
-    let executed = execute::execute(call, branch, translate::is_serializable(&request)).await?;
+    let executed = execute::execute(call, branch, Some(&request)).await?;
     let header = call.header(executed.revision);
     let encoded = call.encode_large(shape::estimate(&request, &executed.branch), move || {
         Ok(extract(TxnResponse { header, ..shape::txn(&request, executed.branch)? }))

@@ -5,6 +5,7 @@ use lease::keys::{Branch, Compare, KeyRange, LeaseRef, Operation, PutLease, Rela
 use lease::{TXN_OPERATIONS_MAX, Token};
 
 use crate::error::Error;
+use crate::transport::decode::{Request, TXN_ITEMS_MAX};
 use crate::wire::{
     self, CompareResult, CompareTarget, PutRequest, RequestOp, SortOrder, SortTarget, TxnRequest,
 };
@@ -14,6 +15,9 @@ pub(crate) const NO_TOKEN: Token = Token::from_u64(0);
 
 /// The transaction, with [`NO_TOKEN`] for each lease.
 pub(crate) fn branch(request: &TxnRequest) -> Result<Branch, Error> {
+    if request.items() > TXN_ITEMS_MAX {
+        return Err(Error::TooManyOperations);
+    }
     nested(request, TXN_OPERATIONS_MAX)
 }
 
@@ -104,4 +108,20 @@ fn key_range(key: &[u8], end: &[u8]) -> Result<KeyRange, Error> {
 fn known<E: TryFrom<i32>>(field: &str, number: i32) -> Result<E, Error> {
     E::try_from(number)
         .map_err(|_| Error::Invalid(format!("{field} is {number}, which etcd's API does not define")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::wire::RangeRequest;
+
+    #[test]
+    fn nested_operations_count_towards_one_limit() {
+        let txn = |operation, times| TxnRequest { success: vec![operation; times], ..TxnRequest::default() };
+        let range = RangeRequest { key: b"a".to_vec(), ..RangeRequest::default() };
+        let inner = txn(RequestOp { request_range: Some(range), ..RequestOp::default() }, 63);
+        let operation = RequestOp { request_txn: Some(inner), ..RequestOp::default() };
+        assert!(branch(&txn(operation.clone(), TXN_ITEMS_MAX / 64)).is_ok());
+        assert_eq!(branch(&txn(operation, TXN_ITEMS_MAX / 64 + 1)).err(), Some(Error::TooManyOperations));
+    }
 }

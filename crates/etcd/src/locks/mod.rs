@@ -22,7 +22,7 @@ pub(crate) async fn lock<S: Service>(call: &Call<S>, request: LockRequest) -> Re
 
 pub(crate) async fn unlock<S: Service>(call: &Call<S>, request: UnlockRequest) -> Result<Bytes, Error> {
     let branch = Branch { success: vec![Operation::Delete(KeyRange::one(request.key))], ..Branch::default() };
-    Ok(call.encode_header(execute(call, branch, false).await?.revision))
+    Ok(call.encode_header(execute(call, branch, None).await?.revision))
 }
 
 pub(crate) async fn campaign<S: Service>(call: &Call<S>, request: CampaignRequest) -> Result<Bytes, Error> {
@@ -37,14 +37,14 @@ pub(crate) async fn proclaim<S: Service>(call: &Call<S>, request: ProclaimReques
     // etcd moves the key to a new lease if none is named. The leader would not keep that one alive.
     let lease = if leader.lease == 0 { PutLease::Keep } else { unresolved(leader.lease) };
     let put = Operation::Put { key: leader.key.as_slice().into(), value: Some(request.value.into()), lease };
-    let executed = execute(call, if_leads(leader, put), false).await?;
+    let executed = execute(call, if_leads(leader, put), None).await?;
     if executed.branch.succeeded { Ok(call.encode_header(executed.revision)) } else { Err(Error::NotElected) }
 }
 
 pub(crate) async fn resign<S: Service>(call: &Call<S>, request: ResignRequest) -> Result<Bytes, Error> {
     let leader = request.leader.ok_or(Error::NoLeaderKey)?;
     let delete = Operation::Delete(KeyRange::one(leader.key.as_slice()));
-    Ok(call.encode_header(execute(call, if_leads(leader, delete), false).await?.revision))
+    Ok(call.encode_header(execute(call, if_leads(leader, delete), None).await?.revision))
 }
 
 pub(crate) async fn leader<S: Service>(call: &Call<S>, request: LeaderRequest) -> Result<Bytes, Error> {

@@ -45,7 +45,7 @@ impl Contenders {
     /// Reads them linearizably.
     pub(super) async fn read<S: Service>(call: &Call<S>, queue: &KeyRange) -> Result<Contenders, Error> {
         let branch = Branch { success: vec![range(queue)], ..Branch::default() };
-        execute(call, branch, false).await.map(Contenders::of_last_range)
+        execute(call, branch, None).await.map(Contenders::of_last_range)
     }
 
     /// Like [`Contenders::read`], for a call without a deadline. It outlasts elections and overload.
@@ -100,6 +100,7 @@ pub(super) async fn acquire<S: Service>(
             Ok(joined) => joined,
             Err(error) => return drop(sender.send(Err(error))),
         };
+        call.charge.release();
         let result = tokio::select! {
             biased;
             () = sender.closed() => Err(Error::Timeout),
@@ -110,7 +111,7 @@ pub(super) async fn acquire<S: Service>(
         let is_delivered = sender.send(result.map(|revision| (place.clone(), revision))).is_ok();
         if !(is_first && is_delivered) {
             // If this fails too, the key ends with its lease.
-            let _ = execute(&call.next_step(), leave(&place), false).await;
+            let _ = execute(&call.next_step(), leave(&place), None).await;
         }
     });
     receiver.await.unwrap_or(Err(Error::Timeout))
@@ -130,7 +131,7 @@ async fn join<S: Service>(
     let key: Bytes = [&*queue.key, id.as_bytes()].concat().into();
     let put = Operation::Put { key: key.clone(), value: Some(value.into()), lease: unresolved(lease) };
     let branch = Branch { success: vec![put, range(&queue)], ..Branch::default() };
-    let contenders = Contenders::of_last_range(execute(call, branch, false).await?);
+    let contenders = Contenders::of_last_range(execute(call, branch, None).await?);
     let create_revision = contenders.get(&key).ok_or(Error::Timeout)?.create_revision;
     Ok((Place { queue, key, lease, create_revision, joined: contenders.revision }, contenders))
 }

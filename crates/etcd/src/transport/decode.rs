@@ -26,6 +26,11 @@ pub(crate) trait Request: Message + DeserializeOwned + Default {
     fn check_size(_protobuf: &[u8]) -> Result<(), Error> {
         Ok(())
     }
+
+    /// Its compares and operations, over all levels and sides.
+    fn items(&self) -> usize {
+        0
+    }
 }
 
 impl Request for wire::AuthenticateRequest {}
@@ -48,6 +53,12 @@ impl Request for wire::WatchRequest {}
 impl Request for wire::TxnRequest {
     fn check_size(protobuf: &[u8]) -> Result<(), Error> {
         count_items(protobuf, 1, &mut 0)
+    }
+
+    fn items(&self) -> usize {
+        let operations = self.success.iter().chain(&self.failure);
+        self.compare.len()
+            + operations.map(|it| 1 + it.request_txn.as_ref().map_or(0, Request::items)).sum::<usize>()
     }
 }
 

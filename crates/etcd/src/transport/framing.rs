@@ -20,13 +20,15 @@ const _: () = assert!(JSON_DEPTH_MAX > 3 * (TXN_DEPTH_MAX + 2), "the error must 
 /// The bytes of a body that are not yet part of a complete message.
 pub(crate) struct Splitter {
     format: Format,
+    /// Bytes of one message; at most [`REQUEST_BYTES_MAX`].
+    limit: usize,
     buffer: BytesMut,
     scan: JsonScan,
 }
 
 impl Splitter {
-    pub(crate) fn new(format: Format) -> Splitter {
-        Splitter { format, buffer: BytesMut::new(), scan: JsonScan::default() }
+    pub(crate) fn new(format: Format, limit: usize) -> Splitter {
+        Splitter { format, limit, buffer: BytesMut::new(), scan: JsonScan::default() }
     }
 
     /// Adds bytes. Call it only after [`Splitter::pop`] has asked for more, so that the buffer holds
@@ -55,7 +57,7 @@ impl Splitter {
                 "compressed requests are not supported: turn compression off".into(),
             ));
         }
-        if length > REQUEST_BYTES_MAX {
+        if length > self.limit {
             return Err(Error::RequestTooLarge);
         }
         if self.buffer.len() < GRPC_PREFIX_BYTES + length {
@@ -71,6 +73,9 @@ impl Splitter {
         }
         while let Some(byte) = self.buffer.get(self.scan.length) {
             self.scan.step(*byte)?;
+            if self.scan.length > self.limit {
+                return Err(Error::RequestTooLarge);
+            }
             if self.scan.depth == 0 {
                 let length = std::mem::take(&mut self.scan).length;
                 return Ok(Some(self.buffer.split_to(length).freeze()));
@@ -117,9 +122,7 @@ impl JsonScan {
             (Place::String, b'"') => self.place = Place::Structure,
             _ => {}
         }
-        if self.length > REQUEST_BYTES_MAX {
-            Err(Error::RequestTooLarge)
-        } else if self.containers > JSON_CONTAINERS_MAX {
+        if self.containers > JSON_CONTAINERS_MAX {
             Err(Error::TooManyOperations)
         } else if self.depth > JSON_DEPTH_MAX {
             Err(Error::Invalid(format!(

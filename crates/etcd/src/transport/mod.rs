@@ -4,6 +4,7 @@
 //! Both carry a sequence of messages in each direction. The framing is done here and not by tonic's
 //! server, which decodes before a message can be inspected, and encodes on the connection's thread.
 
+pub(crate) mod charge;
 pub(crate) mod decode;
 pub(crate) mod format;
 pub(crate) mod framing;

@@ -1,7 +1,7 @@
 use std::time::Duration;
 
 use allocation_counter::measure;
-use axum::body::to_bytes;
+use axum::body::{Body, to_bytes};
 use axum::http::{HeaderMap, HeaderName};
 use futures_util::{StreamExt, stream};
 use http_body_util::BodyExt;
@@ -12,9 +12,11 @@ use prost::Message;
 use serde_json::{Value, json};
 use tonic::{Code, Status};
 
+use super::charge::{Charge, POOL_BYTES, RequestPool};
 use super::decode::{TXN_ITEMS_MAX, decode};
 use super::format::Format;
 use super::framing::REQUEST_BYTES_MAX;
+use super::requests::{COPIES, Requests, SMALL_REQUEST_BYTES_MAX};
 use super::{metadata, responses};
 use crate::error::Error;
 use crate::parsers::{self, split};
@@ -82,6 +84,42 @@ fn small_request_with_many_items_allocates_little() {
         assert!(used.bytes_max < 3 * REQUEST_BYTES_MAX as u64, "{used:?}");
     }
     assert!(decode_body(Format::Grpc, &framed(&[0x12, 0].repeat(TXN_ITEMS_MAX))).is_ok());
+}
+
+/// Reads `request`, and returns what keeps its memory charged.
+async fn admit(pool: &RequestPool, request: &TxnRequest) -> Result<Requests, Error> {
+    let mut requests = Requests::new(Format::Grpc, Body::from(Format::Grpc.encode(request)));
+    requests.allow_large(&Charge::new(pool));
+    requests.next::<TxnRequest>().await.map(|_| requests)
+}
+
+fn with_value(bytes: usize) -> TxnRequest {
+    TxnRequest { compare: vec![Compare { value: Some(vec![0; bytes]), ..Compare::default() }], ..nested(1) }
+}
+
+#[tokio::test]
+async fn large_requests_share_one_pool() {
+    let (pool, large) = (RequestPool::default(), with_value(60_000));
+    let others = Charge::new(&pool);
+    others.add(POOL_BYTES - COPIES * 60_000).unwrap();
+    let admitted = admit(&pool, &large).await.unwrap();
+    assert_eq!(admit(&pool, &large).await.err(), Some(Error::TooManyRequests));
+    let many_items = TxnRequest { success: vec![RequestOp::default(); 128], ..TxnRequest::default() };
+    assert_eq!(admit(&pool, &many_items).await.err(), Some(Error::TooManyRequests));
+    drop(admitted);
+    assert!(admit(&pool, &large).await.is_ok());
+    while others.add(1_000).is_ok() {}
+    assert!(admit(&pool, &with_value(1_000)).await.is_ok(), "a small request is not charged");
+}
+
+#[tokio::test]
+async fn uncharged_request_must_be_small() {
+    for format in [Format::Grpc, Format::JsonStream] {
+        let body = serde_json::to_vec(&with_value(SMALL_REQUEST_BYTES_MAX)).unwrap();
+        let mut requests =
+            Requests::new(format, Body::from(if format == Format::Grpc { framed(&body) } else { body }));
+        assert_eq!(requests.next::<TxnRequest>().await, Err(Error::RequestTooLarge));
+    }
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 mod access;
 mod cluster;
+mod limits;
 
 use serde_json::{Value, json};
 use server::Config;
