@@ -1,4 +1,4 @@
-//! A client that locks with the recipe of Go's `concurrency.Mutex`, and writes while it holds a lock.
+//! A client that locks with the recipe of Go's `concurrency.Mutex`, and writes under its lock.
 //!
 //! Unlike Go's, it counts its belief from the request. It also gives up its lease if an unlock has
 //! no response, because that delete could still remove its next key.

@@ -1,5 +1,5 @@
-//! The rules of etcd's keys, leases and locks. They are judged by what clients sent and saw, in true
-//! time. `changes` has the rules of watches.
+//! The rules of etcd's keys, leases and locks. They are judged by what clients sent and saw, in
+//! true time. `changes` has the rules of watches.
 //!
 //! A [`Recovery`] relaxes them only as follows:
 //!
