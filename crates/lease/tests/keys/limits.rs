@@ -198,6 +198,28 @@ fn history_holds_the_end_of_every_key() {
 }
 
 #[test]
+fn watch_outlasts_the_history_only_if_its_key_is_unchanged() {
+    let mut table = new_table();
+    let created = write(&mut table, "a", vec![put_of(1, 0), put_of(2, 0), put_of(3, 0)]).unwrap();
+    let start = write(&mut table, "a", vec![put_of(2, 0), delete(3)]).unwrap();
+    while table.keyspace(&namespace("a")).first() <= start + 1 {
+        write(&mut table, "a", vec![put_of(4, 60_000)]).unwrap();
+    }
+    let deleted = write(&mut table, "a", vec![delete(1)]).unwrap();
+    let revisions = |keys: KeyRange, start| {
+        let page = table.keyspace(&namespace("a")).changes(&keys, start, usize::MAX)?;
+        Some(page.changes.iter().map(|change| change.revision).collect::<Vec<_>>())
+    };
+    let one = |number| KeyRange::one(key(number));
+    assert_eq!(revisions(one(1), start), Some(vec![deleted]));
+    assert_eq!(revisions(one(2), start + 1), Some(Vec::new()));
+    let range = KeyRange { key: key(1).into(), end: key(2).into() };
+    for (keys, start) in [(one(1), created), (one(2), start), (one(3), start), (range, start)] {
+        assert_eq!(revisions(keys.clone(), start), None, "{keys:?} from {start}");
+    }
+}
+
+#[test]
 fn transaction_visits_a_limited_number_of_keys() {
     let (mut table, count) = (new_table(), KEY_VISITS_MAX / 100);
     fill(&mut table, count, PutLease::None);
