@@ -124,6 +124,7 @@ fn seeds_that_once_failed_are_clean() {
 fn postgres_seeds_that_once_failed_are_clean() {
     check_regressions(run_postgres, include_str!("../regressions/cluster_sim_postgres.txt"));
     check_regressions(run_postgres_locks, include_str!("../regressions/cluster_sim_postgres_locks.txt"));
+    check_regressions(run_postgres_keys, include_str!("../regressions/cluster_sim_postgres_keys.txt"));
 }
 
 fn check_regressions(run: Run, list: &str) {

@@ -124,7 +124,8 @@ impl Session {
             let Some((entries, revision)) = port::range(&self.cluster, queue.clone(), false).await else {
                 continue;
             };
-            if !entries.iter().any(|entry| entry.key == *key) {
+            // A failover can bring back an older key of this client, which must not wait for it.
+            if !entries.iter().any(|entry| entry.key == *key && entry.create_revision == create_revision) {
                 observe(Observation::Denied { lease: self.lease });
                 return None;
             }
