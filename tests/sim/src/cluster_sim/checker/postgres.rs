@@ -157,7 +157,7 @@ pub(crate) fn failed_over(last: u64, seconds: u64, is_synchronous: bool) {
             loses_entries: last < before.index,
             were_acknowledged: !is_synchronous,
             lost_revisions: key_revision(log) + 1..revision_before + 1,
-            may_repeat_revisions: repeatable_term.is_some() || (last == 0 && before.index > 0),
+            voids_rules: repeatable_term.is_some() || (key_revision(log) == 0 && revision_before > 0),
         };
         it.invariants.keys.recovered(now(), recovery);
         if let Some(term) = repeatable_term {

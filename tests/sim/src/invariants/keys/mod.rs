@@ -9,7 +9,7 @@
 //! | a put | that a watch or a read does not see it again, if the leader has proposed it anew |
 //! | acknowledged entries | that the leases requested before it last for their ttl |
 //! | acknowledged changes of keys | exclusion and order, for the lock keys created before it |
-//! | enough to let revisions repeat | everything |
+//! | the upgrade to keys, or a term that may be repeated | everything |
 
 mod changes;
 
@@ -63,7 +63,8 @@ pub(crate) struct Recovery {
     /// Whether a client may have had the response to a lost entry.
     pub(crate) were_acknowledged: bool,
     pub(crate) lost_revisions: Range<i64>,
-    pub(crate) may_repeat_revisions: bool,
+    /// Whether tokens or revisions may repeat, or the keyspace is back at revision 0.
+    pub(crate) voids_rules: bool,
 }
 
 #[derive(Default)]
@@ -107,9 +108,9 @@ impl KeyRules {
         self.recoveries.push((now, recovery));
     }
 
-    /// Whether revisions may repeat, so that no rule holds.
+    /// Whether a recovery has voided all rules.
     pub(crate) fn is_void(&self) -> bool {
-        self.recoveries.iter().any(|(_, recovery)| recovery.may_repeat_revisions)
+        self.recoveries.iter().any(|(_, recovery)| recovery.voids_rules)
     }
 
     /// The highest revision of the writes that were answered before `time`.

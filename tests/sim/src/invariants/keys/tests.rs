@@ -6,12 +6,8 @@ use lease::keys::LeaseRef;
 use super::changes::{COMPACTION, EVERY_CHANGE, OWN_REVISION};
 use super::*;
 
-const FAILOVER: Recovery = Recovery {
-    loses_entries: false,
-    were_acknowledged: true,
-    lost_revisions: 0..0,
-    may_repeat_revisions: false,
-};
+const FAILOVER: Recovery =
+    Recovery { loses_entries: false, were_acknowledged: true, lost_revisions: 0..0, voids_rules: false };
 
 /// The first broken rule. The observations are at the times 10, 20 and so on, and the recovery
 /// directly precedes the last of them.
