@@ -230,6 +230,65 @@ fn single_peer_is_reported_line_by_line() {
     }
 }
 
+/// Runs a benchmark through Tenure's etcd port.
+fn through_etcd_api(args: &str) -> (String, Value) {
+    let (text, report) = measured(&format!("{args} --api etcd --runs 1").split(' ').collect::<Vec<_>>());
+    assert!(text.contains(", etcd API; "), "{text}");
+    assert_eq!((&report["setting"]["door"], &report["run"]["api"]), (&json!("etcd"), &json!("etcd")));
+    (text, report)
+}
+
+#[test]
+fn etcd_client_claims_at_both_services() {
+    let (text, report) = through_etcd_api("claim --leases 80 --holders 8 --seconds 30 --vs etcd");
+    assert!(text.contains("of 80 leases, all but 0 are held"), "{text}");
+    assert_is_sound(&report, "tenure");
+    assert_is_sound(&report, "etcd");
+    assert_eq!(column(&report, "/on_disk"), json!(["two log entries", "two log entries"]));
+}
+
+#[test]
+fn etcd_client_keeps_leases_alive_at_each_member() {
+    let (text, report) = through_etcd_api("extend --leases 30 --holders 6 --seconds 1");
+    assert!(text.contains("of 30 leases, all but 0 are held"), "{text}");
+    assert_is_sound(&report, "tenure");
+}
+
+#[test]
+fn etcd_keys_of_two_waves_expire_once_and_not_early() {
+    let (text, report) = through_etcd_api("expiry --leases 520 --members 1");
+    assert!(text.contains("each of 520 keys was deleted once"), "{text}");
+    let [after_ttl, last] = figures(&report, "tenure", ["after_ttl_max_ms", "last_gone_ms"]);
+    assert!(after_ttl > 1_000.0, "Tenure adds a second to the TTL: {report}");
+    assert_eq!(report["results"]["tenure"]["last_gone_ms_each"], json!([last]));
+}
+
+#[test]
+fn abandoned_etcd_lease_ends_after_a_leader_change() {
+    let (text, report) = through_etcd_api("failover --ttl 5");
+    assert!(text.contains("halfway through an abandoned lease of 5 s"), "{text}");
+    let [killed, lifetime] = figures(&report, "tenure", ["killed_after_s", "lifetime_s"]);
+    assert!(killed >= 2.5 && lifetime > killed.max(6.0), "{report}");
+}
+
+#[test]
+fn unusable_flags_of_the_etcd_api_are_rejected() {
+    let node = Node::start();
+    for (args, hint) in [
+        ("claim --api etcd --tls", "--tls"),
+        (&format!("expiry --api etcd --endpoints {}", node.address), "omit --endpoints"),
+        ("extend --api etcd --leases 100001", "100000"),
+        ("extend --api etcd --vs tenure-bulk", "omit -bulk"),
+        ("expiry --vs etcd", "--api"),
+        ("expiry --api etcd --vs postgres", "etcd"),
+        ("failover --ttl 30", "--api"),
+        ("failover --api etcd --leases 200", "--leases"),
+    ] {
+        let stderr = node.fails(&["bench"].into_iter().chain(args.split(' ')).collect::<Vec<_>>(), 2);
+        assert!(stderr.contains(hint), "{args}: {stderr}");
+    }
+}
+
 /// Runs one round of each form, and checks that each has a row without losses or errors.
 fn compared(args: &str, forms: &[&str]) -> Value {
     let args = format!("{args} --holders 8 --connections 2 --runs 1 --vs {}", forms.join(","));

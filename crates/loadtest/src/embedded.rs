@@ -3,12 +3,15 @@
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader};
+use std::path::Path;
 use std::process::Child;
 use std::time::Duration;
 
 use database::Url;
 use serde::Serialize;
 use tempfile::TempDir;
+
+use crate::etcd::servers::EtcdPort;
 
 /// The flag that stops `tenure serve` when its stdin closes, so that a server cannot outlive its
 /// parent.
@@ -26,15 +29,23 @@ pub enum Protocol {
     Session,
     /// Juju's protocol.
     Juju,
+    /// etcd's gRPC API, on a port of its own.
+    Etcd,
 }
 
 impl Protocol {
-    /// The flags that enable the protocol in `serve` and `dev-cluster`.
-    pub(crate) fn flags(self) -> &'static [&'static str] {
+    /// The flags that enable the protocol in `dev-cluster`.
+    pub(crate) fn cluster_flags(self) -> &'static [&'static str] {
         match self {
             Protocol::Session => &[],
             Protocol::Juju => &["--juju", "--load-test-any-holder"],
+            Protocol::Etcd => &["--etcd"],
         }
+    }
+
+    /// The flags that enable the protocol in `serve`.
+    fn serve_flags(self) -> &'static [&'static str] {
+        if self == Protocol::Etcd { &["--etcd-listen", "127.0.0.1:0"] } else { self.cluster_flags() }
     }
 
     fn settings(self) -> Option<(&'static str, &'static str)> {
@@ -67,8 +78,11 @@ impl EmbeddedServer {
             Some(url) => command.env("TENURE_STORE_URL", url.expose()),
             None => command.arg("--data").arg(folder.path().join("data")),
         };
-        let mut child =
-            command.args(protocol.flags()).envs(protocol.settings()).stderr(File::create(&log)?).spawn()?;
+        let mut child = command
+            .args(protocol.serve_flags())
+            .envs(protocol.settings())
+            .stderr(File::create(&log)?)
+            .spawn()?;
         let stdout = child.stdout.take().ok_or_else(|| io::Error::other("the node has no stdout"))?;
         match BufReader::new(stdout).lines().map_while(Result::ok).find_map(|line| listening(&line)) {
             Some(endpoint) => Ok(EmbeddedServer { child, endpoint, folder }),
@@ -87,6 +101,11 @@ impl EmbeddedServer {
         crate::process::log_tail(&self.folder.path().join("log"))
     }
 
+    /// The server's etcd port.
+    pub(crate) fn etcd_port(&self) -> io::Result<EtcdPort> {
+        etcd_port(&self.folder.path().join("log"), self.pid())
+    }
+
     /// The server's process id.
     pub(crate) fn pid(&self) -> u32 {
         self.child.id()
@@ -102,6 +121,18 @@ impl Drop for EmbeddedServer {
 /// Parses the address from a server's startup line.
 fn listening(line: &str) -> Option<String> {
     line.strip_prefix("listening on ").map(str::to_owned)
+}
+
+/// Finds the etcd port in the log of a server that has printed its startup line.
+pub(crate) fn etcd_port(log: &Path, pid: u32) -> io::Result<EtcdPort> {
+    let text = std::fs::read_to_string(log)?;
+    match text.lines().find_map(|line| line.strip_prefix("etcd API on ")) {
+        Some(url) => Ok(EtcdPort { url: url.to_owned(), pid }),
+        None => {
+            let tail = crate::process::log_tail(log);
+            Err(io::Error::other(format!("the server has no etcd port; its log:\n{tail}")))
+        }
+    }
 }
 
 #[cfg(test)]

@@ -1,8 +1,8 @@
 //! Measures the throughput and server cost of claims. Holders claim new leases in a closed loop.
 //!
-//! A claim in Tenure is one request. In etcd it is two: a LeaseGrant, and a transaction that
-//! creates the key with that lease if the key is absent. Keys that share a session lease need only
-//! the transaction. Both services acknowledge a claim after a majority has synced it.
+//! A claim in Tenure's API is one request. In etcd's it is two: a LeaseGrant, and a transaction
+//! that creates the key with that lease if the key is absent. Keys that share a session lease need
+//! only the transaction. Both services acknowledge a claim after a majority has synced it.
 //!
 //! At the end, the benchmark checks that the service lists each lease under the token that its
 //! holder received.
@@ -13,13 +13,14 @@ use clap::{Args, value_parser};
 use serde::Serialize;
 
 use super::closed_loop::{Load, Operation};
+use super::etcd_api::KEYS_MAX;
 use super::{Lineup, Report, ServerOptions, count, raise_file_limit};
 use crate::RunError;
 
 /// The parameters of the benchmark.
 #[derive(Clone, Copy, Debug, Args, Serialize)]
 pub struct Claim {
-    /// Maximum number of leases claimed in a round.
+    /// Maximum number of leases claimed in a round; with --api etcd, at most 100,000.
     #[arg(long, value_name = "N", default_value = "1000000", value_parser = count(1..=2_000_000))]
     pub leases: usize,
     /// Number of holders, each with one request in flight and, by default, its own connection.
@@ -48,6 +49,11 @@ impl fmt::Display for Claim {
 /// A check failed, or the benchmark could not run.
 pub fn measure(mut claim: Claim, options: &ServerOptions) -> Result<Report<Claim>, RunError> {
     claim.holders = claim.holders.min(claim.leases);
+    if claim.lineup.api.is_etcd() {
+        // All holders get the same share, and the keys of all shares must fit into a keyspace.
+        claim.holders = claim.holders.min(KEYS_MAX);
+        claim.leases = claim.leases.min(KEYS_MAX - KEYS_MAX % claim.holders);
+    }
     raise_file_limit(claim.holders)?;
 
     let operation = Operation::Claim(claim.leases.div_ceil(claim.holders));

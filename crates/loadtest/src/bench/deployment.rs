@@ -7,6 +7,7 @@ use super::{Environment, ServerOptions, broken};
 use crate::RunError;
 use crate::connector::Connector;
 use crate::embedded::{EmbeddedServer, Protocol};
+use crate::etcd::servers::EtcdPort;
 
 /// The running servers of a benchmark.
 pub(crate) struct Deployment {
@@ -55,6 +56,15 @@ impl Deployment {
     pub(crate) fn leader_port(&self) -> Result<Option<u16>, RunError> {
         let Processes::Cluster(cluster) = &self.processes else { return Ok(None) };
         Ok(Some(cluster.leader()?.address.port()))
+    }
+
+    /// The etcd ports of temporary servers, in the order of the connector's endpoints.
+    pub(crate) fn etcd_ports(&self) -> Result<Vec<EtcdPort>, RunError> {
+        match &self.processes {
+            Processes::Nothing => Err(broken("the etcd ports of external servers are unknown")),
+            Processes::Node(node) => Ok(vec![node.etcd_port()?]),
+            Processes::Cluster(cluster) => cluster.etcd_ports(),
+        }
     }
 
     /// The database of temporary servers, unless they use Raft.

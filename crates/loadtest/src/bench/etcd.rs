@@ -1,4 +1,5 @@
-//! etcd as a closed-loop service. Holders make the same gRPC calls as etcd's client libraries.
+//! etcd, or Tenure's etcd port, as a closed-loop service. Holders make the same gRPC calls as
+//! etcd's client libraries.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

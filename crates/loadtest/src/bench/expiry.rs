@@ -17,6 +17,8 @@
 //!
 //! The benchmark checks that every lease expires exactly once, that each wait is answered once, and
 //! that no lease is free before its holder's deadline.
+//!
+//! With `--api etcd`, the rounds are those of `etcd_api::expiry`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -31,8 +33,12 @@ use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
+use super::etcd_api::{self, ApiFlag, Comparison};
 use super::requests::{expiry_lateness, granted, lateness, wait_until_free};
-use super::{Deployment, Figure, Report, ServerOptions, broken, count, on_one_thread, on_two_threads};
+use super::{
+    Contender, Deployment, Figure, Report, Schedule, ServerOptions, broken, count, on_one_thread,
+    on_two_threads,
+};
 use crate::RunError;
 use crate::connector::Connector;
 use crate::latency::Latencies;
@@ -63,11 +69,22 @@ pub struct Expiry {
     /// Number of members in the temporary cluster.
     #[arg(long, value_name = "N", default_value = "3")]
     pub members: u64,
+    /// The API of Tenure.
+    #[command(flatten)]
+    #[serde(flatten)]
+    pub api: ApiFlag,
+    /// With --api etcd: also measure the etcd in PATH, in alternating rounds.
+    #[arg(long, value_name = "SERVICE", value_parser = etcd_api::only_etcd(), requires = "api")]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub vs: Option<Contender>,
 }
 
 impl fmt::Display for Expiry {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let s = if self.runs == 1 { "" } else { "s" };
+        if self.api.is_etcd() {
+            return write!(f, "{} time{s} {} leases with a key each, at once", self.runs, self.leases);
+        }
         write!(f, "{} time{s} {} leases at once, and {ALONE} one by one", self.runs, self.leases)
     }
 }
@@ -77,6 +94,9 @@ impl fmt::Display for Expiry {
 /// # Errors
 /// A check failed, or the benchmark could not run.
 pub fn measure(expiry: Expiry, options: &ServerOptions) -> Result<Report<Expiry>, RunError> {
+    if expiry.api.is_etcd() {
+        return through_etcd_api(expiry, &expiry.api.apply(options)?);
+    }
     let deployment = Deployment::find(options, expiry.members)?;
     let (mut first_to_last, mut last_told, mut lateness) =
         (Latencies::default(), Latencies::default(), Latencies::default());
@@ -104,6 +124,23 @@ pub fn measure(expiry: Expiry, options: &ServerOptions) -> Result<Report<Expiry>
         "nothing was free before its holder's deadline".to_owned(),
     ];
     Ok(Report::new("expiry", expiry, deployment.environment(), figures, checked))
+}
+
+fn through_etcd_api(expiry: Expiry, options: &ServerOptions) -> Result<Report<Expiry>, RunError> {
+    let Expiry { leases, runs, members, vs, .. } = expiry;
+    let comparison = Comparison {
+        bench: "expiry",
+        schedule: Schedule { runs, members, pool: None },
+        vs,
+        main_figure: "last_gone_ms",
+        each_round: "last_gone_ms_each",
+        checked: vec![
+            format!("in each round, each of {leases} keys was deleted once"),
+            "no key was deleted before its deadline, which is the TTL in etcd, and 1 s and 2 % more in Tenure"
+                .to_owned(),
+        ],
+    };
+    comparison.measure(expiry, options, async |members| etcd_api::expiry::round(members, leases).await)
 }
 
 /// Pairs of sessions. One holds leases, and the other waits for them.

@@ -24,6 +24,8 @@
 //!
 //! A lease counts as lost unless it is held under its original token at the end. The benchmark
 //! checks that the unextended lease is never free before its holder's deadline.
+//!
+//! With `--api etcd`, the rounds are those of `etcd_api::failover`.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -38,9 +40,10 @@ use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
 use super::cluster::Cluster;
+use super::etcd_api::{self, ApiFlag, Comparison};
 use super::requests::{expiry_lateness, granted};
 use super::waiters::{HOME_AFTER, WaiterPool};
-use super::{Figure, Report, ServerOptions, broken, count, on_two_threads};
+use super::{Contender, Figure, Report, Schedule, ServerOptions, broken, count, on_two_threads};
 use crate::RunError;
 use crate::connector::Connector;
 use crate::latency::Latencies;
@@ -59,25 +62,42 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 const QUIET: Duration = Duration::from_secs(3);
 /// Delay between two waves of reconnects.
 const BETWEEN_WAVES: Duration = Duration::from_secs(5);
+/// The default of `--ttl`.
+const ABANDONED_TTL_S: u64 = 30;
 
 /// The parameters of the benchmark.
 #[derive(Clone, Copy, Debug, Args, Serialize)]
 pub struct Failover {
     /// Number of leases.
     #[arg(long, value_name = "N", default_value = "4000", value_parser = count(200..=100_000))]
+    #[arg(conflicts_with = "api")]
     pub leases: usize,
     /// Clients per lease, each with its own connection: one holds it and the rest wait.
-    #[arg(long, value_name = "N", default_value = "1", value_parser = count(1..=10))]
+    #[arg(long, value_name = "N", default_value = "1", value_parser = count(1..=10), conflicts_with = "api")]
     pub holders: usize,
     /// The fault to inject.
-    #[arg(long, default_value = "kill")]
+    #[arg(long, default_value = "kill", conflicts_with = "api")]
     pub fault: Fault,
     /// Number of faults to inject. Each takes about six seconds, or as long as the reconnects need.
+    /// With --api etcd, each has a new cluster, and takes up to twice the TTL.
     #[arg(long, value_name = "N", default_value = "10", value_parser = value_parser!(u32).range(1..=10_000))]
     pub runs: u32,
     /// Number of members in the temporary cluster: 3, 5 or 7.
     #[arg(long, value_name = "N", default_value = "3")]
     pub members: u64,
+    /// The API of Tenure.
+    #[command(flatten)]
+    #[serde(flatten)]
+    pub api: ApiFlag,
+    /// With --api etcd: also measure the etcd in PATH, in alternating rounds.
+    #[arg(long, value_name = "SERVICE", value_parser = etcd_api::only_etcd(), requires = "api")]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub vs: Option<Contender>,
+    /// With --api etcd: the TTL of the abandoned lease, in seconds [default: 30].
+    #[arg(long = "ttl", value_name = "N", value_parser = value_parser!(u64).range(2..=3_600))]
+    #[arg(requires = "api")]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ttl_s: Option<u64>,
 }
 
 /// A fault to inject into the cluster.
@@ -96,7 +116,11 @@ impl fmt::Display for Failover {
             Fault::Kill => "kills of the leader of",
             Fault::Reconnect => "waves of reconnects at",
         };
-        write!(f, "{} {fault} {} members, with {} leases held", self.runs, self.members, self.leases)?;
+        write!(f, "{} {fault} {} members, ", self.runs, self.members)?;
+        if let Some(ttl_s) = self.ttl_s {
+            return write!(f, "each halfway through an abandoned lease of {ttl_s} s");
+        }
+        write!(f, "with {} leases held", self.leases)?;
         match self.holders - 1 {
             0 => Ok(()),
             waiting => write!(f, " and {waiting} waiting for each"),
@@ -111,6 +135,9 @@ impl fmt::Display for Failover {
 pub fn measure(failover: Failover, options: &ServerOptions) -> Result<Report<Failover>, RunError> {
     if failover.members == 1 {
         return Err(RunError::Invalid("a single member cannot fail over: use --members 3, 5 or 7".into()));
+    }
+    if failover.api.is_etcd() {
+        return through_etcd_api(failover, &failover.api.apply(options)?);
     }
     if failover.fault == Fault::Reconnect && failover.holders == 1 {
         return Err(RunError::Invalid(
@@ -179,6 +206,26 @@ pub fn measure(failover: Failover, options: &ServerOptions) -> Result<Report<Fai
         figures.insert("late_ms", Figure::percentiles(&late));
     }
     Ok(Report::new("failover", failover, cluster.environment(), figures, checked))
+}
+
+fn through_etcd_api(failover: Failover, options: &ServerOptions) -> Result<Report<Failover>, RunError> {
+    let Failover { runs, members, vs, .. } = failover;
+    let ttl_s = failover.ttl_s.unwrap_or(ABANDONED_TTL_S);
+    let comparison = Comparison {
+        bench: "failover",
+        schedule: Schedule { runs, members, pool: None },
+        vs,
+        main_figure: "lifetime_s",
+        each_round: "lifetime_s_each",
+        checked: vec![
+            "the key existed at the kill, and another member became the leader".to_owned(),
+            "the key was not deleted before its deadline, which is the TTL in etcd, and 1 s and 2 % more in \
+             Tenure"
+                .to_owned(),
+        ],
+    };
+    let run = Failover { leases: 1, ttl_s: Some(ttl_s), ..failover };
+    comparison.measure(run, options, async |members| etcd_api::failover::round(members, ttl_s).await)
 }
 
 fn lease(number: usize) -> String {

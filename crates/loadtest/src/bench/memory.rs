@@ -82,7 +82,9 @@ pub fn measure(memory: Memory, options: &ServerOptions) -> Result<Report<Memory>
     let figures = on_one_thread(sample(memory, &deployment))?;
     let connections = memory.holders + WARM_UP;
     let stood = match options.protocol {
-        Protocol::Session => format!("each of {connections} waits was still pending at the end"),
+        Protocol::Session | Protocol::Etcd => {
+            format!("each of {connections} waits was still pending at the end")
+        }
         Protocol::Juju => format!("each of {connections} agents was still logged in at the end"),
     };
     let checked =
@@ -97,7 +99,7 @@ async fn sample(memory: Memory, deployment: &Deployment) -> Result<Figures, RunE
     let wanted = Claim { ttl: TTL, ..Claim::new(format!("{prefix}wanted"), "owner") };
     owner.claim(wanted.clone()).await.map_err(broken)?;
     let mut clients = match deployment.protocol {
-        Protocol::Session => {
+        Protocol::Session | Protocol::Etcd => {
             Clients::Waiters(Waiters { wanted, sessions: Vec::new(), waits: JoinSet::new() })
         }
         Protocol::Juju => Clients::Agents(Agents::new(connector)?),

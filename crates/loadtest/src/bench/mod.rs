@@ -21,6 +21,7 @@ use crate::workload::Trust;
 use crate::{RunError, Store, broken, on_one_thread};
 pub use comparison::Schedule;
 use deployment::Deployment;
+pub use etcd_api::ApiFlag;
 pub use lineup::Lineup;
 pub use report::{Environment, Figure, Figures, Report};
 
@@ -35,6 +36,7 @@ pub mod conditions;
 mod cost;
 mod deployment;
 mod etcd;
+mod etcd_api;
 pub mod expiry;
 pub mod extend;
 pub mod failover;
@@ -83,6 +85,8 @@ pub struct ServerOptions {
     pub store: Option<Store>,
     /// The binary of temporary Raft members. Without it, they run this process's binary.
     pub program: Option<String>,
+    /// Whether a killed member of a temporary Raft cluster stays down.
+    pub no_restart: bool,
 }
 
 /// Parses the value of a flag that counts something.

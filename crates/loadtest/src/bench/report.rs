@@ -76,6 +76,7 @@ impl fmt::Display for Environment {
         let protocol = match self.protocol {
             Protocol::Session => "",
             Protocol::Juju => ", Juju protocol",
+            Protocol::Etcd => ", etcd API",
         };
         let tls = if self.tls && self.own_node { ", TLS" } else { "" };
         write!(

@@ -121,7 +121,7 @@ pub fn measure(storm: Storm, options: &ServerOptions) -> Result<Report<Storm>, R
     let options = ServerOptions { observers: storm.observers, ..options.clone() };
     let (rounds, setting) = compare(storm.schedule, storm.vs, &options, |servers| round(storm, servers))?;
     let check = match options.protocol {
-        Protocol::Session => {
+        Protocol::Session | Protocol::Etcd => {
             "no two holders believed in one lease at once, tokens increased, and every Tenure member \
              was ready at the end"
         }

@@ -1,5 +1,5 @@
-//! A gRPC connection to one etcd member. It makes the same calls for a lease as etcd's client
-//! library.
+//! A gRPC connection to one member of etcd, or to Tenure's etcd port. It makes the same calls for
+//! a lease as etcd's client library.
 //!
 //! ```text
 //!     claim    LeaseGrant ─▶ id;  Txn: if the key is absent, put it with that lease
@@ -9,16 +9,16 @@
 
 use std::rc::Rc;
 
+use etcd::wire::*;
 use futures_util::stream;
 use http::uri::PathAndQuery;
 use prost::Message;
-use tokio::sync::mpsc::unbounded_channel;
+use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tonic::client::Grpc;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Request, Status, Streaming};
 use tonic_prost::ProstCodec;
 
-use super::wire::*;
 use crate::pipeline::Pipeline;
 
 /// Keys in one page.
@@ -63,7 +63,7 @@ impl Client {
 
     /// Creates a lease, and returns its id.
     pub(crate) async fn grant(&mut self, ttl_s: i64) -> Result<i64, Status> {
-        let grant = LeaseGrantRequest { ttl: ttl_s };
+        let grant = LeaseGrantRequest { ttl: ttl_s, id: 0 };
         let granted: LeaseGrantResponse = self.call("/etcdserverpb.Lease/LeaseGrant", grant).await?;
         if granted.error.is_empty() { Ok(granted.id) } else { Err(Status::unknown(granted.error)) }
     }
@@ -78,11 +78,16 @@ impl Client {
         let mut txn = TxnRequest::default();
         for (key, lease) in keys {
             let key = key.as_bytes();
-            let absent =
-                Compare { target: 1, key: key.into(), create_revision: Some(0), ..Compare::default() };
-            let put = PutRequest { key: key.into(), value: value.into(), lease: *lease };
+            let absent = Compare {
+                target: CompareTarget::Create as i32,
+                key: key.into(),
+                create_revision: Some(0),
+                ..Compare::default()
+            };
+            let put =
+                PutRequest { key: key.into(), value: value.into(), lease: *lease, ..PutRequest::default() };
             txn.compare.push(absent);
-            txn.success.push(RequestOp { put: Some(put) });
+            txn.success.push(RequestOp { request_put: Some(put), ..RequestOp::default() });
         }
         let response: TxnResponse = self.call("/etcdserverpb.KV/Txn", txn).await?;
         Ok((!response.succeeded).then(|| response.header.map_or(0, |header| header.revision)))
@@ -111,15 +116,10 @@ impl Client {
     pub(crate) async fn keys(&mut self, prefix: &str) -> Result<Vec<(String, i64)>, Status> {
         let mut found: Vec<(String, i64)> = Vec::new();
         let mut key: Vec<u8> = prefix.into();
-        let mut range_end = key.clone();
-        // The first key after the prefix. Our prefixes are ASCII, so the increment cannot overflow.
-        if let Some(last) = range_end.last_mut() {
-            *last += 1;
-        }
         loop {
-            let range = RangeRequest { key, range_end: range_end.clone(), limit: PAGE_KEYS };
+            let range =
+                RangeRequest { key, range_end: end_of(prefix), limit: PAGE_KEYS, ..RangeRequest::default() };
             let page: RangeResponse = self.call("/etcdserverpb.KV/Range", range).await?;
-            let text = |key: &[u8]| String::from_utf8_lossy(key).into_owned();
             found.extend(page.kvs.iter().map(|found| (text(&found.key), found.lease)));
             match page.kvs.last() {
                 Some(last) if page.more => {
@@ -148,23 +148,37 @@ impl Client {
 
     /// Waits until the key is deleted at or after `start_revision`.
     pub(crate) async fn until_deleted(&mut self, key: &str, start_revision: i64) -> Result<(), Status> {
-        let create = WatchCreateRequest { key: key.into(), start_revision };
+        self.watch(key, Vec::new(), start_revision).await?.next().await.map(drop)
+    }
+
+    /// Watches for deletions of keys under `prefix`, at or after `start_revision`.
+    pub(crate) async fn deletions_under(
+        &mut self,
+        prefix: &str,
+        start_revision: i64,
+    ) -> Result<Deletions, Status> {
+        self.watch(prefix, end_of(prefix), start_revision).await
+    }
+
+    async fn watch(
+        &mut self,
+        key: &str,
+        range_end: Vec<u8>,
+        start_revision: i64,
+    ) -> Result<Deletions, Status> {
+        let create = WatchCreateRequest {
+            key: key.into(),
+            range_end,
+            start_revision,
+            ..WatchCreateRequest::default()
+        };
         let (request, mut pending) = unbounded_channel();
-        let _ = request.send(WatchRequest { create: Some(create) });
+        let _ = request.send(WatchRequest { create_request: Some(create), ..WatchRequest::default() });
         let requests = stream::poll_fn(move |cx| pending.poll_recv(cx));
         self.ready().await?;
         let path = PathAndQuery::from_static("/etcdserverpb.Watch/Watch");
         let responses = self.grpc.streaming(Request::new(requests), path, ProstCodec::default()).await?;
-        let mut responses: Streaming<WatchResponse> = responses.into_inner();
-        while let Some(response) = responses.message().await? {
-            if response.canceled {
-                return Err(Status::aborted(response.cancel_reason));
-            }
-            if response.events.iter().any(|event| event.kind == 1) {
-                return Ok(());
-            }
-        }
-        Err(Status::aborted("the watch ended"))
+        Ok(Deletions { responses: responses.into_inner(), _requests: request })
     }
 
     async fn call<A, B>(&mut self, path: &'static str, request: A) -> Result<B, Status>
@@ -198,6 +212,44 @@ impl KeepAlive {
             Err(Status::internal(format!("a keep-alive for lease {id} returned lease {}", response.id)))
         }
     }
+}
+
+/// A watch that reports only deletions.
+pub(crate) struct Deletions {
+    responses: Streaming<WatchResponse>,
+    /// Keeps the stream of requests open.
+    _requests: UnboundedSender<WatchRequest>,
+}
+
+impl Deletions {
+    /// Waits for a response with deletions, and returns their keys.
+    pub(crate) async fn next(&mut self) -> Result<Vec<String>, Status> {
+        while let Some(response) = self.responses.message().await? {
+            if response.canceled {
+                return Err(Status::aborted(response.cancel_reason));
+            }
+            let deletions =
+                response.events.into_iter().filter(|event| event.kind == EventType::Delete as i32);
+            let keys: Vec<String> = deletions.map(|event| text(&event.kv.unwrap_or_default().key)).collect();
+            if !keys.is_empty() {
+                return Ok(keys);
+            }
+        }
+        Err(Status::aborted("the watch ended"))
+    }
+}
+
+/// The first key after a prefix. Our prefixes are ASCII, so the increment cannot overflow.
+fn end_of(prefix: &str) -> Vec<u8> {
+    let mut end: Vec<u8> = prefix.into();
+    if let Some(last) = end.last_mut() {
+        *last += 1;
+    }
+    end
+}
+
+fn text(key: &[u8]) -> String {
+    String::from_utf8_lossy(key).into_owned()
 }
 
 /// Formats an error with its sources, where tonic puts the cause of a failed connection.

@@ -2,4 +2,3 @@
 
 pub(crate) mod client;
 pub(crate) mod servers;
-mod wire;

@@ -45,6 +45,25 @@ pub(crate) fn command(
     command
 }
 
+/// Where a member of etcd or of Tenure serves etcd's API.
+#[derive(Clone, Debug)]
+pub(crate) struct EtcdPort {
+    pub(crate) url: String,
+    /// The member's process.
+    pub(crate) pid: u32,
+}
+
+/// Asks the members in turn, and returns the first one that reports that it leads.
+pub(crate) async fn find_leader(ports: &[EtcdPort]) -> Option<&EtcdPort> {
+    for port in ports {
+        let Ok(mut client) = Client::connect(&port.url).await else { continue };
+        if client.is_leader().await.unwrap_or(false) {
+            return Some(port);
+        }
+    }
+    None
+}
+
 /// The etcd processes. Dropping this kills them.
 pub(crate) struct EtcdCluster {
     members: Vec<ServerProcess>,
@@ -80,15 +99,14 @@ impl EtcdCluster {
         self.members.iter().map(ServerProcess::pid).collect()
     }
 
+    /// The members' client ports.
+    pub(crate) fn ports(&self) -> Vec<EtcdPort> {
+        self.urls.iter().zip(self.pids()).map(|(url, pid)| EtcdPort { url: url.clone(), pid }).collect()
+    }
+
     /// Waits for a leader, and returns its client URL.
     pub(crate) fn leader(&mut self) -> Result<String, RunError> {
-        self.members[0].wait_until("etcd's leader", async || {
-            for url in &self.urls {
-                if Client::connect(url).await.ok()?.is_leader().await.ok()? {
-                    return Some(url.clone());
-                }
-            }
-            None
-        })
+        let ports = self.ports();
+        self.members[0].wait_until("etcd's leader", async || Some(find_leader(&ports).await?.url.clone()))
     }
 }

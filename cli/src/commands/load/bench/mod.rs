@@ -30,8 +30,12 @@ enum Benchmark {
     /// Measure the time from a release until the next waiter's grant, and until its confirmation.
     Handover(Invocation<handover::Handover, ServerArgs>),
     /// Measure how leader crashes or waves of reconnects affect holders, on a temporary cluster.
+    ///
+    /// With --api etcd, measure instead how long an abandoned lease lasts across a leader change.
     Failover(Invocation<failover::Failover, ClusterArgs>),
     /// Measure how late leases expire, one at a time and many at once.
+    ///
+    /// With --api etcd, measure when the keys of many leases with one deadline are gone.
     Expiry(Invocation<expiry::Expiry, ServerArgs>),
     /// Measure extends per second and the server cost of one extend.
     ///

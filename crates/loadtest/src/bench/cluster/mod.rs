@@ -17,6 +17,7 @@ pub(super) use self::raft::DevCluster;
 use self::stateless::StatelessServers;
 use super::{Environment, ServerOptions};
 use crate::connector::Connector;
+use crate::etcd::servers::EtcdPort;
 use crate::workload::Trust;
 use crate::{RunError, process};
 
@@ -136,6 +137,15 @@ impl Cluster {
                 servers.database.pid().map_or_else(Vec::new, |database| members.chain([database]).collect())
             }
         }
+    }
+
+    /// The etcd port of each member.
+    pub(crate) fn etcd_ports(&self) -> Result<Vec<EtcdPort>, RunError> {
+        let port = |member| match &self.processes {
+            Processes::Raft(raft) => raft.etcd_port(member),
+            Processes::Stateless(servers) => servers.etcd_port(member),
+        };
+        self.members.iter().map(port).collect()
     }
 
     /// Waits for a leader and returns it.

@@ -1,5 +1,5 @@
-//! Raft members: `tenure dev-cluster` on free ports, in a temporary folder. It restarts members
-//! that are killed.
+//! Raft members: `tenure dev-cluster` on free ports, in a temporary folder. By default, it
+//! restarts members that are killed.
 
 use std::fs::File;
 use std::io::{BufRead, BufReader};
@@ -13,7 +13,8 @@ use tempfile::TempDir;
 use super::{MemberProcess, TIMEOUT};
 use crate::RunError;
 use crate::bench::ServerOptions;
-use crate::embedded::TIED_FLAG;
+use crate::embedded::{self, TIED_FLAG};
+use crate::etcd::servers::EtcdPort;
 
 /// Time allowed for a graceful stop before the cluster is killed.
 const STOP_MAX: Duration = Duration::from_secs(15);
@@ -40,11 +41,12 @@ impl DevCluster {
         let log = folder.path().join("log");
         let data = folder.path().join("cluster");
         let mut child = tenure
-            .args(["dev-cluster", "--restart", TIED_FLAG, "--members", &members.to_string()])
+            .args(["dev-cluster", TIED_FLAG, "--members", &members.to_string()])
             .args(["--observers", &options.observers.to_string(), "--data"])
             .arg(&data)
             .args(options.tls.then_some("--tls"))
-            .args(options.protocol.flags())
+            .args((!options.no_restart).then_some("--restart"))
+            .args(options.protocol.cluster_flags())
             .stderr(File::create(&log)?)
             .spawn()?;
         let stdout = child.stdout.take();
@@ -61,6 +63,11 @@ impl DevCluster {
     /// Waits for the next member that starts or restarts.
     pub(crate) fn next(&self) -> Result<MemberProcess, RunError> {
         self.started.recv_timeout(TIMEOUT).map_err(|_| self.broken("a member did not start"))
+    }
+
+    pub(super) fn etcd_port(&self, member: &MemberProcess) -> Result<EtcdPort, RunError> {
+        let log = self.data.join(format!("{}.log", member.id));
+        Ok(embedded::etcd_port(&log, member.pid.cast_unsigned())?)
     }
 
     pub(crate) fn broken(&self, why: &str) -> RunError {

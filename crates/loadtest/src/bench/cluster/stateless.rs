@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::MemberProcess;
 use crate::embedded::{EmbeddedServer, Protocol};
+use crate::etcd::servers::EtcdPort;
 use crate::postgres::{Database, Store};
 use crate::{RunError, broken};
 
@@ -34,6 +35,10 @@ impl StatelessServers {
         };
         self.servers.insert(id, server);
         Ok(member)
+    }
+
+    pub(super) fn etcd_port(&self, member: &MemberProcess) -> Result<EtcdPort, RunError> {
+        Ok(self.servers[&member.id].etcd_port()?)
     }
 
     pub(super) fn broken(&self, why: &str) -> RunError {

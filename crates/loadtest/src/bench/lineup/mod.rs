@@ -17,6 +17,7 @@ use self::form::{Form, Selection, Sharing, Software};
 use self::round::Setup;
 use super::closed_loop::{Load, Operation};
 use super::comparison::Schedule;
+use super::etcd_api::{ApiFlag, KEYS_MAX};
 use super::rounds::{Rounds, alternate};
 use super::standings::{Factors, Ratios, Standing, Table};
 use super::{Environment, Figure, Report, ServerOptions, count};
@@ -57,6 +58,10 @@ pub struct Lineup {
     #[arg(long, value_name = "N", value_parser = count(1..=1_000_000), requires = "vs")]
     #[serde(skip_serializing_if = "Option::is_none")]
     connections: Option<usize>,
+    /// The API of Tenure's forms.
+    #[command(flatten)]
+    #[serde(flatten)]
+    pub api: ApiFlag,
     /// The rounds.
     #[command(flatten)]
     #[serde(flatten)]
@@ -66,7 +71,8 @@ pub struct Lineup {
 impl Lineup {
     /// Measures only Tenure.
     pub(super) fn alone(runs: u32, members: u64) -> Lineup {
-        Lineup { vs: None, connections: None, schedule: Schedule { runs, members, pool: None } }
+        let schedule = Schedule { runs, members, pool: None };
+        Lineup { vs: None, connections: None, api: ApiFlag::default(), schedule }
     }
 
     /// Runs all rounds, each on fresh servers. `bench` and `run` are the benchmark's name and
@@ -78,6 +84,7 @@ impl Lineup {
         load: Load,
         options: &ServerOptions,
     ) -> Result<Report<P>, RunError> {
+        let options = &self.api.apply(options)?;
         let forms = self.forms(load.operation)?;
         self.validate(&forms, load.operation, options)?;
         let (table, main_figure) = match load.operation {
@@ -150,8 +157,20 @@ impl Lineup {
             let why = "--connections has no effect: add a form such as etcd-mux to --vs, or omit it";
             return Err(RunError::Invalid(why.into()));
         }
+        if let Operation::Extend(leases) | Operation::Hold(leases) = operation
+            && self.api.is_etcd()
+            && leases > KEYS_MAX
+        {
+            return Err(RunError::Invalid(format!(
+                "{leases} leases are too many for --api etcd: each has a key, and a keyspace holds \
+                 {KEYS_MAX}; use fewer --leases"
+            )));
+        }
         for form in forms {
             let invalid = |why| Err(RunError::Invalid(format!("--vs {}: {why}", form.name)));
+            if form.software == Software::Tenure && form.is_grouped && self.api.is_etcd() {
+                return invalid("etcd's API has no bulk frames; omit -bulk, or omit --api");
+            }
             if form.is_for_extends() && matches!(operation, Operation::Claim(_)) {
                 return invalid("-bulk and -pipeline apply only to extends; omit that suffix");
             }

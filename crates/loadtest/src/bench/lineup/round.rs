@@ -4,6 +4,7 @@ use std::path::Path;
 use std::rc::Rc;
 
 use database::Url;
+use tenure_client::Endpoint;
 
 use super::form::{Form, Sharing, Software};
 use crate::bench::binary::Binary;
@@ -14,7 +15,7 @@ use crate::bench::meter::{Meter, SyncCounter};
 use crate::bench::rounds::Round;
 use crate::bench::standings::{Copies, Profile};
 use crate::bench::tenure::{FRAME_STEPS, Tenure};
-use crate::bench::{Deployment, Environment, ServerOptions, keep_alive};
+use crate::bench::{Deployment, Environment, Protocol, ServerOptions, keep_alive};
 use crate::connector::Connector;
 use crate::etcd::servers::{self as etcd, EtcdCluster};
 use crate::postgres::rows::{self, Pool};
@@ -71,22 +72,33 @@ impl Setup<'_> {
             None => SyncCounter::Metric(Box::new(deployment.connector.clone()), TENURE_SYNCS),
         };
         let leader = if self.form.is_at_leader { deployment.leader_port()? } else { None };
-        if let Some(port) = leader {
-            deployment.connector.endpoints.retain(|endpoint| endpoint.port() == port);
-        }
-        let frame = self.load.frame.or(self.form.is_grouped.then_some(FRAME_STEPS));
-        let service = Tenure::at(&deployment).with_frame(frame);
-        let mut round = on_one_thread(self.measure(&service, deployment.pids(), syncs))?;
+        let is_used = |endpoint: &Endpoint| leader.is_none_or(|port| endpoint.port() == port);
+        let is_etcd = deployment.protocol == Protocol::Etcd;
+        let mut round = if is_etcd {
+            let members = deployment.connector.endpoints.iter().zip(deployment.etcd_ports()?);
+            let urls = members.filter(|(endpoint, _)| is_used(endpoint)).map(|(_, port)| port.url).collect();
+            on_one_thread(self.measure(&Etcd { urls, ..Etcd::default() }, deployment.pids(), syncs))?
+        } else {
+            deployment.connector.endpoints.retain(is_used);
+            let frame = self.load.frame.or(self.form.is_grouped.then_some(FRAME_STEPS));
+            let service = Tenure::at(&deployment).with_frame(frame);
+            on_one_thread(self.measure(&service, deployment.pids(), syncs))?
+        };
         if leader.is_some() && deployment.leader_port()? != leader {
             round.why.get_or_insert(LEADER_CHANGED.into());
         }
+        let (in_log, in_wal) = if is_etcd && matches!(self.load.operation, Operation::Claim(_)) {
+            ("two log entries", "two log entries in the WAL")
+        } else {
+            ("log entry", "log entry in the WAL")
+        };
         let profile = if deployment.is_external() {
-            self.profile("tenure at --endpoints".into(), "log entry", None)
+            self.profile("tenure at --endpoints".into(), in_log, None)
         } else if let Some(store) = &self.options.store {
-            self.profile(setting.software(), "log entry in the WAL", postgres_copies(store))
+            self.profile(setting.software(), in_wal, postgres_copies(store))
         } else {
             let version = binary.map_or_else(|| setting.software(), |binary| binary.version);
-            self.profile(version, "log entry", Some(Copies::majority(self.schedule.members)))
+            self.profile(version, in_log, Some(Copies::majority(self.schedule.members)))
         };
         Ok((round, profile))
     }
