@@ -10,6 +10,7 @@ mod cluster;
 mod common;
 mod cuts;
 mod faults;
+mod keys;
 mod locks;
 mod log_append_and_reopen;
 mod log_bit_flips;

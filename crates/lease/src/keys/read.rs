@@ -5,7 +5,6 @@ use super::evaluate;
 use super::keyspace::Keyspace;
 use super::response::{Decided, KeyError, TxnResponse};
 use super::txn::Txn;
-use super::view::View;
 use crate::{Namespace, Table, Token};
 
 /// A page ends with the revision in which it has scanned this many changes.
@@ -85,8 +84,9 @@ impl<'a> KeyspaceView<'a> {
     fn is_unchanged(self, keys: &KeyRange, start: i64) -> bool {
         // A recovery may have lost changes below the floor.
         keys.is_one() && start > self.floor && {
-            let view = View::at(self.space, self.space.first - 1, |key| keys.contains(key));
-            view.get(&keys.key).is_some_and(|entry| entry.mod_revision < start)
+            let oldest = self.space.history.iter().find(|change| change.key == keys.key);
+            let entry = oldest.map_or_else(|| self.space.entries.get(&keys.key), |it| it.before.as_ref());
+            entry.is_some_and(|entry| entry.mod_revision < start)
         }
     }
 }

@@ -110,6 +110,12 @@ impl Txn {
         self.0.summary.puts
     }
 
+    /// Whether any branch compares or deletes a range. Its cost then depends on the keyspace, and not
+    /// only on its own size.
+    pub fn scans(&self) -> bool {
+        self.0.summary.scans
+    }
+
     /// The length of its encoding in the log.
     pub fn size(&self) -> usize {
         self.0.summary.bytes
@@ -128,6 +134,7 @@ struct Summary {
     bytes: usize,
     puts: bool,
     deletes: bool,
+    scans: bool,
     reads_revision: bool,
     tokens: Vec<Token>,
 }
@@ -141,6 +148,7 @@ impl Summary {
         self.bytes += 3 * 4;
         for compare in &branch.compares {
             self.add_range(&compare.keys)?;
+            self.scans |= !compare.keys.is_one();
             self.bytes +=
                 2 + if let Target::Value(value) = &compare.target { size_of_bytes(value) } else { 8 };
         }
@@ -156,6 +164,7 @@ impl Summary {
                 Operation::Delete(keys) => {
                     self.add_range(keys)?;
                     self.deletes = true;
+                    self.scans |= !keys.is_one();
                 }
                 Operation::Branch(branch) => self.add_branch(branch, room, levels)?,
             }

@@ -439,6 +439,8 @@ fn class_of(pending: &PendingCommand) -> usize {
 
 /// The approximate size of a command in the log, without its strings.
 const FIXED: usize = 40;
+/// The most transactions in one batch that compare or delete a range.
+const SCANS_MAX: usize = 4;
 
 /// The approximate size of a command in the log, in bytes.
 fn size_of_command(command: &Command) -> usize {
@@ -454,6 +456,8 @@ fn size_of_command(command: &Command) -> usize {
         Command::Unpin { key, entity } => size_of_key(key) + entity.as_str().len(),
         Command::Report { report, .. } => report.occurrence.as_str().len(),
         Command::ForgetJob { key } => size_of_key(key),
+        // A scan can take milliseconds, and extends wait for the whole batch.
+        Command::Txn(txn) if txn.scans() => txn.size().max(BATCH_BYTES_SEAL / SCANS_MAX),
         Command::Txn(txn) => txn.size(),
         Command::Extend { .. }
         | Command::Release { .. }

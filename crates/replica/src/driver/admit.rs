@@ -283,6 +283,12 @@ fn check(state: &State, lease_now: Time, in_grace: bool, pending: &mut PendingCo
         return Check::Revoked;
     }
     let command = &mut pending.request.command;
+    // All waiting commands are checked in one step, so the dry runs of many scans would delay extends.
+    if matches!(command, Command::Txn(txn) if txn.scans())
+        && state.table.settings().cluster_version >= command.since()
+    {
+        return Check::Passes;
+    }
     // This covers ended grants too: a caller must not mistake the end of another grant for its own.
     if let (Some(named), Some(token)) = (&pending.expected_grant, command.token())
         && let Some(grant) = state.table.grant_owner(token)

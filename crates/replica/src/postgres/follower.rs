@@ -135,7 +135,8 @@ impl<W: World> Follower<W> {
     fn poll_interval(&self) -> Ttl {
         let has_leader = self.context.leadership().leader.is_some();
         let state = self.context.shared.state();
-        let waiting = state.waits.len() + state.queue.len() + state.events.watches();
+        let waiting =
+            state.waits.len() + state.queue.len() + state.events.watches() + state.key_watches.len();
         if has_leader && waiting == 0 { POLL_INTERVAL } else { POLL_INTERVAL_BUSY }
     }
 

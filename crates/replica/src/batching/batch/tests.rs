@@ -282,3 +282,15 @@ fn old_claims_in_a_long_queue_share_no_frame_with_much_newer_ones() {
     };
     assert_eq!([2_000, 10].map(first_frame), [2, 12]);
 }
+
+#[test]
+fn batch_has_few_scans_but_many_deletes_of_one_key() {
+    use lease::keys::{Branch, KeyRange, Operation, Txn};
+    for (keys, expected) in [(KeyRange::prefix(*b"a"), SCANS_MAX), (KeyRange::one(*b"a"), 100)] {
+        let branch = Branch { success: vec![Operation::Delete(keys)], ..Branch::default() };
+        let txn = Txn::new(Namespace::parse("n").unwrap(), branch).unwrap();
+        let mut batcher = Batcher::default();
+        (0..100).for_each(|_| push(&mut batcher, Command::Txn(txn.clone())));
+        assert_eq!(seal(&mut batcher, 7, 9).pending.len(), expected);
+    }
+}
