@@ -28,7 +28,7 @@
 //! | `rules`, `overtaken` | decide which commands are refused |
 //! | `expiry` | ends grants and cooldowns |
 //! | `record`, `namespace`, `history`, `settings`, `access`, `jobs` | the state |
-//! | [`keys`] | the keys of etcd's API |
+//! | [`keys`], `key_writes`, `key_reads` | the keys of etcd's API |
 //! | `slab`, `span`, `names`, `tokens`, `deadline`, `ended_claims`, `retention` | storage and indexes |
 //! | `views`, `scan`, `pool`, `non_ascii` | reads |
 //! | `codec`, `snapshot` | binary formats |
@@ -48,6 +48,8 @@ mod event;
 mod expiry;
 mod history;
 mod jobs;
+mod key_reads;
+mod key_writes;
 pub mod keys;
 mod limits;
 mod lineage;

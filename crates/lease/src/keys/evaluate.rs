@@ -12,7 +12,7 @@ use super::view::{View, Visits};
 use crate::{KEY_VISITS_MAX, Token};
 
 /// The changes that `branch` makes to `space`. It runs no ranges.
-pub(super) fn changes(
+pub(crate) fn changes(
     space: &Keyspace,
     branch: &Branch,
     takes_keys: &dyn Fn(Token) -> bool,
@@ -24,7 +24,7 @@ pub(super) fn changes(
 }
 
 /// The response to `branch` in `space` as it was at `revision`, which is at least `first - 1`.
-pub(super) fn response(space: &Keyspace, branch: &Branch, revision: i64) -> Result<TxnResponse, KeyError> {
+pub(crate) fn response(space: &Keyspace, branch: &Branch, revision: i64) -> Result<TxnResponse, KeyError> {
     // A busy keyspace has many newer changes, and most concern other keys.
     let mut hull = Hull::default();
     hull.add_branch(branch);

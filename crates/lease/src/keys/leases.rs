@@ -3,11 +3,9 @@
 //! The mark keeps a keep-alive from extending a grant that another kind of client has got, such as
 //! the successor of a transfer.
 
-use std::ops::Bound::Included;
+use crate::{Instance, Name};
 
-use crate::{GrantView, Instance, Key, Name, Namespace, Table};
-
-const PREFIX: &str = "etcd/";
+pub(crate) const PREFIX: &str = "etcd/";
 /// The upper half of a marked instance.
 const MARK: u32 = u32::from_be_bytes(*b"etcd");
 
@@ -28,25 +26,6 @@ pub fn marked_instance(random: u32) -> Instance {
     Instance(u64::from(MARK) << 32 | u64::from(random))
 }
 
-fn is_marked(instance: Instance) -> bool {
+pub(crate) fn is_marked(instance: Instance) -> bool {
     instance.0 >> 32 == u64::from(MARK)
-}
-
-impl Table {
-    /// The grant of the etcd lease `id`. It may be ending or overdue.
-    pub fn etcd_lease(&self, namespace: &Namespace, id: i64) -> Option<GrantView> {
-        let slot = self.slot(&Key { namespace: namespace.clone(), name: lease_name(id) })?;
-        self.lease(slot).grant_view().filter(|grant| is_marked(grant.instance))
-    }
-
-    /// The ids of the etcd leases in `namespace`, in the order of their names.
-    pub fn etcd_leases(&self, namespace: &Namespace) -> Vec<i64> {
-        let Some(space) = self.spaces.find(namespace) else { return Vec::new() };
-        let leases = space.names.from(Included(PREFIX), &self.slab).map(|slot| self.lease(slot));
-        leases
-            .take_while(|lease| lease.name().starts_with(PREFIX))
-            .filter(|lease| lease.grant.as_ref().is_some_and(|grant| is_marked(grant.instance)))
-            .filter_map(|lease| lease_id(lease.name()))
-            .collect()
-    }
 }

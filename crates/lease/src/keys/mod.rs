@@ -19,12 +19,11 @@
 //! Keys and values are bytes, and are not normalized. The keys of an overdue grant stay until the
 //! sweep or a command ends that grant.
 
-mod apply;
 mod branch;
 mod entry;
-mod evaluate;
+pub(crate) mod evaluate;
 mod keyspace;
-mod leases;
+pub(crate) mod leases;
 mod read;
 mod response;
 mod spaces;

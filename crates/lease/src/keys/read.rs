@@ -1,11 +1,8 @@
-//! Reads of keys: responses, and the changes for watches.
+//! What readers see of a keyspace: its figures, and the changes for watches.
 
 use super::entry::{Bytes, KeyChange, KeyRange};
-use super::evaluate;
 use super::keyspace::Keyspace;
-use super::response::{Decided, KeyError, TxnResponse};
-use super::txn::Txn;
-use crate::{Namespace, Table, Token};
+use crate::Token;
 
 /// A page ends with the revision in which it has scanned this many changes.
 const PAGE_SCANS_MAX: usize = 4_096;
@@ -15,8 +12,8 @@ const PAGE_BYTES_MAX: usize = 1024 * 1024;
 /// A keyspace as readers see it.
 #[derive(Clone, Copy, Debug)]
 pub struct KeyspaceView<'a> {
-    space: &'a Keyspace,
-    floor: i64,
+    pub(crate) space: &'a Keyspace,
+    pub(crate) floor: i64,
 }
 
 /// Some changes of a watched range.
@@ -88,43 +85,5 @@ impl<'a> KeyspaceView<'a> {
             let entry = oldest.map_or_else(|| self.space.entries.get(&keys.key), |it| it.before.as_ref());
             entry.is_some_and(|entry| entry.mod_revision < start)
         }
-    }
-}
-
-impl Table {
-    /// The keyspace of `namespace`. It is empty if it has had no write.
-    pub fn keyspace(&self, namespace: &Namespace) -> KeyspaceView<'_> {
-        KeyspaceView { space: self.keys.get(namespace), floor: self.keys.floor() }
-    }
-
-    /// The keyspaces that have had a write, in order.
-    pub fn keyspaces(&self) -> impl Iterator<Item = (&Namespace, KeyspaceView<'_>)> {
-        self.keys.spaces.keys().map(|namespace| (namespace, self.keyspace(namespace)))
-    }
-
-    /// The response to a transaction that does not write, in the newest state.
-    ///
-    /// # Errors
-    /// It names a revision that cannot be read, or visits too many keys.
-    pub fn read_keys(&self, txn: &Txn) -> Result<TxnResponse, KeyError> {
-        self.txn_response(txn, Decided::Unchanged(self.keys.get(txn.namespace()).revision))
-    }
-
-    /// The response to a transaction that the table has decided. It is evaluated again, in the state
-    /// that the decision saw.
-    ///
-    /// # Errors
-    /// That state is not applied here yet, or has left the history. Or the ranges visit too many keys.
-    pub fn txn_response(&self, txn: &Txn, decided: Decided) -> Result<TxnResponse, KeyError> {
-        let space = self.keys.get(txn.namespace());
-        let seen = match decided {
-            _ if decided.revision() > space.revision => return Err(KeyError::FutureRevision),
-            _ if decided.revision() < space.first => return Err(KeyError::Compacted),
-            Decided::Written(revision) => revision - 1,
-            Decided::Unchanged(revision) => revision,
-        };
-        let mut response = evaluate::response(space, txn.branch(), seen)?;
-        crate::planted!(HeaderOfBatch => response.revision = space.revision);
-        Ok(response)
     }
 }

@@ -1,9 +1,6 @@
 //! Applies transactions to the table, and ties keys to grants.
 
-use super::entry::KeyChange;
-use super::evaluate;
-use super::response::KeyError;
-use super::txn::Txn;
+use crate::keys::{KeyChange, KeyError, Txn, evaluate};
 use crate::record::{Lease, Slot};
 use crate::table::BatchState;
 use crate::tokens::TokenState;
