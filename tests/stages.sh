@@ -43,7 +43,7 @@ build_simulations=("${with_planted_bugs[@]}" cargo nextest list "${simulation_te
 
 # Each store and workload, with the number of seeds that two cores run in about 20 s.
 simulated=(ideal:20000 ideal+locks:3000 ideal+stops:1500 raft:30 raft+locks:24 raft+stops:40 postgres:60 postgres+locks:60 postgres+stops:110
-  raft+slow:30 postgres+slow:40 ideal+jobs:2500 raft+jobs:10 postgres+jobs:24)
+  raft+slow:30 postgres+slow:40 ideal+jobs:2500 raft+jobs:10 postgres+jobs:24 raft+keys:8 postgres+keys:16)
 simulate() { # first seed, multiple of those numbers
   local entry program
   for entry in "${simulated[@]}"; do
@@ -81,11 +81,11 @@ stage_lints() {
   (cd clients/python && "$python/bin/mypy")
   (cd tests/released && MYPYPATH=../../clients/python "$python/bin/mypy" --strict .)
   "$python/bin/mypy" --strict --cache-dir target/python/mypy docs/book.py
-  for suite in clients/{go,node} tests/{conformance,examples,install,monitoring,openapi,peers,schedule,services}; do
+  for suite in clients/{go,node} tests/{conformance,etcd,examples,install,monitoring,openapi,peers,schedule,services}; do
     "$suite/run" lint
   done
   shellcheck --external-sources test tests/{stages,tools}.sh docs/build examples/{shell,recipes}/*.sh tests/guard/* \
-    clients/go/kubelock/run tests/recipes/run
+    clients/go/kubelock/run tests/recipes/run tests/etcd/{,programs/}run
 }
 
 stage_clippy() {
@@ -183,6 +183,33 @@ stage_schedule() {
   need python3-venv
   need_as_root faketime iproute2 tzdata
   tests/schedule/run
+}
+
+# A few of the calls and limits of `differential`, and `etcdctl lock` and `elect`. It downloads Debian 13's etcd.
+stage_etcd() {
+  need debian-archive-keyring postgresql python3-venv
+  tests/etcd/run differential --quick
+  tests/etcd/run programs --quick
+}
+
+# 100,000 random calls to etcd and to Tenure, and input past each limit of the etcd port.
+stage_differential() {
+  need debian-archive-keyring postgresql python3-venv
+  tests/etcd/run differential
+  tests/etcd/run limits
+}
+
+# etcdctl, etcd's client libraries in four languages, and tooz.
+stage_programs() {
+  need debian-archive-keyring libprotobuf-dev npm postgresql protobuf-compiler python3-venv
+  need_python
+  tests/etcd/run programs vet
+  tests/etcd/run programs
+}
+
+stage_patroni() {
+  need debian-archive-keyring postgresql python3-venv
+  tests/etcd/run patroni
 }
 
 # Three replicas of a service in each language, through a kill, a revoke, an outage and a restore.
