@@ -247,4 +247,4 @@ impl<S: Service> Call<S> {
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

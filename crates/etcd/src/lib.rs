@@ -38,6 +38,5 @@ mod transport;
 mod watch;
 pub mod wire;
 
-pub use method::METHODS;
 pub use router::router;
 pub use service::{AccessError, Caller, Member, Right, Service, Write};

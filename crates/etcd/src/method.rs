@@ -1,6 +1,6 @@
 //! etcd's methods, and their paths in both protocols.
 
-/// Declares [`Method`] and [`METHODS`] from each method's gRPC service and its JSON paths.
+/// Declares [`Method`] from each method's gRPC service and its JSON paths.
 macro_rules! methods {
     ($($method:ident $service:literal $($json:literal)|+,)+) => {
         /// A method that Tenure serves. It has etcd's name.
@@ -8,9 +8,6 @@ macro_rules! methods {
         pub(crate) enum Method {
             $($method),+
         }
-
-        /// The names under which calls are counted.
-        pub const METHODS: &[&str] = &[$(stringify!($method),)+ UNSUPPORTED];
 
         impl Method {
             pub(crate) fn name(self) -> &'static str {

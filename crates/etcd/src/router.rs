@@ -1,6 +1,7 @@
 //! Takes a request from its path to the function that serves it, and counts the call.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::Router;
 use axum::extract::{Request, State};
@@ -25,6 +26,9 @@ use crate::transport::requests::Requests;
 use crate::transport::responses::{self, Responses};
 use crate::wire::Empty;
 use crate::{cluster, kv, leases, locks, watch};
+
+/// How long a call without a credential may take to send its request.
+const ANONYMOUS_BODY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// All routes of the etcd port: gRPC, the JSON gateway, `/version` and `/health`.
 pub fn router<S: Service>(service: Arc<S>) -> Router {
@@ -101,16 +105,17 @@ async fn dispatch<S: Service>(
     requests: &mut Requests,
 ) -> Result<Reply, Error> {
     let deadline = Instant::now() + metadata::timeout(&parts.headers);
+    let anonymous = deadline.min(Instant::now() + ANONYMOUS_BODY_TIMEOUT);
     let message = match method {
         Method::Authenticate => {
-            format.encode(&cluster::authenticate(&port, parts, requests.only(deadline).await?).await?)
+            format.encode(&cluster::authenticate(&port, parts, requests.only(anonymous).await?).await?)
         }
         Method::AuthStatus => {
-            requests.only::<Empty>(deadline).await?;
+            requests.only::<Empty>(anonymous).await?;
             format.encode(&cluster::auth_status(&port))
         }
         Method::MemberList => {
-            requests.only::<Empty>(deadline).await?;
+            requests.only::<Empty>(anonymous).await?;
             format.encode(&cluster::members(&port, parts))
         }
         _ => {

@@ -60,7 +60,7 @@ pub trait Service: Send + Sync + 'static {
     /// Whether the member is ready for calls.
     fn is_ready(&self) -> bool;
 
-    /// Counts a finished call. `method` is one of `METHODS`, and `code` is its gRPC status code.
+    /// Counts a finished call. `method` is from a fixed set of names, and `code` is its gRPC status code.
     fn count_call(&self, method: &'static str, code: i32);
 }
 

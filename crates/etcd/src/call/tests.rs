@@ -9,13 +9,13 @@ use super::*;
 use crate::service::Member;
 
 /// Answers proposals from a script, and repeats the last answer. It interrupts every stream.
-struct Scripted {
+pub(crate) struct Scripted {
     answers: Mutex<VecDeque<Answer>>,
-    writes: Mutex<Vec<Write>>,
+    pub(crate) writes: Mutex<Vec<Write>>,
 }
 
 #[derive(Clone)]
-struct Client(Namespace, Holder);
+pub(crate) struct Client(Namespace, Holder);
 
 impl Caller for Client {
     fn namespace(&self) -> &Namespace {
@@ -73,10 +73,10 @@ impl Service for Scripted {
 }
 
 const NO_LEADER: Answer = Answer::Unavailable(Unavailable::NoLeader);
-const OVERLOADED: Answer = Answer::Unavailable(Unavailable::Overloaded { retry_after: Ttl::ZERO });
+pub(crate) const OVERLOADED: Answer = Answer::Unavailable(Unavailable::Overloaded { retry_after: Ttl::ZERO });
 const EXTEND: Command = Command::Extend { token: Token::from_u64(1), ttl: Ttl::ZERO };
 
-fn call(answers: &[Answer]) -> Call<Scripted> {
+pub(crate) fn call(answers: &[Answer]) -> Call<Scripted> {
     let service = Scripted { answers: Mutex::new(answers.to_vec().into()), writes: Mutex::default() };
     let port = Arc::new(Port::new(Arc::new(service)));
     Call {
@@ -89,7 +89,7 @@ fn call(answers: &[Answer]) -> Call<Scripted> {
     }
 }
 
-fn decided(outcome: Outcome) -> Answer {
+pub(crate) fn decided(outcome: Outcome) -> Answer {
     Answer::Decided { outcome, at: Reading::default() }
 }
 

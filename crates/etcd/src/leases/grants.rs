@@ -44,11 +44,19 @@ pub(super) async fn extend<S: Service>(
     id: i64,
     may_wait: bool,
 ) -> Result<Option<Renewal>, Error> {
-    match command(call, id, |token| Command::Extend { token, ttl: Ttl::ZERO }, may_wait).await? {
-        Some(Decision { outcome: Outcome::Extended(grant), sent, .. }) => {
-            Ok(Some(Renewal { ttl: grant.ttl, sent }))
+    let mut ttl = Ttl::ZERO;
+    loop {
+        let decision = command(call, id, move |token| Command::Extend { token, ttl }, may_wait).await?;
+        let Some(Decision { outcome, sent, .. }) = decision else { return Ok(None) };
+        match outcome {
+            Outcome::Extended(grant) => return Ok(Some(Renewal { ttl: grant.ttl, sent })),
+            Outcome::Refused(Refusal::Ending { .. }) => return Ok(None),
+            // The namespace's limits have changed since the grant.
+            Outcome::Refused(Refusal::Ttl { ttl: refused, min, max }) if ttl == Ttl::ZERO => {
+                ttl = refused.max(min).min(max);
+            }
+            _ => return Err(Error::Timeout),
         }
-        _ => Ok(None),
     }
 }
 
@@ -79,7 +87,7 @@ pub(super) async fn seconds_left<S: Service>(
 pub(super) async fn command<S: Service>(
     call: &Call<S>,
     id: i64,
-    command: fn(Token) -> Command,
+    command: impl Fn(Token) -> Command,
     may_wait: bool,
 ) -> Result<Option<Decision>, Error> {
     call.authorize(Right::WriteKeys)?;

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use lease::keys::{Branch, Bytes, Compare, Entry, KeyRange, Operation, Relation, Response, Target};
 use tokio::sync::oneshot;
+use tokio::time::Instant;
 
 use crate::call::Call;
 use crate::error::Error;
@@ -22,6 +23,8 @@ use crate::service::Service;
 const DEFAULT_LEASE_SECONDS: i64 = 60;
 /// How long a waiter pauses if it cannot read the queue.
 const PAUSE: Duration = Duration::from_millis(100);
+/// How long a contender that has given up tries to delete its key.
+const LEAVE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A contender's key in a queue.
 #[derive(Clone)]
@@ -85,7 +88,7 @@ pub(super) fn keys_of(name: &[u8]) -> KeyRange {
 }
 
 /// Joins the queue, and waits until the caller is first. Returns its place, and the revision at which
-/// it was first. If the call fails or is dropped, the caller leaves the queue.
+/// it was first. If the call fails or is dropped after it has joined, the caller leaves the queue.
 pub(super) async fn acquire<S: Service>(
     call: &Call<S>,
     name: &[u8],
@@ -110,8 +113,7 @@ pub(super) async fn acquire<S: Service>(
         let is_first = result.is_ok();
         let is_delivered = sender.send(result.map(|revision| (place.clone(), revision))).is_ok();
         if !(is_first && is_delivered) {
-            // If this fails too, the key ends with its lease.
-            let _ = execute(&call.next_step(), leave(&place), None).await;
+            leave_patiently(&call, &place).await;
         }
     });
     receiver.await.unwrap_or(Err(Error::Timeout))
@@ -158,6 +160,17 @@ async fn deletion<S: Service>(call: &Call<S>, key: &Bytes, revision: i64) -> Res
     let changes = Changes::after(call, KeyRange::one(key.clone()), revision)?;
     while changes.next().await?.is_some_and(|page| page.iter().all(|change| change.after.is_some())) {}
     Ok(())
+}
+
+/// Repeats [`leave`] through elections and overload. If that fails too, the key ends with its lease.
+async fn leave_patiently<S: Service>(call: &Call<S>, place: &Place) {
+    let deadline = Instant::now() + LEAVE_TIMEOUT;
+    while let Err(Error::NoLeader | Error::TooManyRequests | Error::Timeout) =
+        execute(&call.next_step(), leave(place), None).await
+        && Instant::now() < deadline
+    {
+        tokio::time::sleep(PAUSE).await;
+    }
 }
 
 /// Deletes the key of a call that did not get the lock. Clients repeat such calls with the same lease,

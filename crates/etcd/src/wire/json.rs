@@ -57,7 +57,7 @@ impl<T: TryFrom<i64> + TryFrom<u64>> Visitor<'_> for NumberOrText<T> {
 
 /// An optional 64-bit number. It is written as a string.
 pub(super) mod some_int {
-    use super::*;
+    use super::{Deserializer, FromStr, NumberOrText, Serializer};
 
     pub(crate) fn serialize<S: Serializer>(number: &Option<i64>, out: S) -> Result<S::Ok, S::Error> {
         out.collect_str(&number.unwrap_or_default())
@@ -74,7 +74,7 @@ pub(super) mod some_int {
 
 /// A 64-bit number. It is written as a string.
 pub(super) mod int {
-    use super::*;
+    use super::{Deserializer, Display, FromStr, Serializer, some_int};
 
     pub(crate) fn serialize<S: Serializer>(number: &impl Display, out: S) -> Result<S::Ok, S::Error> {
         out.collect_str(number)
@@ -91,7 +91,7 @@ pub(super) mod int {
 
 /// Optional bytes, in Base64.
 pub(super) mod some_bytes {
-    use super::*;
+    use super::{Deserialize, Deserializer, Serializer, bytes, decode_base64};
 
     pub(crate) fn serialize<S: Serializer>(value: &Option<Vec<u8>>, out: S) -> Result<S::Ok, S::Error> {
         bytes::serialize(value.as_deref().unwrap_or_default(), out)
@@ -104,7 +104,7 @@ pub(super) mod some_bytes {
 
 /// Bytes, in Base64.
 pub(super) mod bytes {
-    use super::*;
+    use super::{BASE64, Deserializer, Serializer, some_bytes};
 
     pub(crate) fn serialize<S: Serializer>(value: &[u8], out: S) -> Result<S::Ok, S::Error> {
         out.serialize_str(&BASE64.encode(value))
@@ -117,7 +117,7 @@ pub(super) mod bytes {
 
 /// A list of byte strings, each in Base64.
 pub(super) mod byte_list {
-    use super::*;
+    use super::{BASE64, Deserializer, Serializer, decode_base64, plain};
 
     pub(crate) fn serialize<S: Serializer>(list: &[Vec<u8>], out: S) -> Result<S::Ok, S::Error> {
         out.collect_seq(list.iter().map(|value| BASE64.encode(value)))
@@ -136,7 +136,7 @@ fn decode_base64<E: de::Error>(text: &str) -> Result<Vec<u8>, E> {
 
 /// A type that has its usual spelling.
 pub(super) mod plain {
-    use super::*;
+    use super::{Deserialize, Deserializer, Serialize, Serializer};
 
     pub(crate) fn serialize<S: Serializer>(value: &impl Serialize, out: S) -> Result<S::Ok, S::Error> {
         value.serialize(out)

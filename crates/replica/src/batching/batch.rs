@@ -5,10 +5,10 @@
 //!
 //! Commands are served by class: first extends, then releases, then acquires and operators'
 //! commands, then claims. A flood of claims therefore cannot cost a holder its lease. A
-//! transaction counts as a claim if it can put a key, and otherwise as a release. Within a
-//! class, commands are served in the order of their arrival. The queue of each class is bounded: a
-//! command that does not fit, or that cannot be done in time, is refused at once (`admission`).
-//! Otherwise its caller would wait behind the whole backlog, only to be refused.
+//! transaction counts as a claim if it can put a key or scans a range, and otherwise as a release.
+//! Within a class, commands are served in the order of their arrival. The queue of each class is
+//! bounded: a command that does not fit, or that cannot be done in time, is refused at once
+//! (`admission`). Otherwise its caller would wait behind the whole backlog, only to be refused.
 //!
 //! The claims of followers have a queue of their own, and get two thirds of the claims' room. In
 //! one queue, the leader's own clients would crowd them out, because a follower has few frames in
@@ -428,7 +428,7 @@ fn class_of(pending: &PendingCommand) -> usize {
         (Command::Release { .. } | Command::ReleaseWithCooldown { .. } | Command::Transfer { .. }, _) => {
             RELEASE
         }
-        (Command::Txn(txn), _) if !txn.puts() => RELEASE,
+        (Command::Txn(txn), _) if !txn.puts() && !txn.scans() => RELEASE,
         (Command::Claim(_) | Command::ClaimAll(_) | Command::Txn(_), Origin::Client(_)) => CLAIM,
         (Command::Claim(_) | Command::ClaimAll(_) | Command::Txn(_), Origin::Follower(_)) => FORWARDED_CLAIM,
         // Acquires of free leases and operators' commands are rare, and a caller is blocked on

@@ -74,6 +74,16 @@ fn keep_alive_does_not_extend_the_successor_of_a_revoke() {
 }
 
 #[test]
+fn keep_alive_follows_new_limits_of_the_namespace() {
+    let (node, gateway) = started();
+    assert_eq!(code(&gateway.grant(26)), 0);
+    let change = json!({"change": {"namespace": "etcd", "ttl_ms_max": 50_000}});
+    assert_eq!(node.post("/v1/namespaces", &change.to_string()).status, 200);
+    assert!(gateway.keep_alive(26));
+    assert_eq!(lease(&node)["held"]["ttl_ms"], 50_000);
+}
+
+#[test]
 fn metrics_count_calls_keys_and_watches() {
     let (node, gateway) = started();
     let watch = gateway.watch("k");

@@ -1,7 +1,8 @@
-use lease::keys::{PutLease, Txn};
-use lease::{Batch, Command, KEYS_SINCE, Namespace, Request, Table, Time};
+use lease::keys::{KeyError, PutLease, Txn};
+use lease::{Batch, Command, KEYS_SINCE, Namespace, Outcome, Refusal, Request, Table, Time};
 
 use super::*;
+use crate::call::tests::{OVERLOADED, call, decided};
 
 /// A table in which contenders join and leave the queue `job`.
 struct Queue(Table);
@@ -72,4 +73,12 @@ fn abandoned_retry_deletes_the_key_only_while_it_waits() {
     let (holding, waiting) = (queue.join("job/1"), queue.join("job/2"));
     assert!(!queue.leave(&holding));
     assert!(queue.leave(&waiting));
+}
+
+#[tokio::test(start_paused = true)]
+async fn abandoned_call_repeats_its_delete_until_the_table_decides() {
+    let decision = decided(Outcome::Refused(Refusal::Keys(KeyError::Full)));
+    let call = call(&[OVERLOADED, replica::Answer::Unknown, decision]);
+    leave_patiently(&call, &Queue::new().join("job/1")).await;
+    assert_eq!(call.port.service.writes.lock().unwrap().len(), 3);
 }

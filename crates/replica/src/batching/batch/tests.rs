@@ -294,3 +294,14 @@ fn batch_has_few_scans_but_many_deletes_of_one_key() {
         assert_eq!(seal(&mut batcher, 7, 9).pending.len(), expected);
     }
 }
+
+#[test]
+fn later_scans_do_not_overtake_a_claim() {
+    use lease::keys::{Branch, KeyRange, Operation, Txn};
+    let branch = Branch { success: vec![Operation::Delete(KeyRange::prefix(*b"a"))], ..Branch::default() };
+    let scan = Command::Txn(Txn::new(Namespace::parse("n").unwrap(), branch).unwrap());
+    let mut batcher = Batcher::default();
+    push(&mut batcher, claim("x"));
+    (0..100).for_each(|_| push(&mut batcher, scan.clone()));
+    assert_eq!(seal(&mut batcher, 7, 9).pending[0].request.command, claim("x"));
+}
