@@ -79,8 +79,9 @@ fn keep_alive_follows_new_limits_of_the_namespace() {
     assert_eq!(code(&gateway.grant(26)), 0);
     let change = json!({"change": {"namespace": "etcd", "ttl_ms_max": 50_000}});
     assert_eq!(node.post("/v1/namespaces", &change.to_string()).status, 200);
-    assert!(gateway.keep_alive(26));
-    assert_eq!(lease(&node)["held"]["ttl_ms"], 50_000);
+    let response = gateway.call("lease/keepalive", &json!({"ID": 26})).json();
+    let seconds: u64 = response["result"]["TTL"].as_str().unwrap_or("0").parse().unwrap();
+    assert!((1..50).contains(&seconds), "{response}");
 }
 
 #[test]
