@@ -11,7 +11,7 @@ type Rule = fn(&Config, &RawSettings) -> Result<(), ConfigError>;
 
 /// Each rule, with the keys that it involves. A violation is reported at the location of the first
 /// key that has a value.
-const RULES: [(&[&str], Rule); 9] = [
+const RULES: [(&[&str], Rule); 10] = [
     (&["session.dead_after", "session.ping_every"], pings),
     (&["audit.lease_log", "audit.file"], logs),
     (&["peer.voters", "cluster", "member"], voters),
@@ -29,6 +29,7 @@ const RULES: [(&[&str], Rule); 9] = [
             config.etcd_listen.map_or(Ok(()), |at| reach(config, "etcd.listen", at, config.tls.is_some()))
         },
     ),
+    (&["etcd.listen", "listen", "peer.listen"], etcd_port),
     (&["peer.listen", PEER_TLS[0], PEER_TLS[1], PEER_TLS[2], "insecure_plain_listener"], |config, _| {
         let has_tls = config.peer_tls.is_some() || config.store.is_some();
         config.peer_listen.map_or(Ok(()), |at| reach(config, "peer.listen", at, has_tls))
@@ -80,6 +81,24 @@ fn logs(config: &Config, raws: &RawSettings) -> Result<(), ConfigError> {
             raws.from("audit.lease_log")
         ),
         why: "rotating one log would also rotate the other log's lines",
+    })
+}
+
+/// Checks that the etcd port has an address of its own. The failed bind would blame another process.
+fn etcd_port(config: &Config, raws: &RawSettings) -> Result<(), ConfigError> {
+    let Some(etcd) = config.etcd_listen.filter(|etcd| etcd.port() != 0) else { return Ok(()) };
+    let others = [("listen", Some(config.listen)), ("peer.listen", config.peer_listen)];
+    let Some((key, _)) = others.into_iter().find(|(_, address)| *address == Some(etcd)) else {
+        return Ok(());
+    };
+    Err(ConfigError::Conflict {
+        rule: format!("etcd.listen must differ from {key}"),
+        values: format!(
+            "both are {etcd}: see etcd.listen{} and {key}{}",
+            raws.from("etcd.listen"),
+            raws.from(key)
+        ),
+        why: "etcd's API needs a port of its own, usually 2379",
     })
 }
 

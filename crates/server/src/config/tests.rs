@@ -293,6 +293,17 @@ fn audit_log_and_lease_log_must_differ() {
     assert!(Folder::new().load(&logs("b")).is_ok());
 }
 
+#[test]
+fn etcd_port_needs_its_own_address() {
+    let load = |port: u16, etcd_port: u16| {
+        let ports = format!("listen = \"[::1]:{port}\"\netcd.listen = \"[::1]:{etcd_port}\"\n");
+        Folder::new().load(&format!("data = \"d\"\n{ports}"))
+    };
+    let error = load(7400, 7400).unwrap_err().to_string();
+    assert!(error.contains("etcd.listen must differ from listen") && error.contains("[::1]:7400"), "{error}");
+    assert!(load(7400, 2379).is_ok() && load(0, 0).is_ok());
+}
+
 /// Row 37, without TLS: callers would be unauthenticated.
 #[test]
 fn plain_non_loopback_listener_needs_a_flag() {
