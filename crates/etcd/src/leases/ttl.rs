@@ -48,7 +48,7 @@ mod tests {
         let (ttl_min, ttl_max) = (Ttl::from_millis(min_ms), Ttl::from_millis(max_ms));
         let settings = NamespaceSettings { ttl_min, ttl_max, ..NamespaceSettings::default() };
         let ttl = for_request(requested, &settings)?;
-        assert_eq!(settings.check_ttl(ttl), Ok(()));
+        settings.check_ttl(ttl).expect("the namespace allows the ttl");
         Ok(seconds(ttl))
     }
 
