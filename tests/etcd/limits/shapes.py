@@ -38,7 +38,11 @@ def key_bytes(server: Server) -> None:
 
 
 def operations(server: Server) -> None:
-    full = {"compare": [{"key": b"a"}] * 128, "success": [READ] * 128, "failure": [READ] * 128}
+    full: Json = {
+        "compare": [{"key": b"a"}] * 128,
+        "success": [READ] * 128,
+        "failure": [READ] * 128,
+    }
     server.accepts("Txn", full)
     for name, items in full.items():
         server.refuses("Txn", {name: items + items[:1]}, TOO_MANY)

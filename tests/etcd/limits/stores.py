@@ -10,7 +10,6 @@ from wire import Json
 
 NO_SPACE = Error(8, "mvcc: database space exceeded")
 COMPACTED = Error(11, "mvcc: required revision has been compacted")
-UNKNOWN_OUTCOME = Error(14, "request timed out")
 OVERLOADED = Error(14, "too many requests")
 LARGE_VALUE = bytes(60_000)
 COUNT = {"request_range": EVERYTHING | {"count_only": True}}
@@ -23,7 +22,7 @@ def visits(server: Server) -> None:
     compares = [EVERYTHING | {"version": 1}] * 126
     request = {"compare": compares, "success": [{"request_put": {"key": b"a"}}]}
     server.refuses("Txn", request, Error(8, 250_000))
-    _check_lost_response(server, [COUNT] * 126)
+    _check_refused_write(server, [COUNT] * 126, Error(8, 250_000))
 
 
 def response_bytes(server: Server) -> None:
@@ -32,7 +31,7 @@ def response_bytes(server: Server) -> None:
     reads = [{"request_range": EVERYTHING}] * 120
     server.refuses("Txn", {"success": reads}, Error(8, 64 << 20))
     server.accepts("Txn", {"success": [{"request_range": EVERYTHING | {"keys_only": True}}] * 120})
-    _check_lost_response(server, reads)
+    _check_refused_write(server, reads, Error(8, 64 << 20))
 
 
 def keyspace_bytes(server: Server) -> None:
@@ -108,13 +107,11 @@ def _put_keys(server: Server, numbers: range) -> None:
         server.call("Txn", {"success": batch})
 
 
-def _check_lost_response(server: Server, reads: list[Json]) -> None:
-    """A write whose reads exceed a limit has taken effect, so its error must not say otherwise."""
-    for protocol, transport in server.transports.items():
-        revision = server.revision()
-        response = transport.call("Txn", {"success": [{"request_put": {"key": b"a"}}, *reads]})
-        UNKNOWN_OUTCOME.check(response, protocol)
-        assert server.revision() == revision + 1
+def _check_refused_write(server: Server, reads: list[Json], error: Error) -> None:
+    """A write whose reads exceed a limit must not take effect."""
+    revision = server.revision()
+    server.refuses("Txn", {"success": [{"request_put": {"key": b"a"}}, *reads]}, error)
+    assert server.revision() == revision
 
 
 def _check_compacted(server: Server, revision: int) -> None:
