@@ -60,10 +60,16 @@ class Contest:
         self._must_stay, self._fault_at = must_stay, time.monotonic()
 
     def line_up(self) -> None:
-        """Tells all contenders to acquire, and waits until one holds the lock."""
+        """Tells all idle contenders to acquire, and waits until one holds the lock."""
         for contender in self.contenders:
-            self._acquire(contender)
+            if contender.state is State.IDLE:
+                self._acquire(contender)
         self.await_holder()
+
+    def admit(self, contender: Contender) -> Contender:
+        """Tells one contender to acquire, and returns the holder."""
+        self._acquire(contender)
+        return self.await_holder()
 
     def await_holder(self, seconds: float | None = None) -> Contender:
         self._await("a holder", lambda: self._any(State.HOLDING), seconds)

@@ -41,19 +41,26 @@ def observers(setting: Setting) -> str:
     processes = [Process(setting, program, [follower], name, "") for program in OBSERVERS]
 
     def expect(elected: Contender) -> None:
+        if elected.value in previous:
+            return
         for process in processes:
             # A campaign starts with this value. Node's observer reports a new leader twice.
             while (value := process.next_line()) != elected.value:
                 assert value in ("candidate", *previous), process.describe(f"saw {value!r}")
         previous[:] = [elected.value]
 
+    def play_round() -> None:
+        # If several campaigns begin at once in an empty election, Node's observer takes the last
+        # for the leader, also at etcd.
+        expect(contest.admit(contest.contenders[0]))
+        contest.line_up()
+        contest.finish_round(expect)
+
     previous: list[str] = []
-    contest.line_up()
-    contest.finish_round(expect)
+    play_round()
     kill_leader(setting, leader)
     setting.cluster.leader()
-    contest.line_up()
-    contest.finish_round(expect)
+    play_round()
     return f"{len(processes)} observers saw {len(contest.judge.turns)} leaders"
 
 

@@ -45,6 +45,8 @@ class Program:
     resumes: bool = False
     #: Whether the library can only authenticate with a client certificate.
     needs_certificate: bool = False
+    #: Whether the library cannot log in over TLS while an endpoint refuses connections, even at etcd.
+    needs_live_endpoints: bool = False
     variables: Mapping[str, str] = field(default_factory=dict)
 
     @property
@@ -71,6 +73,8 @@ class Program:
         return [*ETCDCTL, "--write-out=json", *by_recipe[self.recipe]]
 
     def environment(self, access: Access, members: Sequence[Member], ttl: int) -> dict[str, str]:
+        if self.needs_live_endpoints and access.password:
+            members = [member for member in members if member.is_running]
         return {
             # The package requests would prefer these to the CA that etcd3gw gives it.
             **{name: value for name, value in ENVIRONMENT.items() if "_CA_BUNDLE" not in name},
@@ -99,7 +103,9 @@ def electors(recipe: str) -> list[Program]:
     return [
         Program(f"etcdctl-{recipe}", (), recipe, ELECTIONS, fails_over=True, resumes=True),
         Program(f"go-{recipe}", GO, recipe, ELECTIONS, fails_over=True, resumes=True),
-        Program(f"rust-{recipe}", RUST, recipe, ELECTIONS, fails_over=True),
+        Program(
+            f"rust-{recipe}", RUST, recipe, ELECTIONS, fails_over=True, needs_live_endpoints=True
+        ),
         Program(f"node-{recipe}", NODE, recipe, fails_over=True),
     ]
 
@@ -118,7 +124,7 @@ ETCDCTL_LOCK = Program("etcdctl-lock", (), "lock", fails_over=True, resumes=True
 QUEUE_LOCKS = [
     ETCDCTL_LOCK,
     Program("go-lock", GO, "lock", fails_over=True, resumes=True),
-    Program("rust-lock", RUST, "lock", fails_over=True),
+    Program("rust-lock", RUST, "lock", fails_over=True, needs_live_endpoints=True),
 ]
 #: Locks with the one key /locks/NAME.
 KEY_LOCKS = [
