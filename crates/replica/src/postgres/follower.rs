@@ -211,31 +211,39 @@ impl<W: World> Follower<W> {
     async fn load(&mut self, reason: Discontinuity) -> Result<(), StoreError> {
         // A lagging standby or another cluster's schema would look like lost history.
         self.context.check_database::<W::Runtime>(self.context.statement_timeout()).await?;
-        let (applied, lost) = (self.machine.tip.id.index, reason == Discontinuity::LostHistory);
+        let (applied, mut lost) = (self.machine.tip.id, reason == Discontinuity::LostHistory);
         if lost {
-            tracing::error!(
-                applied,
-                "the database has lost entries that this server had applied: loading its state"
-            );
-            self.election.on_discarded();
+            self.on_lost_history();
         }
         self.context.forget_leader();
         self.unsettled.clear();
         let (last, table) = snapshots::load::<W::Runtime>(&self.context).await?;
+        if !lost && is_other_history(applied, last) {
+            lost = true;
+            self.on_lost_history();
+        }
         let has_reached_end = self.known_end.take().is_some();
         if self.loaded.replace(last) == Some(last) && !has_reached_end {
             // This is not fatal: during a failover, two reads may reach different database servers.
             tracing::error!(
                 snapshot = last.index,
-                applied,
+                applied = applied.index,
                 "the table `log` does not continue from the newest snapshot: retrying. If this persists, \
                  rows were deleted: restore a backup into a new schema"
             );
             W::Runtime::sleep(RELOAD_DELAY).await;
         }
         self.election.on_applied(last.term);
-        let before = self.machine.install(last, table, lost || last.index < applied);
+        let before = self.machine.install(last, table, lost || last.index < applied.index);
         snapshots::blocking::<W::Runtime, _>(move || drop(before)).await
+    }
+
+    fn on_lost_history(&mut self) {
+        tracing::error!(
+            applied = self.machine.tip.id.index,
+            "the database has lost entries that this server had applied: loading its state"
+        );
+        self.election.on_discarded();
     }
 
     /// Whether the writer of the last entry says that it still leads. It is then waiting for a
@@ -308,4 +316,29 @@ fn discontinuity(last: EntryId, page: &[Entry]) -> Option<Discontinuity> {
     }
     let has_last = page.first().is_some_and(|first| first.id == last || lease::planted!(FirstRowNotCompared));
     (!has_last).then_some(Discontinuity::LostHistory)
+}
+
+/// Whether a snapshot that ends with the entry `snapshot` cannot contain the entry `applied`.
+///
+/// Terms never fall within one log. A replaced primary may have a longer log of an earlier term, and
+/// after a clean-up that log looks like a gap. Its snapshot must not satisfy a read index of the new
+/// primary's log.
+fn is_other_history(applied: EntryId, snapshot: EntryId) -> bool {
+    snapshot.index >= applied.index && snapshot.term < applied.term
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn later_snapshot_of_an_earlier_term_is_another_history() {
+        let id = |index, term| EntryId { index, term, leader: 1 };
+        assert!(is_other_history(id(57, 6), id(77, 2)));
+        assert!(is_other_history(id(57, 6), id(57, 2)));
+        // These may be the past or the future of the applied state.
+        for snapshot in [id(30, 2), id(77, 6), id(77, 9)] {
+            assert!(!is_other_history(id(57, 6), snapshot), "{snapshot:?}");
+        }
+    }
 }
