@@ -114,4 +114,4 @@ __all__ = [
     "occurrence_key",
     "sync",
 ]
-__version__ = "0.1.1"
+__version__ = "0.1.2"

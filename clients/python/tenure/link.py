@@ -22,7 +22,7 @@ from .dial import Resolver, dial
 from .outcome import STANDING
 from .tickets import keep_ticket
 
-AGENT = "tenure-python 0.1.1"
+AGENT = "tenure-python 0.1.2"
 HELLO = {"version": 1, "agent": AGENT}
 #: The longest reply, in bytes, that a member may send.
 REPLY_BYTES_MAX = 16 * 1024 * 1024
