@@ -16,8 +16,8 @@ dist:
     ./dist
 
 # Builds the packages, the image and the checksums in target/dist/VERSION. See docs/releasing.md.
-release version:
-    deploy/release {{quote(version)}}
+release version address="":
+    deploy/release {{quote(version)}} {{quote(address)}}
 
 # Checks licences, sources and advisories. Not part of `verify`, because CI cannot fetch the advisory database.
 deny:

@@ -4,6 +4,8 @@
 
 import "./symbols.js";
 import { spawn } from "node:child_process";
+import { createRequire } from "node:module";
+import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { Client } from "./client.js";
 import { type ConnectOptions, configure } from "./config.js";
@@ -43,9 +45,12 @@ export interface TestServer extends AsyncDisposable {
   close(): Promise<void>;
 }
 
-/** Starts the binary in `TENURE_BIN`, or else `tenure` from `PATH`. */
+/**
+ * Starts the binary in `TENURE_BIN`, or else that of the package `tenure-server`, or else `tenure`
+ * from `PATH`.
+ */
 export async function startServer(defaults: TestClientOptions = {}): Promise<TestServer> {
-  const server = await launch(process.env.TENURE_BIN || "tenure");
+  const server = await launch(process.env.TENURE_BIN || packagedServer() || "tenure");
   const clients: Client[] = [];
   const connect = async (options?: TestClientOptions): Promise<Client> => {
     const { TENURE_NAMESPACE } = process.env;
@@ -118,6 +123,15 @@ async function takeAway(operator: Client, name: string): Promise<void> {
   await operator.revoke(name, held.token, { now: true, why: "lost in a test" });
 }
 
+/** The program of `tenure-server`, if the project in the working directory has that package. */
+function packagedServer(): string | undefined {
+  try {
+    return createRequire(join(process.cwd(), "package.json")).resolve("tenure-server/bin/tenure");
+  } catch {
+    return undefined;
+  }
+}
+
 interface ServerProcess {
   endpoint: string;
   stop: () => void;
@@ -145,8 +159,8 @@ async function launch(binary: string): Promise<ServerProcess> {
   });
   if (!endpoint) {
     throw new UsageError(
-      `cannot start \`${binary} test-server\`: ${log.trim()}. Put a current tenure binary on PATH, ` +
-        "or set TENURE_BIN to its path",
+      `cannot start \`${binary} test-server\`: ${log.trim()}. Install the package ` +
+        "tenure-server, put a current tenure binary on PATH, or set TENURE_BIN to its path",
     );
   }
   const end = (): Promise<void> => {

@@ -8,6 +8,7 @@ import select
 import shutil
 import signal
 import subprocess
+import sysconfig
 import tempfile
 import urllib.parse
 from typing import Self
@@ -27,15 +28,17 @@ class Server:
     """A server with temporary data on a free port of loopback, for `with`. It tells holders to
     extend every 100 ms, so they learn of a loss at once.
 
-    The binary is TENURE_BIN, or else `tenure` on the PATH. The methods block only briefly, so async
-    tests may call them too."""
+    The binary is TENURE_BIN, or else that of the package `tenure-server`, or else `tenure` on the
+    PATH. The methods block only briefly, so async tests may call them too."""
 
     def __init__(self) -> None:
-        program = os.environ.get("TENURE_BIN") or "tenure"
+        # The PATH lacks the scripts of a virtual environment that is not activated.
+        packaged = shutil.which("tenure", path=sysconfig.get_path("scripts"))
+        program = os.environ.get("TENURE_BIN") or packaged or "tenure"
         if (binary := shutil.which(program)) is None:
             raise FileNotFoundError(
                 f"no test server was started, because {program!r} is not an executable: "
-                "put `tenure` on the PATH, or its path into TENURE_BIN"
+                "install the package tenure-server, put `tenure` on the PATH, or set TENURE_BIN"
             )
         self._session: sync.Session | None = None
         self._is_stopped = False
