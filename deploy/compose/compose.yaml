@@ -1,6 +1,6 @@
 # Three members with TLS on one machine. docs/install.md describes their use.
 #
-#   docker compose run --rm setup      once: creates the certificates and the members' identities
+#   docker compose --profile setup run --rm setup      once: creates certificates and identities
 #   docker compose up --detach
 #   docker compose run --rm tenure claim db/primary --holder me
 #

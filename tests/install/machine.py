@@ -13,10 +13,11 @@ def own_cgroup() -> Path:
 
 
 class Machine(Shell):
-    """Runs shell commands as root of the system. Its disk is in `folder`."""
+    """Runs shell commands as root of the system. Its changes to `base` are in `folder`."""
 
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, folder: Path, base: Path = CACHE / "debian") -> None:
         self.folder = folder
+        self.base = base
         self.cgroup = own_cgroup() / f"tenure-test-{os.urandom(4).hex()}"
         self.boot()
 
@@ -27,7 +28,7 @@ class Machine(Shell):
             'exec unshare --cgroup --ipc --mount --net --pid --uts --kill-child "$@"'
         )
         self.process = subprocess.Popen(
-            ["sh", "-ec", script, self.cgroup, HERE / "boot", CACHE / "debian", self.folder],
+            ["sh", "-ec", script, self.cgroup, HERE / "boot", self.base, self.folder],
             stdin=subprocess.DEVNULL,
         )
         try:

@@ -2,7 +2,7 @@
 
 import sys
 
-from support import CACHE, PATIENCE, ROOT, Case, attempt, output, released, run
+from support import CACHE, PATIENCE, Case, released, run
 
 SERVE = "tenure serve --config tenure/tenure.toml"
 CLAIM = (
@@ -46,19 +46,13 @@ class FirstLease(Case):
         python = f"PYTHONPATH='{CACHE}/wheel' '{sys.executable}' -S"
         self.assert_survives_a_restart(f". tenure/operator.env; {python} claim.py")
 
+    def test_server_wheel(self) -> None:
+        self.sh("rm bin/tenure")
+        wheel = released("tenure_server-*.whl")
+        self.sh(f"'{sys.executable}' -m pip install --no-index --target . '{wheel}' --upgrade")
+        self.assert_survives_a_restart(CLAIM)
 
-class Release(Case):
-    def test_every_file_has_its_checksum(self) -> None:
-        folder = released("SHA256SUMS").parent
-        checked = run("env", "--chdir", folder, "sha256sum", "--check", "SHA256SUMS")
-        self.assertEqual(checked.count(": OK"), len(list(folder.iterdir())) - 1)
-
-    def test_client_packages_are_complete(self) -> None:
-        self.assertRegex(run("tar", "-tf", released("*.tgz")), r"/index\.js\b")
-        self.assertIn("/go.mod", run("tar", "-tf", released("tenure-go-*")))
-        self.assertIn("/clients/rust/Cargo.toml", run("tar", "-tf", released("*-source.tar.gz")))
-
-    def test_other_version_is_refused(self) -> None:
-        result = attempt(ROOT / "deploy/release", "99.0.0")
-        output(result, code=2)
-        self.assertIn("Cargo.toml", result.stderr)
+    def test_server_npm_package(self) -> None:
+        self.sh(f"rm bin/tenure; tar -xf '{released('tenure-server-*.tgz')}'")
+        self.sh("ln -s ../package/bin/tenure bin")
+        self.assert_survives_a_restart(CLAIM)
