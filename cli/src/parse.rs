@@ -14,9 +14,13 @@ use clap::builder::{OsStringValueParser, RangedU64ValueParser, TypedValueParser}
 use input::duration::GoDuration;
 use server::{Host, InvalidHost, InvalidToken, JoinToken, parse_voters};
 use tenure_client::{Endpoint, Period, TimeUnit};
+use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
 
 /// The maximum number of voters. Every change waits for a majority of them.
 const MEMBERS_MAX: u64 = 7;
+/// The limit of `--first-start-until`. A far time would allow a bootstrap after every lost disk.
+const FIRST_START_DAYS_MAX: i64 = 7;
 
 /// Why a value is invalid. The caller adds the flag and the value to the message.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -57,6 +61,34 @@ pub(crate) fn members() -> impl TypedValueParser<Value = u64> {
             Err(format!("this number tolerates no more failures than {} would; use 1, 3, 5 or 7", count - 1))
         }
     })
+}
+
+/// The end of the permission to bootstrap, as Unix time in seconds.
+pub(crate) fn first_start_until() -> impl TypedValueParser<Value = i64> {
+    text(|value| first_start_time(value, OffsetDateTime::now_utc()))
+}
+
+fn first_start_time(value: &str, now: OffsetDateTime) -> Result<i64, BadValue> {
+    let value = value.trim();
+    let end_of_day = |_| OffsetDateTime::parse(&format!("{value}T23:59:59Z"), &Rfc3339);
+    let until = OffsetDateTime::parse(value, &Rfc3339).or_else(end_of_day).map_err(|_| {
+        let today = now.date();
+        bad(
+            "bad_request",
+            format!("write a date such as {today}, or a time with its zone such as {today}T18:00:00Z"),
+        )
+    })?;
+    if until - now > time::Duration::days(FIRST_START_DAYS_MAX) {
+        return Err(bad(
+            "bad_request",
+            format!(
+                "it is more than {FIRST_START_DAYS_MAX} days ahead of this machine's clock, which shows {}. \
+                 Until then, a cluster that lost its data would start again empty; use an earlier time",
+                now.date()
+            ),
+        ));
+    }
+    Ok(until.unix_timestamp())
 }
 
 /// A lease's name.
@@ -350,7 +382,23 @@ mod tests {
 
     use proptest::prelude::*;
 
-    use super::duration;
+    use super::{OffsetDateTime, duration, first_start_time};
+
+    #[test]
+    fn first_start_ends_within_a_week() {
+        const DAY: i64 = 24 * 60 * 60;
+        let now = OffsetDateTime::UNIX_EPOCH + time::Duration::days(10);
+        let parse = |value| first_start_time(value, now).map_err(|error| error.message);
+        for noon in ["1970-01-12T12:00:00Z", "1970-01-12t12:00:00z", " 1970-01-12 14:00:00+02:00\n"] {
+            assert_eq!(parse(noon), Ok(11 * DAY + DAY / 2), "{noon}");
+        }
+        assert_eq!(parse("1970-01-01"), Ok(DAY - 1), "a past time is valid");
+        assert_eq!(parse("1970-01-18T00:00:00Z"), Ok(17 * DAY));
+        assert!(parse("1970-01-18T00:00:01Z").unwrap_err().contains("more than 7 days"));
+        for wrong in ["", "1d", "12.01.1970", "1970-01-12T12:00:00", "1970-02-30"] {
+            assert!(parse(wrong).unwrap_err().contains("such as 1970-01-11"), "{wrong}");
+        }
+    }
 
     fn ttl(value: &str) -> Result<Duration, String> {
         let day = Duration::from_secs(24 * 60 * 60);

@@ -61,6 +61,11 @@ pub(crate) struct Serve {
     /// its disk or its database would bootstrap the cluster again.
     #[arg(long)]
     first_start: bool,
+    /// Act like --first-start until TIME, and have no effect afterwards, so that the flag can stay
+    /// in a deployment. TIME is at most 7 days ahead: 2030-01-31T18:00:00Z, or a date for the end of
+    /// that day in UTC.
+    #[arg(long, value_name = "TIME", conflicts_with = "first_start", value_parser = crate::parse::first_start_until())]
+    first_start_until: Option<i64>,
     /// The cluster that the data folder or the store belongs to: 32 hexadecimal digits.
     #[arg(long, value_name = "ID")]
     cluster: Option<String>,
@@ -131,6 +136,7 @@ fn flags(args: &Serve) -> Flags {
         peer_voters: args.peer_voters.clone(),
         peer_join: args.peer_join,
         first_start: args.first_start,
+        first_start_until: args.first_start_until,
         cluster: args.cluster.clone(),
         member: args.member.clone(),
         insecure_plain_listener: args.insecure_plain_listener,

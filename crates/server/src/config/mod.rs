@@ -46,6 +46,7 @@ pub use voters::parse_voters;
 
 use crate::connection_limit::connections_default;
 pub use crate::log::{LogFormat, LogLevel};
+use crate::os::clock::wall_seconds;
 use crate::tls::TlsFiles;
 
 /// The default address for clients.
@@ -114,6 +115,8 @@ pub struct Config {
     pub peer_join: bool,
     /// This is the member's first start, so it may bootstrap the configured cluster.
     pub first_start: bool,
+    /// Every start before this Unix time, in seconds, may bootstrap the configured cluster.
+    pub first_start_until: Option<i64>,
     /// Where `tenure init --store` may have left its permit for the first start.
     pub(crate) permit: Option<PathBuf>,
     /// The data folder may be on a file system that is volatile or has weak sync guarantees.
@@ -183,6 +186,8 @@ pub struct Flags {
     pub peer_join: bool,
     /// `--first-start`.
     pub first_start: bool,
+    /// `--first-start-until TIME`, as Unix time in seconds.
+    pub first_start_until: Option<i64>,
     /// `--cluster ID`.
     pub cluster: Option<String>,
     /// `--member N`.
@@ -240,6 +245,11 @@ impl Config {
             ..Flags::default()
         };
         Ok(Config { extend_after_max: Some(TEST_EXTEND_AFTER), ..Config::load_with(&flags, &|_| None)? })
+    }
+
+    /// Whether a flag lets this start bootstrap the configured cluster.
+    pub(crate) fn may_bootstrap(&self) -> bool {
+        self.first_start || self.dev || self.first_start_until.is_some_and(|until| wall_seconds() < until)
     }
 
     fn load_with(flags: &Flags, env: &dyn Fn(&str) -> Option<OsString>) -> Result<Config, ConfigError> {
@@ -327,6 +337,7 @@ impl Config {
             peer_voters,
             peer_join,
             first_start: flags.first_start,
+            first_start_until: flags.first_start_until,
             cluster: raws.get("cluster", value::cluster),
             member: raws.get("member", value::member),
             log_level: raws.get("log.level", value::level).unwrap_or(LogLevel::Info),

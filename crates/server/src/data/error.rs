@@ -85,7 +85,8 @@ pub enum DataError {
         "{path} has no data, but the configuration names cluster {cluster:032x}; nothing was changed. If \
          this member has run before, its disk is missing: mount it, or put the folder back. If the data \
          is lost, replace the member with `tenure members invite`. Only if this cluster has never run, \
-         start each of its initial members once with --first-start"
+         start each of its initial members once with --first-start, or with a future time in \
+         --first-start-until"
     )]
     NeedsFirstStart {
         /// The folder.

@@ -13,6 +13,8 @@
 //!       names one ────────────────────────▶ refuse to start
 //! ```
 //!
+//! `--first-start-until TIME` counts as `--first-start` before that time.
+//!
 //! A member writes its identity before it contacts the others. So a first start that was
 //! interrupted, even while it waited for the other voters, resumes without the flag. If only one
 //! member has lost its folder, the members detect that together: see `crates/replica/src/membership/bootstrap.rs`.
@@ -24,7 +26,7 @@ use crate::config::Config;
 
 /// Refuses to bootstrap the configured cluster unless the operator has declared it new.
 pub(super) fn check(root: &Path, config: &Config) -> Result<(), DataError> {
-    let is_allowed = config.first_start || config.dev || config.peer_join;
+    let is_allowed = config.may_bootstrap() || config.peer_join;
     match config.cluster.filter(|_| !is_allowed) {
         Some(cluster) => {
             let is_alone = config.peer_voters.len() <= 1;

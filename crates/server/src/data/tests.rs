@@ -152,6 +152,19 @@ fn configured_cluster_bootstraps_only_with_first_start() {
 }
 
 #[test]
+fn first_start_until_bootstraps_only_before_its_time() {
+    let parent = tempfile::tempdir().unwrap();
+    let root = parent.path().join("data");
+    let until = |seconds| Config {
+        first_start_until: Some(crate::os::clock::wall_seconds() + seconds),
+        ..named(&root, 2)
+    };
+    assert!(matches!(DataFolder::open(&until(0)).unwrap_err(), DataError::NeedsFirstStart { .. }));
+    drop(DataFolder::open(&until(3_600)).unwrap());
+    assert_eq!(DataFolder::open(&until(0)).unwrap().identity().cluster, 7, "a member with data ignores it");
+}
+
+#[test]
 fn identity_from_init_allows_the_first_start() {
     let parent = tempfile::tempdir().unwrap();
     for others in [0, 2] {

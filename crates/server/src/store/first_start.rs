@@ -11,6 +11,8 @@
 //!   it names one ──────────────────────────────▶ refuse to start
 //! ```
 //!
+//! `--first-start-until TIME` counts as `--first-start` before that time.
+//!
 //! The *permit* is a file that `tenure init --store` writes next to `tenure.toml`. A server deletes
 //! it once the cluster exists. Unused copies of the folder keep theirs, so a permit also names one
 //! database and schema, and expires.
@@ -50,7 +52,7 @@ pub(crate) fn permit(cluster: u128, url: &Url) -> String {
 
 /// Checks that the server may create its cluster at `url`. The error says why not.
 pub(super) fn check(config: &Config, url: &Url) -> Result<(), String> {
-    let Some(cluster) = config.cluster.filter(|_| !config.first_start && !config.dev) else { return Ok(()) };
+    let Some(cluster) = config.cluster.filter(|_| !config.may_bootstrap()) else { return Ok(()) };
     // `tenure init --system` links to a folder that the service can write.
     let Some(path) = config.permit.as_ref().and_then(|path| path.canonicalize().ok()) else {
         return Err(format!("there is no file {PERMIT_FILE} from `tenure init`"));

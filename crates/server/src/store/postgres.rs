@@ -82,7 +82,7 @@ async fn open_schema(config: &Config, url: &Url) -> Result<Postgres, database::E
             let remedy = format!(
                 "nothing was created, because an empty cluster would grant leases that may still be held. Check \
                  store.url, or restore the database. If the cluster has never run, start one server once with \
-                 --first-start ({reason})"
+                 --first-start, or with a future time in --first-start-until ({reason})"
             );
             Postgres::open_existing(url, config.cluster, &remedy).await?
         }
