@@ -88,13 +88,16 @@ fn logs(config: &Config, raws: &RawSettings) -> Result<(), ConfigError> {
 fn etcd_port(config: &Config, raws: &RawSettings) -> Result<(), ConfigError> {
     let Some(etcd) = config.etcd_listen.filter(|etcd| etcd.port() != 0) else { return Ok(()) };
     let others = [("listen", Some(config.listen)), ("peer.listen", config.peer_listen)];
-    let Some((key, _)) = others.into_iter().find(|(_, address)| *address == Some(etcd)) else {
-        return Ok(());
+    let covers = |a: SocketAddr, b: SocketAddr| a.ip().is_unspecified() && a.is_ipv4() == b.is_ipv4();
+    let clashes = |other: &SocketAddr| {
+        other.port() == etcd.port() && (*other == etcd || covers(*other, etcd) || covers(etcd, *other))
     };
+    let clash = others.into_iter().find_map(|(key, address)| Some((key, address.filter(clashes)?)));
+    let Some((key, other)) = clash else { return Ok(()) };
     Err(ConfigError::Conflict {
         rule: format!("etcd.listen must differ from {key}"),
         values: format!(
-            "both are {etcd}: see etcd.listen{} and {key}{}",
+            "they are {etcd} and {other}: see etcd.listen{} and {key}{}",
             raws.from("etcd.listen"),
             raws.from(key)
         ),

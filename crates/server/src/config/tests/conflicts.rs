@@ -30,4 +30,7 @@ fn etcd_port_needs_its_own_address() {
     let error = load(7400, 7400).unwrap_err().to_string();
     assert!(error.contains("etcd.listen must differ from listen") && error.contains("[::1]:7400"), "{error}");
     assert!(load(7400, 2379).is_ok() && load(0, 0).is_ok());
+    let wildcard = "data = \"d\"\ninsecure_plain_listener = true\netcd.listen = \"0.0.0.0:7400\"\n";
+    let error = Folder::new().load(wildcard).unwrap_err().to_string();
+    assert!(error.contains("0.0.0.0:7400 and 127.0.0.1:7400"), "{error}");
 }
