@@ -1,9 +1,24 @@
 //! Converts replies and problems to HTTP responses.
 
 use api::wire::{Code, ErrorBody, Grants, Problem, Reply};
+use axum::Extension;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use axum::{Extension, Json};
+
+/// A JSON response. It ends with a newline, so that the shell's prompt starts on its own line.
+pub(super) struct Json<T>(pub(super) T);
+
+impl<T: serde::Serialize> IntoResponse for Json<T> {
+    fn into_response(self) -> Response {
+        match serde_json::to_vec(&self.0) {
+            Ok(mut body) => {
+                body.push(b'\n');
+                ([(header::CONTENT_TYPE, HeaderValue::from_static("application/json"))], body).into_response()
+            }
+            Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, format!("{error}\n")).into_response(),
+        }
+    }
+}
 
 /// The HTTP response for a reply.
 pub(super) fn reply(reply: Reply) -> Response {
@@ -79,7 +94,7 @@ pub(super) fn raw_problem(error: Problem) -> String {
 /// Like [`raw_problem`], with a more specific status than the problem's code has.
 pub(super) fn raw_problem_as(status: StatusCode, error: Problem) -> String {
     let retry = error.retry_after_ms.map(|millis| format!("retry-after: {}\r\n", millis.div_ceil(1_000)));
-    let body = serde_json::to_string(&ErrorBody { error }).unwrap_or_default();
+    let body = serde_json::to_string(&ErrorBody { error }).unwrap_or_default() + "\n";
     let headers = format!("{}content-length: {}", retry.unwrap_or_default(), body.len());
     format!(
         "HTTP/1.1 {status}\r\ncontent-type: application/json\r\n{headers}\r\nconnection: close\r\n\r\n{body}"

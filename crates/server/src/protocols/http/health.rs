@@ -1,7 +1,6 @@
 //! The liveness and readiness probes.
 
 use api::wire::{Code, Problem};
-use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
@@ -12,6 +11,7 @@ use utoipa::ToSchema;
 use crate::identity::{Operation, Scope, authorize};
 use crate::protocols::RouterState;
 use crate::protocols::authentication::authenticate_locally;
+use crate::protocols::reply::Json;
 
 /// The process is alive.
 #[derive(Serialize, ToSchema)]

@@ -4,7 +4,6 @@ use api::wire::{
     Call, CallerIdentity, Contention, ErrorBody, GetQueue, LeaseQueue, ListQueues, NamespacesInUse, Search,
     SearchPage,
 };
-use axum::Json;
 use axum::http::Uri;
 use axum::response::Response;
 use lease::Role;
@@ -12,6 +11,7 @@ use lease::Role;
 use super::respond::{answer_query, read_query};
 use crate::identity::Source;
 use crate::protocols::authentication::RequestContext;
+use crate::protocols::reply::Json;
 use crate::protocols::reply::{json_or_problem, problem};
 
 /// List the waiters of a lease in order, and show the age of its grant.
