@@ -95,7 +95,10 @@ impl DevCluster {
     /// is three.
     pub(crate) fn start_as(program: &Path, parent: &Path, flags: &[&str]) -> DevCluster {
         let folder = parent.join("cluster");
-        let mut child = tenure_as(program, &["dev-cluster", "--data", folder.to_str().unwrap()], flags)
+        // With this flag, the cluster leaves the default port alone.
+        let words = ["dev-cluster", "--until-stdin-ends", "--data", folder.to_str().unwrap()];
+        let mut child = tenure_as(program, &words, flags)
+            .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
             .spawn()

@@ -16,6 +16,7 @@ mod certificates;
 mod member;
 mod observers;
 mod plan;
+mod ports;
 mod process;
 
 use std::io;
@@ -27,7 +28,7 @@ use nix::sys::signal::{SigSet, Signal, kill};
 use nix::unistd::Pid;
 
 use crate::exit::{Exit, Failure};
-use crate::output::{JsonFlag, print, print_line, say};
+use crate::output::{Format, JsonFlag, print, print_line, say};
 use crate::shell::{current_exe, quoted_path, source_path};
 use plan::{Plan, PlanOptions};
 use process::MemberProcess;
@@ -53,7 +54,8 @@ pub(crate) struct DevCluster {
     /// The folder for the data of all members; created if missing.
     #[arg(long, value_name = "DIR", default_value = FOLDER)]
     data: PathBuf,
-    /// Give a new cluster consecutive ports, starting with PORT [default: any free ports]
+    /// Give a new cluster consecutive ports, starting with PORT [default: 7400 if the ports are
+    /// free; any free ports otherwise, and with --json]
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
     listen_from: Option<u16>,
     /// Create certificates for a new cluster as `tenure init` does, and use TLS for clients and
@@ -89,6 +91,9 @@ pub(crate) fn dev_cluster(args: &DevCluster) -> Result<Exit, Failure> {
         members: args.members,
         observers: args.observers,
         listen_from: args.listen_from,
+        // A program reads the addresses from the output. It may run many clusters, and stop and
+        // restart them, so they must not compete for one port.
+        prefers_default_port: !args.until_stdin_ends && args.json.format() != Format::Json,
         tls: args.tls,
         etcd: args.etcd,
         juju: args.juju,
@@ -159,22 +164,19 @@ impl Cluster<'_> {
         }
         let tenure = std::env::args().next().unwrap_or_else(|| "tenure".to_owned());
         let endpoints: Vec<String> = self.plan.members().map(|member| self.plan.endpoint(member)).collect();
-        say(match endpoints.len() {
-            1 => "In another terminal, claim a lease and list it:",
-            _ => "In another terminal, claim a lease through each member and list the leases:",
-        });
+        if let Some(url) = self.plan.dashboard() {
+            say(format!("The dashboard is at {url}"));
+        }
+        say("In another terminal, claim a lease:");
         if let Some(environment) = self.plan.environment_shown() {
             say(format!("  . {}", source_path(&environment)));
         }
-        for (number, endpoint) in endpoints.iter().enumerate() {
-            say(format!("  {tenure} claim try/{} --holder me --ttl 10m --endpoints {endpoint}", number + 1));
-        }
-        let all = endpoints.join(",");
-        say(format!("  {tenure} list --endpoints {all}"));
+        say(format!("  export TENURE_ENDPOINTS={}", endpoints.join(",")));
+        say(format!("  {tenure} claim db/primary --holder me --ttl 10m"));
         if let Some(first) = self.running.first().filter(|_| self.running.len() > 1) {
-            say("Kill a member, claim through the others, and restart it:");
+            say("Kill a member, see that the lease is still held, and restart the member:");
             say(format!("  kill -9 {}", first.pid()));
-            say(format!("  {tenure} claim try/more --holder me --ttl 10m --endpoints {all}"));
+            say(format!("  {tenure} list"));
             say(format!("  {tenure} {}", first.start_args(&self.plan)));
         }
         if self.args.etcd {

@@ -3,7 +3,6 @@
 
 use std::fs;
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
@@ -12,6 +11,7 @@ use tokio::net::TcpSocket;
 
 use super::certificates;
 use super::member::Member;
+use super::ports::{DefaultPorts, reserve};
 use crate::exit::{Failure, quoted};
 
 const FILE: &str = "cluster.json";
@@ -27,6 +27,8 @@ pub(super) struct PlanOptions {
     pub(super) members: Option<u64>,
     pub(super) observers: Option<u64>,
     pub(super) listen_from: Option<u16>,
+    /// Whether a new cluster without `listen_from` starts at the default port if that is free.
+    pub(super) prefers_default_port: bool,
     /// Whether a new cluster uses TLS.
     pub(super) tls: bool,
     /// Whether the members serve etcd's API. Only the ports are saved.
@@ -48,9 +50,9 @@ pub(super) struct Plan {
     extra_settings: String,
     /// Whether the members serve etcd's API. If so, each has a port for it.
     serves_etcd: bool,
-    /// Bound sockets that do not listen. SO_REUSEADDR lets a member listen on the same port, and
-    /// the kernel does not give the port away while the member is down.
+    /// The reservations of all ports.
     _ports: Vec<TcpSocket>,
+    _default_ports: Option<DefaultPorts>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -63,6 +65,11 @@ struct Manifest {
 }
 
 impl PlanOptions {
+    /// The number of voters and observers of a new cluster.
+    fn count(self) -> u64 {
+        self.members.unwrap_or(MEMBERS) + self.observers.unwrap_or(0)
+    }
+
     /// The TOML settings for `--juju`.
     fn juju(self) -> String {
         if self.juju {
@@ -83,11 +90,16 @@ impl Plan {
         fs::create_dir_all(folder).map_err(failed)?;
         let shown = folder.to_owned();
         let folder = folder.canonicalize().map_err(failed)?;
+        let mut _default_ports = None;
         let (mut manifest, mut ports) = match fs::read_to_string(folder.join(FILE)) {
             Ok(text) => Manifest::load(&folder, &text, options)?,
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 check_empty(&folder)?;
-                let (mut manifest, ports) = Manifest::new(options)?;
+                if options.prefers_default_port && options.listen_from.is_none() {
+                    _default_ports = DefaultPorts::take(2 * options.count() as u16);
+                }
+                let listen_from = options.listen_from.or(_default_ports.as_ref().map(|_| api::PORT_DEFAULT));
+                let (mut manifest, ports) = Manifest::new(PlanOptions { listen_from, ..options })?;
                 if manifest.tls {
                     manifest.cluster = certificates::make(&folder, &manifest.members)?;
                 }
@@ -99,7 +111,8 @@ impl Plan {
             ports.extend(manifest.reserve_etcd_ports(options.listen_from)?);
         }
         let (extra_settings, serves_etcd) = (options.juju(), options.etcd);
-        let plan = Plan { folder, shown, manifest, extra_settings, serves_etcd, _ports: ports };
+        let plan =
+            Plan { folder, shown, manifest, extra_settings, serves_etcd, _ports: ports, _default_ports };
         plan.write().map_err(failed)?;
         Ok(plan)
     }
@@ -166,11 +179,18 @@ impl Plan {
         self.manifest.tls.then(|| certificates::environment(&self.shown))
     }
 
-    /// Writes `cluster.json` and each member's configuration.
+    /// The address of the first member's dashboard.
+    pub(super) fn dashboard(&self) -> Option<String> {
+        let scheme = if self.manifest.tls { "https" } else { "http" };
+        self.members().next().map(|member| format!("{scheme}://{}", member.clients))
+    }
+
+    /// Writes `cluster.json`, `.gitignore` and each member's configuration.
     fn write(&self) -> io::Result<()> {
         let aside = self.folder.join(format!("{FILE}.tmp"));
         fs::write(&aside, serde_json::to_string_pretty(&self.manifest)? + "\n")?;
         fs::rename(&aside, self.folder.join(FILE))?;
+        fs::write(self.folder.join(server::GIT_IGNORE.0), server::GIT_IGNORE.1)?;
         self.members().try_for_each(|member| fs::write(self.settings(member), self.toml(member)?))
     }
 
@@ -210,8 +230,7 @@ impl Plan {
 
 impl Manifest {
     fn new(options: PlanOptions) -> Result<(Manifest, Vec<TcpSocket>), Failure> {
-        let voters = options.members.unwrap_or(MEMBERS);
-        let count = voters + options.observers.unwrap_or(0);
+        let (voters, count) = (options.members.unwrap_or(MEMBERS), options.count());
         let first = options.listen_from.unwrap_or(0);
         let (each, in_words) = if options.etcd { (3, "three") } else { (2, "two") };
         let last = u64::from(first) + each * count - 1;
@@ -297,23 +316,6 @@ impl Manifest {
         let sockets = ports.map(|port| reserve(port).map(|(_, socket)| socket)).collect::<Result<_, _>>()?;
         Ok((manifest, sockets))
     }
-}
-
-/// Reserves a local port, or any free port if `port` is 0.
-fn reserve(port: u16) -> Result<(SocketAddr, TcpSocket), Failure> {
-    let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
-    let take = || {
-        let socket = TcpSocket::new_v4()?;
-        socket.set_reuseaddr(true)?;
-        socket.bind(address)?;
-        Ok((socket.local_addr()?, socket))
-    };
-    take().map_err(|error: io::Error| {
-        Failure::unavailable(format!(
-            "cannot bind {address}: {error}; stop the process that uses it, or use another folder for \
-             a cluster with other ports"
-        ))
-    })
 }
 
 /// Rejects a folder with unrelated content, which was probably given by mistake.

@@ -5,7 +5,7 @@ use std::future::pending;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use super::run::Server;
-use super::startup_message::{self as welcome, Curl};
+use super::startup_message::{self as welcome, Greeting};
 use crate::config::Config;
 use crate::error::ServeError;
 use crate::log::{self, SetLevel};
@@ -35,10 +35,7 @@ pub fn serve(config: Config) -> Result<(), ServeError> {
     notifier.send("READY=1");
     let service = server.service();
     runtime.spawn(async move { watchdog.reset_watchdog(|| service.ping_driver()).await });
-    if config.dev {
-        let curl = Curl::of(&config, server.address());
-        runtime.spawn(welcome::introduce(curl, server.service()));
-    }
+    runtime.spawn(Greeting::of(&config, server.address()).when_ready(server.service()));
     runtime.block_on(until_stop(&mut stop, hangup, config, set_level, &server));
     notifier.send("STOPPING=1");
     runtime.spawn(async move {

@@ -1,4 +1,4 @@
-//! Startup output: a line for the parent program and, with `--dev`, hints for the user.
+//! Startup output: a line for the parent program, and a message once the member is ready.
 
 use std::io::Write;
 use std::net::SocketAddr;
@@ -9,8 +9,9 @@ use crate::config::Config;
 use crate::service::Service;
 use crate::setup::init::shell_quoted;
 
-/// How often `--dev` polls for readiness, and after how many polls it reports that it is not ready.
+/// How often readiness is polled, before and after the notice that the member is not ready.
 const POLL_EVERY: Duration = Duration::from_millis(50);
+const POLL_EVERY_LATER: Duration = Duration::from_millis(500);
 const POLLS_UNTIL_NOTICE: u32 = 40;
 
 /// Prints the listen address to stdout. Programs parse this line, so its text must never change.
@@ -40,47 +41,61 @@ pub(crate) fn announce_etcd(config: &Config, address: SocketAddr) {
     drop(std::io::stderr().write_all(format!("etcd API on {scheme}://{address}\n").as_bytes()));
 }
 
-/// How `curl` reaches the client port.
-pub(crate) struct Curl {
-    /// The command, with the CA that it needs.
-    command: String,
-    /// The base URL, with `http://` or `https://`.
+/// What a server says once it is ready.
+pub(crate) struct Greeting {
+    /// The base URL of the client port, with `http://` or `https://`.
     url: String,
+    /// With `--dev`: commands to try, for stderr. Other servers write only their log there.
+    examples: Option<String>,
 }
 
-impl Curl {
-    pub(crate) fn of(config: &Config, address: SocketAddr) -> Curl {
-        let Some(tls) = &config.tls else {
-            return Curl { command: "curl -s".to_owned(), url: format!("http://{address}") };
-        };
+impl Greeting {
+    pub(crate) fn of(config: &Config, address: SocketAddr) -> Greeting {
+        let url = format!("{}://{address}", if config.tls.is_some() { "https" } else { "http" });
+        let examples = config.dev.then(|| examples(config, address, &url));
+        Greeting { url, examples }
+    }
+
+    /// Greets once the member is ready. If it first has to wait for others or catch up, says so.
+    pub(crate) async fn when_ready(self, service: Arc<Service>) {
+        let Greeting { url, examples } = self;
+        for poll in 0_u32.. {
+            if service.is_stopping() {
+                return;
+            }
+            if service.status().serving {
+                break;
+            }
+            if poll == POLLS_UNTIL_NOTICE {
+                let notice =
+                    format!("not ready yet; {url}/readyz shows why. A message will appear here when it is");
+                if examples.is_some() { eprintln!("tenure is {notice}") } else { tracing::info!("{notice}") }
+            }
+            tokio::time::sleep(if poll < POLLS_UNTIL_NOTICE { POLL_EVERY } else { POLL_EVERY_LATER }).await;
+        }
+        match examples {
+            Some(examples) => eprintln!("tenure is ready. Its dashboard is at {url}\n{examples}"),
+            None => tracing::info!(%url, "ready for clients"),
+        }
+    }
+}
+
+/// A claim with the command and with curl.
+fn examples(config: &Config, address: SocketAddr, url: &str) -> String {
+    let is_default = config.tls.is_none() && address == SocketAddr::from(([127, 0, 0, 1], api::PORT_DEFAULT));
+    let mut tenure = if is_default { String::new() } else { format!(" --endpoints {url}") };
+    let mut curl = String::new();
+    if let Some(tls) = &config.tls {
         // In a folder from `tenure init`, the client CA also issued the port's certificate.
         let ca = tls.ca.as_ref().map_or("CA.crt".to_owned(), |ca| shell_quoted(&ca.display().to_string()));
-        Curl { command: format!("curl -s --cacert {ca}"), url: format!("https://{address}") }
+        tenure += &format!(" --ca {ca}");
+        curl = format!(" --cacert {ca}");
     }
-}
-
-/// Prints example commands once the member is ready. If it first has to wait for others or catch
-/// up, prints a notice.
-pub(crate) async fn introduce(Curl { command, url }: Curl, service: Arc<Service>) {
-    for poll in 0_u32.. {
-        let status = service.status();
-        if status.serving || service.is_stopping() {
-            break;
-        }
-        if poll == POLLS_UNTIL_NOTICE {
-            eprintln!(
-                "tenure is not ready yet; {url}/readyz shows why. A message will appear here when it is"
-            );
-        }
-        tokio::time::sleep(POLL_EVERY).await;
-    }
-    if !service.is_stopping() {
-        eprintln!("tenure is ready. Try:");
-        eprintln!(
-            "  {command} -d '{{\"name\":\"db/primary\",\"holder\":\"me\"}}' -H content-type:application/json {url}/v1/claim"
-        );
-        eprintln!("  {command} {url}/v1/leases");
-    }
+    let body = r#"{"name":"try/second","holder":"me"}"#;
+    format!(
+        "Try, in another terminal:\n  tenure claim try/first --holder me{tenure}\n  \
+         curl -s{curl} -d '{body}' -H content-type:application/json {url}/v1/claim"
+    )
 }
 
 #[cfg(test)]
@@ -92,13 +107,13 @@ mod tests {
     #[test]
     fn suggested_commands_fit_the_port() {
         let mut config = Config::load(&Flags { dev: true, ..Flags::default() }).unwrap();
-        let address = config.listen;
-        assert_eq!(Curl::of(&config, address).url, format!("http://{address}"));
+        let examples =
+            |config: &Config, port| Greeting::of(config, ([127, 0, 0, 1], port).into()).examples.unwrap();
+        assert!(examples(&config, 7400).contains("--holder me\n"));
+        assert!(examples(&config, 9).contains("--holder me --endpoints http://127.0.0.1:9\n"));
         config.tls = Some(TlsFiles { cert: "c".into(), key: "k".into(), ca: Some("a b/ca.crt".into()) });
-        let Curl { command, url } = Curl::of(&config, address);
-        assert_eq!(
-            (command, url),
-            ("curl -s --cacert 'a b/ca.crt'".to_owned(), format!("https://{address}"))
-        );
+        let text = examples(&config, 7400);
+        assert!(text.contains("--endpoints https://127.0.0.1:7400 --ca 'a b/ca.crt'\n"), "{text}");
+        assert!(text.contains("curl -s --cacert 'a b/ca.crt' -d"), "{text}");
     }
 }

@@ -14,6 +14,10 @@ use nix::fcntl::{Flock, FlockArg};
 use super::{InitError, PemPair};
 use crate::os::files;
 
+/// The name and text of a file that keeps git from adding any file of its folder.
+pub const GIT_IGNORE: (&str, &str) =
+    (".gitignore", "# This folder has private keys or data. Never commit it.\n*\n");
+
 /// A folder under construction. It is removed if dropped before it is complete.
 pub(crate) struct StagedFolder {
     target: PathBuf,
@@ -26,7 +30,7 @@ pub(crate) struct StagedFolder {
 }
 
 impl StagedFolder {
-    /// Creates the staging folder. `target` must be missing or empty.
+    /// Creates the staging folder, which git ignores. `target` must be missing or empty.
     pub(crate) fn begin(target: &Path) -> Result<StagedFolder, InitError> {
         check_free(target)?;
         let name = target.file_name().ok_or_else(|| InitError::NoFolder { path: target.to_owned() })?;
@@ -42,7 +46,9 @@ impl StagedFolder {
         };
         let _lock = take().map_err(|error| io_error(&staging, error))?;
         let folders = RefCell::new(BTreeSet::from([staging.clone()]));
-        Ok(StagedFolder { target: target.to_owned(), staging, folders, is_committed: false, _lock })
+        let folder = StagedFolder { target: target.to_owned(), staging, folders, is_committed: false, _lock };
+        folder.write(GIT_IGNORE.0, GIT_IGNORE.1)?;
+        Ok(folder)
     }
 
     /// The path of the staging folder.

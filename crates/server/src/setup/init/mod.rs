@@ -43,6 +43,7 @@ use std::{fs, io};
 
 use database::Url;
 pub use error::InitError;
+pub use folder::GIT_IGNORE;
 pub(crate) use folder::StagedFolder;
 pub use host::{Host, InvalidHost};
 pub use renew::Renew;

@@ -1,0 +1,47 @@
+//! Reserves the local ports of a development cluster.
+//!
+//! A reservation is a bound socket that does not listen. SO_REUSEADDR lets a member listen on the
+//! same port, and the kernel does not give the port away while the member is down.
+
+use std::io;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::os::linux::net::SocketAddrExt as _;
+use std::os::unix::net::{self, UnixDatagram};
+
+use tokio::net::TcpSocket;
+
+use crate::exit::Failure;
+
+/// The right to use the ports from the clients' default port on. Two reservations of one port do
+/// not exclude each other, so clusters that start together need this lock.
+#[derive(Debug)]
+pub(super) struct DefaultPorts {
+    /// An abstract socket. Like a port, its name is unique in the network namespace.
+    _lock: UnixDatagram,
+}
+
+impl DefaultPorts {
+    /// Takes the lock if `count` consecutive ports are free.
+    pub(super) fn take(count: u16) -> Option<DefaultPorts> {
+        let name = net::SocketAddr::from_abstract_name("tenure dev-cluster").ok()?;
+        let _lock = UnixDatagram::bind_addr(&name).ok()?;
+        (0..count).all(|at| reserve(api::PORT_DEFAULT + at).is_ok()).then_some(DefaultPorts { _lock })
+    }
+}
+
+/// Reserves a local port, or any free port if `port` is 0.
+pub(super) fn reserve(port: u16) -> Result<(SocketAddr, TcpSocket), Failure> {
+    let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
+    let take = || {
+        let socket = TcpSocket::new_v4()?;
+        socket.set_reuseaddr(true)?;
+        socket.bind(address)?;
+        Ok((socket.local_addr()?, socket))
+    };
+    take().map_err(|error: io::Error| {
+        Failure::unavailable(format!(
+            "cannot bind {address}: {error}; stop the process that uses it, or use another folder for \
+             a cluster with other ports"
+        ))
+    })
+}
