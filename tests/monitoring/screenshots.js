@@ -76,6 +76,8 @@ await save(page, "jobs");
 await page.goto(`${member.url}/#/leases?namespace=default`);
 await card(page, "Current leases").waitFor();
 await save(page, "leases");
+const top = { x: 0, y: 0, width: 1280, height: 766 };
+await page.screenshot({ path: "docs/images/dashboard-readme.png", fullPage: true, clip: top });
 
 await page.setViewportSize(PHONE);
 await page.screenshot({ path: "docs/images/dashboard-phone.png" });
