@@ -27,11 +27,19 @@ spec:
         # By default, each mount would make the data folder and its files group-writable.
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: {app.kubernetes.io/name: tenure}
+      # Nodes without this label need the component ../no-zones.
       topologySpreadConstraints:
-        - topologyKey: kubernetes.io/hostname
+        - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
           whenUnsatisfiable: DoNotSchedule
-          nodeTaintsPolicy: Honor
+          # A zone still counts while its nodes are cordoned, so its member waits for them.
+          nodeTaintsPolicy: Ignore
           labelSelector:
             matchLabels: {app.kubernetes.io/name: tenure}
       containers:
@@ -42,15 +50,15 @@ spec:
             - name: POD
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
-            - {name: TENURE_CONFIG, value: /etc/tenure/$(POD).toml}
+            - {name: TENURE_CONFIG, value: /etc/tenure-pod/tenure.toml}
             - {name: TENURE_DATA, value: /var/lib/tenure/data}
             - {name: TENURE_AUDIT_FILE, value: /var/lib/tenure/audit.jsonl}
             - {name: TENURE_LOG_FORMAT, value: json}
             - {name: TENURE_TLS_CERT, value: /etc/tenure/$(POD).server.crt}
-            - {name: TENURE_TLS_KEY, value: /etc/tenure/$(POD).server.key}
+            - {name: TENURE_TLS_KEY, value: /etc/tenure-pod/server.key}
             - {name: TENURE_TLS_CLIENT_CA, value: /etc/tenure/client-ca.crt}
             - {name: TENURE_PEER_TLS_CERT, value: /etc/tenure/$(POD).peer.crt}
-            - {name: TENURE_PEER_TLS_KEY, value: /etc/tenure/$(POD).peer.key}
+            - {name: TENURE_PEER_TLS_KEY, value: /etc/tenure-pod/peer.key}
             - {name: TENURE_PEER_TLS_CA, value: /etc/tenure/peer-ca.crt}
           ports:
             - {name: client, containerPort: 7400}
@@ -77,10 +85,43 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /var/lib/tenure}
-            - {name: members, mountPath: /etc/tenure, readOnly: true}
+            - {name: public, mountPath: /etc/tenure, readOnly: true}
+            # All pods have the same volumes, so each mounts only its own files from `members`.
+            # Kubernetes does not update such files, so a new key needs a restart.
+            - {name: members, mountPath: /etc/tenure-pod/tenure.toml, subPathExpr: $(POD).toml, readOnly: true}
+            - {name: members, mountPath: /etc/tenure-pod/server.key, subPathExpr: $(POD).server.key, readOnly: true}
+            - {name: members, mountPath: /etc/tenure-pod/peer.key, subPathExpr: $(POD).peer.key, readOnly: true}
       volumes:
         - name: members
           secret: {secretName: tenure-members, defaultMode: 0440}
+        # The certificates, which Kubernetes updates in a running pod. Add lines for more than 9 pods.
+        - name: public
+          secret:
+            secretName: tenure-members
+            defaultMode: 0440
+            # Skips the files of pods that do not exist.
+            optional: true
+            items:
+              - {key: client-ca.crt, path: client-ca.crt}
+              - {key: peer-ca.crt, path: peer-ca.crt}
+              - {key: tenure-1.server.crt, path: tenure-1.server.crt}
+              - {key: tenure-1.peer.crt, path: tenure-1.peer.crt}
+              - {key: tenure-2.server.crt, path: tenure-2.server.crt}
+              - {key: tenure-2.peer.crt, path: tenure-2.peer.crt}
+              - {key: tenure-3.server.crt, path: tenure-3.server.crt}
+              - {key: tenure-3.peer.crt, path: tenure-3.peer.crt}
+              - {key: tenure-4.server.crt, path: tenure-4.server.crt}
+              - {key: tenure-4.peer.crt, path: tenure-4.peer.crt}
+              - {key: tenure-5.server.crt, path: tenure-5.server.crt}
+              - {key: tenure-5.peer.crt, path: tenure-5.peer.crt}
+              - {key: tenure-6.server.crt, path: tenure-6.server.crt}
+              - {key: tenure-6.peer.crt, path: tenure-6.peer.crt}
+              - {key: tenure-7.server.crt, path: tenure-7.server.crt}
+              - {key: tenure-7.peer.crt, path: tenure-7.peer.crt}
+              - {key: tenure-8.server.crt, path: tenure-8.server.crt}
+              - {key: tenure-8.peer.crt, path: tenure-8.peer.crt}
+              - {key: tenure-9.server.crt, path: tenure-9.server.crt}
+              - {key: tenure-9.peer.crt, path: tenure-9.peer.crt}
   volumeClaimTemplates:
     - metadata:
         name: data

@@ -1,5 +1,5 @@
 # Replace CLUSTER_ID with the setting `cluster` in the members' configuration. The DNS names assume
-# the namespace `tenure`.
+# the namespace `tenure`. The keys never change, because a running pod does not see a new peer key.
 apiVersion: cert-manager.io/v1
 kind: Issuer
 metadata:
@@ -23,7 +23,7 @@ spec:
   issuerRef: {name: tenure-client-ca}
   dnsNames: [tenure.tenure.svc, "*.tenure-peers.tenure.svc", localhost]
   usages: [digital signature, server auth]
-  privateKey: {algorithm: ECDSA}
+  privateKey: {algorithm: ECDSA, rotationPolicy: Never}
   # 45 days. A member warns from 30 days before the expiry.
   renewBefore: 1080h
 ---
@@ -36,7 +36,7 @@ spec:
   issuerRef: {name: tenure-peer-ca}
   uris: ["tenure://CLUSTER_ID/member/1"]
   usages: [digital signature, server auth, client auth]
-  privateKey: {algorithm: ECDSA}
+  privateKey: {algorithm: ECDSA, rotationPolicy: Never}
   renewBefore: 1080h
 ---
 apiVersion: cert-manager.io/v1
@@ -48,7 +48,7 @@ spec:
   issuerRef: {name: tenure-peer-ca}
   uris: ["tenure://CLUSTER_ID/member/2"]
   usages: [digital signature, server auth, client auth]
-  privateKey: {algorithm: ECDSA}
+  privateKey: {algorithm: ECDSA, rotationPolicy: Never}
   renewBefore: 1080h
 ---
 apiVersion: cert-manager.io/v1
@@ -60,5 +60,5 @@ spec:
   issuerRef: {name: tenure-peer-ca}
   uris: ["tenure://CLUSTER_ID/member/3"]
   usages: [digital signature, server auth, client auth]
-  privateKey: {algorithm: ECDSA}
+  privateKey: {algorithm: ECDSA, rotationPolicy: Never}
   renewBefore: 1080h
