@@ -1,0 +1,64 @@
+{{- /* The rules that values.schema.json cannot state, or cannot explain. This file renders nothing. */}}
+{{- $name := include "tenure.name" . }}
+{{- with .Values }}
+
+{{- if not (regexMatch "^[0-9a-f]{32}$" .clusterId) }}
+  {{- fail (printf "clusterId is %q, but must be 32 hexadecimal digits in lower case: with cert-manager, use the output of `openssl rand -hex 16`; otherwise use `cluster` in the tenure.toml of `tenure init`" .clusterId) }}
+{{- end }}
+{{- if not (regexMatch `^\d{4}-\d\d-\d\d(T\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d))?$` .firstStartUntil) }}
+  {{- fail (printf "firstStartUntil is %q, but must be a date or a time in RFC 3339: for a new cluster, use the output of `date -u -d '1 hour' +%%FT%%TZ`; for an existing cluster, use a past date" .firstStartUntil) }}
+{{- end }}
+{{- if not .image.repository }}
+  {{- fail "image.repository is empty: push Tenure's image to your registry, and name its repository" }}
+{{- end }}
+{{- /* A CronJob's name has at most 52 characters, and "-backup" takes 7. */}}
+{{- if not (regexMatch "^[a-z]([-a-z0-9]{0,43}[a-z0-9])?$" $name) }}
+  {{- fail (printf "the name %q must start with a letter, and have at most 45 letters, digits and hyphens: set fullnameOverride" $name) }}
+{{- end }}
+
+{{- if eq .store "raft" }}
+  {{- $voters := int .raft.initialVoters }}
+  {{- if lt (int .replicas) $voters }}
+    {{- fail (printf "replicas is %v, but a cluster starts only with all of its %d initial voters: raise replicas, or lower raft.initialVoters" .replicas $voters) }}
+  {{- end }}
+  {{- range $n := untilStep (add1 $voters | int) (add1 .replicas | int) 1 }}
+    {{- if not (hasKey $.Values.raft.memberIds (toString $n)) }}
+      {{- fail (printf "raft.memberIds has no id for pod %d, which is not one of the %d initial voters: add an id that the cluster has never used, or raise raft.initialVoters for a new cluster" $n $voters) }}
+    {{- end }}
+  {{- end }}
+  {{- $taken := untilStep 1 (add1 $voters | int) 1 }}
+  {{- range $n, $id := .raft.memberIds }}
+    {{- if has (int $id) $taken }}
+      {{- fail (printf "raft.memberIds gives pod %s the id %d, which is taken: use an id above %d that the cluster has never used" $n (int $id) $voters) }}
+    {{- end }}
+    {{- $taken = append $taken (int $id) }}
+  {{- end }}
+{{- else if not .postgresql.secretName }}
+  {{- fail "postgresql.secretName is empty: name a Secret that has the database's URL under the key `url`" }}
+{{- end }}
+
+{{- range $key, $_ := .settings }}
+  {{- if regexMatch `^(cluster|member|config|data|store[._]url|peer[._](voters|join)|(peer[._])?tls[._](cert|key|ca|client_ca))$` (lower $key) }}
+    {{- fail (printf "settings has %s, which the chart sets itself: remove it, and use clusterId, raft, postgresql or certManager" $key) }}
+  {{- end }}
+{{- end }}
+
+{{- with .certManager }}
+  {{- $client := merge (dict) .clientIssuer (dict "kind" "Issuer") }}
+  {{- $peer := merge (dict) .peerIssuer (dict "kind" "Issuer") }}
+  {{- if and $peer.name (eq (print $peer.kind "/" $peer.name) (print $client.kind "/" $client.name)) }}
+    {{- fail (printf "certManager.peerIssuer and clientIssuer are both %q, but the peer CA must sign only for members: name another issuer, or remove peerIssuer" $peer.name) }}
+  {{- end }}
+{{- end }}
+
+{{- range $key, $role := dict "backup" "backup" "podMonitor" "auditor" }}
+  {{- $job := get $.Values $key }}
+  {{- if and $job.enabled (not $job.tokenSecret) (not $.Values.certManager.enabled) }}
+    {{- fail (printf "%s.tokenSecret is empty: name a Secret with a token of the role %s under the key `token`, or set certManager.enabled" $key $role) }}
+  {{- end }}
+{{- end }}
+{{- if and .backup.enabled (not .backup.claimName) }}
+  {{- fail "backup.claimName is empty: create a PersistentVolumeClaim for the backups, and name it" }}
+{{- end }}
+
+{{- end }}

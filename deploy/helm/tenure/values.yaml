@@ -1,0 +1,105 @@
+# Required. The cluster's id, 32 hexadecimal digits. With cert-manager, use the output of
+# `openssl rand -hex 16`. With your own Secrets, use `cluster` in the tenure.toml of `tenure init`.
+clusterId: ""
+
+# Required. Until this time, the pods may create the cluster on empty volumes or in an empty schema.
+# Afterwards they refuse, because an empty cluster would grant leases that are still held. Use a time
+# in RFC 3339, or a date for the end of that day in UTC, at most 7 days ahead. It may stay set.
+firstStartUntil: ""
+
+image:
+  # Required. The repository to which you have pushed Tenure's image.
+  repository: ""
+  # Default: the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+  # Names of Secrets.
+  pullSecrets: []
+
+# The name of the workload and the Service, and the prefix of all other names. Default: the release's
+# name, followed by "-tenure" unless it contains that word.
+fullnameOverride: ""
+
+# raft: a StatefulSet with a volume for each member. postgresql: a Deployment without volumes.
+store: raft
+
+# The number of server pods.
+replicas: 3
+
+raft:
+  # The number of pods that create the cluster: 1, 3, 5 or 7. Pod N starts as member N.
+  initialVoters: 3
+  # The member id of each pod that joins later, by the pod's number. With {"3": 6, "4": 4}, pod 3 has
+  # returned as member 6 after it lost its volume, and pod 4 was added as member 4.
+  memberIds: {}
+  storage:
+    size: 4Gi
+    # Default: the default StorageClass. It must provide block storage.
+    className: ""
+
+postgresql:
+  # Required with store: postgresql. A Secret with the database's URL under the key `url`. Its other
+  # keys, such as the database's CA, are files in /etc/tenure/postgresql.
+  secretName: ""
+
+certManager:
+  # If false, you create the Secrets with the certificates.
+  enabled: false
+  # Your issuers for the client port and the peer port, such as {name: a, kind: ClusterIssuer}. They
+  # must have different CAs, and must set ca.crt. Default: the chart creates a CA for each port.
+  clientIssuer: {}
+  peerIssuer: {}
+  # Further names under which clients reach the servers.
+  dnsNames: []
+
+# Further server settings, such as {log.level: debug}. A change restarts the pods one at a time.
+settings: {}
+
+# Two servers never share a node.
+placement:
+  # The node label over whose values the servers are spread evenly. If your nodes have no such label,
+  # set this to "", or the pods stay Pending.
+  zoneLabel: topology.kubernetes.io/zone
+  # The number of zones that count even while they have no node, as with an autoscaler.
+  minZones: 1
+  nodeSelector: {}
+  tolerations: []
+  priorityClassName: ""
+
+# There is no CPU limit, because throttling delays heartbeats and extends.
+resources:
+  requests: {cpu: 250m, memory: 256Mi}
+  limits: {memory: 2Gi}
+
+podAnnotations: {}
+
+networkPolicy:
+  enabled: false
+  # The peers that may reach the client port, including Prometheus. The chart's own pods always may.
+  # Default: all pods of this namespace.
+  clients:
+    - podSelector: {}
+
+podMonitor:
+  enabled: false
+  # The labels by which your Prometheus selects PodMonitors.
+  labels: {}
+  interval: 15s
+  # A Secret with a token of the role `auditor` under the key `token`. Default: a client certificate
+  # from cert-manager.
+  tokenSecret: ""
+
+backup:
+  enabled: false
+  schedule: "17 3 * * *"
+  # Required. Your PersistentVolumeClaim for the backups. Nothing deletes old backups.
+  claimName: ""
+  # A Secret with a token of the role `backup` under the key `token`. Default: a client certificate
+  # from cert-manager.
+  tokenSecret: ""
+
+# Two pods that compete for the lease example/leader, as a template for your own.
+example:
+  enabled: false
+  # A Secret with the token of the app `example` under the key `token`.
+  tokenSecret: tenure-example-token

@@ -1,0 +1,112 @@
+"""The chart with Raft: real Helm and controllers, and each pod as a process."""
+
+import os
+import shutil
+import signal
+import ssl
+
+import yaml
+from case import from_now
+from running import RunningCase, documented
+from support import output
+
+PODS = ("tenure-1", "tenure-2", "tenure-3")
+
+
+class Raft(RunningCase):
+    def lose_volumes(self, *pods: str) -> None:
+        """Restarts the pods with empty volumes."""
+        self.sh(f"kubectl -n tenure delete pods --wait=false {' '.join(pods)}")
+        for pod in pods:
+            self.kubelet.delete(pod)
+            shutil.rmtree(self.folder / f"data-{pod}")
+
+    def join(self, pod: str, member: int, host: str) -> None:
+        self.until(
+            f"{pod} runs", lambda: pod in self.kubelet.pods and self.kubelet.probe(pod, "startup")
+        )
+        self.until(f"{pod} has its name", lambda: self.resolves(host, pod))
+        token = self.operator(f"tenure members invite {member} --patience 60s")
+        words = ("--address", f"{host}:7401", "--token", token, "--patience=60s")
+        output(self.kubelet.pods[pod].exec("tenure", "join", *words))
+
+    def resolves(self, host: str, pod: str) -> bool:
+        return f"{self.kubelet.addresses[pod]} {host}\n" in self.kubelet.hosts.read_text()
+
+    def change_members(self, change: str) -> None:
+        script = f". ./login; tenure members {change}"
+        self.until(script, lambda: self.sh.attempt(script).returncode == 0)
+
+    def assert_pods_see_only_their_keys(self) -> None:
+        for pod in self.pods():
+            own = {self.read("secret", f"{pod}-{port}")["tls.key"] for port in ("server", "peer")}
+            self.assertEqual(self.kubelet.visible_keys(pod), own)
+
+    def test_cluster_upgrades_and_refuses_emptied_volumes(self) -> None:
+        self.install(*documented("Install with your own Secrets"))
+        self.assert_pods_see_only_their_keys()
+        keys = self.kubelet.visible_keys("tenure-1")
+        self.sh(documented("Install with your own Secrets")[1])
+        # The pods must not depend on the deadline once they have data.
+        self.roll("statefulset", firstStartUntil=from_now(-1))
+        self.assertTrue(keys.isdisjoint(self.kubelet.visible_keys("tenure-1")))
+        self.lose_volumes(*PODS)
+        self.assert_refuses(*PODS, message="--first-start")
+
+    def test_one_lost_volume_is_refused_before_the_deadline_and_replaced(self) -> None:
+        self.install(*documented("Install with cert-manager"))
+        self.lose_volumes("tenure-1")
+        self.assert_refuses("tenure-1", message="already in a running cluster")
+        others = {pod: self.kubelet.pods[pod] for pod in PODS[1:]}
+
+        self.helm(raft={"memberIds": {"1": 6}})
+        self.step()
+        self.sh("kubectl -n tenure delete pvc/data-tenure-1 --wait=false")
+        self.lose_volumes("tenure-1")
+        self.join("tenure-1", 6, "tenure-1.tenure-peers")
+        self.await_servers()
+        self.change_members("replace 1 6")
+        self.change_members("set-address 6 tenure-1.tenure-peers.tenure.svc:7401")
+        self.assertEqual({pod: self.kubelet.pods[pod] for pod in others}, others)
+        self.change_members("transfer-leadership 6")
+        self.assert_held()
+
+    def test_cluster_grows_to_five_voters(self) -> None:
+        self.install(*documented("Install with cert-manager"))
+        self.helm(**yaml.safe_load(documented("Scale a Raft cluster", "yaml")[0]))
+        for number in (4, 5):
+            self.join(f"tenure-{number}", number, f"tenure-{number}.tenure-peers.tenure.svc")
+        self.alongside("kubectl -n tenure rollout status statefulset/tenure")
+        self.await_servers(5)
+        self.change_members("promote 4 5")
+        self.change_members("transfer-leadership 5")
+        self.assert_held()
+        self.assert_pods_see_only_their_keys()
+
+    def test_options_and_renewal_with_cert_manager(self) -> None:
+        self.install(*documented("Install with cert-manager"))
+        self.create_backup_claim()
+        enabled = {"enabled": True}
+        backup = enabled | {"claimName": "backups"}
+        self.helm(backup=backup, podMonitor=enabled, networkPolicy=enabled, example=enabled)
+        self.assert_backups_work()
+        self.assert_scrapes_work()
+        self.assert_example_fails_over()
+
+        (policy,) = (it["spec"] for it in self.api.items("networkpolicies", "networking.k8s.io"))
+        sources = {rule["ports"][0]["port"]: rule["from"] for rule in policy["ingress"]}
+        self.assertEqual(self.select(policy["podSelector"]), set(PODS))
+        self.assertEqual([self.select(it["podSelector"]) for it in sources["peer"]], [set(PODS)])
+        own_clients = {*self.pods("backup"), *self.pods("example")}
+        self.assertLess(own_clients, self.select(sources["client"][0]["podSelector"]))
+
+        def served() -> str:
+            return ssl.get_server_certificate((self.kubelet.addresses["tenure-2"], 7400))
+
+        before = served()
+        del self.cert_manager.issued["tenure-2-server"]
+        self.step()
+        self.kubelet.update_volumes("tenure-2")
+        # Without the signal, the member would reload the files within a minute.
+        os.kill(self.kubelet.pods["tenure-2"].pid, signal.SIGHUP)
+        self.until("the renewed certificate is in use", lambda: served() != before)

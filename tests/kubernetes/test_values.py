@@ -1,0 +1,99 @@
+"""What `helm template` makes of the values. These tests need no control plane."""
+
+import json
+
+import yaml
+from case import CHART, required_values
+from kubelet import Manifest, find
+from support import Case, Result, output
+
+ENABLED = {"enabled": True}
+EVERYTHING = {
+    "certManager": ENABLED,
+    "networkPolicy": ENABLED,
+    "podMonitor": ENABLED,
+    "example": ENABLED,
+    "backup": ENABLED | {"claimName": "backups"},
+}
+MISTAKES: list[tuple[Manifest, str]] = [
+    ({"clusterId": "abc"}, 'clusterId is "abc"'),
+    ({"firstStartUntil": ""}, 'firstStartUntil is ""'),
+    ({"firstStartUntil": "tomorrow"}, 'firstStartUntil is "tomorrow"'),
+    ({"image": {}}, "image.repository is empty"),
+    ({"fullnameOverride": "x" * 46}, "at most 45"),
+    ({"replica": 3}, "'replica' not allowed"),
+    ({"store": "etcd"}, "/store"),
+    ({"store": "postgresql"}, "postgresql.secretName is empty"),
+    ({"replicas": 1}, "lower raft.initialVoters"),
+    ({"replicas": 4}, "no id for pod 4"),
+    ({"raft": {"initialVoters": 2}}, "/raft/initialVoters"),
+    ({"raft": {"memberIds": {"3": 2}}}, "pod 3 the id 2, which is taken"),
+    ({"raft": {"memberIds": {"2": 6, "3": 6}}}, "pod 3 the id 6, which is taken"),
+    ({"settings": {"peer.tls.key": "/key"}}, "settings has peer.tls.key"),
+    ({"backup": ENABLED | {"tokenSecret": "a"}}, "backup.claimName is empty"),
+    ({"backup": ENABLED | {"claimName": "a"}}, "backup.tokenSecret is empty"),
+    ({"podMonitor": ENABLED}, "podMonitor.tokenSecret is empty"),
+    (
+        {"certManager": {"clientIssuer": {"name": "a"}, "peerIssuer": {"name": "a"}}},
+        'are both "a"',
+    ),
+]
+
+
+class Values(Case):
+    def setUp(self) -> None:
+        super().setUp()
+        self.required = required_values()
+
+    def helm(self, words: str, values: Manifest) -> Result:
+        (self.folder / "values.yaml").write_text(json.dumps(self.required | values))
+        return self.sh.attempt(f"HOME=$PWD helm {words} {CHART} -f values.yaml")
+
+    def render(self, values: Manifest, release: str = "tenure") -> list[Manifest]:
+        return list(yaml.safe_load_all(output(self.helm(f"template {release}", values))))
+
+    def test_mistakes_are_named(self) -> None:
+        for values, message in MISTAKES:
+            with self.subTest(values):
+                result = self.helm("template tenure", values)
+                output(result, code=1)
+                self.assertIn(message, result.stderr)
+
+    def test_rendering_is_repeatable_and_has_no_hooks(self) -> None:
+        output(self.helm("lint --strict", EVERYTHING))
+        first = output(self.helm("template tenure", EVERYTHING))
+        upgrade = output(self.helm("template tenure --is-upgrade --no-hooks", EVERYTHING))
+        self.assertEqual(first, upgrade)
+
+    def test_releases_in_one_namespace_share_no_name(self) -> None:
+        one, two = (
+            {(it["kind"], it["metadata"]["name"]) for it in self.render(EVERYTHING, release)}
+            for release in ("one", "two")
+        )
+        self.assertIn(("StatefulSet", "one-tenure"), one)
+        self.assertEqual(one & two, set())
+
+    def test_given_issuers_replace_the_charts_cas(self) -> None:
+        client, peer = {"name": "a", "kind": "ClusterIssuer"}, {"name": "b"}
+        manifests = self.render(
+            {"certManager": ENABLED | {"clientIssuer": client, "peerIssuer": peer}}
+        )
+        self.assertNotIn("Issuer", [it["kind"] for it in manifests])
+        for name, issuer in (("1-server", client), ("operator", client), ("1-peer", peer)):
+            request = find(manifests, "Certificate", f"tenure-{name}")["spec"]
+            self.assertEqual(request["issuerRef"], issuer)
+
+    def test_settings_and_placement_reach_the_pods(self) -> None:
+        settings = {"limits.connections": 1_000_000, "tls.resumption": False, "log.format": "text"}
+        fields = {
+            "nodeSelector": {"pool": "a"},
+            "tolerations": [{"operator": "Exists"}],
+            "priorityClassName": "high",
+        }
+        manifests = self.render({"settings": settings, "placement": fields | {"minZones": 3}})
+        pod = find(manifests, "StatefulSet")["spec"]["template"]["spec"]
+        self.assertEqual({field: pod[field] for field in fields}, fields)
+        self.assertEqual(pod["topologySpreadConstraints"][0]["minDomains"], 3)
+        env = {it["name"]: it.get("value") for it in pod["containers"][0]["env"]}
+        names = ("LIMITS_CONNECTIONS", "TLS_RESUMPTION", "LOG_FORMAT")
+        self.assertEqual([env[f"TENURE_{name}"] for name in names], ["1000000", "false", "text"])
