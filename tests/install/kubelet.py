@@ -5,6 +5,7 @@ the Secrets, the ConfigMaps and the DNS names. tests/kubernetes uses this with a
 """
 
 import itertools
+import os
 import re
 import ssl
 import urllib.request
@@ -129,20 +130,21 @@ class Kubelet:
     def update_volumes(self, pod: str) -> None:
         """Creates the pod's volumes, or gives them the current data of their Secrets."""
         security = self.specs[pod]["securityContext"]
-        group = str(security["fsGroup"])
+        group = security["fsGroup"]
         for volume in self.specs[pod]["volumes"]:
             folder = self.volume(pod, volume)
             is_new = not folder.exists()
             folder.mkdir(exist_ok=True)
             if source := volume.get("projected") or volume.get("secret"):
-                mode = f"{source['defaultMode']:o}"
                 for name, data in self.project(source).items():
                     # Each version is a new file, so a subPath mount keeps the old one.
-                    (folder / ".new").write_bytes(data)
-                    run("sh", "-ec", f"cd {folder}; chgrp {group} .new; chmod {mode} .new")
-                    (folder / ".new").rename(folder / name)
+                    new = folder / ".new"
+                    new.write_bytes(data)
+                    new.chmod(source["defaultMode"])
+                    os.chown(new, 0, group)
+                    new.rename(folder / name)
             elif is_new or security.get("fsGroupChangePolicy") != "OnRootMismatch":
-                run("chgrp", "-R", group, folder)
+                run("chgrp", "-R", str(group), folder)
                 run("chmod", "-R", "g+rwXs", folder)
 
     def project(self, volume: Manifest) -> Files:
