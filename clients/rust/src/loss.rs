@@ -91,7 +91,7 @@ impl From<End> for LossReason {
             End::LetGo => LossReason::Released,
             End::Lost(problem) => LossReason::Ended(problem),
             End::Replaced(by) => LossReason::Replaced { by },
-            End::Revoked(reason) => LossReason::Revoked { reason },
+            End::Revoked(reason) => LossReason::Revoked { reason: reason.filter(|it| !it.is_empty()) },
             End::Expired => LossReason::Expired,
         }
     }
@@ -120,5 +120,11 @@ mod tests {
         assert_eq!(ended("expired", None), "token 7 is lost: expired");
         assert_eq!(ended("revoked", Some("drill")), "token 7 is lost: revoked: drill");
         assert_eq!(Loss { token: 7, why: LossReason::Released }.to_string(), "token 7 is lost: released");
+    }
+
+    #[test]
+    fn revoke_without_a_reason_shows_none() {
+        let why = End::Revoked(Some(String::new())).into();
+        assert_eq!(Loss { token: 7, why }.to_string(), "token 7 is lost: revoked");
     }
 }
