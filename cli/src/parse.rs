@@ -74,13 +74,13 @@ fn first_start_time(value: &str, now: OffsetDateTime) -> Result<i64, BadValue> {
     let until = OffsetDateTime::parse(value, &Rfc3339).or_else(end_of_day).map_err(|_| {
         let today = now.date();
         bad(
-            "bad_request",
+            "usage",
             format!("write a date such as {today}, or a time with its zone such as {today}T18:00:00Z"),
         )
     })?;
     if until - now > time::Duration::days(FIRST_START_DAYS_MAX) {
         return Err(bad(
-            "bad_request",
+            "usage",
             format!(
                 "it is more than {FIRST_START_DAYS_MAX} days ahead of this machine's clock, which shows {}. \
                  Until then, a cluster that lost its data would start again empty; use an earlier time",

@@ -74,7 +74,8 @@ class GettingStarted(Case):
                     self.type(line)
                 self.stop_all()
         self.sh("test -s tenure/ca/client.key -a -s tenure/billing.token; git add --all")
-        self.assertNotRegex(self.sh("git ls-files"), r"(?m)^tenure(-cluster)?/|\.key$|\.token$")
+        added = self.sh("git ls-files").split()
+        self.assertEqual(added, ["bin/tenure", "claims.log", "tenure.backup", "terminal.log"])
 
     def test_readme_and_greeting(self) -> None:
         greeting = self.start_server("tenure serve --dev")

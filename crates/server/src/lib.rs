@@ -74,13 +74,13 @@ pub use error::{DatabaseError, ExitKind, ServeError};
 pub use identity::{InvalidBearer, Secret};
 pub use lifecycle::process::serve;
 pub use lifecycle::run::Server;
+pub use os::files::GIT_IGNORE;
 pub use protocols::listener::listen::LISTEN_BACKLOG;
 pub use protocols::openapi_json;
 pub use replica::{Backup, BackupError, RestoreSummary};
 pub use setup::init::{
-    FOLDER_DEFAULT, GIT_IGNORE, Host, Init, InitError, InvalidHost, MemberFolder, MemberKind, Renew,
-    SYSTEM_FOLDER, SystemInstaller, add_authorities, init_operator, retire_authorities, shell_quoted,
-    switch_authorities,
+    FOLDER_DEFAULT, Host, Init, InitError, InvalidHost, MemberFolder, MemberKind, Renew, SYSTEM_FOLDER,
+    SystemInstaller, add_authorities, init_operator, retire_authorities, shell_quoted, switch_authorities,
 };
 pub use setup::join::{InvalidToken, Join, JoinError, JoinOutcome, JoinToken, join, wall_seconds};
 pub use setup::restore::{

@@ -81,6 +81,11 @@ impl DataFolder {
         for inner in ["log", "snapshots"] {
             make_private(&root.join(inner))?;
         }
+        // A development server usually runs in a project's folder.
+        let (ignore, text) = (root.join(files::GIT_IGNORE.0), files::GIT_IGNORE.1);
+        if config.dev && !ignore.exists() {
+            files::create(&ignore, text).map_err(|error| DataError::io("writing", &ignore, error))?;
+        }
         files::sync_folder(&root).map_err(|error| DataError::io("syncing", &root, error))?;
         Ok(DataFolder { root, identity, _lock: lock })
     }

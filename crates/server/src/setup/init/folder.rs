@@ -12,11 +12,7 @@ use std::path::{Path, PathBuf};
 use nix::fcntl::{Flock, FlockArg};
 
 use super::{InitError, PemPair};
-use crate::os::files;
-
-/// The name and text of a file that keeps git from adding any file of its folder.
-pub const GIT_IGNORE: (&str, &str) =
-    (".gitignore", "# This folder has private keys or data. Never commit it.\n*\n");
+use crate::os::files::{self, GIT_IGNORE};
 
 /// A folder under construction. It is removed if dropped before it is complete.
 pub(crate) struct StagedFolder {

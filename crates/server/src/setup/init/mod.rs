@@ -43,7 +43,6 @@ use std::{fs, io};
 
 use database::Url;
 pub use error::InitError;
-pub use folder::GIT_IGNORE;
 pub(crate) use folder::StagedFolder;
 pub use host::{Host, InvalidHost};
 pub use renew::Renew;
@@ -227,10 +226,11 @@ impl Init {
     }
 
     fn listen_default(&self) -> SocketAddr {
-        let ip = if self.hosts.iter().all(Host::is_this_machine) {
-            IpAddr::from([127, 0, 0, 1])
-        } else {
-            IpAddr::from([0, 0, 0, 0])
+        let ip = match self.hosts.first() {
+            _ if !self.hosts.iter().all(Host::is_this_machine) => IpAddr::from([0, 0, 0, 0]),
+            // Clients are told to use the first host, such as 127.0.0.2.
+            Some(Host::Address(address)) => *address,
+            _ => IpAddr::from([127, 0, 0, 1]),
         };
         SocketAddr::new(ip, api::PORT_DEFAULT)
     }

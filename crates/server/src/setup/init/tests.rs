@@ -41,6 +41,16 @@ fn names(path: &Path) -> Vec<String> {
 }
 
 #[test]
+fn member_listens_on_the_loopback_address_that_clients_use() {
+    let parent = tempfile::tempdir().unwrap();
+    let hosts = vec!["127.0.0.2".parse().unwrap()];
+    let init = Init { hosts, ..init(parent.path().join("tenure")) };
+    assert_eq!(init.cluster("alice", none()).unwrap().endpoint, "https://127.0.0.2:7400");
+    let settings = fs::read_to_string(init.folder.join("tenure.toml")).unwrap();
+    assert!(settings.contains("listen = \"127.0.0.2:7400\""), "{settings}");
+}
+
+#[test]
 fn new_cluster_folder_is_private_and_complete() {
     let parent = tempfile::tempdir().unwrap();
     let folder = parent.path().join("deep/tenure");
@@ -137,7 +147,7 @@ fn additional_member_uses_the_same_cas() {
     let cluster = init(first.clone()).cluster("alice", three()).unwrap().cluster;
     let made = init(second.clone()).member(2, &first, MemberKind::New).unwrap();
     assert_eq!((made.cluster, made.member), (cluster, 2));
-    let files = "ca ca/client.crt ca/peer.crt data data/identity.toml node node/peer.crt node/peer.key node/server.crt \
+    let files = ".gitignore ca ca/client.crt ca/peer.crt data data/identity.toml node node/peer.crt node/peer.key node/server.crt \
                  node/server.key tenure.toml";
     assert_eq!(listed(&second).into_keys().collect::<Vec<_>>(), files.split(' ').collect::<Vec<_>>());
     assert_eq!(names(&second.join("node/peer.crt")), [format!("tenure://{cluster:032x}/member/2")]);
@@ -168,8 +178,7 @@ fn certificates_are_reissued_only_by_renew() {
     assert!(error.contains("itself the folder of member 1") && error.contains("--renew"), "{error}");
     let renew = Renew { folder: again.clone(), member: 1, hosts: Vec::new(), old: None };
     renew.make(&first).unwrap();
-    let files =
-        "ca ca/client.crt ca/peer.crt node node/peer.crt node/peer.key node/server.crt node/server.key";
+    let files = ".gitignore ca ca/client.crt ca/peer.crt node node/peer.crt node/peer.key node/server.crt node/server.key";
     assert_eq!(listed(&again).into_keys().collect::<Vec<_>>(), files.split(' ').collect::<Vec<_>>());
     for file in ["node/peer.crt", "node/server.crt"] {
         assert_eq!(names(&again.join(file)), names(&first.join(file)), "the hosts are kept");
@@ -205,7 +214,7 @@ fn additional_operator_gets_a_certificate_but_no_ca_key() {
     let (first, bob) = (parent.path().join("tenure"), parent.path().join("tenure-bob"));
     let cluster = init(first.clone()).cluster("alice", none()).unwrap().cluster;
     init_operator("bob", &bob, &first).unwrap();
-    let files = "ca ca/client.crt operator operator.env operator/bob.crt operator/bob.key";
+    let files = ".gitignore ca ca/client.crt operator operator.env operator/bob.crt operator/bob.key";
     assert_eq!(listed(&bob).into_keys().collect::<Vec<_>>(), files.split(' ').collect::<Vec<_>>());
     assert_eq!(names(&bob.join("operator/bob.crt")), [format!("tenure://{cluster:032x}/operator/bob")]);
     let env = fs::read_to_string(bob.join("operator.env")).unwrap();
