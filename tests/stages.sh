@@ -81,7 +81,7 @@ stage_lints() {
   (cd clients/python && "$python/bin/mypy")
   (cd tests/released && MYPYPATH=../../clients/python "$python/bin/mypy" --strict .)
   "$python/bin/mypy" --strict --cache-dir target/python/mypy docs/book.py
-  for suite in clients/{go,node} tests/{conformance,etcd,examples,install,monitoring,openapi,peers,schedule,services}; do
+  for suite in clients/{go,node} tests/{conformance,etcd,examples,install,kubernetes,monitoring,openapi,peers,schedule,services}; do
     "$suite/run" lint
   done
   shellcheck --external-sources test tests/{stages,tools}.sh docs/build examples/{shell,recipes}/*.sh tests/guard/* \
@@ -100,7 +100,7 @@ stage_book() {
   docs/build
 }
 
-# The Rust tests that `quick` leaves out. curl runs the README's examples, and etcd and Redis are peers in benchmarks.
+# The Rust tests that `quick` leaves out. etcd and Redis are peers in benchmarks.
 stage_rust() {
   need ca-certificates curl etcd-server iproute2 openssl pgbouncer postgresql procps prometheus redis-server strace valgrind
   rust_tests all "not ($quick_tests)"
@@ -283,9 +283,23 @@ stage_formats() {
 
 # The Debian package, the archive, the image, the Kubernetes manifests and the clients' packages.
 stage_install() {
-  need binutils curl dpkg-dev npm openssl procps python3-venv strace umoci
+  need binutils curl dpkg-dev git npm openssl procps python3-venv strace umoci
   need_as_root debootstrap faketime iproute2 nftables
   tests/install/run
+}
+
+# Each file of a release in a clean Debian root or a real Docker, and the clients from a git URL. It uses the last commit.
+stage_release() {
+  need binutils dpkg-dev lintian npm procps python3-venv
+  need_as_root debootstrap iproute2
+  tests/install/run release
+}
+
+# The Helm chart and the manifests, with a real API server, controller manager and scheduler.
+stage_helm() {
+  need binutils curl etcd-server openssl postgresql procps python3-venv umoci
+  need_as_root iproute2
+  tests/kubernetes/run
 }
 
 # From `git clone` to a first lease, with `cargo install`.
