@@ -77,6 +77,16 @@ class GettingStarted(Case):
         added = self.sh("git ls-files").split()
         self.assertEqual(added, ["bin/tenure", "claims.log", "tenure.backup", "terminal.log"])
 
+    def test_emptied_folders_can_be_used_again(self) -> None:
+        for _ in range(2):
+            self.start_server("tenure dev-cluster --members 1 --data cluster")
+            self.stop_all()
+            self.start_server("tenure serve --dev")
+            self.sh("tenure backup saved")
+            self.stop_all()
+            self.sh("tenure init; rm -r cluster/* tenure/* tenure-data/*")
+            self.sh("tenure restore saved --data tenure-data; rm -r saved tenure-data/*")
+
     def test_readme_and_greeting(self) -> None:
         greeting = self.start_server("tenure serve --dev")
         self.assertIn("dashboard is at http://127.0.0.1:7400", greeting)

@@ -74,7 +74,7 @@ pub use error::{DatabaseError, ExitKind, ServeError};
 pub use identity::{InvalidBearer, Secret};
 pub use lifecycle::process::serve;
 pub use lifecycle::run::Server;
-pub use os::files::GIT_IGNORE;
+pub use os::git_ignore::{ignore_in_git, is_own_git_ignore};
 pub use protocols::listener::listen::LISTEN_BACKLOG;
 pub use protocols::openapi_json;
 pub use replica::{Backup, BackupError, RestoreSummary};

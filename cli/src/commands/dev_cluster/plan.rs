@@ -190,7 +190,7 @@ impl Plan {
         let aside = self.folder.join(format!("{FILE}.tmp"));
         fs::write(&aside, serde_json::to_string_pretty(&self.manifest)? + "\n")?;
         fs::rename(&aside, self.folder.join(FILE))?;
-        fs::write(self.folder.join(server::GIT_IGNORE.0), server::GIT_IGNORE.1)?;
+        server::ignore_in_git(&self.folder)?;
         self.members().try_for_each(|member| fs::write(self.settings(member), self.toml(member)?))
     }
 
@@ -321,7 +321,8 @@ impl Manifest {
 /// Rejects a folder with unrelated content, which was probably given by mistake.
 fn check_empty(folder: &Path) -> Result<(), Failure> {
     let unreadable = |error: io::Error| Failure::unavailable(format!("{}: {error}", folder.display()));
-    match fs::read_dir(folder).map_err(unreadable)?.next() {
+    let mut entries = fs::read_dir(folder).map_err(unreadable)?;
+    match entries.find(|entry| !entry.as_ref().is_ok_and(|it| server::is_own_git_ignore(&it.path()))) {
         None => Ok(()),
         Some(found) => Err(Failure::usage(format!(
             "{} has no {FILE} but contains {}; use a new or empty folder",

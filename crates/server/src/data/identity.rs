@@ -95,8 +95,7 @@ pub(crate) fn has_joined(root: &Path) -> bool {
 
 /// The entries allowed in a folder without an identity: leftovers of an interrupted start or
 /// command.
-const ALLOWED: [&str; 7] =
-    ["lock", "log", "snapshots", files::GIT_IGNORE.0, TEMP_FILE, mark::FILE, mark::TEMP_FILE];
+const ALLOWED: [&str; 6] = ["lock", "log", "snapshots", TEMP_FILE, mark::FILE, mark::TEMP_FILE];
 
 /// Rejects a folder that has unrelated files and no identity. Its path is probably a mistake.
 pub(super) fn check_no_unrelated_files(root: &Path) -> Result<(), DataError> {

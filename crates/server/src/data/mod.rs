@@ -44,6 +44,7 @@ pub(crate) use peer_listen::{peer_listen_of, remembered as remembered_peer_liste
 
 use crate::config::Config;
 use crate::os::files;
+use crate::os::git_ignore::{ignore_in_git, is_own_git_ignore};
 use lock::Lock;
 
 /// An open data folder, locked until this is dropped.
@@ -82,9 +83,8 @@ impl DataFolder {
             make_private(&root.join(inner))?;
         }
         // A development server usually runs in a project's folder.
-        let (ignore, text) = (root.join(files::GIT_IGNORE.0), files::GIT_IGNORE.1);
-        if config.dev && !ignore.exists() {
-            files::create(&ignore, text).map_err(|error| DataError::io("writing", &ignore, error))?;
+        if config.dev {
+            ignore_in_git(&root).map_err(|error| DataError::io("writing .gitignore in", &root, error))?;
         }
         files::sync_folder(&root).map_err(|error| DataError::io("syncing", &root, error))?;
         Ok(DataFolder { root, identity, _lock: lock })
@@ -157,7 +157,7 @@ fn make_private(folder: &Path) -> Result<(), DataError> {
     }
 }
 
-/// The sorted entries of a folder, without `lost+found`.
+/// The sorted entries of a folder, without `lost+found` and our own `.gitignore`.
 pub(crate) fn names_in(root: &Path) -> Result<Vec<String>, DataError> {
     let unreadable = |error| DataError::io("reading", root, error);
     if !root.is_dir() {
@@ -167,7 +167,7 @@ pub(crate) fn names_in(root: &Path) -> Result<Vec<String>, DataError> {
     for entry in fs::read_dir(root).map_err(unreadable)? {
         names.push(entry.map_err(unreadable)?.file_name().to_string_lossy().into_owned());
     }
-    names.retain(|name| name != "lost+found");
+    names.retain(|name| name != "lost+found" && !is_own_git_ignore(&root.join(name)));
     names.sort();
     Ok(names)
 }

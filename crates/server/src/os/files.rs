@@ -17,10 +17,6 @@ use replica::log::Disk;
 
 use super::failpoints::step;
 
-/// The name and text of a file that keeps git from adding any file of its folder.
-pub const GIT_IGNORE: (&str, &str) =
-    (".gitignore", "# This folder has private keys or data. Never commit it.\n*\n");
-
 /// Creates a folder with mode 0700.
 pub(crate) fn make_folder(path: &Path) -> io::Result<()> {
     step("create", &[path]);

@@ -3,6 +3,7 @@
 pub(crate) mod clock;
 pub(crate) mod failpoints;
 pub(crate) mod files;
+pub(crate) mod git_ignore;
 pub(crate) mod memory;
 pub(crate) mod rotating_file;
 pub(crate) mod systemd;

@@ -12,7 +12,8 @@ use std::path::{Path, PathBuf};
 use nix::fcntl::{Flock, FlockArg};
 
 use super::{InitError, PemPair};
-use crate::os::files::{self, GIT_IGNORE};
+use crate::os::files;
+use crate::os::git_ignore::{self, is_own_git_ignore};
 
 /// A folder under construction. It is removed if dropped before it is complete.
 pub(crate) struct StagedFolder {
@@ -43,7 +44,7 @@ impl StagedFolder {
         let _lock = take().map_err(|error| io_error(&staging, error))?;
         let folders = RefCell::new(BTreeSet::from([staging.clone()]));
         let folder = StagedFolder { target: target.to_owned(), staging, folders, is_committed: false, _lock };
-        folder.write(GIT_IGNORE.0, GIT_IGNORE.1)?;
+        folder.write(git_ignore::NAME, git_ignore::TEXT)?;
         Ok(folder)
     }
 
@@ -103,10 +104,15 @@ impl Drop for StagedFolder {
 
 fn check_free(target: &Path) -> Result<(), InitError> {
     match fs::read_dir(target) {
-        Ok(mut entries) => match entries.next() {
-            None => Ok(()),
-            Some(_) => Err(InitError::NotEmpty { folder: target.to_owned(), is_ours: is_ours(target) }),
-        },
+        Ok(mut entries) => {
+            match entries.find(|it| !it.as_ref().is_ok_and(|it| is_own_git_ignore(&it.path()))) {
+                // The rename replaces only an empty folder.
+                None => {
+                    files::remove(&target.join(git_ignore::NAME)).map_err(|error| io_error(target, error))
+                }
+                Some(_) => Err(InitError::NotEmpty { folder: target.to_owned(), is_ours: is_ours(target) }),
+            }
+        }
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         Err(error) if error.kind() == io::ErrorKind::NotADirectory => {
             Err(InitError::NoFolder { path: target.to_owned() })

@@ -226,10 +226,10 @@ impl Init {
     }
 
     fn listen_default(&self) -> SocketAddr {
-        let ip = match self.hosts.first() {
+        let ip = match self.hosts[..] {
             _ if !self.hosts.iter().all(Host::is_this_machine) => IpAddr::from([0, 0, 0, 0]),
-            // Clients are told to use the first host, such as 127.0.0.2.
-            Some(Host::Address(address)) => *address,
+            // The certificate is valid for no other address than this one, such as 127.0.0.2.
+            [Host::Address(address)] => address,
             _ => IpAddr::from([127, 0, 0, 1]),
         };
         SocketAddr::new(ip, api::PORT_DEFAULT)
