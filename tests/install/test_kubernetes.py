@@ -60,6 +60,9 @@ class Prepare(Case):
         self.sh("tenure ca add keys; tenure ca switch keys")
         self.assertIn("delete pod tenure-2", self.sh("./prepare renew keys 2 2>&1"))
         self.assertLess({"tenure-2.peer.key", "tenure-2.server.key"}, set(self.sh(changed).split()))
+        self.sh("mv keys/operator former-operator; tenure ca retire keys; ./prepare renew keys 2")
+        for port in ("client", "peer"):
+            self.assertEqual(self.sh(f"grep -c BEGIN keys/secret/{port}-ca.crt"), "1")
 
 
 class Pods(Case):
@@ -217,7 +220,7 @@ class Pods(Case):
     def test_certificates_as_requested_from_cert_manager(self) -> None:
         cluster = tomllib.loads(self.sh("cat keys/tenure.toml"))["cluster"]
         self.sh(f"sed -i s/CLUSTER_ID/{cluster}/ k8s/cert-manager/certificates.yaml")
-        self.sh("sed -i 's/^# components/components/' k8s/cluster/kustomization.yaml")
+        self.sh("sed -i 's/# - /- /' k8s/cluster/kustomization.yaml")
         self.sh("rm keys/secret/*.server.* keys/secret/*.peer.*")
         manifests = render(self.folder / "k8s/cluster")
         validate(manifests)

@@ -33,15 +33,6 @@ spec:
             - topologyKey: kubernetes.io/hostname
               labelSelector:
                 matchLabels: {app.kubernetes.io/name: tenure}
-      # Nodes without this label need the component ../no-zones.
-      topologySpreadConstraints:
-        - topologyKey: topology.kubernetes.io/zone
-          maxSkew: 1
-          whenUnsatisfiable: DoNotSchedule
-          # A zone still counts while its nodes are cordoned, so its member waits for them.
-          nodeTaintsPolicy: Ignore
-          labelSelector:
-            matchLabels: {app.kubernetes.io/name: tenure}
       containers:
         - name: tenure
           image: tenure

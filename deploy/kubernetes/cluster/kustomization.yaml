@@ -11,4 +11,7 @@ images:
 replicas:
   - name: tenure
     count: 3
-# components: [../cert-manager]
+components:
+  # Remove this if your nodes lack the label topology.kubernetes.io/zone.
+  - ../zones
+  # - ../cert-manager

@@ -2,18 +2,28 @@
 {{- $name := include "tenure.name" . }}
 {{- with .Values }}
 
+{{- range $key, $value := dict "clusterId" .clusterId "image.tag" .image.tag }}
+  {{- if not (kindIs "string" $value) }}
+    {{- fail (printf "%s is a number in YAML, which may have lost digits: put it in quotes, or use --set-string" $key) }}
+  {{- end }}
+{{- end }}
 {{- if not (regexMatch "^[0-9a-f]{32}$" .clusterId) }}
   {{- fail (printf "clusterId is %q, but must be 32 hexadecimal digits in lower case: with cert-manager, use the output of `openssl rand -hex 16`; otherwise use `cluster` in the tenure.toml of `tenure init`" .clusterId) }}
 {{- end }}
-{{- if not (regexMatch `^\d{4}-\d\d-\d\d(T\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d))?$` .firstStartUntil) }}
+{{- /* toDate returns the zero time for an invalid date. */}}
+{{- $layout := ternary "2006-01-02T15:04:05Z07:00" "2006-01-02" (contains "T" .firstStartUntil) }}
+{{- if (toDate $layout .firstStartUntil).IsZero }}
   {{- fail (printf "firstStartUntil is %q, but must be a date or a time in RFC 3339: for a new cluster, use the output of `date -u -d '1 hour' +%%FT%%TZ`; for an existing cluster, use a past date" .firstStartUntil) }}
 {{- end }}
 {{- if not .image.repository }}
   {{- fail "image.repository is empty: push Tenure's image to your registry, and name its repository" }}
 {{- end }}
+{{- if regexMatch `:[^/]*$` .image.repository }}
+  {{- fail (printf "image.repository is %q, which has a tag or a digest: move that to image.tag" .image.repository) }}
+{{- end }}
 {{- /* A CronJob's name has at most 52 characters, and "-backup" takes 7. */}}
 {{- if not (regexMatch "^[a-z]([-a-z0-9]{0,43}[a-z0-9])?$" $name) }}
-  {{- fail (printf "the name %q must start with a letter, and have at most 45 letters, digits and hyphens: set fullnameOverride" $name) }}
+  {{- fail (printf "the name %q must start with a letter, and have at most 45 lower-case letters, digits and hyphens: set fullnameOverride" $name) }}
 {{- end }}
 
 {{- if eq .store "raft" }}
@@ -37,7 +47,11 @@
   {{- fail "postgresql.secretName is empty: name a Secret that has the database's URL under the key `url`" }}
 {{- end }}
 
-{{- range $key, $_ := .settings }}
+{{- range $key, $value := .settings }}
+  {{- $port := get (dict "listen" ":7400" "peer.listen" ":7401") (lower $key | replace "_" ".") }}
+  {{- if not (hasSuffix $port (toString $value)) }}
+    {{- fail (printf "settings has %s: %v, but the pods' probes and services use another port: end it with %s" $key $value $port) }}
+  {{- end }}
   {{- if regexMatch `^(cluster|member|config|data|store[._]url|peer[._](voters|join)|(peer[._])?tls[._](cert|key|ca|client_ca))$` (lower $key) }}
     {{- fail (printf "settings has %s, which the chart sets itself: remove it, and use clusterId, raft, postgresql or certManager" $key) }}
   {{- end }}
