@@ -14,14 +14,24 @@ class CertManager:
         self.api, self.folder = api, folder
         # The generation of each Certificate that has been issued. Clearing it renews them all.
         self.issued: dict[str, int] = {}
+        self.is_running = True
         folder.mkdir()
+
+    def stop(self) -> None:
+        """A namespace that is being deleted refuses new Secrets."""
+        self.is_running = False
 
     def step(self) -> None:
         """Issues each new or changed Certificate whose issuer has its CA."""
+        if not self.is_running:
+            return
         issuers = {it["metadata"]["name"]: it["spec"] for it in self.api.items("issuers", GROUP)}
         for certificate in self.api.items("certificates", GROUP):
             request, generation = certificate["spec"], certificate["metadata"]["generation"]
-            name, issuer = request["secretName"], issuers[request["issuerRef"]["name"]]
+            name, issuer = request["secretName"], issuers.get(request["issuerRef"]["name"])
+            # Helm creates the objects one at a time, in no useful order.
+            if issuer is None:
+                continue
             ca = (
                 None
                 if "selfSigned" in issuer

@@ -25,6 +25,7 @@ class RunningCase(ClusterCase):
         self.kubelet, self.read = nodes.kubelet, nodes.read
         self.addCleanup(self.kubelet.close)
         self.cert_manager = CertManager(self.api, self.folder / "cert-manager")
+        self.addCleanup(self.cert_manager.stop)
         self.add_nodes("a1", "a2", "b1", "b2", "c1")
         (self.folder / "deploy").symlink_to(ROOT / "deploy")
 
