@@ -3,6 +3,8 @@
 import contextlib
 import os
 import re
+import signal
+from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -43,6 +45,14 @@ class Server:
         self.log_in(self.cluster.new_token("first") if secure else None)
         #: The most processor time that a refusal has taken, in seconds.
         self.slowest = 0.0
+
+    @contextlib.contextmanager
+    def paused(self) -> Iterator[None]:
+        os.kill(self._member.pid, signal.SIGSTOP)
+        try:
+            yield
+        finally:
+            os.kill(self._member.pid, signal.SIGCONT)
 
     def log_in(self, token: str | None) -> None:
         login = Login(self.cluster.ca, token) if token else None

@@ -2,10 +2,11 @@
 
 import contextlib
 import itertools
+import time
 
 from capped import EVERYTHING, Error, Server
 from servers import wait_for
-from transports import PATIENCE
+from transports import PATIENCE, Stream
 from wire import Json
 
 NO_SPACE = Error(8, "mvcc: database space exceeded")
@@ -84,7 +85,7 @@ def keyspaces(server: Server) -> None:
 def range_watches(server: Server) -> None:
     create = {"create_request": EVERYTHING}
     with contextlib.closing(server.transports["grpc"].open("Watch", [create] * 10_001)) as stream:
-        *created, refused = (stream.receive(PATIENCE) or {} for _ in range(10_001))
+        *created, refused = (_receive(stream) for _ in range(10_001))
         assert all(response["created"] and "canceled" not in response for response in created)
         # The stream stays open for its other watches.
         assert refused["cancel_reason"] == f"etcdserver: {OVERLOADED.text}", refused
@@ -92,9 +93,28 @@ def range_watches(server: Server) -> None:
             OVERLOADED.check(server.watch(protocol, EVERYTHING, 1)[0], protocol)
             assert "canceled" not in server.watch(protocol, {"key": b"a"}, 1)[0]
         server.call("Put", {"key": b"a"})
-        notified = {(stream.receive(PATIENCE) or {}).get("watch_id", "0") for _ in created}
+        notified = {_receive(stream).get("watch_id", "0") for _ in created}
         assert len(notified) == len(created)
     wait_for("room for a watch", lambda: "code" not in server.watch("json", EVERYTHING, 1)[0])
+
+
+def burst(server: Server) -> None:
+    """Small messages pile up while the server is paused. They must not end the connection."""
+    creates = [{"create_request": {"key": b"a"}}] * 6_000
+    with contextlib.closing(server.transports["grpc"].open("Watch", creates[:1])) as stream:
+        assert _receive(stream)["created"]
+        with server.paused():
+            for create in creates:
+                stream.send(create)
+            # This is the length of the pause. The client sends in the background.
+            time.sleep(3)
+        assert all(_receive(stream)["created"] for _ in creates)
+
+
+def _receive(stream: Stream) -> Json:
+    response = stream.receive(PATIENCE)
+    assert response is not None and "code" not in response, f"the stream has ended: {response}"
+    return response
 
 
 def _key(number: int) -> bytes:

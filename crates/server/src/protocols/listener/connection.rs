@@ -56,14 +56,23 @@ pub(crate) struct PortLimits {
     idle_max: Duration,
     /// The concurrent requests of an HTTP/2 connection.
     streams_max: u32,
+    /// HTTP/2's receive windows of a stream and of a connection, in bytes; `None` for hyper's.
+    windows: Option<(u32, u32)>,
 }
 
 impl PortLimits {
-    pub(crate) const CLIENT: PortLimits = PortLimits { idle_max: IDLE_MAX, streams_max: 128 };
+    pub(crate) const CLIENT: PortLimits = PortLimits { idle_max: IDLE_MAX, streams_max: 128, windows: None };
     /// Patroni sends a request every 10 s, which must not race the close. A client's waiting `Lock`
     /// calls must leave a stream for its `Unlock`.
-    pub(crate) const ETCD: PortLimits =
-        PortLimits { idle_max: Duration::from_secs(120), streams_max: lease::SESSION_CALLS_MAX as u32 };
+    ///
+    /// h2 counts each small unread frame as 256 bytes, and closes the connection once they exceed
+    /// half of its window. Keep-alives and new watches have about 15 bytes. So a stream's window
+    /// must be far smaller than the connection's, or a burst would end all streams of the client.
+    pub(crate) const ETCD: PortLimits = PortLimits {
+        idle_max: Duration::from_secs(120),
+        streams_max: lease::SESSION_CALLS_MAX as u32,
+        windows: Some((64 << 10, 8 << 20)),
+    };
 }
 
 /// The settings of both HTTP versions.
@@ -71,6 +80,9 @@ pub(crate) fn http(limits: PortLimits) -> Builder<TokioExecutor> {
     let mut http = Builder::new(TokioExecutor::new());
     // hyper's own timeout would cover only HTTP/1, and only from its first byte.
     http.http1().header_read_timeout(None).max_buf_size(HEAD_BYTES_MAX);
+    if let Some((stream, connection)) = limits.windows {
+        http.http2().initial_stream_window_size(stream).initial_connection_window_size(connection);
+    }
     http.http2()
         .timer(TokioTimer::new())
         .max_concurrent_streams(limits.streams_max)
