@@ -19,7 +19,7 @@ use time::format_description::well_known::Rfc3339;
 
 /// The maximum number of voters. Every change waits for a majority of them.
 const MEMBERS_MAX: u64 = 7;
-/// The limit of `--first-start-until`. A far time would allow a bootstrap after every lost disk.
+/// The limit of `--first-start-until`. Until that time, a loss of all disks goes unnoticed.
 const FIRST_START_DAYS_MAX: i64 = 7;
 
 /// Why a value is invalid. The caller adds the flag and the value to the message.

@@ -159,7 +159,7 @@ class Kubelet:
 
     def visible_keys(self, pod: str) -> set[bytes]:
         """The private keys among the files that the pod's process has under /etc."""
-        etc = Path(f"/proc/{self.pods[pod].pid}/root/etc")
+        etc = Path("/proc", str(self.pods[pod].pid), "root", "etc")
         texts = (file.read_bytes() for file in etc.rglob("*") if file.is_file())
         return {text for text in texts if b"PRIVATE KEY" in text}
 

@@ -12,8 +12,8 @@ use tokio::net::TcpSocket;
 
 use crate::exit::Failure;
 
-/// The right to use the ports from the clients' default port on. Two reservations of one port do
-/// not exclude each other, so clusters that start together need this lock.
+/// A lock on the consecutive ports that start at the default client port. Two reservations of one
+/// port do not exclude each other, so clusters that start together need this lock.
 #[derive(Debug)]
 pub(super) struct DefaultPorts {
     /// An abstract socket. Like a port, its name is unique in the network namespace.
