@@ -1,8 +1,9 @@
 //! Uses the services `v3lock` and `v3election` through the crate `etcd-client`, as an application
 //! would. ../../programs.py describes the arguments, the variables and the lines of input and output.
 
+use std::error::Error;
 use std::time::Duration;
-use std::{env, fs, process};
+use std::{env, fs, io, iter, process};
 
 use etcd_client::{
     Certificate, Client, ConnectOptions, LockOptions, ProclaimOptions, ResignOptions, TlsOptions,
@@ -10,7 +11,7 @@ use etcd_client::{
 use tokio::io::{AsyncBufReadExt, BufReader, Lines, Stdin, stdin};
 use tokio::time::sleep;
 
-type Result<T = ()> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>>;
+type Result<T = ()> = std::result::Result<T, Box<dyn Error + Send + Sync>>;
 
 const RECONNECT_DELAY: Duration = Duration::from_millis(200);
 
@@ -26,10 +27,29 @@ async fn connect() -> Result<Client> {
     Ok(Client::connect(endpoints.split(',').collect::<Vec<_>>(), Some(options)).await?)
 }
 
+/// Repeats a call while its connection is refused, which means that nothing was sent. The crate keeps
+/// choosing an endpoint that is down. An exit after a Lock would block the queue for a whole TTL.
+async fn reach<T>(mut call: impl AsyncFnMut() -> std::result::Result<T, etcd_client::Error>) -> Result<T> {
+    loop {
+        match call().await {
+            Err(etcd_client::Error::GRpcStatus(status)) if is_refused(&status) => {
+                sleep(RECONNECT_DELAY).await
+            }
+            result => return Ok(result?),
+        }
+    }
+}
+
+fn is_refused(error: &(dyn Error + 'static)) -> bool {
+    iter::successors(Some(error), |&error| error.source())
+        .filter_map(|error| error.downcast_ref::<io::Error>())
+        .any(|error| error.kind() == io::ErrorKind::ConnectionRefused)
+}
+
 /// Grants a lease, and keeps it alive. The program exits when the lease ends.
 async fn new_session(client: &mut Client) -> Result<i64> {
     let ttl: u32 = env::var("LEASE_TTL")?.parse()?;
-    let lease = client.lease_grant(ttl.into(), None).await?.id();
+    let lease = reach(async || client.lease_grant(ttl.into(), None).await).await?.id();
     let mut client = client.clone();
     tokio::spawn(async move {
         // The crate leaves it to the application to open a broken stream again.
@@ -65,11 +85,12 @@ fn input() -> Lines<BufReader<Stdin>> {
 async fn lock(mut client: Client, name: &str) -> Result {
     let (lease, mut input) = (new_session(&mut client).await?, input());
     while input.next_line().await?.is_some() {
-        let lock = client.lock(name, Some(LockOptions::new().with_lease(lease))).await?;
-        let own = client.get(lock.key(), None).await?;
+        let lock =
+            reach(async || client.lock(name, Some(LockOptions::new().with_lease(lease))).await).await?;
+        let own = reach(async || client.get(lock.key(), None).await).await?;
         println!("holds {}", own.kvs().first().ok_or("the lock's key is missing")?.create_revision());
         input.next_line().await?;
-        client.unlock(lock.key()).await?;
+        reach(async || client.unlock(lock.key()).await).await?;
         println!("released");
     }
     Ok(())
@@ -78,15 +99,18 @@ async fn lock(mut client: Client, name: &str) -> Result {
 async fn elect(mut client: Client, name: &str, value: &str) -> Result {
     let (lease, mut input) = (new_session(&mut client).await?, input());
     while input.next_line().await?.is_some() {
-        let key = client.campaign(name, "candidate", lease).await?.take_leader().ok_or("no leader key")?;
-        client.proclaim(value, Some(ProclaimOptions::new().with_leader(key.clone()))).await?;
-        let leader = client.leader(name).await?.take_kv().ok_or("no leader")?;
+        let mut elected = reach(async || client.campaign(name, "candidate", lease).await).await?;
+        let key = elected.take_leader().ok_or("no leader key")?;
+        let options = ProclaimOptions::new().with_leader(key.clone());
+        reach(async || client.proclaim(value, Some(options.clone())).await).await?;
+        let leader = reach(async || client.leader(name).await).await?.take_kv().ok_or("no leader")?;
         if leader.value() != value.as_bytes() {
             return Err(format!("elected, but the leader is {leader:?}").into());
         }
         println!("holds {}", key.rev());
         input.next_line().await?;
-        client.resign(Some(ResignOptions::new().with_leader(key))).await?;
+        let options = ResignOptions::new().with_leader(key);
+        reach(async || client.resign(Some(options.clone())).await).await?;
         println!("released");
     }
     Ok(())
