@@ -80,6 +80,8 @@ describe("the twelve questions", () => {
     const { page, panel, alert, reason } = await observe(members);
     await changeMembers(members[0], { transfer_leadership: { to: "3" } });
     await panel("Leader", members[2].address, (leads) => leads === 1);
+    // Until its next refresh, the page names the first leader, which would pass for the next one.
+    await shows(fact(page, "Leader"), ["Member 3"]);
     await members[2].kill();
     await shows(fact(page, "Leader"), /^Member [12]$/);
     const leader = members[Number((await fact(page, "Leader").innerText()).at(-1)) - 1];
