@@ -1,8 +1,8 @@
 """The programs under test, and how to start them.
 
 Except for etcdctl, each is a small application around an unchanged library. It runs as
-`PROGRAM RECIPE NAME VALUE`, reads etcdctl's variables and LEASE_TTL, and exits at any error.
-Only the Rust program repeats a call whose connection was refused.
+`PROGRAM RECIPE NAME VALUE`, reads etcdctl's variables and LEASE_TTL, and exits at any error,
+except that the Rust contender repeats a call whose connection was refused.
 
 lock, elect   reads a line, acquires NAME, and prints `holds` with its key's create revision. Reads
               another line, releases, and prints `released`. A leader proclaims VALUE.
