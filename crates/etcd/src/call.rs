@@ -17,6 +17,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::budget::Budget;
 use crate::error::Error;
+use crate::scans::Scans;
 use crate::service::{AccessError, Caller, Right, Service, Write};
 use crate::transport::charge::{Charge, RequestPool};
 use crate::transport::format::Format;
@@ -31,11 +32,12 @@ pub(crate) struct Port<S> {
     pub(crate) service: Arc<S>,
     pub(crate) requests: RequestPool,
     responses: Budget,
+    pub(crate) scans: Scans,
 }
 
 impl<S: Service> Port<S> {
     pub(crate) fn new(service: Arc<S>) -> Port<S> {
-        Port { service, requests: RequestPool::default(), responses: Budget::new() }
+        Port { service, requests: RequestPool::default(), responses: Budget::new(), scans: Scans::new() }
     }
 
     pub(crate) fn header(&self, revision: i64) -> Option<ResponseHeader> {

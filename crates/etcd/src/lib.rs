@@ -13,6 +13,7 @@
 //! | `method`, `router` | the paths, and the function that serves each |
 //! | `call` | one caller's access to the member: deadline, repeated attempts, headers |
 //! | `budget` | bounds the memory of large responses, and encodes them on other threads |
+//! | `scans` | keeps the ranges in writes from delaying extends |
 //! | `kv`, `leases`, `watch`, `locks`, `cluster` | etcd's services |
 //! | `error` | etcd's codes and texts |
 //!
@@ -33,6 +34,7 @@ mod method;
 #[doc(hidden)]
 pub mod parsers;
 mod router;
+mod scans;
 mod service;
 mod transport;
 mod watch;

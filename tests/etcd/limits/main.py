@@ -21,7 +21,7 @@ QUICK: list[Case] = [
 #: Each of these gets a new server.
 LONG: list[Case] = [
     *(stores.keyspace_bytes, stores.keyspace_keys, stores.keyspaces, stores.range_watches),
-    stores.burst,
+    *(stores.burst, stores.scans),
 ]
 
 

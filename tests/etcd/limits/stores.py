@@ -3,6 +3,7 @@
 import contextlib
 import itertools
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 from capped import EVERYTHING, Error, Server
 from servers import wait_for
@@ -109,6 +110,24 @@ def burst(server: Server) -> None:
             # This is the length of the pause. The client sends in the background.
             time.sleep(3)
         assert all(_receive(stream)["created"] for _ in creates)
+
+
+def scans(server: Server) -> None:
+    """Many writes read ranges at once. A keep-alive must not wait for all of them."""
+    _put_keys(server, range(2_000))
+    lease = {"ID": int(server.call("LeaseGrant", {"TTL": 600})["ID"])}
+    write = {"success": [COUNT] * 60 + [{"request_put": {"key": b"a"}}]}
+    keep_alives = 0
+    with ThreadPoolExecutor(24) as writers:
+        writes = [writers.submit(server.call, "Txn", write) for _ in range(96)]
+        while not all(it.done() for it in writes):
+            stream = server.transports["grpc"].open("LeaseKeepAlive", [lease])
+            with contextlib.closing(stream):
+                assert int(_receive(stream)["TTL"]) > 0
+            keep_alives += 1
+    assert all(it.result()["succeeded"] for it in writes)
+    print(f"       {keep_alives} keep-alives during {len(writes)} writes", flush=True)
+    assert keep_alives >= len(writes) / 4
 
 
 def _receive(stream: Stream) -> Json:

@@ -5,7 +5,9 @@
 
 use std::time::Duration;
 
-use lease::keys::{Branch, BranchResponse, Decided, KeyError, LeaseRef, Operation, PutLease, Txn};
+use lease::keys::{
+    Branch, BranchResponse, Decided, KeyError, LeaseRef, Operation, PutLease, Txn, TxnResponse,
+};
 use lease::{Command, KEY_RESPONSE_BYTES_MAX, Namespace, Outcome, Refusal, Table, Token};
 use tokio::time::{Instant, timeout_at};
 
@@ -70,7 +72,7 @@ async fn write<S: Service>(
     request: Option<&TxnRequest>,
 ) -> Result<Executed, Error> {
     if let Some(request) = request {
-        check_response(call, &txn, request)?;
+        check_response(call, &txn, request).await?;
     }
     let (decided, has_written) = match call.propose(Command::Txn(txn.clone()), None, None).await?.outcome {
         Outcome::Written { revision } => (Decided::Written(revision), true),
@@ -80,7 +82,7 @@ async fn write<S: Service>(
         _ => return Err(Error::Timeout),
     };
     let deadline = call.deadline.max(Instant::now() + APPLY_TIMEOUT_MIN);
-    match timeout_at(deadline, call.handle().txn_response(txn, decided)).await {
+    match timeout_at(deadline, response(call, txn, decided)).await {
         Ok(Ok(Ok(response))) => {
             Ok(Executed { revision: response.revision, branch: response.branch, has_written })
         }
@@ -89,14 +91,30 @@ async fn write<S: Service>(
     }
 }
 
+/// Evaluates a decided transaction again, once this member has applied its revision.
+async fn response<S: Service>(
+    call: &Call<S>,
+    txn: Txn,
+    decided: Decided,
+) -> Result<Result<TxnResponse, KeyError>, Error> {
+    if wide_ranges(txn.branch()) == 0 {
+        return Ok(call.handle().txn_response(txn, decided).await?);
+    }
+    // An empty transaction waits for the revision, so that the scan does not wait during its turn.
+    let empty = Txn::new(call.namespace().clone(), Branch::default())?;
+    call.handle().txn_response(empty, Decided::Unchanged(decided.revision())).await??;
+    Ok(call.port.scans.run(|| call.handle().peek(|table, _| table.txn_response(&txn, decided))).await)
+}
+
 /// Refuses a write whose response would exceed a limit. The log runs no ranges, so the write would
 /// otherwise take effect and then lose its response. A single range always fits.
-fn check_response<S: Service>(call: &Call<S>, txn: &Txn, request: &TxnRequest) -> Result<(), Error> {
+async fn check_response<S: Service>(call: &Call<S>, txn: &Txn, request: &TxnRequest) -> Result<(), Error> {
     if wide_ranges(txn.branch()) < 2 {
         return Ok(());
     }
     call.authorize(Right::WriteKeys)?;
-    match call.handle().peek(|table, _| table.read_keys(txn)) {
+    let scan = call.port.scans.run(|| call.handle().peek(|table, _| table.read_keys(txn)));
+    match timeout_at(call.deadline, scan).await.map_err(|_| Error::TooManyRequests)? {
         Err(KeyError::TooManyVisits) => Err(Error::TooManyVisits),
         Ok(it) if shape::estimate(request, &it.branch) > KEY_RESPONSE_BYTES_MAX => {
             Err(Error::ResponseTooLarge)
