@@ -24,6 +24,7 @@ MISTAKES: list[tuple[Manifest, str]] = [
     ({"clusterId": 10**31}, "clusterId is a number"),
     ({"image": {"repository": "a", "tag": 1234567}}, "image.tag is a number"),
     ({"image": {"repository": "a.example:5000/b:1"}}, "move that to image.tag"),
+    ({"image": {"repository": "a@sha256:00"}}, "TAG@sha256:DIGEST"),
     ({"settings": {"listen": "[::]:9000"}}, "end it with :7400"),
     ({"image": {}}, "image.repository is empty"),
     ({"fullnameOverride": "x" * 46}, "at most 45"),
@@ -70,6 +71,19 @@ class Values(Case):
         first = output(self.helm("template tenure", EVERYTHING))
         upgrade = output(self.helm("template tenure --is-upgrade --no-hooks", EVERYTHING))
         self.assertEqual(first, upgrade)
+
+    def test_cluster_that_grew_from_one_voter_cannot_start_again(self) -> None:
+        def may_start(replicas: int, raft: Manifest) -> bool:
+            manifests = self.render({"replicas": replicas, "raft": raft})
+            pod = find(manifests, "StatefulSet")["spec"]["template"]["spec"]
+            return "--first-start-until" in pod["containers"][0]["args"]
+
+        self.assertTrue(may_start(1, {"initialVoters": 1}))
+        self.assertTrue(may_start(4, {"memberIds": {"4": 4}}))
+        self.assertFalse(may_start(3, {"initialVoters": 1, "memberIds": {"2": 2, "3": 3}}))
+
+    def test_condition_of_a_parent_chart_is_accepted(self) -> None:
+        self.assertEqual(self.render(ENABLED), self.render({}))
 
     def test_releases_in_one_namespace_share_no_name(self) -> None:
         one, two = (

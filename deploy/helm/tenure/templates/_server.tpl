@@ -57,7 +57,12 @@ topologySpreadConstraints:
 
 {{- define "tenure.serverContainer" -}}
 {{ include "tenure.container" . }}
+{{- /* A sole initial voter asks no other member. After a loss of its volume, it would form a second cluster. */}}
+{{- if and (eq .Values.store "raft") (eq (int .Values.raft.initialVoters) 1) (gt (int .Values.replicas) 1) }}
+args: [serve]
+{{- else }}
 args: [serve, --first-start-until, {{ quote .Values.firstStartUntil }}]
+{{- end }}
 ports:
   - {name: client, containerPort: 7400}
   - {name: peer, containerPort: 7401}

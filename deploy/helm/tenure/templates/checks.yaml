@@ -19,7 +19,7 @@
   {{- fail "image.repository is empty: push Tenure's image to your registry, and name its repository" }}
 {{- end }}
 {{- if regexMatch `:[^/]*$` .image.repository }}
-  {{- fail (printf "image.repository is %q, which has a tag or a digest: move that to image.tag" .image.repository) }}
+  {{- fail (printf "image.repository is %q, which has a tag or a digest: move that to image.tag, as TAG or TAG@sha256:DIGEST" .image.repository) }}
 {{- end }}
 {{- /* A CronJob's name has at most 52 characters, and "-backup" takes 7. */}}
 {{- if not (regexMatch "^[a-z]([-a-z0-9]{0,43}[a-z0-9])?$" $name) }}
