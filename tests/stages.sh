@@ -276,7 +276,13 @@ stage_upgrade() {
   tests/released/upgrade 1 43a86c7
 }
 
-# The same from the first commit of every format version too.
+# Builds the programs of other long stages ahead of time. Without it, they build their own.
+stage_builds() {
+  cargo build --quiet --profile optimized
+  tests/released/upgrade --only-build
+}
+
+# Upgrades from the first commit of every format version too.
 stage_formats() {
   tests/released/upgrade
 }

@@ -29,8 +29,13 @@ has_package() {
   esac >/dev/null 2>&1
 }
 
+# Runs a command under a lock, because stages run side by side. A daemon that the command starts does
+# not inherit the lock.
+exclusively() { { flock 9; "$@" 9>&-; } 9>"target/test/$1.lock"; }
+
 # Installs Debian packages. Without root, prints the command and fails.
-need() {
+need() { exclusively install_packages "$@"; }
+install_packages() {
   local package missing=()
   for package in "$@"; do has_package "$package" || missing+=("$package"); done
   [ ${#missing[@]} -gt 0 ] || return 0
@@ -59,6 +64,9 @@ need_nextest() {
 python=$PWD/target/python
 need_python() {
   need python3-venv
+  exclusively install_python
+}
+install_python() {
   if ! "$python/bin/python" -c 'import gevent, mypy, pytest, ruff, websockets' 2>/dev/null; then
     python3 -m venv --clear "$python"
     "$python/bin/pip" install --quiet --disable-pip-version-check 'websockets>=15' mypy==2.4.1 ruff==0.17.7 \
