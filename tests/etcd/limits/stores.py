@@ -113,21 +113,24 @@ def burst(server: Server) -> None:
 
 
 def scans(server: Server) -> None:
-    """Many writes read ranges at once. A keep-alive must not wait for all of them."""
+    """Many writes read ranges at once. A keep-alive or a lock must not wait for all of them."""
     _put_keys(server, range(2_000))
     lease = {"ID": int(server.call("LeaseGrant", {"TTL": 600})["ID"])}
-    write = {"success": [COUNT] * 60 + [{"request_put": {"key": b"a"}}]}
-    keep_alives = 0
-    with ThreadPoolExecutor(24) as writers:
-        writes = [writers.submit(server.call, "Txn", write) for _ in range(96)]
+    put = {"request_put": {"key": b"a"}}
+    queue = {"request_range": {"key": b"a", "range_end": b"b"}}
+    large = {"success": [put, *[COUNT] * 60]}
+    rounds = 0
+    with ThreadPoolExecutor(48) as writers:
+        writes = [writers.submit(server.call, "Txn", large) for _ in range(192)]
         while not all(it.done() for it in writes):
             stream = server.transports["grpc"].open("LeaseKeepAlive", [lease])
             with contextlib.closing(stream):
                 assert int(_receive(stream)["TTL"]) > 0
-            keep_alives += 1
+            server.call("Txn", {"success": [put, queue]})
+            rounds += 1
     assert all(it.result()["succeeded"] for it in writes)
-    print(f"       {keep_alives} keep-alives during {len(writes)} writes", flush=True)
-    assert keep_alives >= len(writes) / 4
+    print(f"       {rounds} keep-alives and locks during {len(writes)} writes", flush=True)
+    assert rounds >= len(writes) / 8
 
 
 def _receive(stream: Stream) -> Json:

@@ -103,7 +103,7 @@ async fn response<S: Service>(
     // An empty transaction waits for the revision, so that the scan does not wait during its turn.
     let empty = Txn::new(call.namespace().clone(), Branch::default())?;
     call.handle().txn_response(empty, Decided::Unchanged(decided.revision())).await??;
-    Ok(call.port.scans.run(|| call.handle().peek(|table, _| table.txn_response(&txn, decided))).await)
+    Ok(call.port.scans.run(call.handle(), |table| table.txn_response(&txn, decided)).await)
 }
 
 /// Refuses a write whose response would exceed a limit. The log runs no ranges, so the write would
@@ -113,7 +113,7 @@ async fn check_response<S: Service>(call: &Call<S>, txn: &Txn, request: &TxnRequ
         return Ok(());
     }
     call.authorize(Right::WriteKeys)?;
-    let scan = call.port.scans.run(|| call.handle().peek(|table, _| table.read_keys(txn)));
+    let scan = call.port.scans.run_before_write(call.handle(), |table| table.read_keys(txn));
     match timeout_at(call.deadline, scan).await.map_err(|_| Error::TooManyRequests)? {
         Err(KeyError::TooManyVisits) => Err(Error::TooManyVisits),
         Ok(it) if shape::estimate(request, &it.branch) > KEY_RESPONSE_BYTES_MAX => {
