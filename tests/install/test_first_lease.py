@@ -1,6 +1,7 @@
 """Three commands to a first lease over TLS, with each of the other ways to install."""
 
 import sys
+from concurrent.futures import ThreadPoolExecutor
 
 from support import CACHE, PATIENCE, Case, released, run
 
@@ -34,6 +35,20 @@ class FirstLease(Case):
 
     def test_installed_program(self) -> None:
         self.assert_survives_a_restart(CLAIM)
+
+    def test_first_token_is_not_refused_during_a_slow_start(self) -> None:
+        self.sh("tenure init")
+        # Only the main thread is slow. It pauses whenever it has woken another thread.
+        delay = "strace -D -o /dev/null -e trace=futex,write -e inject=futex,write:delay_exit=400ms"
+        # curl repeats the request after a 503, but not after a 401.
+        request = (
+            "curl --fail --retry 60 --retry-delay 1 --retry-connrefused --cacert tenure/ca/client.crt"
+            ' --oauth2-bearer "$(cat tenure/operator/admin.token)" https://localhost:7400/v1/hello'
+        )
+        with ThreadPoolExecutor() as client:
+            response = client.submit(self.sh, request)
+            self.serve(f"{delay} {SERVE}")
+        self.assertIn('"cluster"', response.result())
 
     def test_archive(self) -> None:
         self.sh("rm bin/tenure")

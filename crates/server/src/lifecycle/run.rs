@@ -137,6 +137,10 @@ impl Server {
             Arc::clone(&protocols.service),
             &protocols.times,
         );
+        // This precedes the listeners, which would otherwise refuse the first token as unknown.
+        if config.authenticates() {
+            credentials::keep(&runtime, &protocols, config.first_token.clone());
+        }
         if let Some((listener, address)) = etcd_listener {
             let router =
                 protocols::etcd_port::router(&runtime, config, address, &protocols, replica.handle());
@@ -146,9 +150,6 @@ impl Server {
         runtime.spawn(redirect_while_unhealthy(protocols.clone(), replica.handle()));
         if let Some(queries) = replica.queries.take() {
             runtime.spawn(protocols::http::status::answer_queries(protocols.clone(), key_exchange, queries));
-        }
-        if config.authenticates() {
-            credentials::keep(&runtime, &protocols, config.first_token.clone());
         }
         tracing::info!(
             %address,
