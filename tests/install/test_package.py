@@ -171,6 +171,8 @@ class Package(Case):
             "tenure init /srv/2 --from /srv/1 --node 2 --join; tenure init --system --install /srv/2"
         )
         members = ". /srv/1/operator.env; tenure members"
+        # A command gives up at once if its connection is refused.
+        sh.until("grep -q 'listening on' /srv/log")
         token = sh(f"{members} invite 2 --patience 60s")
         sh(
             "runuser -u tenure -- tenure join --config /etc/tenure/tenure.toml"
