@@ -56,7 +56,8 @@ class Raft(RunningCase):
     def test_one_lost_volume_is_refused_before_the_deadline_and_replaced(self) -> None:
         self.install(*documented("Install with cert-manager"))
         self.lose_volumes("tenure-1")
-        self.assert_refuses("tenure-1", message="already in a running cluster")
+        # The rest of the message depends on whether the member or the leader makes contact first.
+        self.assert_refuses("tenure-1", message="member 1 has an empty data folder, but member")
         others = {pod: self.kubelet.pods[pod] for pod in PODS[1:]}
 
         self.helm(raft={"memberIds": {"1": 6}})
