@@ -5,7 +5,7 @@ skip() { echo "$*" | tee -a "$TENURE_SKIPPED" | sed 's/^/SKIPPED /'; }
 
 # All stages use the binaries of the test build. Another build would compile the dependencies again, with other features.
 export TENURE_BIN="$PWD/target/debug/tenure"
-without_test_build=(lints book deny publish guard source seeds planted)
+without_test_build=(lints book deny packages publish guard source seeds planted)
 # The stage `simulations` builds and tests the crate `sim`, with optimization.
 build_tests() { # name, targets
   [ ! -s "$work/$1.json" ] || return 0
@@ -266,24 +266,15 @@ stage_juju() {
   fi
 }
 
-# Builds the releases for the stage `upgrade`.
-stage_previous() {
-  tests/released/upgrade --only-build 1 43a86c7
-}
-
-# Upgrades a loaded cluster from each release, and rolls back. The stage `rust` does so within the current version.
-stage_upgrade() {
-  tests/released/upgrade 1 43a86c7
-}
-
 # Builds the programs of other long stages ahead of time. Without it, they build their own.
 stage_builds() {
   cargo build --quiet --profile optimized
   tests/released/upgrade --only-build
 }
 
-# Upgrades from the first commit of every format version too.
-stage_formats() {
+# Upgrades a loaded cluster from each release and each format version, and rolls back. The stage `rust` does so
+# within the current version.
+stage_upgrade() {
   tests/released/upgrade
 }
 
