@@ -118,6 +118,8 @@ def scans(server: Server) -> None:
     lease = {"ID": int(server.call("LeaseGrant", {"TTL": 600})["ID"])}
     put = {"request_put": {"key": b"a"}}
     queue = {"request_range": {"key": b"a", "range_end": b"b"}}
+    # Like Go's Mutex, it reads the queue on both sides.
+    lock = {"compare": [{"key": b"a"}], "success": [put, queue], "failure": [put, queue]}
     large = {"success": [put, *[COUNT] * 60]}
     rounds = 0
     with ThreadPoolExecutor(48) as writers:
@@ -126,7 +128,7 @@ def scans(server: Server) -> None:
             stream = server.transports["grpc"].open("LeaseKeepAlive", [lease])
             with contextlib.closing(stream):
                 assert int(_receive(stream)["TTL"]) > 0
-            server.call("Txn", {"success": [put, queue]})
+            server.call("Txn", lock)
             rounds += 1
     assert all(it.result()["succeeded"] for it in writes)
     print(f"       {rounds} keep-alives and locks during {len(writes)} writes", flush=True)

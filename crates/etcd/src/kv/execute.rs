@@ -124,7 +124,7 @@ async fn check_response<S: Service>(call: &Call<S>, txn: &Txn, request: &TxnRequ
     }
 }
 
-/// The compares and operations on more than one key, on all sides and levels.
+/// The most compares and operations on more than one key that can run, on all levels.
 fn wide_ranges(branch: &Branch) -> usize {
     let of_operation = |operation: &Operation| match operation {
         Operation::Range { keys, .. } | Operation::Delete(keys) => usize::from(!keys.is_one()),
@@ -132,7 +132,8 @@ fn wide_ranges(branch: &Branch) -> usize {
         Operation::Branch(nested) => wide_ranges(nested),
     };
     let compares = branch.compares.iter().filter(|compare| !compare.keys.is_one()).count();
-    compares + branch.success.iter().chain(&branch.failure).map(of_operation).sum::<usize>()
+    let of_side = |side: &[Operation]| side.iter().map(of_operation).sum::<usize>();
+    compares + of_side(&branch.success).max(of_side(&branch.failure))
 }
 
 fn tokens(table: &Table, namespace: &Namespace, ids: &[i64]) -> Vec<Token> {
