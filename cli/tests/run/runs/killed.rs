@@ -3,7 +3,9 @@
 use std::os::unix::process::CommandExt;
 use std::process::{Command, Stdio};
 
+use nix::errno::Errno;
 use nix::sys::signal::{Signal, kill, killpg};
+use nix::unistd::Pid;
 
 use super::{Journal, RunProcess, is_alive, only_child};
 use crate::node::{Node, until};
@@ -23,14 +25,21 @@ fn start(node: &Node, journal: &Journal, flags: &[&str]) -> RunProcess {
     run
 }
 
+/// The first kill can end the other processes before their turn.
+fn kill_all(pids: &[Pid]) {
+    assert!(pids.iter().all(|pid| is_alive(*pid)), "one of {pids:?} has already ended");
+    for pid in pids {
+        let result = kill(*pid, Signal::SIGKILL);
+        assert!(matches!(result, Ok(()) | Err(Errno::ESRCH)), "{pid}: {result:?}");
+    }
+}
+
 #[test]
 fn killed_tenure_and_guardian_leave_no_grandchild() {
     let node = Node::start();
     let journal = Journal::new();
     let run = start(&node, &journal, &[]);
-    for pid in [run.pid(), run.guardian()] {
-        kill(pid, Signal::SIGKILL).expect("it runs");
-    }
+    kill_all(&[run.pid(), run.guardian()]);
     until("nothing is left", || journal.writers().is_empty());
 }
 
@@ -90,8 +99,6 @@ fn pid_namespace_ends_with_all_its_guards() {
     let unshare = run.guardian();
     let guardian = only_child(unshare, &[]);
     let reaper = only_child(guardian, &[]);
-    for pid in [run.pid(), unshare, reaper, guardian] {
-        kill(pid, Signal::SIGKILL).expect("it runs");
-    }
+    kill_all(&[run.pid(), unshare, reaper, guardian]);
     until("nothing is left", || journal.writers().is_empty() && !is_alive(guardian));
 }
