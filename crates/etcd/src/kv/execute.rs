@@ -124,7 +124,7 @@ async fn check_response<S: Service>(call: &Call<S>, txn: &Txn, request: &TxnRequ
     }
 }
 
-/// The most compares and operations on more than one key that can run, on all levels.
+/// Counts the compares and operations on more than one key. Only the larger side of a branch counts.
 fn wide_ranges(branch: &Branch) -> usize {
     let of_operation = |operation: &Operation| match operation {
         Operation::Range { keys, .. } | Operation::Delete(keys) => usize::from(!keys.is_one()),
