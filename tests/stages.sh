@@ -24,7 +24,7 @@ rust_tests() { # name of the build, filter
 quick_binaries=(main session fork released tidy)
 # These start another program, damage the log at every byte, or take long.
 slow_tests='package(server) & test(/^vanished::|promtool|on_postgresql|only_a_registered_certificate|member_holds_200_000/)
-  + package(loadtest) & test(/^(redis::server|postgres::rows)::/)
+  + package(loadtest) & test(/^(redis::server|postgres::rows)::|evicted_file_pages/)
   + package(replica) & test(/^(log_(bit_flips|power_cut|sealed_records|torn_write|wrong_files)|sweep|faults)::/)'
 quick_tests="(not kind(test)$(printf ' + binary(%s)' "${quick_binaries[@]}")) - ($slow_tests)"
 

@@ -66,9 +66,11 @@ fn extends(table: &Table, rng: &mut Rng) -> Batch {
     batch(table.now().as_nanos() / 1_000_000 + 1, commands)
 }
 
+/// Excludes the pages of files, which the kernel can evict between two samples.
 fn rss_bytes() -> u64 {
     let statm = std::fs::read_to_string("/proc/self/statm").unwrap();
-    statm.split(' ').nth(1).unwrap().parse::<u64>().unwrap() * 4096
+    let pages = |field| statm.split(' ').nth(field).unwrap().parse::<u64>().unwrap();
+    (pages(1) - pages(2)) * 4096
 }
 
 fn memory() {

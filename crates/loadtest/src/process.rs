@@ -64,6 +64,13 @@ fn cpu_time(pid: u32) -> Option<Duration> {
     Some(clock_getcpuclockid(Pid::from_raw(pid.try_into().ok()?)).ok()?.now().ok()?.into())
 }
 
+/// The resident memory of these processes that no file backs. `None` if one has exited.
+///
+/// Use it for differences: the kernel loads and evicts the pages of a program's code at any time.
+pub(crate) fn anonymous_bytes(pids: &[u32]) -> Option<u64> {
+    pids.iter().map(|pid| memory(*pid, "status", "RssAnon:")).sum()
+}
+
 /// The bytes of page cache that these processes and their children have dirtied. `None` if a count
 /// is unreadable.
 pub(crate) fn dirtied_bytes(pids: &[u32]) -> Option<u64> {
@@ -195,6 +202,29 @@ mod tests {
     fn only_a_live_process_has_usage() {
         assert!(usage(&[std::process::id()])[0].rss_bytes > 0);
         assert_eq!(usage(&[u32::MAX]), []);
+    }
+
+    #[test]
+    fn evicted_file_pages_do_not_hide_growth() {
+        // Between its two prompts, the child loses 16 MiB of a mapped file and allocates 4 MiB.
+        let script = "import mmap, tempfile
+file = tempfile.TemporaryFile()
+file.truncate(16 << 20)
+pages = mmap.mmap(file.fileno(), 0)
+pages.find(b'x')
+input('?')
+pages.madvise(mmap.MADV_DONTNEED)
+allocated = b'x' * (4 << 20)
+input('?')";
+        let mut child = server("python3").args(["-c", script]).spawn().unwrap();
+        let [before, after] = [(); 2].map(|()| {
+            io::Read::read_exact(child.stdout.as_mut().unwrap(), &mut [0]).unwrap();
+            let bytes = anonymous_bytes(&[child.id()]).unwrap();
+            io::Write::write_all(child.stdin.as_mut().unwrap(), b"\n").unwrap();
+            bytes
+        });
+        assert!(child.wait().unwrap().success());
+        assert!(after > before + (2 << 20), "from {before} to {after} bytes");
     }
 
     #[test]

@@ -9,7 +9,7 @@
 //! ```
 //!
 //! A warm-up before the first sample excludes one-time allocations. Lease names and holders have 32
-//! bytes. All resident memory counts, including memory that the allocator could reuse.
+//! bytes. The differences count anonymous memory, including what the allocator could reuse.
 //!
 //! With the Juju protocol, each connection is an idle agent without a wait: see `agents`.
 //!
@@ -36,6 +36,7 @@ use super::{
 };
 use crate::RunError;
 use crate::connector::Connector;
+use crate::process::anonymous_bytes;
 
 /// Number of connections and of leases created before the first sample.
 const WARM_UP: usize = 200;
@@ -122,15 +123,15 @@ async fn sample(memory: Memory, deployment: &Deployment) -> Result<Figures, RunE
             "{granted} leases were granted, but the service counts {counted}"
         )));
     }
-    let slope = |from: &Cost, to: &Cost, count: usize| {
-        let grown = to.rss_bytes_all() as f64 - from.rss_bytes_all() as f64;
+    let slope = |from: &Rss, to: &Rss, count: usize| {
+        let grown = to.anonymous as f64 - from.anonymous as f64;
         Figure::Number(grown / count as f64)
     };
     let mut figures = BTreeMap::from([
         ("rss_bytes_per_connection", slope(&before, &connected, memory.holders)),
-        ("rss_bytes_before", Figure::Count(before.rss_bytes_all())),
-        ("rss_bytes", Figure::Count(full.rss_bytes_all())),
-        ("rss_bytes_each", Figure::Counts(full.rss_bytes.clone())),
+        ("rss_bytes_before", Figure::Count(before.total.rss_bytes_all())),
+        ("rss_bytes", Figure::Count(full.total.rss_bytes_all())),
+        ("rss_bytes_each", Figure::Counts(full.total.rss_bytes.clone())),
         ("connections", Figure::Count(memory.holders as u64)),
         ("leases", Figure::Count(memory.leases as u64)),
     ]);
@@ -204,9 +205,18 @@ async fn claim(connector: &Connector, group: &str, count: usize) -> Result<Sessi
     Ok(session)
 }
 
-async fn rss(deployment: &Deployment) -> Result<Cost, RunError> {
+/// A sample of the members' resident memory.
+struct Rss {
+    total: Cost,
+    /// The part that no file backs, in bytes.
+    anonymous: u64,
+}
+
+async fn rss(deployment: &Deployment) -> Result<Rss, RunError> {
     sleep(SETTLE).await;
-    Cost::of(&deployment.pids()).ok_or_else(|| {
+    let pids = deployment.pids();
+    let (total, anonymous) = Cost::of(&pids).zip(anonymous_bytes(&pids)).ok_or_else(|| {
         RunError::Invalid("cannot read the memory of external servers: omit --endpoints".into())
-    })
+    })?;
+    Ok(Rss { total, anonymous })
 }
