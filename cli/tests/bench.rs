@@ -164,9 +164,10 @@ fn bench_works_over_tls() {
     assert!(report["setting"]["endpoints"][0].as_str().expect("an endpoint").starts_with("https://"));
 }
 
+/// About 100 connections fit into memory that the allocator already has, so this needs more.
 #[test]
 fn memory_is_reported_per_connection_and_lease() {
-    let (text, report) = measured(&["memory", "--leases", "20000", "--holders", "200", "--members", "1"]);
+    let (text, report) = measured(&["memory", "--leases", "20000", "--holders", "600", "--members", "1"]);
     assert!(text.contains("20201 leases are held"), "{text}");
     let names = ["rss_bytes_per_connection", "rss_bytes_per_lease"];
     assert!(figures(&report, "tenure", names).into_iter().all(|bytes| bytes > 0.0), "{report}");
@@ -200,7 +201,7 @@ fn juju_storm_ends_with_one_holder_per_lease() {
 fn growth_reports_each_size_and_draws_charts() {
     let charts = tempfile::tempdir().expect("a folder");
     let folder = charts.path().to_str().expect("UTF-8");
-    let args = ["growth", "--leases", "1500", "--connections", "100", "--holders", "20", "--seconds", "1"];
+    let args = ["growth", "--leases", "1500", "--connections", "600", "--holders", "20", "--seconds", "1"];
     let (_, report) = measured(&[&args[..], &["--charts", folder]].concat());
     let figures = &report["results"]["tenure"];
     assert_eq!(figures["leases"], json!([1000.0, 1500.0]), "{report}");
