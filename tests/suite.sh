@@ -11,11 +11,7 @@ export TENURE_BIN PYTHONPATH=$root/clients/python:$root/tests/examples
 # The suites start Python many times. Without cached bytecode, each start compiles all imports.
 export PYTHONDONTWRITEBYTECODE='' PYTHONPYCACHEPREFIX=$root/target/suites/bytecode
 
-if ! cmp -s "$suite/requirements.txt" "$venv/installed.txt"; then
-  python3 -m venv --clear "$venv"
-  "$venv/bin/pip" install --quiet --disable-pip-version-check --requirement "$suite/requirements.txt"
-  cp "$suite/requirements.txt" "$venv/installed.txt"
-fi
+"$root/tests/venv" "$venv" "$suite/requirements.txt"
 
 if [ "${1:-}" = lint ]; then
   cd "$suite" || exit
