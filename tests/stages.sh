@@ -20,13 +20,15 @@ rust_tests() { # name of the build, filter
     --no-fail-fast --status-level "${NEXTEST_STATUS_LEVEL:-slow}" -E "$2"
 }
 
-# `quick` runs the unit tests and these test binaries, except for `slow_tests`. `rust` runs all other tests.
+# `quick` runs the unit tests and these test binaries, except for `slow_tests`. `benches` runs
+# `benchmark_tests`, and `rust` all others.
 quick_binaries=(main session fork released tidy)
 # These start another program, damage the log at every byte, or take long.
 slow_tests='package(server) & test(/^vanished::|promtool|on_postgresql|only_a_registered_certificate|member_holds_200_000/)
   + package(loadtest) & test(/^(redis::server|postgres::rows)::|evicted_file_pages/)
   + package(replica) & test(/^(log_(bit_flips|power_cut|sealed_records|torn_write|wrong_files)|sweep|faults)::/)'
 quick_tests="(not kind(test)$(printf ' + binary(%s)' "${quick_binaries[@]}")) - ($slow_tests)"
+benchmark_tests='binary(processes) & test(/^bench::/)'
 
 torture_packages=(e2fsprogs faketime iproute2 nftables procps)
 # For stages with limits on latency: unoptimized members saturate two cores.
@@ -41,9 +43,9 @@ with_planted_bugs=(env RUSTC_WORKSPACE_WRAPPER="$PWD/tests/sim/rustc-with-plante
 simulation_tests=(--cargo-profile checked -p sim)
 build_simulations=("${with_planted_bugs[@]}" cargo nextest list "${simulation_tests[@]}" --list-type binaries-only --cargo-quiet)
 
-# Each store and workload, with the number of seeds that two cores run in about 20 s.
-simulated=(ideal:20000 ideal+locks:3000 ideal+stops:1500 raft:30 raft+locks:24 raft+stops:40 postgres:60 postgres+locks:60 postgres+stops:110
-  raft+slow:30 postgres+slow:40 ideal+jobs:2500 raft+jobs:10 postgres+jobs:24 raft+keys:8 postgres+keys:16)
+# Each store and workload, with the number of seeds that two cores run in about 4 s.
+simulated=(ideal:4000 ideal+locks:600 ideal+stops:300 raft:6 raft+locks:5 raft+stops:8 postgres:12 postgres+locks:12 postgres+stops:22
+  raft+slow:6 postgres+slow:8 ideal+jobs:500 raft+jobs:2 postgres+jobs:5 raft+keys:2 postgres+keys:4)
 simulate() { # first seed, multiple of those numbers
   local entry program
   for entry in "${simulated[@]}"; do
@@ -84,7 +86,7 @@ stage_lints() {
   for suite in clients/{go,node} tests/{conformance,etcd,examples,install,kubernetes,monitoring,openapi,peers,schedule,services}; do
     "$suite/run" lint
   done
-  shellcheck --external-sources test tests/{stages,tools}.sh docs/build examples/{shell,recipes}/*.sh tests/guard/* \
+  shellcheck --external-sources test tests/{stages,tools}.sh tests/venv docs/build examples/{shell,recipes}/*.sh tests/guard/* \
     clients/go/kubelock/run tests/recipes/run tests/etcd/{,programs/}run
 }
 
@@ -100,10 +102,10 @@ stage_book() {
   docs/build
 }
 
-# The Rust tests that `quick` leaves out. etcd and Redis are peers in benchmarks.
+# The Rust tests that `quick` and `benches` leave out. etcd and Redis are peers in benchmarks.
 stage_rust() {
-  need ca-certificates curl etcd-server iproute2 openssl pgbouncer postgresql procps prometheus redis-server strace valgrind
-  rust_tests all "not ($quick_tests)"
+  need ca-certificates curl etcd-server iproute2 openssl pgbouncer postgresql procps prometheus redis-server strace
+  rust_tests all "not (($quick_tests) + ($benchmark_tests))"
 }
 
 stage_doctests() {
@@ -308,7 +310,8 @@ stage_source() {
 
 # These check correctness only. Speed means nothing on a shared machine.
 stage_benches() {
-  need etcd-server
+  need etcd-server postgresql procps redis-server strace
+  rust_tests all "$benchmark_tests"
   target/debug/tenure bench storm --leases 300 --holders 3 --ttl 10 --seconds 5
   target/debug/tenure bench storm --leases 300 --holders 3 --ttl 10 --seconds 5 --tls
   target/debug/tenure bench extend --seconds 2 --vs etcd --runs 1
@@ -373,7 +376,7 @@ stage_database() {
 stage_seeds() {
   need_nextest
   "${build_simulations[@]}" >/dev/null
-  simulate $(($(date +%s) * 100000)) 5
+  simulate $(($(date +%s) * 100000)) 25
 }
 
 # Shows that the simulations can find bugs.
