@@ -136,11 +136,16 @@ class Libjuju(unittest.IsolatedAsyncioTestCase):
     async def test_client_reconnects_and_keeps_leadership(self):
         leader = await self.unit(0, retries=10, retry_backoff=0.2)
         await self.claim(leader, 0, 300.0)
+        # The library never reconnects if it reads a response together with the connection's end.
+        # Pings are answered in order, so after this one, the library's own is no longer in flight.
+        await client.PingerFacade.from_connection(leader).Ping()
         self.server.kill()
         self.server.start()
+        # This also waits for a leader. The library does not retry a login that fails.
+        self.assertIn("mysql/0", self.server.operate("get", "mysql", "--namespace", LEADERSHIP))
         async with asyncio.timeout(PATIENCE):
             while True:
-                # Retry until the client has reconnected and the member has a leader.
+                # Retry until the client has reconnected.
                 with contextlib.suppress(Exception):
                     await self.claim(leader, 0, 300.0)
                     break
