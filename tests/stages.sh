@@ -5,7 +5,7 @@ skip() { echo "$*" | tee -a "$TENURE_SKIPPED" | sed 's/^/SKIPPED /'; }
 
 # All stages use the binaries of the test build. Another build would compile the dependencies again, with other features.
 export TENURE_BIN="$PWD/target/debug/tenure"
-without_test_build=(lints book deny packages publish guard source seeds planted)
+without_test_build=(lints book rustdoc deny packages publish guard source seeds planted)
 # The stage `simulations` builds and tests the crate `sim`, with optimization.
 build_tests() { # name, targets
   [ ! -s "$work/$1.json" ] || return 0
@@ -92,6 +92,9 @@ stage_lints() {
 
 stage_clippy() {
   cargo clippy --workspace --all-targets --quiet -- -D warnings
+}
+
+stage_rustdoc() {
   # With the examples, the dependencies have the same features as for clippy, and are not checked again.
   RUSTDOCFLAGS='-D warnings' cargo doc --workspace --lib --bins --examples --no-deps --quiet
 }
