@@ -20,6 +20,9 @@ Placement = Callable[[Program, int], Sequence[Member]]
 LONG_TURN_TTLS = 1.5
 #: Tenure's leases last 1 s and 2 % longer than their TTL, and some waiters ask only every 2 s.
 HANDOVER_SECONDS_MAX = 5
+#: If all programs start at once on a busy machine, the members get too little CPU time to answer
+#: within the programs' timeouts.
+STARTING_CONTESTS_MAX = 3
 
 
 def new_contests(setting: Setting, lineups: Lineups, place: Placement) -> list[Contest]:
@@ -32,13 +35,20 @@ def new_contests(setting: Setting, lineups: Lineups, place: Placement) -> list[C
     return [Contest(setting, label, contenders(label)) for label in lineups]
 
 
-def together(contests: Sequence[Contest], step: Callable[[Contest], object]) -> None:
-    """Runs a step of each contest in its own thread, and reports all failures."""
-    with concurrent.futures.ThreadPoolExecutor(len(contests)) as threads:
+def together(
+    contests: Sequence[Contest], step: Callable[[Contest], object], at_once: int | None = None
+) -> None:
+    """Runs a step of each contest, by default all at once, and reports all failures."""
+    with concurrent.futures.ThreadPoolExecutor(at_once or len(contests)) as threads:
         results = {contest.label: threads.submit(step, contest) for contest in contests}
     errors = {label: result.exception() for label, result in results.items()}
     failures = [f"{label}: {type(e).__name__}: {e}" for label, e in errors.items() if e]
     assert not failures, "\n".join(failures)
+
+
+def play_first_round(contests: Sequence[Contest]) -> None:
+    """Starts the programs, and gives each a turn."""
+    together(contests, Contest.play_round, STARTING_CONTESTS_MAX)
 
 
 def summary(contests: Sequence[Contest]) -> str:
@@ -74,7 +84,7 @@ def one_round(setting: Setting, lineups: Lineups) -> str:
 
 def turns_at(member: Member, setting: Setting, lineups: Lineups) -> str:
     contests = new_contests(setting, lineups, lambda *_: [member])
-    together(contests, Contest.play_round)
+    play_first_round(contests)
     together(contests, Contest.line_up)
     together(contests, lambda contest: contest.hold(LONG_TURN_TTLS * setting.ttl))
     together(contests, Contest.finish_round)
@@ -101,7 +111,7 @@ def dead_holder(setting: Setting, lineups: Lineups) -> str:
         contest.await_holder(dead.program.ttl(setting.ttl) + HANDOVER_SECONDS_MAX)
         contest.finish_round()
 
-    together(contests, Contest.play_round)
+    play_first_round(contests)
     together(contests, Contest.line_up)
     together(contests, hand_on)
     return summary(contests)
@@ -118,7 +128,7 @@ def hold_through(
     contests: Sequence[Contest],
     must_stay: Callable[[Contender], bool],
 ) -> str:
-    together(contests, Contest.play_round)
+    play_first_round(contests)
     together(contests, Contest.line_up)
     # The waiters need time to join their queues. A write that the fault interrupts may fail.
     together(contests, lambda contest: contest.hold(setting.ttl / 2))
@@ -169,7 +179,7 @@ def killed_between_turns(setting: Setting, lineups: Lineups) -> str:
     contests = new_contests(
         setting, lineups, lambda program, _: cluster.members if program.fails_over else [follower]
     )
-    together(contests, Contest.play_round)
+    play_first_round(contests)
     is_killed = threading.Event()
 
     def play(contest: Contest) -> None:
