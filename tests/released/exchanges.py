@@ -1,4 +1,4 @@
-"""Replays recorded HTTP calls or WebSocket frames against a member.
+"""Replays recorded HTTP calls, WebSocket frames and calls of etcd's JSON gateway against a member.
 
 Each file programs/RELEASE/*.txt has one request per line. The responses of that release follow it,
 indented by four spaces. Pushed frames follow the request that caused them.
@@ -56,6 +56,9 @@ async def play(
                 member.http, verb, path, json.loads(body) if body else None
             )
             yield step, [status, answer]
+        elif verb == "etcd":
+            path, _, body = rest.partition(" ")
+            yield step, list(await asyncio.to_thread(member.etcd, path, json.loads(body)))
         elif verb == "open":
             if socket is not None:
                 await socket.close()

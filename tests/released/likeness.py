@@ -8,9 +8,11 @@ from __future__ import annotations
 from typing import Any
 
 VARYING = {
+    "TTL",
     "ago_ms",
     "applied",
     "cluster",
+    "cluster_id",
     "cluster_version",
     "cluster_version_max",
     "controller-tag",
@@ -19,12 +21,14 @@ VARYING = {
     "held_for_ms",
     "hold_ms",
     "message",
+    "now_ms",
     "port",
     "reconnect_after_ms",
     "remained_ms",
     "remaining_ms",
     "retry_after_ms",
     "server",
+    "waited_ms",
 }
 
 
