@@ -152,9 +152,10 @@ func (c *call) onFailure(a *attempt) {
 		c.last = problem
 		delete(c.faults, a.member)
 	}
-	c.rejecting[a.member] = problem.is("unauthenticated")
+	isRenewed := errors.Is(a.err, errRenewed)
+	c.rejecting[a.member] = problem.is("unauthenticated") && !isRenewed
 	switch {
-	case problem.isRefusal() && !c.keepsWaiting(problem):
+	case problem.isRefusal() && !isRenewed && !c.keepsWaiting(problem):
 		if problem.is("unauthenticated") {
 			c.cluster.avoid(a.member, a.remote.Address()) // Its clock may be wrong.
 		}
@@ -181,6 +182,14 @@ func (c *call) keepsWaiting(problem Problem) bool {
 }
 
 func (c *call) scheduleRetry(a *attempt, problem Problem) {
+	if c.path == pathAcquire && a.sent.Load() {
+		c.placeUntil = clock.Now() + placeKept
+	}
+	if errors.Is(a.err, errRenewed) {
+		c.last = Problem{} // The refusal does not apply to the new credential.
+		c.newest, c.nextAt = nil, clock.Now()
+		return
+	}
 	if problem.is("late") && c.nextSeq != nil {
 		c.body.Seq = c.nextSeq()
 	}
@@ -196,9 +205,6 @@ func (c *call) scheduleRetry(a *attempt, problem Problem) {
 		c.cluster.reportOutage(c.networkError())
 	}
 	pause := cmp.Or(problem.RetryAfter.Duration(), c.cluster.backoff(c.failures, a.sent.Load()))
-	if c.path == pathAcquire && a.sent.Load() {
-		c.placeUntil = clock.Now() + placeKept
-	}
 	if clock.Now() < c.placeUntil && (problem.RetryAfter == 0 || problem.is("stopping", "draining")) {
 		pause = min(pause, returnMax-rand.N(returnMax/2))
 	}

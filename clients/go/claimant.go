@@ -76,7 +76,9 @@ func (c *claimant) win(ctx context.Context) (belief, error) {
 
 // confirm extends the grant if it came from the queue, or if its response took too long.
 func (c *claimant) confirm(ctx context.Context, sentAt, deadline clock.Instant) (belief, error) {
-	if b := newBelief(c.grant, sentAt); b.isValid() {
+	b := newBelief(c.grant, sentAt, c.stopMargin)
+	isNearMargin := c.stopMargin > 0 && clock.Now() >= b.extendAt
+	if b.isValid() && !isNearMargin {
 		return b, nil
 	}
 	window := min(max(c.ttl, confirmationMin), confirmationMax)
@@ -91,7 +93,7 @@ func (c *claimant) confirm(ctx context.Context, sentAt, deadline clock.Instant) 
 		return belief{}, err
 	}
 	c.grant.Token = a.reply.Token
-	if b := newBelief(a.reply, a.sentAt); b.isValid() {
+	if b := newBelief(a.reply, a.sentAt, c.stopMargin); b.isValid() {
 		return b, nil
 	}
 	return belief{}, errLateGrant
@@ -99,7 +101,7 @@ func (c *claimant) confirm(ctx context.Context, sentAt, deadline clock.Instant) 
 
 // waiting marks a request as part of the lock call.
 func (c *claimant) waiting(r request) request {
-	r.waits, r.triesAllMembers = c.timeout != 0, c.workEnded != nil
+	r.waits, r.triesAllMembers = c.timeout != 0, c.isTerm
 	return r
 }
 

@@ -5,6 +5,7 @@ package tenure
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"tenure/internal/clock"
@@ -57,7 +58,17 @@ func (c *claimant) listen(a *attempt, seek func()) {
 		defer a.member.listeners.remove(a)
 		ctx, cancel := context.WithTimeout(c.client.open, listenMax)
 		defer cancel()
-		context.AfterFunc(ctx, a.cancel)
+		context.AfterFunc(ctx, func() {
+			if c.grant.Token == 0 {
+				// Close waits for a slow member as long as the failed call would have.
+				select {
+				case <-a.done:
+				case <-c.client.cleanup.Done():
+				case <-time.After(a.sentAt + a.lifetime - effectMargin - clock.Now()):
+				}
+			}
+			a.cancel()
+		})
 	} else {
 		// The member gets no further claims until it answers a hello.
 		c.client.cluster.avoid(a.member, a.remote.Address())
@@ -77,7 +88,8 @@ func (c *claimant) seekStrayGrant(doubtUntil clock.Instant) {
 
 func (c *claimant) scheduleLook(pause time.Duration, doubtUntil clock.Instant) {
 	c.client.schedule(min(clock.Now()+pause, doubtUntil), func() {
-		isLast := clock.Now() >= doubtUntil || c.client.open.Err() != nil // A closing client cannot wait.
+		isClosing := c.client.open.Err() != nil
+		isLast := clock.Now() >= doubtUntil || isClosing && !slices.ContainsFunc(c.abandoned, isRecent)
 		var state State
 		c.insist(func() error { return c.client.fetch(c.client.cleanup, c.client.leasePath(c.name), &state) })
 		if state.Held != nil && mayEqual(c.holderName(), state.Held.Holder) {
@@ -88,12 +100,16 @@ func (c *claimant) scheduleLook(pause time.Duration, doubtUntil clock.Instant) {
 		case isLast:
 		case state.Held == nil:
 			c.scheduleLook(4*min(pause, deadlineMax), doubtUntil)
-		default:
+		case !isClosing:
 			// The attempt has most likely been decided, so spare the cluster further early looks.
 			c.scheduleLook(clock.Never, doubtUntil)
 		}
 	})
 }
+
+// isRecent reports whether a healthy member may still be committing an acquire. Its request is
+// closed, so only a search finds its grant. A closing client waits for no older attempts.
+func isRecent(a *attempt) bool { return a.lifetime == 0 && clock.Now() < a.sentAt+listenMin }
 
 // releaseIfNewer releases a grant that came after c.grant. The program may still hold c.grant, and
 // earlier grants have ended.

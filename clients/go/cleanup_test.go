@@ -50,6 +50,46 @@ func TestGrantOfACancelledWaitIsReleasedPromptly(t *testing.T) {
 	f.expectFreeSoon("a")
 }
 
+// The member applies the command only after the closing client's first search for its grant.
+// The test is not parallel, because it advances the clock of the process.
+func TestCloseReleasesTheGrantOfASlowMember(t *testing.T) {
+	f := shared.connect(t)
+	// With a context that cannot end, the proxy would stop when the client closes its request.
+	detached, cancel := context.WithCancel(ctx)
+	defer cancel()
+	for path, timeout := range map[string]time.Duration{"/v1/claim": 0, "/v1/acquire": patience} {
+		proxy := proxyTo(f.config.Endpoints[0])
+		arrived, applied := make(chan struct{}), make(chan struct{})
+		searched, noteSearch := context.WithCancel(ctx)
+		defer noteSearch()
+		config := f.config
+		config.Endpoints = []string{serve(t, "127.0.0.1:0", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == path {
+				defer close(applied)
+				r = r.Clone(detached)
+				r.Body = io.NopCloser(bytes.NewReader(must(io.ReadAll(r.Body))))
+				close(arrived)
+				<-searched.Done()
+			} else if searched.Err() != nil {
+				<-applied
+			} else if r.URL.Path != "/v1/hello" {
+				defer noteSearch()
+			}
+			proxy.ServeHTTP(w, r)
+		}))}
+		client := connect(t, config)
+		go client.Lock(ctx, "a", longTTL, tenure.WithTimeout(timeout))
+		receive(t, arrived)
+		if timeout == 0 {
+			clock.SimulateSuspend(time.Second) // Close waits for a younger claim in any case.
+		}
+		check(client.Close())
+		receive(t, applied)
+		equal(t, f.isFree("a"), true)
+		equal(t, must(f.Get(ctx, "a")).LastEnd.Why, "released")
+	}
+}
+
 func TestCancelledCallsDoNotBlockTheirLeases(t *testing.T) {
 	f := setUp(t)
 	for i := range 150 {

@@ -20,14 +20,14 @@ type Client struct {
 	log       *slog.Logger
 	isLazy    bool // Open has created the client, so the cluster may never have responded
 
-	leading     context.Context // ends when Close begins
-	stopLeading context.CancelFunc
-	open        context.Context // ends when Close stops waiting for terms
+	working     context.Context // ends when Close begins
+	stopWorks   context.CancelFunc
+	open        context.Context // ends when Close stops waiting for works
 	beginClose  context.CancelFunc
 	cleanup     context.Context // ends when Close stops waiting for releases
 	stopCleanup context.CancelFunc
-	mu          sync.Mutex     // orders the end of leading and open with additions to terms and tasks
-	terms       sync.WaitGroup // terms of Lead whose work runs
+	mu          sync.Mutex     // orders the end of working and open with additions to works and tasks
+	works       sync.WaitGroup // terms of Lead whose work runs, and calls of jobs
 	tasks       sync.WaitGroup // calls, leases and cleanups
 	chores      chores
 	warnedPools sync.Map // names of pools whose size the log has reported
@@ -64,11 +64,13 @@ func Open(config Config) (*Client, error) {
 		return nil, err
 	}
 	config.Logger = cmp.Or(config.Logger, slog.Default())
+	config.warnOfEnvironment(namespace)
 	members, err := config.members()
 	if err != nil {
 		return nil, &Error{Kind: ErrInvalid, cause: err}
 	}
 	c := newClient(newCluster(members, config.Logger))
+	c.cluster.origin = config.origin()
 	c.namespace, c.holder, c.isLazy = namespace, holder, true
 	c.timeout = min(cmp.Or(config.RequestTimeout, c.timeout), waitMax)
 	return c, nil
@@ -77,7 +79,7 @@ func Open(config Config) (*Client, error) {
 func newClient(cluster *cluster) *Client {
 	c := &Client{cluster: cluster, namespace: "default", timeout: requestTimeoutDefault, log: cluster.log}
 	c.chores.added = make(chan struct{}, 1)
-	c.leading, c.stopLeading = context.WithCancel(context.Background())
+	c.working, c.stopWorks = context.WithCancel(context.Background())
 	c.open, c.beginClose = context.WithCancel(context.Background())
 	c.cleanup, c.stopCleanup = context.WithCancel(context.Background())
 	return c
@@ -87,10 +89,10 @@ func newClient(cluster *cluster) *Client {
 // the releases for at most the request timeout, less the time that [Election.Lead] has just waited
 // for its own release. Stop the work under the leases first.
 //
-// Before that, Close cancels the work of each [Election.Lead], and waits up to 3 s for it. The
-// lease of a work that still runs is not released, and ends after its ttl.
+// Before that, Close cancels each job and the work of each [Election.Lead], and waits up to 3 s for
+// them. The leases of a job or work that still runs are not released, and end after their ttl.
 func (c *Client) Close() error {
-	c.endTerms()
+	c.endWorks()
 	c.mu.Lock()
 	c.beginClose()
 	c.mu.Unlock()
@@ -108,25 +110,25 @@ func (c *Client) Close() error {
 	return nil
 }
 
-// beginTerm registers a term with Close. It returns false if Close has begun.
-func (c *Client) beginTerm() bool {
+// beginWork registers a term or a job with Close. It returns false if Close has begun.
+func (c *Client) beginWork() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.leading.Err() != nil {
+	if c.working.Err() != nil {
 		return false
 	}
-	c.terms.Add(1)
+	c.works.Add(1)
 	return true
 }
 
-func (c *Client) endTerms() {
+func (c *Client) endWorks() {
 	c.mu.Lock()
-	c.stopLeading()
+	c.stopWorks()
 	c.mu.Unlock()
 	waiting, cancel := context.WithTimeout(c.open, workStopMax)
 	defer cancel()
 	go func() {
-		c.terms.Wait()
+		c.works.Wait()
 		cancel()
 	}()
 	<-waiting.Done()

@@ -21,6 +21,7 @@ var errSuperseded = errors.New("the response is from a cluster that a recovery h
 // cluster chooses the member for each attempt, and keeps the client with one cluster.
 type cluster struct {
 	members   []*member // not empty
+	origin    origin
 	log       *slog.Logger
 	responses responseTimes
 
@@ -124,6 +125,9 @@ func (c *cluster) verify(ctx context.Context, m *member) (string, error) {
 	c.mu.Lock()
 	id, verified := c.id, c.verified[m]
 	c.mu.Unlock()
+	if err := c.origin.checkIsolation(m, id); err != nil {
+		return "", err
+	}
 	if verified {
 		return id, nil
 	}
@@ -137,7 +141,7 @@ func (c *cluster) verify(ctx context.Context, m *member) (string, error) {
 		// This is a fault of the endpoint, and must not count as a refusal of the call.
 		return "", fmt.Errorf("cannot read the cluster's id: %s", problem.Message)
 	}
-	if err != nil {
+	if err = cmp.Or(err, c.origin.checkIsolation(m, w.Cluster)); err != nil {
 		return "", err
 	}
 	return w.Cluster, c.bind(m, w)

@@ -33,7 +33,7 @@ type Config struct {
 	// the only name that the credential may use, and HOST:PID:RANDOM.
 	Holder string
 	// Credential is a bearer token. The default is the first of TENURE_CREDENTIAL, the file
-	// TENURE_TOKEN_FILE, and TENURE_TOKEN.
+	// TENURE_TOKEN_FILE, and TENURE_TOKEN. The file is read for each request.
 	Credential string
 	// CAFile, CertFile and KeyFile are paths of PEM files, which are read for each new connection.
 	// The defaults are TENURE_CA, TENURE_CERT and TENURE_KEY.
@@ -91,13 +91,15 @@ func (c Config) members() ([]*member, error) {
 	}
 	var members []*member
 	for _, endpoint := range endpoints {
-		members = append(members, newMember(endpoint, token, tlsSource))
+		members = append(members, newMember(endpoint, identitySource{token, tlsSource}))
 	}
 	return members, nil
 }
 
+func (c Config) endpointList() string { return strings.Join(c.Endpoints, ",") }
+
 func (c Config) endpoints() ([]*url.URL, error) {
-	list := cmp.Or(strings.Join(c.Endpoints, ","), os.Getenv("TENURE_ENDPOINTS"), "127.0.0.1:7400")
+	list := cmp.Or(c.endpointList(), os.Getenv("TENURE_ENDPOINTS"), "127.0.0.1:7400")
 	if credentials.IsSecret(list) || strings.Contains(list, "@") {
 		return nil, errors.New("an endpoint contains a credential: use Config.Credential or TENURE_CREDENTIAL")
 	}
@@ -135,12 +137,12 @@ func isPrefix(text string) bool {
 	return text == "" || pathSegments.MatchString(text) && path.Clean(text) == text
 }
 
-func (c Config) token(endpoints []*url.URL) (string, error) {
-	token, err := credentials.Token(c.Credential, c.Logger)
+func (c Config) token(endpoints []*url.URL) (credentials.Token, error) {
+	token, err := credentials.LoadToken(c.Credential, c.Logger)
 	for _, u := range endpoints {
 		isLocal := u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback()
-		if token != "" && !usesTLS(u) && !isLocal {
-			return "", fmt.Errorf("sending a token to another machine requires TLS: write https://%s", u.Host+u.Path)
+		if token.IsSet() && !usesTLS(u) && !isLocal {
+			return token, fmt.Errorf("sending a token to another machine requires TLS: write https://%s", u.Host+u.Path)
 		}
 	}
 	return token, err

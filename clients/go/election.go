@@ -41,7 +41,7 @@ func (e *Election) Campaign(ctx context.Context, value string) (*Lease, error) {
 	}
 	defer e.campaigning.Store(false)
 	o, err := e.options()
-	if err != nil {
+	if err = cmp.Or(err, o.rejectMargin()); err != nil {
 		return nil, err
 	}
 	if lease := e.lease.Load(); lease != nil && lease.Held() {

@@ -1,6 +1,7 @@
 package tenure
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -41,7 +42,7 @@ func (g *Group) Unlock(ctx context.Context) error {
 // names' bytes, so calls with overlapping names do not deadlock.
 func (c *Client) LockAll(ctx context.Context, names []string, opts ...Option) (*Group, error) {
 	o, err := c.options(names, opts)
-	switch {
+	switch err = cmp.Or(err, o.rejectMargin()); {
 	case err != nil:
 		return nil, err
 	case len(names) == 0 || len(names) > groupMax:

@@ -11,51 +11,23 @@ import (
 	"tenure/internal/clock"
 )
 
-// The outcomes in a report.
-const (
-	outcomeSucceeded  = "succeeded"
-	outcomeFailed     = "failed"
-	outcomeTerminated = "terminated" // the job was cancelled, or has lost a lease
-)
-
 // run runs the job. Then it releases the marker, reports the outcome, and releases the job's lease.
-func (r *jobRun) run(ctx context.Context, job Job) (err error) {
+func (r *jobRun) run(call *jobCall, job Job) (err error) {
 	leases := []*Lease{r.lease}
 	if !r.atMostOnce {
 		leases = append(leases, r.marker)
 		defer r.followMarker()()
 	}
-	working, cancel := whileHeld(ctx, leases...)
-	defer cancel()
-	start, outcome := clock.Now(), outcomeFailed // A panic is a failure.
+	start := clock.Now()
 	defer func() {
 		ran := clock.Now() - start
-		if lost := firstLoss(leases); lost != nil {
-			outcome = outcomeTerminated
-			if !errors.Is(err, lost) {
-				err = errors.Join(err, lost)
-			}
-		}
-		if unrecorded := r.releaseMarker(ctx, outcome); unrecorded != nil {
+		if unrecorded := r.releaseMarker(call); unrecorded != nil {
 			err = errors.Join(err, unrecorded)
 		}
-		r.finish(outcome, ran)
+		r.finish(call.outcome, ran)
 	}()
-	if err = job(working, r.lease, r.key); err == nil {
-		outcome = outcomeSucceeded
-	} else if working.Err() != nil {
-		outcome = outcomeTerminated
-	}
-	return err
-}
-
-func firstLoss(leases []*Lease) error {
-	for _, lease := range leases {
-		if err := lease.Err(); errors.Is(err, ErrLost) {
-			return err
-		}
-	}
-	return nil
+	work := func(ctx context.Context, lease *Lease) error { return job(ctx, lease, r.key) }
+	return call.execute(work, leases...)
 }
 
 // followMarker passes a revoke or the loss of the marker on to the lease that the job sees. The
@@ -76,13 +48,13 @@ func (r *jobRun) followMarker() (stop func()) {
 }
 
 // releaseMarker returns an error if the run counts, but the cluster has not confirmed its cooldown.
-func (r *jobRun) releaseMarker(ctx context.Context, outcome string) error {
+func (r *jobRun) releaseMarker(call *jobCall) error {
 	if r.atMostOnce {
 		return nil
 	}
 	var how handover
-	if outcome == outcomeSucceeded || outcome == outcomeFailed && r.countFailures {
-		how = handover{cooldown: r.cooldown, caller: ctx}
+	if call.counts(r.options) {
+		how = handover{cooldown: r.cooldown, caller: call.ctx}
 	}
 	// Wait for the release, because a panic or a cancelled ctx is about to end the process.
 	if err := r.marker.giveUp(context.Background(), how); err != nil && how.hasCooldown() {

@@ -32,20 +32,6 @@ func (l *Lease) cancelDependents() {
 	}
 }
 
-// awaitWork delays the release of a lost term until the work of Lead has returned, so that no
-// successor starts early. It returns false if the client closes first.
-func (l *Lease) awaitWork() bool {
-	ended := l.claimant.workEnded
-	if ended == nil || l.Err() == ErrReleased {
-		return true
-	}
-	select {
-	case <-ended:
-	case <-l.claimant.client.open.Done():
-	}
-	return isClosed(ended)
-}
-
 func isClosed(channel <-chan struct{}) bool {
 	select {
 	case <-channel:
@@ -96,7 +82,7 @@ func (l *Lease) extend(ctx context.Context, r request) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if b := newBelief(a.reply, a.sentAt); l.checkLocked() == nil && b.safeUntil > l.belief.safeUntil {
+	if b := newBelief(a.reply, a.sentAt, l.claimant.stopMargin); l.checkLocked() == nil && b.safeUntil > l.belief.safeUntil {
 		l.belief = b
 	}
 	return nil

@@ -17,10 +17,15 @@ func init() {
 		if err != nil {
 			return nil, "", err
 		}
-		m := newMember(&url.URL{Scheme: "http", Host: endpoint}, "", nil)
+		m := newMember(&url.URL{Scheme: "http", Host: endpoint}, identitySource{})
 		c := newClient(newCluster([]*member{m}, slog.Default()))
 		c.namespace = namespace
 		return c, namespace, nil
+	}
+	kit.Isolate = func(client any) func() {
+		cluster := client.(*Client).cluster
+		testClusters.Store(cluster, nil)
+		return func() { testClusters.Delete(cluster) }
 	}
 	kit.NewLease = func(name string, token uint64) (any, func(), func(string)) {
 		l := newFakeLease(name, token)

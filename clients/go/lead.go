@@ -44,7 +44,7 @@ func (e *Election) Lead(ctx context.Context, work Work) error {
 		return err
 	}
 	defer e.campaigning.Store(false)
-	ctx, cancel := endingWith(ctx, e.client.leading, ErrClosed)
+	ctx, cancel := endingWith(ctx, e.client.working, ErrClosed)
 	defer cancel()
 	e.lead.Store(&leadState{isRunning: true})
 	err := errors.New("the work has panicked")
@@ -64,9 +64,9 @@ func (e *Election) runTerms(ctx context.Context, work Work) error {
 		return invalid("bad_request", "this candidate already leads %q after Campaign: call Resign before Lead", e.name)
 	}
 	o.timeout, o.waitEnd = clock.Never, clock.Never
+	o.isTerm = true
 	for nextAt := clock.Now(); clock.SleepUntil(ctx, nextAt); {
 		nextAt = clock.Now() + backoffMin
-		o.workEnded = make(chan struct{})
 		lease, err := e.client.lock(ctx, e.name, o)
 		switch problem := problemOf(err); {
 		case err == nil:
@@ -99,13 +99,12 @@ func (e *Election) runTerm(ctx context.Context, lease *Lease, work Work) (isFina
 			e.client.shutdownBudget.spend(func() { _ = lease.Unlock(context.Background()) })
 		}
 	}()
-	isAdmitted := e.client.beginTerm()
+	isAdmitted := e.client.beginWork()
 	defer func() {
-		close(lease.claimant.workEnded)
 		e.lease.Store(nil)
 		e.lead.Store(&leadState{isRunning: true})
 		if isAdmitted {
-			e.client.terms.Done()
+			e.client.works.Done()
 		}
 	}()
 	if !isAdmitted || ctx.Err() != nil {
@@ -120,8 +119,11 @@ func (e *Election) runTerm(ctx context.Context, lease *Lease, work Work) (isFina
 			cancel(ErrRevoked)
 		}
 	})
-	term, stop := whileHeld(term, lease)
-	defer stop()
+	term, ended := supervise(term, lease)
+	defer ended()
+	if !lease.Held() {
+		return false, nil // Its release may already have been sent.
+	}
 	go lease.watchGrant(term)
 	go func() {
 		if err := e.client.cluster.awaitOtherCluster(term, clock.Never); err != nil {
@@ -136,7 +138,8 @@ func (e *Election) runTerm(ctx context.Context, lease *Lease, work Work) (isFina
 	}
 	// The first cause counts: a work that unlocks its lease after a revoke has not ended by itself.
 	wasTaken := lease.isEnding() && context.Cause(lease.ending) != ErrReleased
-	wasCancelled := ctx.Err() != nil || foreign != nil || wasTaken || context.Cause(term) == errResigned
+	wasStopped := context.Cause(term) == errResigned || errors.Is(context.Cause(term), errStopMargin)
+	wasCancelled := ctx.Err() != nil || foreign != nil || wasTaken || wasStopped
 	if term.Err() != nil && (errors.Is(err, term.Err()) || errors.Is(err, context.Cause(term))) {
 		err = nil
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"tenure/internal/clock"
@@ -22,6 +23,8 @@ type Lease struct {
 
 	// dependents has the contexts of whileHeld as keys. They are cancelled before the release.
 	dependents sync.Map
+	// workEnded is set by supervise, and is closed when the work has returned.
+	workEnded atomic.Pointer[chan struct{}]
 
 	mu       sync.Mutex // held to cancel ctx, so that an extend cannot revive an expired belief
 	belief   belief

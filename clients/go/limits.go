@@ -48,6 +48,8 @@ const (
 	pingTimeout  = 10 * time.Second
 	backoffMin   = 250 * time.Millisecond
 	backoffMax   = 10 * time.Second
+	// How long a request waits for the token file before it uses the previous token.
+	tokenWaitMax = 10 * time.Millisecond
 	// The longest timeout of an attempt in a slow cluster, for a confirmation or a call without a ttl.
 	slowPatienceDefault = 5 * time.Second
 	// How often the member writes to the response of a waiting acquire, so that no proxy closes it.
@@ -76,7 +78,7 @@ const (
 	choreWorkersMax = 8
 	// How long after its timeout the response to an acquire may arrive.
 	waitSlack = 2 * time.Second
-	// How long Close waits for the work of Lead.
+	// How long Close waits for jobs, and for the work of Lead.
 	workStopMax = 3 * time.Second
 	// How long Close waits for releases after Lead has used up the request timeout.
 	releaseWaitMin = 500 * time.Millisecond
@@ -90,6 +92,8 @@ const (
 const (
 	// How long the cluster remembers a success of OnceFor.
 	rememberDefault = 30 * 24 * time.Hour
+	// How long OnceEach waits for the reports that can show another unit.
+	reportsWaitMax = time.Second
 	// How far OnceEach reads the wall clock ahead.
 	lookAheadMax = 2 * time.Second
 	// A success of Once leaves a cooldown of at least this, or a tenth of the period if that is less.

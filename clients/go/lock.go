@@ -1,6 +1,7 @@
 package tenure
 
 import (
+	"cmp"
 	"context"
 	"errors"
 )
@@ -15,7 +16,7 @@ type Work func(ctx context.Context, lease *Lease) error
 // [ErrInvalid] instead of waiting forever. An independent task needs an unrelated context.
 func (c *Client) Lock(ctx context.Context, name string, opts ...Option) (*Lease, error) {
 	o, err := c.options([]string{name}, opts)
-	if err != nil {
+	if err = cmp.Or(err, o.rejectMargin()); err != nil {
 		return nil, err
 	}
 	return c.lock(ctx, name, o)
@@ -29,7 +30,7 @@ func (c *Client) TryLock(ctx context.Context, name string, opts ...Option) (*Lea
 // Do locks a lease, runs work, and unlocks the lease, even if work panics. The context of work ends
 // with ctx or with the lease. Do returns the error of work, joined with a [*LostError] if the lease
 // was lost. An unanswered release is not an error, and continues in the background.
-func (c *Client) Do(ctx context.Context, name string, work Work, opts ...Option) error {
+func (c *Client) Do(ctx context.Context, name string, work Work, opts ...Option) (err error) {
 	if work == nil {
 		return invalid("bad_request", "Do needs a function, but got nil")
 	}
@@ -37,25 +38,19 @@ func (c *Client) Do(ctx context.Context, name string, work Work, opts ...Option)
 	if err != nil {
 		return err
 	}
-	return lease.run(ctx, work, handover{}, handover{})
+	ctx, cancel := whileHeld(ctx, lease)
+	defer cancel()
+	defer func() { err = lease.conclude(err, handover{}) }()
+	return work(ctx, lease)
 }
 
-func (l *Lease) run(ctx context.Context, work Work, onSuccess, onFailure handover) (err error) {
-	ctx, cancel := whileHeld(ctx, l)
-	defer cancel()
-	how := onFailure
-	defer func() {
-		// Wait for the release, because a panic or a cancelled ctx is about to end the process.
-		ended := l.giveUp(context.Background(), how)
-		matters := errors.Is(ended, ErrLost) || ended != nil && how.hasCooldown()
-		if matters && !errors.Is(err, ended) {
-			err = errors.Join(err, ended)
-		}
-	}()
-	if err = work(ctx, l); err == nil {
-		how = onSuccess
-	} else if ctx.Err() != nil {
-		how = handover{} // An interrupted job has not failed, and must run elsewhere.
+// conclude gives the lease up after a work. It adds a loss or an unconfirmed cooldown to its error.
+func (l *Lease) conclude(err error, how handover) error {
+	// Wait for the release, because a panic or a cancelled ctx is about to end the process.
+	ended := l.giveUp(context.Background(), how)
+	matters := errors.Is(ended, ErrLost) || ended != nil && how.hasCooldown()
+	if matters && !errors.Is(err, ended) {
+		return errors.Join(err, ended)
 	}
 	return err
 }

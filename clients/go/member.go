@@ -26,7 +26,7 @@ var errMisdirected = errors.New("the endpoint now belongs to another cluster")
 // member sends HTTP requests to one endpoint. It follows no redirect and uses no proxy.
 type member struct {
 	url       string
-	token     string
+	source    identitySource
 	dialer    *dial.Dialer
 	transport *http.Transport
 	listeners listeners
@@ -51,12 +51,13 @@ type welcome struct {
 	ClusterVersionMax int `json:"cluster_version_max"` // the newest that this member supports
 }
 
-func newMember(endpoint *url.URL, token string, tlsSource func() *tls.Config) *member {
+func newMember(endpoint *url.URL, source identitySource) *member {
 	dialer := dial.New(connectTimeout)
-	return &member{url: endpoint.String(), token: token, dialer: dialer, transport: &http.Transport{
+	return &member{url: endpoint.String(), source: source, dialer: dialer, transport: &http.Transport{
 		DialContext: dial.Timed(dialer.Dial),
 		DialTLSContext: dial.Timed(func(ctx context.Context, network, address string) (net.Conn, error) {
-			config := tlsSource().Clone()
+			current := source.tls()
+			config := current.Clone()
 			config.ServerName = cmp.Or(config.ServerName, endpoint.Hostname())
 			ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 			defer cancel()
@@ -69,7 +70,7 @@ func newMember(endpoint *url.URL, token string, tlsSource func() *tls.Config) *m
 				plain.Close()
 				return nil, err
 			}
-			return secured, nil
+			return securedConn{secured, current}, nil
 		}),
 		IdleConnTimeout:     idleTimeout,
 		MaxIdleConnsPerHost: 64,
@@ -77,9 +78,10 @@ func newMember(endpoint *url.URL, token string, tlsSource func() *tls.Config) *m
 }
 
 // open sends a request, and returns the body of a successful response. The error is an *Error only
-// if a member of the client's cluster has sent an error response.
-func (m *member) open(ctx context.Context, r httpRequest) (io.ReadCloser, error) {
-	response, err := m.roundTrip(ctx, r)
+// if a member of the client's cluster has sent an error response. open sets used.
+func (m *member) open(ctx context.Context, r httpRequest, used *identity) (io.ReadCloser, error) {
+	used.token = m.source.token.Read(tokenWaitMax)
+	response, err := m.roundTrip(ctx, r, used)
 	if err != nil {
 		return nil, err
 	}
@@ -97,15 +99,18 @@ func (m *member) open(ctx context.Context, r httpRequest) (io.ReadCloser, error)
 	if response.StatusCode == http.StatusMisdirectedRequest {
 		return nil, errMisdirected
 	}
-	return nil, &Error{Kind: failure.Error.kind(), Problem: failure.Error}
+	return nil, m.failure(failure.Error, *used)
 }
 
 // roundTrip sends r once. If the transport chooses a stale connection, roundTrip closes that before
 // anything is written to it, and asks for another.
-func (m *member) roundTrip(ctx context.Context, r httpRequest) (*http.Response, error) {
+func (m *member) roundTrip(ctx context.Context, r httpRequest, used *identity) (*http.Response, error) {
 	for {
 		isStale := false
 		trace := &httptrace.ClientTrace{GotConn: func(info httptrace.GotConnInfo) {
+			if secured, ok := dial.Unwrap(info.Conn).(securedConn); ok {
+				used.tls = secured.config
+			}
 			isStale = !r.isKeepAlive && dial.Silence(info.Conn) > staleAfter
 			if isStale {
 				info.Conn.Close()
@@ -113,7 +118,7 @@ func (m *member) roundTrip(ctx context.Context, r httpRequest) (*http.Response, 
 				r.onConnection()
 			}
 		}}
-		request, err := m.newRequest(httptrace.WithClientTrace(ctx, trace), r)
+		request, err := m.newRequest(httptrace.WithClientTrace(ctx, trace), r, used.token)
 		if err != nil {
 			return nil, err
 		}
@@ -123,7 +128,7 @@ func (m *member) roundTrip(ctx context.Context, r httpRequest) (*http.Response, 
 	}
 }
 
-func (m *member) newRequest(ctx context.Context, r httpRequest) (*http.Request, error) {
+func (m *member) newRequest(ctx context.Context, r httpRequest, token string) (*http.Request, error) {
 	method, header := http.MethodGet, http.Header{"User-Agent": {"tenure-go"}}
 	var content bytes.Buffer
 	if r.body != nil {
@@ -143,8 +148,8 @@ func (m *member) newRequest(ctx context.Context, r httpRequest) (*http.Request, 
 	if r.delayMax > 0 {
 		header.Set("Tenure-Patience-Ms", fmt.Sprint(r.delayMax.Milliseconds()))
 	}
-	if m.token != "" {
-		header.Set("Authorization", "Bearer "+m.token)
+	if token != "" {
+		header.Set("Authorization", "Bearer "+token)
 	}
 	request, err := http.NewRequestWithContext(ctx, method, m.url+r.path, &content)
 	if err == nil {
@@ -155,7 +160,8 @@ func (m *member) newRequest(ctx context.Context, r httpRequest) (*http.Request, 
 
 // exchange is open for a response in JSON.
 func (m *member) exchange(ctx context.Context, r httpRequest, result any) error {
-	stream, err := m.open(ctx, r)
+	var used identity
+	stream, err := m.open(ctx, r, &used)
 	if err != nil {
 		return err
 	}
@@ -169,7 +175,7 @@ func (m *member) exchange(ctx context.Context, r httpRequest, result any) error 
 	}
 	var failure struct{ Error Problem }
 	if json.Unmarshal(data, &failure) == nil && failure.Error.Code != "" {
-		return &Error{Kind: failure.Error.kind(), Problem: failure.Error}
+		return m.failure(failure.Error, used)
 	}
 	return json.Unmarshal(data, result)
 }

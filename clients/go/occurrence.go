@@ -14,6 +14,7 @@ import (
 )
 
 // Job is a function that runs for the occurrence with this key. It must stop when ctx is cancelled.
+// A job that returns after that is not a success, even if it returns nil.
 type Job func(ctx context.Context, lease *Lease, key string) error
 
 // Occurrence is the result of [Client.OnceEach] and [Client.OnceFor]. Key and Ran are also valid
@@ -26,18 +27,28 @@ type Occurrence struct {
 }
 
 // OnceEach is [Client.OnceFor] for a schedule. The key is [OccurrenceKey] of the local time at which
-// the call starts, so all machines need the same time zone.
+// the call starts, so all machines need the same time zone. If Go cannot apply TZ, OnceEach logs a
+// warning, or with [AtMostOnce] returns [ErrInvalid].
 //
 // By default, it waits for at most one unit, for the leases and for the cluster alike. The cluster
 // remembers a success for ten units, and at least an hour.
 func (c *Client) OnceEach(ctx context.Context, name string, unit Unit, job Job, opts ...Option) (Occurrence, error) {
-	key, err := OccurrenceKey(unit, time.Now())
+	now := time.Now()
+	key, err := unit.key(now)
 	if err != nil {
 		return Occurrence{}, err
 	}
-	length, _ := unit.length() // OccurrenceKey has checked the unit.
+	length, _ := unit.length() // The unit has a key, so it is valid.
 	defaults := []Option{WithTimeout(length), WithRemember(max(10*length, time.Hour))}
-	return c.OnceFor(ctx, name, key, job, append(defaults, opts...)...)
+	opts = append(defaults, opts...)
+	if err := c.checkSchedule(name, unit, now, opts); err != nil {
+		return Occurrence{Key: key}, err
+	}
+	result, err := c.OnceFor(ctx, name, key, job, opts...)
+	if start, isInterval := parseInterval(key); isInterval && err == nil && !result.Ran {
+		c.warnOfOtherUnit(ctx, name, start, length)
+	}
+	return result, err
 }
 
 // OnceFor runs a job on one of the machines that call it with this key, such as a version or an
@@ -49,8 +60,8 @@ func (c *Client) OnceEach(ctx context.Context, name string, unit Unit, job Job, 
 // repeats the job, so it must be idempotent, unless the caller passes [AtMostOnce].
 //
 // After a success, OnceFor waits through an outage until the cluster has recorded the run, ctx ends,
-// or the client closes. The error is that of [Client.Do], or the failure to record the run. OnceFor
-// needs cluster version 3.
+// or the client closes. The error is that of [Client.Do], or the failure to record the run. If the
+// job returns nil after ctx has ended, the error matches ctx.Err(). OnceFor needs cluster version 3.
 func (c *Client) OnceFor(ctx context.Context, name, key string, job Job, opts ...Option) (Occurrence, error) {
 	result := Occurrence{Key: key}
 	o, err := c.options([]string{name}, opts)
@@ -64,6 +75,12 @@ func (c *Client) OnceFor(ctx context.Context, name, key string, job Job, opts ..
 	if err := r.validate(job); err != nil {
 		return result, err
 	}
+	call, end, err := c.beginJob(ctx)
+	if err != nil {
+		return result, err
+	}
+	defer end()
+	ctx = call.ctx
 	w, err := c.requireCooldowns(ctx, o)
 	if err != nil {
 		return result, err
@@ -77,7 +94,7 @@ func (c *Client) OnceFor(ctx context.Context, name, key string, job Job, opts ..
 		return result, err
 	}
 	result.Ran = true
-	return result, r.run(ctx, job)
+	return result, r.run(call, job)
 }
 
 // jobRun is one call's attempt at an occurrence.

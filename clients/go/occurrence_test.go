@@ -52,6 +52,32 @@ func TestOccurrenceCountsFailuresButNotCancellations(t *testing.T) {
 	equal(t, must(f.OnceFor(ctx, "a", "k", brokenJob)).Ran, false)
 }
 
+func TestInterruptedJobFailsWithTheCause(t *testing.T) {
+	f := setUp(t)
+	calling, cancel := context.WithCancel(ctx)
+	defer cancel()
+	for _, c := range []struct {
+		caller    context.Context
+		interrupt func(*tenure.Client, *tenure.Lease)
+		matches   []error
+	}{
+		{calling, func(*tenure.Client, *tenure.Lease) { cancel() }, []error{context.Canceled}},
+		{ctx, func(c *tenure.Client, _ *tenure.Lease) { go c.Close() }, []error{tenure.ErrClosed, tenure.ErrLost}},
+		{ctx, func(_ *tenure.Client, own *tenure.Lease) { check(own.Unlock(ctx)) }, []error{nil}},
+	} {
+		client := connect(t, f.config)
+		result, err := client.OnceFor(c.caller, "a", "k", func(working context.Context, lease *tenure.Lease, _ string) error {
+			c.interrupt(client, lease)
+			receive(t, working.Done())
+			return nil
+		}, longTTL, tenure.CountFailures(), tenure.WithTimeout(patience))
+		equal(t, result.Ran, true)
+		for _, want := range c.matches {
+			is(t, err, want)
+		}
+	}
+}
+
 func TestAcceptedReportsAreNotRepeated(t *testing.T) {
 	f := setUp(t)
 	proxy := proxyTo(f.config.Endpoints[0])
@@ -75,6 +101,7 @@ func TestJobOptionsAreCheckedWithoutACluster(t *testing.T) {
 	t.Parallel()
 	client := open(t, tenure.Config{Endpoints: []string{startGateway(t).address}})
 	noWait := tenure.WithTimeout(0)
+	margin := tenure.WithStopMargin(time.Second)
 	for _, err := range []error{
 		failure(client.OnceEach(ctx, "a", tenure.Every(1500*time.Millisecond), noJob, noWait)),
 		failure(client.OnceEach(ctx, "a", tenure.Every(-time.Hour), noJob, noWait)),
@@ -83,6 +110,9 @@ func TestJobOptionsAreCheckedWithoutACluster(t *testing.T) {
 		failure(client.OnceFor(ctx, "a", "k", noJob, tenure.WithSlots(2), noWait)),
 		failure(client.OnceFor(ctx, "a", "k", noJob, tenure.WithRemember(0), noWait)),
 		failure(client.Once(ctx, "a", time.Hour, noWork, tenure.AtMostOnce(), noWait)),
+		client.Do(ctx, "a", noWork, margin, noWait),
+		failure(client.LockAll(ctx, []string{"a", "b"}, margin, noWait)),
+		failure(tenure.NewElection(client, "a", margin, noWait).Campaign(ctx, "")),
 	} {
 		is(t, err, tenure.ErrInvalid)
 	}
@@ -112,10 +142,16 @@ func TestCancelEndsTheWaitForTheRecordOfARun(t *testing.T) {
 	calling, cancel := context.WithCancel(ctx)
 	defer cancel()
 	client := open(t, config)
+	outage := proxyTo(startGateway(t).address)
+	outage.ModifyResponse = func(response *http.Response) error {
+		if response.Request.URL.Path == "/v1/release" {
+			cancel()
+		}
+		return nil
+	}
 	err := receive(t, async(func() error {
 		return failure(client.OnceFor(calling, "a", "k", func(context.Context, *tenure.Lease, string) error {
-			g.target.Store(nil)
-			cancel()
+			g.target.Store(outage)
 			return nil
 		}, longTTL))
 	}))

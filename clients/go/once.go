@@ -12,14 +12,14 @@ import (
 // That is a minimum spacing: a late run cancels the next one. For a schedule, use [Client.OnceEach].
 //
 // While the job runs elsewhere or the cluster is unreachable, Once waits for at most 0.9 periods. If
-// that job succeeds, Once returns false and nil. If it fails, panics or loses its lease, the next
-// caller runs it. A crash between the job's end and the release also repeats the job, so the job
-// must be idempotent.
+// that job succeeds, Once returns false and nil. If it fails, panics or returns after its context
+// has ended, the next caller runs it. A crash between the job's end and the release also repeats
+// the job, so the job must be idempotent.
 //
 // After a success, Once waits through an outage until the cluster has recorded the run, the cooldown
 // would be over, ctx ends, or the client closes.
 //
-// The error is that of [Client.Do], or the failure to record the run. Once needs cluster version 3.
+// The errors are those of [Client.OnceFor]. Once needs cluster version 3.
 // If period exceeds the namespace's limit for the cooldown of a release, Once does not start the
 // job, and returns [ErrInvalid].
 func (c *Client) Once(ctx context.Context, name string, period time.Duration, job Work, opts ...Option) (ran bool, err error) {
@@ -40,6 +40,12 @@ func (c *Client) Once(ctx context.Context, name string, period time.Duration, jo
 	if o.waitEnd == clock.Never {
 		o.waitEnd = began + validity
 	}
+	call, end, err := c.beginJob(ctx)
+	if err != nil {
+		return false, err
+	}
+	defer end()
+	ctx = call.ctx
 	if _, err := c.requireCooldowns(ctx, o); err != nil {
 		return false, err
 	}
@@ -48,19 +54,19 @@ func (c *Client) Once(ctx context.Context, name string, period time.Duration, jo
 		return false, err
 	}
 	// Even a long job leaves a cooldown, because its waiters learn of the success only from that.
-	onSuccess := handover{cooldown: min(period/10, cooldownFloor), cooldownEnd: clock.Now() + validity, caller: ctx}
-	var onFailure handover
-	if o.countFailures {
-		onFailure = onSuccess
-	}
-	return true, lease.run(ctx, job, onSuccess, onFailure)
+	how := handover{cooldown: min(period/10, cooldownFloor), cooldownEnd: clock.Now() + validity, caller: ctx}
+	defer func() {
+		if !call.counts(o) {
+			how = handover{}
+		}
+		err = lease.conclude(err, how)
+	}()
+	return true, call.execute(job, lease)
 }
 
 // requireCooldowns rejects an old cluster before the job runs, instead of at the release after it.
 // It waits for the cluster as long as the call would wait for a lease.
 func (c *Client) requireCooldowns(ctx context.Context, o options) (w welcome, err error) {
-	ctx, cancel := c.untilClose(ctx)
-	defer cancel()
 	hello := request{path: pathHello + "?needs=3", deadline: max(c.deadline(), o.waitEnd), waits: o.timeout != 0}
 	if err = c.fetchWith(ctx, hello, &w); problemOf(err).is("not_found") {
 		message := "jobs need cluster version 3: upgrade all servers, then run `tenure members upgrade`"
@@ -92,8 +98,6 @@ func (c *Client) checkCooldownLimit(ctx context.Context, lease *Lease, setting s
 
 // lockUnlessDone returns nil and nil if the job has run in this period, or since the call began.
 func (c *Client) lockUnlessDone(ctx context.Context, name string, period time.Duration, began clock.Instant, o options) (*Lease, error) {
-	ctx, cancel := c.untilClose(ctx)
-	defer cancel()
 	for {
 		lease, err := c.lock(ctx, name, o)
 		if err == nil {

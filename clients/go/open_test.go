@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"tenure"
+	"tenure/tenuretest"
 )
 
 func open(t *testing.T, config tenure.Config) *tenure.Client {
@@ -65,6 +66,22 @@ func TestOpenedClientWaitsForTheCluster(t *testing.T) {
 	equal(t, receive(t, c.terms).Holder(), must(f.Get(ctx, "a")).Held.Holder)
 	equal(t, receive(t, leaders), tenure.Leader{})
 	check(receive(t, group))
+}
+
+func TestEnvironmentLeadsOnlyToTheServerOfAKit(t *testing.T) {
+	other := shared.members[0].Clients
+	t.Setenv("TENURE_ENDPOINTS", other)
+	config := tenure.Config{RequestTimeout: patience}
+	early := connect(t, config)
+	t.Run("with a kit", func(t *testing.T) {
+		server := tenuretest.Start(t)
+		is(t, failure(early.TryLock(ctx, "a")), tenure.ErrInvalid)
+		is(t, failure(tenure.Connect(ctx, config)), tenure.ErrInvalid)
+		must(shared.connect(t).Get(ctx, "a"))
+		t.Setenv("TENURE_ENDPOINTS", serve(t, "127.0.0.1:0", proxyTo(server.Endpoint)))
+		must(connect(t, config).Get(ctx, "a"))
+	})
+	must(early.Get(ctx, "a"))
 }
 
 func TestWaitingCallsFailIfEveryEndpointHasAnotherCluster(t *testing.T) {

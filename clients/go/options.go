@@ -16,13 +16,12 @@ type options struct {
 	value         *string
 	slots         *int
 	timeout       time.Duration
+	stopMargin    time.Duration
 	countFailures bool
 	atMostOnce    bool
 	remember      *time.Duration
 	waitEnd       clock.Instant // the start of the call plus timeout, or Never
-
-	// workEnded is set for a term of Lead, and is closed when its work has returned.
-	workEnded chan struct{}
+	isTerm        bool          // the call is Lead
 }
 
 // WithTTL sets how long the lease lasts after its last extend. The default is 15 s. The minimum is
@@ -45,6 +44,11 @@ func WithTimeout(timeout time.Duration) Option {
 	return func(o *options) { o.timeout = min(max(timeout, 0), clock.Never) }
 }
 
+// WithStopMargin gives a job or the work of [Election.Lead] time to stop. If no extend succeeds, its
+// context is cancelled this long before its lease is lost, with a [*LostError] as the cause. The
+// default is 0, and the maximum is half of the ttl. Other calls reject a margin.
+func WithStopMargin(d time.Duration) Option { return func(o *options) { o.stopMargin = d } }
+
 // CountFailures makes [Client.OnceEach], [Client.OnceFor] and [Client.Once] treat a failed job as
 // done. A job whose context was cancelled does not count.
 func CountFailures() Option { return func(o *options) { o.countFailures = true } }
@@ -61,6 +65,14 @@ func AtMostOnce() Option { return func(o *options) { o.atMostOnce = true } }
 // canWait reports whether the call may start another wait.
 func (o options) canWait() bool { return o.timeout != 0 && clock.Now() < o.waitEnd }
 
+// rejectMargin is for calls that do not apply a stop margin.
+func (o options) rejectMargin() error {
+	if o.stopMargin != 0 {
+		return invalid("bad_request", "only jobs and Lead have a stop margin: remove WithStopMargin")
+	}
+	return nil
+}
+
 func (c *Client) options(names []string, opts []Option) (options, error) {
 	o := options{ttl: ttlDefault, timeout: clock.Never, waitEnd: clock.Never}
 	if c.holder != "" {
@@ -75,6 +87,10 @@ func (c *Client) options(names []string, opts []Option) (options, error) {
 	if o.ttl < ttlMin || o.ttl > ttlMax {
 		return o, invalid("bad_ttl", "ttl %v is out of range: use 1s to %v, as in WithTTL(15*time.Second); "+
 			"a namespace can lower the minimum to %v", o.ttl, ttlMax, ttlMin)
+	}
+	if o.stopMargin < 0 || o.stopMargin > o.ttl/2 {
+		return o, invalid("bad_request", "the stop margin %v is out of range: use 0 to %v, which is half of the ttl %v",
+			o.stopMargin, o.ttl/2, o.ttl)
 	}
 	if o.slots != nil && (*o.slots < 1 || *o.slots > slotsMax) {
 		return o, invalid("bad_request", "a pool has 1 to %d slots, not %d", slotsMax, *o.slots)

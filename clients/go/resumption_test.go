@@ -101,3 +101,15 @@ func TestHangingFileBlocksNoConnectionAndNoRenewal(t *testing.T) {
 	check(os.Rename(s.folder+"/ca/peer.crt", ca))
 	until(t, func() bool { return !source().RootCAs.Equal(previous.RootCAs) })
 }
+
+func TestHangingTokenFileBlocksNoExtend(t *testing.T) {
+	s := newSecured(t)
+	file := s.folder + "/operator/admin.token"
+	t.Setenv("TENURE_TOKEN_FILE", file)
+	s.config.CertFile, s.config.KeyFile = "", ""
+	lease := must(connect(t, s.config).Lock(ctx, "a", longTTL))
+	check(os.Remove(file))
+	check(syscall.Mkfifo(file, 0o600))
+	defer must(os.OpenFile(file, os.O_RDWR, 0)).Close() // Reads block until this writer closes.
+	check(receive(t, async(func() error { return lease.SetValue(ctx, "x") })))
+}

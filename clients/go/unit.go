@@ -2,6 +2,7 @@ package tenure
 
 import (
 	"fmt"
+	"log/slog"
 	"strings"
 	"time"
 )
@@ -19,6 +20,12 @@ const (
 
 const dayLength = 24 * time.Hour
 
+// The layouts of the keys of intervals.
+const (
+	minuteLayout = "2006-01-02T15:04Z"
+	secondLayout = "2006-01-02T15:04:05Z"
+)
+
 // calendarLengths has the nominal lengths, from which the defaults of [Client.OnceEach] derive.
 var calendarLengths = map[Unit]time.Duration{Day: dayLength, Week: 7 * dayLength, Month: 31 * dayLength}
 
@@ -30,12 +37,19 @@ func Every(d time.Duration) Unit { return Unit(d.String()) }
 // 2026-12-26, 2026-W52, 2026-12 or 2026-12-26T03:15Z. Days, weeks and months are those of the
 // instant's location. It looks ahead by 1% of the unit, at most 2 s, because timers can fire early.
 func OccurrenceKey(unit Unit, at time.Time) (string, error) {
-	length, err := unit.length()
+	if fault := zoneFault(unit, at); fault != "" {
+		warnOnce(slog.Default(), "%s", fault)
+	}
+	return unit.key(at)
+}
+
+func (u Unit) key(at time.Time) (string, error) {
+	length, err := u.length()
 	if err != nil {
 		return "", err
 	}
 	at = at.Add(min(length/100, lookAheadMax))
-	switch unit.lower() {
+	switch u.lower() {
 	case Day:
 		return at.Format(time.DateOnly), nil
 	case Week:
@@ -44,12 +58,27 @@ func OccurrenceKey(unit Unit, at time.Time) (string, error) {
 	case Month:
 		return at.Format("2006-01"), nil
 	}
+	return intervalKey(at, length), nil
+}
+
+func intervalKey(at time.Time, length time.Duration) string {
 	start := at.UTC().Truncate(length)
 	if length%time.Minute == 0 {
-		return start.Format("2006-01-02T15:04Z"), nil
+		return start.Format(minuteLayout)
 	}
-	return start.Format("2006-01-02T15:04:05Z"), nil
+	return start.Format(secondLayout)
 }
+
+// parseInterval returns the start of the interval that a key names, if it names one.
+func parseInterval(key string) (time.Time, bool) {
+	start, err := time.Parse(minuteLayout, key)
+	if err != nil {
+		start, err = time.Parse(secondLayout, key)
+	}
+	return start, err == nil
+}
+
+func (u Unit) isCalendar() bool { return calendarLengths[u.lower()] != 0 }
 
 func (u Unit) lower() Unit { return Unit(strings.ToLower(string(u))) }
 

@@ -69,7 +69,7 @@ func (c *Client) watch(ctx context.Context, query url.Values, after uint64) iter
 			switch problem := problemOf(err); {
 			case err == nil:
 				return
-			case ctx.Err() != nil:
+			case ctx.Err() != nil, errors.Is(err, errRenewed):
 			case problem.isRefusal():
 				yield(Event{}, err)
 				return
@@ -126,7 +126,8 @@ func (w *watcher) stream(ctx context.Context, m *member) error {
 	silence := time.AfterFunc(patienceMax<<w.silences[m], func() { cancel(errSilent) })
 	defer silence.Stop()
 	w.query.Set("after", fmt.Sprint(w.after))
-	body, err := m.open(ctx, httpRequest{clusterID: id, path: "/v1/watch?" + w.query.Encode()})
+	var used identity
+	body, err := m.open(ctx, httpRequest{clusterID: id, path: "/v1/watch?" + w.query.Encode()}, &used)
 	if err != nil {
 		return cmp.Or(context.Cause(ctx), err)
 	}
@@ -151,6 +152,9 @@ func (w *watcher) stream(ctx context.Context, m *member) error {
 			kind = strings.TrimSpace(text)
 		} else if field == "data" && w.cluster.hasID(id) {
 			event, err := parseEvent(kind, []byte(text))
+			if problem := problemOf(err); problem.Code != "" {
+				return m.failure(problem, used)
+			}
 			if err != nil || event.Revision > w.after && !w.yield(event, nil) {
 				return err
 			}

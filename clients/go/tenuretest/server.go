@@ -38,6 +38,9 @@ type Server struct {
 
 // Start runs a server with temporary data on a free loopback port, until the test ends. The program
 // is TENURE_BIN, or else tenure in PATH. If it does not start, the test fails.
+//
+// While the server runs, a client without [tenure.Config.Endpoints] can use only servers of this
+// package. Its calls to another cluster fail with [tenure.ErrInvalid].
 func Start(t testing.TB) *Server {
 	t.Helper()
 	s := &Server{t: t, process: exec.Command(cmp.Or(os.Getenv("TENURE_BIN"), "tenure"), "test-server")}
@@ -53,6 +56,7 @@ func Start(t testing.TB) *Server {
 	if _, _, err := s.Client.List(context.Background(), ""); err != nil {
 		t.Fatalf("tenuretest: the server at %s does not respond: %v", s.Endpoint, err)
 	}
+	t.Cleanup(kit.Isolate(s.Client))
 	return s
 }
 

@@ -1,37 +1,83 @@
 package credentials
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"os"
 	"regexp"
 	"strings"
+	"sync/atomic"
+	"time"
+
+	"tenure/internal/refresh"
 )
 
 const tokenPrefix = "tenure-token-"
 
 var tokenPattern = regexp.MustCompile("^" + tokenPrefix + "[A-Za-z0-9-]+$")
 
-// Token returns the given bearer token, or else that of the environment, or else "".
-func Token(given string, log *slog.Logger) (string, error) {
+// Token is the source of a bearer token. The zero value has none.
+type Token struct {
+	first string
+	file  *tokenFile // nil if the token cannot change
+}
+
+type tokenFile struct {
+	path   string
+	log    *slog.Logger
+	loaded *refresh.Value[string]
+	warned atomic.Bool
+}
+
+// LoadToken returns the given bearer token, or else that of the environment, if there is one.
+func LoadToken(given string, log *slog.Logger) (t Token, err error) {
 	if given != "" {
-		return parseToken("Config.Credential", given)
+		t.first, err = parseToken("Config.Credential", given)
+	} else if text := os.Getenv("TENURE_CREDENTIAL"); text != "" {
+		t.first, err = parseToken("TENURE_CREDENTIAL", text)
+	} else if path := os.Getenv("TENURE_TOKEN_FILE"); path != "" {
+		t.first, err = readToken(path, log)
+		t.file = &tokenFile{path: path, log: log, loaded: refresh.Of(t.first)}
+	} else if text := os.Getenv("TENURE_TOKEN"); strings.Contains(text, tokenPrefix) {
+		// The prefix matters, because `tenure run` puts the fencing token in this variable.
+		t.first, err = parseToken("TENURE_TOKEN", text)
 	}
-	if text := os.Getenv("TENURE_CREDENTIAL"); text != "" {
-		return parseToken("TENURE_CREDENTIAL", text)
+	return t, err
+}
+
+// IsSet reports whether there is a token.
+func (t Token) IsSet() bool { return t.first != "" }
+
+// Read returns the current token, or "". If its file is unusable or slow, Read returns the last good
+// token, after at most waitMax.
+func (t Token) Read(waitMax time.Duration) string {
+	if t.file == nil {
+		return t.first
 	}
-	if path := os.Getenv("TENURE_TOKEN_FILE"); path != "" {
-		text, err := readSecret(path, log)
-		if err != nil {
-			return "", fmt.Errorf("TENURE_TOKEN_FILE: %w", err)
-		}
-		return parseToken(path, text)
+	ctx, cancel := context.WithTimeout(context.Background(), waitMax)
+	defer cancel()
+	token, _ := t.file.loaded.Get(ctx, t.reload) // With a last good result, Get cannot fail.
+	return token
+}
+
+func (t Token) reload() (string, error) {
+	token, err := readToken(t.file.path, t.file.log)
+	if err == nil && len(token) < len(t.first) { // All tokens have the same length.
+		err = fmt.Errorf("%s has only a part of a token", t.file.path)
 	}
-	// The prefix matters, because `tenure run` puts the fencing token in this variable.
-	if text := os.Getenv("TENURE_TOKEN"); strings.Contains(text, tokenPrefix) {
-		return parseToken("TENURE_TOKEN", text)
+	if err != nil && !t.file.warned.Swap(true) {
+		t.file.log.Warn("tenure: the token file is unusable; keeping the previous token", "error", err)
 	}
-	return "", nil
+	return token, err
+}
+
+func readToken(path string, log *slog.Logger) (string, error) {
+	text, err := readSecret(path, log)
+	if err != nil {
+		return "", fmt.Errorf("TENURE_TOKEN_FILE: %w", err)
+	}
+	return parseToken(path, text)
 }
 
 func parseToken(source, text string) (string, error) {

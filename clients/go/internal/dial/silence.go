@@ -31,6 +31,9 @@ func Silence(connection net.Conn) time.Duration {
 	return clock.Now() - clock.Instant(connection.(*timedConn).lastRead.Load())
 }
 
+// Unwrap returns the connection that Timed has wrapped.
+func Unwrap(connection net.Conn) net.Conn { return connection.(*timedConn).Conn }
+
 type timedConn struct {
 	net.Conn
 	lastRead atomic.Int64 // a clock.Instant

@@ -11,13 +11,6 @@ import (
 
 var errWork = errors.New("the work has failed, as requested")
 
-// candidate is the state of one request to lead.
-type candidate struct {
-	election *tenure.Election
-	ctx      context.Context
-	stop     context.CancelFunc
-}
-
 func (d *driver) elect(ctx context.Context, r request, g guard) (response, error) {
 	election := tenure.NewElection(d.client, r.Name, r.options()...)
 	switch r.Op {
@@ -58,41 +51,41 @@ func (d *driver) prepareLead(r request) {
 	if r.Value != "" {
 		opts = append(opts, tenure.WithValue(r.Value))
 	}
-	ctx, stop := context.WithCancel(context.Background())
-	d.leads.Store(r.ID, candidate{tenure.NewElection(d.client, r.Name, opts...), ctx, stop})
+	d.leads.Store(r.ID, tenure.NewElection(d.client, r.Name, opts...))
 }
 
-func (d *driver) lead(r request) (response, error) {
-	id := r.Call
-	if r.Op == "lead" {
-		id = r.ID
-	}
+func (d *driver) election(id int) *tenure.Election {
 	stored, _ := d.leads.Load(id)
-	c := stored.(candidate)
-	switch r.Op {
-	case "stop":
-		c.stop()
-		return response{}, nil
-	case "health":
-		health := c.election.Health()
-		return response{"healthy": health.Healthy, "leading": health.Leading}, nil
-	}
-	err := c.election.Lead(c.ctx, r.work)
+	return stored.(*tenure.Election)
+}
+
+func (d *driver) lead(ctx context.Context, r request) (response, error) {
+	err := d.election(r.ID).Lead(ctx, r.work)
 	if errors.Is(err, errWork) {
 		return response{"error": "work"}, nil
 	}
-	return response{}, err
+	return orUsage(response{}, err)
 }
 
 func (r request) work(ctx context.Context, lease *tenure.Lease) error {
-	report := func(event string) { write(response{"event": r.ID, event: fmt.Sprint(lease.Token())}) }
-	report("started")
+	r.report("started", lease)
 	if r.Fail {
 		return errWork
 	}
 	<-ctx.Done()
-	report("cancelled")
-	time.Sleep(r.Linger.Duration())
-	report("stopped")
+	r.linger(lease)
 	return ctx.Err()
+}
+
+// linger is the end of a cancelled work or job.
+func (r request) linger(lease *tenure.Lease) {
+	r.report("cancelled", lease)
+	if r.Linger != nil {
+		time.Sleep(r.Linger.Duration())
+	}
+	r.report("stopped", lease)
+}
+
+func (r request) report(event string, lease *tenure.Lease) {
+	write(response{"event": r.ID, event: fmt.Sprint(lease.Token())})
 }

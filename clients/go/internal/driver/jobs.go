@@ -11,26 +11,64 @@ import (
 
 var errJobFailed = errors.New("the job has failed")
 
-// once starts a job that runs until its guard is released.
-func (d *driver) once(ctx context.Context, r request, opts []tenure.Option) (response, error) {
-	started, finish, ended := make(chan *tenure.Lease), make(chan struct{}), make(chan error)
-	go func() {
-		_, err := d.client.Once(ctx, r.Name, r.Period.Duration(), func(_ context.Context, lease *tenure.Lease) error {
-			started <- lease
-			<-finish
-			return nil
-		}, opts...)
-		ended <- err
-	}()
+// job is the state of one request for once or occurrence.
+type job struct {
+	request
+	driver  *driver
+	started chan response
+	finish  chan error // the result that the job must return
+	ended   chan error // the result of the library's call
+}
+
+func (d *driver) newJob(r request) job {
+	return job{r, d, make(chan response), make(chan error, 1), make(chan error)}
+}
+
+// run lasts until the guard is released or told to fail, or with linger_ms until its cancellation.
+func (j job) run(ctx context.Context, lease *tenure.Lease, key string) error {
+	result := j.driver.keep(j.request, guard{
+		lease:   lease,
+		release: func(context.Context) error { return j.end(nil) },
+		fail:    func() error { return withoutJobError(j.end(errJobFailed)) },
+	})
+	result["key"] = key
+	j.started <- result
+	var cancelled <-chan struct{}
+	if j.Linger != nil {
+		cancelled = ctx.Done()
+	}
 	select {
-	case lease := <-started:
-		return d.keep(r, guard{lease: lease, release: func(context.Context) error { close(finish); return <-ended }}), nil
-	case err := <-ended:
-		return response{"error": "refused", "code": "cooldown"}, err
+	case err := <-j.finish:
+		return err
+	case <-j.driver.exiting:
+		return errJobFailed
+	case <-cancelled:
+		j.linger(lease)
+		return nil
 	}
 }
 
-// occurrence starts a job that runs until its guard is released, or is told to fail.
+func (j job) end(result error) error {
+	j.finish <- result
+	return <-j.ended
+}
+
+func (d *driver) once(ctx context.Context, r request, opts []tenure.Option) (response, error) {
+	j := d.newJob(r)
+	go func() {
+		_, err := d.client.Once(ctx, r.Name, r.Period.Duration(), func(ctx context.Context, lease *tenure.Lease) error {
+			return j.run(ctx, lease, "")
+		}, opts...)
+		j.ended <- err
+	}()
+	select {
+	case result := <-j.started:
+		return result, nil
+	case err := <-j.ended:
+		return orUsage(response{"error": "refused", "code": "cooldown"}, err)
+	}
+}
+
 func (d *driver) occurrence(ctx context.Context, r request, opts []tenure.Option) (response, error) {
 	if r.Remember != nil {
 		opts = append(opts, tenure.WithRemember(r.Remember.Duration()))
@@ -38,31 +76,21 @@ func (d *driver) occurrence(ctx context.Context, r request, opts []tenure.Option
 	if r.AtMostOnce {
 		opts = append(opts, tenure.AtMostOnce())
 	}
-	started, finish, ended := make(chan response), make(chan error), make(chan error)
-	job := func(_ context.Context, lease *tenure.Lease, key string) error {
-		result := d.keep(r, guard{
-			lease:   lease,
-			release: func(context.Context) error { finish <- nil; return <-ended },
-			fail:    func() error { finish <- errJobFailed; return withoutJobError(<-ended) },
-		})
-		result["key"] = key
-		started <- result
-		return <-finish
-	}
+	j := d.newJob(r)
 	var occurrence tenure.Occurrence
 	go func() {
 		var err error
 		if r.Each != nil {
-			occurrence, err = d.client.OnceEach(ctx, r.Name, r.unit(), job, opts...)
+			occurrence, err = d.client.OnceEach(ctx, r.Name, r.unit(), j.run, opts...)
 		} else {
-			occurrence, err = d.client.OnceFor(ctx, r.Name, r.Key, job, opts...)
+			occurrence, err = d.client.OnceFor(ctx, r.Name, r.Key, j.run, opts...)
 		}
-		ended <- err
+		j.ended <- err
 	}()
 	select {
-	case result := <-started:
+	case result := <-j.started:
 		return result, nil
-	case err := <-ended:
+	case err := <-j.ended:
 		return orUsage(response{"error": "refused", "code": "cooldown", "done": true, "done_by": occurrence.DoneBy}, err)
 	}
 }

@@ -7,12 +7,15 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"net/http"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"tenure"
 	"tenure/internal/clock"
+	"tenure/tenuretest"
 )
 
 type request struct {
@@ -20,9 +23,10 @@ type request struct {
 	Op, Name, To, Prefix, Value, Why string
 	Holder                           *string
 	Now, Fail                        bool
-	After, Token                     uint64        `json:",string"`
-	Cooldown                         tenure.Millis `json:"cooldown_ms"`
-	Linger                           tenure.Millis `json:"linger_ms"`
+	After, Token                     uint64         `json:",string"`
+	Cooldown                         tenure.Millis  `json:"cooldown_ms"`
+	Linger                           *tenure.Millis `json:"linger_ms"`
+	StopMargin                       int64          `json:"stop_margin_ms"`
 	Names                            []string
 	Ms                               tenure.Millis
 	TTL                              tenure.Millis  `json:"ttl_ms"`
@@ -41,14 +45,17 @@ type response map[string]any
 type guard struct {
 	lease    *tenure.Lease // nil for a group
 	release  func(context.Context) error
-	fail     func() error     // set for an occurrence
+	fail     func() error     // set for a job
 	election *tenure.Election // set for a campaign
 }
 
 type driver struct {
-	client *tenure.Client
-	guards sync.Map // by request id
-	leads  sync.Map // by request id
+	client  *tenure.Client
+	guards  sync.Map // by request id
+	leads   sync.Map // by request id
+	stops   sync.Map // the function that cancels a request, by its id
+	kit     atomic.Pointer[tenuretest.Server]
+	exiting chan struct{} // closed at the end of stdin
 }
 
 func main() {
@@ -58,7 +65,8 @@ func main() {
 		log.Fatal(err)
 	}
 	defer client.Close()
-	d := driver{client: client}
+	d := driver{client: client, exiting: make(chan struct{})}
+	defer close(d.exiting)
 	for input := json.NewDecoder(os.Stdin); input.More(); {
 		var r request
 		if err := input.Decode(&r); err != nil {
@@ -67,8 +75,13 @@ func main() {
 		if r.Op == "lead" {
 			d.prepareLead(r)
 		}
+		ctx, stop := context.WithCancel(ctx)
+		d.stops.Store(r.ID, stop)
 		go func() {
 			result, err := d.handle(ctx, r)
+			if d.kit.Load() != nil {
+				result, err = orUsage(result, err)
+			}
 			if err != nil {
 				result = describe(err)
 			}
@@ -79,6 +92,9 @@ func main() {
 }
 
 func newClient(ctx context.Context) (*tenure.Client, error) {
+	if os.Getenv("DRIVER_PATCH") == "fakes" {
+		http.DefaultTransport = nil // Each use of it fails.
+	}
 	if os.Getenv("DRIVER_OPEN") == "1" {
 		return tenure.Open(tenure.Config{})
 	}
@@ -98,6 +114,9 @@ func (r request) options() []tenure.Option {
 	}
 	if r.Timeout != nil {
 		opts = append(opts, tenure.WithTimeout(r.Timeout.Duration()))
+	}
+	if r.StopMargin != 0 {
+		opts = append(opts, tenure.WithStopMargin(time.Duration(r.StopMargin)*time.Millisecond))
 	}
 	return opts
 }
@@ -149,8 +168,19 @@ func (d *driver) handle(ctx context.Context, r request) (response, error) {
 		return d.read(ctx, r)
 	case "campaign", "proclaim", "resign", "leader", "observe":
 		return d.elect(ctx, r, g)
-	case "lead", "stop", "health":
-		return d.lead(r)
+	case "lead":
+		return d.lead(ctx, r)
+	case "health":
+		health := d.election(r.Call).Health()
+		return response{"healthy": health.Healthy, "leading": health.Leading}, nil
+	case "stop":
+		stop, _ := d.stops.Load(r.Call)
+		stop.(context.CancelFunc)()
+		return response{}, nil
+	case "close":
+		return response{}, d.client.Close()
+	case "kit":
+		return d.startKit(), nil
 	case "release":
 		if r.Cooldown != 0 {
 			return response{}, g.lease.UnlockWithCooldown(ctx, r.Cooldown.Duration())
@@ -202,6 +232,8 @@ func describe(err error) response {
 		case tenure.ErrOtherCluster:
 			result["error"] = "other_cluster"
 		}
+	} else if errors.Is(err, context.Canceled) || errors.Is(err, tenure.ErrClosed) {
+		result["error"] = "interrupted"
 	}
 	return result
 }

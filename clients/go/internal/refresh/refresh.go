@@ -39,8 +39,8 @@ type loading[T any] struct {
 func Of[T any](first T) *Value[T] { return &Value[T]{last: &first} }
 
 // Get calls load in the background, unless an earlier load still runs, and returns its result. If
-// the load fails or is overdue, Get returns the last good result. Without one, it waits until ctx
-// ends. The result of an overdue load serves later calls.
+// the load fails or is overdue, or ctx ends, Get returns the last good result. Without one, it waits
+// until ctx ends. The result of an overdue load serves later calls.
 func (v *Value[T]) Get(ctx context.Context, load func() (T, error)) (T, error) {
 	v.mu.Lock()
 	if v.loading == nil || time.Since(v.loading.overdue) > overdueMax && v.loads < loadsMax {
@@ -62,8 +62,10 @@ func (v *Value[T]) Get(ctx context.Context, load func() (T, error)) (T, error) {
 		}
 	case <-overdue:
 	case <-ctx.Done():
-		var none T
-		return none, ctx.Err()
+		if last == nil {
+			var none T
+			return none, ctx.Err()
+		}
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()

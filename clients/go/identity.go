@@ -1,0 +1,45 @@
+package tenure
+
+// This file lets a client continue when its token or certificate has been replaced in its file.
+
+import (
+	"crypto/tls"
+	"errors"
+
+	"tenure/internal/credentials"
+)
+
+// errRenewed is the cause of an "unauthenticated" that calls for an immediate retry.
+var errRenewed = errors.New("the credential has been replaced since")
+
+// identitySource supplies the current credentials of a client.
+type identitySource struct {
+	token credentials.Token
+	tls   func() *tls.Config // for a new connection; nil if no endpoint uses TLS
+}
+
+// identity has the credentials of one request.
+type identity struct {
+	token string
+	tls   *tls.Config // a result of identitySource.tls; nil without TLS
+}
+
+// securedConn remembers the settings of its handshake.
+type securedConn struct {
+	*tls.Conn
+	config *tls.Config
+}
+
+// failure returns the error for an error response. After "unauthenticated", it reads the files again.
+func (m *member) failure(problem Problem, used identity) error {
+	failure := &Error{Kind: problem.kind(), Problem: problem}
+	switch {
+	case !problem.is("unauthenticated"):
+	case used.tls != nil && used.tls != m.source.tls():
+		m.transport.CloseIdleConnections()
+		failure.cause = errRenewed
+	case used.token != m.source.token.Read(connectTimeout):
+		failure.cause = errRenewed
+	}
+	return failure
+}

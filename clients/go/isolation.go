@@ -1,0 +1,53 @@
+package tenure
+
+// This file keeps a test with tenuretest from reaching a real cluster by accident, as through a
+// package-level client and the variables of the developer's shell.
+
+import (
+	"os"
+	"sync"
+)
+
+// origin says where the endpoints of a client come from.
+type origin int
+
+const (
+	originProgram   origin = iota // Config.Endpoints
+	originInherited               // the default, or the TENURE_ENDPOINTS that the process began with
+	originSetenv                  // a later TENURE_ENDPOINTS, which may name a proxy for a test server
+)
+
+var (
+	inheritedEndpoints = os.Getenv("TENURE_ENDPOINTS")
+
+	// testClusters has the *cluster of each running server of tenuretest as a key.
+	testClusters sync.Map
+)
+
+func (c Config) origin() origin {
+	switch list := os.Getenv("TENURE_ENDPOINTS"); {
+	case c.endpointList() != "":
+		return originProgram
+	case list == "" || list == inheritedEndpoints:
+		return originInherited
+	default:
+		return originSetenv
+	}
+}
+
+// checkIsolation returns an error if a running test forbids requests to the cluster with this id.
+// An empty id asks whether the client may send a hello to learn it.
+func (o origin) checkIsolation(m *member, id string) (err error) {
+	if o == originProgram || o == originSetenv && id == "" {
+		return nil
+	}
+	for test := range testClusters.Range {
+		if test.(*cluster).hasID(id) {
+			return nil
+		}
+		err = invalid("bad_request", "a tenuretest server is running, but this client has the endpoint %s from "+
+			"TENURE_ENDPOINTS or the default. Nothing was done: use Server.Client, create the client after "+
+			"Server.Setenv, or set Config.Endpoints", m.url)
+	}
+	return err
+}

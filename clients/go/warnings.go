@@ -1,0 +1,69 @@
+package tenure
+
+// This file warns of settings that are valid, but most likely mistakes.
+
+import (
+	"fmt"
+	"log/slog"
+	"os"
+	"regexp"
+	"strings"
+	"sync"
+
+	"tenure/internal/credentials"
+)
+
+// typoDistances has the variables that clients read, with the largest edit distance of a typo.
+var typoDistances = map[string]int{
+	"TENURE_ENDPOINTS": 2, "TENURE_NAMESPACE": 2, "TENURE_HOLDER": 2,
+	"TENURE_CREDENTIAL": 2, "TENURE_TOKEN_FILE": 2, "TENURE_TOKEN": 2,
+	"TENURE_CA": 1, "TENURE_CERT": 1, "TENURE_KEY": 1,
+}
+
+// unexpanded matches what is left of quotes, comments and substitutions.
+var unexpanded = regexp.MustCompile("['\"`$#{}%«»‹›‘-‟\\pZ]")
+
+// warned has the messages of warnOnce as keys.
+var warned sync.Map
+
+// warnOnce logs a message once in a process.
+func warnOnce(log *slog.Logger, format string, args ...any) {
+	message := fmt.Sprintf(format, args...)
+	if _, isKnown := warned.LoadOrStore(message, true); !isKnown {
+		log.Warn("tenure: " + message)
+	}
+}
+
+// warnOfEnvironment expects a namespace that has been validated.
+func (c Config) warnOfEnvironment(namespace string) {
+	if c.Namespace == "" && unexpanded.MatchString(namespace) && !credentials.IsSecret(namespace) {
+		warnOnce(c.Logger, "TENURE_NAMESPACE is <%s>, and is used as it is: "+
+			"check for kept quotes, a comment or a failed substitution", namespace)
+	}
+	for _, entry := range os.Environ() {
+		name, _, _ := strings.Cut(entry, "=")
+		if typoDistances[name] != 0 || name == "TENURE_TOKENS" { // `tenure run` sets this one.
+			continue
+		}
+		for known, distance := range typoDistances {
+			if isWithinEdits(strings.ToUpper(name), known, distance) {
+				warnOnce(c.Logger, "the variable %q is ignored: did you mean %s?", name, known)
+			}
+		}
+	}
+}
+
+// isWithinEdits reports whether this many insertions, deletions and replacements can turn a into b.
+func isWithinEdits(a, b string, edits int) bool {
+	switch {
+	case edits < 0:
+		return false
+	case a == "" || b == "":
+		return len(a)+len(b) <= edits
+	case a[0] == b[0]:
+		return isWithinEdits(a[1:], b[1:], edits)
+	default:
+		return isWithinEdits(a[1:], b, edits-1) || isWithinEdits(a, b[1:], edits-1) ||
+			isWithinEdits(a[1:], b[1:], edits-1)
+	}
+}
