@@ -48,13 +48,14 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
+use input::variables;
 
 use crate::commands::{
     acquire, admin_commands, backup, ca, config, dev_cluster, docs, doctor, init, jobs, join, juju,
     lease_commands, load, members, namespace, queue, read_commands, recover, report, restore, run, serve,
     sql, status, test_server, token, wait, watch_commands,
 };
-use crate::exit::{Exit, Failure, quoted};
+use crate::exit::{Exit, Failure};
 use crate::output::{say, write_out};
 use crate::usage::ParseOutcome;
 
@@ -142,17 +143,25 @@ fn main() -> ExitCode {
         }
         ParseOutcome::Invalid(failure) => return end(Err(failure), wants_json),
     };
-    warn_of_misspelt_variables(&cli.command);
+    warn_of_variables(&cli.command);
     end(cli.command.run(), wants_json)
 }
 
-/// Warns of misspelt variables. `serve` rejects them instead, because a server could run
-/// misconfigured for months.
-fn warn_of_misspelt_variables(command: &Command) {
-    let names = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
-    if let (Some((name, meant)), false) = (server::misspelt_env(names), matches!(command, Command::Serve(_)))
-    {
-        say(format!("ignoring unknown variable {}; did you mean {meant}?", quoted(&name)));
+/// Warns of likely mistakes in the environment. `serve` rejects misspelt variables instead, because
+/// a server could run misconfigured for months. `test-server` reads none.
+fn warn_of_variables(command: &Command) {
+    if matches!(command, Command::Serve(_) | Command::TestServer) {
+        return;
+    }
+    for name in std::env::vars_os().filter_map(|(name, _)| name.into_string().ok()) {
+        let setting = server::misspelt_env(std::iter::once(name.clone())).map(|(_, setting)| setting);
+        if let Some(intended) = variables::intended(&name).or(setting.as_deref()) {
+            say(variables::name_warning(&name, intended));
+        }
+    }
+    let namespace = std::env::var("TENURE_NAMESPACE").ok().filter(|_| !usage::is_given("--namespace"));
+    if let Some(warning) = namespace.as_deref().and_then(variables::namespace_warning) {
+        say(format!("warning: {warning}"));
     }
 }
 

@@ -47,6 +47,7 @@ impl Options {
     /// A variable or its file is invalid, other users can change a secret file, or certificates are
     /// set although no endpoint uses TLS.
     pub fn from_env() -> Result<Options, EnvError> {
+        namespace_warning::check_environment();
         let environment = Environment(&|name| std::env::var_os(name));
         // With an invalid value, the `tenure` command fails and holds nothing. `default` shows no
         // intent, because `tenure run` always exports the variable.
@@ -65,6 +66,7 @@ impl Namespace {
     /// # Errors
     /// The variable is empty, or is not a valid namespace.
     pub fn from_env() -> Result<Namespace, EnvError> {
+        namespace_warning::check_environment();
         let namespace = Environment(&|name| std::env::var_os(name)).namespace()?;
         Ok(namespace.unwrap_or_else(|| Namespace(api::NAMESPACE_DEFAULT.to_owned())))
     }

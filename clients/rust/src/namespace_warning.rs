@@ -1,4 +1,4 @@
-//! A warning for programs that ignore `TENURE_NAMESPACE`.
+//! Warnings for programs that ignore `TENURE_NAMESPACE`, or have a mistake in their environment.
 //!
 //! Leases of one name in two namespaces do not exclude each other. A program that ignores the
 //! variable can therefore hold `migrate` at the same time as `tenure run migrate`.
@@ -6,6 +6,7 @@
 use std::sync::{Once, OnceLock};
 
 use api::wire::{Call, Step};
+use input::variables;
 
 use crate::machine::Request;
 use crate::{normalized, warning};
@@ -14,6 +15,21 @@ use crate::{normalized, warning};
 /// programs build `Options` by literal, so a new field would break them.
 static EXPECTED: OnceLock<String> = OnceLock::new();
 static WARNING: Once = Once::new();
+
+/// Warns of misspelt variables, and of a namespace with quotes or similar syntax.
+pub(crate) fn check_environment() {
+    for (name, value) in std::env::vars_os() {
+        let name = name.to_string_lossy();
+        let message = if name == "TENURE_NAMESPACE" {
+            value.to_str().and_then(variables::namespace_warning)
+        } else {
+            variables::intended(&name).map(|intended| variables::name_warning(&name, intended))
+        };
+        if let Some(message) = message {
+            warning::warn_once(&message);
+        }
+    }
+}
 
 /// Sets the namespace in which the program is expected to take its leases.
 pub(crate) fn set_expected(namespace: &str) {

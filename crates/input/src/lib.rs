@@ -8,6 +8,7 @@
 //! | [`certificate`] | reads the expiry of certificates, and verifies handshake signatures |
 //! | [`secret`] | redacts tokens and private keys in messages |
 //! | [`duration`], [`size`] | parses `1m30s` and `64MiB` |
+//! | [`variables`] | finds likely mistakes in environment variables |
 //!
 //! Errors never quote the input, except for an unknown unit. This keeps a damaged key or token out
 //! of the logs.
@@ -22,3 +23,4 @@ pub mod pem;
 pub mod secret;
 pub mod size;
 pub mod text;
+pub mod variables;

@@ -40,6 +40,8 @@ async fn variable_is_used_or_reported() {
     }
     for (kind, variable, used, warnings) in [
         ("new", "prod", "prod", 0),
+        ("new", "'prod'", "'prod'", 1),
+        ("misspelt", "prod", "default", 1),
         ("old", "prod", "default", 1),
         ("old", "default", "default", 0),
         ("old", "", "default", 0),
@@ -49,7 +51,8 @@ async fn variable_is_used_or_reported() {
     ] {
         let mut child = std::process::Command::new(std::env::current_exe().unwrap());
         child.args(["--exact", "namespaces::variable_is_used_or_reported", "--nocapture"]);
-        let output = child.env_clear().env(PROGRAM, kind).env("TENURE_NAMESPACE", variable).output().unwrap();
+        let name = if kind == "misspelt" { "TENURE_NAMSPACE" } else { "TENURE_NAMESPACE" };
+        let output = child.env_clear().env(PROGRAM, kind).env(name, variable).output().unwrap();
         let count = |text: &[u8], part: &str| String::from_utf8_lossy(text).matches(part).count();
         let claims = count(&output.stdout, &format!("claimed in {used};"));
         assert_eq!((claims, count(&output.stderr, "TENURE_NAMESPACE")), (2, warnings), "{kind}: {output:?}");

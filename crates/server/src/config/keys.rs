@@ -1,5 +1,7 @@
 //! The table of all settings. The parser, `--print-config` and `docs/configuration.md` use it.
 
+use input::variables::{CLIENT_VARIABLES, OTHER_VARIABLES, distance};
+
 /// One setting. Its environment variable is `TENURE_` plus the key in upper case, with `_` for each
 /// dot.
 #[derive(Clone, Copy, Debug)]
@@ -159,33 +161,13 @@ impl Setting {
     }
 }
 
-/// Variables that are not settings. The program reads them, or sets them for a command that runs
-/// under a lease.
-const ENV_ELSE: [&str; 16] = [
-    "TENURE_CA",
-    "TENURE_CERT",
-    "TENURE_CONFIG",
-    "TENURE_CREDENTIAL",
-    "TENURE_ENDPOINTS",
-    "TENURE_HELD",
-    "TENURE_HOLDER",
-    "TENURE_KEY",
-    "TENURE_LEASE",
-    "TENURE_LEASES",
-    "TENURE_NAMESPACE",
-    "TENURE_OCCURRENCE",
-    "TENURE_SLOT",
-    "TENURE_TOKEN",
-    "TENURE_TOKENS",
-    "TENURE_TOKEN_FILE",
-];
-
 /// Finds the first of `names` that looks like a misspelling of a known variable. Returns the
 /// misspelt name and the correct one. Other `TENURE_` variables are ignored.
 pub fn misspelt_env(names: impl Iterator<Item = String>) -> Option<(String, String)> {
     let settings: Vec<String> = KEYS.iter().map(Setting::env).collect();
     let known = || {
-        settings.iter().map(String::as_str).chain(ENV_ELSE).filter_map(|name| name.strip_prefix("TENURE_"))
+        let all = settings.iter().map(String::as_str).chain(CLIENT_VARIABLES).chain(OTHER_VARIABLES);
+        all.filter_map(|name| name.strip_prefix("TENURE_"))
     };
     names.filter(|name| !known().any(|known| name.strip_prefix("TENURE_") == Some(known))).find_map(|name| {
         let word = name.strip_prefix("TENURE_").filter(|_| !is_service_link(&name))?;
@@ -210,25 +192,16 @@ pub(super) fn nearest<'a>(word: &str, known: impl Iterator<Item = &'a str>) -> O
     (near.0 <= (near.1.len() / 3).max(1)).then_some(near.1)
 }
 
-/// The Levenshtein distance between two words.
-fn distance(from: &str, to: &str) -> usize {
-    let to: Vec<char> = to.chars().collect();
-    let mut row: Vec<usize> = (0..=to.len()).collect();
-    // A word much longer than any key matches none, so its first 64 characters are enough.
-    for (above, letter) in from.chars().take(64).enumerate() {
-        let mut diagonal = std::mem::replace(&mut row[0], above + 1);
-        for (column, other) in to.iter().enumerate() {
-            let changed = diagonal + usize::from(letter != *other);
-            diagonal = row[column + 1];
-            row[column + 1] = changed.min(diagonal + 1).min(row[column] + 1);
-        }
-    }
-    row[to.len()]
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn clients_take_no_setting_for_a_misspelling() {
+        for name in KEYS.iter().map(Setting::env) {
+            assert_eq!(input::variables::intended(&name), None, "{name}");
+        }
+    }
 
     #[test]
     fn variables_of_kubernetes_services_are_no_misspellings() {
