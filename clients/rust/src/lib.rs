@@ -112,6 +112,7 @@ mod task;
 #[cfg(feature = "testing")]
 pub mod testing;
 mod time_unit;
+mod time_zone;
 mod tls;
 mod token;
 mod transport;

@@ -6,8 +6,14 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use api::rules::Quoted;
-use chrono::{DateTime, Local, TimeZone, Utc};
+use chrono::{DateTime, Local, NaiveDateTime, TimeZone, Utc};
 use input::duration::GoDuration;
+
+use crate::{time_zone, warning};
+
+/// The formats of an interval's key.
+const MINUTE_KEY: &str = "%Y-%m-%dT%H:%MZ";
+const SECOND_KEY: &str = "%Y-%m-%dT%H:%M:%SZ";
 
 const DAY: Duration = Duration::from_hours(24);
 /// Timers can fire early, so the clock is read 1 % of the unit ahead, but at most this much.
@@ -88,9 +94,24 @@ impl TimeUnit {
     }
 
     /// The key of a run that starts at this Unix time. A run that is early by at most 1 % of the
-    /// unit, and at most 2 s, gets the next key.
+    /// unit, and at most 2 s, gets the next key. Warns once if the key needs `TZ`, and this machine
+    /// cannot apply it.
     pub fn key_at(self, unix_ms: i64) -> String {
+        if let Some(fault) = self.zone_fault() {
+            warning::warn_once(&fault);
+        }
         self.key_in(&Local, unix_ms)
+    }
+
+    /// Says why the keys do not follow `TZ`, if they should and do not.
+    pub(crate) fn zone_fault(self) -> Option<String> {
+        if self.is_local() { time_zone::fault() } else { None }
+    }
+
+    /// Whether `other` is the key of an interval of another length, less than one unit from `own`.
+    pub(crate) fn is_foreign_neighbour(self, own: &str, other: &str) -> bool {
+        let (Some(own_ms), Some(other_ms)) = (start_ms(own), start_ms(other)) else { return false };
+        Duration::from_millis(own_ms.abs_diff(other_ms)) < self.length() && self.key_at(other_ms) != other
     }
 
     fn key_in(self, zone: &impl TimeZone, unix_ms: i64) -> String {
@@ -103,12 +124,18 @@ impl TimeUnit {
             Kind::Month => date().format("%Y-%m"),
             Kind::Every(length) => {
                 let length = length.as_secs() as i64;
-                let format = if length % 60 == 0 { "%Y-%m-%dT%H:%MZ" } else { "%Y-%m-%dT%H:%M:%SZ" };
+                let format = if length % 60 == 0 { MINUTE_KEY } else { SECOND_KEY };
                 utc(seconds - seconds.rem_euclid(length)).format(format)
             }
         };
         key.to_string()
     }
+}
+
+/// The Unix time at which the interval with this key starts.
+fn start_ms(key: &str) -> Option<i64> {
+    let parse = |format| NaiveDateTime::parse_from_str(key, format).ok();
+    Some(parse(MINUTE_KEY).or_else(|| parse(SECOND_KEY))?.and_utc().timestamp_millis())
 }
 
 /// Limits the time to the years 0 to 9999, in which every conversion succeeds.
@@ -159,6 +186,14 @@ mod tests {
             ["day", "week", "month", "24h"].map(key),
             ["2027-01-01", "2026-W53", "2027-01", "2026-12-31T00:00Z"]
         );
+    }
+
+    #[test]
+    fn foreign_neighbour_is_less_than_one_unit_away() {
+        let unit = TimeUnit::every(DAY).unwrap();
+        let is_foreign = |end| unit.is_foreign_neighbour("2026-12-26T00:00Z", &format!("2026-12-{end}"));
+        assert_eq!(["25T01:00Z", "26T23:00Z", "26T00:00:20Z"].map(is_foreign), [true; 3]);
+        assert_eq!(["26T00:00Z", "25T00:00Z", "24T23:00Z", "27T01:00Z", "26"].map(is_foreign), [false; 5]);
     }
 
     #[test]

@@ -1,7 +1,6 @@
 //! What `--once-each`, `--once-for` and `--once-per` ask for, and the messages about a skipped or
 //! failed job. The client library implements the jobs themselves.
 
-use std::path::Path;
 use std::time::Duration;
 
 use api::wire::Problem;
@@ -21,6 +20,7 @@ pub(crate) enum JobRequest {
         marker: String,
         /// The unit from which the key was derived, if it was.
         unit: Option<TimeUnit>,
+        options: OnceOptions,
     },
 }
 
@@ -28,21 +28,15 @@ impl JobRequest {
     /// `None` without a job flag. Reads the wall clock, so it must be called before any wait.
     pub(crate) fn of(args: &Run) -> Result<Option<JobRequest>, Failure> {
         let unit = args.once_each;
+        let mut options = OnceOptions::default().remember(args.remember).at_most_once(args.at_most_once);
+        if let Some(unit) = unit {
+            options = options.for_unit(unit)?;
+        }
         let Some(key) = unit.map(TimeUnit::current_key).or_else(|| args.once_for.clone()) else {
             return Ok(args.once_per.map(JobRequest::Periodic));
         };
-        if unit.is_some_and(TimeUnit::is_local)
-            && let Some(zone) = std::env::var("TZ").ok().filter(|zone| is_unknown_zone(zone))
-        {
-            say(format!(
-                "warning: TZ is {}, but this machine has no such time zone, so the occurrence {} may be \
-                 wrong; correct TZ, or install tzdata",
-                quoted(&zone),
-                quoted(&key)
-            ));
-        }
         let marker = marker_name(&args.names[0], &key)?;
-        Ok(Some(JobRequest::Occurrence { key, marker, unit }))
+        Ok(Some(JobRequest::Occurrence { key, marker, unit, options }))
     }
 
     pub(crate) fn key(&self) -> Option<&str> {
@@ -80,10 +74,8 @@ impl JobRequest {
         };
         let result = match self {
             JobRequest::Periodic(period) => session.once(with(args.timeout), *period).await,
-            JobRequest::Occurrence { key, unit, .. } => {
-                let remember = args.remember.or(unit.map(TimeUnit::default_remember));
-                let options = OnceOptions::default().remember(remember).at_most_once(args.at_most_once);
-                session.once_for(with(self.timeout(args).map(|(timeout, _)| timeout)), key, options).await
+            JobRequest::Occurrence { key, options, .. } => {
+                session.once_for(with(self.timeout(args).map(|(timeout, _)| timeout)), key, *options).await
             }
         };
         result.map_err(|error: Error| {
@@ -120,7 +112,7 @@ impl JobRequest {
     /// After an occurrence has not succeeded, prints how to repeat it. Running `--once-each` again
     /// after midnight would use up the next day instead.
     pub(crate) fn print_repeat(&self, args: &Run, report: &Report) {
-        let JobRequest::Occurrence { key, marker, unit } = self else { return };
+        let JobRequest::Occurrence { key, marker, unit, .. } = self else { return };
         let exit = report.error.as_ref().map(|failure| failure.exit);
         if report.is_success() || report.outcome == Outcome::Skipped || exit == Some(Exit::Usage) {
             return;
@@ -155,13 +147,4 @@ fn flag_value(time: Duration) -> String {
     let (length, unit) =
         units.into_iter().find(|(length, _)| seconds.is_multiple_of(*length)).unwrap_or((1, 's'));
     format!("{}{unit}", seconds / length)
-}
-
-/// Whether `TZ` names a zone that has no file. The key would silently follow another zone.
-fn is_unknown_zone(zone: &str) -> bool {
-    let name = zone.trim_start_matches(':');
-    // A POSIX rule such as `CET-1CEST` has a number, and needs no file.
-    let needs_file = !["", "UTC", "Etc/UTC", "localtime"].contains(&name) && !name.contains(char::is_numeric);
-    let folders = ["/usr/share/zoneinfo", "/share/zoneinfo", "/etc/zoneinfo", "/usr/share/lib/zoneinfo"];
-    needs_file && !folders.iter().any(|folder| Path::new(folder).join(name).is_file())
 }

@@ -14,6 +14,7 @@ mod outages;
 mod pools;
 mod scripting;
 mod several;
+mod units;
 
 /// A script that prints its lease, and then exits: with 0 at USR1 or TERM, and with 7 at USR2.
 const JOB: &str =

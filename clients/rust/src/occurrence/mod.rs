@@ -14,6 +14,7 @@
 
 mod at_most_once;
 mod options;
+mod other_unit;
 
 use std::time::Duration;
 
@@ -32,7 +33,8 @@ const REMEMBER_DEFAULT: Duration = Duration::from_hours(30 * 24);
 
 impl Session {
     /// Like [`Session::once_for`], with the [key](TimeUnit::current_key) of the current day, week,
-    /// month or interval. Without a timeout, the call waits for one unit.
+    /// month or interval. Without a timeout, the call waits for one unit. It also has the error of
+    /// [`OnceOptions::for_unit`].
     pub async fn once_each(
         &self,
         acquire: Acquire,
@@ -40,7 +42,7 @@ impl Session {
         options: OnceOptions,
     ) -> Result<Once, Error> {
         let acquire = Acquire { timeout: acquire.timeout.or(Some(unit.length())), ..acquire };
-        let options = options.remember(options.remember.unwrap_or(unit.default_remember()));
+        let options = options.for_unit(unit)?;
         self.once_for(acquire, &unit.current_key(), options).await
     }
 
@@ -88,6 +90,9 @@ impl Session {
         let request = Request { wait, welcome, acquire, marker, key, remember, at_most_once };
         loop {
             if let Some(once) = request.try_to_start().await? {
+                if let (Once::Done(_), Some(unit)) = (&once, options.unit) {
+                    other_unit::warn_if_reported(self, &request.welcome, &request.acquire, unit, key).await;
+                }
                 return Ok(once);
             }
             if request.wait.left() == Some(Duration::ZERO) {

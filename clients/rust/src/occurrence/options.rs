@@ -6,7 +6,7 @@ use api::rules::{InvalidName, Name, Quoted};
 use api::wire::{self, Code, Problem, Span};
 
 use crate::clock::millis;
-use crate::{Error, normalized};
+use crate::{Error, TimeUnit, normalized, warning};
 
 const REMEMBER_MIN: Duration = Duration::from_secs(1);
 const REMEMBER_MAX: Duration = Duration::from_millis(api::rules::RELEASE_COOLDOWN_MAX.as_millis());
@@ -17,6 +17,8 @@ const REMEMBER_MAX: Duration = Duration::from_millis(api::rules::RELEASE_COOLDOW
 pub struct OnceOptions {
     pub(super) remember: Option<Duration>,
     pub(super) at_most_once: bool,
+    /// The unit from which the key was derived, if it was.
+    pub(super) unit: Option<TimeUnit>,
 }
 
 impl OnceOptions {
@@ -32,6 +34,30 @@ impl OnceOptions {
     #[must_use]
     pub fn at_most_once(self, at_most_once: bool) -> OnceOptions {
         OnceOptions { at_most_once, ..self }
+    }
+
+    /// Adds the checks and the default `remember` of `once_each`, for a program that passes a key
+    /// of `unit` to `once_for`. Call it after the other options.
+    ///
+    /// # Errors
+    /// `bad_request`: the job runs at most once, and this machine cannot apply `TZ` to the key.
+    pub fn for_unit(self, unit: TimeUnit) -> Result<OnceOptions, Error> {
+        if self.at_most_once
+            && let Some(fault) = unit.zone_fault()
+        {
+            let message = format!("{fault}. The job must run at most once, so it was not started");
+            return Err(Error::Refused(Problem::new(Code::BadRequest, message).in_field("TZ")));
+        }
+        let remember = self.remember.unwrap_or(unit.default_remember());
+        if remember < unit.length() {
+            let length = Span(millis(unit.length()));
+            warning::warn_once(&format!(
+                "the option remember (--remember) is {}, which is shorter than the job's unit, so a later \
+                 start can run the same occurrence again; use at least {length}",
+                Span(millis(remember))
+            ));
+        }
+        Ok(OnceOptions { remember: Some(remember), unit: Some(unit), ..self })
     }
 }
 
