@@ -14,10 +14,13 @@ use crate::connect::NamespaceArgs;
 use crate::exit::{Exit, Failure, quoted_list};
 use crate::parse;
 
+/// A job's default of `--wait-for-children`.
+const JOB_CHILDREN_TIMEOUT: Duration = Duration::from_secs(30);
+
 /// Acquire a lease and run a command while holding it.
 ///
 /// Waits in the queue if the lease is held. When the command exits, its remaining child processes
-/// are terminated and listed on stderr, and the lease is released.
+/// are terminated and listed on stderr, and the lease is released. A job first waits for them.
 ///
 /// If the lease cannot be extended in time, the command and all its descendants get SIGTERM and
 /// then SIGKILL, before another holder can get the lease. This also works if tenure is killed or
@@ -82,6 +85,11 @@ pub(crate) struct Run {
     /// of letting the next machine try.
     #[arg(long, requires = "job")]
     pub(super) count_failures: bool,
+    /// After the command exits, keep the lease and wait this long for its descendants, except those
+    /// that have left its session. If one is then killed, the run is reported as terminated
+    /// [default: 30s with --once-each, --once-for or --once-per; otherwise 0].
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = parse::wait_timeout())]
+    wait_for_children: Option<Duration>,
     /// Hold any one of the leases NAME/0 to NAME/(N-1), so that at most N commands run at once.
     /// TENURE_SLOT is the slot's number.
     #[arg(long, value_name = "N", allow_negative_numbers = true, value_parser = parse::slots())]
@@ -115,6 +123,11 @@ pub(crate) struct Run {
 }
 
 impl Run {
+    /// How long to wait for the command's descendants after its exit.
+    pub(super) fn children_timeout(&self) -> Duration {
+        self.wait_for_children.or(self.job_flag().map(|_| JOB_CHILDREN_TIMEOUT)).unwrap_or_default()
+    }
+
     /// The flag that makes this run a job, and the name of its value.
     pub(super) fn job_flag(&self) -> Option<(&'static str, &'static str)> {
         let each = self.once_each.map(|_| ("--once-each", "UNIT"));

@@ -7,7 +7,7 @@
 //!   Waiting ──start──▶ Running ──(1)──▶ Ending ──timeout──▶ Killing ──▶ exit
 //!                                          └───── no process left ──────┘
 //!
-//!   (1) the lease runs out, the command exits, or `tenure` sends `End` or dies
+//!   (1) the lease runs out, the command has exited and drained, or `tenure` sends `End` or dies
 //! ```
 //!
 //! The guardian has one thread and no async runtime, and sleeps on CLOCK_BOOTTIME. On waking it
@@ -37,18 +37,18 @@ use rustix::process::{WaitOptions, wait};
 use tenure_client::{Clock, HolderClock, Instant};
 
 use super::forward::Forwarder;
-use super::reaper::ReaperHandle;
+use super::reaper::{ProgramExit, ReaperHandle};
 use super::schedule::Belief;
 use super::signals::{FORWARDED, TERMINATING};
-use super::tree::{ProcessId, Tree};
+use super::tree::{ProcessId, Tree, has_descendant_in_session};
 use super::wire::{Event, LineBuffer, Order, Program, Recipients, line, receive_file};
 use super::{SIGNALLED, child};
 use crate::output::say;
 
 /// The delay between rounds of SIGKILL.
 const KILL_INTERVAL: Duration = Duration::from_millis(5);
-/// The interval of scans for processes that have missed SIGTERM. It can be long, because the exit of
-/// our last child wakes us.
+/// The interval of scans for processes that drain, or have missed SIGTERM. It can be long, because
+/// the exit of our last child wakes us.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The pid of a parent that is outside of this process's PID namespace.
@@ -72,7 +72,19 @@ struct Guardian {
     /// `None` unless the command is running. `probe` is `None` unless a health check is running.
     command: Option<ReaperHandle>,
     probe: Option<ReaperHandle>,
+    /// See [`Program::drains`].
+    drains: bool,
+    drain: Option<Drain>,
     phase: Phase,
+}
+
+/// A command that has exited, while descendants in its session continue.
+#[derive(Clone, Copy)]
+struct Drain {
+    /// The ancestor of those descendants. A health check has another reaper.
+    reaper: Pid,
+    /// The pid that the command had. It may have started a session of its own.
+    command: i32,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -130,6 +142,8 @@ impl Guardian {
             belief: None,
             command: None,
             probe: None,
+            drains: false,
+            drain: None,
             phase: Phase::Waiting,
         };
         guardian.send(&Event::Ready(ProcessId::current()?));
@@ -154,6 +168,7 @@ impl Guardian {
         // Reap first: a reaper that has exited has already sent its program's exit code.
         let alone = reap_children()?;
         self.report_exits()?;
+        self.poll_drain()?;
         self.enforce_deadlines()?;
         // A scan just before SIGKILL would delay it.
         let has_time = |kill_at| self.clock.now().until(kill_at) > POLL_INTERVAL;
@@ -220,7 +235,7 @@ impl Guardian {
         Ok(())
     }
 
-    fn start_command(&mut self, Program { argv, environment, command_only }: Program) {
+    fn start_command(&mut self, Program { argv, environment, command_only, drains }: Program) {
         // Do not start a command that would have to be stopped at once.
         let in_time = self.belief.is_some_and(|belief| self.clock.now() < belief.term_at());
         if self.phase != Phase::Waiting || !in_time {
@@ -229,6 +244,7 @@ impl Guardian {
             return;
         }
         self.environment = environment;
+        self.drains = drains;
         self.send(&Event::Starting);
         // Keep no copy of stdin: a writer must notice when the command closes it.
         let started = match self.stdin.take() {
@@ -314,24 +330,58 @@ impl Guardian {
 
     /// Reports the exit of the command or the health check.
     fn report_exits(&mut self) -> io::Result<()> {
-        if let Some(code) = self.probe.as_ref().and_then(ReaperHandle::ended) {
+        if let Some(ProgramExit { code, .. }) = self.probe.as_ref().and_then(ReaperHandle::ended) {
             self.probe = None;
             // Ctrl-C or a service stop also kills the health check. That does not make the command
             // unhealthy.
             let is_stopped = self.forwarder.has_witnessed(i32::from(code) - SIGNALLED, self.clock.now());
             self.send(&Event::Probed(code == 0 || is_stopped));
         }
-        if let Some(code) = self.command.as_ref().and_then(ReaperHandle::ended) {
-            // A signal to the whole group may have caused the exit. Report the signal first.
-            // Otherwise `tenure` might see the exit before the signal, and count an interrupted job
-            // as done.
-            self.read_signals()?;
-            self.command = None;
-            self.send(&Event::Exited(code));
-            // The command's descendants must not outlive the lease either.
-            self.end()?;
+        if let Some(exit) = self.command.as_ref().and_then(ReaperHandle::ended) {
+            self.on_command_exit(exit)?;
         }
         Ok(())
+    }
+
+    fn on_command_exit(&mut self, exit: ProgramExit) -> io::Result<()> {
+        let Some(handle) = &self.command else { return Ok(()) };
+        // The descendants of a command that was killed have no work to finish.
+        let may_drain = self.drains && self.phase == Phase::Running && i32::from(exit.code) <= SIGNALLED;
+        let drains = may_drain && has_descendant_in_session(handle.reaper.as_raw(), exit.pid)?;
+        // A signal to the whole group may have caused the exit. Report the signal first. Otherwise
+        // `tenure` might see the exit before the signal, and count an interrupted job as done.
+        self.read_signals()?;
+        self.drain = self
+            .command
+            .take()
+            .filter(|_| drains)
+            .map(|handle| Drain { reaper: handle.reaper, command: exit.pid });
+        if drains {
+            self.send(&Event::Draining(exit.code));
+            return Ok(());
+        }
+        self.send(&Event::Exited(exit.code));
+        // The command's descendants must not outlive the lease either.
+        self.end()
+    }
+
+    /// Ends the drain once the command's session is empty.
+    fn poll_drain(&mut self) -> io::Result<()> {
+        let Some(Drain { reaper, command }) = self.drain.filter(|_| self.phase == Phase::Running) else {
+            return Ok(());
+        };
+        if has_descendant_in_session(reaper.as_raw(), command)? {
+            return Ok(());
+        }
+        // If the reaper was killed, we have adopted its descendants, and they are not done.
+        let has_orphans = self.tree.has_adopted()?;
+        // As at the command's exit, a signal to the whole group is reported first.
+        self.read_signals()?;
+        if !has_orphans {
+            self.send(&Event::Drained);
+        }
+        self.drain = None;
+        self.end()
     }
 
     /// Sends an event to `tenure`. Errors are ignored, because the guardian must keep working after
@@ -351,7 +401,8 @@ impl Guardian {
             (Phase::Waiting, _) | (Phase::Running, None) => None,
         };
         let forward = self.forwarder.next().map(|at| now.until(at));
-        match wake.into_iter().chain(forward).min() {
+        let scan = self.drain.map(|_| POLL_INTERVAL);
+        match wake.into_iter().chain(forward).chain(scan).min() {
             // A zero timeout would disarm the timer.
             Some(wake) => {
                 let wake = TimeSpec::from_duration(wake.max(Duration::from_micros(1)));
@@ -372,7 +423,8 @@ impl Guardian {
         while let Some(info) = self.signals.read_signal()? {
             let number = info.ssi_signo.cast_signed();
             self.forwarder.witness(number, self.clock.now());
-            if self.command.is_some() && TERMINATING.iter().any(|signal| *signal as i32 == number) {
+            let is_working = self.command.is_some() || self.drain.is_some();
+            if is_working && TERMINATING.iter().any(|signal| *signal as i32 == number) {
                 self.send(&Event::Interrupted);
             }
         }

@@ -6,7 +6,7 @@
 //! tree:
 //!
 //! ```text
-//!   tenure run ── acquires and extends the lease          supervisor, guardian_handle,
+//!   tenure run ── acquires and extends the lease          supervisor, guardian_handle, drain,
 //!      │                                                  revocation, signals, health, stop, systemd
 //!      │ socket: deadlines, start, signals, stop          wire
 //!      ▼
@@ -23,6 +23,9 @@
 //!   args, program, job ─▶ outage ─▶ nesting, reuse ─▶ acquisition, held ─▶ environment
 //!       ─▶ supervisor ─▶ release ─▶ report
 //! ```
+//!
+//! A command can exit before its work is done, as `bash -c 'dump > >(xz >out)'` does. A job therefore
+//! *drains*: it keeps its leases, and waits a limited time for descendants in the command's session.
 //!
 //! Guarantees:
 //! * The tree is gone before `safe_until`. Without a successful extend, the tree gets SIGTERM when
@@ -42,6 +45,7 @@
 mod acquisition;
 mod args;
 mod child;
+mod drain;
 mod environment;
 mod forward;
 mod guardian;
@@ -187,8 +191,12 @@ fn execute(args: &Run, job: Option<&JobRequest>, report: &mut Report) -> Result<
         let marker = held.marker().map(Guard::grant);
         let mut environment = environment::variables(args, &cluster, report, marker, guardian_id);
         environment.extend(relay.as_ref().map(Relay::variable));
-        let program =
-            Program { argv: args.command.clone(), environment, command_only: systemd::pid_variables() };
+        let program = Program {
+            argv: args.command.clone(),
+            environment,
+            command_only: systemd::pid_variables(),
+            drains: !args.children_timeout().is_zero(),
+        };
         Supervisor::new(args, session, held, guardian, signals, report).run(program).await
     })
 }

@@ -41,6 +41,15 @@ const KILLED: u8 = 128 + 9;
 const KILL_INTERVAL_MIN: Duration = Duration::from_millis(2);
 const KILL_INTERVAL_MAX: Duration = Duration::from_secs(1);
 
+/// The end of a reaper's program.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ProgramExit {
+    /// The shell-style exit code.
+    pub(crate) code: u8,
+    /// The pid that the program had, or 0 if it is unknown.
+    pub(crate) pid: i32,
+}
+
 /// The guardian's handle to a reaper, which runs the command or a health check.
 pub(crate) struct ReaperHandle {
     /// The reaper's process.
@@ -71,14 +80,16 @@ impl ReaperHandle {
         Ok(ReaperHandle { reaper: pid_of(&reaper.spawn()?), socket })
     }
 
-    /// The program's exit code, if it has exited.
-    pub(crate) fn ended(&self) -> Option<u8> {
-        let mut code = [0];
-        match (&self.socket).read(&mut code) {
-            Ok(1) => Some(code[0]),
+    /// The program's end, if it has exited.
+    pub(crate) fn ended(&self) -> Option<ProgramExit> {
+        let mut message = [0; 5];
+        let length = (&self.socket).read(&mut message);
+        let [code, pid @ ..] = message;
+        match length {
+            Ok(5) => Some(ProgramExit { code, pid: i32::from_ne_bytes(pid) }),
             Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted) => None,
             // The reaper was killed, and the program with it.
-            Ok(_) | Err(_) => Some(KILLED),
+            Ok(_) | Err(_) => Some(ProgramExit { code: KILLED, pid: 0 }),
         }
     }
 
@@ -97,7 +108,7 @@ pub(crate) fn run(args: &[OsString]) -> u8 {
     };
     if let Err(error) = reap(Pid::from_raw(guardian), &args[1..], &socket) {
         say(format!("error[unavailable]: cannot supervise the command: {error}"));
-        send(&socket, child::CANNOT_RUN);
+        send(&socket, ProgramExit { code: child::CANNOT_RUN, pid: 0 });
     }
     0
 }
@@ -115,7 +126,7 @@ fn reap(guardian: Pid, program: &[OsString], socket: &UnixStream) -> io::Result<
         match wait(WaitOptions::NOHANG) {
             Ok(Some((pid, status))) if pid.as_raw_nonzero().get() == command.as_raw() => {
                 if let Some(code) = exit_code(status) {
-                    send(socket, code);
+                    send(socket, ProgramExit { code, pid: command.as_raw() });
                 }
             }
             Ok(Some(_)) | Err(Errno::INTR) => {}
@@ -137,9 +148,9 @@ fn start(program: &[OsString], socket: &UnixStream) -> io::Result<Pid> {
     Ok(pid_of(&command))
 }
 
-/// Sends the exit code to the guardian, if it is still alive.
-fn send(mut socket: &UnixStream, code: u8) {
-    let _ = socket.write_all(&[code]);
+/// Sends the program's end to the guardian, if it is still alive.
+fn send(mut socket: &UnixStream, exit: ProgramExit) {
+    let _ = socket.write_all(&[&[exit.code][..], &exit.pid.to_ne_bytes()].concat());
 }
 
 fn end_all(tree: &mut Tree) -> io::Result<()> {

@@ -68,7 +68,10 @@ pub(crate) async fn end_job(
     // A job that an outage or a revoke has stopped did not fail, so another machine must run it.
     let is_lost = matches!(why, Some(StopReason::NotExtended | StopReason::Lost(..)));
     let has_failed = report.outcome != Outcome::NotStarted && !is_lost;
-    let counts = report.is_success() || (args.count_failures && has_failed);
+    // Killed descendants change only the report. Otherwise a job that leaves a helper behind would
+    // run on every machine.
+    let has_exited_well = report.command_exit_code == Some(0) && !report.interrupted;
+    let counts = has_exited_well || (args.count_failures && has_failed);
     let end = if counts { end.count_as_done() } else { end }.exit_code(report.command_exit_code);
     let starts_cooldown = counts && !args.at_most_once;
     let receipt = tokio::select! {

@@ -23,7 +23,7 @@ pub(crate) enum Outcome {
     Conflict,
     /// The job is done.
     Skipped,
-    /// The command started, and did not exit by itself.
+    /// The command started, and did not exit by itself. Or it exited with 0, and did not drain.
     Terminated,
     Succeeded,
     Failed,

@@ -8,6 +8,7 @@ use tokio::task::JoinSet;
 use tokio::time::MissedTickBehavior;
 
 use super::args::Run;
+use super::drain::DrainTimer;
 use super::guardian_handle::GuardianHandle;
 use super::health::{HealthAction, HealthSchedule};
 use super::held::Held;
@@ -20,6 +21,7 @@ use super::stop::{StopReason, stuck};
 use super::wire::{Event, Order, Program, RemainingTime};
 use crate::commands::lease_commands::millis;
 use crate::exit::{Exit, Failure, quoted};
+use crate::output::say;
 
 /// The bounds of the interval at which `safe_until` is polled. The interval is a fraction of the
 /// hold time.
@@ -51,6 +53,8 @@ pub(crate) struct Supervisor<'a> {
     health: HealthSchedule,
     /// Why `tenure` stops the command. `None` if the command has exited by itself.
     why: Option<StopReason>,
+    /// `None` unless the command drains.
+    drain: Option<DrainTimer>,
 }
 
 impl<'a> Supervisor<'a> {
@@ -79,6 +83,7 @@ impl<'a> Supervisor<'a> {
             acknowledged: None,
             health: HealthSchedule::new(args.health.clone(), health_every, started_at),
             why: None,
+            drain: None,
         }
     }
 
@@ -87,6 +92,7 @@ impl<'a> Supervisor<'a> {
         self.send_belief();
         self.guardian.send(&Order::Start(program));
         let emptied = if self.supervise().await { Ok(()) } else { self.take_over().await };
+        self.abandon_drain("a process of tenure was killed or suspended");
         if self.report.outcome != Outcome::NotStarted {
             self.report.ran_ms = Some(millis(self.started_at.until(self.session.now())));
         }
@@ -121,12 +127,15 @@ impl<'a> Supervisor<'a> {
                     self.lost(name, why);
                 }
                 received = self.signals.next() => {
-                    self.report.interrupted |= received.ends() && !self.is_ending();
+                    if received.ends() {
+                        self.on_interruption();
+                    }
                     self.guardian.send(&Order::Signal(received.signal as i32, received.recipients));
                 }
                 _ = poll.tick() => {
                     self.send_belief();
                     self.poll_health().await;
+                    self.poll_drain();
                     if self.acknowledged.is_some_and(|belief| self.session.now() >= belief.takeover_at()) {
                         return false;
                     }
@@ -145,7 +154,7 @@ impl<'a> Supervisor<'a> {
             None => self.started_at.after(NO_DEADLINE),
         };
         let belief = Belief { safe_until, hold: self.hold };
-        if self.is_ending() || self.sent == Some(belief) {
+        if (self.is_ending() && self.drain.is_none()) || self.sent == Some(belief) {
             return;
         }
         // A clock error can be ignored here: the session's clock then fails too, and the session
@@ -166,18 +175,55 @@ impl<'a> Supervisor<'a> {
             Event::Ready(_) => {}
             Event::Starting => self.report.outcome = Outcome::Terminated,
             Event::Gone(killed) => self.report.killed = killed,
-            Event::Interrupted => self.report.interrupted |= !self.is_ending(),
+            Event::Interrupted => self.on_interruption(),
             Event::Ack => self.acknowledged = self.sent,
-            Event::Ending => self.set_reason(StopReason::NotExtended),
-            Event::Exited(code) => {
-                if self.why.is_none() {
-                    self.report.command_exit_code = Some(code);
-                    self.report.outcome = if code == 0 { Outcome::Succeeded } else { Outcome::Failed };
-                }
+            Event::Ending => {
+                self.abandon_drain("no extend succeeded in time");
+                self.set_reason(StopReason::NotExtended);
             }
+            Event::Exited(code) => self.on_exit(code),
+            Event::Draining(code) => {
+                if self.why.is_none() && !self.report.interrupted {
+                    self.drain = Some(DrainTimer::new(self.args.children_timeout(), self.session.now()));
+                } else {
+                    self.guardian.send(&Order::End);
+                }
+                self.on_exit(code);
+            }
+            Event::Drained => self.drain = None,
             Event::Probed(true) => self.health.on_success(),
             Event::Probed(false) => self.on_unhealthy("failed").await,
         }
+    }
+
+    fn on_exit(&mut self, code: u8) {
+        if self.why.is_none() {
+            self.report.command_exit_code = Some(code);
+            self.report.outcome = if code == 0 { Outcome::Succeeded } else { Outcome::Failed };
+        }
+    }
+
+    fn on_interruption(&mut self) {
+        self.report.interrupted |= !self.is_ending();
+        self.abandon_drain("a signal ended the wait");
+    }
+
+    fn poll_drain(&mut self) {
+        if let Some(Err(cause)) = self.drain.as_mut().map(|drain| drain.poll(self.session.now())) {
+            self.abandon_drain(&cause);
+        }
+    }
+
+    /// Stops the descendants of a command that drains. The run is then no success.
+    fn abandon_drain(&mut self, cause: &str) {
+        if self.drain.take().is_none() {
+            return;
+        }
+        self.guardian.send(&Order::End);
+        if self.report.outcome == Outcome::Succeeded {
+            self.report.outcome = Outcome::Terminated;
+        }
+        say(format!("warning: the command has exited, but its descendants did not finish: {cause}"));
     }
 
     fn set_reason(&mut self, why: StopReason) {
@@ -193,6 +239,7 @@ impl<'a> Supervisor<'a> {
             return;
         }
         self.guardian.send(&Order::Kill);
+        self.abandon_drain(&format!("lease {} was lost", quoted(&name)));
         if self.report.command_exit_code.is_none() {
             self.why = Some(StopReason::Lost(name, why));
         }

@@ -47,6 +47,15 @@ pub(crate) fn is_descendant(pid: i32) -> bool {
     leads_to(pid, own_pid(), |pid| Some(stat(pid)?.parent))
 }
 
+/// Whether a descendant of `root` lives in the caller's session, or in one that `leader` has started.
+pub(crate) fn has_descendant_in_session(root: i32, leader: i32) -> io::Result<bool> {
+    let own = stat(own_pid()).map(|stat| stat.session);
+    let is_in_session = |stat: &Stat| Some(stat.session) == own || stat.session == leader;
+    let scan = || Tree::new(root, BTreeMap::new()).living().map(|living| living.values().any(is_in_session));
+    // One scan can miss a process whose parent is exiting.
+    Ok(scan()? || scan()?)
+}
+
 fn own_pid() -> i32 {
     nix::unistd::getpid().as_raw()
 }
@@ -56,6 +65,8 @@ fn own_pid() -> i32 {
 pub(crate) struct Stat {
     pub(crate) name: String,
     pub(crate) parent: i32,
+    /// The pid of the session's leader, or 0 if that is outside of this PID namespace.
+    session: i32,
     /// The start time in clock ticks. Together with the pid, it identifies a process.
     pub(crate) start_time: u64,
     /// False for a zombie.
@@ -165,6 +176,11 @@ impl Tree {
         Ok(children.map(|(pid, _)| *pid).collect())
     }
 
+    /// Whether the root has a live child that is no reaper.
+    pub(crate) fn has_adopted(&self) -> io::Result<bool> {
+        Ok(self.living()?.values().any(|stat| stat.parent == self.root && stat.name != super::GUARD_NAME))
+    }
+
     /// The oldest child of `parent`.
     pub(crate) fn first_child(&self, parent: nix::unistd::Pid) -> Option<i32> {
         let all = all().ok()?;
@@ -227,17 +243,18 @@ fn stat(pid: i32) -> Option<Stat> {
     parse(&String::from_utf8_lossy(&bytes))
 }
 
-/// Parses `PID (NAME) STATE PARENT …`. Field 20 is the thread count, and field 22 the start time.
-/// The name can contain any character, including `)`.
+/// Parses `PID (NAME) STATE PARENT GROUP SESSION …`. Field 20 is the thread count, and field 22 the
+/// start time. The name can contain any character, including `)`.
 fn parse(line: &str) -> Option<Stat> {
     let (name, rest) = line.split_once('(')?.1.rsplit_once(')')?;
     let fields: Vec<&str> = rest.split_ascii_whitespace().collect();
     let ended = matches!(*fields.first()?, "Z" | "X");
     let parent = fields.get(1)?.parse().ok()?;
+    let session = fields.get(3)?.parse().ok()?;
     // The main thread can be a zombie while other threads still run.
     let threads: u32 = fields.get(17)?.parse().ok()?;
     let start_time = fields.get(19)?.parse().ok()?;
-    Some(Stat { name: name.to_owned(), parent, start_time, is_alive: !ended || threads > 1 })
+    Some(Stat { name: name.to_owned(), parent, session, start_time, is_alive: !ended || threads > 1 })
 }
 
 #[cfg(test)]
@@ -247,7 +264,7 @@ mod tests {
     use super::*;
 
     fn line(name: &str, state: &str, threads: u32) -> String {
-        format!("41 ({name}) {state} 7 41 7 0 -1 4194560 1 2 3 4 5 6 7 8 20 0 {threads} 0 99 1 2")
+        format!("41 ({name}) {state} 7 41 6 0 -1 4194560 1 2 3 4 5 6 7 8 20 0 {threads} 0 99 1 2")
     }
 
     #[test]
@@ -255,7 +272,7 @@ mod tests {
         for name in ["sh", "a b", ") Z 1 (", "", "((("] {
             assert_eq!(
                 parse(&line(name, "S", 1)),
-                Some(Stat { name: name.to_owned(), parent: 7, start_time: 99, is_alive: true }),
+                Some(Stat { name: name.to_owned(), parent: 7, session: 6, start_time: 99, is_alive: true }),
                 "{name}"
             );
         }

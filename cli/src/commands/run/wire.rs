@@ -50,6 +50,8 @@ pub(crate) struct Program {
     pub(crate) environment: Vec<(String, Option<String>)>,
     /// Further such variables, which a health check does not get.
     pub(crate) command_only: Vec<(String, Option<String>)>,
+    /// Whether descendants in the command's session may continue after its exit.
+    pub(crate) drains: bool,
 }
 
 impl fmt::Debug for Program {
@@ -83,10 +85,14 @@ pub(crate) enum Event {
     Ack,
     /// The lease was not extended in time, and the tree is being stopped.
     Ending,
-    /// The guardian got a signal that requests termination while the command ran.
+    /// The guardian got a signal that requests termination while the command ran or drained.
     Interrupted,
     /// The command has exited with this shell-style code.
     Exited(u8),
+    /// Replaces `Exited` if descendants in the command's session continue. `tenure` limits the wait.
+    Draining(u8),
+    /// Those descendants have exited by themselves.
+    Drained,
     /// The health check has finished; false if it failed.
     Probed(bool),
     /// The process tree is empty. The guardian had to terminate these processes.
@@ -207,7 +213,7 @@ mod tests {
         let mut lines = LineBuffer::default();
         let environment = vec![("A".into(), Some("b\nc".into())), ("B".into(), None)];
         let argv = vec!["a b".into(), OsString::from_vec(vec![b'c', 0xff])];
-        let start = Order::Start(Program { argv, environment, command_only: Vec::new() });
+        let start = Order::Start(Program { argv, environment, command_only: Vec::new(), drains: true });
         let sent = [Order::Signal(15, Recipients::Group), start, Order::End];
         let bytes: Vec<u8> = sent.iter().flat_map(|order| line(order).unwrap()).collect();
         let mut seen = Vec::new();

@@ -7,6 +7,7 @@ use super::runs::{RunProcess, RunResult};
 use crate::node::{Node, until};
 
 mod commands;
+mod descendants;
 mod nested;
 mod occurrences;
 mod once;
