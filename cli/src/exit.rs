@@ -152,7 +152,7 @@ impl Failure {
 
     /// The output for `--json`, in the format of an HTTP error body.
     pub(crate) fn body(&self) -> serde_json::Result<String> {
-        Ok(format!("{{\"error\":{}}}", serde_json::to_string(self)?))
+        Ok(format!("{{\"error\":{}}}", serde_json::to_string(self).map(input::json::escape)?))
     }
 }
 

@@ -7,7 +7,7 @@ use std::io;
 
 use serde::Serialize;
 
-use crate::output::{Format, PipeState, Table, plain, write_out, write_stream};
+use crate::output::{Format, PipeState, Table, json_text, plain, write_out, write_stream};
 
 /// A list that is being printed. It must end with [`Listing::finish`] or [`Listing::abort`].
 pub(crate) struct Listing {
@@ -40,7 +40,7 @@ impl Listing {
             Format::Table => self.table.format(&rows()),
             Format::Plain => plain(&rows()),
             Format::Json => {
-                let items: Vec<_> = items.iter().map(serde_json::to_string).collect::<Result<_, _>>()?;
+                let items: Vec<_> = items.iter().map(json_text).collect::<Result<_, _>>()?;
                 format!("{}{}", if self.is_started { ',' } else { '[' }, items.join(","))
             }
         };

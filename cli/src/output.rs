@@ -10,7 +10,7 @@ use api::rules::EscapedText;
 use input::duration::GoDuration;
 use serde::Serialize;
 
-use crate::exit::Failure;
+use crate::exit::{Failure, escaped};
 
 /// The output format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -110,10 +110,7 @@ pub(crate) fn print_done(
     match try_write_out(text(format, titles, rows, json)?.as_bytes()) {
         Ok(()) => Ok(()),
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => {
-            say(format!(
-                "{}; stdout was closed before the result was written",
-                crate::exit::escaped(summary)
-            ));
+            say(format!("{}; stdout was closed before the result was written", escaped(summary)));
             Ok(())
         }
         Err(error) => Err(Failure::unknown(format!("{summary}; its result could not be written: {error}"))),
@@ -136,7 +133,12 @@ pub(crate) fn text(
 
 /// One JSON document on a line.
 pub(crate) fn json_line(json: &impl Serialize) -> io::Result<String> {
-    Ok(serde_json::to_string(json)? + "\n")
+    Ok(json_text(json)? + "\n")
+}
+
+/// JSON that is safe to show on a terminal.
+pub(crate) fn json_text(json: &impl Serialize) -> io::Result<String> {
+    Ok(input::json::escape(serde_json::to_string(json)?))
 }
 
 /// Writes to stdout. A closed pipe is not an error.
@@ -153,9 +155,11 @@ fn try_write_out(bytes: &[u8]) -> io::Result<()> {
 }
 
 /// Prints a message on stderr, ignoring write errors. Secrets are redacted, because stderr is often
-/// logged and a message may quote a secret that was passed as a file name.
+/// logged and a message may quote a secret that was passed as a file name. Invisible characters are
+/// escaped, except newlines and tabs.
 pub(crate) fn say(text: impl std::fmt::Display) {
-    let _ = writeln!(io::stderr().lock(), "{}", input::secret::hidden(&text.to_string()));
+    let cells: Vec<_> = input::secret::hidden(&text.to_string()).split('\t').map(escaped).collect();
+    let _ = writeln!(io::stderr().lock(), "{}", cells.join("\t"));
 }
 
 /// Formats one line per row. Tabs and newlines in values are escaped, to keep the columns intact.

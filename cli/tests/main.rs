@@ -13,6 +13,7 @@ mod claimer;
 mod cluster;
 mod commands;
 mod contention;
+mod escapes;
 mod etcd_port;
 mod extends;
 mod guard;

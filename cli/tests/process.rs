@@ -324,3 +324,18 @@ fn connection_limit_may_be_a_million_and_follows_open_files() {
     let (_, stderr) = process.end();
     assert!(stderr.contains("wanted=1000000 fits=744") && stderr.contains("connections=744"), "{stderr}");
 }
+
+#[test]
+fn logs_escape_invisible_characters() {
+    for format in ["json", "text"] {
+        let folder = tempfile::tempdir().unwrap();
+        let audit = folder.path().join("audit");
+        let mut command = command(&folder.path().join("a\u{202e}"));
+        let node = Process::start(command.env("TENURE_LOG_FORMAT", format).env("TENURE_AUDIT_FILE", &audit));
+        node.claim("b\u{e0041}");
+        node.signal(Signal::SIGTERM);
+        let logs = node.end().1 + &fs::read_to_string(audit).unwrap();
+        assert!(logs.contains(r"a\u202e") && logs.contains(r"b\udb40\udc41"), "{logs}");
+        assert!(!logs.contains(['\u{202e}', '\u{e0041}']), "{logs}");
+    }
+}

@@ -4,7 +4,7 @@ use clap::Args;
 use database::{InvalidUrl, SCHEMA_DEFAULT, schema};
 
 use crate::exit::{Exit, Failure};
-use crate::output::write_out;
+use crate::output::{json_line, write_out};
 
 /// Print the SQL that creates Tenure's tables and its fencing function in PostgreSQL.
 ///
@@ -31,7 +31,7 @@ fn schema_name(text: &str) -> Result<String, InvalidUrl> {
 pub(crate) fn sql(args: &Sql) -> Result<Exit, Failure> {
     let mut text = if args.fence_only { schema::fence_sql(&args.schema) } else { schema::sql(&args.schema) };
     if args.json {
-        text = format!("{}\n", serde_json::json!({ "schema": args.schema, "sql": text }));
+        text = json_line(&serde_json::json!({ "schema": args.schema, "sql": text }))?;
     }
     write_out(text.as_bytes())?;
     Ok(Exit::Done)

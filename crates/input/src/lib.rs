@@ -7,6 +7,7 @@
 //! | [`pem`] | parses certificates and private keys, even with lost or escaped line breaks |
 //! | [`certificate`] | reads the expiry of certificates, and verifies handshake signatures |
 //! | [`secret`] | redacts tokens and private keys in messages |
+//! | [`json`] | escapes invisible characters in JSON output |
 //! | [`duration`], [`size`] | parses `1m30s` and `64MiB` |
 //! | [`variables`] | finds likely mistakes in environment variables |
 //!
@@ -18,6 +19,7 @@
 pub mod certificate;
 pub mod duration;
 pub mod file;
+pub mod json;
 pub mod message;
 pub mod pem;
 pub mod secret;

@@ -58,14 +58,17 @@ pub(crate) fn start(level: LogLevel, format: LogFormat) -> SetLevel {
     })
 }
 
-/// Writes to stderr with secrets removed, such as a token given in place of a file name. Each write
-/// is a whole line.
+/// Writes to stderr with secrets removed, such as a token given in place of a file name. Both
+/// formats get JSON's escapes for invisible characters. Each write is a whole line.
 struct RedactedStderr;
 
 impl Write for RedactedStderr {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         match str::from_utf8(line) {
-            Ok(text) => io::stderr().write_all(input::secret::hidden(text).as_bytes())?,
+            Ok(text) => {
+                let text = input::json::escape(input::secret::hidden(text).into_owned());
+                io::stderr().write_all(text.as_bytes())?;
+            }
             Err(_) => io::stderr().write_all(line)?,
         }
         Ok(line.len())

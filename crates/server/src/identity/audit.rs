@@ -200,7 +200,7 @@ impl Audit {
         if dropped > 0 {
             self.send(Message::Line(dropped_line(&entry.at, dropped), LineKind::Dropped(dropped)));
         }
-        match serde_json::to_string(&entry) {
+        match serde_json::to_string(&entry).map(input::json::escape) {
             Ok(line) => self.send(Message::Line(line, LineKind::Entry)),
             Err(error) => debug_assert!(false, "an entry is always JSON: {error}"),
         }

@@ -10,9 +10,9 @@ pub(super) struct Json<T>(pub(super) T);
 
 impl<T: serde::Serialize> IntoResponse for Json<T> {
     fn into_response(self) -> Response {
-        match serde_json::to_vec(&self.0) {
+        match serde_json::to_string(&self.0).map(input::json::escape) {
             Ok(mut body) => {
-                body.push(b'\n');
+                body.push('\n');
                 ([(header::CONTENT_TYPE, HeaderValue::from_static("application/json"))], body).into_response()
             }
             Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, format!("{error}\n")).into_response(),
@@ -94,7 +94,8 @@ pub(super) fn raw_problem(error: Problem) -> String {
 /// Like [`raw_problem`], with a more specific status than the problem's code has.
 pub(super) fn raw_problem_as(status: StatusCode, error: Problem) -> String {
     let retry = error.retry_after_ms.map(|millis| format!("retry-after: {}\r\n", millis.div_ceil(1_000)));
-    let body = serde_json::to_string(&ErrorBody { error }).unwrap_or_default() + "\n";
+    let body =
+        serde_json::to_string(&ErrorBody { error }).map(input::json::escape).unwrap_or_default() + "\n";
     let headers = format!("{}content-length: {}", retry.unwrap_or_default(), body.len());
     format!(
         "HTTP/1.1 {status}\r\ncontent-type: application/json\r\n{headers}\r\nconnection: close\r\n\r\n{body}"

@@ -186,7 +186,7 @@ fn error_event(error: &Problem) -> sse::Event {
 }
 
 fn json(value: &impl serde::Serialize) -> String {
-    serde_json::to_string(value).unwrap_or_else(|error| {
+    serde_json::to_string(value).map(input::json::escape).unwrap_or_else(|error| {
         debug_assert!(false, "events always serialize to JSON: {error}");
         "{}".to_owned()
     })
