@@ -9,9 +9,16 @@ const { after, before, describe, it } = require("node:test");
 const project = fs.mkdtempSync(`${tmpdir()}/tenure-consumer-`);
 const TOOLS = `${__dirname}/node_modules`;
 const MODULES = `${__dirname}/../node_modules`;
+const BUN = `${TOOLS}/@oven/bun-linux-${process.arch.replace("arm64", "aarch64")}/bin/bun`;
+// The servers' module removes TENURE_BIN from `process.env`.
+const env = { ...process.env, DO_NOT_TRACK: "1" };
 
 function run(command, ...args) {
-  const { status, stdout, stderr } = spawnSync(command, args, { cwd: project, encoding: "utf8" });
+  const { status, stdout, stderr } = spawnSync(command, args, {
+    cwd: project,
+    env,
+    encoding: "utf8",
+  });
   assert.equal(status, 0, stdout + stderr);
   return stdout;
 }
@@ -26,6 +33,22 @@ const BOTH_WAYS = `
   import required from "./required.cjs";
   const error = await required.open().lock("").catch((error) => error);
   console.log(error instanceof imported.UsageError, imported.connect === required.connect);`;
+
+/** Each of these replaces parts of `node:http`. */
+const PATCHES = {
+  "global-agent": `require("${MODULES}/global-agent/bootstrap");`,
+  nock: `require("${MODULES}/nock").disableNetConnect();`,
+  msw: `require("${TOOLS}/msw/node").setupServer().listen({ onUnhandledRequest: "error" });`,
+};
+
+async function useSecuredServer(context, ...command) {
+  const { startSecured } = await import("../build/servers.js");
+  const servers = await startSecured();
+  context.after(() => servers[Symbol.asyncDispose]());
+  fs.copyFileSync(`${__dirname}/secured.js`, `${project}/secured.js`);
+  const endpoint = `https://${servers.members[0].clients}`;
+  assert.equal(run(...command, "secured.js", endpoint, servers.folder), "done\n");
+}
 
 describe("the packed package", () => {
   before(() => {
@@ -52,13 +75,22 @@ describe("the packed package", () => {
   }
 
   for (const jest of ["jest", "jest29"]) {
-    it(`${jest} runs the test of the README without configuration`, () => {
+    it(`${jest} runs the test of the README, also with fake timers`, () => {
       const readme = fs.readFileSync(`${__dirname}/../README.md`, "utf8");
       write("readme.test.js", /## Test your program.*?```js\n(.*?)```/s.exec(readme)[1]);
       const flags = ["--runInBand", "--no-watchman", "--testTimeout=120000"];
       run("node", `${TOOLS}/${jest}/bin/jest.js`, ...flags);
+      const fakeTimers = JSON.stringify({ fakeTimers: { enableGlobally: true } });
+      run("node", `${TOOLS}/${jest}/bin/jest.js`, ...flags, "--config", fakeTimers);
     });
   }
+
+  for (const [name, patch] of Object.entries(PATCHES)) {
+    it(`TLS works beside ${name}`, (context) =>
+      useSecuredServer(context, "node", "--require", `./${write("patch.cjs", patch)}`));
+  }
+
+  it("TLS works in Bun", (context) => useSecuredServer(context, BUN, "--no-install"));
 
   it("a bundle in the ES module format runs", () => {
     const flags = ["--bundle", "--platform=node", "--format=esm", "--outfile=bundle.mjs"];

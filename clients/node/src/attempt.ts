@@ -1,5 +1,5 @@
 import type { Socket } from "node:net";
-import { now } from "./clock.js";
+import { now, timers } from "./clock.js";
 import type { Cluster } from "./cluster.js";
 import { TenureError, UnknownOutcomeError } from "./errors.js";
 import * as limits from "./limits.js";
@@ -101,7 +101,7 @@ export class Attempt {
     try {
       this.response = await this.#send(cluster);
     } catch (error) {
-      this.error = error;
+      this.error = await this.member.recheck(error, this.remote);
     }
     this.endedAt = now();
     if (!this.#scope.signal.aborted) cluster.record(this.member, this.error);
@@ -116,7 +116,9 @@ export class Attempt {
     using scope = new Scope(signal);
     // A failed ping closes the request, but a claim must stay open for its response.
     using pings =
-      path === "/v1/claim" ? undefined : setInterval(() => this.#ping(scope), limits.PING_INTERVAL);
+      path === "/v1/claim"
+        ? undefined
+        : timers.setInterval(() => this.#ping(scope), limits.PING_INTERVAL);
     this.sentAt = now();
     if (this.sentAt >= deadline) throw new Error("no connection before the deadline");
     if (command && "holder" in command.body && holder) command.body.holder = holder();

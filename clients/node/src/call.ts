@@ -12,7 +12,7 @@ import {
   refusalOf,
 } from "./errors.js";
 import { OUTAGE_ROUNDS, PATIENCE_MAX, PLACE_KEPT, RETURN_MAX, WAIT_SLACK } from "./limits.js";
-import type { Member } from "./member.js";
+import { type Member, OutdatedCredential } from "./member.js";
 import { isConclusive, judgeRetry } from "./outcome.js";
 import { Scope } from "./scope.js";
 import type { Problem } from "./wire.js";
@@ -156,6 +156,11 @@ export class Call {
   }
 
   #scheduleRetry(attempt: Attempt): void {
+    this.#newest = undefined;
+    if (attempt.error instanceof OutdatedCredential) {
+      this.#nextAt = now();
+      return;
+    }
     const { command, nextSeq, pauseMax = Infinity } = this.request;
     const problem = problemOf(attempt.error);
     if (problem?.code === "late" && command && "seq" in command.body)
@@ -172,7 +177,6 @@ export class Call {
     const mayHurry = !problem?.retry_after_ms || hasCode(problem, "stopping", "draining");
     if (mayHurry && now() < this.#placeUntil)
       pause = Math.min(pause, RETURN_MAX * (1 - Math.random() / 2));
-    this.#newest = undefined;
     this.#nextAt = now() + Math.min(pause, pauseMax);
   }
 

@@ -1,9 +1,9 @@
-import { randomBytes } from "node:crypto";
 import type { Attempt, Request } from "./attempt.js";
 import { type Belief, beliefOf } from "./belief.js";
 import { Call, type Success } from "./call.js";
 import { now, sleepUntil } from "./clock.js";
 import { UnknownOutcomeError, isGone, isLocked, isTransient, problemOf } from "./errors.js";
+import { drawInstance } from "./instance.js";
 import {
   CONFIRMATION_MAX,
   CONFIRMATION_MIN,
@@ -36,8 +36,10 @@ export function canRetry(error: unknown): boolean {
 export class Claimant {
   /** Until when an unanswered claim can win a grant, or -Infinity. */
   doubtUntil = -Infinity;
-  readonly #instance = randomBytes(8).readBigUInt64BE() || 1n;
+  readonly #instance = drawInstance();
   #seq = 0n;
+  /** By when a responsive cluster has applied or dropped an aborted acquire. */
+  #settledAt = -Infinity;
   /** The latest token that this claimant has won for each lease. */
   readonly #tokens = new Map<string, bigint>();
   /** Attempts that can report a grant after their call has ended. */
@@ -97,7 +99,10 @@ export class Claimant {
     { value, isKeepAlive }: ExtendOptions,
   ): Promise<Belief> {
     const timing = { deadline, isKeepAlive, pauseMax: this.terms.ttlMs / 8 };
-    return beliefOf(await this.#send(this.#extendCommand(grant, value), timing, signal));
+    return beliefOf(
+      await this.#send(this.#extendCommand(grant, value), timing, signal),
+      this.terms.stopMarginMs,
+    );
   }
 
   /** Releases a grant, with a cooldown if `cooldownMs` is at least 1. */
@@ -131,10 +136,12 @@ export class Claimant {
       ),
     );
     // An aborted acquire has lost its response. If it has won, it has usually done so by now.
-    const mayHaveWon = this.#abandoned.some(
+    const acquire = this.#abandoned.findLast(
       ({ attempt }) => attempt.isUnanswered && !attempt.lifetime,
-    );
-    for (const pause of wasAborted && mayHaveWon ? EARLY_LOOKS : []) {
+    )?.attempt;
+    if (acquire)
+      this.#settledAt = Math.max(now(), acquire.sentAt + EARLY_LOOKS[1]) + EARLY_LOOKS[0];
+    for (const pause of wasAborted && acquire ? EARLY_LOOKS : []) {
       if (this.session.open.signal.aborted) break;
       await Promise.all(names.map((name) => this.releaseStrayGrant(name, now() + pause)));
     }
@@ -165,8 +172,9 @@ export class Claimant {
   /** Looks for a grant that an unanswered attempt has won, and releases it. */
   async releaseStrayGrant(name: string, doubtUntil = this.doubtUntil): Promise<void> {
     if (doubtUntil === -Infinity) return;
-    // A closing client cannot wait, and looks at once.
-    await sleepUntil(doubtUntil, this.session.open.signal, { ref: false });
+    // A closing client cannot wait that long, but its read must not overtake the acquire.
+    if (!(await sleepUntil(doubtUntil, this.session.open.signal, { ref: false })))
+      await sleepUntil(this.#settledAt, this.session.cleanup.signal);
     const held = (
       await this.session.janitor.insist(() => this.session.get(name, this.session.cleanup.signal))
     )?.held;
@@ -184,8 +192,8 @@ export class Claimant {
 
   /** Extends a grant if it came from the queue, or if its response took too long. */
   async #confirm(belief: Belief, deadline: number, signal: AbortSignal): Promise<Belief> {
-    if (now() < belief.safeUntil) return belief;
-    const { ttlMs, value, slots, timeoutMs } = this.terms;
+    const { ttlMs, value, slots, timeoutMs, stopMarginMs } = this.terms;
+    if (now() < (stopMarginMs ? belief.extendAt : belief.safeUntil)) return belief;
     const { grant } = belief;
     const window = clamp(ttlMs, CONFIRMATION_MIN, CONFIRMATION_MAX);
     // Unlike an extend, a claim sets the value in every cluster version.
@@ -207,7 +215,7 @@ export class Claimant {
 
   #note(success: Success<Grant>): Belief {
     this.#tokens.set(success.response.name.normalize(), success.response.token);
-    return beliefOf(success);
+    return beliefOf(success, this.terms.stopMarginMs);
   }
 
   async #end(

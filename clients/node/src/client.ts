@@ -236,8 +236,9 @@ export class Client implements AsyncDisposable {
    * Ends all calls, aborts the signals of all leases, and releases the leases. Waits for at most
    * the request timeout, less the time that `lead` has just waited for its own release. An
    * unreleased lease ends after its ttl. Stop the work under the leases first.
-   * `close` itself stops the work of `lead`, and waits 3 s for it. Calls that `close` has ended reject
-   * only after it has returned, so an unhandled rejection cannot prevent a release.
+   * `close` itself cancels jobs and the work of `lead`, waits 3 s for them, and then leaves their
+   * leases to expire. Calls that `close` has ended reject only after it has returned, so an
+   * unhandled rejection cannot prevent a release.
    */
   close(): Promise<void> {
     return this.session.close();

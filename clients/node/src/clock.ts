@@ -1,6 +1,11 @@
 // Measures time as the holder of a lease must: a suspend counts, and the wall clock does not.
 
 import os from "node:os";
+import { performance } from "node:perf_hooks";
+import { clearTimeout, setImmediate, setInterval, setTimeout } from "node:timers";
+
+/** The real timers. A test's fake ones replace the globals, but the cluster's time continues. */
+export const timers = { clearTimeout, setImmediate, setInterval, setTimeout };
 
 /**
  * The lowest rate of this clock. Linux lets a time daemon slow it by up to 10 %, and Node.js cannot
@@ -37,10 +42,10 @@ export function sleepUntil(
   return new Promise((resolve) => {
     let timer: NodeJS.Timeout | undefined;
     const poll = (): void => {
-      clearTimeout(timer);
+      timers.clearTimeout(timer);
       const left = instant - now();
       if (left > 0 && !signal.aborted) {
-        timer = setTimeout(poll, Math.min(left, POLL_INTERVAL));
+        timer = timers.setTimeout(poll, Math.min(left, POLL_INTERVAL));
         if (!ref) timer.unref();
       } else {
         signal.removeEventListener("abort", poll);
@@ -55,9 +60,9 @@ export function sleepUntil(
 /** Resolves when `step` has settled, or after `ms`. */
 export function settledWithin(step: Promise<unknown>, ms: number): Promise<void> {
   return new Promise((resolve) => {
-    const timer = setTimeout(resolve, ms);
+    const timer = timers.setTimeout(resolve, ms);
     const finish = (): void => {
-      clearTimeout(timer);
+      timers.clearTimeout(timer);
       resolve();
     };
     step.then(finish, finish);

@@ -1,5 +1,6 @@
 import { now } from "./clock.js";
 import { OtherClusterError, problemOf, refusalOf, warn } from "./errors.js";
+import { checkIsolation } from "./isolation.js";
 import { BACKOFF_MAX, BACKOFF_MIN, CONNECT_TIMEOUT, OUTAGE_WARNING_INTERVAL } from "./limits.js";
 import type { ClusterIdentity, Member, Remote } from "./member.js";
 import { ResponseTimes } from "./patience.js";
@@ -31,8 +32,11 @@ export class Cluster {
   /** Until when `reportOutage` emits no further warning. */
   #quietUntil = -Infinity;
 
-  /** `members` is not empty. */
-  constructor(readonly members: readonly Member[]) {}
+  /** `members` is not empty. `isImplicit` means that the program has not named them. */
+  constructor(
+    readonly members: readonly Member[],
+    private readonly isImplicit: boolean,
+  ) {}
 
   get current(): Member {
     return this.members[this.#index]!;
@@ -76,6 +80,7 @@ export class Cluster {
 
   /** Checks that `member` belongs to the client's cluster, and returns the cluster's id. */
   async verify(member: Member, signal: AbortSignal, remote: Remote): Promise<string> {
+    if (this.isImplicit) checkIsolation(member.endpoint);
     if (this.#id && this.#verified.has(member)) return this.#id;
     try {
       return this.#bind(member, await member.hello(CONNECT_TIMEOUT, signal, remote));

@@ -1,10 +1,12 @@
 import { isIPv4 } from "node:net";
 import type { SecureContext } from "node:tls";
 import { type TlsFiles, type TlsSource, isSecret, loadToken, reloadingTls } from "./credentials.js";
+import { warnIfUnprocessed, warnOfMisspellings } from "./environment.js";
 import { messageOf, usageError } from "./errors.js";
 import { NAMESPACE_MAX, NAME_MAX, REQUEST_TIMEOUT_DEFAULT, WAIT_MAX } from "./limits.js";
 import { type Endpoint, Member } from "./member.js";
 import { checkKeys, checkRange, parseName } from "./options.js";
+import { Refreshed } from "./refreshed.js";
 import type { Settings } from "./session.js";
 
 /** Without options, the client uses the same environment as the `tenure` command. */
@@ -54,17 +56,20 @@ const BAD_NAME =
 /** @internal */
 export function configure(options: ConnectOptions, env: NodeJS.ProcessEnv): Settings {
   checkKeys(options, CONNECT_OPTIONS);
+  warnOfMisspellings(env);
   const {
     namespace = nameIn(env, "TENURE_NAMESPACE", NAMESPACE_MAX) ?? "default",
     holder = nameIn(env, "TENURE_HOLDER", NAME_MAX),
     requestTimeoutMs = REQUEST_TIMEOUT_DEFAULT,
   } = options;
   checkRange("requestTimeoutMs", requestTimeoutMs, 1, WAIT_MAX);
+  if (options.namespace === undefined) warnIfUnprocessed(namespace);
   return {
     namespace: parseName("namespace", namespace),
     holder: holder === undefined ? undefined : parseName("holder", holder),
     timeoutMs: requestTimeoutMs,
     members: configureMembers(options, env),
+    isImplicit: options.endpoints == null,
   };
 }
 
@@ -137,7 +142,7 @@ function tlsSource(
   } = options;
   if (endpoints.some((endpoint) => endpoint.usesTls)) {
     return secureContext
-      ? () => Promise.resolve(secureContext)
+      ? Refreshed.of(secureContext)
       : reloadingTls({ caFile, certFile, keyFile });
   }
   if (secureContext || caFile || certFile || keyFile) {

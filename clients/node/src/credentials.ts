@@ -3,11 +3,13 @@
 import { X509Certificate } from "node:crypto";
 import { type Stats, readFileSync, statSync } from "node:fs";
 import { readFile, stat } from "node:fs/promises";
+import { resolve } from "node:path";
 import { type SecureContext, createSecureContext } from "node:tls";
-import { messageOf, warn } from "./errors.js";
+import { messageOf, warn, warnOnce } from "./errors.js";
 import { Refreshed } from "./refreshed.js";
 
 const TOKEN_PREFIX = "tenure-token-";
+const COMPLETE_TOKEN = /^tenure-token-\w{16}-\w{64}-\w{8}$/;
 const PEM_BLOCK = /-----BEGIN ([^-\r\n]+)-----(.*?)-----END \1-----/gs;
 
 /** Paths of PEM files, which are read for each new connection. */
@@ -20,24 +22,59 @@ export interface TlsFiles {
   keyFile?: string;
 }
 
-/** Supplies the TLS settings of each new connection. */
-export type TlsSource = () => Promise<SecureContext>;
+/**
+ * Supplies the TLS settings of each new connection.
+ * @internal
+ */
+export type TlsSource = Refreshed<SecureContext>;
+/** @internal */
+export type TokenSource = Refreshed<string>;
 
 /** Whether `text` contains a token or PEM data, and so must not be quoted. */
 export function isSecret(text: string): boolean {
   return text.includes(TOKEN_PREFIX) || text.includes("-----BEGIN");
 }
 
-/** The given bearer token, or else that of the environment. */
-export function loadToken(given: string | undefined, env: NodeJS.ProcessEnv): string | undefined {
+/**
+ * The given bearer token, or else that of the environment.
+ * @internal
+ */
+export function loadToken(
+  given: string | undefined,
+  env: NodeJS.ProcessEnv,
+): TokenSource | undefined {
   const { TENURE_CREDENTIAL, TENURE_TOKEN_FILE, TENURE_TOKEN } = env;
-  if (given !== undefined) return parseToken("the option credential", given);
-  if (TENURE_CREDENTIAL) return parseToken("TENURE_CREDENTIAL", TENURE_CREDENTIAL);
-  if (TENURE_TOKEN_FILE) return parseToken(TENURE_TOKEN_FILE, secretOf(readNow(TENURE_TOKEN_FILE)));
+  if (given !== undefined) return fixedToken("the option credential", given);
+  if (TENURE_CREDENTIAL) return fixedToken("TENURE_CREDENTIAL", TENURE_CREDENTIAL);
+  if (TENURE_TOKEN_FILE) return reloadingToken(TENURE_TOKEN_FILE);
   // The prefix matters, because `tenure run` puts the fencing token in this variable.
   return TENURE_TOKEN?.includes(TOKEN_PREFIX)
-    ? parseToken("TENURE_TOKEN", TENURE_TOKEN)
+    ? fixedToken("TENURE_TOKEN", TENURE_TOKEN)
     : undefined;
+}
+
+function fixedToken(source: string, text: string): TokenSource {
+  return Refreshed.of(parseToken(source, text));
+}
+
+/** The source keeps its previous token while the file is unusable, as during a rotation. */
+function reloadingToken(path: string): TokenSource {
+  const file = readNow(path);
+  let current = parseToken(path, secretOf(file));
+  // A pipe has no second content, and a read that waits for one keeps the process alive.
+  if (!file.info.isFile()) return Refreshed.of(current);
+  const absolute = resolve(path); // The program may change its working directory.
+  return new Refreshed(current, async () => {
+    try {
+      const token = secretOf({ ...(await readLater(absolute)), path }).trim();
+      if (token !== current && !COMPLETE_TOKEN.test(token))
+        throw new Error(`${path} has no complete token`);
+      current = token;
+    } catch (error) {
+      warnOnce("TENURE_TOKEN_FILE", `keeping the previous token: ${messageOf(error)}`);
+    }
+    return current;
+  });
 }
 
 function parseToken(source: string, text: string): string {
@@ -55,6 +92,7 @@ interface LoadedTls {
 /**
  * The source returns its previous result, which has the session ticket, while the files are the
  * same. It also does so while they are unusable, as during a renewal.
+ * @internal
  */
 export function reloadingTls({ caFile, certFile, keyFile }: TlsFiles): TlsSource {
   if (!caFile) throw new Error("an https endpoint needs the cluster's CA: set caFile or TENURE_CA");
@@ -66,7 +104,7 @@ export function reloadingTls({ caFile, certFile, keyFile }: TlsFiles): TlsSource
   const paths = certFile && keyFile ? [caFile, certFile, keyFile] : [caFile];
   let current = loadTls(paths.map(readNow));
   let hasWarned = false;
-  const context = new Refreshed(current.context, async () => {
+  return new Refreshed(current.context, async () => {
     try {
       current = loadTls(await Promise.all(paths.map(readLater)), current);
       hasWarned = false;
@@ -77,7 +115,6 @@ export function reloadingTls({ caFile, certFile, keyFile }: TlsFiles): TlsSource
     }
     return current.context;
   });
-  return () => context.get();
 }
 
 /** `files` has the CA, and optionally the certificate and its key. */
@@ -138,9 +175,6 @@ function textOf({ data }: FileCopy): string {
   return new TextDecoder(encoding).decode(data);
 }
 
-/** The files that a warning has named. */
-const reported = new Set<string>();
-
 /**
  * Rejects a file that other users can change. If they can only read it, warns once: Kubernetes and
  * Docker mount secrets with mode 0644 or 0444.
@@ -150,8 +184,7 @@ function secretOf(file: FileCopy): string {
   if (info.isFile() && info.mode & 0o037 && process.platform !== "win32") {
     const fault = `${path} (mode 0${(info.mode & 0o777).toString(8)}): use chmod 600`;
     if (info.mode & 0o022) throw new Error(`other users can change ${fault}`);
-    if (!reported.has(path)) warn("TENURE_READABLE_SECRET", `other users can read ${fault}`);
-    reported.add(path);
+    warnOnce("TENURE_READABLE_SECRET", `other users can read ${fault}`);
   }
   return textOf(file);
 }

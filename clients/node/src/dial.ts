@@ -42,11 +42,11 @@ export class Dialer {
   }
 
   /** Returns the first connection that any address accepts. */
-  async dial(): Promise<net.Socket> {
+  async dial(): Promise<{ socket: net.Socket; secureContext?: tls.SecureContext }> {
     using scope = new Scope();
     using timer = scope.limit(CONNECT_TIMEOUT);
     const [secureContext, addresses] = await Promise.all([
-      this.tlsSource?.(),
+      this.tlsSource?.get(),
       this.#resolve(scope.signal),
     ]);
     const attempts: Promise<net.Socket>[] = [];
@@ -58,7 +58,7 @@ export class Dialer {
       if (scope.signal.aborted) break;
     }
     try {
-      return await Promise.any(attempts);
+      return { socket: await Promise.any(attempts), secureContext };
     } catch (error) {
       const { errors } = error as AggregateError;
       throw errors.length === 1 ? errors[0] : new AggregateError(errors);
@@ -83,7 +83,7 @@ export class Dialer {
     const socket = secureContext
       ? connectTls({ host, port, secureContext, servername })
       : net.connect({ host, port });
-    // Between two requests, an error would be unhandled. A request has a listener of its own.
+    // An unhandled error would end the process. A request reads it from `socket.errored`.
     socket.on("error", () => {});
     try {
       await once(socket, secureContext ? "secureConnect" : "connect", { signal: race.signal });

@@ -22,14 +22,18 @@ export class HeldLease implements Lease {
   readonly #keeper: Keeper;
   readonly #session: Session;
 
-  /** `cancellation` replaces both signals. It must abort no later than the keeper's `ending`. */
-  constructor(keeper: Keeper, cancellation?: AbortSignal) {
+  /** Each signal must abort no later than its default. */
+  constructor(
+    keeper: Keeper,
+    signal: AbortSignal = keeper.scope.signal,
+    ending: AbortSignal = keeper.ending.signal,
+  ) {
     this.name = keeper.grant.name.normalize();
     this.holder = keeper.claimant.holder;
     this.token = keeper.grant.token;
     this.slot = keeper.grant.slot ?? undefined;
-    this.signal = cancellation ?? keeper.scope.signal;
-    this.ending = cancellation ?? keeper.ending.signal;
+    this.signal = signal;
+    this.ending = ending;
     this.#keeper = keeper;
     this.#session = keeper.claimant.session;
   }

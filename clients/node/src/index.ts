@@ -25,6 +25,7 @@ export type {
 export type { OnceOptions, OnceResult } from "./once.js";
 export type {
   CallOptions,
+  JobOptions,
   LeaseOptions,
   LockOptions,
   PageOptions,

@@ -4,7 +4,6 @@
 
 import { now } from "./clock.js";
 import {
-  LeaseLostError,
   UnavailableError,
   UnknownOutcomeError,
   hasCode,
@@ -14,10 +13,10 @@ import {
   warn,
   withContext,
 } from "./errors.js";
-import { HeldLease } from "./held.js";
+import { type JobEnd, execute, jobSignal } from "./execution.js";
 import type { Handover, Keeper } from "./keeper.js";
 import type { Job } from "./lease.js";
-import { enclose, isInterruption, lock, unwrapLoss } from "./lock.js";
+import { lock } from "./lock.js";
 import { checkCooldownLimit } from "./once.js";
 import { type Terms, canWait } from "./options.js";
 import { Scope } from "./scope.js";
@@ -36,8 +35,7 @@ interface Plan {
   canReport: boolean;
 }
 
-/** `terminated` means that the job was aborted, or has lost a lease. */
-type Outcome = "succeeded" | "failed" | "terminated";
+type Outcome = JobEnd<unknown>["outcome"];
 
 /** Waits until the job may start. If the occurrence is done, returns the end of its marker. */
 export async function prepare(
@@ -111,28 +109,15 @@ export class JobRun {
   /** Runs the job. Then releases the marker, reports the outcome, and releases NAME. */
   async run<T>(job: Job<T>): Promise<T> {
     const { terms, plan, marker, keeper } = this;
-    if (plan.atMostOnce) await this.#spendMarker();
-    else keeper.follow(marker);
+    const signal = jobSignal(keeper, terms, plan.atMostOnce ? undefined : marker);
+    if (plan.atMostOnce) await this.#spendMarker(signal);
     const start = now();
-    let result: T;
-    try {
-      result = await enclose(keeper, (lease) => job(lease, plan.key), new HeldLease(keeper));
-      const loss = this.#loss();
-      if (loss) throw loss;
-    } catch (error) {
-      const isTerminated = this.#loss() !== undefined || isInterruption(error, terms);
-      // The job's error takes precedence.
-      await this.#end(isTerminated ? "terminated" : "failed", now() - start).catch(
-        (unrecorded: unknown) => warn("TENURE_RUN_NOT_RECORDED", messageOf(unrecorded)),
-      );
-      throw unwrapLoss(error);
-    }
-    await this.#end("succeeded", now() - start);
-    return result;
-  }
-
-  #loss(): LeaseLostError | undefined {
-    return this.keeper.loss ?? (this.plan.atMostOnce ? undefined : this.marker.loss);
+    const end = await execute(keeper, terms, signal, (lease) => job(lease, plan.key));
+    const record = this.#end(end.outcome, now() - start);
+    if (end.outcome === "succeeded") return record.then(() => end.result);
+    // The job's error takes precedence.
+    await record.catch((error: unknown) => warn("TENURE_RUN_NOT_RECORDED", messageOf(error)));
+    throw end.error;
   }
 
   #done(caller: AbortSignal | undefined): Handover {
@@ -140,14 +125,15 @@ export class JobRun {
   }
 
   /** Records the occurrence as done. If it rejects, the job must not start, and no lease is held. */
-  async #spendMarker(): Promise<void> {
+  async #spendMarker(signal: AbortSignal): Promise<void> {
     const { terms, plan, marker, keeper } = this;
-    using scope = new Scope(terms.signal, keeper.scope.signal);
+    using scope = new Scope(terms.signal, signal);
     try {
       await marker.giveUp(this.#done(scope.signal));
       await this.#verifyCooldown(scope.signal);
-      keeper.scope.signal.throwIfAborted();
+      signal.throwIfAborted();
     } catch (error) {
+      keeper.releasesOnLoss = true;
       await this.#finish("terminated", 0);
       throw withContext(
         error,

@@ -76,10 +76,7 @@ export class Keeper {
     return !this.check() && this.#reason instanceof LeaseLostError ? this.#reason : undefined;
   }
 
-  /**
-   * Treats a revoke or the loss of `marker` as one of this lease. After that loss, the release waits
-   * for `giveUp`, so that the next job does not start early.
-   */
+  /** Treats a revoke or the loss of `marker` as one of this lease. */
   follow(marker: Keeper): void {
     this.#marker = marker;
     marker.scope.signal.addEventListener("abort", () => this.check());
@@ -147,9 +144,7 @@ export class Keeper {
 
   #checkMarker({ loss }: Keeper): void {
     // Reading the marker's loss can run its listener, which has then ended belief.
-    if (!loss || this.#reason) return;
-    this.releasesOnLoss = false;
-    this.#end(loss);
+    if (loss && !this.#reason) this.#end(loss);
   }
 
   #end(reason: Error, handover?: Handover): void {

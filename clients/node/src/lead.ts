@@ -4,26 +4,18 @@
 //
 // One loop awaits each step, so two works never overlap, and no release precedes the end of a work.
 
-import { now, settledWithin, sleepUntil } from "./clock.js";
-import {
-  RefusedError,
-  hasCode,
-  isDone,
-  isTransient,
-  messageOf,
-  problemOf,
-  warn,
-} from "./errors.js";
+import { now, sleepUntil } from "./clock.js";
+import { RefusedError, hasCode, isDone, isTransient, messageOf, problemOf } from "./errors.js";
 import type { Keeper } from "./keeper.js";
 import type { Work } from "./lease.js";
-import { BACKOFF_MIN, CAMPAIGN_PAUSE_MAX, CLOSE_WAIT } from "./limits.js";
+import { BACKOFF_MIN, CAMPAIGN_PAUSE_MAX } from "./limits.js";
 import { lock } from "./lock.js";
-import { type LeaseOptions, type Terms, checkCallback, checkKeys, parseTerms } from "./options.js";
+import { type JobOptions, type Terms, checkCallback, checkKeys, parseTerms } from "./options.js";
 import { Scope } from "./scope.js";
 import type { Session } from "./session.js";
 import { Term } from "./term.js";
 
-export interface LeadOptions extends Omit<LeaseOptions, "timeoutMs" | "signal"> {
+export interface LeadOptions extends Omit<JobOptions, "timeoutMs" | "signal"> {
   /** Shuts `lead` down. */
   signal?: AbortSignal;
 }
@@ -69,8 +61,8 @@ export class Leadership {
   async run<T>(options: LeadOptions, work: Work<T>): Promise<T | undefined> {
     try {
       checkCallback(work);
-      checkKeys(options, ["ttlMs", "holder", "value", "signal", "independent"]);
-      const result = await this.#runUntilShutdown(parseTerms(options), work);
+      checkKeys(options, ["ttlMs", "holder", "value", "signal", "independent", "stopMarginMs"]);
+      const result = await this.#runUntilShutdown(parseTerms(options, "stopMarginMs"), work);
       this.#outcome = { healthy: true, leading: false, reason: "lead has returned" };
       return result;
     } catch (error) {
@@ -86,22 +78,15 @@ export class Leadership {
   async #runUntilShutdown<T>(terms: Terms, work: Work<T>): Promise<T | undefined> {
     const { session } = this;
     session.open.signal.throwIfAborted();
-    if (session.isClosing) return undefined;
     using shutdown = new Scope();
     const shutDown = (): void =>
       shutdown.abort(new DOMException("lead is shutting down", "AbortError"));
     // The caller's reason can be any value, but the work gets an AbortError.
-    using caller = new Scope(terms.signal);
+    using caller = new Scope(terms.signal, session.closing.signal);
     if (caller.signal.aborted) return undefined;
     caller.signal.addEventListener("abort", shutDown);
     const loop = this.#loop({ ...terms, signal: shutdown.signal }, work, shutdown.signal);
-    const stop = async (): Promise<void> => {
-      shutDown();
-      await settledWithin(loop, CLOSE_WAIT);
-      this.#warnIfRunning();
-    };
-    session.stoppers.add(stop);
-    return await loop.finally(() => session.stoppers.delete(stop));
+    return await session.supervise(loop);
   }
 
   async #loop<T>(terms: Terms, work: Work<T>, shutdown: AbortSignal): Promise<T | undefined> {
@@ -145,15 +130,6 @@ export class Leadership {
     // One member with a wrong clock can reject a valid credential.
     if (error.code === "unauthenticated") return !this.session.cluster.isLockedOut;
     return !hasCode(error.problem, "forbidden", "version");
-  }
-
-  #warnIfRunning(): void {
-    if (!this.term?.lease.held) return;
-    warn(
-      "TENURE_WORK_RUNNING",
-      `the work of "${this.name}" still runs ${CLOSE_WAIT} ms after close(), so its lease is left to ` +
-        "expire: to wait longer, abort the signal of lead, and await lead before close()",
-    );
   }
 }
 

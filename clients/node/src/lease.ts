@@ -25,8 +25,9 @@ export interface Lease extends AsyncDisposable {
   readonly slot: number | undefined;
   /**
    * Aborts when the lease can no longer be relied on. The reason is a `LeaseLostError`, or an
-   * `AbortError` after a release. `aborted` and `throwIfAborted()` read the clock. Under `lead`, it
-   * also aborts on a revoke and on shutdown, while the lease is still held.
+   * `AbortError` after a release. `aborted` and `throwIfAborted()` read the clock. In a job and
+   * under `lead`, it also aborts while the lease is still held: with the signal of the call, on
+   * `close`, and at the stop margin. Under `lead`, a revoke aborts it too.
    */
   readonly signal: AbortSignal;
   /**

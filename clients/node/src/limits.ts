@@ -35,8 +35,12 @@ export const IDLE_TIMEOUT = 290_000;
  * request on such a connection is lost, so only a keep-alive uses one that is idle for longer.
  */
 export const STALE_AFTER = 8_000;
-/** The silence before a TCP keepalive probe. By default, Node.js would send one every second. */
+/** The silence before a TCP keepalive probe. */
 export const TCP_PROBE_AFTER = 15_000;
+/** The most idle connections to one member. */
+export const IDLE_MAX = 64;
+/** A connection stops reading above this many unparsed bytes. This also limits a response's head. */
+export const BUFFER_MAX = 65_536;
 export const PATIENCE_MAX = 2_000;
 /** The longest timeout of an attempt in a slow cluster, for a confirmation or a call without a ttl. */
 export const SLOW_PATIENCE_DEFAULT = 5_000;
@@ -71,10 +75,14 @@ export const LISTENERS_MAX = 16;
 /** The most background releases and reads that run at a time. */
 export const CLEANUPS_MAX = 8;
 /** The pauses before the early reads that look for the grant of an aborted acquire. */
-export const EARLY_LOOKS = [50, 450];
-/** How long a new connection waits for renewed certificates and addresses. */
+export const EARLY_LOOKS = [50, 450] as const;
+/** How long a new connection waits for renewed credentials and addresses. */
 export const REFRESH_WAIT = 50;
-/** How long `close` waits for the work of `lead`. */
+/** How long a call waits for renewed credentials after a member has refused the previous ones. */
+export const RELOAD_WAIT = 1_000;
+/** A request on an open connection reads the token file again if the last read is this old. */
+export const TOKEN_AGE_MAX = 1_000;
+/** How long `close` waits for jobs, and for the work of `lead`. */
 export const CLOSE_WAIT = 3_000;
 /** How long `close` waits for releases after `lead` has used up the request timeout. */
 export const RELEASE_WAIT_MIN = 500;
@@ -92,6 +100,8 @@ export const REMEMBER_DEFAULT = 30 * DAY;
 export const REMEMBER_EACH_MIN = 3_600_000;
 /** How far `onceEach` reads the wall clock ahead. */
 export const LOOK_AHEAD_MAX = 2_000;
+/** How long `onceEach` waits for the reports of a job that is already done. */
+export const REPORTS_WAIT = 1_000;
 /** A success of `once` leaves at least this cooldown, or a tenth of the period if that is less. */
 export const COOLDOWN_FLOOR = 10_000;
 

@@ -3,7 +3,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { Claimant } from "./claimant.js";
 import { LeaseLostError, isError, usageError, warn } from "./errors.js";
-import { type Handover, Keeper } from "./keeper.js";
+import { Keeper } from "./keeper.js";
 import { HeldLease, throwIfLost } from "./held.js";
 import type { Lease, Work } from "./lease.js";
 import type { Terms } from "./options.js";
@@ -37,29 +37,16 @@ export async function withClaimant<T>(
 }
 
 /** Runs `work`, and then gives up the lease. */
-export async function runUnder<T>(
-  keeper: Keeper,
-  work: Work<T>,
-  onSuccess?: Handover,
-  onFailure?: Handover,
-): Promise<T> {
+export async function runUnder<T>(keeper: Keeper, work: Work<T>): Promise<T> {
   let result: T;
   try {
     result = await enclose(keeper, work, new HeldLease(keeper));
   } catch (error) {
-    // An interrupted job has not failed, and must run elsewhere.
-    const handover = isInterruption(error, keeper.claimant.terms) ? {} : onFailure;
-    await keeper.giveUp(handover).catch(() => {}); // The callback's error takes precedence.
+    await keeper.giveUp().catch(() => {}); // The callback's error takes precedence.
     throw unwrapLoss(error);
   }
-  // A release with a cooldown records the run, so its failure matters to the caller.
-  await (onSuccess ? keeper.giveUp(onSuccess) : keeper.giveUp().catch(throwIfLost));
+  await keeper.giveUp().catch(throwIfLost);
   return result;
-}
-
-/** Whether a callback has thrown because it was aborted. */
-export function isInterruption(error: unknown, { signal }: Terms): boolean {
-  return isAbort(error) || (signal?.aborted ?? false);
 }
 
 /** Node.js wraps the reason of an aborted signal in an AbortError. */
@@ -67,7 +54,7 @@ export function unwrapLoss(error: unknown): unknown {
   return isAbort(error) && error.cause instanceof LeaseLostError ? error.cause : error;
 }
 
-function isAbort(error: unknown): error is Error {
+export function isAbort(error: unknown): error is Error {
   return isError(error) && error.name === "AbortError";
 }
 
@@ -75,6 +62,12 @@ function isAbort(error: unknown): error is Error {
 export function enclose<T>(keeper: Keeper, work: Work<T>, lease: Lease): T | Promise<T> {
   const outer = enclosing.getStore()?.filter((other) => other.check()) ?? [];
   return enclosing.run([...outer, keeper], work, lease);
+}
+
+/** Whether the current task belongs to a job, or to the work of `lead`, of this client. */
+export function isSupervised(session: Session): boolean {
+  const keepers = enclosing.getStore() ?? [];
+  return keepers.some((outer) => outer.claimant.session === session && !outer.releasesOnLoss);
 }
 
 /** Throws if the enclosing callbacks hold every lease that the call can get. */

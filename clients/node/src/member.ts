@@ -1,18 +1,11 @@
-import http from "node:http";
 import type net from "node:net";
-import { Readable } from "node:stream";
-import { finished } from "node:stream/promises";
+import type { SecureContext } from "node:tls";
 import { now } from "./clock.js";
-import type { TlsSource } from "./credentials.js";
+import { Connection, type Headers, type Response, formatRequest } from "./connection.js";
+import type { TlsSource, TokenSource } from "./credentials.js";
 import { Dialer } from "./dial.js";
 import { UnavailableError, errorFor, problemOf } from "./errors.js";
-import {
-  HEARTBEAT_INTERVAL,
-  IDLE_TIMEOUT,
-  RESPONSE_MAX,
-  STALE_AFTER,
-  TCP_PROBE_AFTER,
-} from "./limits.js";
+import { HEARTBEAT_INTERVAL, RESPONSE_MAX, STALE_AFTER, TOKEN_AGE_MAX } from "./limits.js";
 import { Scope } from "./scope.js";
 import { type Schemas, decode, encode } from "./wire.js";
 
@@ -25,11 +18,16 @@ export interface Endpoint {
   usesTls: boolean;
 }
 
-/** Records which address of a host a request uses. */
+/** Records which address of a host a request uses, and which credentials. */
 export interface Remote {
   /** Undefined if the request has no connection. */
   address?: string;
+  token?: string;
+  secureContext?: SecureContext;
 }
+
+/** The member has refused a credential whose file now has another one. A retry needs no pause. */
+export class OutdatedCredential extends UnavailableError {}
 
 interface HttpRequest {
   path: string;
@@ -51,97 +49,40 @@ export type ClusterIdentity = Pick<Schemas["Welcome"], "cluster" | "predecessors
 /** Sends HTTP requests to one endpoint. It throws a TenureError only for an error response. */
 export class Member {
   readonly dialer: Dialer;
-  readonly #agent = new http.Agent({
-    keepAlive: true,
-    keepAliveMsecs: TCP_PROBE_AFTER,
-    timeout: IDLE_TIMEOUT,
-    maxFreeSockets: 64,
-  });
-  /** When each connection last became idle. */
-  readonly #idleSince = new WeakMap<net.Socket, number>();
-  readonly #token: string | undefined;
+  /** The idle connections, oldest first. */
+  readonly #idle = new Set<Connection>();
+  readonly #token: TokenSource | undefined;
 
   constructor(
     readonly endpoint: Endpoint,
-    token?: string,
-    tlsSource?: TlsSource,
+    token?: TokenSource,
+    private readonly tls?: TlsSource,
   ) {
     this.#token = token;
-    const dialer = (this.dialer = new Dialer(endpoint.host, endpoint.port, tlsSource));
-    this.#agent.on("free", (socket: net.Socket) => this.#idleSince.set(socket, now()));
-    // The HTTP agent gets only connected sockets, so a request without a socket has sent nothing.
-    Object.assign(this.#agent, {
-      createConnection(_: unknown, done: (error: unknown, socket?: net.Socket) => void): void {
-        dialer.dial().then((socket) => done(null, socket), done);
-      },
-    });
+    this.dialer = new Dialer(endpoint.host, endpoint.port, tls);
   }
 
   /** Returns the body of a successful response. */
-  async open({
-    path,
-    body,
-    clusterId,
-    signal,
-    remote,
-    isKeepAlive,
-    delayMax,
-    onConnection,
-  }: HttpRequest): Promise<AsyncIterable<string>> {
-    signal.throwIfAborted();
-    remote.address = undefined;
-    const { host, port, prefix } = this.endpoint;
-    const headers: http.OutgoingHttpHeaders = { "user-agent": "tenure-node" };
-    if (body) headers["content-type"] = "application/json";
-    if (path === "/v1/acquire") headers["tenure-heartbeat"] = HEARTBEAT_INTERVAL;
-    if (delayMax) headers["tenure-patience-ms"] = delayMax;
-    if (this.#token) headers.authorization = `Bearer ${this.#token}`;
-    // The agent reconnects unnoticed, and another cluster may have taken over the address.
-    if (clusterId) headers["tenure-cluster"] = clusterId;
-    if (!isKeepAlive) this.closeIdleConnections(now() - STALE_AFTER);
-    const request = http.request({
-      agent: this.#agent,
-      host,
-      port,
-      path: prefix + path,
-      headers,
-      method: body ? "POST" : "GET",
-    });
-    const response = await new Promise<http.IncomingMessage>((resolve, reject) => {
-      let incoming: http.IncomingMessage | undefined;
-      const abort = (): void => {
-        // After a complete response, the socket is reused.
-        if (!incoming?.readableEnded) request.destroy();
-        reject(new Error("no response in time"));
-      };
-      signal.addEventListener("abort", abort);
-      request.on("close", () => signal.removeEventListener("abort", abort));
-      request.on("socket", (socket) => {
-        remote.address = socket.remoteAddress;
-        onConnection?.(socket);
-      });
-      request.on("response", (message) => resolve((incoming = message)));
-      request.on("error", reject).end(body && encode(body));
-    });
-    response.setEncoding("utf8");
-    if (response.statusCode === 200) return response;
-    if (response.statusCode === 204 && path === "/v1/report") {
-      await finished(response.resume()); // This frees the connection.
-      return Readable.from(["{}"]);
-    }
-    const failure = await readJson<Partial<Schemas["ErrorBody"]>>(response).catch(() => undefined);
+  async open(request: HttpRequest): Promise<AsyncIterable<string>> {
+    const { status, body } = await this.#send(request);
+    if (status === 200 || (status === 204 && request.path === "/v1/report")) return body;
+    const failure = await readText(body)
+      .then(decodeFailure)
+      .catch(() => undefined);
     if (typeof failure?.error?.code !== "string") {
       throw new Error(
-        `HTTP status ${response.statusCode} without a Tenure error: check the port, scheme and path`,
+        `HTTP status ${status} without a Tenure error: check the port, scheme and path`,
       );
     }
-    throw response.statusCode === 421
+    throw status === 421
       ? new UnavailableError("another cluster has taken over the address")
       : errorFor(failure.error);
   }
 
   async exchange<T>(request: HttpRequest): Promise<T> {
-    const body = await readJson<Partial<Schemas["ErrorBody"]> | null>(await this.open(request));
+    const text = await readText(await this.open(request));
+    if (request.path === "/v1/report" && !text) return {} as T;
+    const body = decodeFailure(text);
     // After a heartbeat, an error has status 200 too.
     if (request.path === "/v1/acquire" && typeof body?.error?.code === "string")
       throw errorFor(body.error);
@@ -160,19 +101,79 @@ export class Member {
     }
   }
 
+  /**
+   * After `unauthenticated`, reads the credentials again. Returns an `OutdatedCredential` if they
+   * differ from those of the failed request, and otherwise `error`.
+   */
+  async recheck(error: unknown, used: Remote): Promise<unknown> {
+    if (problemOf(error)?.code !== "unauthenticated") return error;
+    const [token, secureContext] = await Promise.all([this.#token?.reload(), this.tls?.reload()]);
+    if (secureContext !== used.secureContext) this.closeIdleConnections();
+    else if (token === used.token) return error;
+    return new OutdatedCredential("the credential was replaced during the request");
+  }
+
   /** Closes the connections that have been idle since `instant` or earlier; by default, all. */
   closeIdleConnections(instant = Infinity): void {
-    for (const socket of Object.values(this.#agent.freeSockets).flat()) {
-      if (socket && (this.#idleSince.get(socket) ?? -Infinity) <= instant) socket.destroy();
-    }
+    for (const { idleSince, socket } of this.#idle) if (idleSince <= instant) socket.destroy();
+  }
+
+  async #send(request: HttpRequest): Promise<Response> {
+    const { signal, remote } = request;
+    remote.address = undefined;
+    remote.token = await this.#token?.get(this.#idle.size > 0 ? TOKEN_AGE_MAX : 0);
+    signal.throwIfAborted();
+    const message = this.#format(request, remote.token);
+    if (!request.isKeepAlive) this.closeIdleConnections(now() - STALE_AFTER);
+    const idle = [...this.#idle].findLast(({ socket }) => !socket.destroyed);
+    const connection = idle ?? (await this.#connect(signal));
+    remote.address = connection.socket.remoteAddress;
+    remote.secureContext = connection.secureContext;
+    request.onConnection?.(connection.socket);
+    return connection.send(message, signal);
+  }
+
+  #format({ path, body, clusterId, delayMax }: HttpRequest, token: string | undefined): string {
+    const { host, port, prefix } = this.endpoint;
+    const headers: Headers = {
+      host: (host.includes(":") ? `[${host}]` : host) + (port === 80 ? "" : `:${port}`),
+      "user-agent": "tenure-node",
+    };
+    if (body) headers["content-type"] = "application/json";
+    if (path === "/v1/acquire") headers["tenure-heartbeat"] = HEARTBEAT_INTERVAL;
+    if (delayMax) headers["tenure-patience-ms"] = delayMax;
+    if (token) headers.authorization = `Bearer ${token}`;
+    // Another cluster may have taken over the address since the previous connection.
+    if (clusterId) headers["tenure-cluster"] = clusterId;
+    return formatRequest(prefix + path, headers, body && encode(body));
+  }
+
+  /** If `signal` aborts, a slow handshake continues, so that a later attempt can use it. */
+  #connect(signal: AbortSignal): Promise<Connection> {
+    return new Promise((resolve, reject) => {
+      const abort = (): void => reject(new Error("no response in time"));
+      signal.addEventListener("abort", abort);
+      void this.dialer
+        .dial()
+        .then(({ socket, secureContext }) => {
+          const connection = new Connection(socket, secureContext, this.#idle);
+          if (signal.aborted) connection.rest();
+          resolve(connection);
+        }, reject)
+        .finally(() => signal.removeEventListener("abort", abort));
+    });
   }
 }
 
-async function readJson<T>(body: AsyncIterable<string>): Promise<T> {
+function decodeFailure(text: string): Partial<Schemas["ErrorBody"]> | null {
+  return decode(text) as Partial<Schemas["ErrorBody"]> | null;
+}
+
+async function readText(body: AsyncIterable<string>): Promise<string> {
   let text = "";
   for await (const chunk of body) {
     text += chunk;
     if (text.length > RESPONSE_MAX) throw new Error("the response is larger than 16 MiB");
   }
-  return decode(text) as T;
+  return text;
 }

@@ -2,7 +2,8 @@
 
 import { inspect } from "node:util";
 import { now } from "./clock.js";
-import { usageError } from "./errors.js";
+import { usageError, warnOnce } from "./errors.js";
+import { superviseJob } from "./execution.js";
 import { JobRun, prepare } from "./job.js";
 import type { Job } from "./lease.js";
 import {
@@ -11,11 +12,12 @@ import {
   REMEMBER_DEFAULT,
   REMEMBER_EACH_MIN,
   REPORTS_VERSION,
+  REPORTS_WAIT,
 } from "./limits.js";
 import { rejectNested } from "./lock.js";
 import { requireCooldowns } from "./once.js";
 import {
-  type LeaseOptions,
+  type JobOptions,
   type Terms,
   checkCallback,
   checkRange,
@@ -23,9 +25,11 @@ import {
   parseTerms,
 } from "./options.js";
 import type { Session } from "./session.js";
-import { type Unit, lengthOf, occurrenceKey } from "./unit.js";
+import { type Unit, isOfAnotherUnit, lengthOf, occurrenceKey } from "./unit.js";
+import { withQuery } from "./wire.js";
+import { zoneFault } from "./zone.js";
 
-export interface OccurrenceOptions extends LeaseOptions {
+export interface OccurrenceOptions extends JobOptions {
   /**
    * How long the cluster remembers that the occurrence is done: 1 s to 366 days. If this time, or
    * its default, exceeds the namespace's limit for the cooldown of a release, the job does not
@@ -55,10 +59,14 @@ export type OccurrenceResult<T> =
   | { ran: true; key: string; result: T }
   | { ran: false; key: string; doneBy: string; doneAgoMs: number };
 
-const OPTIONS = ["rememberMs", "atMostOnce", "countFailures"];
+interface Reports {
+  jobs: { attempts: { occurrence: string }[] }[];
+}
+
+const OPTIONS = ["rememberMs", "atMostOnce", "countFailures", "stopMarginMs"];
 
 /** @internal */
-export function runOnceEach<T>(
+export async function runOnceEach<T>(
   session: Session,
   name: string,
   options: OnceEachOptions,
@@ -66,11 +74,49 @@ export function runOnceEach<T>(
 ): Promise<OccurrenceResult<T>> {
   checkCallback(job);
   const terms = parseTerms(options, "unit", ...OPTIONS);
-  const key = occurrenceKey(options.unit, Date.now());
-  const length = lengthOf(options.unit);
+  const { unit, atMostOnce } = options;
+  const length = lengthOf(unit);
+  const fault = atMostOnce && typeof unit === "string" && zoneFault();
+  if (fault) throw usageError(`a job with atMostOnce does not start, because ${fault}`);
+  const key = occurrenceKey(unit, Date.now());
   if (terms.timeoutMs === undefined) terms.waitEnd = now() + length;
   const { rememberMs = Math.max(10 * length, REMEMBER_EACH_MIN) } = options;
-  return runOccurrence(session, name, terms, { ...options, key, rememberMs }, job);
+  if (rememberMs < length) {
+    warnOnce(
+      "TENURE_SCHEDULE",
+      `rememberMs is ${rememberMs}, so an occurrence of "${name}" can run again within its unit: ` +
+        `give at least ${length}`,
+    );
+  }
+  const result = await superviseJob(session, terms, (terms) =>
+    runOccurrence(session, name, terms, { ...options, key, rememberMs }, job),
+  );
+  if (!result.ran && typeof unit === "number") {
+    using scope = session.scope(terms.signal);
+    // Reports never change the result, and an old cluster has none.
+    await warnOfOtherUnit(session, name, unit, key, scope.signal).catch(() => {});
+  }
+  return result;
+}
+
+/** Durations share keys, as an hour and 24 hours do at midnight. Only the reports show that. */
+async function warnOfOtherUnit(
+  session: Session,
+  name: string,
+  unit: number,
+  key: string,
+  signal: AbortSignal,
+): Promise<void> {
+  const path = withQuery("/v1/jobs", { namespace: session.namespace, name });
+  const { jobs } = await session.read<Reports>(path, signal, { deadline: now() + REPORTS_WAIT });
+  const other = jobs[0]?.attempts.find(({ occurrence }) => isOfAnotherUnit(occurrence, unit, key));
+  if (!other) return;
+  warnOnce(
+    "TENURE_SCHEDULE",
+    `occurrence ${key} of "${name}" is done, but another unit than ${unit} ms may have run it, ` +
+      `because the job has also run for ${other.occurrence}: give each schedule its own name`,
+    `another unit of ${name}`,
+  );
 }
 
 /** @internal */
@@ -81,7 +127,8 @@ export function runOnceFor<T>(
   job: Job<T>,
 ): Promise<OccurrenceResult<T>> {
   checkCallback(job);
-  return runOccurrence(session, name, parseTerms(options, "key", ...OPTIONS), options, job);
+  const terms = parseTerms(options, "key", ...OPTIONS);
+  return superviseJob(session, terms, (terms) => runOccurrence(session, name, terms, options, job));
 }
 
 async function runOccurrence<T>(

@@ -1,11 +1,12 @@
 import { now, sleepUntil } from "./clock.js";
 import { errorFor, isDone, problemOf, usageError } from "./errors.js";
+import { execute, jobSignal, superviseJob } from "./execution.js";
 import type { Keeper } from "./keeper.js";
 import type { Work } from "./lease.js";
 import { COOLDOWN_FLOOR, PERIOD_MAX } from "./limits.js";
-import { lock, runUnder } from "./lock.js";
+import { lock } from "./lock.js";
 import {
-  type LeaseOptions,
+  type JobOptions,
   type Terms,
   canWait,
   checkCallback,
@@ -16,7 +17,7 @@ import { Scope } from "./scope.js";
 import type { Session } from "./session.js";
 import type { Schemas } from "./wire.js";
 
-export interface OnceOptions extends LeaseOptions {
+export interface OnceOptions extends JobOptions {
   /** Runs start at least 90% of this time apart: 1 s to 366 days. */
   periodMs: number;
   /** Treats the job as done for this period even if it throws, unless it was aborted. */
@@ -26,15 +27,25 @@ export interface OnceOptions extends LeaseOptions {
 export type OnceResult<T> = { ran: true; result: T } | { ran: false };
 
 /** @internal */
-export async function runOnce<T>(
+export function runOnce<T>(
   session: Session,
   name: string,
   options: OnceOptions,
   job: Work<T>,
 ): Promise<OnceResult<T>> {
   checkCallback(job);
-  const terms = parseTerms(options, "periodMs", "countFailures");
+  const terms = parseTerms(options, "periodMs", "countFailures", "stopMarginMs");
   checkRange("periodMs", options.periodMs, 1000, PERIOD_MAX);
+  return superviseJob(session, terms, (terms) => runUnlessDone(session, name, terms, options, job));
+}
+
+async function runUnlessDone<T>(
+  session: Session,
+  name: string,
+  terms: Terms,
+  options: OnceOptions,
+  job: Work<T>,
+): Promise<OnceResult<T>> {
   const validity = 0.9 * options.periodMs;
   if (terms.timeoutMs === undefined) terms.waitEnd = now() + validity;
   const keeper = await lockUnlessDone(session, name, terms, options.periodMs);
@@ -44,10 +55,14 @@ export async function runOnce<T>(
   const floor = Math.min(options.periodMs / 10, COOLDOWN_FLOOR);
   const cooldown = (): number => Math.max(cooldownEnd - now(), floor);
   const done = { cooldown, isRecord: true, caller: terms.signal };
-  return {
-    ran: true,
-    result: await runUnder(keeper, job, done, options.countFailures ? done : {}),
-  };
+  const end = await execute(keeper, terms, jobSignal(keeper, terms), job);
+  if (end.outcome === "succeeded") {
+    await keeper.giveUp(done);
+    return { ran: true, result: end.result };
+  }
+  const counts = end.outcome === "failed" && options.countFailures;
+  await keeper.giveUp(counts ? done : {}).catch(() => {}); // The job's error takes precedence.
+  throw end.error;
 }
 
 /** Returns undefined if the job has run in this period, or since the call began. */

@@ -48,17 +48,30 @@ export interface LockOptions extends LeaseOptions {
   slots?: number;
 }
 
+export interface JobOptions extends LeaseOptions {
+  /**
+   * Ends the wait, or cancels the job by aborting `lease.signal`. The run then does not count.
+   * `AbortSignal.timeout` ends only the wait.
+   */
+  signal?: AbortSignal;
+  /**
+   * The time that the work needs to stop. If no extend succeeds, `lease.signal` aborts this long
+   * before the lease is lost. Default: 0. The maximum is half of the ttl.
+   */
+  stopMarginMs?: number;
+}
+
 /** Checked options, with their defaults. */
-export interface Terms extends LockOptions {
+export interface Terms extends LockOptions, JobOptions {
   ttlMs: number;
   /** The start of the call plus `timeoutMs`, or Infinity. */
   waitEnd: number;
 }
 
 /** `extra` lists the valid options besides those of `LeaseOptions`. */
-export function parseTerms(options: LockOptions, ...extra: string[]): Terms {
+export function parseTerms(options: LockOptions & JobOptions, ...extra: string[]): Terms {
   checkKeys(options, ["ttlMs", "holder", "value", "timeoutMs", "signal", "independent", ...extra]);
-  const { ttlMs = TTL_DEFAULT, holder, timeoutMs = Infinity, slots } = options;
+  const { ttlMs = TTL_DEFAULT, holder, timeoutMs = Infinity, slots, stopMarginMs = 0 } = options;
   if (!isInRange(ttlMs, TTL_MIN, TTL_MAX)) {
     const remedy = `use 1000 to ${TTL_MAX} milliseconds; a namespace can lower the minimum to ${TTL_MIN}`;
     throw usageError(`ttlMs ${inspect(ttlMs)} is out of range: ${remedy}`, "bad_ttl");
@@ -67,6 +80,7 @@ export function parseTerms(options: LockOptions, ...extra: string[]): Terms {
     throw usageError("signal must be an AbortSignal, such as controller.signal");
   }
   checkRange("timeoutMs", timeoutMs, 0, Infinity);
+  checkRange(`with ttlMs ${ttlMs}, stopMarginMs`, stopMarginMs, 0, ttlMs / 2);
   if (slots !== undefined) checkRange("slots", slots, 1, SLOTS_MAX);
   return {
     ...options,

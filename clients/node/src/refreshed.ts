@@ -1,8 +1,8 @@
 // Node.js reads files and resolves names on the four threads of libuv, which the program's own work
 // can occupy for any time. A connection therefore never depends on such a read.
 
-import { settledWithin } from "./clock.js";
-import { REFRESH_WAIT } from "./limits.js";
+import { now, settledWithin } from "./clock.js";
+import { REFRESH_WAIT, RELOAD_WAIT } from "./limits.js";
 
 /** A value that each use loads again, with the last good one as a fallback. */
 export class Refreshed<T> {
@@ -11,6 +11,8 @@ export class Refreshed<T> {
   #load: Promise<T> | undefined;
   /** Resolves when that load has ended, or is overdue. */
   #wait: Promise<void> | undefined;
+  /** When the latest load began. */
+  #loadedAt = -Infinity;
 
   constructor(
     initial: T | undefined,
@@ -19,15 +21,29 @@ export class Refreshed<T> {
     this.#value = initial;
   }
 
-  /** Waits only briefly for a new value, unless there is no earlier one. */
-  async get(): Promise<T> {
+  /** A value that never changes. */
+  static of<T>(value: T): Refreshed<T> {
+    return new Refreshed(value, () => Promise.resolve(value));
+  }
+
+  /** Loads the value if it is `ageMax` old. Waits only briefly, unless there is no earlier one. */
+  async get(ageMax = 0): Promise<T> {
+    if (this.#value && now() - this.#loadedAt < ageMax) return this.#value;
     const load = this.refresh();
     await (this.#wait ??= settledWithin(load, REFRESH_WAIT));
     return this.#value ?? load;
   }
 
+  /** Like `get`, but waits longer, and for a load that begins after this call. */
+  async reload(): Promise<T> {
+    const load = Promise.allSettled([this.#load]).then(() => this.refresh());
+    await settledWithin(load, RELOAD_WAIT);
+    return this.#value ?? load;
+  }
+
   /** Starts a load, unless one is in progress. A late result serves the next use. */
   refresh(): Promise<T> {
+    if (!this.#load) this.#loadedAt = now();
     return (this.#load ??= this.load()
       .then((value) => (this.#value = value))
       .finally(() => (this.#load = this.#wait = undefined)));

@@ -1,4 +1,5 @@
 import { setMaxListeners } from "node:events";
+import { timers } from "./clock.js";
 
 const DISPOSED = new Error("the operation has ended");
 
@@ -21,7 +22,7 @@ export class Scope extends AbortController {
 
   /** Aborts the scope after `ms`, unless the returned timer is disposed first. */
   limit(ms: number): Disposable {
-    return setTimeout(() => this.abort(new Error(`no response within ${ms} ms`)), ms);
+    return timers.setTimeout(() => this.abort(new Error(`no response within ${ms} ms`)), ms);
   }
 
   /**

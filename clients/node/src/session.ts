@@ -1,12 +1,12 @@
 import { randomBytes } from "node:crypto";
 import { hostname } from "node:os";
-import { setImmediate } from "node:timers/promises";
 import type { Request } from "./attempt.js";
 import { Call } from "./call.js";
-import { now } from "./clock.js";
+import { now, settledWithin, timers } from "./clock.js";
 import { Cluster } from "./cluster.js";
 import { UsageError } from "./errors.js";
 import { Janitor } from "./janitor.js";
+import { CLOSE_WAIT } from "./limits.js";
 import type { Member } from "./member.js";
 import type { CallOptions } from "./options.js";
 import { Scope } from "./scope.js";
@@ -16,6 +16,8 @@ import type { LeaseState } from "./wire.js";
 /** The checked configuration of a client. */
 export interface Settings {
   members: Member[];
+  /** The endpoints come from the environment or the default, and not from the program. */
+  isImplicit: boolean;
   namespace: string;
   /** The holder from the options or the environment. */
   holder: string | undefined;
@@ -31,21 +33,23 @@ export class Session {
   readonly namespace: string;
   readonly janitor: Janitor;
   readonly shutdownBudget: ShutdownBudget;
+  /** Aborts when `close` cancels jobs and `lead`, whose leases are still extended. */
+  readonly closing = new Scope();
   /** Aborts when `close` ends the calls and leases. */
   readonly open = new Scope();
   /** Aborts when `close` stops waiting for releases. */
   readonly cleanup = new Scope();
-  /** Stops each running `lead`. `close` calls these first, while leases are still extended. */
-  readonly stoppers = new Set<() => Promise<void>>();
   /** Pools whose size a warning has reported. */
   readonly warnedPools = new Set<string>();
+  /** The running jobs and calls of `lead`. */
+  readonly #supervised = new Set<Promise<unknown>>();
   readonly #tasks = new Set<Promise<unknown>>();
   readonly #generatedHolder = `${hostname().slice(0, 64)}:${process.pid}:${randomBytes(4).toString("hex")}`;
   /** The result of `close`. */
   #closed: Promise<void> | undefined;
 
   constructor(readonly settings: Settings) {
-    this.cluster = new Cluster(settings.members);
+    this.cluster = new Cluster(settings.members, settings.isImplicit);
     this.namespace = settings.namespace;
     this.janitor = new Janitor(this.cluster, this.open.signal, this.cleanup.signal);
     this.shutdownBudget = new ShutdownBudget(settings.timeoutMs);
@@ -57,7 +61,7 @@ export class Session {
   }
 
   get isClosing(): boolean {
-    return this.#closed !== undefined;
+    return this.closing.signal.aborted;
   }
 
   /** Resolves once a member has responded. */
@@ -105,6 +109,12 @@ export class Session {
     return task;
   }
 
+  /** Makes `close` keep the leases for a limited time, until a job or `lead` has ended. */
+  supervise<T>(call: Promise<T>): Promise<T> {
+    this.#supervised.add(call);
+    return call.finally(() => this.#supervised.delete(call));
+  }
+
   async read<T>(path: string, signal: AbortSignal, options?: ReadOptions): Promise<T> {
     const call = new Call(this.cluster, { read: path, deadline: this.deadline(), ...options });
     return (await call.run<T>(signal)).response;
@@ -123,8 +133,10 @@ export class Session {
   }
 
   async #close(): Promise<void> {
-    if (this.stoppers.size > 0) await Promise.all([...this.stoppers].map((stop) => stop()));
-    this.open.abort(new UsageError("the client is closed: connect again"));
+    this.closing.abort(new UsageError("the client is closed: connect again"));
+    if (this.#supervised.size > 0)
+      await settledWithin(Promise.allSettled(this.#supervised), CLOSE_WAIT);
+    this.open.abort(this.closing.signal.reason);
     using timer = this.cleanup.limit(Math.ceil(this.shutdownBudget.remainingMs));
     while (this.#tasks.size > 0) await Promise.allSettled(this.#tasks);
     for (const member of this.cluster.members) member.closeIdleConnections();
@@ -137,7 +149,7 @@ export class Session {
   async #rethrow(error: unknown): Promise<never> {
     if (this.open.signal.aborted) {
       await this.#closed;
-      await setImmediate();
+      await new Promise((resolve) => timers.setImmediate(resolve));
     }
     throw error;
   }

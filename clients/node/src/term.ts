@@ -1,3 +1,4 @@
+import { Cancellation } from "./cancellation.js";
 import { now, sleepUntil } from "./clock.js";
 import {
   LeaseLostError,
@@ -13,7 +14,6 @@ import type { Keeper } from "./keeper.js";
 import type { Lease, Work } from "./lease.js";
 import { BACKOFF_MIN, CAMPAIGN_PAUSE_MAX } from "./limits.js";
 import { enclose } from "./lock.js";
-import { Scope } from "./scope.js";
 import { watch } from "./watch.js";
 import type { Schemas } from "./wire.js";
 
@@ -21,16 +21,15 @@ import type { Schemas } from "./wire.js";
 export class Term {
   readonly lease: Lease;
   /** Aborts when the work must stop. */
-  readonly #cancellation: Scope;
+  readonly #cancellation: Cancellation;
 
   constructor(
     readonly keeper: Keeper,
     shutdown: AbortSignal,
   ) {
-    keeper.releasesOnLoss = false; // A successor must not start early while the work still runs.
-    this.#cancellation = new Scope(keeper.ending.signal, shutdown);
-    this.#cancellation.checkOnRead(() => keeper.check());
-    this.lease = new HeldLease(keeper, this.#cancellation.signal);
+    this.#cancellation = new Cancellation(keeper, [keeper.ending.signal, shutdown]);
+    const { signal } = this.#cancellation;
+    this.lease = new HeldLease(keeper, signal, signal);
   }
 
   cancel(reason: Error): void {

@@ -10,6 +10,7 @@ import { createInterface } from "node:readline";
 import { Client } from "./client.js";
 import { type ConnectOptions, configure } from "./config.js";
 import { UsageError } from "./errors.js";
+import { testServers } from "./isolation.js";
 import { Session } from "./session.js";
 
 export { FakeLease } from "./fake.js";
@@ -47,10 +48,12 @@ export interface TestServer extends AsyncDisposable {
 
 /**
  * Starts the binary in `TENURE_BIN`, or else that of the package `tenure-server`, or else `tenure`
- * from `PATH`.
+ * from `PATH`. Until `close`, a client without the option `endpoints` can reach only test servers:
+ * its other calls reject with a `UsageError`.
  */
 export async function startServer(defaults: TestClientOptions = {}): Promise<TestServer> {
   const server = await launch(process.env.TENURE_BIN || packagedServer() || "tenure");
+  testServers.add(server.endpoint);
   const clients: Client[] = [];
   const connect = async (options?: TestClientOptions): Promise<Client> => {
     const { TENURE_NAMESPACE } = process.env;
@@ -79,6 +82,7 @@ export async function startServer(defaults: TestClientOptions = {}): Promise<Tes
     previousEnv = undefined;
     server.resume();
     await Promise.all(clients.map((client) => client.close()));
+    testServers.delete(server.endpoint);
     await server.end();
   };
   try {

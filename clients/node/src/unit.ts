@@ -1,8 +1,9 @@
 // The keys of a schedule's occurrences. Every client derives the same ones.
 
 import { inspect } from "node:util";
-import { usageError } from "./errors.js";
+import { usageError, warnOnce } from "./errors.js";
 import { DAY, LOOK_AHEAD_MAX } from "./limits.js";
+import { zoneFault } from "./zone.js";
 
 /**
  * The interval of a schedule. Days, ISO weeks and months are local (`TZ`). A number is a duration in
@@ -27,10 +28,9 @@ export function occurrenceKey(unit: Unit, at: Date | number): string {
   const ahead = new Date(Number(at) + Math.min(length / 100, LOOK_AHEAD_MAX));
   if (Number.isNaN(ahead.getTime()))
     throw usageError(`the instant must be a Date or Unix milliseconds, not ${inspect(at)}`);
-  if (typeof unit === "number") {
-    const start = new Date(Math.floor(ahead.getTime() / length) * length).toISOString();
-    return `${start.slice(0, length % 60_000 === 0 ? 16 : 19)}Z`;
-  }
+  if (typeof unit === "number") return intervalKey(length, ahead.getTime());
+  const fault = zoneFault();
+  if (fault) warnOnce("TENURE_ZONE", fault);
   // The local date as a day in UTC, where no day has 23 or 25 hours.
   const date = new Date(Date.UTC(ahead.getFullYear(), ahead.getMonth(), ahead.getDate()));
   const word = unit.toLowerCase();
@@ -46,6 +46,21 @@ export function lengthOf(unit: unknown): number {
     `unit ${inspect(unit)} is invalid: use "day", "week", "month", or a number of milliseconds that ` +
       "makes whole seconds and divides 24 hours, such as 900_000. For another schedule, use onceFor",
   );
+}
+
+/**
+ * Whether `other` is the key of an interval that `unit` cannot produce, within one unit of `key`.
+ * @internal
+ */
+export function isOfAnotherUnit(other: string, unit: number, key: string): boolean {
+  if (!/^\d{4}-\d\d-\d\dT\d\d:\d\d(:\d\d)?Z$/.test(other)) return false;
+  const start = Date.parse(other);
+  return Math.abs(start - Date.parse(key)) < unit && intervalKey(unit, start) !== other;
+}
+
+function intervalKey(length: number, at: number): string {
+  const start = new Date(Math.floor(at / length) * length).toISOString();
+  return `${start.slice(0, length % 60_000 === 0 ? 16 : 19)}Z`;
 }
 
 /** An ISO week begins on Monday, and belongs to the year of its Thursday. */

@@ -18,7 +18,7 @@ import {
   SILENT_STREAMS_MAX,
   WATCH_FAILURES_QUIET,
 } from "./limits.js";
-import type { Member, Remote } from "./member.js";
+import { type Member, OutdatedCredential, type Remote } from "./member.js";
 import { type CallOptions, checkKeys } from "./options.js";
 import { Scope } from "./scope.js";
 import type { Session } from "./session.js";
@@ -88,6 +88,7 @@ export async function* watch(
       }
     } catch (error) {
       scope.signal.throwIfAborted();
+      if ((await member.recheck(error, remote)) instanceof OutdatedCredential) continue;
       if (refusalOf(error) || isPassive) throw error;
       cluster.record(member, error);
       cluster.avoid(member, remote);

@@ -1,14 +1,15 @@
 // Lets the conformance suite operate the client. See tests/conformance/driver.md.
 
 import { once } from "node:events";
+import { createRequire } from "node:module";
 import os from "node:os";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import {
   type Election,
-  type Job,
   type Leader,
   type Lease,
+  LeaseLostError,
   type LeaseOptions,
   OtherClusterError,
   TenureError,
@@ -20,6 +21,7 @@ import {
   occurrenceKey,
   open,
 } from "tenure-client";
+import { startServer } from "tenure-client/testing";
 
 interface Request {
   id: number;
@@ -45,6 +47,7 @@ interface Request {
   block_ms?: number;
   cooldown_ms?: number;
   linger_ms?: number;
+  stop_margin_ms?: number;
   key: string;
   each?: Unit;
   remember_ms?: number;
@@ -52,13 +55,18 @@ interface Request {
   unix_ms: number;
 }
 
-await using client = process.env.DRIVER_OPEN === "1" ? open() : await connect();
+if (process.env.DRIVER_PATCH === "proxy") createRequire(import.meta.url)("global-agent/bootstrap");
+if (process.env.DRIVER_PATCH === "fakes") await import("nock");
+
+const kits: AsyncDisposable[] = [];
+const client = process.env.DRIVER_OPEN === "1" ? open() : await connect();
 const leases = new Map<number, Lease>();
 const releases = new Map<number, Release>();
 const failures = new Map<number, () => Promise<unknown>>();
 const elections = new Map<number, Election>();
 const shutdowns = new Map<number, AbortController>();
 const WORK_FAILED = new Error("the work has failed");
+const STOPPED = new Error("the caller has cancelled the call");
 
 type Release = (cooldownMs?: number) => Promise<unknown>;
 
@@ -84,23 +92,19 @@ function keep(
   return { token: String(lease.token), slot: lease.slot };
 }
 
-/** Starts a job that runs until its guard is released. */
-function startJob({ id, name, period_ms }: Request, options: LeaseOptions): Promise<object> {
-  return new Promise((respond, reject) => {
-    const job: Promise<unknown> = client.once(
-      name,
-      { ...options, periodMs: period_ms },
-      (lease) =>
-        new Promise<void>((finish) => {
-          const release = (): Promise<unknown> => {
-            finish();
-            return job;
-          };
-          respond(keep(id, lease, release));
-        }),
-    );
-    job.then(() => respond({ error: "refused", code: "cooldown" }), reject);
-  });
+/** The options with which `stop` and the margin cancel a job or `lead`. */
+function stopOptions({ id, stop_margin_ms: stopMarginMs }: Request): object {
+  const shutdown = new AbortController();
+  shutdowns.set(id, shutdown);
+  return { signal: shutdown.signal, ...(stopMarginMs !== undefined && { stopMarginMs }) };
+}
+
+/** Waits for the cancellation, and takes `linger_ms` to stop. */
+async function linger({ id, linger_ms = 0 }: Request, lease: Lease): Promise<void> {
+  await aborted(lease.signal);
+  emit(id, { cancelled: String(lease.token) });
+  await sleep(linger_ms);
+  emit(id, { stopped: String(lease.token) });
 }
 
 /** The protocol gives a duration in seconds. */
@@ -108,43 +112,46 @@ function unitOf({ each }: Request): Unit {
   return typeof each === "number" ? each * 1000 : each!;
 }
 
-/** Starts a job that runs until its guard is released, or is told to fail. */
-function startOccurrence(request: Request, leaseOptions: LeaseOptions): Promise<object> {
-  const { id, name, remember_ms: rememberMs, at_most_once: atMostOnce } = request;
-  const options = { ...leaseOptions, rememberMs, atMostOnce };
+function callJob(
+  request: Request,
+  options: LeaseOptions,
+  job: (lease: Lease, key?: string) => Promise<void>,
+): Promise<{ ran: boolean; doneBy?: string }> {
+  const { op, name, key, remember_ms: rememberMs, at_most_once: atMostOnce } = request;
+  if (op === "once") return client.once(name, { ...options, periodMs: request.period_ms }, job);
+  return request.each === undefined
+    ? client.onceFor(name, { ...options, rememberMs, atMostOnce, key }, job)
+    : client.onceEach(name, { ...options, rememberMs, atMostOnce, unit: unitOf(request) }, job);
+}
+
+/** Starts a job that lingers, or else runs until its guard is released or is told to fail. */
+function startJob(request: Request, options: LeaseOptions): Promise<object> {
+  const { id } = request;
   return new Promise((respond, reject) => {
-    const job: Job<void> = (lease, key) =>
+    const job = (lease: Lease, key?: string): Promise<void> =>
       new Promise((finish, fail) => {
         failures.set(id, () => {
           fail(WORK_FAILED);
           return call.catch((error: Error) => error === WORK_FAILED || Promise.reject(error));
         });
         respond({ ...keep(id, lease, () => (finish(), call)), key });
+        if (request.linger_ms !== undefined) finish(linger(request, lease));
       });
-    const call =
-      request.each === undefined
-        ? client.onceFor(name, { ...options, key: request.key }, job)
-        : client.onceEach(name, { ...options, unit: unitOf(request) }, job);
-    call.then((end) => {
-      if (!end.ran)
-        respond({ error: "refused", code: "cooldown", done: true, done_by: end.doneBy });
+    const call = callJob(request, { ...options, ...stopOptions(request) }, job);
+    call.then(({ ran, doneBy }) => {
+      const done = doneBy && { done: true, done_by: doneBy };
+      if (!ran) respond({ error: "refused", code: "cooldown", ...done });
     }, reject);
   });
 }
 
 async function lead(request: Request, election: Election): Promise<object> {
   const { id, holder, value } = request;
-  const shutdown = new AbortController();
-  shutdowns.set(id, shutdown);
-  const options = { holder, value, ttlMs: request.ttl_ms, signal: shutdown.signal };
+  const options = { holder, value, ttlMs: request.ttl_ms, ...stopOptions(request) };
   await election.lead(options, async (lease) => {
-    const token = String(lease.token);
-    emit(id, { started: token });
+    emit(id, { started: String(lease.token) });
     if (request.fail) throw WORK_FAILED;
-    await aborted(lease.signal);
-    emit(id, { cancelled: token });
-    await sleep(request.linger_ms ?? 0);
-    emit(id, { stopped: token });
+    await linger(request, lease);
   });
   return {};
 }
@@ -169,7 +176,7 @@ async function handleElection(request: Request, options: LeaseOptions): Promise<
     case "lead":
       return lead(request, candidate());
     case "stop":
-      shutdowns.get(request.call)!.abort();
+      shutdowns.get(request.call)!.abort(STOPPED);
       return {};
     case "health":
       return elections.get(request.call)!.health();
@@ -189,9 +196,8 @@ async function handle(request: Request): Promise<object> {
     case "slot":
       return keep(id, await client.lock(name, { ...options, slots: request.slots }));
     case "once":
-      return startJob(request, options);
     case "occurrence":
-      return startOccurrence(request, options);
+      return startJob(request, options);
     case "occurrence_key":
       return { key: occurrenceKey(unitOf(request), request.unix_ms) };
     case "fail":
@@ -244,6 +250,14 @@ async function handle(request: Request): Promise<object> {
       for await (const { revision } of client.watch({ name, after: BigInt(request.after) }))
         return { revision: String(revision) };
       throw new Error("the watch has ended without an error");
+    case "close":
+      await client.close();
+      return {};
+    case "kit": {
+      const kit = await startServer();
+      kits.push(kit);
+      return { endpoint: kit.endpoint };
+    }
     case "suspend": {
       const { uptime } = os;
       os.uptime = () => uptime() + request.ms / 1000;
@@ -254,13 +268,14 @@ async function handle(request: Request): Promise<object> {
   }
 }
 
-function describe({ op }: Request, error: unknown): object {
+function describe(error: unknown): object {
   if (error === WORK_FAILED) return { error: "work" };
+  if (error === STOPPED || (error instanceof LeaseLostError && error.why === "closed"))
+    return { error: "interrupted" };
   if (!(error instanceof TenureError)) throw error;
   const { code = "lost", message } = error;
   // `bad_ttl` comes from the namespace's limit, and not from the library alone.
-  if (error instanceof UsageError && op.startsWith("occurrence") && code !== "bad_ttl")
-    return { error: "usage", code, message };
+  if (error instanceof UsageError && code !== "bad_ttl") return { error: "usage", code, message };
   if (error instanceof OtherClusterError) return { error: "other_cluster", message };
   if (error instanceof UnknownOutcomeError) return { error: "unknown", message };
   return { error: error instanceof UnavailableError ? "unavailable" : "refused", code, message };
@@ -269,6 +284,8 @@ function describe({ op }: Request, error: unknown): object {
 for await (const line of createInterface(process.stdin)) {
   const request = JSON.parse(line) as Request;
   void handle(request)
-    .catch((error: unknown) => describe(request, error))
+    .catch((error: unknown) => describe(error))
     .then((response) => console.log(JSON.stringify({ id: request.id, ...response })));
 }
+await client.close();
+for (const kit of kits) await kit[Symbol.asyncDispose]();

@@ -49,6 +49,13 @@ describe("occurrences", { concurrency: true, timeout: PATIENCE }, () => {
     assert.equal((await client.onceFor("a", KEY, fail)).ran, false);
   });
 
+  test("a signal's timeout limits only the wait", async (client) => {
+    const caller = new AbortController();
+    const timeOut = (): void => caller.abort(new DOMException("timed out", "TimeoutError"));
+    assert((await client.onceFor("a", { ...KEY, signal: caller.signal }, timeOut)).ran);
+    assert(!(await client.onceFor("a", KEY, fail)).ran);
+  });
+
   test("wrong options start no job", async (client) => {
     for (const options of [{}, { unit: 900 }, { unit: "15m" }, { unit: "day", key: "k" }])
       await assert.rejects(client.onceEach("a", options as never, fail), UsageError);
@@ -92,7 +99,7 @@ describe("occurrences", { concurrency: true, timeout: PATIENCE }, () => {
     const job = (): void => {
       relay.close();
       relay.cut();
-      caller.abort();
+      setImmediate(() => caller.abort());
     };
     await assert.rejects(client.onceFor("a", { ...KEY, signal: caller.signal }, job), TenureError);
   });

@@ -2,15 +2,17 @@
 
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
+import crypto from "node:crypto";
 import { once } from "node:events";
 import fs from "node:fs";
 import { copyFile } from "node:fs/promises";
 import dns from "node:dns/promises";
+import type { ServerResponse } from "node:http";
 import net from "node:net";
 import { after, describe, it } from "node:test";
-import { connect } from "tenure-client";
+import { connect, occurrenceKey } from "tenure-client";
 import { Operator, fakeMember, startRelay, suspend } from "./network.js";
-import { LONG, PATIENCE, start, startSecured, testsOn, until } from "./servers.js";
+import { LONG, Namespace, PATIENCE, start, startSecured, testsOn, until } from "./servers.js";
 
 const shared = await start(1);
 const test = testsOn(shared);
@@ -72,6 +74,78 @@ describe("the process", { timeout: 3 * PATIENCE }, () => {
     await client.get("a");
   });
 
+  it("copies of OpenSSL's generator share no grant", async (context) => {
+    await using client = await connect(new Namespace(shared).options);
+    context.mock.method(crypto, "randomBytes", (size: number) => Buffer.alloc(size, 1));
+    await client.lock("a", LONG);
+    assert.equal(await client.tryLock("a"), null);
+  });
+
+  it("an open connection uses a replaced token", async (context) => {
+    const file = (process.env.TENURE_TOKEN_FILE = `${shared.folder}/token`);
+    context.after(() => delete process.env.TENURE_TOKEN_FILE);
+    const token = `tenure-token-${"1".repeat(16)}-${"2".repeat(64)}-33333333`;
+    const port = await fakeMember(context, ({ headers }, response) =>
+      response.end(JSON.stringify({ name: headers.authorization })),
+    );
+    fs.writeFileSync(file, token.replace("1", "0"), { mode: 0o600 });
+    await using client = await connect({
+      endpoints: `127.0.0.1:${port}`,
+      requestTimeoutMs: PATIENCE,
+    });
+    fs.writeFileSync(file, token);
+    await until(async () => (await client.get("a")).name === `Bearer ${token}`);
+  });
+
+  it("close releases a claim that its read has overtaken", async (context) => {
+    const grant = {
+      name: "a",
+      token: "7",
+      confirmed: true,
+      ttl_ms: 1,
+      hold_ms: 1,
+      extend_after_ms: 1,
+    };
+    let claim: ServerResponse | undefined;
+    let isReleased = false;
+    const port = await fakeMember(context, ({ url }, response) => {
+      if (url === "/v1/claim") return void (claim = response);
+      isReleased ||= url === "/v1/release";
+      response.end('{"token":"7"}');
+      if (!claim?.writableEnded) claim?.end(JSON.stringify(grant));
+    });
+    const client = await connect({ endpoints: `127.0.0.1:${port}`, requestTimeoutMs: PATIENCE });
+    const rejection = assert.rejects(client.tryLock("a"), { name: "UsageError" });
+    await until(() => claim !== undefined);
+    await Promise.all([client.close(), rejection]);
+    assert(isReleased);
+  });
+
+  test("close lets a leader see its job's cancellation", async (client) => {
+    let wasHeld = false;
+    await client.election("leader").lead(LONG, async (lease) => {
+      const job = client.once("job", { periodMs: 3_600_000 }, () => void client.close());
+      await assert.rejects(job, { why: "closed" });
+      wasHeld = lease.held;
+    });
+    assert(wasHeld);
+  });
+
+  it("only a zone that Node.js ignores is reported", (context) => {
+    const { TZ } = process.env;
+    context.after(() => (TZ === undefined ? delete process.env.TZ : (process.env.TZ = TZ)));
+    const { mock } = context.mock.method(process, "emitWarning", () => {});
+    const applied = ["", "GMT", "Etc/UTC", ":Europe/Berlin", "Asia/Kolkata", "EST5EDT", "JST-9"];
+    const ignored = ["Europe/Berln", "<+0317>-3:17", "CET-1CEST", `${shared.folder}/no-zone`];
+    const reported = [...applied, ...ignored].filter((zone) => {
+      process.env.TZ = zone;
+      mock.resetCalls();
+      occurrenceKey("day", 0);
+      return mock.callCount() > 0;
+    });
+    assert.deepEqual(reported, ignored);
+  });
+
   test("close releases before a waiting task rejects", async (client, namespace) => {
     await client.lock("taken", LONG);
     const program = `
@@ -82,6 +156,7 @@ describe("the process", { timeout: 3 * PATIENCE }, () => {
       await client.withLock("own", { ttlMs: 3_600_000 }, async ({ signal }) => {
         client.election("taken").observe().next();
         client.lock("taken");
+        client.once("taken", { periodMs: 3_600_000 }, () => {});
         await sleep(3_600_000, null, { signal });
       });`;
     const child = spawn(process.execPath, ["--input-type=module", "--eval", program], {
@@ -89,7 +164,7 @@ describe("the process", { timeout: 3 * PATIENCE }, () => {
       stdio: "inherit",
     });
     const exit = once(child, "exit");
-    await namespace.awaitWaiters("taken", 1).finally(() => child.kill());
+    await namespace.awaitWaiters("taken", 2).finally(() => child.kill());
     assert.deepEqual(await exit, [0, null]);
     assert.equal((await client.get("own")).held, undefined);
   });

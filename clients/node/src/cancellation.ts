@@ -1,0 +1,52 @@
+// Tells a job, or the work of `lead`, to stop while its leases are still held.
+
+import { now, sleepUntil } from "./clock.js";
+import { LeaseLostError, warn } from "./errors.js";
+import type { Keeper } from "./keeper.js";
+import { CLOSE_WAIT } from "./limits.js";
+import { Scope } from "./scope.js";
+
+/** Aborts with a parent, when `keeper`'s lease ends, or when a lease reaches the stop margin. */
+export class Cancellation extends Scope {
+  /** `keeper`, and the marker if the work needs one. */
+  readonly #keepers: Keeper[];
+
+  constructor(
+    private readonly keeper: Keeper,
+    parents: AbortSignal[],
+    marker?: Keeper,
+  ) {
+    super(keeper.scope.signal, ...parents);
+    this.#keepers = marker ? [keeper, marker] : [keeper];
+    // A successor must not start early while the work still runs.
+    for (const one of this.#keepers) one.releasesOnLoss = false;
+    keeper.scope.signal.addEventListener("abort", () => this.#warnIfLeft());
+    this.checkOnRead(() => this.#check());
+    if (keeper.claimant.terms.stopMarginMs) void this.#awaitMargin();
+  }
+
+  #stopAt(): number {
+    const safeUntil = Math.min(...this.#keepers.map((one) => one.safeUntil));
+    return safeUntil - (this.keeper.claimant.terms.stopMarginMs ?? 0);
+  }
+
+  #check(): void {
+    const { name, token } = this.keeper.grant;
+    if (this.keeper.check() && now() >= this.#stopAt())
+      this.abort(new LeaseLostError(name, token, "unheard"));
+  }
+
+  async #awaitMargin(): Promise<void> {
+    while (!this.signal.aborted) await sleepUntil(this.#stopAt(), this.signal);
+  }
+
+  #warnIfLeft(): void {
+    const { loss, grant, releasesOnLoss } = this.keeper;
+    if (loss?.why !== "closed" || releasesOnLoss) return;
+    warn(
+      "TENURE_WORK_RUNNING",
+      `the work of "${grant.name}" still runs ${CLOSE_WAIT} ms after close(), so its lease is left ` +
+        "to expire: to wait longer, abort the call's signal, and await the call before close()",
+    );
+  }
+}

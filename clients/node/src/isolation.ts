@@ -1,0 +1,23 @@
+// Keeps a test that uses the kit away from the cluster of the developer's shell.
+
+import { usageError } from "./errors.js";
+import type { Endpoint } from "./member.js";
+
+const KEY = Symbol.for("tenure-client.testServers");
+
+/**
+ * The endpoints of the kit's running servers. The set is global, because `jest.resetModules` and
+ * bundlers give the program another copy of this module.
+ */
+export const testServers = ((globalThis as { [KEY]?: Set<string> })[KEY] ??= new Set<string>());
+
+/** Throws if a test server runs, and the endpoint belongs to none. */
+export function checkIsolation({ host, port, text }: Endpoint): void {
+  const address = `${host === "localhost" ? "127.0.0.1" : host}:${port}`;
+  if (testServers.size === 0 || testServers.has(address)) return;
+  throw usageError(
+    `a test server is running, but this client has the endpoint ${text} from TENURE_ENDPOINTS or ` +
+      "the default. Nothing was sent; call server.setEnv() before the program creates its " +
+      "client, or pass the option endpoints",
+  );
+}
