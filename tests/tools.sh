@@ -67,10 +67,10 @@ need_python() {
   exclusively install_python
 }
 install_python() {
-  if ! "$python/bin/python" -c 'import gevent, mypy, pytest, ruff, websockets' 2>/dev/null; then
+  if ! "$python/bin/python" -c 'import freezegun, gevent, mypy, pytest, ruff, websockets' 2>/dev/null; then
     python3 -m venv --clear "$python"
     "$python/bin/pip" install --quiet --disable-pip-version-check 'websockets>=15' mypy==2.4.1 ruff==0.17.7 \
-      'gevent>=24' 'pytest>=8'
+      'freezegun>=1.5' 'gevent>=24' 'pytest>=8'
   fi
 }
 

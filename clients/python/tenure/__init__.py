@@ -15,9 +15,12 @@ Modules:
     takes      the steps that those calls share
     jobs       the calls for jobs; `once` and `period` space the runs
     once_for   starts a named occurrence, and `occurrence_guard` ends it; both send a `report`
-    occurrence keys, markers and defaults (pure)
+    occurrence keys, markers and defaults; `zone` checks TZ
+    job_guard  decides whether a job was interrupted; `signals` recognizes signal handlers
     settings   the arguments of `connect`; `namespace` and `holder` choose those defaults
-    lifecycle  a session's start and end
+    lifecycle  a session's start and end; `state` closes it, and `sweep` finds stray grants then
+    mistakes   warnings about settings
+    cancel     cancels a block; `repeat` repeats a dropped cancellation
     election   campaigns and `lead`; `leadership` has its rules, and `observe` follows the lease
     taking     lets `async with` enter a call's guard
     claimer    from a `request` to a guard; `once`, `once_for` and `several` build on it
@@ -34,12 +37,13 @@ Modules:
     link       one WebSocket connection
     links      endpoint selection and reconnects
     cluster    binds a session to one cluster (pure)
-    tls, pem   certificates, bearer tokens and their files
+    tls, pem   certificates, bearer tokens and their files; `credentials` follows their changes
     refresh    reads files and resolves names on threads of its own
     native     real threads under gevent
+    timers     real time under freezegun
     fork       keeps a child process from using its parent's leases and connections
     terminate  releases leases on SIGTERM
-    testing    a temporary server and fake guards, for a program's tests
+    testing    a temporary server and fake guards, for a program's tests; `kit` redirects to it
 """
 
 from . import sync
@@ -52,6 +56,7 @@ from .occurrence import occurrence_key
 from .outcome import (
     BadCall,
     Done,
+    Interrupted,
     LeaseLost,
     NestedHold,
     OtherCluster,
@@ -92,6 +97,7 @@ __all__ = [
     "Held",
     "HeldSlot",
     "HistoryEntry",
+    "Interrupted",
     "Leader",
     "Lease",
     "LeaseLost",

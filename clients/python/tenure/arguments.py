@@ -16,7 +16,7 @@ Duration = float | timedelta
 
 
 def random_instance() -> int:
-    """A random, nonzero 64-bit instance."""
+    """A random, nonzero 64-bit instance, straight from the operating system."""
     return secrets.randbelow((1 << 64) - 1) + 1
 
 
@@ -43,6 +43,16 @@ def cooldown_ms(argument: str, value: Duration) -> int:
             f"{argument} is {value!r} seconds: give at most {COOLDOWN_SECONDS_MAX} (366 days)"
         )
     return round(value * 1_000)
+
+
+def margin_seconds(stop_margin: Duration, ttl: float) -> float:
+    """Returns a valid stop margin in seconds."""
+    margin = stop_margin.total_seconds() if isinstance(stop_margin, timedelta) else stop_margin
+    if isinstance(margin, int | float) and not 0 <= margin <= ttl / 2:
+        raise ValueError(
+            f"stop_margin is {margin:.12g} s, and ttl is {ttl:.12g} s: give 0 to half of the ttl"
+        )
+    return seconds("stop_margin", margin)
 
 
 def pool_size(slots: int) -> int:

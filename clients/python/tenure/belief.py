@@ -28,7 +28,8 @@ class Lost:
     * `given_up`: this session's transfer was refused, and `reason` has the code. The program
       stopped being the holder when the transfer was sent.
     * `unheard`: no extend succeeded in time. The grant may last a little longer in the cluster.
-    * `closed`: the session was closed while a thread or `lead` used the lease. It ends at its ttl.
+    * `closed`: the session was closed while a thread, a job or `lead` used the lease.
+    * `cancelled`: a signal or the caller cancelled a job.
     * `forked`: this process is a child of the holder.
     * `revoked`: an operator revoked the grant.
     * `refused`: the cluster refused an extend; see `reason`.

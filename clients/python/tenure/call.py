@@ -15,11 +15,22 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
+from . import timers
 from .cancel import CancelScope
 from .clock import MS, SECOND, Clock
 from .link import Link, Reply
 from .links import Links, pause, waiter_pause
-from .outcome import EFFECTS, TenureError, Unavailable, Unknown, Verdict, fits, judge, refusal
+from .outcome import (
+    EFFECTS,
+    TenureError,
+    Unavailable,
+    Unknown,
+    Verdict,
+    fits,
+    is_unauthenticated,
+    judge,
+    refusal,
+)
 from .patience import PATIENCE_MAX, SLOW_PATIENCE_DEFAULT
 
 #: The shortest ttl that a namespace can allow, in seconds. A call with a shorter one is refused, so
@@ -128,6 +139,10 @@ class Call:
             if self.verb == "extend":
                 self._check_time()  # Belief may have ended while the link was opened.
             attempt, reply = await self._attempt(link, scope)
+            if is_unauthenticated(reply) and await self._links.renew(link):
+                self._unanswered.remove(attempt)
+                self._unjudged.pop(attempt, None)
+                reply = None
             verdict, answer = (None, {}) if reply is None else self._judge(link, attempt, reply)
             if verdict is Verdict.DONE:
                 self._record(attempt)
@@ -182,7 +197,7 @@ class Call:
         """Waits for a connection, until the deadline."""
         while True:
             try:
-                async with asyncio.timeout(self._left()):
+                async with timers.timeout(self._left()):
                     return await self._links.get()
             except TimeoutError:
                 self._check_time()
@@ -205,7 +220,7 @@ class Call:
         try:
             while not reply.done():
                 self._check_time()
-                await asyncio.wait([reply], timeout=self._left(overdue))
+                await timers.wait([reply], self._left(overdue))
                 if not reply.done() and self._clock.now() >= overdue:
                     overdue = self._clock.now() + int(self._patience * SECOND)
                     if len(self._links.endpoints) > 1:
@@ -301,7 +316,7 @@ class Call:
         until = self._clock.now() + int(seconds * SECOND)
         while self._clock.now() < until:
             self._check_time()
-            await asyncio.sleep(self._left(until))
+            await timers.sleep(self._left(until))
 
     # How long to sleep, in seconds. At most one, because holder time can run faster than the
     # loop's clock and continues during a suspend.

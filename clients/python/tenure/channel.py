@@ -5,7 +5,7 @@ import contextlib
 from collections.abc import Coroutine, Iterator
 from typing import Any, TypeVar
 
-from .arguments import random_instance
+from . import timers
 from .call import DEADLINE_SECONDS, Call
 from .cancel import CancelScope
 from .clock import SECOND, Clock
@@ -24,8 +24,6 @@ class Channel:
 
     def __init__(self, links: Links, clock: Clock) -> None:
         self.links, self.clock = links, clock
-        #: The session's instance. `key.py` describes when a claim uses another.
-        self.instance = random_instance()
         #: Background tasks that the session waits for before it closes.
         self.tasks: set[asyncio.Task[Any]] = set()
         #: Whether the session has begun to release its leases, and takes no more.
@@ -34,7 +32,8 @@ class Channel:
         self.stepping_down_since: int | None = None
         self._generated_holder = generated()
         self._seq = 0
-        self._loop: asyncio.AbstractEventLoop | None = None
+        #: The loop that has used the channel last.
+        self.loop: asyncio.AbstractEventLoop | None = None
 
     def is_inherited(self) -> bool:
         """Whether this process inherited the session by a fork."""
@@ -44,12 +43,12 @@ class Channel:
         """Raises if the session is closed, or belongs to another process or event loop."""
         loop = asyncio.get_running_loop()
         self.links.check_open()
-        if self._loop is not loop and self.links.has_connected:
+        if self.loop is not loop and self.links.has_connected:
             raise RuntimeError(
                 "this session belongs to another event loop: open one session in each loop, "
                 "or share a session of tenure.sync between threads"
             )
-        self._loop = loop
+        self.loop = loop
 
     def call(self, verb: str, body: Fields, *, ends: int | None = -1, **timing: Any) -> Call:
         """Prepares a call. `ends` is its deadline in ns of holder time, or None for no deadline.
@@ -112,4 +111,4 @@ class Channel:
     async def sleep_until(self, instant: int) -> None:
         """Sleeps in short steps, because the loop's clock can be slower, or stop in a suspend."""
         while left := self.until(instant):
-            await asyncio.sleep(min(left, 1.0))
+            await timers.sleep(min(left, 1.0))

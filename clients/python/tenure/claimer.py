@@ -9,7 +9,6 @@ from collections.abc import Sequence
 from typing import Any
 
 from . import blocks
-from .arguments import random_instance
 from .belief import Belief
 from .channel import Channel
 from .clock import SECOND
@@ -76,12 +75,12 @@ class Claimer:
             )
             raise NestedHold(_held_problem(own[-1], "this code runs under", remedy))
 
-    def adopt(self, key: Key, belief: Belief, request: Request, slot: int | None = None) -> Guard:
+    def adopt(self, key: Key, belief: Belief, slot: int | None = None) -> Guard:
         """Creates the guard of a confirmed grant."""
         key.token = belief.token
         grant = Grant(self.channel, self.keys, key, belief)
         grant.owner = blocks.caller()
-        guard, lease = Guard(grant, slot, request.period), (key.namespace, key.name)
+        guard, lease = Guard(grant, slot), (key.namespace, key.name)
         self._guards.setdefault(lease, []).append(guard)
 
         def forget() -> None:
@@ -113,11 +112,11 @@ class Claimer:
             if no.code != "still_held" or body.get("timeout_ms") != TIMEOUT_MS_MAX:
                 raise
         finally:
-            # A slot is never granted confirmed, so an unanswered attempt needs no cleanup.
             if body.get("slots") is None:
                 self.keys.listen(keys, call)
-                for key in keys:
-                    key.loose = max(key.loose, call.loose)
+            for key in keys:
+                key.asked = body
+                key.loose = max(key.loose, call.loose)
         # The caller's timeout is longer than the server's limit.
         return await self.send(keys, verb, body, ends, **timing)
 
@@ -157,10 +156,10 @@ class Claimer:
     async def _take(self, verb: str, request: Request, ends: int | None) -> Guard:
         clock = self.channel.clock
         if request.slots is None:
-            key = await self.keys.reserve(request.namespace, request.name, request.holder, ends)
+            key = await self.keys.reserve(request, ends)
         else:
             # The cluster gives each instance at most one slot.
-            key = Key(request.namespace, request.name, random_instance(), request.holder)
+            key = Key(request.namespace, request.name, request.instance, request.holder)
         release = None
         try:
             while True:
@@ -173,7 +172,7 @@ class Claimer:
                     belief = await self._confirm(key, request, belief.token, ends) or belief
                     release = key.body(belief.token)
                 if belief.is_held(clock.now()):
-                    return self.adopt(key, belief, request, grant.get("slot"))
+                    return self.adopt(key, belief, grant.get("slot"))
         except BaseException:
             self.keys.leave(key, release)
             raise

@@ -10,6 +10,7 @@ import socket
 from collections.abc import Awaitable, Callable
 from typing import Any, TypeVar
 
+from . import timers
 from .fork import guard
 from .native import original
 from .refresh import Refreshed
@@ -64,12 +65,8 @@ async def dial(
         while untried or running:
             if untried:
                 running.add(asyncio.create_task(_attempt(untried.pop(0), handshake)))
-            done, _ = await asyncio.wait(
-                running,
-                timeout=head_start if untried else None,
-                return_when=asyncio.FIRST_COMPLETED,
-            )
-            for attempt in done:
+            await timers.wait(running, head_start if untried else None, asyncio.FIRST_COMPLETED)
+            for attempt in [one for one in running if one.done()]:
                 running.remove(attempt)
                 if (error := attempt.exception()) is None:
                     return attempt.result()

@@ -3,13 +3,14 @@
 import asyncio
 import contextlib
 import inspect
+import math
 import threading
 from collections.abc import AsyncGenerator, Awaitable, Callable, Iterator
 from dataclasses import dataclass, field
 from typing import Protocol, TypeVar
 
 from . import blocks, observe
-from .arguments import Duration
+from .arguments import Duration, margin_seconds
 from .blocks import Block
 from .channel import Channel
 from .fork import Process, process
@@ -53,8 +54,15 @@ class Election:
     """One candidate, or an observer. Created by `session.election`."""
 
     def __init__(
-        self, host: Host, namespace: str, name: str, value: str | None, hold: Hold
+        self,
+        host: Host,
+        namespace: str,
+        name: str,
+        value: str | None,
+        hold: Hold,
+        ttl: float = math.inf,
     ) -> None:
+        self._ttl = ttl
         self.namespace, self.name = namespace, name
         self._host, self._value, self._hold = host, value, hold
         self._is_stopped = False
@@ -110,9 +118,12 @@ class Election:
         lease = {"namespace": self.namespace, "name": self.name}
         return observe.leaders(self._host._channel, lease)
 
-    async def lead(self, work: Callable[[Guard], Awaitable[Result]]) -> Result | None:
+    async def lead(
+        self, work: Callable[[Guard], Awaitable[Result]], *, stop_margin: Duration = 0
+    ) -> Result | None:
         """Campaigns, and runs `work(guard)` in each term. After a loss or a revoke, it cancels the
-        work, waits for its end, steps down, and campaigns again.
+        work, waits for its end, steps down, and campaigns again. If no extend succeeds, it cancels
+        the work `stop_margin` before the loss.
 
         Returns None after `stop` or the session's close. If the work ends by itself, the call steps
         down, and returns its result or raises its exception. It outlasts every outage."""
@@ -120,7 +131,7 @@ class Election:
             if inspect.iscoroutine(work):
                 work.close()
             raise TypeError("lead needs an async function of the guard: pass it without calling it")
-        with self._leading() as leadership:
+        with self._leading(stop_margin) as leadership:
             while True:
                 cancelled = asyncio.Event()
                 if (term := await leadership.begin_term(cancelled.set)) is None:
@@ -156,13 +167,15 @@ class Election:
         return self._candidacies.setdefault(process(), _Candidacy())
 
     @contextlib.contextmanager
-    def _leading(self) -> Iterator[Leadership]:
+    def _leading(self, stop_margin: Duration) -> Iterator[Leadership]:
+        margin = margin_seconds(stop_margin, self._ttl)
+        leaderships = self._host._leaderships
         own = self._own
         if not own.running.acquire(blocking=False):
             raise self._in_progress("a call of lead")
-        leadership = own.leadership = Leadership(self._host._channel, self.campaign)
+        leadership = own.leadership = Leadership(self._host._channel, self.campaign, margin)
         try:
-            self._host._leaderships.add(leadership)
+            leaderships.add(leadership)
             if self._is_stopped:
                 leadership.stop()
             yield leadership
@@ -170,7 +183,7 @@ class Election:
             leadership.failure = error
             raise
         finally:
-            self._host._leaderships.discard(leadership)
+            leaderships.discard(leadership)
             own.running.release()
 
     def _in_progress(self, call: str) -> RuntimeError:
@@ -184,7 +197,7 @@ async def _run(
 ) -> list[Result]:
     """Runs the work to its end. Returns its result in a list, which is empty after a cancellation.
 
-    The work has its own task, so that it is cancelled only once, and its cleanup can finish."""
+    The work has its own task, so that further cancellations do not cut its cleanup short."""
     results: list[Result] = []
     errors: list[BaseException] = []
     is_valid = False
@@ -210,7 +223,8 @@ async def _run(
     except asyncio.CancelledError as error:
         interruption = error
         term.cancel()
-    task.cancel()
+    if task.cancel():
+        term.guard._repeat_cancellation(task)
     while not task.done():
         try:
             await asyncio.wait([task])

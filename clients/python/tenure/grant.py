@@ -11,6 +11,7 @@ import contextlib
 from collections.abc import Callable
 from typing import Any
 
+from . import timers
 from .belief import Belief, Lost
 from .call import DEADLINE_SECONDS
 from .channel import Channel
@@ -38,13 +39,19 @@ class Grant:
         #: Whether a cooldown of this grant records a job's run, so that its release must arrive.
         self.is_job = False
         #: Called once, when belief has ended and before any release is sent.
-        self.listeners: list[Callable[[], None]] = []
-        #: Called when the grant is still held, but is not extended any more.
-        self.doom_listeners: list[Callable[[], None]] = []
+        self.listeners: list[Callable[[], object]] = []
+        #: Called when the grant is still held, but is not extended any more, or at `stop_work`.
+        self.doom_listeners: list[Callable[[], object]] = []
         #: When belief ended, in holder time. None until the listeners are called.
         self.ended_at: int | None = None
         #: The task or thread that asked for the grant, until a `with` block takes it over.
         self.owner: object = None
+        #: Why the work must end, although the grant is still extended.
+        self.stop: Lost | None = None
+        #: How long before `safe_until` the work must stop, in ns.
+        self._margin = 0
+        #: Whether the grant was lost after `stop_work`, and its release waits for `give_up`.
+        self._is_release_due = False
         self._keys = keys
         self._has_ended = False
         self._extend_started = 0
@@ -73,7 +80,7 @@ class Grant:
 
     def error(self, lost: Lost) -> LeaseLost:
         """The exception that reports a loss."""
-        was_stalled = lost.why == "unheard" and self._extend_started < self.belief.extend_at
+        was_stalled = lost.why == "unheard" and self._extend_started < self._extend_at()
         return LeaseLost(self.key.name, lost, was_stalled)
 
     def settle(self) -> None:
@@ -83,7 +90,9 @@ class Grant:
             self.end(lost)
             # Unless the cluster reported its end, the grant may still exist.
             is_gone = lost.end or lost.why == "lost"
-            self._keys.leave(self.key, None if is_gone else self.key.body(lost.token))
+            self._is_release_due = bool(self.stop and not is_gone and not self.channel.is_closing)
+            if not self._is_release_due:
+                self._keys.leave(self.key, None if is_gone else self.key.body(lost.token))
 
     def end(self, lost: Lost) -> None:
         """Ends the belief and the extends, and sends nothing."""
@@ -104,6 +113,21 @@ class Grant:
         self.belief.doom = lost
         self._announce_doom()
 
+    def stop_work(self, why: str, reason: str) -> None:
+        """Tells a job or a term to end. The extends continue, and protect its cleanup."""
+        if self.stop is None:
+            self.stop = Lost(self.belief.token, why, reason)
+            self._announce_doom()
+
+    def set_stop_margin(self, seconds: float) -> None:
+        """Calls `stop_work` when only this time is left until `safe_until`."""
+        if seconds and self.lost() is None:
+            self._margin = int(seconds * SECOND)
+            watch = asyncio.create_task(self._watch_margin())
+            self.listeners.append(watch.cancel)
+            self._keeper.cancel()
+            self._start()
+
     def give_up(
         self, verb: str, fields: Fields, after: asyncio.Task[Any] | None = None
     ) -> asyncio.Task[TenureError | None] | None:
@@ -111,6 +135,9 @@ class Grant:
         The new task returns the call's error. There is none if the grant was already over."""
         if self.lost() is not None:
             self.settle()
+            if self._is_release_due:
+                self._is_release_due = False
+                self._keys.leave(self.key, self.key.body(self.belief.token))
             return None
         self.channel.check_usable()
         self.is_given_up = True
@@ -192,14 +219,26 @@ class Grant:
                     stack.enter_context(self.channel.waiting())
             await self.channel.call(verb, body, ttl=ttl, ends=ends).run()
 
+    async def _watch_margin(self) -> None:
+        while self.channel.until(self.safe_until - self._margin):
+            await self.channel.sleep_until(self.safe_until - self._margin)
+        why = self.belief.doom.why if self.belief.doom else "unheard"
+        self.stop_work(why, f"no extend succeeded before the margin of {self._margin / SECOND:g} s")
+
+    # A large margin must leave an extend the time for a second attempt.
+    def _extend_at(self) -> int:
+        latest = self.safe_until - self._margin - int(self.ttl * SECOND / 4)
+        planned = self.belief.extend_at
+        return min(planned, latest) if self._margin else planned
+
     async def _keep(self) -> None:
         belief, is_retry = self.belief, False
         while self.lost() is None:
             now = self.channel.clock.now()
             if belief.doom is not None:
                 await self.channel.sleep_until(self.safe_until)
-            elif now < belief.extend_at:
-                await self.channel.sleep_until(min(belief.extend_at, self.safe_until))
+            elif now < self._extend_at():
+                await self.channel.sleep_until(min(self._extend_at(), self.safe_until))
             else:
                 self._extend_started = now
                 try:
@@ -216,9 +255,9 @@ class Grant:
         token = self.belief.token
         # `unauthenticated` says nothing about the lease. One member's wrong clock can cause it.
         if problem is None or problem["code"] == "unauthenticated":
-            await asyncio.sleep(min(0.1, self.ttl / 8, self.remaining()))
+            await timers.sleep(min(0.1, self.ttl / 8, self.remaining()))
         elif problem["code"] == "ending":
-            asyncio.get_running_loop().call_later(REASON_SECONDS, self._announce_doom)
+            timers.call_later(REASON_SECONDS, self._announce_doom)
             with contextlib.suppress(TenureError):
                 self.doom(Lost(token, "revoked", await self._revoke_reason()))
         else:

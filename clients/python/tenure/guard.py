@@ -12,8 +12,6 @@ from .clock import SECOND
 from .grant import Grant, cooldown_fields
 from .holding import Holding
 from .outcome import TenureError
-from .period import Period
-from .results import Fields
 
 
 class Guard(Holding):
@@ -21,7 +19,7 @@ class Guard(Holding):
     the lease is lost. After a loss, the end of the block raises LeaseLost. It only logs a warning
     if code in the block has already learned of the loss from `is_held`, `remaining` or `lost`."""
 
-    def __init__(self, grant: Grant, slot: int | None = None, period: Period | None = None) -> None:
+    def __init__(self, grant: Grant, slot: int | None = None) -> None:
         super().__init__(grant)
         key = grant.key
         #: Normalized to Unicode NFC. The name of a slot is `POOL/NUMBER`.
@@ -29,11 +27,13 @@ class Guard(Holding):
         #: Identifies the grant. Show it to every resource that the lease protects, before the first
         #: read.
         self.token = grant.belief.token
+        #: With the holder name, it identifies the owner of this grant to the cluster.
+        self.instance = key.instance
         #: The number of the slot, if the lease came from a pool.
         self.slot = slot
         #: The key of the occurrence, if the guard came from `once_each` or `once_for`.
         self.occurrence: str | None = None
-        self._grant, self._period = grant, period
+        self._grant = grant
         self._value_lock = asyncio.Lock()
 
     @property
@@ -85,7 +85,7 @@ class Guard(Holding):
         outage, and raises if the job may run again, or LeaseLost if the lease is not held. On the
         guard of a plain lease, it releases the lease."""
         self.ensure_held()
-        await self._end("release", self._release_fields(None))
+        await self._end("release", {})
         if loss := self._loss():
             raise loss
 
@@ -101,16 +101,7 @@ class Guard(Holding):
 
     # Programs for version 0.1.0 leave the block when they see the loss, and expect no exception.
     def _has_handled_loss(self, block: Block) -> bool:
-        return block.saw_loss and self._period is None
-
-    def _release_fields(self, error: BaseException | None) -> Fields:
-        if self._period is None:
-            return {}
-        # A cancelled or interrupted job has not failed, so it never counts.
-        counts = error is None or (self._period.count_failures and isinstance(error, Exception))
-        return cooldown_fields(
-            self._period.cooldown_ms(int(self.held_for() * SECOND)) if counts else 0
-        )
+        return block.saw_loss
 
 
 class Guards(Holding, Mapping[str, Guard]):

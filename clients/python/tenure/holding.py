@@ -16,6 +16,7 @@ from .blocks import Block
 from .cancel import CancelScope
 from .grant import Grant, reported_loss
 from .outcome import LeaseLost, Refused, TenureError
+from .repeat import Repeater
 from .results import Fields
 
 Result = TypeVar("Result")
@@ -78,13 +79,19 @@ class Holding:
     ) -> Result:
         """Awaits `work`, or `work(*args)`, and returns its result. If the lease is lost, cancels
         the work, waits until it has ended, and raises LeaseLost. Does not release the lease."""
-        if error := self._error():
+        if error := self._error() or self._interruption():
             if isinstance(work, Coroutine):
                 work.close()
             elif isinstance(work, asyncio.Future):
                 work.cancel()
             raise error
-        scope, block = CancelScope(), Block(self._grants, releases=False)
+        scope = CancelScope(self._repeat_cancellation)
+        block = Block(self._grants, releases=False)
+
+        def interrupt() -> None:
+            # A second cancellation would cut the work's cleanup short.
+            if not scope.is_ending():
+                scope.cancel()
 
         def stop() -> None:
             # The work may release the lease itself, and then continues.
@@ -93,11 +100,11 @@ class Holding:
 
         blocks.enter(block)
         try:
-            with scope, self._listening(stop):
+            with scope, self._listening(stop), self._working(interrupt):
                 result = await _awaitable(work, args)
         finally:
             block.is_open = False
-        if error := self._error() if scope.is_cancelled else self._loss():
+        if error := (self._error() or self._interruption()) if scope.is_cancelled else self._loss():
             raise error
         return result
 
@@ -124,6 +131,7 @@ class Holding:
         trace: TracebackType | None,
     ) -> None:
         block = self._close_block()
+        error = self._failure(error)
         loss = await self._finish(block, error)
         if loss is not None and error is None and self._has_handled_loss(block):
             _log.warning("%s", loss)
@@ -133,6 +141,24 @@ class Holding:
     def _has_handled_loss(self, _block: Block) -> bool:
         """Whether the end of this block only logs a loss, instead of raising it."""
         return False
+
+    def _failure(self, error: BaseException | None) -> BaseException | None:
+        """The exception of a block, or None if it counts as a normal end."""
+        return error
+
+    def _interruption(self) -> LeaseLost | None:
+        """Why a job must end while its leases are held. Ask only in order to tell the job."""
+        return None
+
+    def _working(self, _cancel: Callable[[], None]) -> contextlib.AbstractContextManager[None]:
+        """Surrounds the work of `run`. A job's interruption calls the function."""
+        return contextlib.nullcontext()
+
+    def _repeat_cancellation(self, task: asyncio.Task[Any]) -> Repeater:
+        return Repeater(task, self._subject(), self._error)
+
+    def _subject(self) -> str:
+        return f"the work under the lease {self._grants[0].key.name!r}"
 
     def _needs_ending(self) -> bool:
         """Whether a release has anything left to do. Thread-safe."""
@@ -199,7 +225,7 @@ class Holding:
 
     def _ending(self) -> Lost | None:
         """The end of any grant, or else an end that is certain to come."""
-        if error := self._error():
+        if error := self._error() or self._interruption():
             return error.lost
         return next((grant.belief.doom for grant in self._grants if grant.belief.doom), None)
 

@@ -4,17 +4,22 @@ import time
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
 
-from .arguments import Duration, cooldown_ms
+from .arguments import Duration, cooldown_ms, margin_seconds, seconds
 from .call import DEADLINE_SECONDS
 from .clock import MS
 from .guard import Guard
+from .job_guard import JobGuard
+from .mistakes import warn_once
 from .occurrence import REMEMBER_KEY_SECONDS, Occurrence, Unit
 from .once import check_version, once
 from .once_for import once_for
+from .outcome import Done
 from .period import Period
+from .report import check_unit
 from .request import Request
 from .takes import TTL_SECONDS, Takes, with_slack
 from .taking import taking
+from .zone import check_zone
 
 
 class Jobs(Takes):
@@ -34,6 +39,7 @@ class Jobs(Takes):
         remember: Duration | None = None,
         at_most_once: bool = False,
         count_failures: bool = False,
+        stop_margin: Duration = 0,
     ) -> Guard:
         """Like `once_for`, with the key of the current "day", "week" or "month" in local time.
         `unit` can also be a duration that divides 24 hours, and counts from midnight UTC.
@@ -41,9 +47,17 @@ class Jobs(Takes):
         `timeout` is one unit by default. `remember` is ten units, and at least an hour.
         """
         interval = Unit.of(unit)
-        return await self.once_for(
+        key = interval.key(time.time_ns() // MS)
+        if interval.calendar_format is not None:
+            check_zone(at_most_once)
+        if remember is not None and (short := seconds("remember", remember)) < interval.seconds:
+            warn_once(
+                f"remember is {short:.12g} s, but the unit of the job {name!r} is "
+                f"{interval.seconds} s, so an occurrence can run again: give at least the unit"
+            )
+        job = self.once_for(
             name,
-            interval.key(time.time_ns() // MS),
+            key,
             holder=holder,
             ttl=ttl,
             value=value,
@@ -52,7 +66,15 @@ class Jobs(Takes):
             remember=interval.remember_seconds if remember is None else remember,
             at_most_once=at_most_once,
             count_failures=count_failures,
+            stop_margin=stop_margin,
         )
+        try:
+            return await job
+        except Done:
+            if interval.calendar_format is None:
+                lease = {"namespace": self._namespace(namespace), "name": name}
+                await check_unit(self._channel, lease, interval, key)
+            raise
 
     @taking
     async def once_for(
@@ -68,6 +90,7 @@ class Jobs(Takes):
         remember: Duration = REMEMBER_KEY_SECONDS,
         at_most_once: bool = False,
         count_failures: bool = False,
+        stop_margin: Duration = 0,
     ) -> Guard:
         """Takes the lease of a job, to run the occurrence that `key` names. Raises Done if that
         occurrence has already run. It waits up to `timeout` for other runs and for the cluster.
@@ -75,6 +98,7 @@ class Jobs(Takes):
         If the guard's block ends normally, the occurrence counts as done for `remember` seconds.
         After an exception, the next waiter runs it, unless `count_failures` is set. With
         `at_most_once`, it counts as done before the job starts, so not even a crash repeats it.
+        If no extend succeeds, `guard.run` cancels the job `stop_margin` before the lease is lost.
 
         Raises BadCall if `remember` exceeds the namespace's limit for the cooldown of a release.
         """
@@ -84,6 +108,7 @@ class Jobs(Takes):
         return await self._take_job(
             request,
             holder,
+            stop_margin,
             timeout_at,
             lambda named: once_for(self._claimer, named, occurrence, timeout_at),
         )
@@ -100,6 +125,7 @@ class Jobs(Takes):
         namespace: str | None = None,
         timeout: Duration | None = None,
         count_failures: bool = False,
+        stop_margin: Duration = 0,
     ) -> Guard:
         """Takes the lease for a job whose successful runs start at least 0.9 * `per` seconds apart.
         Raises Done if the last one is more recent, or ends during this call. It waits for that long
@@ -119,6 +145,7 @@ class Jobs(Takes):
         return await self._take_job(
             request,
             holder,
+            stop_margin,
             wait_end if timeout_at is None else min(wait_end, timeout_at),
             lambda named: once(self._claimer, named, began, timeout_at),
         )
@@ -127,14 +154,20 @@ class Jobs(Takes):
         self,
         request: Request,
         holder: str | None,
+        stop_margin: Duration,
         wait_end: int | None,
-        take: Callable[[Request], Awaitable[Guard]],
+        take: Callable[[Request], Awaitable[JobGuard]],
     ) -> Guard:
         """Waits for the cluster until `wait_end`, checks its version, and calls `take`."""
+        margin = margin_seconds(stop_margin, request.ttl_ms / 1_000)
         ends = with_slack(wait_end)
         if ends is not None and self._connects_first:
             ends = max(ends, self._channel.after(DEADLINE_SECONDS))
-        with self._taking(), self._channel.waiting():
+        with self._taking(is_job=True), self._channel.waiting():
             request = request.by(await self._holder(holder, ends))
             await check_version(self._channel, ends)
-            return await take(request)
+            guard = await take(request)
+        self._state.add_job(guard)
+        for grant in guard._grants:
+            grant.set_stop_margin(margin)
+        return guard

@@ -4,8 +4,10 @@
      ▲                   │ any other outcome            │ released, transferred, lost
      └──────cleanup──────┴──────────────────────────────┘
 
-A claim normally uses the session's instance. If that key is busy, the claim gets a new instance,
-so the cluster treats it as another client. Two guards therefore never share a grant.
+Each call has its own instance, so that two copies of a process never share a grant. There are two
+exceptions. A call keeps the instance of an unanswered claim of the lease, whose grant would
+otherwise block it. And once the program has read the session's instance, calls use that one. If a
+key is busy, the claim always gets a new instance. Two guards therefore never share a grant.
 
 The cleanup releases a grant that may still exist. If a claim got no response, the cleanup also
 checks whether the claim won, and releases that grant.
@@ -20,11 +22,14 @@ import logging
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
+from . import timers
 from .arguments import random_instance
 from .call import Abandoned, Call
 from .channel import Channel
+from .mistakes import warn_once
 from .names import composed
 from .outcome import GONE, Refused, TenureError, Unavailable, Verdict, judge
+from .request import Request
 from .results import Fields
 
 #: The pause between attempts to release a lease that may still be held, in seconds.
@@ -51,11 +56,19 @@ class Key:
     token: int = 0
     #: The highest token that a late reply has reported, until the cleanup releases it.
     late_token: int = 0
+    #: Whether a late reply has reported a grant since the latest claim or acquire.
+    has_late_grant: bool = False
     #: The number of abandoned attempts that can still get a reply.
     abandoned: int = 0
     #: Set while the cleanup has no token to release.
     released: asyncio.Event = field(default_factory=asyncio.Event)
     cleanup: asyncio.Task[None] | None = None
+    #: The fields of the latest claim or acquire.
+    asked: Fields = field(default_factory=dict)
+
+    def is_in_doubt(self) -> bool:
+        """Whether an attempt may have won a grant that the program does not know of."""
+        return bool(self.loose or self.abandoned or self.late_token)
 
     def body(self, token: int) -> Fields:
         """The fields that identify a grant in an extend, release or transfer."""
@@ -68,15 +81,32 @@ class Keys:
 
     def __init__(self, channel: Channel) -> None:
         self._channel = channel
-        #: Keys with the session's instance that are busy, in cleanup or await a late reply, by
-        #: namespace and name.
+        #: The session's instance, once the program has read it.
+        self._fixed: int | None = None
+        #: Each lease's first key that is busy, in cleanup or awaits a late reply, by namespace and
+        #: name. The newest is last.
         self._shared: dict[tuple[str, str], Key] = {}
         #: The running cleanups.
         self.cleanups: dict[asyncio.Task[None], Key] = {}
 
-    async def reserve(self, namespace: str, name: str, holder: str, ends: int | None) -> Key:
+    def fix_instance(self) -> int:
+        """The session's instance. The first call adopts that of the newest grant or claim."""
+        if self._fixed is None:
+            keys = list(self._shared.values())
+            busy = [key.instance for key in keys if key.busy]
+            candidates = busy or [key.instance for key in keys if key.is_in_doubt()]
+            self._fixed = candidates[-1] if candidates else random_instance()
+            if len(set(busy)) > 1:
+                warn_once(
+                    "session.instance is only that of the newest grant, because each call has its "
+                    "own: use guard.instance, or read session.instance before the first call"
+                )
+        return self._fixed
+
+    async def reserve(self, request: Request, ends: int | None) -> Key:
         """A key for a new claim, which must end with `leave`."""
-        fresh = Key(namespace, name, self._channel.instance, holder)
+        namespace, name, holder = request.namespace, request.name, request.holder
+        fresh = Key(namespace, name, request.instance, holder)
         key = self._shared.setdefault((namespace, name), fresh)
         # The cleanup finds stray grants by holder name, so a claim with another name needs another
         # key.
@@ -89,7 +119,12 @@ class Keys:
             key.busy = False
             self._restart_cleanup(key)
             raise
+        if not key.is_in_doubt():
+            key = Key(namespace, name, self._fixed or request.instance, busy=True)
+        del self._shared[namespace, name]
+        self._shared[namespace, name] = key
         key.holder, key.stood_until = holder, 0
+        key.has_late_grant = False
         return key
 
     def leave(self, key: Key, release: Fields | None) -> None:
@@ -119,6 +154,7 @@ class Keys:
             if verdict is Verdict.DONE:
                 grant = answer["grants"][index] if "names" in call.body else answer
                 key.late_token = max(key.late_token, grant["token"])
+                key.has_late_grant = True
             elif call.verb == "claim" and verdict in (Verdict.DOUBT, Verdict.NONSENSE):
                 # The claim may have arrived only now, after the search for its grant.
                 key.loose = max(key.loose, now + attempt.lifetime)
@@ -135,7 +171,7 @@ class Keys:
         if key.cleanup is None:
             return
         try:
-            async with asyncio.timeout(None if ends is None else self._channel.until(ends)):
+            async with timers.timeout(None if ends is None else self._channel.until(ends)):
                 while not key.released.is_set():
                     await key.released.wait()
         except TimeoutError:
@@ -154,6 +190,10 @@ class Keys:
                 release = key.body(token)
                 continue
             key.released.set()
+            # A slot is never granted confirmed, so a lost one soon ends by itself.
+            if key.asked.get("slots") is not None:
+                await self._channel.sleep_until(key.loose)
+                break
             if not key.loose:
                 break
             await self._channel.sleep_until(key.loose)
@@ -186,5 +226,5 @@ class Keys:
                 return None
             except TenureError:
                 loose = max(loose, call.loose)
-                await asyncio.sleep(CLEANUP_PAUSE)
+                await timers.sleep(CLEANUP_PAUSE)
         return None

@@ -1,7 +1,7 @@
 """One call of `election.lead`, without the part that runs the work, which differs between the APIs.
 
     begin_term ──▶ the work runs ──┬─ it ends by itself ─────────────────────┬─▶ end_term
-        ▲                          └─ loss, revoke or stop: it is cancelled ─┘       │
+        ▲                          └─ loss, revoke, margin, stop: cancelled ─┘       │
         └──────────────────────── unless stopped, or the work has ended by itself ───┘
 
 Only `end_term` releases a lease that is still held, and its caller has waited for the work.
@@ -13,7 +13,7 @@ import logging
 from collections.abc import Awaitable, Callable, Collection
 from dataclasses import dataclass
 
-from . import blocks
+from . import blocks, timers
 from .belief import Lost
 from .cancel import CancelScope
 from .channel import Channel
@@ -126,7 +126,10 @@ class Term:
 class Leadership:
     """Any thread may call `stop` and read the fields. The rest runs on the session's loop."""
 
-    def __init__(self, channel: Channel, campaign: Callable[[], Awaitable[Guard]]) -> None:
+    def __init__(
+        self, channel: Channel, campaign: Callable[[], Awaitable[Guard]], stop_margin: float
+    ) -> None:
+        self._stop_margin = stop_margin
         self.channel, self._campaign = channel, campaign
         self.is_stopped = False
         #: The term whose work has not ended.
@@ -158,6 +161,7 @@ class Leadership:
             if not self.is_stopped and (guard := await self._win()):
                 self.term = Term(guard, cancel_work)
                 self._cancel = self.term.cancel
+                guard._grant.set_stop_margin(self._stop_margin)
         return self.term
 
     async def end_term(self) -> None:
@@ -192,7 +196,7 @@ class Leadership:
             seconds = pause(tries, None)
             if problem["code"] == "cooldown" and (ms := problem.get("remaining_ms")):
                 seconds = min(max(0.05, ms / 1_000), COOLDOWN_POLL_SECONDS)
-            await asyncio.sleep(seconds)
+            await timers.sleep(seconds)
         return None
 
 
@@ -211,7 +215,7 @@ async def stop_all(leaderships: Collection[Leadership]) -> None:
         return
     waits = [asyncio.create_task(term.has_ended.wait()) for term in terms]
     try:
-        await asyncio.wait(waits, timeout=CLOSE_SECONDS)
+        await timers.wait(waits, CLOSE_SECONDS)
     finally:
         for wait in waits:
             wait.cancel()

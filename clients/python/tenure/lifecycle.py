@@ -1,4 +1,4 @@
-"""The start and the end of a session, and its new start in a forked child."""
+"""The start and the end of a session, and its new start in a forked child or in a test."""
 
 import asyncio
 import contextlib
@@ -6,43 +6,21 @@ import functools
 from collections.abc import Iterator
 from ssl import SSLContext
 from types import TracebackType
-from typing import Any, Self
+from typing import Self
 
-from .belief import Lost
-from .call import DEADLINE_SECONDS
+from . import kit
 from .cancel import CancelScope
 from .channel import Channel
 from .claimer import Claimer
-from .clock import SECOND, Clock
+from .clock import Clock
 from .fork import Process, process
 from .holder import Configured
-from .leadership import Leadership, stop_all
-from .links import CLOSED, Links
-from .outcome import OtherCluster, Unavailable
+from .leadership import Leadership
+from .links import CLOSED
+from .outcome import Interrupted, Unavailable
 from .queries import Queries
+from .state import State
 from .terminate import EXIT_CODE, Termination
-
-#: The shortest time that a closing session gives its releases, in seconds.
-DRAIN_SECONDS_MIN = 0.25
-
-
-class _State:
-    """A session's state in one process."""
-
-    def __init__(
-        self, endpoints: list[str], tls: SSLContext | None, token: str | None, clock: Clock
-    ) -> None:
-        self.channel = Channel(Links(endpoints, tls, token, self._ttl_at_stake), clock)
-        self.claimer = Claimer(self.channel)
-        #: The calls that are taking leases, each with an event that is set when it has ended.
-        self.takes: dict[CancelScope, asyncio.Event] = {}
-        #: The running calls of `lead`.
-        self.leaderships: set[Leadership] = set()
-        self.termination: Termination | None = None
-
-    # The shortest ttl of the grants that may exist, in seconds.
-    def _ttl_at_stake(self) -> float | None:
-        return min((guard.ttl for guard in self.claimer.guards()), default=None)
 
 
 class Lifecycle(Queries):
@@ -62,9 +40,13 @@ class Lifecycle(Queries):
         #: Whether the start of the session fails without the cluster.
         self._connects_first = True
         self._is_closed = False
-        self._new_state = functools.partial(_State, endpoints, tls, token)
-        #: A child keeps its parent's state. Otherwise the parent's tasks would be finalized in it.
-        self._states: dict[Process, _State] = {process(): self._new_state(clock or Clock())}
+        self._new_state = functools.partial(State, endpoints, tls, token)
+        #: The endpoints, unless the program has named them. A test server can replace them.
+        self._default_endpoints: list[str] | None = None
+        #: By process, and by the test server that replaces the cluster. A child keeps its parent's
+        #: states. Otherwise the parent's tasks would be finalized in it.
+        self._states: dict[Process, dict[kit.Kit | None, State]]
+        self._states = {process(): {None: self._new_state(clock or Clock())}}
 
     @property
     def clock(self) -> Clock:
@@ -76,20 +58,17 @@ class Lifecycle(Queries):
         self._channel.clock = clock
 
     async def close(self) -> None:
-        """Stops the calls of `lead`, releases what is still held, within 5 s, and closes the
-        connection. A forked child closes only what it has opened itself."""
-        if (state := self._states.get(process())) is None:
-            self._is_closed = True
-            return
+        """Stops the jobs and the calls of `lead`, releases the leases within 5 s, and closes
+        the connection. A forked child closes only what it has opened itself."""
+        states = self._own_states()
         try:
-            await stop_all(tuple(state.leaderships))
+            async with contextlib.AsyncExitStack() as stack:
+                for state in states:
+                    # Each test may have had its own loop.
+                    if len(states) == 1 or state.channel.loop in (None, asyncio.get_running_loop()):
+                        stack.push_async_callback(state.close)
         finally:
-            try:
-                self._is_closed = True
-                await _close(state)
-            finally:
-                if state.termination is not None:
-                    state.termination.end()
+            self._is_closed = True
 
     async def __aenter__(self) -> Self:
         self._channel.check_usable()
@@ -106,19 +85,28 @@ class Lifecycle(Queries):
         trace: TracebackType | None,
     ) -> None:
         await self.close()
-        state = self._states.get(process())
-        termination = None if state is None else state.termination
-        if termination is not None and termination.is_last() and kind is asyncio.CancelledError:
+        is_last = any(one.termination and one.termination.is_last() for one in self._own_states())
+        if is_last and kind in (asyncio.CancelledError, Interrupted):
             raise SystemExit(EXIT_CODE)
 
+    def _own_states(self) -> list[State]:
+        return list(self._states.get(process(), {}).values())
+
     @property
-    def _state(self) -> _State:
-        if (state := self._states.get(process())) is None:
-            # The clock is new too, because a thread of the parent may own its lock.
+    def _state(self) -> State:
+        states = self._states.setdefault(process(), {})
+        endpoints = self._default_endpoints
+        server = None if endpoints is None else kit.replacement(endpoints, states)
+        if (state := states.get(server)) is not None:
+            return state
+        # The clock is new too, because a thread of the parent may own its lock.
+        if server is None:
             state = self._new_state(Clock())
-            state.channel.is_closing = state.channel.links.is_closed = self._is_closed
-            state = self._states.setdefault(process(), state)
-        return state
+        else:
+            state = State([server.endpoint], None, None, Clock())
+            server.listeners.append(state.discard)
+        state.channel.is_closing = state.channel.links.is_closed = self._is_closed
+        return states.setdefault(server, state)
 
     @property
     def _channel(self) -> Channel:
@@ -139,61 +127,19 @@ class Lifecycle(Queries):
             raise Unavailable(channel.links.unreachable())
 
     @contextlib.contextmanager
-    def _taking(self) -> Iterator[None]:
+    def _taking(self, is_job: bool = False) -> Iterator[None]:
         """Surrounds a call that takes leases. A close ends it with Unavailable."""
         state = self._state
         state.channel.check_usable()
-        if not state.channel.is_closing:
+        if not state.channel.is_closing and not (is_job and state.jobs_deadline):
             with CancelScope() as scope:
                 state.takes[scope] = asyncio.Event()
+                if is_job:
+                    state.job_takes.add(scope)
                 try:
                     yield
                     return
                 finally:
+                    state.job_takes.discard(scope)
                     state.takes.pop(scope).set()
         raise Unavailable(CLOSED)
-
-
-async def _close(state: _State) -> None:
-    channel = state.channel
-    channel.is_closing = True
-    # Cancel the waiters first. Otherwise they would get the leases that are released next.
-    for scope in state.takes:
-        scope.cancel()
-    for leadership in tuple(state.leaderships):
-        leadership.abandon()
-    for guard in state.claimer.guards():
-        guard._grant.report(Lost(guard.token, "released", "its session was closed"))
-        guard._note_loss_seen()
-    # An `on_lost` callback, which is a background task, may close the session.
-    channel.tasks -= {asyncio.current_task()}
-    draining = asyncio.create_task(_drain(state))
-    try:
-        if not isinstance(channel.links.rejection(), OtherCluster):
-            await asyncio.wait([draining], timeout=_drain_seconds(channel))
-    finally:
-        tasks: set[asyncio.Task[Any]] = {draining, *channel.tasks, *state.claimer.keys.cleanups}
-        for task in tasks:
-            task.cancel()
-        await channel.links.close()
-        await asyncio.wait(tasks, timeout=DEADLINE_SECONDS)
-
-
-# `lead` and the close share one request timeout. Two would reach the 10 s after which Docker kills
-# a program. A release that timed out long ago is not part of this shutdown.
-def _drain_seconds(channel: Channel) -> float:
-    since = channel.stepping_down_since
-    waited = 0.0 if since is None else (channel.clock.now() - since) / SECOND
-    if waited > 2 * DEADLINE_SECONDS:
-        return DEADLINE_SECONDS
-    return max(DEADLINE_SECONDS - waited, DRAIN_SECONDS_MIN)
-
-
-# Each step can start work for the next.
-async def _drain(state: _State) -> None:
-    for ended in tuple(state.takes.values()):
-        await ended.wait()
-    if state.channel.tasks:
-        await asyncio.wait(state.channel.tasks)
-    for key in tuple(state.claimer.keys.cleanups.values()):
-        await key.released.wait()

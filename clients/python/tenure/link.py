@@ -11,13 +11,14 @@ import json
 import socket as sockets
 from collections.abc import Callable
 from http import HTTPStatus
-from ssl import SSLContext
 from typing import Any
 
 from websockets.asyncio.client import ClientConnection
 from websockets.asyncio.client import connect as connect_websocket
 from websockets.exceptions import InvalidStatus, WebSocketException
 
+from . import native, timers
+from .credentials import Credentials
 from .dial import Resolver, dial
 from .outcome import STANDING
 from .tickets import keep_ticket
@@ -30,6 +31,8 @@ REPLY_BYTES_MAX = 16 * 1024 * 1024
 DRAIN_SECONDS = 10.0
 #: How long it stays open for the response to a claim, in seconds.
 LISTEN_SECONDS_MAX = 600.0
+#: How long a close waits for the member, in seconds.
+CLOSE_SECONDS = 0.5
 PING_INTERVAL_SECONDS, PING_TIMEOUT_SECONDS = 20.0, 10.0
 #: The most unread events of one watch.
 UNREAD_MAX = 10_000
@@ -66,9 +69,11 @@ class Link:
     def __init__(
         self,
         socket: ClientConnection,
+        credentials: Credentials,
         lost: Callable[["Link"], None],
         going: Callable[["Link", float], None],
     ) -> None:
+        self.credentials = credentials
         #: Why it accepts no more calls.
         self.cause: str | None = None
         self._socket, self._lost, self._going = socket, lost, going
@@ -102,14 +107,13 @@ class Link:
     async def open(
         address: str,
         resolver: Resolver,
-        tls: SSLContext | None,
-        token: str | None,
+        credentials: Credentials,
         within: float,
         lost: Callable[["Link"], None],
         going: Callable[["Link", float], None],
     ) -> "Link":
-        """Connects and waits for the member's `welcome`, for at most `within` seconds. Uses `tls`
-        for an https address, and sends the token if there is one."""
+        """Connects and waits for the member's `welcome`, for at most `within` seconds."""
+        tls, token = credentials.context, credentials.token
         secured = address.startswith("https://")
         authority, slash, prefix = address.removeprefix("https://").partition("/")
         host, _, port = authority.rpartition(":")
@@ -121,7 +125,7 @@ class Link:
                 additional_headers={"Authorization": f"Bearer {token}"} if token else None,
                 ssl=tls if secured else None,
                 open_timeout=None,
-                close_timeout=0.5,
+                close_timeout=CLOSE_SECONDS,
                 ping_interval=None,
                 max_size=REPLY_BYTES_MAX,
                 compression=None,
@@ -130,11 +134,11 @@ class Link:
             )
 
         try:
-            async with asyncio.timeout(within):
+            async with timers.timeout(within):
                 found = await resolver.resolve(host.strip("[]"), int(port), within / 4)
                 socket = await dial(found, within, upgrade, lambda one: one.transport.abort())
                 keep_ticket(socket.transport.get_extra_info("ssl_object"))
-                link = Link(socket, lost, going)
+                link = Link(socket, credentials, lost, going)
                 try:
                     await link._greet()
                 except BaseException:
@@ -181,6 +185,11 @@ class Link:
         self._listeners[frame] = asyncio.get_running_loop().create_future()
         return self._listeners[frame]
 
+    async def await_listeners(self) -> None:
+        """Waits until the futures of `listen` have their results."""
+        if self._listeners:
+            await asyncio.wait(self._listeners.values())
+
     def forget(self, frame: int) -> None:
         """Drops a reply that is no longer needed, and cancels the call if the member keeps it
         open."""
@@ -209,9 +218,10 @@ class Link:
             self._lost(self)
             for frame in list(self._standing):
                 self._answer(frame, None)
-            loop = asyncio.get_running_loop()
-            latest = loop.time() + LISTEN_SECONDS_MAX
-            loop.call_later(DRAIN_SECONDS if self._pending else 0, self._drop_after_claims, latest)
+            latest = native.monotonic() + LISTEN_SECONDS_MAX
+            timers.call_later(
+                DRAIN_SECONDS if self._pending else 0, self._drop_after_claims, latest
+            )
 
     def lose(self, cause: str) -> None:
         """Closes the link at once."""
@@ -230,9 +240,8 @@ class Link:
             await self._closing
 
     def _drop_after_claims(self, latest: float) -> None:
-        loop = asyncio.get_running_loop()
-        if self._claims and loop.time() < latest:
-            loop.call_later(DRAIN_SECONDS, self._drop_after_claims, latest)
+        if self._claims and native.monotonic() < latest:
+            timers.call_later(DRAIN_SECONDS, self._drop_after_claims, latest)
         else:
             self._drop()
 
@@ -244,7 +253,13 @@ class Link:
                 self._answer(frame, None)
             for task in self._tasks:
                 task.cancel()
-            self._closing = asyncio.create_task(self._socket.close())
+            self._closing = asyncio.create_task(self._close_socket())
+
+    # The library's own timeout never fires while a test freezes the time.
+    async def _close_socket(self) -> None:
+        cancel = timers.call_later(CLOSE_SECONDS, self._socket.transport.abort)
+        await self._socket.close()
+        cancel()
 
     def _post(self, call: dict[str, Any]) -> int:
         self._last += 1
@@ -270,7 +285,7 @@ class Link:
 
     async def _ping(self, within: float) -> None:
         try:
-            async with asyncio.timeout(within):
+            async with timers.timeout(within):
                 await (await self._socket.ping())
         except (OSError, WebSocketException):
             self.leave("no response to a ping")
@@ -282,7 +297,7 @@ class Link:
     # The library's own pings would close a link that must stay open for a claim.
     async def _keep_alive(self) -> None:
         while self.cause is None:
-            await asyncio.sleep(PING_INTERVAL_SECONDS)
+            await timers.sleep(PING_INTERVAL_SECONDS)
             await self._ping(PING_TIMEOUT_SECONDS)
 
     def _take(self, frame: dict[str, Any]) -> None:

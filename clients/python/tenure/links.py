@@ -10,18 +10,19 @@ import contextlib
 import logging
 import random
 import re
-import time
 from collections.abc import Callable, Iterator
 from ssl import SSLContext
 
-from . import tls
+from . import native, timers, tls
 from .cluster import Belonging, ForeignCluster
+from .credentials import CredentialSource
 from .dial import Resolver
 from .fork import Process, process
 from .link import CredentialRejected, Link
+from .mistakes import warn_once
 from .outcome import OtherCluster, Refused, TenureError, Unavailable
 from .patience import ResponseTimes
-from .tls import refresher
+from .refresh import Refreshed
 
 CONNECT_SECONDS_MAX = 2.0
 #: Sessions that lose a member at the same time reconnect over this period, in seconds.
@@ -34,6 +35,8 @@ RETURN_SECONDS_MAX = 0.5
 OUTAGE_ROUNDS = 4
 #: The shortest time between two warnings about an outage, in seconds.
 OUTAGE_LOG_SECONDS = 60.0
+#: How often a connected session reads its token file, in seconds.
+TOKEN_POLL_SECONDS = 2.0
 PORT_DEFAULT = 7400
 CLOSED = "this session is closed; open another"
 #: A path that needs no escaping, and that no proxy normalizes.
@@ -105,7 +108,8 @@ class Links:
         token: str | None,
         at_stake: Callable[[], float | None],
     ) -> None:
-        self.endpoints, self._tls, self._token = endpoints, tls, token
+        self.endpoints = endpoints
+        self._credentials = CredentialSource(tls, token)
         #: Each endpoint's latest failure since the last successful connection.
         self.causes: dict[str, str] = {}
         #: The endpoints whose latest attempt in that time found another cluster or got a 401.
@@ -115,12 +119,12 @@ class Links:
         self.rejection_listeners: set[Callable[[TenureError], None]] = set()
         #: The only holder name that the credential may use, if a member has named one.
         self.holder: str | None = None
-        self._resolver, self._certificates = Resolver(), refresher(tls)
+        self._resolver = Resolver()
         self.responses = ResponseTimes()
         self._at_stake = at_stake
         #: The argument of each open `urging` block.
         self._urgent_ttls: list[float] = []
-        #: Until when the cluster keeps the place of an absent waiter, on `time.monotonic()`.
+        #: Until when the cluster keeps the place of an absent waiter, on `native.monotonic()`.
         self._place_until = 0.0
         self._next = 0
         self._current: Link | None = None
@@ -129,10 +133,11 @@ class Links:
         #: The address of the current link.
         self._at = ""
         self._moving: asyncio.Task[None] | None = None
+        self._following: asyncio.Task[None] | None = None
         self._belonging = Belonging()
         #: Endpoints of other clusters that were reported, each once.
         self._reported: set[str] = set()
-        #: When an outage was last logged, on `time.monotonic()`.
+        #: When an outage was last logged, on `native.monotonic()`.
         self._outage_logged_at: float | None = None
         self.is_closed = False
         #: The process that opened the session.
@@ -191,9 +196,17 @@ class Links:
             self._current.leave(cause)
         return self._at
 
+    async def renew(self, link: Link) -> bool:
+        """After `unauthenticated`: if the files have other credentials than `link`, leaves
+        that link, and returns true."""
+        if await self._credentials.read(self._connect_seconds() / 2) == link.credentials:
+            return False
+        link.leave("its credential was replaced")
+        return True
+
     def hurry(self) -> None:
         """Shortens the pauses between reconnects while an absent waiter can keep its place."""
-        self._place_until = time.monotonic() + PLACE_SECONDS
+        self._place_until = native.monotonic() + PLACE_SECONDS
 
     @contextlib.contextmanager
     def urging(self, ttl: float) -> Iterator[None]:
@@ -215,7 +228,7 @@ class Links:
     async def close(self) -> None:
         """Closes all links."""
         self.is_closed = True
-        tasks = [task for task in (self._seeking, self._moving) if task is not None]
+        tasks = [task for task in (self._seeking, self._moving, self._following) if task]
         for task in tasks:
             task.cancel()
         if tasks:
@@ -234,7 +247,7 @@ class Links:
     async def _seek(self) -> None:
         # Wait first: thousands of sessions may have lost the same member at this moment.
         stake = self._at_stake()
-        await asyncio.sleep(
+        await timers.sleep(
             random.uniform(0.0, SPREAD_SECONDS if stake is None else min(SPREAD_SECONDS, stake / 8))
         )
         tries = 0
@@ -247,13 +260,13 @@ class Links:
                 self._log_outage()
             ttls = [ttl for ttl in (self._at_stake(), *self._urgent_ttls) if ttl is not None]
             seconds = pause(tries, min(ttls, default=None))
-            is_urgent = time.monotonic() < self._place_until
-            await asyncio.sleep(waiter_pause(seconds) if is_urgent else seconds)
+            is_urgent = native.monotonic() < self._place_until
+            await timers.sleep(waiter_pause(seconds) if is_urgent else seconds)
 
     # Otherwise a program with a wrong endpoint or CA would wait silently forever. Calls that do not
     # wait, and rejected calls, report the cause in their errors.
     def _log_outage(self) -> None:
-        now, last = time.monotonic(), self._outage_logged_at
+        now, last = native.monotonic(), self._outage_logged_at
         is_due = last is None or now - last >= OUTAGE_LOG_SECONDS
         if is_due and self.rejection_listeners and self.rejection() is None:
             self._outage_logged_at = now
@@ -263,14 +276,8 @@ class Links:
     async def _round(self) -> bool:
         for _ in self.endpoints:
             address, self._next = self.endpoints[self._next], (self._next + 1) % len(self.endpoints)
-            stake = self._at_stake()
-            within = (
-                CONNECT_SECONDS_MAX
-                if stake is None
-                else min(CONNECT_SECONDS_MAX, max(stake / 6, 0.1))
-            )
             try:
-                link, followed = await self._open(address, within)
+                link, followed = await self._open(address, self._connect_seconds())
             except Exception as error:  # After any failure, try the next endpoint.
                 self._note_failure(address, error)
                 continue
@@ -282,6 +289,12 @@ class Links:
             self._rejections.clear()
             return True
         return False
+
+    def _connect_seconds(self) -> float:
+        stake = self._at_stake()
+        if stake is None:
+            return CONNECT_SECONDS_MAX
+        return min(CONNECT_SECONDS_MAX, max(stake / 6, 0.1))
 
     def _note_failure(self, address: str, error: Exception) -> None:
         self.causes[address] = tls.cause(error)
@@ -303,34 +316,53 @@ class Links:
 
     async def _move(self, link: Link, after: float) -> None:
         stake = self._at_stake()
-        await asyncio.sleep(after if stake is None else min(after, stake / 8))
+        await timers.sleep(after if stake is None else min(after, stake / 8))
         left = self._at
-        # Unlike `_round`, keep using the current connection until another is open.
         for _ in self.endpoints:
             address, self._next = self.endpoints[self._next], (self._next + 1) % len(self.endpoints)
-            if address == left:
-                continue
-            try:
-                other, followed = await self._open(address, CONNECT_SECONDS_MAX)
-            except Exception as error:  # The next endpoint may do better.
-                self.causes[address] = tls.cause(error)
-                continue
-            if self.closed or (link is not self._current and not followed):
-                return await other.close()
+            if address != left and await self._replace(link, address):
+                return
+
+    # The old token must fall out of use before an operator revokes it.
+    async def _follow_token(self, tokens: Refreshed[str]) -> None:
+        failures = 0
+        while not self.closed:
+            await timers.sleep(TOKEN_POLL_SECONDS * 2 ** min(failures, 4))
+            token = await tokens.get(TOKEN_POLL_SECONDS)
+            link, address = self._current, self._at
+            if not link or link.credentials.token == token or await self._replace(link, address):
+                failures = 0
+            else:
+                failures += 1
+                warn_once(f"the new token is not in use yet: {address} ({self.causes[address]})")
+
+    # Unlike `_round`, keeps using `link` until another is open. False if `address` has failed.
+    async def _replace(self, link: Link, address: str) -> bool:
+        try:
+            other, followed = await self._open(address, CONNECT_SECONDS_MAX)
+        except Exception as error:
+            self.causes[address] = tls.cause(error)
+            return False
+        if self.closed or (link is not self._current and not followed):
+            await other.close()
+        else:
             self._left = [one for one in self._left if one.is_open()] + [link]
             self._use(other, address, followed)
-            link.leave("the member asked the session to move")
-            return None
-        return None
+            link.leave("the session has moved to another connection")
+        return True
 
     # The link, and whether it leads to a successor of the session's cluster.
     async def _open(self, address: str, within: float) -> tuple[Link, bool]:
         self.check_open()
-        if self._certificates is not None:
-            self._tls = await self._certificates.get(within / 2)
-        link = await Link.open(
-            address, self._resolver, self._tls, self._token, within, self._lost, self._going
-        )
+        credentials = await self._credentials.read(within / 2)
+        try:
+            link = await Link.open(
+                address, self._resolver, credentials, within, self._lost, self._going
+            )
+        except CredentialRejected:
+            if await self._credentials.read(within / 2) == credentials:
+                raise
+            return await self._open(address, within)
         try:
             followed = self._belonging.admit(link.welcome)
         except ForeignCluster as error:
@@ -346,6 +378,8 @@ class Links:
     def _use(self, link: Link, address: str, followed: bool) -> None:
         self._current, self._at = link, address
         self.holder = link.welcome.get("holder")
+        if self._following is None and (tokens := self._credentials.tokens):
+            self._following = asyncio.create_task(self._follow_token(tokens))
         if followed:
             # Late responses from the previous cluster are not valid in this one.
             for left in self._left:

@@ -3,6 +3,8 @@
 import os
 import re
 
+from .mistakes import warn_once
+
 DEFAULT = "default"
 VARIABLE = "TENURE_NAMESPACE"
 BYTES_MAX = 64
@@ -13,11 +15,19 @@ _FORBIDDEN = re.compile(
     r"^\s|\s\Z|(^|/)\.\.?(/|\Z)"
     r"|[\x00-\x1f\x7f-\x9f\u061c\u200b-\u200f\u2028-\u202e\u2060-\u206f\ufeff\ud800-\udfff]"
 )
+#: What remains of quotes, a comment, or a template that was not expanded.
+_SUSPICIOUS = re.compile(r"['\"`$#{}%\s\xab\xbb\u2018-\u201f]")
 
 
 def from_environment() -> str:
     """The value of TENURE_NAMESPACE, or `default` if it is unset."""
-    return checked_variable(VARIABLE, os.environ.get(VARIABLE, DEFAULT), BYTES_MAX)
+    value = checked_variable(VARIABLE, os.environ.get(VARIABLE, DEFAULT), BYTES_MAX)
+    if found := _SUSPICIOUS.search(value):
+        warn_once(
+            f"{VARIABLE} is <{value}>, and is used as it is, including {found[0]!r}. It shares no "
+            "lease with another spelling: remove any quotes, comment or unexpanded variable"
+        )
+    return value
 
 
 def checked_variable(variable: str, value: str, bytes_max: int) -> str:

@@ -33,15 +33,25 @@ def original(module: str, name: str) -> Any:
     return getattr(importlib.import_module(module), name)
 
 
+def monotonic() -> float:
+    """Like `time.monotonic`, but no test library freezes it."""
+    return time.clock_gettime(time.CLOCK_MONOTONIC)
+
+
+class _Loop(asyncio.SelectorEventLoop):
+    def time(self) -> float:
+        return monotonic()
+
+
 def new_event_loop() -> asyncio.AbstractEventLoop:
-    """An event loop that needs no hub of gevent."""
+    """An event loop that needs no hub of gevent, and keeps real time."""
     if not is_green():
-        return asyncio.SelectorEventLoop()
+        return _Loop()
 
     class Selector(selectors.PollSelector):
         _selector_cls = staticmethod(original("select", "poll"))
 
-    return asyncio.SelectorEventLoop(Selector())
+    return _Loop(Selector())
 
 
 class Thread:
@@ -65,8 +75,8 @@ class Thread:
         if self._thread is not None:
             self._thread.join(seconds)
             return
-        deadline = time.monotonic() + seconds
-        while self.is_alive() and time.monotonic() < deadline:
+        deadline = monotonic() + seconds
+        while self.is_alive() and monotonic() < deadline:
             time.sleep(0.005)
 
     def _run(self) -> None:

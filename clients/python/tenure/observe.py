@@ -1,10 +1,10 @@
 """Follows the state of an election's lease, through outages of the cluster."""
 
-import asyncio
 import contextlib
 from collections.abc import AsyncGenerator
 from dataclasses import dataclass
 
+from . import timers
 from .belief import Lost
 from .channel import Channel
 from .grant import Grant
@@ -80,7 +80,7 @@ async def _changes(channel: Channel, lease: Fields) -> AsyncGenerator[Lease | Ev
         except Refused as no:
             if no.code not in OUTDATED:
                 raise
-        await asyncio.sleep(pause(1, None))
+        await timers.sleep(pause(1, None))
 
 
 async def _read(channel: Channel, lease: Fields) -> Lease:

@@ -1,4 +1,4 @@
-"""The rules of named occurrences: their keys, their markers and their defaults. Pure.
+"""The rules of named occurrences: their keys, their markers and their defaults.
 
 An occurrence is one scheduled run of a job, and its key names it, such as `2026-12-26`. Its marker
 is the lease `NAME/for/KEY`. The occurrence is done while a release keeps the marker in a cooldown.
@@ -6,11 +6,13 @@ is the lease `NAME/for/KEY`. The occurrence is done while a release keeps the ma
 The wall clock only names an occurrence. It decides nothing about leases.
 """
 
+import re
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from unicodedata import normalize
 
 from .arguments import Duration, cooldown_ms, seconds
+from .zone import check_zone
 
 DAY_SECONDS = 86_400
 #: The units of the local calendar: the length in seconds, and the format of the key.
@@ -60,6 +62,16 @@ class Unit:
         start = datetime.fromtimestamp(instant - instant % self.seconds, UTC)
         return start.strftime("%Y-%m-%dT%H:%M:%SZ" if self.seconds % 60 else "%Y-%m-%dT%H:%MZ")
 
+    def is_foreign(self, key: str, near: str) -> bool:
+        """Whether only another duration produces `key`, less than one unit from our key `near`."""
+        if not re.fullmatch(r"\d{4}-\d\d-\d\dT\d\d:\d\d(:\d\d)?Z", key):
+            return False
+        try:
+            apart = datetime.fromisoformat(key) - datetime.fromisoformat(near)
+        except ValueError:
+            return False
+        return key != near and abs(apart.total_seconds()) < self.seconds
+
 
 def occurrence_key(unit: str | Duration, at: datetime | float) -> str:
     """The key that `once_each` uses for this unit if it starts at this instant, which is a datetime
@@ -67,7 +79,10 @@ def occurrence_key(unit: str | Duration, at: datetime | float) -> str:
     unix_seconds = at.timestamp() if isinstance(at, datetime) else at
     if isinstance(unix_seconds, bool) or not isinstance(unix_seconds, int | float):
         raise TypeError(f"at is {at!r}: give a datetime, or Unix seconds such as time.time()")
-    return Unit.of(unit).key(round(unix_seconds * 1_000_000) // 1_000)
+    interval = Unit.of(unit)
+    if interval.calendar_format is not None:
+        check_zone()
+    return interval.key(round(unix_seconds * 1_000_000) // 1_000)
 
 
 @dataclass(frozen=True)

@@ -9,12 +9,12 @@ steps are background tasks, which continue if the caller is cancelled.
 import asyncio
 import time
 
-from .belief import Lost
+from . import timers
 from .blocks import Block
 from .call import DEADLINE_SECONDS
 from .clock import MS
 from .grant import Grant, cooldown_fields, refusal_of, reported_loss
-from .guard import Guard
+from .job_guard import JobGuard
 from .occurrence import Occurrence
 from .outcome import TenureError, Unknown, explained
 from .report import report
@@ -26,7 +26,7 @@ END_SECONDS = DEADLINE_SECONDS + 1
 Failures = list[tuple[Grant, TenureError]]
 
 
-class OccurrenceGuard(Guard):
+class OccurrenceGuard(JobGuard):
     """The guard of the job's lease. The loss of the marker counts as the loss of that lease."""
 
     def __init__(self, grant: Grant, marker: Grant, occurrence: Occurrence) -> None:
@@ -39,22 +39,11 @@ class OccurrenceGuard(Guard):
         #: Whether the steps that end the job have begun.
         self._is_concluded = False
         marker.is_job = True
-        grant.began = self._channel.clock.now()
         grant.listeners.append(self._report_close)
 
     @property
     def safe_until(self) -> int:
         return min(grant.safe_until for grant in self._grants)
-
-    @property
-    def ending(self) -> Lost | None:
-        return next((grant.belief.doom for grant in self._grants if grant.belief.doom), None)
-
-    async def done(self) -> None:
-        ended = self._error()
-        failure = await self._end_job(None)
-        if error := ended or failure:
-            raise error
 
     async def _report_start(self) -> None:
         await report(self._grant, self._attempt)
@@ -64,15 +53,10 @@ class OccurrenceGuard(Guard):
         self._grants = (self._grant,)
         return self._marker.give_up("release", cooldown_fields(self._rules.remember_ms))
 
-    def _has_handled_loss(self, _block: Block) -> bool:
-        return False
-
     def _needs_ending(self) -> bool:
         return not self._is_concluded and not self._channel.links.closed
 
-    async def _finish(self, block: Block, error: BaseException | None) -> TenureError | None:
-        if not block.releases:
-            return await super()._finish(block, error)
+    async def _finish_job(self, _block: Block, error: BaseException | None) -> TenureError | None:
         self._is_finished = True
         if isinstance(error, Exception) and not self._is_concluded:
             # A later call of `once_each` may get the next key, and use up that occurrence.
@@ -81,12 +65,13 @@ class OccurrenceGuard(Guard):
         return await self._end_job(error)
 
     async def _give_up(self, verb: str, fields: Fields) -> Failures:
-        return await self._conclude("terminated" if self._error() else "failed", 0, verb, fields)
+        self._check_task()
+        is_stopped = self._error() or self._received
+        return await self._conclude("terminated" if is_stopped else "failed", 0, verb, fields)
 
     async def _end_job(self, error: BaseException | None) -> TenureError | None:
-        """Ends a job that has raised `error`, if any. Returns what its caller must learn."""
         rules = self._rules
-        if self._error() or not isinstance(error, Exception | None):
+        if self._error() or self._received or not isinstance(error, Exception | None):
             outcome, counts = "terminated", False
         elif error is None:
             outcome, counts = "succeeded", True
@@ -120,7 +105,7 @@ class OccurrenceGuard(Guard):
         if first is not None and cooldown_ms:
             await asyncio.wait([first])
         if not (final := last or reporting).done():
-            await asyncio.wait([final], timeout=END_SECONDS)
+            await timers.wait([final], END_SECONDS)
         return [
             (grant, error)
             for grant, call in ((self._marker, first), (self._grant, last))
@@ -139,7 +124,7 @@ class OccurrenceGuard(Guard):
 
         return self._channel.spawn(send())
 
-    # A closing session releases both leases. Without a report, the job would look like a crash.
+    # A closing session ends both grants. Without a report, the job would look like a crash.
     def _report_close(self) -> None:
         if self._channel.is_closing and self._needs_ending():
             self._is_concluded = True

@@ -10,7 +10,7 @@ from .channel import Channel
 from .claimer import Claimer
 from .clock import MS
 from .grant import refusal_of
-from .guard import Guard
+from .job_guard import JobGuard, PeriodGuard
 from .link import HELLO
 from .outcome import BadCall, Done, Refused, TenureError
 from .request import Request
@@ -19,7 +19,7 @@ from .request import Request
 CLUSTER_VERSION = 3
 
 
-async def once(claimer: Claimer, request: Request, began: int, timeout_at: int | None) -> Guard:
+async def once(claimer: Claimer, request: Request, began: int, timeout_at: int | None) -> JobGuard:
     """Returns the job's guard, or raises Done. `began` is the start of the program's call."""
     channel, period = claimer.channel, request.period
     assert period is not None
@@ -49,9 +49,9 @@ async def once(claimer: Claimer, request: Request, began: int, timeout_at: int |
         with contextlib.suppress(TenureError):  # The session continues to release the lease.
             await guard.release()
         raise
-    # The period counts from the start of the job.
-    guard._grant.began, guard._grant.is_job = channel.clock.now(), True
-    return guard
+    job = PeriodGuard(guard._grant, period)
+    claimer.substitute(job)
+    return job
 
 
 async def check_version(channel: Channel, ends: int | None) -> None:

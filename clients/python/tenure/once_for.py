@@ -14,6 +14,7 @@ import asyncio
 import contextlib
 from dataclasses import replace
 
+from . import timers
 from .call import NEVER
 from .cancel import CancelScope
 from .channel import Channel
@@ -33,7 +34,7 @@ COOLDOWN_POLL_SECONDS = 0.5
 
 async def once_for(
     claimer: Claimer, request: Request, occurrence: Occurrence, timeout_at: int | None
-) -> Guard:
+) -> OccurrenceGuard:
     """Returns the job's guard, or raises Done."""
     claimer.reject_nested(request)
     ends = NEVER if timeout_at is None else timeout_at
@@ -49,7 +50,7 @@ async def once_for(
 # None if a lease was lost or revoked before the job could start.
 async def _try_to_start(
     claimer: Claimer, request: Request, occurrence: Occurrence, ends: int
-) -> Guard | None:
+) -> OccurrenceGuard | None:
     marker = await _hold(claimer, replace(request, name=occurrence.marker, value=None), ends)
     if not isinstance(marker, Guard):
         done = Done(marker)
@@ -97,7 +98,7 @@ async def _hold(claimer: Claimer, request: Request, ends: int) -> Guard | Fields
                 return problem
             if not channel.until(ends):
                 raise
-        await asyncio.sleep(min(COOLDOWN_POLL_SECONDS, channel.until(ends)))
+        await timers.sleep(min(COOLDOWN_POLL_SECONDS, channel.until(ends)))
 
 
 def _mixed_with_once(name: str, problem: Fields) -> Refused:
@@ -132,7 +133,7 @@ async def _mark_early(guard: OccurrenceGuard, occurrence: Occurrence) -> bool:
 async def _confirm_cooldown(
     channel: Channel, marker: Grant, release: asyncio.Task[TenureError | None], ends: int
 ) -> None:
-    await asyncio.wait([release], timeout=channel.until(ends))
+    await timers.wait([release], channel.until(ends))
     if failure := release.result() if release.done() else Unknown(1, None):
         raise failure
     # The response proves no cooldown: a retry also succeeds after an operator's plain release, and

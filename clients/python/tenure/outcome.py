@@ -85,6 +85,15 @@ class LeaseLost(TenureError):
             super().raise_or_note(error)
 
 
+class Interrupted(LeaseLost):
+    """A job was cancelled while it still held its lease. The run is no success, even if the job has
+    returned normally."""
+
+    def __init__(self, name: str, lost: Lost) -> None:
+        super().__init__(name, lost)
+        self.args = (f"the job {name!r} was interrupted, and is no success: {lost.reason}",)
+
+
 _ADVICE = {
     "stalled": "No extend was sent, because the process was paused or a call blocked the event "
     "loop: move blocking calls to a thread, or raise the ttl. ",
@@ -161,6 +170,7 @@ ANSWERS = {
     "queue": "queue",
     "check": "checked",
     "report": "done",
+    "jobs": "jobs",
 }
 #: Calls that change something.
 EFFECTS = frozenset(("claim", "acquire", "extend", "release", "transfer", "revoke", "report"))
@@ -171,6 +181,12 @@ STANDING = frozenset(("acquire", "wait", "watch"))
 def refusal(problem: dict[str, Any]) -> Refused:
     """The exception for a refusal."""
     return (BadCall if problem["code"] in USAGE else Refused)(problem)
+
+
+def is_unauthenticated(reply: dict[str, Any] | None) -> bool:
+    """Whether a reply refuses the credential."""
+    problem = (reply or {}).get("error")
+    return isinstance(problem, dict) and problem.get("code") == "unauthenticated"
 
 
 class Verdict(enum.Enum):

@@ -1,4 +1,4 @@
-"""Values that come from blocking calls: certificates, and the addresses of a name.
+"""Values that come from blocking calls: certificates, tokens, and the addresses of a name.
 
 Each read has its own thread. The program's work can fill asyncio's default executor, and a session
 that waited for it could not reconnect.
@@ -9,7 +9,7 @@ import contextlib
 from collections.abc import Callable
 from typing import Generic, TypeVar
 
-from . import native
+from . import native, timers
 
 Value = TypeVar("Value")
 
@@ -23,14 +23,18 @@ class Refreshed(Generic[Value]):
         self._name, self._read, self._last = name, read, last
         #: The latest read. Its result is its error, if any.
         self._reading: asyncio.Future[Exception | None] | None = None
+        #: When that read began, on `native.monotonic()`.
+        self._began = 0.0
 
     async def get(self, patience: float) -> Value:
         """Reads the value again. Returns the previous one if the read fails or takes more than
-        `patience` seconds, and at once if an earlier read still hangs."""
+        `patience` seconds. Concurrent callers share a read, and count from its start."""
         reading, loop = self._reading, asyncio.get_running_loop()
         if reading is None or reading.done() or reading.get_loop() is not loop:
             reading = self._reading = self._start(loop)
-            await asyncio.wait([reading], timeout=patience)
+            self._began = native.monotonic()
+        if (left := self._began + patience - native.monotonic()) > 0:
+            await timers.wait([reading], left)
         if self._last is None and (error := await asyncio.shield(reading)):
             raise error
         assert self._last is not None, "a successful read leaves a value"

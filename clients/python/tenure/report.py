@@ -3,9 +3,13 @@
 Reports are only for display, so their failure never changes the result of a call.
 """
 
+import contextlib
 import logging
 
+from .channel import Channel
 from .grant import Grant, refusal_of
+from .mistakes import warn_once
+from .occurrence import Unit
 from .outcome import TenureError
 from .results import Fields
 
@@ -13,6 +17,8 @@ from .results import Fields
 REPORTS_SINCE = 6
 #: How a cluster without reports refuses one.
 UNSUPPORTED = frozenset(("version", "bad_request", "not_found"))
+#: How long a call whose occurrence is done waits for the reports, in seconds.
+READ_SECONDS = 1.0
 
 _log = logging.getLogger("tenure")
 
@@ -27,3 +33,18 @@ async def report(grant: Grant, fields: Fields) -> None:
         if (refusal_of(error) or {}).get("code") not in UNSUPPORTED:
             message = "a report of the job %r failed, which affects only `tenure jobs`: %s"
             _log.warning(message, grant.key.name, error)
+
+
+async def check_unit(channel: Channel, job: Fields, unit: Unit, key: str) -> None:
+    """Warns if the reports show that another unit may have made the marker of `key`."""
+    with contextlib.suppress(TenureError):
+        call = channel.call("jobs", job, ends=channel.after(READ_SECONDS))
+        if (await call.link()).welcome.get("cluster_version_max", 0) < REPORTS_SINCE:
+            return
+        response, _ = await call.run()
+        attempts = [one for found in response["jobs"] for one in found["attempts"]]
+        if any(unit.is_foreign(one.get("occurrence") or "", key) for one in attempts):
+            warn_once(
+                f"the job {job['name']!r} also runs with another unit than {unit.seconds} s. Where "
+                "their keys coincide, one run is skipped: give each schedule its own name"
+            )

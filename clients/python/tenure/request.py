@@ -1,8 +1,8 @@
 """A request for a lease, with checked arguments and normalized names."""
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
-from .arguments import Duration, seconds
+from .arguments import Duration, random_instance, seconds
 from .names import composed
 from .period import Period
 from .results import Fields
@@ -20,6 +20,8 @@ class Request:
     value: str | None
     slots: int | None = None
     period: Period | None = None
+    #: Drawn for each call. `key.py` describes when a claim uses another.
+    instance: int = field(default_factory=random_instance)
 
     @staticmethod
     def of(namespace: str, name: str, ttl: Duration, value: str | None) -> "Request":
@@ -43,4 +45,5 @@ class Request:
 
     def body(self) -> Fields:
         """The fields of a claim or acquire, without the instance and seq."""
-        return {field: value for field, value in vars(self).items() if field != "period"}
+        names = ("namespace", "name", "holder", "ttl_ms", "value", "slots")
+        return {name: getattr(self, name) for name in names}

@@ -10,6 +10,7 @@ from .call import DEADLINE_SECONDS
 from .election import Election
 from .guard import Guard, Guards
 from .jobs import Jobs
+from .mistakes import check_variable_names
 from .settings import Endpoints, credentials_for, endpoints_of, reject_unused_certificates
 from .takes import TTL_SECONDS as TTL_SECONDS
 from .taking import taking
@@ -31,11 +32,15 @@ def connect(
     TENURE_TOKEN. Calls without a namespace use `namespace`, or else TENURE_NAMESPACE, or else
     `default`. Calls without a holder use `holder`, or else TENURE_HOLDER, or else the name that the
     credential requires, or else `HOST:PID:RANDOM`."""
+    check_variable_names()
     found = endpoints_of(endpoints)
     if not endpoints:  # Released programs name plain endpoints while certificates are set.
         reject_unused_certificates(found, tls)
     tls, token = credentials_for(found, tls, token)
-    return Session(found, tls=tls, token=token, namespace=namespace, holder=holder)
+    session = Session(found, tls=tls, token=token, namespace=namespace, holder=holder)
+    if not endpoints:
+        session._default_endpoints = found
+    return session
 
 
 def open(
@@ -60,9 +65,10 @@ class Session(Jobs):
 
     @property
     def instance(self) -> int:
-        """The random number that distinguishes this session from other programs with the same
-        holder name. Concurrent claims of one lease use further instances."""
-        return self._channel.instance
+        """Prefer `guard.instance`. Each call draws its own instance until the first read of this
+        one, which returns that of the newest grant. Later calls then use it, so two copies of a
+        snapshot of this process can share a grant."""
+        return self._claimer.keys.fix_instance()
 
     @taking
     async def hold(
@@ -169,4 +175,4 @@ class Session(Jobs):
                 name, holder=holder, ttl=ttl, value=value, namespace=namespace, timeout=timeout
             )
 
-        return Election(self, request.namespace, request.name, value, hold)
+        return Election(self, request.namespace, request.name, value, hold, request.ttl_ms / 1_000)

@@ -16,6 +16,8 @@ import threading
 from collections.abc import Awaitable, Callable
 from types import FrameType
 
+from .repeat import Repeater
+
 #: The conventional exit code after SIGTERM.
 EXIT_CODE = 128 + signal.SIGTERM
 
@@ -69,6 +71,7 @@ class Termination:
             self._task = self._loop.create_task(self._leave())
         else:
             self._task.cancel()
+            Repeater(self._task, "the task that SIGTERM has stopped", is_lost=lambda: False)
         self._task.add_done_callback(_retrieve)
 
     async def _leave(self) -> None:

@@ -5,8 +5,10 @@ import ipaddress
 import logging
 import os
 import ssl
+from pathlib import Path
 
 from . import pem
+from .mistakes import warn_once
 from .refresh import Refreshed
 from .tickets import ResumingContext
 
@@ -148,18 +150,45 @@ def token(given: str | None = None) -> str | None:
     if text is None and os.environ.get(CREDENTIAL):
         text, where = os.environ[CREDENTIAL], f"the token in {CREDENTIAL}"
     if text is None and (path := os.environ.get(TOKEN_FILE)):
-        where = f"the token in {path!r}"
-        try:
-            if os.stat(path).st_mode & 0o022:
-                raise ValueError(f"others may change {where}: chmod 600")
-            _warn_if_exposed(path)
-            text = pem.read_text(path)
-        except OSError as error:
-            raise ValueError(f"{where} cannot be read: {error}") from error
+        found = FileToken(_read_token(path))
+        found.path = os.path.abspath(path)
+        return found
     if text is None and os.environ.get(TOKEN, "").startswith(TOKEN_START):
         text, where = os.environ[TOKEN], f"the token in {TOKEN}"
-    if text is None:
-        return None
+    return None if text is None else _checked_token(text, where)
+
+
+class FileToken(str):
+    """A token that remembers its file, which a session reads again."""
+
+    path: str
+
+    def read_again(self) -> str:
+        """The file's current token. Raises ValueError if the file is unusable or half written."""
+        if Path(self.path).is_fifo():
+            raise ValueError("a pipe has its content only once")
+        try:
+            text = _read_token(self.path)
+            if len(text) < len(self):
+                raise ValueError(f"the token in {self.path!r} is cut off: copy all of it")
+        except ValueError as error:
+            warn_once(f"keeping the previous token, because {error}")
+            raise
+        return text
+
+
+def _read_token(path: str) -> str:
+    where = f"the token in {path!r}"
+    try:
+        if os.stat(path).st_mode & 0o022:
+            raise ValueError(f"others may change {where}: chmod 600")
+        _warn_if_exposed(os.path.abspath(path))
+        return _checked_token(pem.read_text(path), where)
+    except OSError as error:
+        raise ValueError(f"{where} cannot be read: {error}") from error
+
+
+def _checked_token(text: str, where: str) -> str:
     text = text.removeprefix("\ufeff").strip()
     if not (text.startswith(TOKEN_START) and text.isascii() and text.replace("-", "").isalnum()):
         raise ValueError(

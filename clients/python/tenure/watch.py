@@ -6,7 +6,7 @@ from typing import Any, Self
 
 from .channel import Channel
 from .link import Link, Stream
-from .outcome import UNAVAILABLE, Unavailable, refusal
+from .outcome import UNAVAILABLE, Unavailable, is_unauthenticated, refusal
 
 
 @dataclass(frozen=True)
@@ -81,9 +81,9 @@ class Watcher:
                 self._unread = [
                     event for event in map(Event.read, pushed) if event.revision > self.revision
                 ]
-            elif pushed is None or pushed["error"]["code"] in UNAVAILABLE:
-                self._stream = None
-            else:
+                continue
+            self._stream = None
+            if pushed is not None and not await self._can_resume_after(pushed):
                 self._closed = True
                 problem = pushed["error"]
                 raise (
@@ -95,6 +95,11 @@ class Watcher:
         self.revision = event.revision
         self._body["after"] = str(event.revision)
         return event
+
+    async def _can_resume_after(self, reply: dict[str, Any]) -> bool:
+        if is_unauthenticated(reply) and self._frame is not None:
+            return await self._channel.links.renew(self._frame[0])
+        return reply["error"]["code"] in UNAVAILABLE
 
     def _put_back(self, event: Event) -> None:
         """Keeps an event for the next read, because its reader was interrupted."""

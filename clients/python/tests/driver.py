@@ -6,6 +6,7 @@ It uses the asyncio API or, with `--sync`, `tenure.sync` with one thread for eac
 import asyncio
 import concurrent.futures
 import contextlib
+import importlib
 import json
 import os
 import sys
@@ -29,6 +30,7 @@ DURATIONS = {
     "period_ms": "per",
     "cooldown_ms": "cooldown",
     "remember_ms": "remember",
+    "stop_margin_ms": "stop_margin",
 }
 
 _output = threading.Lock()
@@ -68,36 +70,83 @@ def described(who: tenure.Leader | tenure.Held | None) -> Fields | None:
     return {"holder": who.holder, "token": str(who.token), **value}
 
 
-def work_of(request: Fields) -> Callable[[Any], Any]:
-    """The work of a `lead`."""
+def work_of(request: Fields, started: Callable[[], object] | None = None) -> Callable[[Any], Any]:
+    """The work of a `lead`, or of a job, which calls `started` instead of sending that event. It
+    returns normally after its cancellation."""
     linger = request.get("linger_ms", 0) / 1_000
 
     def report(event: str, guard: Any) -> None:
+        if event == "started" and started is not None:
+            started()
+            return
         write({"event": request["id"], event: str(guard.token)})
         if request.get("fail"):
             raise WorkError
 
     async def work(guard: tenure.Guard) -> None:
         report("started", guard)
+        if request.pop("drop_cancellation", False):
+            with contextlib.suppress(asyncio.CancelledError):
+                await asyncio.Future()
         try:
             await asyncio.Future()
-        finally:
+        except asyncio.CancelledError:
             report("cancelled", guard)
             await asyncio.sleep(linger)
             report("stopped", guard)
 
+    def block() -> None:
+        while True:
+            time.sleep(0.01)
+
     def blocking_work(guard: tenure.sync.Guard) -> None:
+        dropped = [tenure.sync.Cancelled] if request.pop("drop_cancellation", False) else []
         try:
-            report("started", guard)
-            while True:
-                time.sleep(0.01)
+            with contextlib.suppress(*dropped):
+                report("started", guard)
+                block()
+            block()
         except tenure.sync.Cancelled:
             report("cancelled", guard)
             time.sleep(linger)
             report("stopped", guard)
-            raise
 
     return blocking_work if IS_SYNC else work
+
+
+class Job:
+    """A job with `linger_ms`."""
+
+    def __init__(self, request: Fields, guard: Any) -> None:
+        loop = asyncio.get_running_loop()
+        self.started = asyncio.Event()
+        self._guard = guard
+        self._work = work_of(request, lambda: loop.call_soon_threadsafe(self.started.set))
+        # A thread has no cancellation of its own. Its caller cancels it through an outer `run`.
+        self._outer = testing().FakeSyncGuard() if IS_SYNC else None
+        self.result = asyncio.create_task(self._run())
+
+    async def stop(self) -> None:
+        if self._outer is None:
+            self.result.cancel()
+        else:
+            await call(self._outer.lose)
+
+    async def _run(self) -> None:
+        if self._outer is None:
+            async with self._guard:
+                await self._guard.run(self._work, self._guard)
+        else:
+            await call(self._outer.run, self._run_blocking)
+
+    def _run_blocking(self) -> None:
+        with self._guard:
+            self._guard.run(self._work, self._guard)
+
+
+def testing() -> Any:
+    """The kit may import pytest, which would slow down every driver's start."""
+    return importlib.import_module("tenure.testing")
 
 
 class Driver:
@@ -107,6 +156,8 @@ class Driver:
         self.guards: dict[int, tuple[str, Any]] = {}
         #: The election of each `campaign` and `lead`, by its id.
         self.elections: dict[int, Any] = {}
+        self.jobs: dict[int, Job] = {}
+        self.stack = contextlib.AsyncExitStack()
 
     async def respond(self, request: Fields) -> None:
         handler = (
@@ -120,9 +171,11 @@ class Driver:
                 response |= {"done": True, "done_by": no.end and no.end.holder}
         except tenure.LeaseLost as error:
             response = {"error": "refused", "code": "lost", "message": str(error)}
+            if error.lost.why in ("cancelled", "closed"):
+                response = {"error": "interrupted", "message": str(error)}
         except ValueError as error:
             response = {"error": "refused", "code": "bad_request", "message": str(error)}
-            if request["op"].startswith("occurrence"):
+            if request["op"].startswith("occurrence") or "stop_margin_ms" in request:
                 response = {"error": "usage", "message": str(error)}
         except (tenure.Unavailable, tenure.Unknown) as error:
             response = {"error": type(error).__name__.lower(), "message": str(error)}
@@ -136,10 +189,16 @@ class Driver:
         op = request["op"]
         names = request["names" if op == "all" else "name"]
         guard = await call(getattr(self.session, METHODS[op]), names, **options_of(request))
-        self.guards[request["id"]] = (op, guard)
+        await self.keep(request, guard)
         if op == "all":
             return {"tokens": {name: str(guard[name].token) for name in names}}
         return {"token": str(guard.token)} | ({"slot": guard.slot} if op == "slot" else {})
+
+    async def keep(self, request: Fields, guard: Any) -> None:
+        self.guards[request["id"]] = (request["op"], guard)
+        if "linger_ms" in request:
+            job = self.jobs[request["id"]] = Job(request, guard)
+            await job.started.wait()
 
     async def ask(self, request: Fields) -> Fields:
         session, name = self.session, request.get("name")
@@ -148,7 +207,7 @@ class Driver:
                 method = session.once_for if "key" in request else session.once_each
                 which = request.get("key", request.get("each"))
                 guard = await call(method, name, which, **options_of(request))
-                self.guards[request["id"]] = ("occurrence", guard)
+                await self.keep(request, guard)
                 return {"token": str(guard.token), "key": guard.occurrence}
             case "occurrence_key":
                 return {"key": tenure.occurrence_key(request["each"], request["unix_ms"] / 1_000)}
@@ -173,6 +232,12 @@ class Driver:
                 await call(session.revoke, name, int(request["token"]), **options_of(request))
             case "campaign" | "leader" | "observe" | "lead":
                 return await self.elect(request)
+            case "close":
+                await call(session.close)
+            case "kit":
+                return {"endpoint": self.stack.enter_context(testing().Server()).endpoint}
+            case "stop" if request["call"] in self.jobs:
+                await self.jobs[request["call"]].stop()
             case "stop":
                 self.elections[request["call"]].stop()
             case "health":
@@ -183,7 +248,9 @@ class Driver:
         return {}
 
     async def elect(self, request: Fields) -> Fields:
-        election: Any = self.session.election(request["name"], **options_of(request))
+        options = options_of(request)
+        margin = {"stop_margin": options.pop("stop_margin")} if "stop_margin" in options else {}
+        election: Any = self.session.election(request["name"], **options)
         self.elections[request["id"]] = election
         match request["op"]:
             case "campaign":
@@ -197,7 +264,7 @@ class Driver:
                 while True:
                     leader = await call(next if IS_SYNC else anext, leaders)
                     write({"event": request["id"], "leader": described(leader)})
-        await call(election.lead, work_of(request))
+        await call(election.lead, work_of(request), **margin)
         return {}
 
     async def use(self, request: Fields) -> Fields:
@@ -213,6 +280,8 @@ class Driver:
             case "ending":
                 await call(guard.wait_ending)
                 return {"held": guard.is_held()}
+            case "release" if request["guard"] in self.jobs:
+                await self.jobs[request["guard"]].result
             case "release":
                 await call(guard.done if taken_by in JOBS else guard.release, **options_of(request))
             case "fail":
@@ -231,10 +300,12 @@ class Driver:
 
 
 async def main() -> None:
+    if os.environ.get("DRIVER_PATCH") == "fakes":
+        importlib.import_module("freezegun").freeze_time().start()
     api: Any = tenure.sync if IS_SYNC else tenure
     session = api.open() if os.environ.get("DRIVER_OPEN") == "1" else api.connect()
     driver = Driver(session)
-    async with asyncio.TaskGroup() as requests, contextlib.AsyncExitStack() as stack:
+    async with asyncio.TaskGroup() as requests, driver.stack as stack:
         stack.push_async_callback(call, session.close)
         while line := await asyncio.to_thread(sys.stdin.readline):
             requests.create_task(driver.respond(json.loads(line)))

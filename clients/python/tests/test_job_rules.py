@@ -82,7 +82,7 @@ class JobRules(unittest.IsolatedAsyncioTestCase):
         await self.accept("report")
         done = asyncio.create_task((await job).done())
         await self.member.asked("release")
-        with mock.patch("tenure.lifecycle._drain_seconds", return_value=0):
+        with mock.patch("tenure.state._drain_seconds", return_value=0):
             await self.session.close()
         with self.assertRaisesRegex(tenure.Unknown, "may run again"):
             await done

@@ -98,7 +98,7 @@ class Outage(FreshServerTest):
 
     async def shut_down_without_the_server(self, api: ModuleType) -> None:
         # The clock jumps over one request timeout. A second one would outlast the test.
-        self.enterContext(mock.patch("tenure.lifecycle.DEADLINE_SECONDS", 600))
+        self.enterContext(mock.patch("tenure.state.DEADLINE_SECONDS", 600))
         self.enterContext(mock.patch("tenure.links._log"))
         async with leading(api, self.server.listen) as (session, election):
             await until(lambda: any(one.term for one in tuple(session._leaderships)))

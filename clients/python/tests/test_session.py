@@ -2,10 +2,13 @@
 
 import asyncio
 import contextlib
+import os
+import tempfile
 import time
 import unittest
 from collections.abc import AsyncIterator
 from typing import Any
+from unittest import mock
 
 from member import Member
 
@@ -24,11 +27,8 @@ async def session_with(*members: Member) -> AsyncIterator[tenure.Session]:
             yield session
         finally:
             # Skip the releases, which would wait for a response.
-            for guard in session._claimer.guards():
-                guard._grant.end(tenure.Lost(guard.token, "closed"))
-            for key in session._claimer.keys.cleanups.values():
-                key.released.set()
-            await session.close()
+            with mock.patch("tenure.state._drain_seconds", return_value=0):
+                await session.close()
 
 
 async def guarded(session: tenure.Session, member: Member, **options: Any) -> tenure.Guard:
@@ -121,6 +121,53 @@ class Rules(unittest.IsolatedAsyncioTestCase):
                 await release
             await asyncio.wait_for(asyncio.gather(*session._claimer.keys.cleanups), 10)
             self.assertTrue(member.calls.empty(), "a plain release would let the job run again")
+
+    async def test_waiter_moves_to_a_changed_token_before_any_refusal(self) -> None:
+        file = self.enterContext(tempfile.NamedTemporaryFile("w", buffering=1))
+        file.write("tenure-token-01\n")
+        self.enterContext(mock.patch.dict(os.environ, TENURE_TOKEN_FILE=file.name))
+        member = Member()
+        async with session_with(member) as session:
+            hold = asyncio.create_task(session.hold("a"))
+            first = await member.asked("acquire")
+            file.seek(0)
+            file.write("tenure-token-02\n")
+            again = await member.asked("acquire")
+            assert again.connection.request is not None
+            header = again.connection.request.headers["authorization"]
+            self.assertEqual((header, again.body), ("Bearer tenure-token-02", first.body))
+            await again.grant()
+            await hold
+
+    async def test_close_releases_the_slot_of_a_cancelled_acquire(self) -> None:
+        member = Member()
+        async with session_with(member) as session:
+            hold = asyncio.create_task(session.hold("a", slots=2))
+            await member.asked("acquire")
+            closing = asyncio.gather(session.close(), hold, return_exceptions=True)
+            await (await member.asked("cancel")).reply({"cancelled": {}})
+            slot = {"name": "a/1", "held": {"token": "9", "confirmed": False}}
+            await (await member.asked("list")).reply({"page": {"leases": [slot]}})
+            release = await member.asked("release")
+            self.assertEqual((release.body["name"], release.body["token"]), ("a/1", "9"))
+            await release.reply({"released": release.body})
+            await closing
+
+    async def test_close_finds_a_grant_that_its_read_has_overtaken(self) -> None:
+        member = Member()
+        async with session_with(member) as session:
+            hold = asyncio.create_task(session.hold("a"))
+            acquire = await member.asked("acquire")
+            closing = asyncio.gather(session.close(), hold, return_exceptions=True)
+            await (await member.asked("cancel")).reply({"cancelled": {}})
+            await (await member.asked("get")).reply({"lease": {}})
+            claim = await member.asked("claim")
+            self.assertEqual(claim.body["instance"], acquire.body["instance"])
+            await claim.grant(9)
+            release = await member.asked("release")
+            self.assertEqual(release.body["token"], "9")
+            await release.reply({"released": release.body})
+            await closing
 
     async def test_late_claim_of_several_releases_the_rest(self) -> None:
         member = Member()

@@ -6,6 +6,7 @@ import socket
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
 
 from forked import forked
 from server import ServerTest, wait_until
@@ -79,8 +80,11 @@ class Sync(ServerTest):
         self.assertLess(time.monotonic() - began, 60, "the sleep was not interrupted")
 
     def test_cancellation_never_arrives_after_the_work(self) -> None:
-        for _ in range(300):
-            interruption = Interruption()
+        self.enterContext(mock.patch("tenure.sync.interrupt.timers"))  # These threads have no loop.
+        self.enterContext(mock.patch("tenure.sync.interrupt._signalled", []))
+        for number in range(300):
+            interruption = Interruption("the work", lambda: True)
+            interruption._can_signal = number % 2 == 0
             cancel = self.threads.submit(interruption.cancel)
             interruption.call(lambda: time.sleep(0))
             cancel.result()  # A late Cancelled would be raised here.

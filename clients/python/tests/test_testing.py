@@ -10,10 +10,29 @@ import unittest
 from datetime import timedelta
 from unittest import mock
 
+from member import Member
 from server import HERE, run_program
 
 import tenure
 from tenure import testing
+
+MODULE_LEVEL = """
+import asyncio, freezegun, pytest, tenure
+blocking, session = tenure.sync.connect(), tenure.connect()
+blocking.count()
+
+@pytest.mark.parametrize("repeat", range(2))
+def test_job(tenure_server, repeat):
+    async def run():
+        await (await session.once_each("async", "day")).done()
+
+    with freezegun.freeze_time("2020-01-02 12:00"):
+        blocking.once_each("sync", "day").done()
+        assert blocking.hold("left").lost(timeout=0.01) is None
+        asyncio.run(run())
+    for name in ("sync", "async"):
+        assert tenure_server.session.get(f"{name}/for/2020-01-02").cooldown
+"""
 
 
 class Kit(unittest.IsolatedAsyncioTestCase):
@@ -44,6 +63,27 @@ class Kit(unittest.IsolatedAsyncioTestCase):
         file.write_text("import tenure\ndef test_open(tenure_server): tenure.open()\n")
         code, output = run_program("-m", "pytest", "-p", "tenure.testing", file, TENURE_CA="ca.crt")
         self.assertEqual(code, 0, output)
+
+    async def test_module_level_sessions_follow_the_fixture_under_freezegun(self) -> None:
+        file = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())) / "test_job.py"
+        file.write_text(MODULE_LEVEL)
+        with testing.Server() as real:
+            arguments = ("-m", "pytest", "-p", "tenure.testing", file)
+            code, output = run_program(*arguments, TENURE_ENDPOINTS=real.endpoint)
+            self.assertEqual(code, 0, output)
+            async with real.connect() as session:
+                self.assertEqual(await session.list(), [])
+
+    async def test_two_servers_need_a_choice(self) -> None:
+        real = await self.enterAsyncContext(Member())
+        self.enterContext(mock.patch.dict(os.environ, TENURE_ENDPOINTS=real.address))
+        session = tenure.open()
+        with testing.Server() as first, testing.Server():
+            with self.assertRaisesRegex(ValueError, "TENURE_ENDPOINTS"):
+                await session.claim("a")
+            os.environ["TENURE_ENDPOINTS"] = first.endpoint
+            async with session, first.connect() as direct:
+                await direct.check("a", (await session.claim("a")).token)
 
     def test_example_of_the_manual_passes(self) -> None:
         manual = (HERE.parents[2] / "docs/python.md").read_text()

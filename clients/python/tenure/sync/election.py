@@ -6,7 +6,7 @@ import functools
 from collections.abc import Awaitable, Callable, Iterator
 from typing import TypeVar
 
-from .. import election, guard
+from .. import election, guard, signals
 from ..arguments import Duration
 from ..leadership import Health, Leadership, log_cancelled
 from ..observe import Leader
@@ -62,7 +62,7 @@ class Election:
         while True:
             yield self._call(leaders.__anext__)
 
-    def lead(self, work: Callable[[Guard], Result]) -> Result | None:
+    def lead(self, work: Callable[[Guard], Result], *, stop_margin: Duration = 0) -> Result | None:
         """Campaigns, and calls `work(guard)` in this thread in each term. After a loss or a revoke,
         it raises Cancelled inside the work, as `guard.run` does, and then campaigns again.
 
@@ -71,14 +71,14 @@ class Election:
         reject_event_loop()
         check_function("lead", work)
         runner = self._runner()
-        with self._inner._leading() as leadership, runner.leading(leadership):
+        with self._inner._leading(stop_margin) as leadership, runner.leading(leadership):
             while not leadership.is_stopped:
                 try:
                     if done := self._serve_term(runner, leadership, work):
                         return done[0]
                 finally:
                     with contextlib.suppress(Unavailable):  # The session is closed.
-                        runner.call(leadership.end_term, is_release=True, connects=False)
+                        runner.call(leadership.end_term, is_release=True)
         return None
 
     def stop(self) -> None:
@@ -97,11 +97,16 @@ class Election:
     def _serve_term(
         self, runner: Runner, leadership: Leadership, work: Callable[[Guard], Result]
     ) -> list[Result]:
-        interruption, term = Interruption(), None
+        term = None
+
+        def is_lost() -> bool:
+            return term is not None and term.guard._error() is not None
+
+        interruption = Interruption(f"the work under the lease {self.name!r}", is_lost)
 
         def cancel() -> None:
             # In a shutdown, the work has received SystemExit, and its cleanup may finish.
-            if not shutdown.is_stopping() or (term is not None and term.guard._error()):
+            if not shutdown.is_stopping() or is_lost():
                 interruption.cancel()
 
         # Unavailable: the session is closed, or this process is a forked child of the work.
@@ -120,4 +125,6 @@ class Election:
             if term.is_valid():
                 raise
             log_cancelled(held.name, error)
+            if replaced := signals.exit_in(error, interruption.outer_error):
+                raise replaced from None
         return results if term.is_valid() else []

@@ -12,9 +12,10 @@ from .. import blocks, guard, holding
 from ..arguments import Duration
 from ..belief import Lost
 from ..blocks import Block
+from ..job_guard import JobGuard
 from ..outcome import Unavailable
-from . import green
-from .interrupt import Interruption
+from . import green, shutdown
+from .interrupt import Interruption, cancelled_calls
 from .runner import Runner, reject_event_loop
 
 Arguments = ParamSpec("Arguments")
@@ -26,6 +27,7 @@ class Holding:
 
     def __init__(self, runner: Runner, inner: holding.Holding) -> None:
         self._runner, self._inner = runner, inner
+        self._earlier_cancellations = _cancellations()
 
     def is_held(self) -> bool:
         """Whether this process may act as the holder now."""
@@ -63,7 +65,8 @@ class Holding:
         Outside the main thread, the work first finishes its current blocking call."""
         reject_event_loop()
         check_function("run", work)
-        inner, interruption = self._inner, Interruption()
+        inner = self._inner
+        interruption = Interruption(inner._subject(), inner._error)
         results: list[Result] = []
 
         def stop() -> None:
@@ -71,10 +74,16 @@ class Holding:
             if blocks.calling_thread.get() is not interruption.thread or inner._loss():
                 interruption.cancel()
 
-        with self._block(interruption), inner._listening(stop):
-            self.ensure_held()
+        def interrupt() -> None:
+            # In a shutdown, the work has received SystemExit, and its cleanup may finish.
+            if not shutdown.is_stopping():
+                interruption.cancel()
+
+        with self._block(interruption), inner._listening(stop), inner._working(interrupt):
+            if error := inner._error() or inner._interruption():
+                raise error
             is_complete = interruption.call(lambda: results.append(work(*args, **kwargs)))
-        if error := inner._loss() if is_complete else inner._error():
+        if error := inner._loss() if is_complete else (inner._interruption() or inner._error()):
             raise error
         return check_result(results[0])
 
@@ -108,12 +117,14 @@ class Holding:
         trace: TracebackType | None,
     ) -> None:
         block = self._inner._close_block()
+        error = self._inner._failure(error)
+        self._check_thread()
         try:
             loss = self._runner.call(lambda: self._inner._finish(block, error), is_release=True)
         except Unavailable:  # The session is closed or inherited.
             loss = self._inner._loss()
         finally:
-            self._runner.blocks.pop(block, None)
+            self._runner.leave(block)
         if loss is not None:
             loss.raise_or_note(error)
 
@@ -125,7 +136,7 @@ class Holding:
         if not isinstance(limit, int | float | None):
             raise TypeError(f"timeout is {timeout!r}: give seconds as a number, such as timeout=15")
         with contextlib.suppress(TimeoutError, Unavailable):
-            self._runner.call(lambda: asyncio.wait_for(event(), limit))
+            self._runner.call(lambda: asyncio.wait_for(event(), limit), connects=False)
 
     @contextlib.contextmanager
     def _block(self, interruption: Interruption) -> Iterator[None]:
@@ -137,7 +148,12 @@ class Holding:
             yield
         finally:
             block.is_open = False
-            self._runner.blocks.pop(block, None)
+            self._runner.leave(block)
+
+    # A job may catch the exception of a shutdown or of an outer call, and return normally.
+    def _check_thread(self) -> None:
+        if isinstance(self._inner, JobGuard) and _cancellations() > self._earlier_cancellations:
+            self._inner._note_cancellation()
 
     def _has_ended(self) -> bool:
         return all(grant.lost() is not None for grant in self._inner._grants)
@@ -159,6 +175,7 @@ class Guard(Holding):
         self.namespace, self.name, self.holder = inner.namespace, inner.name, inner.holder
         #: The fencing token, and the number of the slot if the lease came from a pool.
         self.token, self.slot = inner.token, inner.slot
+        self.instance = inner.instance
         #: The key of the occurrence, if the guard came from `once_each` or `once_for`.
         self.occurrence = inner.occurrence
 
@@ -189,6 +206,7 @@ class Guard(Holding):
         """Ends a job as a success, for programs without a `with` block."""
         if not self._inner._needs_ending():
             self.ensure_held()
+        self._check_thread()
         self._runner.call(self._inner.done, is_release=True)
 
     def transfer(self, to: str, *, force: bool = False) -> None:
@@ -217,6 +235,10 @@ class Guards(Holding, Mapping[str, Guard]):
 
     def __len__(self) -> int:
         return len(self._inner)
+
+
+def _cancellations() -> int:
+    return shutdown.is_stopping() + cancelled_calls()
 
 
 def check_result(result: Result) -> Result:

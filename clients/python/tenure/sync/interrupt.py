@@ -1,17 +1,23 @@
 """Cancels blocking work by raising an exception in its thread, as Ctrl-C does in the main thread.
 
-CPython raises the exception when the thread next runs Python code. In the main thread, a signal
-also ends a blocking call such as `time.sleep`. Other threads first finish such a call.
+In the main thread, the handler of WAKE_SIGNAL raises the exception, which also ends a blocking call
+such as `time.sleep`. It never raises inside another signal's handler, because that signal would be
+lost. In other threads, CPython raises the exception after the current blocking call.
 A greenlet of gevent receives the exception where it waits.
 """
 
 import ctypes
+import functools
 import signal
+import sys
 import threading
+import traceback
 from collections.abc import Callable
 from contextvars import ContextVar
+from types import FrameType
 
-from ..native import RLock, original
+from .. import native, repeat, signals, timers
+from ..native import RLock, monotonic, original
 from . import green
 
 #: Ignored by default, so a handler that does nothing does not change the program's behaviour.
@@ -19,6 +25,8 @@ WAKE_SIGNAL = signal.SIGURG
 
 #: The calls around the current code, outermost first. Some may have returned.
 _calls: ContextVar[tuple["Interruption", ...]] = ContextVar("tenure_calls", default=())
+#: The cancelled calls of the main thread, until their work has ended.
+_signalled: list["Interruption"] = []
 
 
 class Cancelled(BaseException):
@@ -36,28 +44,50 @@ def raise_in(
     if thread.ident is None:
         return
     ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread.ident), ctypes.py_object(kind))
-    if thread is threading.main_thread() and signal.getsignal(WAKE_SIGNAL) is _wake:
-        signal.pthread_kill(thread.ident, WAKE_SIGNAL)
 
 
-def _wake(*_: object) -> None:
-    """Runs Python code during a blocking call, so that the scheduled exception is raised."""
+def cancelled_calls() -> int:
+    """The number of cancelled calls around the current code."""
+    return sum(one._is_running and one._kind is not None for one in _calls.get())
+
+
+def _wake(_number: int, frame: FrameType | None) -> None:
+    for outer, _ in traceback.walk_stack(frame) if frame else ():
+        if outer.f_code is Interruption.call.__code__:
+            break
+        if signals.is_handler(outer):
+            return
+    for one in _signalled.copy():
+        # The cleanup of an exit may finish, unless the lease is lost.
+        is_exiting = signals.exit_in(sys.exception(), one.outer_error)
+        if one._is_due() and (not is_exiting or one._is_lost()):
+            one._raise_if_cancelled()
 
 
 class Interruption:
-    """One call that another thread can cancel. No exception arrives after `call` has returned."""
+    """One call that the session's loop can cancel. No exception arrives after `call` has returned.
 
-    def __init__(self) -> None:
+    If the work swallows the exception, it is raised again, by the last rule of `repeat.py`."""
+
+    def __init__(self, subject: str, is_lost: Callable[[], object]) -> None:
         self.thread = green.caller()
+        #: The exception that was already being handled before the call.
+        self.outer_error = sys.exception()
+        self._subject, self._is_lost = subject, is_lost
         self._lock = RLock()
         self._is_running = False
         #: Set by `cancel`. Each call has its own subclass, so a nested call does not catch it.
         self._kind: type[Cancelled] | None = None
-        #: Whether a nested call has raised this call's exception.
+        #: Whether a nested call or `_wake` has raised this call's exception.
         self._is_raised = False
+        #: Not empty once the work has dropped its last reference to the exception.
+        self._drops: list[None] = []
+        self._repeat_at = 0.0
         is_main = self.thread is threading.main_thread()
         if is_main and signal.getsignal(WAKE_SIGNAL) is signal.SIG_DFL:
             signal.signal(WAKE_SIGNAL, _wake)
+        is_blocked = WAKE_SIGNAL in signal.pthread_sigmask(signal.SIG_BLOCK, ())
+        self._can_signal = is_main and not is_blocked and not native.is_green()
 
     def call(self, work: Callable[[], None]) -> bool:
         """Runs `work`, and returns false if it was cancelled."""
@@ -77,6 +107,8 @@ class Interruption:
         except Cancelled as error:
             if type(error) is not self._kind:
                 raise
+            if replaced := signals.exit_in(error, self.outer_error):
+                raise replaced from None
             # A thread has only one pending exception. Ours may have replaced that of an outer call.
             for one in uncancelled:
                 one._raise_if_cancelled()
@@ -86,9 +118,37 @@ class Interruption:
         """Raises Cancelled in the work. Only the first call does, so that cleanup can finish."""
         with self._lock:
             if self._kind is None:
-                self._kind = type("Cancelled", (Cancelled,), {})
-                if self._is_running:
-                    raise_in(self.thread, self._kind, self._is_due)
+                # A finalizer in Python could swallow the exception of a signal. This one is in C.
+                finalizer = functools.partial(self._drops.append, None)
+                self._kind = type("Cancelled", (Cancelled,), {"__del__": staticmethod(finalizer)})
+                self._send()
+                self._follow()
+
+    def _send(self) -> None:
+        assert self._kind is not None
+        self._drops.clear()
+        self._is_raised = False
+        self._repeat_at = monotonic() + repeat.SWALLOWED_SECONDS
+        if self._can_signal and signal.getsignal(WAKE_SIGNAL) is _wake:
+            if self not in _signalled:
+                _signalled.append(self)
+        elif self._is_running:
+            raise_in(self.thread, self._kind, self._is_due)
+
+    def _follow(self) -> None:
+        with self._lock:
+            if not self._is_running:
+                if self in _signalled:
+                    _signalled.remove(self)
+                return
+            if not self._drops:
+                self._repeat_at = monotonic() + repeat.SWALLOWED_SECONDS
+            elif monotonic() >= self._repeat_at and self._is_lost():
+                repeat.log_repeat(self._subject)
+                self._send()
+            if self in _signalled and self._is_due() and self.thread.ident is not None:
+                signal.pthread_kill(self.thread.ident, WAKE_SIGNAL)
+        timers.call_later(repeat.POLL_SECONDS, self._follow)
 
     def _is_due(self) -> bool:
         return self._is_running and not self._is_raised

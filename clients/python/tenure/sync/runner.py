@@ -16,6 +16,7 @@ from ..belief import Lost
 from ..blocks import Block
 from ..call import DEADLINE_SECONDS
 from ..fork import process
+from ..grant import Grant
 from ..leadership import CLOSE_SECONDS, Leadership
 from ..links import CLOSED, inherited
 from ..outcome import Unavailable
@@ -49,7 +50,7 @@ class Runner:
         self.blocks: dict[Block, threading.Thread] = {}
         #: The running calls of `lead`, and their threads.
         self._leaders: dict[Leadership, threading.Thread] = {}
-        #: The thread that closes the session when its call of `lead` returns.
+        #: The thread that closes the session when its job or its call of `lead` has ended.
         self._closer: threading.Thread | None = None
         self._process = process()
         self._started: tuple[asyncio.AbstractEventLoop, native.Thread] | None = None
@@ -83,7 +84,7 @@ class Runner:
 
         def begin() -> None:
             nonlocal task
-            task = asyncio.create_task(self._serve(work, caller, connects))
+            task = asyncio.create_task(self._serve(work, caller, connects and not is_release))
             task.add_done_callback(finished.put)
 
         def drop_result(ended: asyncio.Task[Result]) -> None:
@@ -133,21 +134,27 @@ class Runner:
             if self._closer is thread:
                 self.close()
 
+    def leave(self, block: Block) -> None:
+        """A block has ended."""
+        thread = self.blocks.pop(block, None)
+        if thread is not None and thread is self._closer and not self._is_working(thread):
+            self.close()
+
     def close(self) -> None:
         """Closes the session, and ends the thread."""
         if self.is_inherited():
             return
-        closer, deadline = threading.current_thread(), time.monotonic() + CLOSE_SECONDS
-        leaders = self._leaders.copy()
+        closer, deadline = threading.current_thread(), native.monotonic() + CLOSE_SECONDS
         # The work itself, or a signal handler on top of it, cannot wait for the work's end.
-        is_leader = closer in leaders.values()
-        if is_leader:
+        is_working = self._is_working(closer)
+        if is_working:
             self._closer = closer
-        for leadership in leaders:
+        self.soon(self._stop_jobs)
+        for leadership in self._leaders.copy():
             leadership.stop()
-        if is_leader:
+        if is_working:
             return
-        while (self._leaders or self.busy_threads() - {closer}) and time.monotonic() < deadline:
+        while self._is_busy(closer) and native.monotonic() < deadline:
             time.sleep(WAKE_SECONDS)
         with self._start_lock:
             self._is_closed = self.session._is_closed = True
@@ -156,6 +163,23 @@ class Runner:
             self._started[1].join(2 * DEADLINE_SECONDS)
         shutdown.unregister(self)
 
+    def _stop_jobs(self) -> None:
+        for state in self.session._own_states():
+            state.stop_jobs()
+
+    # The grants of the jobs for which a close by this thread must wait.
+    def _job_grants(self, closer: threading.Thread) -> set[Grant]:
+        jobs = [job for state in self.session._own_states() for job in state.running_jobs(closer)]
+        return {grant for job in jobs for grant in job._grants}
+
+    def _is_working(self, thread: threading.Thread) -> bool:
+        own = [block for block, owner in self.blocks.copy().items() if owner is thread]
+        is_in_job = any(self._job_grants(thread).intersection(block.grants) for block in own)
+        return is_in_job or thread in self._leaders.copy().values()
+
+    def _is_busy(self, closer: threading.Thread) -> bool:
+        return bool(self._leaders or self.busy_threads() - {closer} or self._job_grants(closer))
+
     def _begin_stop(self, closer: threading.Thread) -> None:
         # A release would admit the next holder while a thread still works. Let its lease expire.
         working = self.busy_threads() - {closer}
@@ -163,6 +187,7 @@ class Runner:
             for grant in block.grants:
                 if thread in working and grant.lost() is None:
                     grant.end(Lost(grant.belief.token, "closed"))
+        self._closer = closer
         self._stop.set()
 
     def _start(self) -> native.Thread:
@@ -185,6 +210,7 @@ class Runner:
 
     async def _live(self) -> None:
         await self._stop.wait()
+        blocks.calling_thread.set(self._closer)
         await self.session.close()
         rest = asyncio.all_tasks() - {asyncio.current_task()}
         for task in rest:

@@ -150,7 +150,7 @@ class Session:
         return Election(lambda: self._runner, inner, self._wrap_guard)
 
     def close(self) -> None:
-        """Stops `lead`, releases the leases, and ends the background thread. If another thread
+        """Stops jobs and `lead`, releases the leases, and ends the background thread. If a thread
         stays in a guard's block for 3 s more, that lease is not released, and ends at its ttl."""
         reject_event_loop()
         self._runner.close()

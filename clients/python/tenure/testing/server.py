@@ -13,7 +13,7 @@ import tempfile
 import urllib.parse
 from typing import Self
 
-from .. import sync
+from .. import kit, sync
 from ..namespace import from_environment
 from ..outcome import refusal
 from ..results import Fields
@@ -26,7 +26,8 @@ _READY = "listening on "
 
 class Server:
     """A server with temporary data on a free port of loopback, for `with`. It tells holders to
-    extend every 100 ms, so they learn of a loss at once.
+    extend every 100 ms, so they learn of a loss at once. While it runs, it replaces the cluster of
+    each session that was created without endpoints.
 
     The binary is TENURE_BIN, or else that of the package `tenure-server`, or else `tenure` on the
     PATH. The methods block only briefly, so async tests may call them too."""
@@ -62,6 +63,9 @@ class Server:
             self._cleanup = stack.pop_all()
         #: `127.0.0.1:PORT`, for `connect`.
         self.endpoint = line.removeprefix(_READY).strip()
+        self._kit = kit.Kit(self.endpoint)
+        kit.running.append(self._kit)
+        self._cleanup.callback(self._end_redirection)
 
     @property
     def session(self) -> sync.Session:
@@ -113,6 +117,11 @@ class Server:
 
     def __exit__(self, *_: object) -> None:
         self.close()
+
+    def _end_redirection(self) -> None:
+        for listener in self._kit.listeners:
+            listener()
+        kit.running.remove(self._kit)
 
     def _terminate(self) -> None:
         self._process.terminate()

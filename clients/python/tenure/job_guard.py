@@ -1,0 +1,141 @@
+"""What the guards of all jobs share: a job that has received a cancellation is no success.
+
+A close or the stop margin calls `Grant.stop_work`. The job receives that through `run`, `ending` or
+`wait_ending`. A job that ends without having received it has done all its work.
+"""
+
+import asyncio
+import contextlib
+import threading
+from collections.abc import Callable, Iterator
+from typing import Self
+
+from . import blocks
+from .belief import Lost
+from .blocks import Block
+from .cancel import keep_count_exact
+from .clock import SECOND
+from .grant import Grant, cooldown_fields
+from .guard import Guard
+from .outcome import Interrupted, LeaseLost, TenureError
+from .period import Period
+from .results import Fields
+from .signals import is_clean_exit
+
+
+class JobGuard(Guard):
+    """The guard of a job's lease."""
+
+    def __init__(self, grant: Grant) -> None:
+        super().__init__(grant)
+        #: The cancellation that the job has received.
+        self._received: Lost | None = None
+        #: The tasks that may end the job, each with its number of cancellations before the job.
+        self._tasks: dict[asyncio.Task[object], int] = {}
+        #: One item for each running call of `run`.
+        self._runs: list[object] = []
+        grant.began = self._channel.clock.now()
+        self._follow_task()
+
+    @property
+    def ending(self) -> Lost | None:
+        if interruption := self._interruption():
+            return interruption.lost
+        return next((grant.belief.doom for grant in self._grants if grant.belief.doom), None)
+
+    async def done(self) -> None:
+        ended = self._error()
+        self._check_task()
+        failure = await self._end_job(None)
+        if error := ended or failure or self._received_error():
+            raise error
+
+    async def _end_job(self, error: BaseException | None) -> TenureError | None:
+        """Ends a job that has raised `error`, if any. Returns what its caller must learn."""
+        await self._end("release", self._release_fields(error))
+        return self._loss()
+
+    async def _finish(self, block: Block, error: BaseException | None) -> TenureError | None:
+        if not block.releases:
+            return await super()._finish(block, error)
+        self._check_task()
+        return await self._finish_job(block, error) or self._received_error()
+
+    async def _finish_job(self, block: Block, error: BaseException | None) -> TenureError | None:
+        """Ends the job at the end of its outermost block."""
+        return await super()._finish(block, error)
+
+    def _is_running(self, closer: object) -> bool:
+        """Whether a close by this task or thread must wait for the job. Thread-safe."""
+        if all(grant.lost() for grant in self._grants):
+            return False
+        if self._blocks or self._runs:
+            return True
+        owner = None if self._grant.owner is closer else self._grant.owner
+        if isinstance(owner, threading.Thread):
+            return owner in threading.enumerate()
+        return isinstance(owner, asyncio.Task) and not owner.done()
+
+    def _note_cancellation(self) -> None:
+        """Records that a signal or the caller has cancelled the job, unless that has ended."""
+        if self._received is None and not self._error():
+            self._received = Lost(self.token, "cancelled", "a signal or its caller cancelled it")
+
+    def _interruption(self) -> LeaseLost | None:
+        stop = next((grant.stop for grant in self._grants if grant.stop), None)
+        if stop is None or self._error():
+            return None
+        self._received = self._received or stop
+        return self._received_error()
+
+    def _received_error(self) -> Interrupted | None:
+        return None if self._received is None else Interrupted(self.name, self._received)
+
+    @contextlib.contextmanager
+    def _working(self, cancel: Callable[[], None]) -> Iterator[None]:
+        def on_change() -> None:
+            if self._interruption():
+                cancel()
+
+        self._runs.append(cancel)
+        try:
+            with self._listening(on_change, with_doom=True):
+                yield
+        finally:
+            self._runs.remove(cancel)
+
+    def _failure(self, error: BaseException | None) -> BaseException | None:
+        return None if is_clean_exit(error) else error
+
+    def _has_handled_loss(self, _block: Block) -> bool:
+        return False
+
+    async def __aenter__(self) -> Self:
+        self._follow_task()
+        return await super().__aenter__()
+
+    def _follow_task(self) -> None:
+        if isinstance(task := blocks.caller(), asyncio.Task):
+            keep_count_exact(task)
+            self._tasks.setdefault(task, task.cancelling())
+
+    def _check_task(self) -> None:
+        task = asyncio.current_task()
+        if task in self._tasks and task.cancelling() > self._tasks[task]:
+            self._note_cancellation()
+
+
+class PeriodGuard(JobGuard):
+    """The guard of `once`. The period counts from its creation."""
+
+    def __init__(self, grant: Grant, period: Period) -> None:
+        super().__init__(grant)
+        self._period = period
+        grant.is_job = True
+
+    def _release_fields(self, error: BaseException | None) -> Fields:
+        # A cancelled or interrupted job has not failed, so it never counts.
+        counts = error is None or (self._period.count_failures and isinstance(error, Exception))
+        if self._received or not counts:
+            return {}
+        return cooldown_fields(self._period.cooldown_ms(int(self.held_for() * SECOND)))

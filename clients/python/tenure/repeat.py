@@ -1,0 +1,130 @@
+"""Repeats a cancellation that the program's work has dropped.
+
+On Python 3.11, `asyncio.wait_for` drops a cancellation that coincides with its result, as it often
+does after a pause. A blind repeat would cut the work's cleanup short. So this module inspects the
+task, and the cancelled tasks that it waits for:
+
+    the task handles a CancelledError         never repeat: this is its cleanup
+    its `wait_for` has returned a result      repeat at once
+    anything else                             repeat after SWALLOWED_SECONDS, if the lease is lost
+
+The last case is a swallowed cancellation, or a cleanup below the `except` clause.
+"""
+
+import asyncio
+import gc
+import logging
+from collections.abc import Callable
+from types import CoroutineType
+from typing import Any
+
+from . import native, timers
+from .signals import chain
+
+POLL_SECONDS = 0.02
+SWALLOWED_SECONDS = 3.0
+
+Task = asyncio.Task[Any]
+
+#: The types through which one coroutine awaits another.
+_AWAITABLES = ("coroutine", "generator", "async_generator")
+
+_log = logging.getLogger("tenure")
+
+
+def log_repeat(subject: str) -> None:
+    """Tells the user that the work has dropped its cancellation."""
+    _log.warning("%s continues after its cancellation: cancelling it again", subject)
+
+
+class Repeater:
+    """Follows a task that was just cancelled, until it ends or `close` is called."""
+
+    def __init__(self, task: Task, subject: str, is_lost: Callable[[], object]) -> None:
+        self._task, self._subject, self._is_lost = task, subject, is_lost
+        #: The future that each task awaited through `wait_for` at its latest cancellation.
+        self._awaited = {one.task: one.wait_for for one in _tree(task)}
+        #: When each task was first seen outside of a cleanup, since its latest cancellation.
+        self._seen_at: dict[Task, float] = {}
+        self._has_logged = False
+        self.close = timers.call_later(POLL_SECONDS, self._poll)
+
+    def _poll(self) -> None:
+        if self._task.done():
+            return
+        now = native.monotonic()
+        for one in _tree(self._task):
+            if not one.continues():
+                continue
+            awaited = self._awaited.get(one.task)
+            is_overdue = now - self._seen_at.setdefault(one.task, now) >= SWALLOWED_SECONDS
+            if (awaited and not awaited.cancelled()) or (is_overdue and self._is_lost()):
+                self._repeat(one)
+        self.close = timers.call_later(POLL_SECONDS, self._poll)
+
+    def _repeat(self, one: "_Suspended") -> None:
+        if not self._has_logged:
+            self._has_logged = True
+            log_repeat(self._subject)
+        del self._seen_at[one.task]
+        self._awaited |= {each.task: each.wait_for for each in _tree(one.task)}
+        # A `wait_for` cannot drop the cancellation of the future that it awaits.
+        if one.wait_for is None or not one.wait_for.cancel():
+            one.task.cancel()
+            one.task.uncancel()  # A repeat does not count as another request.
+
+
+class _Suspended:
+    """What a task's coroutines refer to. Only `gc` shows the exceptions that they are handling."""
+
+    def __init__(self, task: Task) -> None:
+        self.task = task
+        self.wait_for: asyncio.Future[Any] | None = None
+        self._is_cleaning_up = False
+        self._waiter = getattr(task, "_fut_waiter", None)
+        awaited = [self._waiter, *getattr(self._waiter, "_children", ())]
+        for item in _referents(task):
+            if isinstance(item, BaseException):
+                self._is_cleaning_up |= not all(isinstance(one, Exception) for one in chain(item))
+            elif isinstance(item, asyncio.TaskGroup):
+                awaited += getattr(item, "_tasks", ())
+            elif item.cr_code is asyncio.wait_for.__code__ and item.cr_frame is not None:
+                future = item.cr_frame.f_locals.get("fut")
+                self.wait_for = future if asyncio.isfuture(future) else None
+                awaited.append(self.wait_for)
+        tasks = [one for one in awaited if isinstance(one, asyncio.Task)]
+        self.children = [one for one in tasks if one is not task and not one.done()]
+
+    def continues(self) -> bool:
+        """Whether the task has received a cancellation, and is not in a cleanup."""
+        is_on_its_way = (
+            getattr(self.task, "_must_cancel", False)
+            or getattr(self._waiter, "_cancel_requested", False)
+            or (self._waiter is not None and self._waiter.cancelled())
+            or any(child.cancelling() for child in self.children)
+        )
+        return self.task.cancelling() > 0 and not (self._is_cleaning_up or is_on_its_way)
+
+
+def _tree(root: Task) -> list[_Suspended]:
+    found: dict[Task, _Suspended] = {}
+    pending = [root]
+    while pending:
+        if (task := pending.pop()) not in found:
+            found[task] = _Suspended(task)
+            pending += found[task].children
+    return list(found.values())
+
+
+# The task's coroutines, and their exceptions and task groups.
+def _referents(task: Task) -> list[Any]:
+    found: dict[int, Any] = {}
+    pending: list[Any] = [task.get_coro()]
+    while pending:
+        item = pending.pop()
+        if id(item) not in found and type(item).__name__.startswith(_AWAITABLES):
+            pending += gc.get_referents(item)
+        found[id(item)] = item
+    # `isinstance` would evaluate the program's lazy proxies.
+    kinds = (CoroutineType, BaseException, asyncio.TaskGroup)
+    return [item for item in found.values() if issubclass(type(item), kinds)]

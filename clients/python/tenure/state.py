@@ -1,0 +1,152 @@
+"""A session's state in one process and for one cluster, and how that state is closed."""
+
+import asyncio
+import contextlib
+from ssl import SSLContext
+from typing import Any
+
+from . import blocks, timers
+from .belief import Lost
+from .call import DEADLINE_SECONDS
+from .cancel import CancelScope
+from .channel import Channel
+from .claimer import Claimer
+from .clock import SECOND, Clock
+from .job_guard import JobGuard
+from .leadership import CLOSE_SECONDS, Leadership, stop_all
+from .links import Links
+from .outcome import OtherCluster
+from .sweep import sweep
+from .terminate import Termination
+
+#: The shortest time that a closing session gives its releases, in seconds.
+DRAIN_SECONDS_MIN = 0.25
+#: How often a closing session looks whether its jobs have ended, in seconds.
+JOB_POLL_SECONDS = 0.02
+
+
+class State:
+    """Any thread may call `running_jobs` and `discard`. The rest runs on the session's loop."""
+
+    def __init__(
+        self, endpoints: list[str], tls: SSLContext | None, token: str | None, clock: Clock
+    ) -> None:
+        self.channel = Channel(Links(endpoints, tls, token, self._ttl_at_stake), clock)
+        self.claimer = Claimer(self.channel)
+        #: The calls that are taking leases, each with an event that is set when it has ended.
+        self.takes: dict[CancelScope, asyncio.Event] = {}
+        #: The running calls of `lead`.
+        self.leaderships: set[Leadership] = set()
+        self.termination: Termination | None = None
+        #: Those of `takes` that would start a job.
+        self.job_takes: set[CancelScope] = set()
+        #: Until when a close waits for the jobs, in holder time. None before a close.
+        self.jobs_deadline: int | None = None
+        #: The jobs that hold a lease.
+        self._jobs: set[JobGuard] = set()
+        self._discarding: asyncio.Task[None] | None = None
+
+    def add_job(self, job: JobGuard) -> None:
+        """Makes a close stop this job."""
+
+        def forget() -> None:
+            if all(grant.lost() for grant in job._grants):
+                self._jobs.discard(job)
+
+        self._jobs.add(job)
+        for grant in job._grants:
+            grant.listeners.append(forget)
+
+    def running_jobs(self, closer: object) -> list[JobGuard]:
+        """The jobs for which a close by this task or thread must wait."""
+        return [job for job in self._jobs.copy() if job._is_running(closer)]
+
+    def stop_jobs(self) -> int:
+        """Cancels the jobs, and starts no more. Returns `jobs_deadline`. Idempotent."""
+        self.jobs_deadline = self.jobs_deadline or self.channel.after(CLOSE_SECONDS)
+        for scope in self.job_takes:
+            scope.cancel()
+        for job in self._jobs.copy():
+            job._grant.stop_work("closed", "its session is closing")
+        return self.jobs_deadline
+
+    async def close(self) -> None:
+        """Stops the jobs and the calls of `lead`, releases the leases, and disconnects."""
+        try:
+            deadline = self.stop_jobs()
+            await stop_all(tuple(self.leaderships))
+            while self.running_jobs(blocks.caller()) and self.channel.until(deadline):
+                await timers.sleep(JOB_POLL_SECONDS)
+        finally:
+            try:
+                await _close(self)
+            finally:
+                if self.termination is not None:
+                    self.termination.end()
+
+    def discard(self) -> None:
+        """Ends the leases and connections without a release, because their test server is gone."""
+
+        def begin() -> None:
+            self._discarding = asyncio.create_task(_close(self))
+
+        channel = self.channel
+        channel.is_closing = channel.links.is_closed = True
+        if channel.loop is not None and not channel.is_inherited():
+            with contextlib.suppress(RuntimeError):  # The loop is closed.
+                channel.loop.call_soon_threadsafe(begin)
+
+    # The shortest ttl of the grants that may exist, in seconds.
+    def _ttl_at_stake(self) -> float | None:
+        return min((guard.ttl for guard in self.claimer.guards()), default=None)
+
+
+async def _close(state: State) -> None:
+    channel = state.channel
+    channel.is_closing = True
+    # Cancel the waiters first. Otherwise they would get the leases that are released next.
+    for scope in state.takes:
+        scope.cancel()
+    for lead in tuple(state.leaderships):
+        lead.abandon()
+    # A release would admit the next run while this one continues.
+    for job in state.running_jobs(blocks.caller()):
+        for grant in job._grants:
+            if grant.lost() is None:
+                grant.end(Lost(grant.belief.token, "closed"))
+    for guard in state.claimer.guards():
+        guard._grant.report(Lost(guard.token, "released", "its session was closed"))
+        guard._note_loss_seen()
+    # An `on_lost` callback, which is a background task, may close the session.
+    channel.tasks -= {asyncio.current_task()}
+    draining = asyncio.create_task(_drain(state))
+    try:
+        if not channel.links.closed and not isinstance(channel.links.rejection(), OtherCluster):
+            await timers.wait([draining], _drain_seconds(channel))
+    finally:
+        tasks: set[asyncio.Task[Any]] = {draining, *channel.tasks, *state.claimer.keys.cleanups}
+        for task in tasks:
+            task.cancel()
+        await channel.links.close()
+        await timers.wait(tasks, DEADLINE_SECONDS)
+
+
+# `lead` and the close share one request timeout. Two would reach the 10 s after which Docker kills
+# a program. A release that timed out long ago is not part of this shutdown.
+def _drain_seconds(channel: Channel) -> float:
+    since = channel.stepping_down_since
+    waited = 0.0 if since is None else (channel.clock.now() - since) / SECOND
+    if waited > 2 * DEADLINE_SECONDS:
+        return DEADLINE_SECONDS
+    return max(DEADLINE_SECONDS - waited, DRAIN_SECONDS_MIN)
+
+
+# Each step can start work for the next.
+async def _drain(state: State) -> None:
+    for ended in tuple(state.takes.values()):
+        await ended.wait()
+    await sweep(state.channel, state.claimer.keys)
+    if state.channel.tasks:
+        await asyncio.wait(state.channel.tasks)
+    for key in tuple(state.claimer.keys.cleanups.values()):
+        await key.released.wait()

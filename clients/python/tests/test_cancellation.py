@@ -1,0 +1,139 @@
+"""Cancellations and signals that coincide with something else."""
+
+import asyncio
+import contextlib
+import sys
+import time
+from collections.abc import Awaitable, Callable
+from unittest import mock
+
+from server import ServerTest, SessionTest, run_program
+
+import tenure
+from tenure.testing import FakeGuard
+
+# The main thread stays in one call of C until it has both the cancellation and the signal.
+REVOKED_AND_KILLED = """
+import os, signal, sys, threading, time, tenure
+session = tenure.sync.connect()
+election = session.election(sys.argv[1], ttl=300)
+if handler := {"stop": election.stop, "exit": sys.exit}.get(sys.argv[2]):
+    signal.signal(signal.SIGTERM, lambda *_: handler())
+(inside, enters), (waits, leave) = os.pipe(), os.pipe()
+os.set_inheritable(enters, True)
+os.set_inheritable(waits, True)
+terms = []
+
+def operate(guard):
+    os.read(inside, 1)
+    session.revoke(guard.name, guard.token)
+    guard.wait_ending()
+    signal.pthread_kill(threading.main_thread().ident, signal.SIGTERM)
+    os.write(leave, b"\\n")
+
+def work(guard):
+    terms.append(guard.token)
+    if len(terms) > 1:
+        sys.exit("leading again")
+    threading.Thread(target=operate, args=[guard]).start()
+    try:
+        os.system(f"echo >&{enters}; read line <&{waits}")
+        time.sleep(300)
+    finally:
+        time.sleep(0.1)
+        print("cleaned up")
+
+election.lead(work)
+"""
+
+
+class Dropped(SessionTest):
+    async def assert_stops(self, start: Callable[[Awaitable[None]], Awaitable[object]]) -> None:
+        election = self.session.election(self.name, ttl=300)
+        steps = []
+
+        async def ready() -> None:
+            pass
+
+        async def loop() -> None:
+            deadline = time.monotonic() + 10
+            try:
+                election.stop()
+                while time.monotonic() < deadline:
+                    await asyncio.wait_for(asyncio.create_task(ready()), 60)
+                steps.append("continued")
+            finally:
+                await asyncio.wait_for(asyncio.sleep(0.1), 60)
+                steps.append("cleaned up")
+
+        # Later versions drop no cancellation.
+        with self.assertLogs("tenure") if sys.version_info < (3, 12) else contextlib.nullcontext():
+            await election.lead(lambda _: start(loop()))
+            self.assertEqual(steps, ["cleaned up"])
+
+    async def test_loop_around_wait_for_stops(self) -> None:
+        await self.assert_stops(lambda loop: loop)
+
+    async def test_loop_in_a_child_task_stops(self) -> None:
+        async def in_group(loop: Awaitable[None]) -> None:
+            async with asyncio.TaskGroup() as group:
+                group.create_task(asyncio.wait_for(loop, None))
+
+        await self.assert_stops(in_group)
+        await self.assert_stops(asyncio.gather)
+
+    async def test_run_stops_after_a_pause(self) -> None:
+        guard = await self.session.hold(self.name, ttl=300)
+
+        async def resume() -> None:
+            guard._grant.report(tenure.Lost(guard.token, "unheard"))
+
+        async def work() -> None:
+            await asyncio.wait_for(resume(), 60)
+            await asyncio.sleep(2)
+            self.fail("the work has continued")
+
+        with self.assertRaises(tenure.LeaseLost), mock.patch("tenure.holding._log.warning"):
+            await guard.run(work)
+        task = asyncio.current_task()
+        self.assertEqual(task and task.cancelling(), 0)
+
+    async def test_cleanup_in_the_handler_finishes_however_long_it_is(self) -> None:
+        self.enterContext(mock.patch("tenure.repeat.SWALLOWED_SECONDS", 0))
+        guard = FakeGuard()
+        steps = []
+
+        async def work() -> None:
+            try:
+                guard.lose()
+                await asyncio.Future()
+            finally:
+                await asyncio.sleep(0.1)
+                steps.append("cleaned up")
+
+        with self.assertRaises(tenure.LeaseLost):
+            await guard.run(asyncio.gather(work()))
+        self.assertEqual(steps, ["cleaned up"])
+
+    async def test_cleanup_below_the_handler_finishes(self) -> None:
+        election = self.session.election(self.name, ttl=300)
+        steps = []
+
+        async def work(_: tenure.Guard) -> None:
+            election.stop()
+            with contextlib.suppress(asyncio.CancelledError):
+                await asyncio.wait_for(asyncio.Future(), 60)
+            await asyncio.sleep(0.1)
+            steps.append("cleaned up")
+
+        await election.lead(work)
+        self.assertEqual(steps, ["cleaned up"])
+
+
+class Signals(ServerTest):
+    def test_sigterm_during_a_revoke_ends_lead(self) -> None:
+        for handler, code in (("none", 143), ("stop", 0), ("exit", 0)):
+            with self.subTest(handler):
+                arguments = ("-c", REVOKED_AND_KILLED, self.name, handler)
+                ran = run_program(*arguments, TENURE_ENDPOINTS=self.server.listen)
+                self.assertEqual(ran, (code, "cleaned up\n"))

@@ -1,0 +1,100 @@
+"""Which ends of a job count as a success."""
+
+import asyncio
+import contextlib
+import sys
+from unittest import mock
+
+from server import SessionTest, run_program, until
+from test_outage import JumpingClock
+
+import tenure
+from tenure.clock import SECOND
+
+JOB = """
+import os, signal, sys, time, tenure
+name, mode = sys.argv[1:]
+session = tenure.sync.connect()
+if handler := {"handler": sys.exit, "close": session.close}.get(mode):
+    signal.signal(signal.SIGTERM, lambda *_: handler())
+signal.signal(signal.SIGINT, signal.default_int_handler)
+
+def work(guard):
+    if mode == "exit":
+        sys.exit(0)
+    try:
+        os.kill(os.getpid(), signal.SIGINT if mode == "ctrl-c" else signal.SIGTERM)
+        time.sleep(300)
+    except KeyboardInterrupt:
+        sys.exit(0)
+    except BaseException:
+        if mode == "handler":
+            raise
+        print("held" if guard.is_held() else "lost", end=" ")
+
+try:
+    with session.once_for(name, mode, ttl=300) as guard:
+        guard.run(work, guard)
+except tenure.LeaseLost as error:
+    print(error.lost.why, end="")
+"""
+
+
+class JobEnds(SessionTest):
+    async def test_exit_is_a_success_unless_a_signal_caused_it(self) -> None:
+        for mode, output in (
+            ("exit", ""),
+            ("handler", ""),
+            ("ctrl-c", ""),
+            ("swallowed", "held cancelled"),
+            ("close", "held closed"),
+        ):
+            with self.subTest(mode):
+                ran = run_program("-c", JOB, self.name, mode, TENURE_ENDPOINTS=self.server.listen)
+                self.assertEqual(ran, (0, output))
+                marker = await self.other.get(f"{self.name}/for/{mode}")
+                self.assertEqual((marker.held, bool(marker.cooldown)), (None, mode == "exit"))
+
+    async def test_only_exit_code_zero_starts_the_period(self) -> None:
+        for code in (1, "failed", None):
+            with self.assertRaises(SystemExit):
+                async with self.session.once(self.name, per=600):
+                    sys.exit(code)
+            self.assertEqual(bool((await self.other.get(self.name)).cooldown), code is None)
+
+    async def test_cancellations_inside_the_job_are_no_interruption(self) -> None:
+        async def fail() -> None:
+            raise KeyError
+
+        async with self.session.once(self.name, per=600):
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(0):
+                    await asyncio.Future()
+            with contextlib.suppress(ExceptionGroup):
+                async with asyncio.TaskGroup() as group:
+                    group.create_task(fail())
+        self.assertIsNotNone((await self.other.get(self.name)).cooldown)
+
+    async def test_close_waits_for_a_job_without_a_block(self) -> None:
+        self.enterContext(mock.patch("tenure.state.CLOSE_SECONDS", 60))
+        guard = await self.session.once_for(self.name, "1")
+        closing = asyncio.create_task(self.session.close())
+        self.assertEqual((await guard.wait_ending()).why, "closed")
+        await self.other.check(self.name, guard.token)
+        with self.assertRaises(tenure.Interrupted):
+            await guard.done()
+        await closing
+        await self.other.once_for(self.name, "1", timeout=0)
+
+    async def test_lease_that_is_lost_after_the_margin_is_released_after_the_job(self) -> None:
+        self.session.clock = clock = JumpingClock()
+        self.enterContext(mock.patch("tenure.grant.Grant._extend_at", return_value=2**62))
+        with self.assertRaises(tenure.LeaseLost):
+            async with self.session.once(self.name, per=600, ttl=300, stop_margin=100) as guard:
+                clock.jumped = 200 * SECOND
+                await guard.wait_ending()
+                clock.jumped = 300 * SECOND
+                await guard.lost()
+                await until(lambda: not self.session._claimer.keys.cleanups)
+                await self.other.check(self.name, guard.token)
+        await self.other.hold(self.name, timeout=30)
