@@ -82,6 +82,11 @@ class Client:
     async def release(self, guard: Guard) -> None:
         success(await self.send("release", guard=guard.id))
 
+    async def suspend(self, ms: int) -> None:
+        """Moves the client's clocks as one suspend of the machine does."""
+        if "error" in await self.send("suspend", ms=ms):
+            self.set_clocks(suspended=ms / 1000)
+
     def set_clocks(
         self, *, wall_step: float = 0, suspended: float = 0, slow_since: float = 0
     ) -> None:

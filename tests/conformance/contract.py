@@ -18,7 +18,7 @@ from main import ROOT, build, own_drivers
 
 from client import start_client
 
-#: The longest test takes about 15 s. A test also waits for the start of other tests' drivers.
+#: The longest test takes about 35 s. A test also waits for the start of other tests' drivers.
 TIME_LIMIT_SECONDS = 180
 STARTING_MAX = 2
 #: If all tests started at once, calls would exceed their request timeout on a slow machine.
@@ -122,7 +122,9 @@ async def run_tests(tests: list[Test], subject: Subject, servers: Servers) -> li
     """Starts each test when the previous one has finished, or is probably only waiting."""
     runs = []
     for test in tests:
-        asked_at = time.monotonic()
+        # A backlog of drivers that wait for their start would use up the tests' time limits.
+        async with subject.starting:
+            asked_at = time.monotonic()
         await servers.home.ask("hello")
         seconds = max(HEAD_START_SECONDS, HEAD_START_RESPONSES * (time.monotonic() - asked_at))
         runs.append(asyncio.create_task(run_test(test, subject, servers)))

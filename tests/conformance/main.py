@@ -17,6 +17,8 @@ from runner import Runner
 
 ROOT = Path(__file__).resolve().parents[2]
 FEATURES = sorted({test.needs for test in TESTS if test.needs})
+#: Earlier drivers do not know these features, so `--driver` tests them only on request.
+OPT_IN = ["close"]
 
 
 @dataclass(frozen=True)
@@ -79,13 +81,15 @@ def main() -> None:
     parser.add_argument("clients", nargs="*", help=f"any of {', '.join(drivers)}; default: all")
     parser.add_argument("--driver", metavar="COMMAND", help="test the client behind this driver")
     parser.add_argument("--lacks", nargs="+", default=[], choices=FEATURES, help="with --driver")
+    parser.add_argument("--has", nargs="+", default=[], choices=OPT_IN, help="with --driver")
     parser.add_argument("--rule", nargs="+", type=int, help="test only these rules")
     options = parser.parse_args()
 
     if unknown := set(options.clients) - set(drivers):
         parser.error(f"unknown client {unknown.pop()}: use {', '.join(drivers)}, or --driver")
     if options.driver:
-        drivers = {"client": Driver(shlex.split(options.driver), options.lacks)}
+        lacks = options.lacks + [feature for feature in OPT_IN if feature not in options.has]
+        drivers = {"client": Driver(shlex.split(options.driver), lacks)}
     elif options.clients:
         drivers = {name: drivers[name] for name in options.clients}
     tests = [test for test in TESTS if not options.rule or test.rule in options.rule]

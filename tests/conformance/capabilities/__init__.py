@@ -1,15 +1,33 @@
 """The tests of the table in docs/clients.md. Importing this package registers them."""
 
-from . import clusters, downtime, election, environment, health, lead, locks, occurrences, reads
+from . import (
+    clusters,
+    credentials,
+    downtime,
+    election,
+    environment,
+    health,
+    interruptions,
+    isolation,
+    lead,
+    locks,
+    mistakes,
+    occurrences,
+    reads,
+)
 
 __all__ = [
     "clusters",
+    "credentials",
     "downtime",
     "election",
     "environment",
     "health",
+    "interruptions",
+    "isolation",
     "lead",
     "locks",
+    "mistakes",
     "occurrences",
     "reads",
 ]

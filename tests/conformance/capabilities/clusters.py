@@ -6,7 +6,7 @@ from fake.table import Json
 
 from client import LONG_TTL_MS, Request, success
 
-from .environment import new_token, with_token
+from .environment import new_token, token_id, with_token
 from .trial import Caller, Trial, granted, row, started, until
 
 #: A client that takes an unreachable endpoint for another cluster's gives up within this time.
@@ -119,9 +119,7 @@ async def waiting_calls_fail_if_every_endpoint_rejects_the_token(trial: Trial) -
     await client.take(holder="a")
     lock, lead = (client.ask(op, holder=op, queued=True) for op in ("acquire", "lead"))
     await trial.secured.await_waiters(trial.name, 2, "prod")
-    tokens = (await trial.secured.ask("tokens"))["tokens"]
-    [token] = [token["id"] for token in tokens if token["principal"] == trial.name]
-    await trial.secured.token("revoke", token)
+    await trial.secured.token("revoke", await token_id(trial))
     await relay.route(trial.secured)
     for call in (lock, lead):
         assert "error" in await call.response

@@ -13,6 +13,13 @@ async def new_token(trial: Trial, name: str, role: str) -> Path:
     return file
 
 
+async def token_id(trial: Trial) -> str:
+    """The id of the only token that has the test's name."""
+    tokens = (await trial.secured.ask("tokens"))["tokens"]
+    [token] = [token for token in tokens if token["principal"] == trial.name]
+    return str(token["id"])
+
+
 def with_token(trial: Trial, file: Path) -> dict[str, str]:
     return {
         "TENURE_CA": f"{trial.secured.folder}/ca/client.crt",

@@ -106,3 +106,28 @@ async def stopped_follower_leaves_the_queue(trial: Trial) -> None:
     success(await lead.response)
     assert lead.events == []
     await trial.home.await_waiters(trial.name, 0)
+
+
+@row("lead")
+async def work_that_drops_a_cancellation_is_still_cancelled(trial: Trial) -> None:
+    lead = trial.client.ask("lead", drop_cancellation=True, linger_ms=LINGER_MS)
+    first = await started(lead)
+    await trial.revoke(first, now=True)
+    second = await started(lead, 2)
+    assert lead.events == [*term(first), {"started": second}], "the cleanup was cut short"
+
+
+@row("stop leading")
+async def shutdown_during_a_cancellation_is_final(trial: Trial) -> None:
+    async def stop_after_a_revoke(*, now: bool) -> None:
+        lead = trial.client.ask("lead", linger_ms=3 * LINGER_MS)
+        token = await started(lead)
+        await trial.revoke(token, now=now)
+        await until(lambda: {"cancelled": token} in lead.events, lead)
+        await trial.client.do("stop", call=lead.id)
+        success(await lead.response)
+        assert lead.events == term(token)
+        assert not await trial.home.held(trial.name)
+
+    await stop_after_a_revoke(now=False)
+    await stop_after_a_revoke(now=True)

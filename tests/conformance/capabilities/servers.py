@@ -13,6 +13,7 @@ import ssl
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
+from urllib.parse import quote
 
 import aiohttp
 from fake.table import Json
@@ -81,7 +82,7 @@ class Server:
 
     async def held(self, name: str, namespace: str = "default") -> Json:
         """The lease's current grant. It is empty if the lease is not held."""
-        grant: Json = (await self.ask(f"leases/{namespace}/{name}")).get("held") or {}
+        grant: Json = (await self.ask(f"leases/{quote(namespace)}/{name}")).get("held") or {}
         return grant
 
     async def why_ended(self, name: str, token: str) -> str | None:
@@ -148,6 +149,9 @@ class Relay:
         self.address = f"127.0.0.1:{self._socket.getsockname()[1]}"
         #: How often the current server has named its cluster to a client, in plain text.
         self.greetings = 0
+        #: The first bytes that a client has sent on each connection.
+        self.openings: list[bytes] = []
+        self._delay: asyncio.Future[None] | None = None
         self._target: Server | None = None
         self._listener: asyncio.Server | None = None
         self._connections: set[asyncio.Task[None]] = set()
@@ -158,6 +162,11 @@ class Relay:
         await self._cut()
         if self._listener is None:
             self._listener = await asyncio.start_server(self._accept, sock=self._socket)
+
+    def delay_next(self) -> asyncio.Future[None]:
+        """Delays the next message by 0.3 s. The future resolves when that delay begins."""
+        self._delay = asyncio.Future()
+        return self._delay
 
     async def close(self) -> None:
         (self._listener or self._socket).close()
@@ -184,7 +193,14 @@ class Relay:
 
         async def copy(source: asyncio.StreamReader, sink: asyncio.StreamWriter) -> None:
             with contextlib.closing(sink), contextlib.suppress(ConnectionError):
+                is_opening = source is reader
                 while data := await source.read(65_536):
+                    if is_opening:
+                        self.openings.append(data)
+                        is_opening = False
+                    if self._delay and not self._delay.done():
+                        self._delay.set_result(None)
+                        await asyncio.sleep(0.3)
                     self.greetings += target.cluster.encode() in data
                     sink.write(data)
 

@@ -46,6 +46,7 @@ class Caller:
     def __init__(self, client: Client, trial: "Trial") -> None:
         self.pid, self._client, self._trial = client.pid, client, trial
         self.logged = client.logged
+        self.suspend = client.suspend
 
     def start(self, op: str, **fields: Any) -> Request:
         if not fields.keys() & {"names", "prefix", "guard", "call"}:
@@ -125,6 +126,10 @@ class Trial:
         relay = Relay()
         self._stack.push_async_callback(relay.close)
         return relay
+
+    def in_background(self, work: Awaitable[object]) -> None:
+        """Runs `work` until the test ends."""
+        self._stack.callback(asyncio.ensure_future(work).cancel)
 
     async def occupy(self, name: str = "", holder: str = "test", **fields: Any) -> str:
         """Claims a lease at `home` without the client, and returns the token."""

@@ -4,7 +4,8 @@ import contextlib
 import time
 
 from fake.cluster import stall
-from rig import Rig, rule
+from fake.table import Json
+from rig import Rig, rule, until
 
 from client import LONG_TTL_MS, success
 
@@ -17,6 +18,29 @@ async def each_process_has_its_own_instance(rig: Rig) -> None:
     twin = await rig.new_client()
     assert "error" in await twin.ask(), "two processes with one holder name share a grant"
     assert all(0 < int(call.body["instance"]) < 2**64 for call in rig.cluster.calls("claim"))
+
+
+@rule(1)
+async def each_call_has_its_own_instance(rig: Rig) -> None:
+    # A copy of the process would repeat any instance that outlives its call.
+    instances = []
+    calls: dict[str, Json] = {
+        "claim": {},
+        "acquire": {},
+        "slot": {"slots": 1},
+        "all": {"names": ["a", "b"]},
+        "once": {"period_ms": 60_000},
+        "occurrence": {"key": "k"},
+    }
+    for op, fields in 2 * list(calls.items()):
+        response = await rig.client.ask(op, **fields)
+        if response.get("error") == "unsupported":
+            continue
+        instances += list({grant.instance for grant in rig.cluster.table.grants.values()})
+        assert len(set(instances)) == len(instances), f"{op} repeats an earlier call's instance"
+        success(await rig.client.send("release", guard=success(response)["id"]))
+        await until(lambda: not rig.cluster.table.grants)
+        rig.cluster.table.cooldowns.clear()
 
 
 @rule(1)
@@ -40,8 +64,7 @@ async def suspend_counts_as_elapsed_time(rig: Rig) -> None:
     rig.cluster.on("extend", stall)
     guard = await rig.client.take()
     assert await rig.client.is_held(guard)
-    if "error" in await rig.client.send("suspend", ms=LONG_TTL_MS):
-        rig.client.set_clocks(suspended=LONG_TTL_MS / 1000)
+    await rig.client.suspend(LONG_TTL_MS)
     assert not await rig.client.is_held(guard), "the client believes after a suspend of one ttl"
     await rig.client.lost(guard)
 

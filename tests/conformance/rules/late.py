@@ -122,3 +122,30 @@ async def late_answer_does_not_release_the_grant_of_a_call_in_flight(rig: Rig) -
     releases = [call.body for call in rig.cluster.calls("release")]
     released = [body["token"] for body in releases if body.get("instance", instance) == instance]
     assert guard.token not in released, "the program got a grant that the client has released"
+
+
+@rule(11, needs="close")
+async def close_releases_the_grant_of_a_call_in_flight(rig: Rig) -> None:
+    async def close_during(op: str) -> None:
+        closing = asyncio.Event()
+
+        async def answer_during_the_close(call: Call) -> Json:
+            reply = await rig.cluster.answer(call)
+            with contextlib.suppress(asyncio.CancelledError):
+                await closing.wait()
+                await asyncio.sleep(0.3)
+            return reply
+
+        client = await rig.new_client()
+        rig.cluster.on(op, answer_during_the_close)
+        response = client.ask(op)
+        await rig.call(op)
+        closed = client.send("close")
+        await client.send("ping")
+        closing.set()
+        success(await closed)
+        assert not rig.cluster.table.grants, f"the {op} has left its grant behind"
+        assert "error" in await response
+
+    await close_during("acquire")
+    await close_during("claim")

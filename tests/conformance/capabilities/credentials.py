@@ -1,0 +1,143 @@
+"""Three replicas with one endpoint, whose credential is replaced three times while they run."""
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
+from cryptography.hazmat.primitives.asymmetric import ec
+from fake.table import Json
+
+from client import success
+
+from .environment import new_token, token_id, with_token
+from .trial import Trial, row, started, until
+
+ROTATIONS = 3
+TTL_MS = 12_000
+CERTIFICATE_SECONDS = 6
+#: A member ends the sessions and waits of an invalid credential within this time.
+CUT_OFF_MS = 500
+
+
+async def expect_no_disruption(
+    trial: Trial, variables: dict[str, str], rotate: Callable[[], Awaitable[None]]
+) -> None:
+    """`rotate` returns when each credential that was in use at its start is invalid."""
+    server, watched = trial.secured, f"{trial.name}/watched"
+    clients = [await trial.new_client(server.endpoint, **variables) for _ in range(3)]
+    leads = [clients[0].ask("lead", holder="a", ttl_ms=TTL_MS)]
+    token = await started(leads[0])
+    leads.append(clients[1].ask("lead", holder="b"))
+    await server.await_waiters(trial.name, 1, "prod")
+    lock = clients[2].ask("acquire", holder="c")
+    await server.await_waiters(trial.name, 2, "prod")
+    # This waiter's credential stays valid. A replica that loses its place returns behind it.
+    claim = {"namespace": "prod", "holder": "last", "instance": "1", "seq": "1"}
+    trial.in_background(server.ask("acquire", name=trial.name, timeout_ms=300_000, **claim))
+    await server.await_waiters(trial.name, 3, "prod")
+    revision = (await server.ask(f"leases/prod/{watched}"))["revision"]
+    watches = [client.start("watch", name=watched, after=revision) for client in clients]
+
+    async def grant() -> Json:
+        for call in (*leads, lock, *watches):
+            assert not call.response.done(), f"the call ended: {call.response.result()}"
+        held = await server.held(trial.name, "prod")
+        assert held.get("token") == token, "the leader has lost its grant"
+        return held
+
+    async def await_extend() -> None:
+        end_ms = (await grant())["held_for_ms"] + CUT_OFF_MS + TTL_MS
+        while (held := await grant())["held_for_ms"] + held["remaining_ms"] < end_ms:
+            await asyncio.sleep(0.5)
+
+    for _ in range(ROTATIONS):
+        await rotate()
+        await await_extend()
+        await server.await_waiters(trial.name, 3, "prod")
+    for client in clients:
+        waiters = (await client.do("queue"))["waiters"]
+        assert waiters == ["b", "c", "last"], f"a replica has lost its place: {waiters}"
+    await server.ask("claim", name=watched, **claim)
+    for watch in watches:
+        success(await watch.response)
+    assert leads[0].events == [{"started": token}]
+    await clients[0].do("stop", call=leads[0].id)
+    await started(leads[1])
+
+
+@row("rotate credentials")
+async def replicas_outlast_their_tokens(trial: Trial) -> None:
+    file = (await new_token(trial, trial.name, "app")).rename(trial.secured.folder / trial.name)
+
+    async def rotate() -> None:
+        old = await token_id(trial)
+        (await new_token(trial, trial.name, "app")).replace(file)
+        await trial.secured.token("revoke", old)
+        await trial.secured.token("forget", old)
+
+    await expect_no_disruption(trial, with_token(trial, file), rotate)
+
+
+@row("rotate credentials")
+async def last_good_token_outlasts_a_broken_file(trial: Trial) -> None:
+    relay, file = trial.new_relay(), await new_token(trial, trial.name, "app")
+    await relay.route(trial.secured)
+    client = await trial.new_client(f"https://{relay.address}", **with_token(trial, file))
+    guard = await client.take()
+    for content in (file.read_text()[:30], "", None):
+        if content is None:
+            file.unlink()
+        else:
+            file.write_text(content)
+        await relay.route(trial.secured)
+        assert (await client.do("get"))["token"] == guard.token
+
+
+def issue_certificate(trial: Trial, file: Path) -> datetime:
+    """Replaces `file` by a short-lived copy of the operator's certificate. Returns its expiry."""
+    folder, now = trial.secured.folder, datetime.now(UTC)
+    model = x509.load_pem_x509_certificate((folder / "operator/admin.crt").read_bytes())
+    ca_key = serialization.load_pem_private_key((folder / "ca/client.key").read_bytes(), None)
+    assert isinstance(ca_key, ec.EllipticCurvePrivateKey)
+    certificate = x509.CertificateBuilder(
+        issuer_name=model.issuer,
+        subject_name=model.subject,
+        public_key=model.public_key(),
+        serial_number=x509.random_serial_number(),
+        not_valid_before=model.not_valid_before_utc,
+        not_valid_after=now + timedelta(seconds=CERTIFICATE_SECONDS),
+        extensions=list(model.extensions),
+    ).sign(ca_key, hashes.SHA256())
+    staged = file.with_suffix(".new")
+    staged.write_bytes(certificate.public_bytes(serialization.Encoding.PEM))
+    staged.replace(file)
+    # A certificate is valid throughout its last second.
+    return certificate.not_valid_after_utc + timedelta(seconds=1)
+
+
+@row("rotate credentials")
+async def replicas_outlast_their_certificates(trial: Trial) -> None:
+    folder = trial.secured.folder
+    file = folder / f"{trial.name}.crt"
+
+    async def renew() -> None:
+        while True:
+            issue_certificate(trial, file)
+            await asyncio.sleep(1)
+
+    async def rotate() -> None:
+        expiry = issue_certificate(trial, file)
+        await until(lambda: datetime.now(UTC) > expiry)
+
+    issue_certificate(trial, file)
+    trial.in_background(renew())
+    variables = {
+        "TENURE_CA": f"{folder}/ca/client.crt",
+        "TENURE_CERT": str(file),
+        "TENURE_KEY": f"{folder}/operator/admin.key",
+        "TENURE_NAMESPACE": "prod",
+    }
+    await expect_no_disruption(trial, variables, rotate)
