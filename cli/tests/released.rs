@@ -5,6 +5,8 @@
 #![allow(unreachable_pub, reason = "the programs are libraries in their own projects")]
 
 mod node;
+#[path = "../../tests/released/programs/11062400/rust/src/program.rs"]
+mod release_11062400;
 #[path = "../../tests/released/programs/43a86c7/rust/src/program.rs"]
 mod release_43a86c7;
 #[path = "../../tests/released/programs/80e8b9d/rust/src/lib.rs"]
@@ -30,6 +32,16 @@ tests! {
 tests! {
     release_43a86c7: grants_are_extended_and_transferred, guards_publish_values_and_see_a_revoke,
     jobs_run_once, pools_and_sets_are_held, wire_calls_and_downloads_work
+}
+
+tests! {
+    release_11062400: session_instance_holds_the_leases, occurrences_run_once, tasks_of_one_session_queue,
+    candidates_lead_again_after_a_revoke
+}
+
+#[tokio::test]
+async fn kit_takes_leases_away() {
+    release_11062400::kit_takes_leases_away(env!("CARGO_BIN_EXE_tenure")).await;
 }
 
 #[test]

@@ -1,4 +1,4 @@
-"""Runs the Python, Go and Node.js programs of release 43a86c7 against this version's server.
+"""Runs the Python, Go and Node.js programs of each release against this version's server.
 
 Each program runs with this version's client, which shows that its API is unchanged. It also runs
 with the release's own client, which shows that the server still serves deployed programs.
@@ -15,11 +15,10 @@ import tempfile
 import unittest
 
 from checkout import ROOT, extract, run
+from exchanges import PROGRAMS
 from member import ENVIRONMENT, TENURE, Member
 from write_data import init
 
-RELEASE = "43a86c7"
-PROGRAMS = ROOT / "tests/released/programs" / RELEASE
 MODULES = ROOT / "clients/node/node_modules"
 # As in clients/go/run, so that the standard library is compiled only once.
 GO = ENVIRONMENT | {
@@ -34,7 +33,10 @@ GO = ENVIRONMENT | {
 
 
 class CurrentClients(unittest.TestCase):
+    release = "43a86c7"
+
     def setUp(self) -> None:
+        self.programs = PROGRAMS / self.release
         self.stack = contextlib.ExitStack()
         self.addCleanup(self.stack.close)
         self.folder = pathlib.Path(self.stack.enter_context(tempfile.TemporaryDirectory()))
@@ -44,7 +46,7 @@ class CurrentClients(unittest.TestCase):
 
     def assert_passes(self, *command: str | pathlib.Path, **variables: str) -> None:
         """Runs a program against a new member that requires TLS and a credential."""
-        folder = self.folder / "member"
+        folder = pathlib.Path(tempfile.mkdtemp(dir=self.folder))
         token = init(folder)
         member = Member(self.stack, folder, ["--config", "tenure.toml"])
         variables |= {
@@ -55,27 +57,28 @@ class CurrentClients(unittest.TestCase):
         }
         self.assertEqual(run("timeout", "300", *command, env=ENVIRONMENT | variables), "passed\n")
 
-    def test_python_async(self) -> None:
-        program = PROGRAMS / "python/async_program.py"
-        self.assert_passes(sys.executable, program, PYTHONPATH=str(self.client("python")))
-
-    def test_python_sync(self) -> None:
-        program = PROGRAMS / "python/sync_program.py"
-        self.assert_passes(sys.executable, program, PYTHONPATH=str(self.client("python")))
+    def test_python(self) -> None:
+        client = self.client("python")
+        programs = sorted(self.programs.glob("python/*.py"))
+        self.assertTrue(programs)
+        for program in programs:
+            with self.subTest(program.name):
+                self.assert_passes(sys.executable, program, PYTHONPATH=str(client))
 
     def test_go(self) -> None:
         if not shutil.which("go", path=GO["PATH"]):
             run(ROOT / "clients/go/run", "build")  # Installs Go.
-        project = shutil.copytree(PROGRAMS / "go", self.folder / "go")
+        project = shutil.copytree(self.programs / "go", self.folder / "go")
         run("go", "mod", "edit", f"-replace=tenure={self.client('go')}", cwd=project, env=GO)
         run("go", "build", cwd=project, env=GO)
         self.assert_passes(project / "program")
+        run("go", "test", "-count=1", "-vet=off", cwd=project, env=GO | {"TENURE_BIN": TENURE})
 
     def test_node(self) -> None:
         if not (MODULES / ".installed").exists():
             run(ROOT / "clients/node/run", "build")  # Installs TypeScript.
         client, project = self.client("node"), self.folder / "node"
-        shutil.copytree(PROGRAMS / "node", project)
+        shutil.copytree(self.programs / "node", project)
         package = project / "node_modules/tenure-client"
         shutil.copytree(client / "src", package / "src")
         for name in ("package.json", "tsconfig.json"):
@@ -98,7 +101,15 @@ class CurrentClients(unittest.TestCase):
 
 class ReleasedClients(CurrentClients):
     def client(self, language: str) -> pathlib.Path:
-        return extract(RELEASE, f"clients/{language}", self.folder)
+        return extract(self.release, f"clients/{language}", self.folder)
+
+
+class CurrentClients11062400(CurrentClients):
+    release = "11062400"
+
+
+class ReleasedClients11062400(ReleasedClients):
+    release = "11062400"
 
 
 if __name__ == "__main__":

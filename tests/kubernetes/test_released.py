@@ -1,0 +1,46 @@
+"""This chart accepts the values of each release, and can upgrade the objects that they created."""
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import yaml
+from case import CHART
+from kubelet import Manifest
+from support import ROOT, Case
+
+#: The fields of a `spec` that an upgrade cannot change.
+IMMUTABLE = ("clusterIP", "podManagementPolicy", "selector", "serviceName", "volumeClaimTemplates")
+
+
+def texts(value: object) -> Iterator[str]:
+    """All strings among the values of a YAML document."""
+    if isinstance(value, str):
+        yield value
+    elif isinstance(value, dict | list):
+        for inner in value.values() if isinstance(value, dict) else value:
+            yield from texts(inner)
+
+
+class ReleasedValues(Case):
+    def render(self, chart: Path, values: Path) -> dict[str, Manifest]:
+        printed = self.sh(f"HOME=$PWD helm template tenure '{chart}' -f '{values}'")
+        return {f"{it['kind']}/{it['metadata']['name']}": it for it in yaml.safe_load_all(printed)}
+
+    def test_values_reach_the_same_objects(self) -> None:
+        files = sorted(ROOT.glob("tests/released/programs/*/helm/*.yaml"))
+        self.assertTrue(files)
+        for file in files:
+            release = file.parents[1].name
+            self.sh(f"git -C '{ROOT}' archive --prefix={release}/ {release} deploy/helm | tar -x")
+            released = self.render(self.folder / release / "deploy/helm/tenure", file)
+            current = self.render(CHART, file)
+            values = set(texts(yaml.safe_load(file.read_text())))
+            for name, old in released.items():
+                with self.subTest(release=release, file=file.name, object=name):
+                    self.assert_upgrades(old, current[name], values)
+
+    def assert_upgrades(self, old: Manifest, new: Manifest, values: set[str]) -> None:
+        ignored = [value for value in values if value in str(old) and value not in str(new)]
+        self.assertEqual(ignored, [])
+        for field in IMMUTABLE:
+            self.assertEqual(old.get("spec", {}).get(field), new.get("spec", {}).get(field))
