@@ -87,10 +87,15 @@ impl CredentialArgs {
         self.ca.as_deref()
     }
 
-    /// The bearer token, if given.
+    /// The bearer token, if given. A session follows the changes of its file.
     pub(crate) fn token(&self, endpoints: &[Endpoint]) -> Result<Option<Bearer>, Failure> {
         let Some((text, from)) = self.read_token(endpoints)? else { return Ok(None) };
-        Bearer::parse(&text).map(Some).map_err(|why| invalid_token(&from, &why))
+        let token = Bearer::parse(&text).map_err(|why| invalid_token(&from, &why))?;
+        Ok(Some(if let Some(TokenSource::File(path)) = self.source() {
+            token.follow_file(path)
+        } else {
+            token
+        }))
     }
 
     /// The bearer token as text, for use as a password.

@@ -33,7 +33,7 @@ impl Options {
     /// | `TENURE_CA` | path of the cluster's CA; required for `https://` endpoints |
     /// | `TENURE_CERT`, `TENURE_KEY` | paths of a client certificate and its key |
     /// | `TENURE_CREDENTIAL` | a bearer token |
-    /// | `TENURE_TOKEN_FILE` | path of a file with a bearer token |
+    /// | `TENURE_TOKEN_FILE` | path of a file with a bearer token, which [may change](Bearer::follow_file) |
     /// | `TENURE_TOKEN` | a bearer token; any other value is ignored |
     ///
     /// The first bearer token in this order is used. A token or key file that other users can read
@@ -158,7 +158,8 @@ impl Environment<'_> {
             (CREDENTIAL, text)
         } else if let Some(path) = self.path(TOKEN_FILE)? {
             let unusable = |reason: String| invalid(TOKEN_FILE, format!("{}: {reason}", path.display()));
-            (TOKEN_FILE, read_secret(&path).map_err(unusable)?)
+            let token = Bearer::parse(&read_secret(&path).map_err(unusable)?);
+            return Ok(Some(token.map_err(|error| invalid(TOKEN_FILE, error))?.follow_file(path)));
         } else if let Some(text) = self.text(TOKEN).filter(|text| text.starts_with(BEARER_START)) {
             // The prefix matters, because `tenure run` puts the fencing token in this variable.
             (TOKEN, text)

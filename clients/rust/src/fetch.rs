@@ -143,7 +143,7 @@ async fn ask(
         let mut request =
             Request::get(format!("{}{path}", endpoint.prefix())).header("host", endpoint.authority());
         if let Some(token) = token {
-            request = request.header("authorization", token.header());
+            request = request.header("authorization", token.current().await.header());
         }
         let request = request.body(String::new()).map_err(|error| error.to_string())?;
         let response = sender.send_request(request).await.map_err(|error| cause(&error, tls))?;

@@ -8,7 +8,7 @@ use api::wire::{Code, Problem};
 use crate::Error;
 
 /// The process that created this value.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Origin(forkguard::atfork::Guard);
 
 impl Origin {

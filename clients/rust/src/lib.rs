@@ -115,6 +115,7 @@ mod time_unit;
 mod time_zone;
 mod tls;
 mod token;
+mod token_file;
 mod transport;
 mod validity;
 mod warning;

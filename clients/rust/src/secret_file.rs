@@ -1,25 +1,46 @@
 //! Checks the mode of a file with a token or a key.
 
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 
 use crate::warning::warn;
 
-/// The files that a warning has named.
-static REPORTED: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
+/// The warnings that this process has given.
+static REPORTED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
 
 /// Rejects a file that other users can change. A file that they can only read causes one warning
 /// in a process, because Kubernetes and Docker mount secrets with mode 0644 or 0444.
 pub(crate) fn check_mode(path: &Path) -> Result<(), String> {
-    let Some(mode) = input::file::loose_mode(path) else { return Ok(()) };
-    let shown = path.display();
-    if mode & 0o022 != 0 {
-        return Err(format!("other users can change it (mode {mode:04o}): chmod 600 {shown}"));
-    }
-    let is_new = REPORTED.lock().unwrap_or_else(PoisonError::into_inner).insert(path.to_owned());
-    if is_new {
-        warn(&format!("other users can read {shown} (mode {mode:04o}): use chmod 600"));
+    if let Some(mode) = readable_mode(path)? {
+        report(format!("other users can read {} (mode {mode:04o}): use chmod 600", path.display()));
     }
     Ok(())
+}
+
+/// The text of a file that has passed its checks before. `None` if it is unusable now.
+pub(crate) fn read_again(path: &Path) -> Option<String> {
+    let bytes = input::file::read(path).ok()?;
+    if let Err(why) = readable_mode(path) {
+        report(format!("the token file is ignored, because {why}"));
+        return None;
+    }
+    input::text::read(&bytes).ok().map(str::to_owned)
+}
+
+/// The file's mode, if other users can read it. An error if they can change it.
+fn readable_mode(path: &Path) -> Result<Option<u32>, String> {
+    match input::file::loose_mode(path) {
+        Some(mode) if mode & 0o022 != 0 => {
+            Err(format!("other users can change it (mode {mode:04o}): chmod 600 {}", path.display()))
+        }
+        mode => Ok(mode),
+    }
+}
+
+fn report(warning: String) {
+    let is_new = REPORTED.lock().unwrap_or_else(PoisonError::into_inner).insert(warning.clone());
+    if is_new {
+        warn(&warning);
+    }
 }

@@ -1,5 +1,7 @@
 //! The session's task. It passes messages between callers, the state machine and the sockets.
 
+mod token_watch;
+
 use std::collections::{BTreeMap, VecDeque};
 use std::future::Future;
 use std::pin::Pin;
@@ -11,6 +13,7 @@ use api::wire;
 use tokio::sync::oneshot;
 use tokio::time::Sleep;
 
+use self::token_watch::TokenWatch;
 use crate::alarm::Alarm;
 use crate::error::ApiVersion;
 use crate::feed::Feed;
@@ -19,10 +22,9 @@ use crate::mailbox::{CallMode, Command, Mailbox, NewGrants, Queue};
 use crate::rejections::{Rejection, Rejections};
 use crate::resolver::Resolver;
 use crate::small_map::SmallMap;
-use crate::transport::Transport;
+use crate::transport::{Credentials, Transport};
 use crate::{
-    Bearer, Clock, ClusterBinding, ConnectionEvent, Endpoint, Error, Instant, OnForeign, OnLink, Options,
-    Tls, Unavailable,
+    Clock, ClusterBinding, ConnectionEvent, Endpoint, Error, Instant, OnForeign, OnLink, Options, Unavailable,
 };
 
 /// The timeout for closing the WebSockets when the session ends.
@@ -36,8 +38,9 @@ pub(crate) struct Task {
     mailbox: Arc<Mailbox>,
     endpoints: Vec<Endpoint>,
     resolver: Resolver,
-    tls: Option<Tls>,
-    token: Option<Bearer>,
+    credentials: Credentials,
+    /// `None` unless the token comes from a file.
+    token_watch: Option<Box<TokenWatch>>,
     connect_timeout: Duration,
     on_link: Option<OnLink>,
     on_foreign: Option<OnForeign>,
@@ -97,8 +100,8 @@ impl Task {
             mailbox,
             endpoints: options.endpoints,
             resolver: Resolver::default(),
-            tls: options.tls,
-            token: options.token,
+            token_watch: options.token.as_ref().and_then(TokenWatch::of),
+            credentials: Credentials::new(options.tls, options.token),
             connect_timeout: options.connect_timeout,
             on_link: options.on_link,
             on_foreign: binding.on_foreign,
@@ -220,6 +223,11 @@ impl Task {
         // One reading is a safe send time for all frames of this step, because they are sent after
         // it.
         self.now = self.clock.now();
+        if let Input::Answer { link, .. } = &input
+            && self.transport(*link).is_some_and(|transport| transport.is_outdated)
+        {
+            self.machine.retire_link(self.now, *link, &mut effects);
+        }
         self.machine.step(self.now, input, &mut effects);
         if let Some((link, cluster)) = &welcome
             && self.machine.cluster().is_some_and(|own| own != cluster)
@@ -267,7 +275,7 @@ impl Task {
         match effect {
             Effect::Open { link, endpoint } => {
                 let endpoint = self.endpoints[endpoint].clone();
-                let credentials = (self.tls.clone(), self.token.clone());
+                let credentials = self.credentials.clone();
                 let resolver = self.resolver.clone();
                 self.transports.push(Transport::open(
                     link,
@@ -402,6 +410,7 @@ impl Future for Task {
         task.mailbox.register(cx.waker());
         while task.shutdown.is_none() {
             task.read_commands(cx);
+            task.watch_token(cx);
             while let Some(input) = task.inputs.pop_front() {
                 task.step(input, cx);
             }

@@ -2,14 +2,28 @@
 
 use std::fmt;
 use std::net::SocketAddr;
+use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
+
+use crate::token_file::TokenFile;
 
 /// The prefix of every bearer token.
 pub const BEARER_START: &str = "tenure-token-";
 
+/// The length of a token that a cluster has issued: its id, secret and checksum, in hexadecimal.
+const ISSUED_BYTES: usize = BEARER_START.len() + 16 + 1 + 64 + 1 + 8;
+
+/// How long a new connection waits for the token file.
+const RELOAD_WAIT: Duration = Duration::from_millis(250);
+
 /// A bearer token. It is a secret, so `Debug` does not show it.
-#[derive(Clone, PartialEq, Eq)]
-pub struct Bearer(Arc<str>);
+#[derive(Clone)]
+pub struct Bearer {
+    text: Arc<str>,
+    /// The file whose content replaces `text`.
+    file: Option<Arc<TokenFile>>,
+}
 
 /// A string is not a bearer token. The error does not quote the string.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -25,17 +39,57 @@ impl Bearer {
         let text = text.trim();
         let plain = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-';
         if text.starts_with(BEARER_START) && text.bytes().all(plain) {
-            Ok(Bearer(text.into()))
+            Ok(Bearer { text: text.into(), file: None })
         } else {
             Err(InvalidToken)
         }
     }
 
+    /// Follows the file that this token came from. A session reads it for each connection, after
+    /// `unauthenticated`, and every 2 s. If the token has changed, the session reconnects, and keeps
+    /// its grants and its places in queues.
+    ///
+    /// The last good token stays in use while the file is missing or incomplete, or while other
+    /// users can change it.
+    #[must_use]
+    pub fn follow_file(self, path: impl AsRef<Path>) -> Bearer {
+        Bearer { file: Some(TokenFile::new(path.as_ref(), self.text.clone(), may_replace)), ..self }
+    }
+
+    pub(crate) fn has_file(&self) -> bool {
+        self.file.is_some()
+    }
+
+    /// The token for a new connection.
+    pub(crate) async fn current(&self) -> Bearer {
+        self.reload(Duration::ZERO, RELOAD_WAIT).await
+    }
+
+    /// See [`TokenFile::token`].
+    pub(crate) async fn reload(&self, age_max: Duration, wait: Duration) -> Bearer {
+        let Some(file) = &self.file else { return self.clone() };
+        Bearer { text: file.token(age_max, wait).await, file: self.file.clone() }
+    }
+
     /// The value of `Authorization`.
     pub(crate) fn header(&self) -> String {
-        format!("Bearer {}", self.0)
+        format!("Bearer {}", self.text)
     }
 }
+
+/// The start of a half-written token parses too, so the length must be checked.
+fn may_replace(old: &str, new: &str) -> bool {
+    let is_cut = old.len() == ISSUED_BYTES && new.len() < ISSUED_BYTES;
+    !is_cut && Bearer::parse(new).is_ok()
+}
+
+impl PartialEq for Bearer {
+    fn eq(&self, other: &Bearer) -> bool {
+        self.text == other.text
+    }
+}
+
+impl Eq for Bearer {}
 
 /// Checks that a connection to `peer` may carry a token, which an eavesdropper could use.
 pub(crate) fn require_private(is_tls: bool, peer: Option<SocketAddr>) -> Result<(), String> {

@@ -17,6 +17,7 @@
 //! asks the session to leave, the session stays away twice as long.
 
 mod draining;
+mod renewal;
 
 use std::time::Duration;
 
@@ -116,9 +117,14 @@ impl Connections {
         if taken == Some(self.cursor) {
             self.cursor = (self.cursor + 1) % self.causes.len();
         }
+        let endpoint = self.cursor;
+        (self.open_at(now, endpoint), endpoint)
+    }
+
+    fn open_at(&mut self, now: Instant, endpoint: usize) -> LinkId {
         self.link_last += 1;
-        let (id, endpoint) = (LinkId(self.link_last), self.cursor);
-        self.cursor = (self.cursor + 1) % self.causes.len();
+        let id = LinkId(self.link_last);
+        self.cursor = (endpoint + 1) % self.causes.len();
         self.candidate = Some(Connection {
             id,
             endpoint,
@@ -127,7 +133,7 @@ impl Connections {
             hello: None,
             accepts_patience: false,
         });
-        (id, endpoint)
+        id
     }
 
     /// The current or draining connection with this id.

@@ -127,13 +127,18 @@ impl Tls {
             // Wait for the thread to end. If it could not start, use the previous configuration.
             drop((thread, finished.await));
         }
+        self.loaded()
+    }
+
+    /// The configuration from the last successful load. Each load creates a new `Arc`.
+    pub(crate) fn loaded(&self) -> Arc<ClientConfig> {
         Arc::clone(&self.read().config)
     }
 
     /// Like [`Tls::config`], but returns the previous configuration if the reload is slow.
-    async fn prompt_config(&self) -> Arc<ClientConfig> {
+    pub(crate) async fn prompt_config(&self) -> Arc<ClientConfig> {
         let reloaded = tokio::time::timeout(RELOAD_WAIT, self.config()).await;
-        reloaded.unwrap_or_else(|_| Arc::clone(&self.read().config))
+        reloaded.unwrap_or_else(|_| self.loaded())
     }
 
     fn begin_reload(&self) -> Option<Reload> {

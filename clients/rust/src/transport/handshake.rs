@@ -10,6 +10,7 @@ use tokio::net::TcpStream;
 use tokio_tungstenite::tungstenite::handshake::client::generate_key;
 use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
 
+use super::credentials::Credentials;
 use super::socket::{Offers, Socket, poll_append};
 use crate::dial::dial;
 use crate::resolver::Resolver;
@@ -21,9 +22,6 @@ use crate::{Bearer, Endpoint};
 const HEAD_BYTES_MAX: usize = 64 * 1024;
 /// The most headers in a response.
 const HEADERS_MAX: usize = 124;
-
-/// The TLS configuration and the bearer token.
-pub(crate) type Credentials = (Option<Tls>, Option<Bearer>);
 
 /// Why a connection could not be opened.
 pub(super) struct ConnectError {
@@ -44,14 +42,22 @@ struct Upgrade {
     offers: Offers,
 }
 
+/// Returns the socket, and the credentials that opened it.
 pub(super) async fn connect(
     endpoint: Endpoint,
     resolver: Resolver,
-    (tls, token): Credentials,
+    mut credentials: Credentials,
     within: Duration,
-) -> Result<Socket, ConnectError> {
-    let (endpoint, tls, token) = (&endpoint, tls.as_ref(), token.as_ref());
-    dial(endpoint, &resolver, within, move |tcp| handshake(tcp, endpoint, tls, token)).await
+) -> Result<(Socket, Credentials), ConnectError> {
+    loop {
+        credentials.refresh().await;
+        let (endpoint, tls, token) = (&endpoint, credentials.tls.as_ref(), credentials.token.as_ref());
+        match dial(endpoint, &resolver, within, move |tcp| handshake(tcp, endpoint, tls, token)).await {
+            Ok(socket) => return Ok((socket, credentials)),
+            Err(error) if error.unauthenticated && credentials.clone().are_outdated().await => {}
+            Err(error) => return Err(error),
+        }
+    }
 }
 
 async fn handshake(

@@ -21,4 +21,5 @@ mod locks;
 mod member;
 mod namespaces;
 mod other_cluster;
+mod rotation;
 mod watches;

@@ -1,0 +1,53 @@
+//! Moves a connected session to a new token, so that the old one falls out of use before its revoke.
+
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+
+use super::Task;
+use crate::Bearer;
+use crate::machine::LinkId;
+
+/// How often a session looks at its token file.
+const INTERVAL: Duration = Duration::from_secs(2);
+
+pub(super) struct TokenWatch {
+    /// The content of the file after the next interval.
+    next: BoxFuture<'static, Bearer>,
+    /// The latest attempt to replace a connection. A wrong token is tried only once.
+    tried: Option<(LinkId, Bearer)>,
+}
+
+impl TokenWatch {
+    pub(super) fn of(token: &Bearer) -> Option<Box<TokenWatch>> {
+        token.has_file().then(|| Box::new(TokenWatch { next: read_later(token.clone()), tried: None }))
+    }
+}
+
+fn read_later(token: Bearer) -> BoxFuture<'static, Bearer> {
+    Box::pin(async move {
+        tokio::time::sleep(INTERVAL).await;
+        // Thousands of sessions may share the file, so a recent read is good enough.
+        token.reload(INTERVAL / 2, INTERVAL).await
+    })
+}
+
+impl Task {
+    pub(super) fn watch_token(&mut self, cx: &mut Context<'_>) {
+        while let Some(watch) = &mut self.token_watch
+            && let Poll::Ready(token) = watch.next.as_mut().poll(cx)
+        {
+            watch.next = read_later(token.clone());
+            let current = self.transports.iter().find(|it| Some(it.id) == self.machine.link());
+            let Some(outdated) = current.filter(|it| it.token() != Some(&token)) else { continue };
+            let attempt = Some((outdated.id, token));
+            if watch.tried != attempt
+                && let Some(open) = self.machine.renew_link(self.now)
+            {
+                watch.tried = attempt;
+                self.carry_out(open, cx);
+            }
+        }
+    }
+}

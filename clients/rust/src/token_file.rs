@@ -1,0 +1,90 @@
+//! Follows the file of a bearer token, so that an operator can replace the token of a running program.
+//!
+//! One read runs at a time, on a detached thread, and all sessions of the token share it. The last
+//! good token stays in use while the file is unusable, or while a read hangs.
+
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use tokio::sync::watch;
+
+use crate::fork::Origin;
+use crate::secret_file;
+
+/// After this time, a read counts as hung, and another one may start.
+const READ_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Whether the content of the file, the second argument, may replace the token in the first.
+pub(crate) type Check = fn(&str, &str) -> bool;
+
+pub(crate) struct TokenFile {
+    /// Absolute, because the program may change its directory.
+    path: PathBuf,
+    check: Check,
+    state: Mutex<State>,
+}
+
+struct State {
+    last_good: Arc<str>,
+    latest: Option<Read>,
+}
+
+#[derive(Clone)]
+struct Read {
+    since: Instant,
+    /// The sender is dropped when the thread ends, or fails to start.
+    running: watch::Receiver<()>,
+    /// The thread does not exist in a forked child.
+    origin: Origin,
+}
+
+impl TokenFile {
+    pub(crate) fn new(path: &Path, token: Arc<str>, check: Check) -> Arc<TokenFile> {
+        let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
+        Arc::new(TokenFile { path, check, state: Mutex::new(State { last_good: token, latest: None }) })
+    }
+
+    /// Reads the file, unless the latest read is younger than `age_max`. Waits until the read has
+    /// run for at most `wait`, and returns the last good token.
+    pub(crate) async fn token(self: &Arc<Self>, age_max: Duration, wait: Duration) -> Arc<str> {
+        let mut read = self.start(age_max);
+        let _ = tokio::time::timeout(wait.saturating_sub(read.since.elapsed()), read.running.changed()).await;
+        self.state().last_good.clone()
+    }
+
+    fn start(self: &Arc<Self>, age_max: Duration) -> Read {
+        let mut state = self.state();
+        if let Some(read) = state.latest.as_ref().filter(|read| !read.origin.is_inherited()) {
+            let limit = if read.running.has_changed().is_ok() { READ_TIMEOUT } else { age_max };
+            if read.since.elapsed() < limit {
+                return read.clone();
+            }
+        }
+        let (sender, running) = watch::channel(());
+        let since = Instant::now();
+        let file = Arc::clone(self);
+        drop(std::thread::Builder::new().name("token".to_owned()).spawn(move || {
+            file.read(since);
+            drop(sender);
+        }));
+        state.latest.insert(Read { since, running, origin: Origin::default() }).clone()
+    }
+
+    fn read(&self, since: Instant) {
+        // A second read of a pipe, such as /dev/stdin, would take the program's input.
+        if !self.path.is_file() {
+            return;
+        }
+        let Some(text) = secret_file::read_again(&self.path) else { return };
+        let mut state = self.state();
+        let is_latest = state.latest.as_ref().is_some_and(|read| read.since == since);
+        if is_latest && (self.check)(&state.last_good, text.trim()) {
+            state.last_good = text.trim().into();
+        }
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
