@@ -100,6 +100,8 @@ pub(crate) async fn send_claim(
     let session = cluster.connect().await?;
     let holder = request.holder(cluster, &session).await?;
     let claim = request.claim(&cluster.namespace, &names[0], &holder);
+    // Read before the call, so that the call uses the instance that the remedy names.
+    let identity = request.identity(&session, holder);
     let call = if names.len() == 1 {
         Call::Claim(claim)
     } else {
@@ -111,9 +113,7 @@ pub(crate) async fn send_claim(
     let failure = match session.call(call, cluster.patience).await {
         Ok(Reply::Blocked(blocked)) => Failure { lease: Some(blocked.name), ..blocked.problem.into() },
         Ok(reply) => return Ok(reply),
-        Err(error) => {
-            unknown_outcome::with_remedy(error, cluster, names, &request.identity(&session, holder))
-        }
+        Err(error) => unknown_outcome::with_remedy(error, cluster, names, &identity),
     };
     let name = failure.lease.as_ref().unwrap_or(&names[0]).clone();
     Err(with_pins(failure, &session, &cluster.namespace, &name).await)

@@ -19,7 +19,7 @@ pub struct Grant {
     lease: Arc<(String, String)>,
     token: u64,
     session_instance: u64,
-    /// Set only for a pool slot, and for a grant from `hold_queued`.
+    /// The instance of the call that won the grant. `None` for a fake lease.
     pub(crate) own_instance: Option<Instance>,
     slot: Option<u32>,
     since: Instant,
@@ -72,14 +72,17 @@ impl Grant {
         self.slot
     }
 
-    /// The instance that holds the grant: the session's, or a separate one for a pool slot and for
-    /// [`Session::hold_queued`](crate::Session::hold_queued). Keep it secret: it proves that a call
-    /// comes from the holder.
+    /// The instance that holds the grant. Keep it secret: it proves that a call comes from the holder.
     pub fn instance(&self) -> u64 {
         self.instance_or(self.session_instance)
     }
 
+    /// The instance for a call of this session. Another session must not end a plain grant, because
+    /// the session that won it would still believe in it.
     pub(crate) fn instance_or(&self, session_instance: u64) -> u64 {
+        if session_instance != self.session_instance && self.validity.plain_instance.get().is_some() {
+            return session_instance;
+        }
         self.own_instance.map_or(session_instance, |instance| instance.0)
     }
 

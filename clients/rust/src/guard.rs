@@ -90,6 +90,11 @@ impl Guard {
         self.grant.token()
     }
 
+    /// The instance that holds the grant. See [`Grant::instance`].
+    pub fn instance(&self) -> u64 {
+        self.grant.instance()
+    }
+
     /// The guarded grant.
     pub fn grant(&self) -> &Grant {
         &self.grant
@@ -126,7 +131,7 @@ impl Guard {
             );
             return Err(Error::Refused(wire::Problem::new(wire::Code::Lost, message)));
         }
-        let extend = self.grant.extend_call(self.session.instance(), self.grant.ttl());
+        let extend = self.grant.extend_call(self.session.shared.instance, self.grant.ttl());
         let call = wire::Call::Extend(wire::Extend { value: Some(value.into()), ..extend });
         let result = self.session.grant(call, Some(within), Some(self.grant.validity.clone())).await;
         if matches!(&result, Err(Error::Refused(problem)) if problem.code == wire::Code::Ending) {

@@ -103,6 +103,7 @@ mod operations;
 mod options;
 mod period;
 mod pool;
+mod public_instance;
 mod rejections;
 mod resolver;
 mod secret_file;

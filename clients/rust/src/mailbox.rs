@@ -16,6 +16,7 @@ use tokio::sync::oneshot;
 use crate::feed::Feed;
 use crate::fork::Origin;
 use crate::machine::{Instance, OpId, Request, Response};
+use crate::public_instance::PublicInstance;
 use crate::small_map::SmallMap;
 use crate::validity::Validity;
 use crate::{Error, Instant, LossReason};
@@ -46,6 +47,8 @@ pub(crate) enum Command {
     Disown { namespace: String, name: String, token: u64, instance: Option<Instance> },
     /// Leave the release of this grant to the caller.
     Reserve { namespace: String, name: String, token: u64, instance: Option<Instance> },
+    /// No caller has this locally expired grant any more.
+    Forget { token: u64 },
     /// Close the session.
     Close { done: oneshot::Sender<()> },
 }
@@ -95,6 +98,18 @@ impl NewGrants {
         }
     }
 
+    /// The new grants in `result`, with their instances.
+    fn select<'a>(
+        &self,
+        result: &'a Result<Response, Error>,
+    ) -> impl Iterator<Item = (&'a wire::Grant, Option<Instance>)> {
+        let parts = if let Ok(Response::Bulk(parts)) = result { parts } else { std::slice::from_ref(result) };
+        parts.iter().enumerate().filter_map(|(at, part)| match part {
+            Ok(Response::Granted { grant, instance, .. }) if self.contains(at) => Some((grant, *instance)),
+            _ => None,
+        })
+    }
+
     fn contains(&self, at: usize) -> bool {
         match self {
             NewGrants::None => false,
@@ -108,6 +123,7 @@ impl NewGrants {
 pub(crate) struct Mailbox {
     /// In a forked child, the mailbox counts as closed.
     pub(crate) origin: Origin,
+    pub(crate) instance: PublicInstance,
     queue: Mutex<Queue>,
     /// Wakes the session's task. A spawned task keeps its waker, so it is set only once.
     waker: OnceLock<Waker>,
@@ -128,6 +144,20 @@ struct Validities {
     lapsed_kept: usize,
     /// Recently ended grants. A caller that reads its response late still learns the reason.
     ended: VecDeque<(u64, Arc<Validity>)>,
+}
+
+/// Posts [`Command::Forget`] when the validity of a lapsed grant is dropped.
+struct Lapse {
+    mailbox: Weak<Mailbox>,
+    token: u64,
+}
+
+impl Drop for Lapse {
+    fn drop(&mut self) {
+        if let Some(mailbox) = self.mailbox.upgrade() {
+            mailbox.post(Command::Forget { token: self.token });
+        }
+    }
 }
 
 /// Up to this size, `lapsed` is not pruned.
@@ -165,17 +195,9 @@ impl Mailbox {
 
     /// Asks the session to release the new grants in a result that no caller will read.
     pub(crate) fn disown(&self, result: Result<Response, Error>, new_grants: &NewGrants) {
-        let parts = match result {
-            Ok(Response::Bulk(parts)) => parts,
-            result => vec![result],
-        };
-        for (at, part) in parts.into_iter().enumerate() {
-            if let Ok(Response::Granted { grant, instance, .. }) = part
-                && new_grants.contains(at)
-            {
-                let wire::Grant { namespace, name, token, .. } = grant;
-                self.post(Command::Disown { namespace, name, token, instance });
-            }
+        for (grant, instance) in new_grants.select(&result) {
+            let wire::Grant { namespace, name, token, .. } = grant.clone();
+            self.post(Command::Disown { namespace, name, token, instance });
         }
     }
 
@@ -231,6 +253,23 @@ impl Mailbox {
         validities.current.get(&token).or_else(ended).cloned()
     }
 
+    /// Records the instances of the grants that a plain call has won.
+    pub(crate) fn record_plain(&self, result: &Result<Response, Error>, new_grants: &NewGrants) {
+        for (grant, instance) in new_grants.select(result) {
+            if let (Some(validity), Some(instance)) = (self.validity(grant.token), instance) {
+                validity.plain_instance.get_or_init(|| instance);
+            }
+        }
+    }
+
+    /// The instances of the plain grants that have not ended, the newest last.
+    pub(crate) fn plain_instances(&self) -> Vec<u64> {
+        let validities = self.validities();
+        let lapsed = validities.lapsed.values().filter_map(Weak::upgrade);
+        let live = lapsed.chain(validities.current.values().cloned()).filter(|it| !it.is_over());
+        live.filter_map(|it| Some(it.plain_instance.get()?.0)).collect()
+    }
+
     /// Extends a grant's validity. A lapsed grant becomes valid again for all its existing `Grant`
     /// handles.
     pub(crate) fn hold(&self, token: u64, until: Option<Instant>) {
@@ -251,10 +290,11 @@ impl Mailbox {
     }
 
     /// Records that a grant has expired locally. It may still exist in the cluster.
-    pub(crate) fn lapse(&self, token: u64) {
+    pub(crate) fn lapse(self: &Arc<Self>, token: u64) {
         let validities = &mut *self.validities();
         let Some(validity) = validities.current.remove(&token) else { return };
         validities.lapsed.insert(token, Arc::downgrade(&validity));
+        validity.lapse.get_or_init(|| Box::new(Lapse { mailbox: Arc::downgrade(self), token }));
         drop(validity);
         if validities.lapsed.len() > LAPSED_FEW + 2 * validities.lapsed_kept {
             validities.lapsed.retain(|_, validity| validity.strong_count() > 0);
@@ -294,7 +334,7 @@ mod tests {
 
     #[test]
     fn lapsed_grant_can_be_restored_until_it_ends() {
-        let mailbox = Mailbox::default();
+        let mailbox = Arc::<Mailbox>::default();
         mailbox.hold(7, Some(T(10)));
         let validity = mailbox.validity(7).unwrap();
         mailbox.lapse(7);
@@ -310,7 +350,7 @@ mod tests {
 
     #[test]
     fn unreferenced_lapsed_grants_are_pruned() {
-        let mailbox = Mailbox::default();
+        let mailbox = Arc::<Mailbox>::default();
         let mut hands = Vec::new();
         for token in 0..10_000 {
             mailbox.hold(token, Some(T(10)));

@@ -15,7 +15,7 @@ impl Session {
     /// is not waiting, the session releases the lease.
     pub async fn transfer(&self, grant: &Grant, transfer: Transfer) -> Result<(), Error> {
         grant.validity.end(LossReason::Released);
-        let call = wire::Call::Transfer(grant.transfer_call(self.instance(), transfer));
+        let call = wire::Call::Transfer(grant.transfer_call(self.shared.instance, transfer));
         self.ask(Request::Call(call), Some(self.deadline)).await.map(|_| ())
     }
 

@@ -8,9 +8,6 @@ use std::time::Duration;
 
 use api::wire;
 use futures_util::FutureExt as _;
-use rand::Rng as _;
-use rand::rand_core::UnwrapErr;
-use rand::rngs::SysRng;
 use tokio::sync::oneshot;
 
 use crate::clock::millis;
@@ -23,7 +20,7 @@ use crate::task::Task;
 use crate::validity::Validity;
 use crate::{
     Claim, Clock, ClusterBinding, Error, Grant, HolderClock, Instant, LossReason, Options, Step, StepOutput,
-    Unavailable, Unknown,
+    Unavailable, Unknown, public_instance,
 };
 
 /// A connection to a cluster that carries many leases and concurrent calls, and reconnects
@@ -43,6 +40,7 @@ pub struct Session {
 pub(crate) struct SessionState {
     pub(crate) mailbox: Arc<Mailbox>,
     pub(crate) clock: Arc<dyn Clock>,
+    /// The state machine's configured instance. It identifies the session, and takes no lease.
     pub(crate) instance: u64,
     /// The field `holder` of a welcome, once a caller has asked for it.
     pub(crate) credential_holder: OnceLock<Option<Box<str>>>,
@@ -109,17 +107,9 @@ impl Session {
             return Err(Error::Unavailable(Unavailable::Unreachable(Vec::new())));
         }
         let mailbox = Arc::new(Mailbox::default());
-        let (instance, seed) = instance_and_seed();
+        let instance = public_instance::draw();
         let deadline = options.deadline;
-        tokio::spawn(Task::new(
-            options,
-            binding,
-            api_version,
-            instance,
-            seed,
-            clock.clone(),
-            mailbox.clone(),
-        ));
+        tokio::spawn(Task::new(options, binding, api_version, instance, clock.clone(), mailbox.clone()));
         Ok(Session::new(mailbox, clock, instance, deadline))
     }
 
@@ -146,10 +136,20 @@ impl Session {
         Session { deadline, ..self.clone() }
     }
 
-    /// The random, nonzero number that distinguishes this session from others with the same holder
-    /// name. Keep it secret: it proves that a call comes from the holder.
+    /// The session's instance, a random, nonzero number. Keep it secret: it proves that a call comes
+    /// from the holder. Prefer [`Grant::instance`].
+    ///
+    /// Each call that takes a lease draws its own instance, until the first read of this one. That
+    /// read returns the instance of the newest grant, of a running call, or a new one. All later
+    /// calls use it, except [`Session::hold_slot`] and [`Session::hold_queued`]. **Copies of the
+    /// process that are made after the read, as from a snapshot, can then hold the same grant.**
     pub fn instance(&self) -> u64 {
-        self.shared.instance
+        let mailbox = &self.shared.mailbox;
+        match mailbox.instance.get() {
+            Some(instance) => instance,
+            None if mailbox.origin.is_inherited() => self.shared.instance,
+            None => mailbox.instance.fix(|| mailbox.plain_instances()),
+        }
     }
 
     /// The id of the session's cluster: the first cluster that it reached, or a recovered cluster
@@ -237,7 +237,7 @@ impl Session {
 
     /// Sends any [`wire::Call`] except a watch.
     ///
-    /// A claim or acquire without an instance gets this session's instance, and the session tracks
+    /// A claim or acquire without an instance gets one from the session, which then tracks
     /// its grant. An extend or release without an instance requires an operator or app-admin.
     /// `deadline` also limits how long an acquire waits.
     ///
@@ -299,7 +299,7 @@ impl Session {
                 validity.hold(safe_until);
                 Ok(StepOutput::Granted(Grant::new(
                     grant,
-                    self.instance(),
+                    self.shared.instance,
                     instance,
                     validity,
                     self.shared.clock.clone(),
@@ -406,16 +406,6 @@ impl Drop for PendingCall<'_> {
             }
         }
     }
-}
-
-// Asks the kernel, because a fork copies the thread's generator. Parent and child would then draw
-// the same instance, and share their grants.
-fn instance_and_seed() -> (u64, u64) {
-    let mut bytes = [[0; 8]; 2];
-    UnwrapErr(SysRng).fill_bytes(bytes.as_flattened_mut());
-    let [instance, seed] = bytes.map(u64::from_ne_bytes);
-    // The cluster reserves instance 0 for the grant of a forced transfer.
-    (instance.max(1), seed)
 }
 
 fn no_clock(error: &std::io::Error) -> Error {

@@ -17,14 +17,15 @@ use self::token_watch::TokenWatch;
 use crate::alarm::Alarm;
 use crate::error::ApiVersion;
 use crate::feed::Feed;
-use crate::machine::{Config, Effect, End, Input, LinkId, Machine, OpId, Request, Response};
+use crate::machine::{Config, Effect, End, Input, LinkId, Machine, OpId, Request, Response, takes_lease};
 use crate::mailbox::{CallMode, Command, Mailbox, NewGrants, Queue};
 use crate::rejections::{Rejection, Rejections};
 use crate::resolver::Resolver;
 use crate::small_map::SmallMap;
 use crate::transport::{Credentials, Transport};
 use crate::{
-    Clock, ClusterBinding, ConnectionEvent, Endpoint, Error, Instant, OnForeign, OnLink, Options, Unavailable,
+    Clock, ClusterBinding, ConnectionEvent, Endpoint, Error, Instant, OnForeign, OnLink, Options,
+    Unavailable, public_instance,
 };
 
 /// The timeout for closing the WebSockets when the session ends.
@@ -77,7 +78,6 @@ impl Task {
         binding: ClusterBinding,
         api_version: ApiVersion,
         instance: u64,
-        seed: u64,
         clock: Arc<dyn Clock>,
         mailbox: Arc<Mailbox>,
     ) -> Task {
@@ -86,7 +86,7 @@ impl Task {
             endpoints,
             home_after: options.home_after,
             instance,
-            seed,
+            seed: public_instance::draw(),
             // Always send a hello, because the reply identifies the cluster.
             agent: Some(options.agent.unwrap_or_default()),
         });
@@ -133,10 +133,7 @@ impl Task {
     fn accept(&mut self, command: Command) -> Input {
         match command {
             Command::Ask { op, mut ask, mode, ends, answer } => {
-                if let (CallMode::OwnInstance, Request::Call(wire::Call::Acquire(acquire))) = (mode, &mut ask)
-                {
-                    self.machine.give_own_instance(acquire);
-                }
+                self.supply_instances(op, &mut ask, mode);
                 self.add_caller(op, Caller { answer, new_grants: NewGrants::of(&ask), mode });
                 Input::Ask { op, ask, ends }
             }
@@ -146,6 +143,7 @@ impl Task {
                 Input::Ask { op, ask: Request::Call(wire::Call::Watch(watch)), ends }
             }
             Command::Abandon { op } => {
+                self.mailbox.instance.end_call(op, || {});
                 self.answers.remove(&op);
                 self.feeds.remove(&op);
                 Input::Abandon { op }
@@ -160,7 +158,28 @@ impl Task {
                 self.machine.reserve(&namespace, &name, token, instance);
                 Input::Wake
             }
+            Command::Forget { token } => {
+                self.machine.forget_lapsed(token);
+                Input::Wake
+            }
             Command::Close { done } => self.end(Some(done)),
+        }
+    }
+
+    fn supply_instances(&mut self, op: OpId, ask: &mut Request, mode: CallMode) {
+        if takes_lease(ask) {
+            let drawn = public_instance::draw();
+            self.machine.supply_instance(drawn);
+            match ask {
+                Request::Call(wire::Call::Acquire(acquire)) if mode == CallMode::OwnInstance => {
+                    self.machine.give_own_instance(acquire)
+                }
+                Request::Call(wire::Call::Acquire(wire::Acquire { slots: Some(_), .. })) => {}
+                _ => self.mailbox.instance.begin_call(op, drawn),
+            }
+        }
+        if let Some(instance) = self.mailbox.instance.get() {
+            self.machine.publish_instance(instance);
         }
     }
 
@@ -306,9 +325,9 @@ impl Task {
                     }
                     error => error,
                 });
-                if let Some(Caller { answer, new_grants, .. }) = self.answers.remove(&op)
-                    && let Err(result) = answer.send(result)
-                {
+                let Some(Caller { answer, new_grants, .. }) = self.answers.remove(&op) else { return };
+                self.mailbox.instance.end_call(op, || self.mailbox.record_plain(&result, &new_grants));
+                if let Err(result) = answer.send(result) {
                     self.mailbox.disown(result, &new_grants);
                 }
             }

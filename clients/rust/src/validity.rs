@@ -3,12 +3,14 @@
 //! The end of the belief is one atomic number, so a caller can read it without a round trip to the
 //! task. The number only increases, until the belief ends permanently and it becomes zero.
 
+use std::any::Any;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use tokio::sync::Notify;
 
 use crate::fork::{self, Origin};
+use crate::machine::Instance;
 use crate::{Clock, Instant, LossReason};
 
 #[derive(Debug)]
@@ -21,6 +23,10 @@ pub(crate) struct Validity {
     since: OnceLock<Instant>,
     /// The number of a pool slot. Only the response to the acquire has it, not those to extends.
     slot: OnceLock<u32>,
+    /// The grant's instance, unless it is a pool slot or comes from `hold_queued`.
+    pub(crate) plain_instance: OnceLock<Instance>,
+    /// Set at the first local expiry. Its drop tells the session that no caller has the grant.
+    pub(crate) lapse: OnceLock<Box<dyn Any + Send + Sync>>,
     reasons: Mutex<Reasons>,
     changed: Notify,
 }
@@ -43,6 +49,8 @@ impl Validity {
             origin: Origin::default(),
             since: OnceLock::new(),
             slot: OnceLock::new(),
+            plain_instance: OnceLock::new(),
+            lapse: OnceLock::new(),
             reasons: Mutex::new(Reasons::default()),
             changed: Notify::new(),
         })

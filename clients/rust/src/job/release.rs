@@ -18,7 +18,7 @@ pub(crate) async fn with_cooldown(guard: &Guard, cooldown: Duration) -> Result<(
     let (session, grant) = (&guard.session, guard.grant());
     grant.validity.end(LossReason::Released);
     let release =
-        wire::Release { cooldown_ms: Some(millis(cooldown)), ..grant.release_call(session.instance()) };
+        wire::Release { cooldown_ms: Some(millis(cooldown)), ..grant.release_call(session.shared.instance) };
     let within = Some(cooldown.max(session.deadline));
     let Err(error) = session.reply(CallMode::Waiting, wire::Call::Release(release), within).await else {
         return Ok(());

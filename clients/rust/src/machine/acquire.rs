@@ -72,7 +72,7 @@ impl Machine {
         let Some(Call::Acquire(acquire)) = op.call() else { return };
         let mut call = confirming(acquire, grant);
         if acquire.slots.is_some() {
-            op.slot = Part::from(&call).own_lease(self.instances);
+            op.slot = Part::from(&call).lease(self.instances);
         }
         op.stage = Stage::Confirming { by, token: grant.token };
         self.arm_op(id);

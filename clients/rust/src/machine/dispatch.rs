@@ -64,9 +64,15 @@ impl Machine {
                 }
             },
         };
+        let is_own_pool = matches!(
+            &ask,
+            Request::Call(Call::Acquire(wire::Acquire { slots: Some(_), instance: Some(by), .. }))
+                if self.instances.contains(*by)
+        );
         let op = Op {
             ask: Arc::new(ask),
             names,
+            is_own_pool,
             slot: None,
             purpose,
             began: now,

@@ -21,7 +21,7 @@ use api::wire::{self, Call, Code};
 use super::lease_name::LeaseName;
 use super::leases::validate_names;
 use super::op::Purpose;
-use super::{Effect, Machine, OpId, Request, Response, Timer, spelling};
+use super::{Effect, Instance, Machine, OpId, Request, Response, Timer, spelling};
 use crate::clock::millis;
 use crate::{Error, Instant};
 
@@ -33,6 +33,8 @@ const CLAIM_DEADLINE: Duration = Duration::from_nanos(api::rules::DEADLINE_DEFAU
 pub(super) struct HoldAll {
     /// The leases, with normalized names in the caller's order.
     claim: wire::ClaimAll,
+    /// The instance that was drawn for the request.
+    drawn: Option<Instance>,
     /// Whether the request ends with the outcome of its claim.
     tries_once: bool,
     /// When to stop waiting in the queues.
@@ -50,8 +52,8 @@ pub(super) struct HoldAll {
 }
 
 impl HoldAll {
-    fn lease(&self, name: &str) -> LeaseName {
-        LeaseName::new(&self.claim.namespace, name, None)
+    fn grant(&self, name: &str) -> Option<(&LeaseName, &wire::Grant)> {
+        self.grants.iter().find(|(_, grant)| grant.name == name)
     }
 
     fn claim_call(&self) -> Call {
@@ -73,15 +75,15 @@ impl HoldAll {
         if !api::rules::planted!(NamesNotSorted) {
             names.sort();
         }
-        let name = names.into_iter().find(|name| !self.grants.contains_key(&self.lease(name)))?;
+        let name = names.into_iter().find(|name| self.grant(name).is_none())?;
         let timeout_ms = self.timeout_at.map(|at| millis(now.until(at)));
         Some(wire::Acquire { namespace, name, holder, ttl_ms, value, timeout_ms, ..wire::Acquire::default() })
     }
 
     fn record(&mut self, now: Instant, result: &Result<Response, Error>) {
         match (result, &self.acquiring) {
-            (Ok(Response::Granted { grant, .. }), _) => {
-                self.grants.insert(self.lease(&grant.name), grant.clone());
+            (Ok(Response::Granted { grant, instance, .. }), _) => {
+                self.grants.insert(LeaseName::new(&grant.namespace, &grant.name, *instance), grant.clone());
             }
             (Ok(Response::Bulk(grants)), _) => grants.iter().for_each(|grant| self.record(now, grant)),
             (_, None) if self.waits_after_claim(now, result) => {}
@@ -124,6 +126,7 @@ impl Machine {
         let op = self.next_own_op();
         let request = HoldAll {
             claim: wire::ClaimAll { instance: None, seq: None, ..claim },
+            drawn: self.instances.drawn,
             tries_once: timeout == Some(Duration::ZERO),
             timeout_at: timeout.map(|timeout| now.after(timeout)),
             ends,
@@ -180,6 +183,7 @@ impl Machine {
         };
         let (op, ends) = (self.next_own_op(), request.ends);
         (request.call, request.acquiring) = (Some(op), Some(acquire.name.clone()));
+        self.instances.drawn = request.drawn;
         self.hold_alls.insert(id, request);
         self.begin(now, op, Request::Call(Call::Acquire(acquire)), ends, Purpose::HoldAll(id));
     }
@@ -197,11 +201,14 @@ impl Machine {
     }
 
     fn complete_hold_all(&mut self, now: Instant, id: OpId, request: &HoldAll) {
-        let grants = request.claim.names.iter().map(|name| {
-            let name = request.lease(name);
-            let grant = request.grants[&name].clone();
-            Ok(Response::Granted { safe_until: self.held_until(now, &name, &grant), grant, instance: None })
-        });
+        let grants =
+            request.claim.names.iter().filter_map(|name| request.grant(name)).map(|(name, grant)| {
+                Ok(Response::Granted {
+                    safe_until: self.held_until(now, name, grant),
+                    grant: grant.clone(),
+                    instance: name.instance(),
+                })
+            });
         let result = Ok(Response::Bulk(grants.collect()));
         self.out.push(Effect::Done { op: id, result });
     }

@@ -71,7 +71,7 @@ pub enum Response {
         grant: wire::Grant,
         /// Until when the caller may act as the holder. `None` if it may not.
         safe_until: Option<Instant>,
-        /// Set if the acquire had an instance of its own, as for a pool slot. Every call about the
+        /// Set if the call had an instance of its own, as for a pool slot. Every call about the
         /// grant must use it.
         instance: Option<Instance>,
     },

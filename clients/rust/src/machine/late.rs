@@ -21,6 +21,7 @@ use std::time::Duration;
 
 use api::wire::{self, Call, Kind, Reply};
 
+use super::assignment::takes_lease;
 use super::deadlines::not_after_cancel;
 use super::lease_name::{LeaseName, Names};
 use super::leases::named_parts;
@@ -44,12 +45,14 @@ pub(super) struct LateAttempt {
     /// The lease that each part names. Each counts as a pending call, so that the session
     /// remembers which of its tokens have ended.
     names: Names,
+    /// As in [`Op`].
+    is_own_pool: bool,
 }
 
 impl Machine {
     /// Keeps listening for the response to `frame`, if that attempt of `op` can win a grant.
     pub(super) fn expect_late_response(&mut self, op: &Op, frame: u64, link: LinkId, cancel: Option<u64>) {
-        if !can_win(op) {
+        if !takes_lease(&op.ask) {
             return;
         }
         let Some(attempt) = op.attempts.iter().find(|attempt| attempt.frame == frame) else { return };
@@ -58,14 +61,15 @@ impl Machine {
             self.leases.entry(name.clone()).or_default().pending_calls += 1;
         }
         let (ask, names) = (Arc::clone(&op.ask), op.names.clone());
-        self.late.insert(frame, LateAttempt { link, cancel, lifetime, ask, names });
+        self.late
+            .insert(frame, LateAttempt { link, cancel, lifetime, ask, names, is_own_pool: op.is_own_pool });
     }
 
     /// Whether an unanswered claim, or a late attempt, can still report a grant on this connection.
     /// A pending acquire does not count: it wins no lasting grant once its connection is closed.
     pub(super) fn may_report_grant(&self, link: LinkId) -> bool {
         let ops = self.frames.values().filter(|(_, on)| *on == link).filter_map(|(id, _)| self.ops.get(id));
-        self.expects_late_response(link) || ops.filter(|op| !op.is_acquire()).any(|op| can_win(op))
+        self.expects_late_response(link) || ops.filter(|op| !op.is_acquire()).any(|op| takes_lease(&op.ask))
     }
 
     /// Whether a late response can still arrive on this connection.
@@ -117,7 +121,9 @@ impl Machine {
             let (Some(holder), Some(grant)) = (part.claimant(), reply.and_then(|it| grant_at(it, at))) else {
                 continue;
             };
-            if let Some(name) = name.clone().or_else(|| self.own_slot(call, grant)) {
+            if let Some(name) =
+                name.clone().or_else(|| self.slot_of(call, grant).filter(|_| attempt.is_own_pool))
+            {
                 self.record_late_grant(now, &name, holder, grant.token);
             }
         }
@@ -144,17 +150,12 @@ impl Machine {
         }
     }
 
-    /// The slot in `grant`, if `call` is this session's acquire from a pool.
-    fn own_slot(&self, call: &Call, grant: &wire::Grant) -> Option<LeaseName> {
+    /// The slot in `grant`, if `call` is an acquire from a pool.
+    fn slot_of(&self, call: &Call, grant: &wire::Grant) -> Option<LeaseName> {
         let Call::Acquire(acquire) = call else { return None };
         let slot = wire::Acquire { name: grant.name.clone(), slots: None, ..acquire.clone() };
-        Part::Acquire(&slot).own_lease(self.instances)
+        Part::Acquire(&slot).lease(self.instances)
     }
-}
-
-/// Whether the call claims or acquires a lease.
-fn can_win(op: &Op) -> bool {
-    op.call().into_iter().flat_map(parts).any(|part| part.claimant().is_some())
 }
 
 /// The grant that `reply` reports for part number `at` of its call.

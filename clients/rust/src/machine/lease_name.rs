@@ -8,7 +8,7 @@ use smallvec::SmallVec;
 
 use super::instance::Instance;
 
-/// The namespace and name of a lease, and the instance of an acquire that has its own. The
+/// The namespace and name of a lease, and the instance that claims or holds it. The
 /// cluster treats each instance as a separate client, so each has its own state. Cheap to clone.
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct LeaseName(Arc<Key>);
@@ -40,7 +40,7 @@ impl LeaseName {
         self.parts().1.to_owned()
     }
 
-    /// `None` stands for the session's instance.
+    /// `None` stands for the configured instance.
     pub(super) fn instance(&self) -> Option<Instance> {
         self.0.instance
     }

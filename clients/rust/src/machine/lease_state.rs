@@ -24,6 +24,11 @@ use crate::belief::Belief;
 pub(super) struct LeaseState {
     /// The holder that the latest claim or acquire named. `None` before the first one.
     pub(super) holder: Option<String>,
+    /// Whether a plain claim or acquire has used this instance (see `assignment`).
+    pub(super) is_plain: bool,
+    /// A grant that has expired locally, and that the caller can still restore or release. Its drawn
+    /// instance is known only by this state.
+    pub(super) lapsed_token: Option<u64>,
     /// The belief in the current grant. Its token is greater than `last_ended_token`.
     pub(super) belief: Option<Belief>,
     /// Whether the session extends the grant without being asked.
@@ -96,6 +101,11 @@ impl LeaseState {
         self.belief.as_ref()
     }
 
+    /// The token of the caller's grant, even if that has expired locally.
+    pub(super) fn held_token(&self) -> Option<u64> {
+        self.belief().map(Belief::token).or(self.lapsed_token)
+    }
+
     /// When the session drops the belief. A caller that extends manually may do so after
     /// `safe_until`, so the belief is then kept for one more ttl.
     pub(super) fn belief_ends_at(&self) -> Option<Instant> {
@@ -137,7 +147,7 @@ impl LeaseState {
 
     /// Whether the session can forget this lease.
     pub(super) fn is_unused(&self) -> bool {
-        let idle = self.pending_calls == 0 && self.belief.is_none() && !self.is_checking();
+        let idle = self.pending_calls == 0 && self.held_token().is_none() && !self.is_checking();
         idle && !self.needs_check() && self.late_release_until.is_none()
     }
 

@@ -24,6 +24,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use api::wire::{self, Call, Code, Problem};
+use smallvec::SmallVec;
 
 use super::lease_name::{LeaseName, Names};
 use super::lease_state::LeaseState;
@@ -63,25 +64,37 @@ impl Machine {
         purpose: &Purpose,
     ) -> Result<Names, Problem> {
         spelling::compose(call);
-        self.number_claims(call);
+        // The session's background calls name the exact instance.
+        let is_requested = matches!(purpose, Purpose::Caller | Purpose::HoldAll(_));
+        let plain: SmallVec<[bool; 1]> =
+            parts(call).map(|part| is_requested && self.is_plain(part)).collect();
+        if is_requested {
+            self.assign_instances(call);
+        }
         if let Call::Hello(wire::Hello { agent, .. }) = call
             && agent.is_empty()
         {
             *agent = self.config.agent.clone().unwrap_or_default();
         }
-        let mut names: Names = parts(call).map(|part| part.own_lease(self.instances)).collect();
+        let mut names = Names::new();
+        for (part, is_plain) in parts(call).zip(&plain) {
+            names.push(
+                part.lease(self.instances).filter(|name| !is_requested || *is_plain || self.is_own(name)),
+            );
+        }
         // The confirmation of an acquire belongs to that acquire. It is not a second claim.
         let confirms = matches!(purpose, Purpose::Confirm { .. });
         if !confirms {
             self.validate(now, call, &names)?;
         }
-        for (part, name) in parts(call).zip(&mut names) {
+        for ((part, name), is_plain) in parts(call).zip(&mut names).zip(plain) {
             let Some(name) = name else { continue };
             let entry = self.leases.entry(name.clone());
             // Share the map's key, so that later lookups recognize it by its address.
             *name = entry.key().clone();
             let lease = entry.or_default();
             lease.pending_calls += 1;
+            lease.is_plain |= is_plain;
             if !matches!(part, Part::Extend(_)) {
                 lease.discard_check();
             }
@@ -174,6 +187,7 @@ impl Machine {
                     self.out.push(Effect::Over { token: old.token(), why: End::Replaced(grant.token) });
                 }
                 (lease.auto_extend, lease.extend_refusal) = (false, None);
+                lease.lapsed_token = None;
                 // A lease has one grant at a time, so a new grant proves that the released grant
                 // has ended.
                 lease.release_unresolved = false;
@@ -269,6 +283,7 @@ impl Machine {
         let ends_for_good = why != End::Expired && token > lease.last_ended_token;
         if ends_for_good {
             (lease.last_ended_token, lease.release_cooldown_ms) = (token, None);
+            lease.lapsed_token.take_if(|lapsed| *lapsed <= token);
         }
         let Some(belief) = lease.belief.take_if(|belief| belief.token() <= token) else {
             // The belief has already expired locally. Report that the grant has now ended
@@ -284,6 +299,10 @@ impl Machine {
         let extend_refusal = lease.extend_refusal.take();
         let why = if why == End::Expired { extend_refusal.map_or(why, |refusal| *refusal) } else { why };
         lease.auto_extend = false;
+        if why == End::Expired && self.instances.drawn.is_some() {
+            lease.lapsed_token = Some(belief.token());
+            self.lapsed.insert(belief.token(), name.clone());
+        }
         // An unanswered claim could not win another grant while this grant was valid. If all such
         // claims timed out in that period, no check is needed.
         let stood_until = belief.safe_until().map_or(Instant::ZERO, |end| end.min(now));
@@ -292,35 +311,9 @@ impl Machine {
         lease.arm(name, &mut self.timers);
     }
 
-    /// Adds an instance and a sequence number to each claim and acquire that has none.
-    fn number_claims(&mut self, call: &mut Call) {
-        match call {
-            Call::Claim(claim) => self.number_claim(claim),
-            Call::Acquire(acquire) if acquire.instance.is_none() => {
-                acquire.instance =
-                    Some(if acquire.slots.is_some() { self.instances.add() } else { self.config.instance });
-                acquire.seq = Some(self.next_seq());
-            }
-            Call::ClaimAll(claim) if claim.instance.is_none() => {
-                claim.instance = Some(self.config.instance);
-                claim.seq = Some(self.next_seq());
-            }
-            Call::Bulk(steps) => {
-                for step in steps {
-                    if let wire::Step::Claim(claim) = step {
-                        self.number_claim(claim);
-                    }
-                }
-            }
-            _ => {}
-        }
-    }
-
-    fn number_claim(&mut self, claim: &mut wire::Claim) {
-        if claim.instance.is_none() {
-            claim.instance = Some(self.config.instance);
-            claim.seq = Some(self.next_seq());
-        }
+    /// Whether the instance in `name` is one of the session's.
+    fn is_own(&self, name: &LeaseName) -> bool {
+        name.instance().is_none_or(|by| self.instances.contains(by.0)) || self.leases.contains_key(name)
     }
 
     /// Refuses a frame that has too many steps, that names a lease twice, or that claims a lease
@@ -352,6 +345,12 @@ impl Machine {
                 && let Some(lease) = self.leases.get(name)
             {
                 validate_claim(now, name, lease)?;
+            }
+            // The call has one instance, and each of its leases may be held under another.
+            if let Part::OneOf(claim, one) = part {
+                for (_, lease) in self.plain_states(&claim.namespace, one) {
+                    validate_claim(now, name, lease)?;
+                }
             }
         }
         Ok(())

@@ -32,10 +32,11 @@
 //! | `connections`, `cluster_binding` | which endpoint and cluster to use |
 //! | `lease_state`, `leases`, `keep_alive` | the state of each lease; how calls change it; automatic extends and cleanup |
 //! | `part`, `lease_name`, `spelling` | the leases that a call names |
-//! | `instance` | the instances of the session and of single acquires |
+//! | `instance`, `assignment` | the session's instances; which one a call uses |
 //! | `deadlines`, `timers` | the deadlines of attempts; wake-ups |
 
 mod acquire;
+mod assignment;
 mod cluster_binding;
 mod connections;
 mod deadlines;
@@ -60,6 +61,7 @@ mod watch;
 use std::collections::BTreeMap;
 
 use api::wire::Problem;
+pub(crate) use assignment::takes_lease;
 use cluster_binding::Clusters;
 pub use cluster_binding::ForeignEndpoint;
 use connections::Connections;
@@ -92,6 +94,8 @@ pub struct Machine {
     late: BTreeMap<u64, LateAttempt>,
     /// The leases that a call or a grant of this session names; `keep_alive` removes unused ones.
     leases: BTreeMap<LeaseName, Box<LeaseState>>,
+    /// The leases of locally expired grants, by token, until `forget_lapsed`.
+    lapsed: BTreeMap<u64, LeaseName>,
     /// The pending [`Request::HoldAll`] requests. Between steps, each has one call in `ops`.
     hold_alls: BTreeMap<OpId, Box<HoldAll>>,
     instances: Instances,
@@ -126,6 +130,7 @@ impl Machine {
             frames: SmallMap::default(),
             late: BTreeMap::new(),
             leases: BTreeMap::new(),
+            lapsed: BTreeMap::new(),
             clusters: Clusters::default(),
             timers: Timers::default(),
             response_times: response_times::ResponseTimes::default(),
@@ -177,9 +182,18 @@ impl Machine {
 
     /// The beliefs of all the session's instances in one lease.
     fn beliefs_in(&self, namespace: &str, name: &str) -> impl Iterator<Item = &Belief> {
+        self.states_of(namespace, name).filter_map(|(_, lease)| lease.belief())
+    }
+
+    /// The states of all the session's instances for one lease.
+    fn states_of(
+        &self,
+        namespace: &str,
+        name: &str,
+    ) -> impl Iterator<Item = (&LeaseName, &LeaseState)> + use<'_> {
         let name = LeaseName::new(namespace, name, None);
         let leases = self.leases.range(&name..).take_while(move |(key, _)| key.parts() == name.parts());
-        leases.filter_map(|(_, lease)| lease.belief())
+        leases.map(|(name, lease)| (name, &**lease))
     }
 
     /// The beliefs behind [`Machine::is_held`], as namespace, name, token and `safe_until`.

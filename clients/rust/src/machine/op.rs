@@ -33,6 +33,8 @@ pub(super) struct Op {
     pub(super) ask: Arc<Request>,
     /// The lease that each part of the call names.
     pub(super) names: Names,
+    /// Whether the call acquires from a pool, with an instance of this session.
+    pub(super) is_own_pool: bool,
     /// For an acquire from a pool: the slot that it is confirming.
     pub(super) slot: Option<LeaseName>,
     /// Determines where the outcome goes.

@@ -70,8 +70,8 @@ impl<'a> Part<'a> {
         }
     }
 
-    /// The lease that this part names. `None` if it names no lease, or acts for another instance.
-    pub(super) fn own_lease(self, instances: Instances) -> Option<LeaseName> {
+    /// The lease that this part names, with its instance. `None` if it lacks either.
+    pub(super) fn lease(self, instances: Instances) -> Option<LeaseName> {
         let (namespace, name, by) = match self {
             Part::Claim(claim) => (&claim.namespace, &claim.name, claim.instance),
             Part::OneOf(claim, name) => (&claim.namespace, name, claim.instance),
@@ -83,8 +83,7 @@ impl<'a> Part<'a> {
             Part::Transfer(transfer) => (&transfer.namespace, &transfer.name, Some(transfer.instance)),
             Part::Other(_) => return None,
         };
-        let by = by.filter(|by| instances.contains(*by))?;
-        Some(LeaseName::new(namespace, name, instances.of_slot(by)))
+        Some(LeaseName::new(namespace, name, instances.of_slot(by?)))
     }
 
     pub(super) fn has_effect(self) -> bool {

@@ -117,15 +117,13 @@ impl Machine {
         let Request::Call(call) = &*ask else { return };
         // Taken temporarily to avoid a clone. Nothing below reads `op.names` before it is restored.
         let names = std::mem::take(&mut op.names);
+        let is_own_pool = op.is_own_pool;
         let of_call = names.first().and_then(Option::as_ref);
         let end = match (call, reply) {
             (call, Reply::Granted(grant)) if self.is_ended_grant(Part::from(call), of_call, &grant) => {
                 NextStep::LetGo(of_call.map(|name| (name.clone(), grant.token)).into_iter().collect())
             }
-            (
-                Call::Acquire(wire::Acquire { slots: Some(_), instance: Some(by), .. }),
-                Reply::Granted(grant),
-            ) if self.instances.contains(*by) => NextStep::Unconfirmed(grant),
+            (_, Reply::Granted(grant)) if is_own_pool => NextStep::Unconfirmed(grant),
             (_, Reply::Grants(grants)) => self.claimed_all(now, attempt, call, &names, grants, others_since),
             (Call::Acquire(_), Reply::Granted(grant))
                 if of_call.is_some() && Self::must_confirm(now, attempt, &grant) =>
@@ -294,11 +292,11 @@ impl Machine {
         let seq = self.next_seq();
         let Some(op) = self.ops.get_mut(&id) else { return };
         if let Request::Call(
-            Call::Claim(wire::Claim { instance: by, seq: number, .. })
-            | Call::ClaimAll(wire::ClaimAll { instance: by, seq: number, .. })
-            | Call::Acquire(wire::Acquire { instance: by, seq: number, .. }),
+            Call::Claim(wire::Claim { seq: number, .. })
+            | Call::ClaimAll(wire::ClaimAll { seq: number, .. })
+            | Call::Acquire(wire::Acquire { seq: number, .. }),
         ) = Arc::make_mut(&mut op.ask)
-            && by.is_some_and(|by| self.instances.contains(by))
+            && (op.is_own_pool || op.names.iter().any(Option::is_some))
         {
             *number = Some(seq);
         }

@@ -15,6 +15,7 @@ mod fakes;
 mod framing;
 mod guards;
 mod holders;
+mod instances;
 mod lapse;
 mod leading;
 mod locks;

@@ -72,16 +72,19 @@ fn no(code: Code) -> Reply {
 }
 
 impl Cluster {
-    /// The token that this instance holds at `now`.
-    pub(super) fn holds(&self, now: Instant, name: &str, instance: u64) -> Option<u64> {
-        let grant = self.leases.get(name)?.grant.as_ref()?;
-        (grant.instance == instance && grant.deadline >= now).then_some(grant.token)
+    /// The token that the session holds at `now`.
+    pub(super) fn holds(&self, now: Instant, name: &str) -> Option<u64> {
+        self.grant(now, name).filter(|grant| grant.instance != RIVAL).map(|grant| grant.token)
     }
 
-    /// The confirmed token that this instance holds at `now`.
-    pub(super) fn confirmed(&self, now: Instant, name: &str, instance: u64) -> Option<u64> {
+    fn grant(&self, now: Instant, name: &str) -> Option<&Grant> {
+        self.leases.get(name)?.grant.as_ref().filter(|grant| grant.deadline >= now)
+    }
+
+    /// The confirmed token that the session holds at `now`.
+    pub(super) fn confirmed(&self, now: Instant, name: &str) -> Option<u64> {
         let grant = self.leases.get(name)?.grant.as_ref()?;
-        self.holds(now, name, instance).filter(|_| grant.confirmed)
+        self.holds(now, name).filter(|_| grant.confirmed)
     }
 
     /// The grant's deadline. `None` if it is no longer the current grant.
@@ -129,7 +132,7 @@ impl Cluster {
 
     /// A competing client releases the lease if it holds it, and otherwise claims it.
     pub(super) fn rival(&mut self, now: Instant, name: &str) {
-        if self.holds(now, name, RIVAL).is_some() {
+        if self.grant(now, name).is_some_and(|grant| grant.instance == RIVAL) {
             self.leases.entry(name.to_owned()).or_default().end(now);
             return;
         }

@@ -19,7 +19,7 @@ use super::cluster::{Cluster, RIVAL};
 use super::rig::INSTANCE;
 use crate::backoff::Rng;
 use crate::machine::part::{Part, parts};
-use crate::machine::{Config, Effect, End, Input, LinkId, Machine, OpId, Response};
+use crate::machine::{Config, Effect, End, Input, Instance, LinkId, Machine, OpId, Response};
 use crate::{Error, Instant};
 use waiters::Waiter;
 
@@ -82,6 +82,10 @@ struct World {
     queued: u64,
     open: BTreeSet<LinkId>,
     op_last: u64,
+    /// Whether each request gets a drawn instance, as from the session's task.
+    draws: bool,
+    /// The instance of each token that a caller got.
+    instances: BTreeMap<u64, Option<Instance>>,
     /// Which call each frame was an attempt of.
     attempts: BTreeMap<u64, OpId>,
     /// The calls and steps that took effect, with the token that a claim won.
@@ -120,6 +124,8 @@ impl World {
             queued: 0,
             open: BTreeSet::new(),
             op_last: 0,
+            draws: seed.is_multiple_of(2),
+            instances: BTreeMap::new(),
             attempts: BTreeMap::new(),
             applied: BTreeMap::new(),
             results: BTreeMap::new(),
@@ -266,7 +272,8 @@ impl World {
 
     fn note_tokens(&mut self, result: &Result<Response, Error>) {
         match result {
-            Ok(Response::Granted { grant, safe_until, .. }) => {
+            Ok(Response::Granted { grant, safe_until, instance }) => {
+                self.instances.insert(grant.token, *instance);
                 let deadline = self.cluster.deadline(&grant.name, grant.token);
                 let safe_until = safe_until.filter(|until| *until > self.now);
                 assert!(safe_until <= deadline, "token {}: told {safe_until:?} of {deadline:?}", grant.token);
@@ -333,7 +340,7 @@ impl World {
             };
             let token = belief.token();
             assert!(!self.gone.contains(&token), "{}: {name} is believed after its release", self.now);
-            let holds = self.cluster.holds(self.now, name, INSTANCE);
+            let holds = self.cluster.holds(self.now, name);
             assert_eq!(holds, Some(token), "{}: {name} is believed under {token}", self.now);
         }
     }
@@ -349,7 +356,7 @@ impl World {
             }
         }
         for name in NAMES {
-            let Some(token) = self.cluster.holds(self.now, name, INSTANCE) else { continue };
+            let Some(token) = self.cluster.holds(self.now, name) else { continue };
             // The caller is responsible for a grant that it received and did not release.
             let known = self.delivered.contains(&token) && !self.gone.contains(&token);
             assert!(known, "{name} is held under {token} without the caller's knowledge");

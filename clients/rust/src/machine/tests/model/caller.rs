@@ -33,7 +33,7 @@ impl World {
                 namespace: "default".to_owned(),
                 name: name.to_owned(),
                 token,
-                instance: None,
+                instance: self.instances.get(&token).copied().flatten(),
             }),
             8 => self.ask_bulk(),
             9..11 => self.ask_acquire(name),
@@ -97,6 +97,9 @@ impl World {
         self.op_last += 1;
         let op = OpId(self.op_last);
         self.pending.insert(op);
+        if self.draws {
+            self.machine.supply_instance(op.0 << 32);
+        }
         let ends = Some(self.now.after(Duration::from_millis(within)));
         self.input(Input::Ask { op, ask: Request::Call(call), ends });
     }

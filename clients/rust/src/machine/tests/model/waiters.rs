@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use api::wire::{self, Code, Problem, Reply, ServerFrame};
 
-use super::{Error, Event, INSTANCE, World};
+use super::{Error, Event, World};
 use crate::machine::{LinkId, OpId, Response};
 
 /// A waiting acquire.
@@ -60,7 +60,7 @@ impl World {
             // Another call of this session is claiming or holding the lease.
             Err(Error::Refused(problem)) if problem.by_you == Some(true) => {}
             Err(Error::Refused(_) | Error::Unavailable(_)) => {
-                let Some(token) = self.cluster.confirmed(self.now, name, INSTANCE) else { return };
+                let Some(token) = self.cluster.confirmed(self.now, name) else { return };
                 // An earlier unanswered call cleans up its own grant.
                 let older = token <= *before;
                 let known = older || self.gone.contains(&token) || self.delivered.contains(&token);
