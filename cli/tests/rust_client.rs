@@ -4,7 +4,9 @@ use std::future::pending;
 use std::time::Duration;
 
 use tenure_client::testing::TestServer;
-use tenure_client::{Acquire, Code, Election, Error, GetQueue, LossReason, Revoke, Session, Term};
+use tenure_client::{
+    Acquire, Code, Election, Error, GetQueue, LeaseSet, LossReason, OnceOptions, Revoke, Session, Term,
+};
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinHandle;
 
@@ -172,6 +174,26 @@ async fn close_releases_only_if_the_work_ends() {
         let reader = server.session().await.unwrap();
         until(async || held_token(&reader).await.is_none() == ends).await;
     }
+}
+
+#[tokio::test]
+async fn close_releases_what_waiting_calls_have_won() {
+    let (server, session) = start().await;
+    let other = server.session().await.unwrap();
+    let ttl = Duration::from_secs(300);
+    let _guard = other.hold(Acquire { ttl, ..Acquire::new(NAME, "other") }).await.unwrap();
+    let held = async || other.count(Default::default()).await.unwrap().held;
+    let (job, set, ()) = tokio::join!(
+        session.once_for(Acquire { ttl, ..Acquire::new(NAME, "h") }, "k", OnceOptions::default()),
+        session.hold_all(LeaseSet::new(["a", NAME], "h").ttl(ttl)),
+        async {
+            until(async || waiters(&other).await.len() == 2).await;
+            assert_eq!(held().await, 3);
+            session.clone().close().await;
+        }
+    );
+    assert!(job.is_err() && set.is_err());
+    until(async || held().await == 1).await;
 }
 
 #[tokio::test]

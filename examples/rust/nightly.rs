@@ -23,7 +23,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let token = job.token();
     tokio::select! {
         biased;
-        loss = job.lost() => return Err(loss.to_string().into()),
+        why = job.cancelled() => return Err(why.to_string().into()),
         () = back_up(&holder, token) => job.finish().await?,
     }
     println!("{holder} finished with token {token}");

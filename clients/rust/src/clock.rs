@@ -13,6 +13,10 @@ use std::time::Duration;
 
 use ::clock::{Sample, Stopwatch};
 
+/// The runtime's timers stop during a suspend. After the resume, a holder notices an expiry within
+/// this time.
+pub(crate) const CLOCK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
 /// A reading of holder time, in nanoseconds since the clock started. Readings of different clocks
 /// are not comparable.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -1,5 +1,6 @@
-//! Lets the running calls of `Election::lead` step down before their session closes.
+//! Lets jobs, and the running calls of `Election::lead`, end before their session closes.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
@@ -8,7 +9,7 @@ use tokio::sync::Notify;
 /// How long closing waits for them. Their leases are then left to expire.
 const STEP_DOWN_TIMEOUT: Duration = Duration::from_secs(3);
 
-#[derive(Default)]
+#[derive(Debug, Default)]
 pub(crate) struct Closing {
     /// Whether the program has begun to close the session. Never reset.
     is_requested: AtomicBool,
@@ -19,17 +20,23 @@ pub(crate) struct Closing {
 }
 
 /// Delays the closing of a session until it is dropped.
-pub(crate) struct Registration<'a>(&'a Closing);
+#[derive(Debug)]
+pub(crate) struct Registration(Arc<Closing>);
 
 impl Closing {
-    pub(crate) fn register(&self) -> Registration<'_> {
+    pub(crate) fn register(self: &Arc<Self>) -> Registration {
         self.registered.fetch_add(1, Ordering::SeqCst);
-        Registration(self)
+        Registration(Arc::clone(self))
+    }
+
+    /// Whether the program has begun to close the session.
+    pub(crate) fn is_requested(&self) -> bool {
+        self.is_requested.load(Ordering::SeqCst)
     }
 
     /// Resolves when the program begins to close the session.
     pub(crate) async fn requested(&self) {
-        self.until(|| self.is_requested.load(Ordering::SeqCst)).await;
+        self.until(|| self.is_requested()).await;
     }
 
     /// Asks the registered calls to end, and waits for them.
@@ -59,7 +66,7 @@ impl Closing {
     }
 }
 
-impl Drop for Registration<'_> {
+impl Drop for Registration {
     fn drop(&mut self) {
         self.0.registered.fetch_sub(1, Ordering::SeqCst);
         self.0.changed.notify_waiters();

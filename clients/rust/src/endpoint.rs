@@ -1,7 +1,9 @@
 //! Parses the address of a member: `127.0.0.1:7400`, `https://lease.example:7400`,
 //! `ws://[::1]:7400`, or `https://proxy.example:443/tenure` behind a proxy.
 
+use std::cmp::Ordering;
 use std::fmt;
+use std::hash::{Hash, Hasher};
 use std::str::FromStr;
 
 use api::rules::Quoted;
@@ -18,6 +20,36 @@ pub struct Endpoint {
     port: u16,
     /// Empty, or a path such as `/tenure`, without a slash at its end.
     prefix: Box<str>,
+    pub(crate) source: Source,
+}
+
+/// Where an endpoint came from. Comparisons ignore it.
+#[derive(Clone, Copy, Debug, Default, Eq)]
+pub(crate) struct Source {
+    /// Whether it came from `TENURE_ENDPOINTS` or its default.
+    pub(crate) is_environment: bool,
+}
+
+impl PartialEq for Source {
+    fn eq(&self, _: &Source) -> bool {
+        true
+    }
+}
+
+impl Ord for Source {
+    fn cmp(&self, _: &Source) -> Ordering {
+        Ordering::Equal
+    }
+}
+
+impl PartialOrd for Source {
+    fn partial_cmp(&self, other: &Source) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl Hash for Source {
+    fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
 /// Whether the endpoint uses TLS.
@@ -86,7 +118,7 @@ impl FromStr for Endpoint {
         let (host, port) = split_port(authority).map_err(|why| invalid(&why))?;
         check_host(host).map_err(|why| invalid(&why))?;
         check_prefix(prefix).map_err(|why| invalid(&why))?;
-        Ok(Endpoint { scheme, host: host.to_owned(), port, prefix: prefix.into() })
+        Ok(Endpoint { scheme, host: host.to_owned(), port, prefix: prefix.into(), source: Source::default() })
     }
 }
 

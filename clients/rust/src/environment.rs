@@ -106,8 +106,12 @@ struct Environment<'a>(&'a dyn Fn(&str) -> Option<OsString>);
 
 impl Environment<'_> {
     fn options(&self) -> Result<Options, EnvError> {
-        let endpoints = Endpoint::parse_list(self.text(ENDPOINTS).as_deref().unwrap_or(api::ADDRESS_DEFAULT))
-            .map_err(|error| invalid(ENDPOINTS, error))?;
+        let mut endpoints =
+            Endpoint::parse_list(self.text(ENDPOINTS).as_deref().unwrap_or(api::ADDRESS_DEFAULT))
+                .map_err(|error| invalid(ENDPOINTS, error))?;
+        for endpoint in &mut endpoints {
+            endpoint.source.is_environment = true;
+        }
         Ok(Options { tls: self.tls(&endpoints)?, token: self.token()?, ..Options::new(endpoints) })
     }
 

@@ -20,7 +20,7 @@ use crate::error::{ApiVersion, EndpointError, Error, Unavailable};
 use crate::resolver::Resolver;
 use crate::tls::{self, Tls};
 use crate::token::require_private;
-use crate::{Bearer, Endpoint};
+use crate::{Bearer, Endpoint, isolation};
 
 /// The delay between two rounds through the endpoints.
 const PAUSE: Duration = Duration::from_millis(300);
@@ -69,6 +69,7 @@ pub(crate) async fn download(
     timeout: Duration,
     api_version: ApiVersion,
 ) -> Result<Download, Error> {
+    isolation::check(endpoints)?;
     let until = Instant::now() + timeout;
     loop {
         let (mut tries, mut rejected) = (Vec::new(), Vec::new());

@@ -16,14 +16,11 @@ use std::time::Duration;
 
 use api::wire;
 
+use crate::clock::CLOCK_CHECK_INTERVAL;
 use crate::machine::Request;
 use crate::mailbox::{CallMode, Command};
 use crate::session::{SessionState, WAIT_SLACK};
 use crate::{Acquire, Claim, Error, Grant, Instant, Loss, LossReason, PoolSizeWarning, Session};
-
-/// The runtime's timers stop during a suspend. After the resume, [`Guard::lost`] notices an expiry
-/// within this time.
-const CLOCK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A grant that the session extends automatically. A guard keeps its session open.
 ///

@@ -90,6 +90,7 @@ mod fork;
 mod grant;
 mod guard;
 mod holder;
+mod isolation;
 mod job;
 mod lease_set;
 mod loss;
@@ -109,6 +110,7 @@ mod resolver;
 mod secret_file;
 mod session;
 mod small_map;
+mod stop_margin;
 mod task;
 #[cfg(feature = "testing")]
 pub mod testing;

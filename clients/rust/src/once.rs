@@ -10,7 +10,7 @@ use api::wire::{Code, Problem};
 
 use crate::job::wait::{Wait, Waiter};
 use crate::period::{is_done, is_done_within};
-use crate::{Acquire, Error, Guard, Job, Once, Period, Session};
+use crate::{Acquire, Error, Guard, Job, Once, Period, Session, Unavailable};
 
 /// The shortest pause before a retry. It prevents a busy loop at the end of a cooldown.
 const RETRY_MIN: Duration = Duration::from_millis(10);
@@ -29,6 +29,7 @@ impl Session {
     /// # Errors
     /// | refusal | cause |
     /// |---|---|
+    /// | `bad_request` | the stop margin exceeds half of the ttl |
     /// | `version` | the cluster version is below 3 |
     /// | `still_held` | another run has outlasted the timeout, or 90 % of the period |
     /// | `cooldown` | the job is due within 10 % of the period, but after the timeout |
@@ -38,15 +39,19 @@ impl Session {
     /// The session reads that limit after it has won the lease, and retries until the timeout. If
     /// the read fails, or the period is too long, it releases the lease without a cooldown.
     pub async fn once(&self, acquire: Acquire, period: Period) -> Result<Once, Error> {
+        period.margin.check(acquire.ttl)?;
         let call = Wait::begin(self, acquire.timeout);
         let queue = Wait::begin(self, Some(period.counted().min(acquire.timeout.unwrap_or(Duration::MAX))));
         queue.reach_cluster().await?;
         loop {
+            // A close must leave this call time to release a lease that it has won.
+            let registration = self.shared.closing.register();
             let refusal = match queue.hold(&acquire, Waiter::Session).await {
                 Ok(guard) => return start_job(&call, guard, period).await.map(Once::Due),
                 Err(Error::Refused(refusal)) => refusal,
                 Err(error) => return Err(error),
             };
+            drop(registration);
             // A long run leaves little cooldown. Its waiters must not take that for the next period.
             if is_done_within(&refusal, call.elapsed()) {
                 return Ok(Once::Done(refusal));
@@ -66,6 +71,8 @@ impl Session {
 /// every machine in turn.
 async fn start_job(call: &Wait<'_>, guard: Guard, period: Period) -> Result<Job, Error> {
     let lease = tokio::select! {
+        biased;
+        () = guard.session.shared.closing.requested() => Err(Error::Unavailable(Unavailable::Closed)),
         lease = call.read(guard.grant().namespace(), guard.grant().name()) => lease,
         loss = guard.lost() => {
             let message = format!("{loss}. The job was not started; try again");

@@ -113,6 +113,8 @@ impl Session {
         version: u32,
         within: Option<Duration>,
     ) -> Result<wire::Welcome, Error> {
+        // These refusals must not look like that of an old server.
+        self.check_usable()?;
         // The state machine fills in the field `agent`.
         let hello = wire::Hello { version: api::VERSION, agent: String::new(), needs: Some(version) };
         match self.reply(mode, wire::Call::Hello(hello), within).await {

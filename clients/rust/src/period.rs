@@ -11,6 +11,7 @@ use api::wire::Code;
 use api::wire::{self, Problem, Span};
 
 use crate::clock::millis;
+use crate::stop_margin::StopMargin;
 
 const PERIOD_MIN: Duration = Duration::from_secs(1);
 const PERIOD_MAX: Duration = Duration::from_millis(api::rules::RELEASE_COOLDOWN_MAX.as_millis());
@@ -19,7 +20,10 @@ const COOLDOWN_LEAST: Duration = Duration::from_secs(10);
 
 /// The time between two runs of a job. See [`Session::once`](crate::Session::once).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Period(Duration);
+pub struct Period {
+    length: Duration,
+    pub(crate) margin: StopMargin,
+}
 
 /// A period is too short or too long.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -36,15 +40,21 @@ impl Period {
     /// `length` is less than a second, or more than 366 days.
     pub fn new(length: Duration) -> Result<Period, InvalidPeriod> {
         if (PERIOD_MIN..=PERIOD_MAX).contains(&length) {
-            Ok(Period(length))
+            Ok(Period { length, margin: StopMargin::default() })
         } else {
             Err(InvalidPeriod(length))
         }
     }
 
+    /// Sets the job's stop margin, like [`OnceOptions::stop_margin`](crate::OnceOptions::stop_margin).
+    #[must_use]
+    pub fn stop_margin(self, margin: Duration) -> Period {
+        Period { margin: StopMargin(margin), ..self }
+    }
+
     /// How long after the start of a successful run no other run starts: 90 % of the period.
     pub fn counted(self) -> Duration {
-        self.0 - self.tolerance()
+        self.length - self.tolerance()
     }
 
     /// The cooldown after a run that took `ran_for`. It is at least a tenth of the period or 10 s,
@@ -67,7 +77,7 @@ impl Period {
 
     /// Refuses a period above the limit that the namespace of `lease` has for a release's cooldown.
     pub(crate) fn check_limit(self, lease: &wire::Lease) -> Result<(), Problem> {
-        let period = millis(self.0);
+        let period = millis(self.length);
         let Some(limit) = lease.release_cooldown_ms_max.filter(|limit| period > *limit) else {
             return Ok(());
         };
@@ -81,7 +91,7 @@ impl Period {
     }
 
     fn tolerance(self) -> Duration {
-        self.0 / 10
+        self.length / 10
     }
 }
 
@@ -107,7 +117,8 @@ mod tests {
 
     #[test]
     fn long_run_leaves_a_short_cooldown() {
-        let cooldown = |seconds| Period(Duration::from_secs(seconds)).cooldown(Duration::from_hours(22));
+        let cooldown =
+            |seconds| Period::new(Duration::from_secs(seconds)).unwrap().cooldown(Duration::from_hours(22));
         assert_eq!([20, 86_400].map(cooldown), [2, 10].map(Duration::from_secs));
     }
 

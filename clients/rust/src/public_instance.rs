@@ -8,7 +8,7 @@ use rand::rngs::SysRng;
 
 use crate::machine::OpId;
 use crate::small_map::SmallMap;
-use crate::warning::warn;
+use crate::warning::warn_once;
 
 /// Asks the kernel, because a fork or a snapshot copies any generator in the process. Both copies
 /// would then draw the same instance, and share their grants.
@@ -32,19 +32,16 @@ impl PublicInstance {
 
     /// Chooses the instance for good. `held` lists those of the plain grants, the newest last.
     pub(crate) fn fix(&self, held: impl FnOnce() -> Vec<u64>) -> u64 {
-        static WARNING: std::sync::Once = std::sync::Once::new();
         let running = self.running();
         let held = held();
         let newest = held.last().or(running.values().last()).copied();
         let fixed = *self.fixed.get_or_init(|| newest.unwrap_or_else(draw));
         drop(running);
         if held.iter().any(|instance| *instance != fixed) {
-            WARNING.call_once(|| {
-                warn(
-                    "Session::instance was first read while leases were held under several instances. Outside \
-                     this session, it is valid only for the newest of them; use Grant::instance",
-                );
-            });
+            warn_once(
+                "Session::instance was first read while leases were held under several instances. Outside \
+                 this session, it is valid only for the newest of them; use Grant::instance",
+            );
         }
         fixed
     }

@@ -1,19 +1,14 @@
 //! Checks the mode of a file with a token or a key.
 
-use std::collections::BTreeSet;
 use std::path::Path;
-use std::sync::{Mutex, PoisonError};
 
-use crate::warning::warn;
-
-/// The warnings that this process has given.
-static REPORTED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+use crate::warning::warn_once;
 
 /// Rejects a file that other users can change. A file that they can only read causes one warning
 /// in a process, because Kubernetes and Docker mount secrets with mode 0644 or 0444.
 pub(crate) fn check_mode(path: &Path) -> Result<(), String> {
     if let Some(mode) = readable_mode(path)? {
-        report(format!("other users can read {} (mode {mode:04o}): use chmod 600", path.display()));
+        warn_once(&format!("other users can read {} (mode {mode:04o}): use chmod 600", path.display()));
     }
     Ok(())
 }
@@ -22,7 +17,7 @@ pub(crate) fn check_mode(path: &Path) -> Result<(), String> {
 pub(crate) fn read_again(path: &Path) -> Option<String> {
     let bytes = input::file::read(path).ok()?;
     if let Err(why) = readable_mode(path) {
-        report(format!("the token file is ignored, because {why}"));
+        warn_once(&format!("the token file is ignored, because {why}"));
         return None;
     }
     input::text::read(&bytes).ok().map(str::to_owned)
@@ -35,12 +30,5 @@ fn readable_mode(path: &Path) -> Result<Option<u32>, String> {
             Err(format!("other users can change it (mode {mode:04o}): chmod 600 {}", path.display()))
         }
         mode => Ok(mode),
-    }
-}
-
-fn report(warning: String) {
-    let is_new = REPORTED.lock().unwrap_or_else(PoisonError::into_inner).insert(warning.clone());
-    if is_new {
-        warn(&warning);
     }
 }

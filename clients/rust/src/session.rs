@@ -19,8 +19,8 @@ use crate::namespace_warning::warn_if_unexpected;
 use crate::task::Task;
 use crate::validity::Validity;
 use crate::{
-    Claim, Clock, ClusterBinding, Error, Grant, HolderClock, Instant, LossReason, Options, Step, StepOutput,
-    Unavailable, Unknown, public_instance,
+    Claim, Clock, ClusterBinding, Endpoint, Error, Grant, HolderClock, Instant, LossReason, Options, Step,
+    StepOutput, Unavailable, Unknown, isolation, public_instance,
 };
 
 /// A connection to a cluster that carries many leases and concurrent calls, and reconnects
@@ -45,7 +45,9 @@ pub(crate) struct SessionState {
     /// The field `holder` of a welcome, once a caller has asked for it.
     pub(crate) credential_holder: OnceLock<Option<Box<str>>>,
     pub(crate) generated_holder: OnceLock<Box<str>>,
-    pub(crate) closing: Closing,
+    pub(crate) closing: Arc<Closing>,
+    /// The endpoints that a test must not reach by accident.
+    implicit_endpoints: Box<[Endpoint]>,
 }
 
 impl Drop for SessionState {
@@ -109,8 +111,9 @@ impl Session {
         let mailbox = Arc::new(Mailbox::default());
         let instance = public_instance::draw();
         let deadline = options.deadline;
+        let implicit_endpoints = isolation::implicit(&options.endpoints).cloned().collect();
         tokio::spawn(Task::new(options, binding, api_version, instance, clock.clone(), mailbox.clone()));
-        Ok(Session::new(mailbox, clock, instance, deadline))
+        Ok(Session::new(mailbox, clock, instance, deadline, implicit_endpoints))
     }
 
     /// The first handle to the task that reads `mailbox`.
@@ -119,6 +122,7 @@ impl Session {
         clock: Arc<dyn Clock>,
         instance: u64,
         deadline: Duration,
+        implicit_endpoints: Box<[Endpoint]>,
     ) -> Session {
         let state = SessionState {
             mailbox,
@@ -126,7 +130,8 @@ impl Session {
             instance,
             credential_holder: OnceLock::new(),
             generated_holder: OnceLock::new(),
-            closing: Closing::default(),
+            closing: Arc::default(),
+            implicit_endpoints,
         };
         Session { shared: Arc::new(state), deadline, holder: None }
     }
@@ -260,10 +265,10 @@ impl Session {
     }
 
     /// Closes the session without releasing its grants. Calls in flight fail as unavailable or
-    /// unknown.
+    /// unknown, and the session takes up to 2 s to release what they have won.
     ///
-    /// A running [`Election::lead`](crate::Election::lead) first gets up to 3 s to end its work and
-    /// to release its lease.
+    /// It first cancels each [`Job`](crate::Job) and [`Election::lead`](crate::Election::lead), and
+    /// gives them up to 3 s to end their work and to release their leases.
     pub async fn close(self) {
         if !self.shared.mailbox.origin.is_inherited() {
             self.shared.closing.request().await;
@@ -328,6 +333,12 @@ impl Session {
         }
     }
 
+    /// Refuses a call in a forked child, and one that would leave a test's server.
+    pub(crate) fn check_usable(&self) -> Result<(), Error> {
+        self.shared.mailbox.origin.check()?;
+        isolation::check(&self.shared.implicit_endpoints)
+    }
+
     pub(crate) async fn ask(&self, ask: Request, within: Option<Duration>) -> Result<Response, Error> {
         self.ask_as(CallMode::of(&ask), ask, within).await
     }
@@ -339,7 +350,7 @@ impl Session {
         within: Option<Duration>,
     ) -> Result<Response, Error> {
         let origin = &self.shared.mailbox.origin;
-        origin.check()?;
+        self.check_usable()?;
         warn_if_unexpected(&ask);
         let ends = within.map(|within| self.shared.clock.now().after(within));
         let (answer, answered) = oneshot::channel();

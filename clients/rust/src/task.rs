@@ -1,5 +1,6 @@
 //! The session's task. It passes messages between callers, the state machine and the sockets.
 
+mod shutdown;
 mod token_watch;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -11,8 +12,8 @@ use std::time::Duration;
 
 use api::wire;
 use tokio::sync::oneshot;
-use tokio::time::Sleep;
 
+use self::shutdown::Shutdown;
 use self::token_watch::TokenWatch;
 use crate::alarm::Alarm;
 use crate::error::ApiVersion;
@@ -27,9 +28,6 @@ use crate::{
     Clock, ClusterBinding, ConnectionEvent, Endpoint, Error, Instant, OnForeign, OnLink, Options,
     Unavailable, public_instance,
 };
-
-/// The timeout for closing the WebSockets when the session ends.
-const CLOSE_TIMEOUT: Duration = Duration::from_millis(500);
 
 pub(crate) struct Task {
     machine: Machine,
@@ -65,11 +63,6 @@ struct Caller {
     answer: oneshot::Sender<Result<Response, Error>>,
     new_grants: NewGrants,
     mode: CallMode,
-}
-
-struct Shutdown {
-    done: Vec<oneshot::Sender<()>>,
-    timeout: Pin<Box<Sleep>>,
 }
 
 impl Task {
@@ -124,9 +117,9 @@ impl Task {
             self.step(input, cx);
         }
         if closed {
-            let input = self.end(None);
-            self.step(input, cx);
+            self.begin_shutdown(None);
         }
+        self.withdraw(cx);
     }
 
     /// Records who waits for a command, and returns its input for the state machine.
@@ -162,7 +155,10 @@ impl Task {
                 self.machine.forget_lapsed(token);
                 Input::Wake
             }
-            Command::Close { done } => self.end(Some(done)),
+            Command::Close { done } => {
+                self.begin_shutdown(Some(done));
+                Input::Wake
+            }
         }
     }
 
@@ -387,28 +383,6 @@ impl Task {
     fn transport(&mut self, link: LinkId) -> Option<&mut Transport> {
         self.transports.iter_mut().find(|transport| transport.id == link)
     }
-
-    fn end(&mut self, done: Option<oneshot::Sender<()>>) -> Input {
-        self.mailbox.close();
-        let shutdown = self.shutdown.get_or_insert_with(|| Shutdown {
-            done: Vec::new(),
-            timeout: Box::pin(tokio::time::sleep(CLOSE_TIMEOUT)),
-        });
-        shutdown.done.extend(done);
-        Input::Close
-    }
-
-    fn poll_end(&mut self, cx: &mut Context<'_>) -> Poll<()> {
-        self.transports.retain_mut(|transport| transport.poll_close(cx).is_pending());
-        let Some(shutdown) = &mut self.shutdown else { return Poll::Pending };
-        if self.transports.is_empty() || shutdown.timeout.as_mut().poll(cx).is_ready() {
-            for done in shutdown.done.drain(..) {
-                let _ = done.send(());
-            }
-            return Poll::Ready(());
-        }
-        Poll::Pending
-    }
 }
 
 /// The connection and the cluster id of a welcome.
@@ -427,7 +401,7 @@ impl Future for Task {
             return Poll::Ready(());
         }
         task.mailbox.register(cx.waker());
-        while task.shutdown.is_none() {
+        while !task.is_withdrawn() {
             task.read_commands(cx);
             task.watch_token(cx);
             while let Some(input) = task.inputs.pop_front() {
@@ -438,7 +412,7 @@ impl Future for Task {
             task.write_transports(cx);
             task.read_transports(cx);
             task.write_transports(cx);
-            if task.inputs.is_empty() && task.shutdown.is_none() {
+            if task.inputs.is_empty() && !task.finish_withdrawal(cx) {
                 let Some(at) = task.machine.next_wake() else { return Poll::Pending };
                 ready!(task.alarm.poll(cx, &*task.clock, task.now, at));
                 task.step(Input::Wake, cx);

@@ -33,7 +33,7 @@ pub struct Watcher {
 impl Session {
     /// Watches one lease, a name prefix or a namespace. Returns when the watch has started.
     pub async fn watch(&self, watch: wire::Watch) -> Result<Watcher, Error> {
-        self.shared.mailbox.origin.check()?;
+        self.check_usable()?;
         let after = watch.after;
         let ends = Some(self.now().after(self.deadline));
         let (answer, answered) = oneshot::channel();

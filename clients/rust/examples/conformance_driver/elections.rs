@@ -5,7 +5,7 @@ use tenure_client::{Election, Error, Leader, Term};
 use tokio_util::sync::CancellationToken;
 
 use crate::Driver;
-use crate::protocol::{Failure, describe_holder, duration, emit, number, text};
+use crate::protocol::{Failure, describe_holder, duration, emit, number, stop_margin, text};
 
 /// The election of a `campaign` or `lead`.
 #[derive(Clone)]
@@ -38,7 +38,10 @@ impl Driver {
                     emit(request, "leader", describe_leader(observer.next().await?));
                 }
             }
-            "stop" => candidate("call").shutdown.cancel(),
+            "stop" => match self.lingering.lock().unwrap().get(&number(&request["call"])) {
+                Some(job) => job.stop.cancel(),
+                None => candidate("call").shutdown.cancel(),
+            },
             _ => {
                 let health = candidate("call").election.health();
                 return Ok(json!({"healthy": health.healthy, "leading": health.leading}));
@@ -48,7 +51,7 @@ impl Driver {
     }
 
     fn election(&self, request: &Value) -> Election {
-        let mut election = self.session.election(text(&request["name"]));
+        let mut election = self.session.election(text(&request["name"])).stop_margin(stop_margin(request));
         if let Some(ttl) = duration(&request["ttl_ms"]) {
             election = election.ttl(ttl);
         }

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, clippy::result_large_err, reason = "a malformed request is a bug in the suite")]
 
 mod elections;
+mod lingering;
 mod occurrences;
 mod protocol;
 
@@ -11,13 +12,15 @@ use std::sync::{Arc, Mutex};
 
 use futures_util::future::{BoxFuture, FutureExt, Shared};
 use serde_json::{Value, json};
+use tenure_client::testing::TestServer;
 use tenure_client::{
     Acquire, Error, GetQueue, Grant, Guard, Guards, History, Job, List, Loss, LossReason, Namespace, Once,
     Options, Period, Revoke, Session, Transfer, Watch,
 };
 
 use crate::elections::Candidate;
-use crate::protocol::{Failure, describe, describe_holder, duration, number, text};
+use crate::lingering::Lingering;
+use crate::protocol::{Failure, describe, describe_holder, duration, number, stop_margin, text};
 
 /// The object that a release consumes.
 enum Lock {
@@ -41,6 +44,8 @@ struct Driver {
     locks: Mutex<BTreeMap<u64, Lock>>,
     handles: Mutex<BTreeMap<u64, Handle>>,
     candidates: Mutex<BTreeMap<u64, Candidate>>,
+    lingering: Mutex<BTreeMap<u64, Lingering>>,
+    kits: Mutex<Vec<TestServer>>,
 }
 
 #[tokio::main(flavor = "current_thread")]
@@ -48,8 +53,8 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     // This constructor does not connect, so DRIVER_OPEN changes nothing.
     let session = Session::open(Options::from_env()?)?;
     let namespace = Namespace::from_env()?;
-    let (locks, handles, candidates) = Default::default();
-    let driver = Arc::new(Driver { session, namespace, locks, handles, candidates });
+    let (locks, handles, candidates, lingering, kits) = Default::default();
+    let driver = Arc::new(Driver { session, namespace, locks, handles, candidates, lingering, kits });
     while let Some(line) = tokio::task::spawn_blocking(|| std::io::stdin().lines().next()).await? {
         let (driver, request): (_, Value) = (driver.clone(), serde_json::from_str(&line?)?);
         tokio::spawn(async move {
@@ -67,6 +72,10 @@ impl Driver {
             "claim" | "acquire" | "slot" | "once" | "all" => {
                 Ok(self.store(request, self.take(request).await?))
             }
+            "release" if self.lingering.lock().unwrap().contains_key(&number(&request["guard"])) => {
+                let job = self.lingering.lock().unwrap().remove(&number(&request["guard"]));
+                job.unwrap().result.await.unwrap()
+            }
             "held" | "lost" | "ending" | "set_value" | "transfer" | "release" | "fail" => {
                 Ok(self.use_guard(request).await?)
             }
@@ -75,6 +84,16 @@ impl Driver {
             }
             "campaign" | "proclaim" | "resign" | "leader" | "observe" | "stop" | "health" => {
                 Ok(self.use_election(request).await?)
+            }
+            "close" => {
+                self.session.clone().close().await;
+                Ok(json!({}))
+            }
+            "kit" => {
+                let server = TestServer::start().unwrap();
+                let response = json!({"endpoint": server.endpoint().to_string()});
+                self.kits.lock().unwrap().push(server);
+                Ok(response)
             }
             "lead" => self.lead(request).await,
             "occurrence" => self.occurrence(request).await,
@@ -99,7 +118,7 @@ impl Driver {
             "slot" => Lock::One(session.hold_slot(acquire, number(&request["slots"]) as u32).await?),
             "once" => {
                 let period = Period::new(duration(&request["period_ms"]).unwrap()).unwrap();
-                match session.once(acquire, period).await? {
+                match session.once(acquire, period.stop_margin(stop_margin(request))).await? {
                     Once::Due(job) => Lock::Job(job),
                     Once::Done(refusal) => return Err(Error::Refused(refusal)),
                 }
@@ -144,7 +163,15 @@ impl Driver {
         }
         response["tokens"] =
             guards.iter().map(|guard| (guard.grant().name(), guard.token().to_string())).collect();
-        self.locks.lock().unwrap().insert(number(&request["id"]), lock);
+        let id = number(&request["id"]);
+        match lock {
+            Lock::Job(job) if !request["linger_ms"].is_null() => {
+                self.lingering.lock().unwrap().insert(id, Lingering::start(request, job));
+            }
+            lock => {
+                self.locks.lock().unwrap().insert(id, lock);
+            }
+        }
         response
     }
 

@@ -3,15 +3,16 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use tenure_client::{Error, Once, OnceOptions, TimeUnit};
+use tenure_client::{Once, OnceOptions, TimeUnit};
 
-use crate::protocol::{Failure, duration, text};
+use crate::protocol::{Failure, duration, stop_margin, text};
 use crate::{Driver, Lock};
 
 impl Driver {
     pub(crate) async fn occurrence(&self, request: &Value) -> Result<Value, Failure> {
         let options = OnceOptions::default()
             .remember(duration(&request["remember_ms"]))
+            .stop_margin(stop_margin(request))
             .at_most_once(request["at_most_once"] == true);
         let unit = if request["each"].is_null() { None } else { Some(unit(request)?) };
         let acquire = self.acquire(request).await?;
@@ -27,9 +28,6 @@ impl Driver {
                 Ok(response)
             }
             Ok(Once::Done(refusal)) => Err(Failure::Done(refusal)),
-            Err(Error::Refused(problem)) if matches!(problem.field.as_deref(), Some("key" | "remember")) => {
-                Err(Failure::Usage(problem.message))
-            }
             Err(error) => Err(error.into()),
         }
     }

@@ -13,6 +13,8 @@ pub(crate) enum Failure {
     Usage(String),
     #[error("{0}")]
     Done(Problem),
+    #[error("the job was interrupted")]
+    Interrupted,
     #[error("the work failed")]
     Work,
     #[error("unknown operation")]
@@ -35,6 +37,10 @@ pub(crate) fn duration(field: &Value) -> Option<Duration> {
     field.as_u64().map(Duration::from_millis)
 }
 
+pub(crate) fn stop_margin(request: &Value) -> Duration {
+    duration(&request["stop_margin_ms"]).unwrap_or_default()
+}
+
 pub(crate) fn describe_holder(holder: String, token: u64, value: Option<String>) -> Value {
     let mut fields = json!({"holder": holder, "token": token.to_string()});
     if let Some(value) = value {
@@ -47,6 +53,14 @@ pub(crate) fn describe(failure: &Failure) -> Value {
     let message = failure.to_string();
     let error = match failure {
         Failure::Client(error) if error.is_other_cluster() => "other_cluster",
+        Failure::Client(Error::Refused(problem))
+            if matches!(
+                problem.field.as_deref(),
+                Some("key" | "remember" | "stop_margin" | "TZ" | "TENURE_ENDPOINTS")
+            ) =>
+        {
+            "usage"
+        }
         Failure::Client(Error::Refused(problem)) => {
             return json!({"error": "refused", "code": problem.code, "message": message});
         }
@@ -58,6 +72,7 @@ pub(crate) fn describe(failure: &Failure) -> Value {
         Failure::Usage(_) => "usage",
         Failure::Client(Error::Unavailable(_)) => "unavailable",
         Failure::Client(Error::Unknown(_)) => "unknown",
+        Failure::Interrupted => "interrupted",
         Failure::Work => "work",
         Failure::Unsupported => "unsupported",
     };

@@ -28,6 +28,7 @@ pub use observer::{Leader, Observer};
 use retry::Retry;
 pub use term::Term;
 
+use crate::stop_margin::StopMargin;
 use crate::warning::warn;
 use crate::{Acquire, EnvError, Error, Namespace, Session};
 
@@ -47,6 +48,7 @@ pub struct Election {
     /// `None` stands for the session's default holder.
     holder: Option<String>,
     ttl: Duration,
+    margin: StopMargin,
     value: Option<String>,
     candidate: Arc<Candidate>,
 }
@@ -61,6 +63,7 @@ impl Session {
             name: name.into(),
             holder: None,
             ttl: Duration::from_millis(api::rules::TTL_DEFAULT.as_millis()),
+            margin: StopMargin::default(),
             value: None,
             candidate: Arc::default(),
         }
@@ -81,6 +84,12 @@ impl Election {
     /// Sets the ttl of each term.
     pub fn ttl(self, ttl: Duration) -> Election {
         Election { ttl, ..self }
+    }
+
+    /// If no extend succeeds, cancels each term this long before its `safe_until`. Choose the time
+    /// that the work needs to stop. The default is zero, and the limit is half of the ttl.
+    pub fn stop_margin(self, margin: Duration) -> Election {
+        Election { margin: StopMargin(margin), ..self }
     }
 
     /// Sets the value with which each term begins, such as the candidate's address.
@@ -160,6 +169,7 @@ impl Election {
 
     /// Returns the current term, or waits for a new one.
     async fn win(&self, activity: Activity) -> Result<Term, Error> {
+        self.margin.check(self.ttl)?;
         if let Some(term) = self.candidate.term().filter(|term| !term.is_cancelled()) {
             return Ok(term);
         }
@@ -174,7 +184,7 @@ impl Election {
                 Ok(mut guard) => {
                     // `lead` may continue this term, and releases only after its work has ended.
                     guard.releases_on_expiry = false;
-                    let term = Term::new(guard);
+                    let term = Term::new(guard, self.margin);
                     self.candidate.set_term(Some(term.clone()));
                     return Ok(term);
                 }

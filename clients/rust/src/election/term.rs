@@ -5,6 +5,7 @@ use std::sync::{Arc, OnceLock};
 
 use tokio_util::sync::CancellationToken;
 
+use crate::stop_margin::StopMargin;
 use crate::{Guard, Instant};
 
 /// One period of leadership. It dereferences to the lease's [`Guard`], and clones share it.
@@ -14,23 +15,32 @@ pub struct Term(Arc<State>);
 #[derive(Debug)]
 struct State {
     guard: Guard,
+    margin: StopMargin,
     cancellation: CancellationToken,
     /// When the lease was lost, once that has been noticed.
     lost_at: OnceLock<Instant>,
 }
 
 impl Term {
-    pub(crate) fn new(guard: Guard) -> Term {
-        Term(Arc::new(State { guard, cancellation: CancellationToken::new(), lost_at: OnceLock::new() }))
+    pub(crate) fn new(guard: Guard, margin: StopMargin) -> Term {
+        Term(Arc::new(State {
+            guard,
+            margin,
+            cancellation: CancellationToken::new(),
+            lost_at: OnceLock::new(),
+        }))
     }
 
-    /// Resolves when the leader's work must end: the lease is lost or revoked, the candidate has
-    /// resigned, or the program shuts down. The future is cancel safe and does not borrow the term.
+    /// Resolves when the leader's work must end: the lease is lost or revoked, the
+    /// [stop margin](crate::Election::stop_margin) is reached, the candidate has resigned, or the
+    /// program shuts down. The future is cancel safe and does not borrow the term.
     pub fn cancelled(&self) -> impl Future<Output = ()> + Send + use<> {
         let (cancellation, ending) = (self.0.cancellation.clone(), self.until_ending());
+        let margin = self.0.margin.reached(self.grant().clone());
         async move {
             tokio::select! {
                 _ = ending => {}
+                () = margin => {}
                 () = cancellation.cancelled() => {}
             }
             cancellation.cancel();
@@ -42,7 +52,7 @@ impl Term {
         if self.grant().validity.origin.is_inherited() {
             return true;
         }
-        if !self.is_held() || self.ending().is_some() {
+        if self.0.margin.is_reached(self.grant()) || self.ending().is_some() {
             self.cancel();
         }
         self.0.cancellation.is_cancelled()

@@ -118,3 +118,15 @@ fn errors_never_show_a_secret() {
         assert!(!format!("{error} {error:?}").contains("5a5a"), "{error}");
     }
 }
+
+#[test]
+fn test_server_blocks_only_other_endpoints_from_the_environment() {
+    let from_env = |list| options(&[(ENDPOINTS, list)]).unwrap().endpoints;
+    let is_allowed = |endpoints: Vec<Endpoint>| crate::isolation::check(&endpoints).is_ok();
+    assert!(is_allowed(from_env("a.example:1")));
+    crate::isolation::test_ports().push(1);
+    let lists = ["127.0.0.1:1", "localhost:1", "a.example:1", "127.0.0.1:1,127.0.0.1:2"];
+    assert_eq!(lists.map(from_env).map(is_allowed), [true, true, false, false]);
+    assert!(!is_allowed(options(&[]).unwrap().endpoints));
+    assert!(is_allowed(Endpoint::parse_list("a.example:1").unwrap()));
+}

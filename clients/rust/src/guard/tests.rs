@@ -36,7 +36,7 @@ fn wire_grant(token: u64) -> wire::Grant {
 fn guarded() -> (Arc<Mailbox>, Arc<Validity>, Guard) {
     let mailbox = Arc::new(Mailbox::default());
     let clock: Arc<dyn Clock> = Arc::new(PausedClock(tokio::time::Instant::now()));
-    let session = Session::new(mailbox.clone(), clock.clone(), 1, Duration::from_secs(5));
+    let session = Session::new(mailbox.clone(), clock.clone(), 1, Duration::from_secs(5), Box::default());
     let validity = Validity::new();
     let guard = session.guard(Grant::new(wire_grant(TOKEN), 1, None, validity.clone(), clock));
     (mailbox, validity, guard)

@@ -10,19 +10,23 @@
 //!
 //! The report needs a grant of the job's lease, so that lease is released last.
 
+mod cancellation;
 mod end;
 pub(crate) mod release;
 pub(crate) mod reporter;
 pub(crate) mod wait;
 
-use std::future::pending;
 use std::ops::Deref;
 use std::time::Duration;
 
 use api::wire::Problem;
+use futures_util::FutureExt as _;
 
+use self::cancellation::{Cancellation, Cause};
 pub use self::end::{JobEnd, JobReceipt};
 use self::reporter::Reporter;
+use crate::closing::Registration;
+use crate::stop_margin::StopMargin;
 use crate::{Error, Guard, Instant, Loss, LossReason, Period};
 
 /// Whether this program must run a job.
@@ -43,6 +47,10 @@ pub struct Job {
     /// Declared before `guard`, so that a drop keeps the order of the module's drawing.
     kind: Kind,
     guard: Guard,
+    margin: StopMargin,
+    cancellation: Cancellation,
+    /// Declared last, so that a drop requests the releases before a close continues.
+    _registration: Registration,
 }
 
 #[derive(Debug)]
@@ -68,16 +76,26 @@ pub(crate) struct Attempt {
 }
 
 impl Job {
-    pub(crate) fn periodic(mut guard: Guard, period: Period) -> Job {
-        guard.reserve();
-        Job { kind: Kind::Periodic { period, held_before: guard.held_for() }, guard }
+    pub(crate) fn periodic(guard: Guard, period: Period) -> Job {
+        Job::new(
+            Kind::Periodic { period, held_before: guard.held_for() },
+            guard,
+            period.margin,
+            Cancellation::default(),
+        )
     }
 
-    pub(crate) fn occurrence(mut guard: Guard, mut attempt: Attempt) -> Job {
-        for guard in attempt.marker.iter_mut().chain([&mut guard]) {
-            guard.reserve();
+    pub(crate) fn occurrence(guard: Guard, mut attempt: Attempt, margin: StopMargin) -> Job {
+        if let Some(marker) = &mut attempt.marker {
+            marker.reserve();
         }
-        Job { kind: Kind::Occurrence(Box::new(attempt)), guard }
+        let cancellation = attempt.reporter.as_ref().map(|it| it.cancellation.clone()).unwrap_or_default();
+        Job::new(Kind::Occurrence(Box::new(attempt)), guard, margin, cancellation)
+    }
+
+    fn new(kind: Kind, mut guard: Guard, margin: StopMargin, cancellation: Cancellation) -> Job {
+        guard.reserve();
+        Job { _registration: guard.session.shared.closing.register(), kind, guard, margin, cancellation }
     }
 
     /// The key of the occurrence. `None` for a job from [`Session::once`](crate::Session::once).
@@ -116,14 +134,55 @@ impl Job {
         self.guard.ending().or_else(|| self.marker()?.ending())
     }
 
-    /// Like [`Guard::until_ending`], for the job's lease or its marker.
+    /// Like [`Job::cancelled`], but it also resolves on the notice of a revoke, as
+    /// [`Guard::until_ending`] does. After that notice, the job can still succeed.
     pub fn until_ending(&self) -> impl Future<Output = LossReason> + Send + use<> {
-        first(self.guard.until_ending(), self.marker().map(Guard::until_ending))
+        let notice = |guard: &Guard| {
+            let validity = guard.grant().validity.clone();
+            async move { validity.until_extend_refusal().await }
+        };
+        first(self.cancelled(), Some(first(notice(&self.guard), self.marker().map(notice))))
     }
 
-    /// Like [`Guard::lost`], for the job's lease or its marker.
+    /// Like [`Guard::lost`], for the job's lease or its marker. Once it has resolved, the job is
+    /// [cancelled](Job::cancelled).
     pub fn lost(&self) -> impl Future<Output = Loss> + Send + use<> {
+        let cancellation = self.cancellation.clone();
         first(self.guard.lost(), self.marker().map(Guard::lost))
+            .inspect(move |loss| cancellation.deliver(Cause::Loss(loss.why.clone())))
+    }
+
+    /// Resolves when the job must stop: a lease is lost, the
+    /// [stop margin](crate::OnceOptions::stop_margin) is reached, or the session is closing. Once it
+    /// has resolved, [`Job::finish`] fails. The future is cancel safe and does not borrow the job.
+    pub fn cancelled(&self) -> impl Future<Output = LossReason> + Send + use<> {
+        let reached = |guard: &Guard| self.margin.reached(guard.grant().clone());
+        let margin = first(reached(&self.guard), self.marker().map(reached));
+        let lost = self.lost();
+        let closing = self.session.shared.closing.clone();
+        let cancellation = self.cancellation.clone();
+        async move {
+            let cause = tokio::select! {
+                biased;
+                loss = lost => Cause::Loss(loss.why),
+                Some(cause) = async { cancellation.cause().cloned() } => cause,
+                () = margin => Cause::Loss(LossReason::Expired),
+                () = closing.requested() => Cause::Close,
+            };
+            cancellation.deliver(cause.clone());
+            cause.reason()
+        }
+    }
+
+    /// Whether [`Job::cancelled`] resolves at once. Once true, it stays true, and [`Job::finish`] fails.
+    pub fn is_cancelled(&self) -> bool {
+        let mut grants = self.marker().into_iter().chain([&self.guard]).map(Guard::grant);
+        if let Some(grant) = grants.find(|grant| self.margin.is_reached(grant)) {
+            self.cancellation.deliver(Cause::Loss(grant.validity.over().unwrap_or(LossReason::Expired)));
+        } else if self.session.shared.closing.is_requested() {
+            self.cancellation.deliver(Cause::Close);
+        }
+        self.cancellation.cause().is_some()
     }
 
     /// Records a success: starts the cooldown that marks the job as done, and releases its lease.
@@ -135,6 +194,9 @@ impl Job {
     /// The cooldown is not confirmed, so the job may run again. The code is `bad_ttl` if the
     /// namespace's limit for a cooldown was lowered during the job, and `lost` if the grant has
     /// ended.
+    ///
+    /// A job that has seen its [cancellation](Job::cancelled) ends as [`JobEnd::TERMINATED`]. The
+    /// error is then `lost`, or [`Unavailable::Closed`](crate::Unavailable::Closed) after a close.
     pub async fn finish(self) -> Result<(), Error> {
         self.end(JobEnd::SUCCEEDED).await.cooldown.map(|_| ())
     }
@@ -146,6 +208,15 @@ impl Job {
 
     /// The general form of [`Job::finish`] and [`Job::fail`].
     pub async fn end(mut self, end: JobEnd) -> JobReceipt {
+        let Some(cause) = self.cancellation.cause() else { return self.record(end).await };
+        if end.outcome != JobEnd::SUCCEEDED.outcome {
+            return self.record(JobEnd { outcome: JobEnd::TERMINATED.outcome, ..end }).await;
+        }
+        let cooldown = Err(cause.error(self.grant().name()));
+        JobReceipt { cooldown, ..self.record(JobEnd::TERMINATED.exit_code(end.exit_code)).await }
+    }
+
+    async fn record(&mut self, end: JobEnd) -> JobReceipt {
         match &mut self.kind {
             Kind::Periodic { period, held_before } => {
                 let cooldown = period.cooldown(self.guard.held_for().saturating_sub(*held_before));
@@ -208,16 +279,11 @@ async fn release_once(guard: &Guard, cooldown: Option<Duration>) -> JobReceipt {
     JobReceipt { cooldown: result.map(|()| cooldown), release }
 }
 
-async fn first<T>(own: impl Future<Output = T>, marker: Option<impl Future<Output = T>>) -> T {
-    let marker = async {
-        match marker {
-            Some(marker) => marker.await,
-            None => pending().await,
-        }
-    };
+async fn first<T>(one: impl Future<Output = T>, other: Option<impl Future<Output = T>>) -> T {
+    let Some(other) = other else { return one.await };
     tokio::select! {
         biased;
-        output = own => output,
-        output = marker => output,
+        output = one => output,
+        output = other => output,
     }
 }

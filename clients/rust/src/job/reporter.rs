@@ -8,6 +8,7 @@ use api::wire::{self, Call, Code, JOBS_CLUSTER_VERSION};
 use chrono::Utc;
 use tokio::sync::oneshot;
 
+use super::cancellation::Cancellation;
 use super::end::JobEnd;
 use crate::clock::millis;
 use crate::machine::Request;
@@ -21,6 +22,8 @@ pub(crate) struct Reporter {
     /// The grant of the job's name.
     grant: Grant,
     started: Instant,
+    /// Shared with the job.
+    pub(super) cancellation: Cancellation,
     /// The next report. `None` once the end has been sent.
     report: Option<wire::Report>,
 }
@@ -40,7 +43,13 @@ impl Reporter {
             started_at_ms: Utc::now().timestamp_millis().try_into().unwrap_or_default(),
             ..wire::Report::default()
         };
-        let reporter = Reporter { started: session.now(), session, grant, report: Some(report.clone()) };
+        let reporter = Reporter {
+            started: session.now(),
+            session,
+            grant,
+            cancellation: Cancellation::default(),
+            report: Some(report.clone()),
+        };
         reporter.send(report).await;
         Some(reporter)
     }
@@ -78,7 +87,8 @@ impl Reporter {
 
 impl Drop for Reporter {
     fn drop(&mut self) {
-        self.stop(if self.grant.is_held() { JobEnd::FAILED } else { JobEnd::TERMINATED });
+        let has_failed = self.grant.is_held() && self.cancellation.cause().is_none();
+        self.stop(if has_failed { JobEnd::FAILED } else { JobEnd::TERMINATED });
         let Some(report) = self.report.take() else { return };
         let (session, mailbox) = (&self.session, &self.session.shared.mailbox);
         mailbox.post(Command::Ask {

@@ -61,8 +61,20 @@ impl<'a> Wait<'a> {
     }
 
     /// Acquires a lease within the timeout, or tries once if that has passed. A release with a
-    /// cooldown always gives [`Error::Refused`].
+    /// cooldown always gives [`Error::Refused`]. The start of a close ends the wait.
     pub(crate) async fn hold(&self, acquire: &Acquire, waiter: Waiter) -> Result<Guard, Error> {
+        let closing = &self.session.shared.closing;
+        if closing.is_requested() {
+            return Err(Error::Unavailable(Unavailable::Closed));
+        }
+        tokio::select! {
+            biased;
+            () = closing.requested() => Err(Error::Unknown(Unknown { unanswered: 1, last: None })),
+            result = self.acquire(acquire, waiter) => result,
+        }
+    }
+
+    async fn acquire(&self, acquire: &Acquire, waiter: Waiter) -> Result<Guard, Error> {
         loop {
             let (left, started) = (self.left(), self.session.now());
             let acquire = Acquire { timeout: left.map(|left| left.min(WAIT_MAX)), ..acquire.clone() };

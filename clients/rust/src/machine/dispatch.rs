@@ -271,9 +271,10 @@ impl Machine {
         self.out.push(Effect::Done { op: id, result });
     }
 
-    /// Ends every call: as unknown if it may have taken effect, otherwise as unavailable.
-    pub(super) fn close(&mut self) {
-        for (&id, op) in std::mem::take(&mut self.ops).iter() {
+    /// Reports every call: as unknown if it may have taken effect, otherwise as unavailable.
+    pub(super) fn report_close(&mut self) {
+        let ops = std::mem::take(&mut self.ops);
+        for (&id, op) in ops.iter() {
             let failure = match in_doubt(op) {
                 Some(unknown) => Error::Unknown(unknown),
                 None => Error::Unavailable(Unavailable::Closed),
@@ -285,6 +286,13 @@ impl Machine {
                 _ => self.report(id, op, Err(failure)),
             }
         }
+        self.ops = ops;
+    }
+
+    /// Ends every call.
+    pub(super) fn close(&mut self) {
+        self.report_close();
+        self.ops = SmallMap::default();
         self.hold_alls.clear();
         self.frames = SmallMap::default();
         self.late.clear();

@@ -29,6 +29,7 @@
 //! | `hold_all` | waiting for several leases, in name order |
 //! | `responses`, `reply_classifier` | handling a reply; what it proves |
 //! | `late` | replies to calls that have ended |
+//! | `withdrawal` | the cleanup before a close |
 //! | `connections`, `cluster_binding` | which endpoint and cluster to use |
 //! | `lease_state`, `leases`, `keep_alive` | the state of each lease; how calls change it; automatic extends and cleanup |
 //! | `part`, `lease_name`, `spelling` | the leases that a call names |
@@ -57,6 +58,7 @@ mod responses;
 mod spelling;
 mod timers;
 mod watch;
+mod withdrawal;
 
 use std::collections::BTreeMap;
 

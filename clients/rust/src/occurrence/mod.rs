@@ -60,7 +60,7 @@ impl Session {
     /// | refusal | cause |
     /// |---|---|
     /// | `bad_name` | the key is blank, or the [marker's name](marker_name) is invalid |
-    /// | `bad_request` | `remember` is out of range |
+    /// | `bad_request` | `remember` or `stop_margin` is out of range |
     /// | `bad_ttl` | `remember` exceeds the namespace's limit for a cooldown |
     /// | `version` | the cluster version is below 3 |
     /// | `still_held` | another run has outlasted the timeout |
@@ -77,6 +77,7 @@ impl Session {
         let marker = marker_name(&acquire.name, key)?;
         let remember = options.remember.unwrap_or(REMEMBER_DEFAULT);
         options::check_range(remember)?;
+        options.margin.check(acquire.ttl)?;
         let wait = Wait::begin(self, acquire.timeout);
         let welcome = wait.reach_cluster().await?;
         options::check_limit(remember, &wait.read(&acquire.namespace, &acquire.name).await?)?;
@@ -86,8 +87,9 @@ impl Session {
             acquire.holder = self.default_holder().await?;
         }
         let marker = Acquire { name: marker, value: None, ..acquire.clone() };
-        let at_most_once = options.at_most_once;
-        let request = Request { wait, welcome, acquire, marker, key, remember, at_most_once };
+        let request = Request { wait, welcome, acquire, marker, key, remember, options };
+        // A close must leave this call time to release a lease that it has won.
+        let _registration = self.shared.closing.register();
         loop {
             if let Some(once) = request.try_to_start().await? {
                 if let (Once::Done(_), Some(unit)) = (&once, options.unit) {
@@ -116,12 +118,12 @@ struct Request<'a> {
     marker: Acquire,
     key: &'a str,
     remember: Duration,
-    at_most_once: bool,
+    options: OnceOptions,
 }
 
 impl Request<'_> {
-    /// Returns `None` if a lease was lost before the start. Dropping the guards then releases what
-    /// is left.
+    /// Returns `None` if a lease was lost before the start, or if the session is closing. Dropping
+    /// the guards then releases what is left.
     async fn try_to_start(&self) -> Result<Option<Once>, Error> {
         let marker = match self.wait.hold(&self.marker, Waiter::Call).await {
             Err(Error::Refused(refusal)) if is_done(&refusal) => return Ok(Some(Once::Done(refusal))),
@@ -144,19 +146,21 @@ impl Request<'_> {
         let (key, remember) = (self.key.to_owned(), self.remember);
         let mut attempt = Attempt { key, remember, marker: Some(marker), reporter };
         let can_start = |guard: &Guard| guard.is_held() && guard.ending().is_none();
-        if !attempt.marker.iter().chain([&guard]).all(can_start) {
+        if guard.session.shared.closing.is_requested()
+            || !attempt.marker.iter().chain([&guard]).all(can_start)
+        {
             if let Some(reporter) = &mut attempt.reporter {
                 reporter.stop(JobEnd::TERMINATED);
             }
             return Ok(None);
         }
-        if let Some(marker) = attempt.marker.take_if(|_| self.at_most_once)
+        if let Some(marker) = attempt.marker.take_if(|_| self.options.at_most_once)
             && let Err(error) = at_most_once::mark_as_done(&marker, &guard, self.key, self.remember).await
         {
-            let _ = Job::occurrence(guard, attempt).end(JobEnd::TERMINATED).await;
+            let _ = Job::occurrence(guard, attempt, self.options.margin).end(JobEnd::TERMINATED).await;
             return Err(error);
         }
-        Ok(Some(Once::Due(Job::occurrence(guard, attempt))))
+        Ok(Some(Once::Due(Job::occurrence(guard, attempt, self.options.margin))))
     }
 
     /// A cooldown of `NAME` says nothing about this occurrence, but its message says "done".

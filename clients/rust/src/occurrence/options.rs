@@ -6,6 +6,7 @@ use api::rules::{InvalidName, Name, Quoted};
 use api::wire::{self, Code, Problem, Span};
 
 use crate::clock::millis;
+use crate::stop_margin::StopMargin;
 use crate::{Error, TimeUnit, normalized, warning};
 
 const REMEMBER_MIN: Duration = Duration::from_secs(1);
@@ -19,6 +20,7 @@ pub struct OnceOptions {
     pub(super) at_most_once: bool,
     /// The unit from which the key was derived, if it was.
     pub(super) unit: Option<TimeUnit>,
+    pub(super) margin: StopMargin,
 }
 
 impl OnceOptions {
@@ -58,6 +60,14 @@ impl OnceOptions {
             ));
         }
         Ok(OnceOptions { remember: Some(remember), unit: Some(unit), ..self })
+    }
+
+    /// If no extend succeeds, [cancels](crate::Job::cancelled) the job this long before its
+    /// `safe_until`. Choose the time that the job needs to stop. The default is zero, and the limit
+    /// is half of the ttl.
+    #[must_use]
+    pub fn stop_margin(self, margin: Duration) -> OnceOptions {
+        OnceOptions { margin: StopMargin(margin), ..self }
     }
 }
 

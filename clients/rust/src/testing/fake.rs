@@ -10,6 +10,7 @@ use api::wire::{self, Call, Code, Problem, Reply};
 use crate::job::Attempt;
 use crate::machine::{Request, Response};
 use crate::mailbox::{Command, Mailbox};
+use crate::stop_margin::StopMargin;
 use crate::validity::Validity;
 use crate::{Clock, Error, Grant, Guard, Guards, Instant, Job, LossReason, Period, Session, Term};
 
@@ -50,7 +51,8 @@ impl FakeLease {
         let responder =
             Responder { granted: granted.clone(), validity: validity.clone(), value: Arc::clone(&value) };
         tokio::spawn(responder.run(mailbox.clone()));
-        let session = Session::new(mailbox, Arc::new(StoppedClock), 1, Duration::from_secs(5));
+        let session =
+            Session::new(mailbox, Arc::new(StoppedClock), 1, Duration::from_secs(5), Box::default());
         FakeLease { session, grant: Grant::new(granted, 1, None, validity, Arc::new(StoppedClock)), value }
     }
 
@@ -61,7 +63,7 @@ impl FakeLease {
 
     /// A term, as the work of [`Election::lead`](crate::Election::lead) receives it.
     pub fn term(&self) -> Term {
-        Term::new(self.guard())
+        Term::new(self.guard(), StopMargin::default())
     }
 
     /// A job that is due, as [`Session::once`] returns it.
@@ -73,7 +75,7 @@ impl FakeLease {
     /// marker.
     pub fn occurrence(&self, key: impl Into<String>) -> Job {
         let attempt = Attempt { key: key.into(), remember: Duration::ZERO, marker: None, reporter: None };
-        Job::occurrence(self.guard(), attempt)
+        Job::occurrence(self.guard(), attempt, StopMargin::default())
     }
 
     /// The guards of several leases, as [`Session::hold_all`] returns them.

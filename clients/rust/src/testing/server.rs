@@ -10,10 +10,13 @@ use nix::sys::wait::{Id, WaitPidFlag, waitid};
 use nix::unistd::Pid;
 use tempfile::TempDir;
 
-use crate::{Endpoint, Error, Namespace, Options, Session};
+use crate::{Endpoint, Error, Namespace, Options, Session, isolation};
 
 /// A server with temporary data, on a free loopback port. Holders extend every 100 ms, so they
 /// learn of a loss at once, whatever their ttl.
+///
+/// While it runs, a session from [`Options::from_env`] refuses all calls with `bad_request`, unless its
+/// endpoints are test servers. A test thus cannot reach the cluster of its shell.
 ///
 /// Dropping it stops the server and deletes the data. So does the end of the test's process.
 #[derive(Debug)]
@@ -56,11 +59,12 @@ impl TestServer {
         let lines = process.0.stdout.as_mut().into_iter().flat_map(|stdout| BufReader::new(stdout).lines());
         let endpoint =
             lines.map_while(Result::ok).find_map(|line| line.strip_prefix("listening on ")?.parse().ok());
-        let endpoint = endpoint.ok_or_else(|| {
+        let endpoint: Endpoint = endpoint.ok_or_else(|| {
             io::Error::other(format!(
                 "{shown} ended without serving; see its stderr, and use a version that has `tenure test-server`"
             ))
         })?;
+        isolation::test_ports().push(endpoint.port());
         Ok(TestServer { process, endpoint, _folder: folder })
     }
 
@@ -113,6 +117,12 @@ impl TestServer {
     /// Continues the server after [`TestServer::stop`].
     pub fn resume(&self) -> io::Result<()> {
         Ok(kill(self.process.pid(), Signal::SIGCONT)?)
+    }
+}
+
+impl Drop for TestServer {
+    fn drop(&mut self) {
+        isolation::test_ports().retain(|port| *port != self.endpoint.port());
     }
 }
 

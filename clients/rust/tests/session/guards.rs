@@ -179,7 +179,7 @@ async fn transfer_ends_belief_before_it_is_sent() {
         let (id, call) = peer.call().await;
         assert!(!guard.is_held(), "belief ended before the transfer was even received");
         assert!(matches!(call, Call::Transfer(transfer)
-            if transfer.token == 7 && transfer.to == "other" && transfer.instance == session.instance()));
+            if transfer.token == 7 && transfer.to == "other" && transfer.instance == guard.instance()));
         peer.reply(id, wire::Reply::Released(api::Released { token: 7 })).await;
     };
     let (handed_on, ()) = tokio::join!(session.transfer(guard.grant(), Transfer::to("other")), server);

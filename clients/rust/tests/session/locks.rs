@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use api::wire::{self, Call, Code, Problem, Reply};
 use serde_json::{Value, json};
-use tenure_client::{Acquire, Error, LeaseSet, Once, Options, Period, Session};
+use tenure_client::{Acquire, Error, Guard, Job, LeaseSet, Once, Options, Period, Session};
 
 use crate::member::*;
 
@@ -171,15 +171,49 @@ async fn once_waits_for_the_cluster_beyond_the_deadline() {
     assert!(matches!(result, Ok(Once::Done(_))), "{result:?}");
 }
 
+async fn due_job(session: &Session, peer: &mut Peer, margin_s: u64) -> Job {
+    let period = Period::new(Duration::from_secs(1_000)).unwrap().stop_margin(Duration::from_secs(margin_s));
+    let replies = [welcome(), Reply::Granted(grant("a", 5)), lease("a")];
+    let Ok(Once::Due(job)) = exchange(peer, session.once(acquire(), period), &replies).await.0 else {
+        panic!()
+    };
+    job
+}
+
+#[tokio::test]
+async fn job_that_has_seen_its_loss_is_no_success() {
+    let (clock, _member, mut peer, session) = connected_with_manual_clock().await;
+    let job = due_job(&session, &mut peer, 0).await;
+    clock.pass(Duration::from_secs(600));
+    job.lost().await;
+    let (result, calls) = exchange(&mut peer, job.finish(), &[released(5)]).await;
+    assert!(matches!(&calls[0], Call::Release(it) if it.cooldown_ms.is_none()), "{calls:?}");
+    assert_eq!(code(result), Code::Lost);
+}
+
+#[tokio::test]
+async fn margin_cancels_a_held_job_for_good() {
+    let (clock, _member, mut peer, session) = connected_with_manual_clock().await;
+    let job = due_job(&session, &mut peer, 100).await;
+    clock.pass(job.remaining() - Duration::from_secs(101));
+    assert!(!job.is_cancelled());
+    clock.pass(Duration::from_secs(1));
+    assert!(job.is_cancelled() && job.is_held());
+    // This wakes the session, which then extends.
+    session.keep(job.grant());
+    peer.grant(5).await;
+    peer.ping().await;
+    assert!(job.remaining() > Duration::from_secs(500));
+    in_time(job.until_ending()).await;
+    assert_eq!(code(exchange(&mut peer, job.finish(), &[released(5)]).await.0), Code::Lost);
+}
+
 #[tokio::test]
 async fn noticed_loss_does_not_release_a_job_before_its_cooldown() {
     let (clock, _member, mut peer, session) = connected_with_manual_clock().await;
-    let replies = [welcome(), Reply::Granted(grant("a", 5)), lease("a")];
-    let Ok(Once::Due(job)) = exchange(&mut peer, once(&session, 1_000, None), &replies).await.0 else {
-        panic!()
-    };
+    let job = due_job(&session, &mut peer, 0).await;
     clock.pass(Duration::from_secs(600));
-    job.lost().await;
+    Guard::lost(&job).await;
     let (result, calls) = exchange(&mut peer, job.finish(), &[released(5)]).await;
     assert!(matches!(&calls[0], Call::Release(it) if it.cooldown_ms == Some(300_000)), "{calls:?}");
     result.unwrap();

@@ -1,0 +1,42 @@
+//! Keeps a test away from the cluster of the developer's shell.
+//!
+//! While a `TestServer` runs, endpoints from the environment must be those of such servers. The calls
+//! are refused, not redirected: tests run in parallel, so the right server is unknown.
+
+use std::net::IpAddr;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use api::wire::{Code, Problem};
+
+use crate::{Endpoint, Error};
+
+/// The loopback ports of this process's test servers.
+pub(crate) fn test_ports() -> MutexGuard<'static, Vec<u16>> {
+    static PORTS: Mutex<Vec<u16>> = Mutex::new(Vec::new());
+    PORTS.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// The endpoints that [`check`] can refuse.
+pub(crate) fn implicit(endpoints: &[Endpoint]) -> impl Iterator<Item = &Endpoint> {
+    endpoints.iter().filter(|endpoint| cfg!(feature = "testing") && endpoint.source.is_environment)
+}
+
+pub(crate) fn check(endpoints: &[Endpoint]) -> Result<(), Error> {
+    let Some(endpoint) = implicit(endpoints).find(|endpoint| is_outside_the_test(endpoint)) else {
+        return Ok(());
+    };
+    let message = format!(
+        "a TestServer is running, but this client uses {endpoint}, from TENURE_ENDPOINTS or its default. \
+         Nothing was done; give the code under test TestServer::session or TestServer::options, or name \
+         another cluster with Options::new"
+    );
+    Err(Error::Refused(Problem::new(Code::BadRequest, message).in_field("TENURE_ENDPOINTS")))
+}
+
+fn is_outside_the_test(endpoint: &Endpoint) -> bool {
+    let host = endpoint.host();
+    let is_local = host == "localhost" || host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback());
+    let ports = test_ports();
+    let is_test_server = is_local && ports.contains(&endpoint.port());
+    !ports.is_empty() && !is_test_server
+}

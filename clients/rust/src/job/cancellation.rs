@@ -1,0 +1,48 @@
+//! Records that a job has seen its cancellation. Its work may then be incomplete, so it cannot succeed.
+
+use std::sync::{Arc, OnceLock};
+
+use api::rules::Quoted;
+use api::wire::{Code, Problem};
+
+use crate::{Error, LossReason, Unavailable};
+
+#[derive(Clone, Debug)]
+pub(super) enum Cause {
+    /// A lease is lost, or within the stop margin.
+    Loss(LossReason),
+    Close,
+}
+
+/// The first cause that the program has seen. Clones share it.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Cancellation(Arc<OnceLock<Cause>>);
+
+impl Cancellation {
+    pub(super) fn deliver(&self, cause: Cause) {
+        self.0.get_or_init(|| cause);
+    }
+
+    pub(super) fn cause(&self) -> Option<&Cause> {
+        self.0.get()
+    }
+}
+
+impl Cause {
+    pub(super) fn reason(self) -> LossReason {
+        match self {
+            Cause::Loss(why) => why,
+            Cause::Close => LossReason::Ended(Problem::new(Code::Ending, "the session is closing")),
+        }
+    }
+
+    /// The error of a job that reports a success after its cancellation.
+    pub(super) fn error(&self, name: &str) -> Error {
+        let Cause::Loss(why) = self else { return Error::Unavailable(Unavailable::Closed) };
+        let message = format!(
+            "job {} was cancelled ({why}), so its work may be incomplete. This run does not count as a success",
+            Quoted(name)
+        );
+        Error::Refused(Problem { end: why.end().cloned().map(Box::new), ..Problem::new(Code::Lost, message) })
+    }
+}

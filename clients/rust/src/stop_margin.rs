@@ -1,0 +1,43 @@
+//! The *stop margin*: how long before `safe_until` a work is cancelled if no extend succeeds.
+
+use std::time::Duration;
+
+use api::wire::{Code, Problem, Span};
+
+use crate::clock::{CLOCK_CHECK_INTERVAL, millis};
+use crate::{Error, Grant};
+
+/// Zero leaves the cancellation to the loss of the lease.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct StopMargin(pub(crate) Duration);
+
+impl StopMargin {
+    /// A holder extends after about a third of the ttl. A larger margin would leave that extend no time.
+    pub(crate) fn check(self, ttl: Duration) -> Result<(), Error> {
+        if self.0 <= ttl / 2 {
+            return Ok(());
+        }
+        let message = format!(
+            "the stop margin {} exceeds half of the ttl {}. Nothing was done; use at most {}, or a longer ttl",
+            Span(millis(self.0)),
+            Span(millis(ttl)),
+            Span(millis(ttl / 2))
+        );
+        Err(Error::Refused(Problem::new(Code::BadRequest, message).in_field("stop_margin")))
+    }
+
+    /// Whether the grant is within the margin, or no longer held.
+    pub(crate) fn is_reached(self, grant: &Grant) -> bool {
+        grant.remaining() <= self.0
+    }
+
+    /// Resolves when a margin other than zero is reached.
+    pub(crate) async fn reached(self, grant: Grant) {
+        if self.0.is_zero() {
+            return std::future::pending().await;
+        }
+        while !self.is_reached(&grant) {
+            tokio::time::sleep(grant.remaining().saturating_sub(self.0).min(CLOCK_CHECK_INTERVAL)).await;
+        }
+    }
+}
