@@ -2,6 +2,7 @@
 //! holder's command starts, even if `tenure` fails.
 
 mod locks;
+mod rotation;
 mod runs;
 
 use crate::node::{Node, until};

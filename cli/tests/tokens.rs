@@ -11,14 +11,14 @@ use rcgen::string::Ia5String;
 use rcgen::{CertificateParams, Issuer, KeyPair, SanType, date_time_ymd};
 
 /// Builds a command that authenticates with the token in `file`.
-fn by_token(member: &Member, file: &str, args: &[&str]) -> Command {
+pub(crate) fn by_token(member: &Member, file: &str, args: &[&str]) -> Command {
     let mut command = member.anonymous(args);
     command.env("TENURE_TOKEN_FILE", file);
     command
 }
 
 /// Runs a command that must succeed, and returns its stdout.
-fn done(command: &mut Command) -> String {
+pub(crate) fn done(command: &mut Command) -> String {
     let output = command.output().unwrap();
     let said = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{said}");
@@ -215,20 +215,24 @@ fn certify(member: &Member, uri: &str) {
 }
 
 /// Issues a client certificate that expires at the Unix time `until`.
-fn certify_until(member: &Member, uri: &str, until: u64) {
+pub(crate) fn certify_until(member: &Member, uri: &str, until: u64) {
     let ca = |name: &str| fs::read_to_string(member.path(name)).unwrap();
     let issuer_key = KeyPair::from_pem(&ca("ca/client.key")).unwrap();
     let issuer = Issuer::from_ca_cert_pem(&ca("ca/client.crt"), issuer_key).unwrap();
-    let key = KeyPair::generate().unwrap();
+    if !fs::exists(member.path("own.key")).unwrap() {
+        fs::write(member.path("own.key"), KeyPair::generate().unwrap().serialize_pem()).unwrap();
+        fs::set_permissions(member.path("own.key"), fs::Permissions::from_mode(0o600)).unwrap();
+    }
+    let key = KeyPair::from_pem(&fs::read_to_string(member.path("own.key")).unwrap()).unwrap();
     let mut params = CertificateParams::default();
     params.subject_alt_names = vec![SanType::URI(Ia5String::try_from(uri).unwrap())];
     params.not_after = date_time_ymd(1970, 1, 1) + Duration::from_secs(until);
-    fs::write(member.path("own.crt"), params.signed_by(&key, &issuer).unwrap().pem()).unwrap();
-    fs::write(member.path("own.key"), key.serialize_pem()).unwrap();
-    fs::set_permissions(member.path("own.key"), fs::Permissions::from_mode(0o600)).unwrap();
+    // A command may start at any time, so a renewal keeps the key, and is atomic.
+    fs::write(member.path("new.crt"), params.signed_by(&key, &issuer).unwrap().pem()).unwrap();
+    fs::rename(member.path("new.crt"), member.path("own.crt")).unwrap();
 }
 
-fn cluster_of(member: &Member) -> String {
+pub(crate) fn cluster_of(member: &Member) -> String {
     let toml = fs::read_to_string(member.path("tenure.toml")).unwrap();
     let id = toml.lines().find_map(|line| line.strip_prefix("cluster = \"")).unwrap();
     id.trim_end_matches('"').to_owned()
