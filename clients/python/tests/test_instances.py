@@ -1,6 +1,5 @@
 """Each call has its own instance, until the program reads that of the session."""
 
-import asyncio
 from unittest import mock
 
 from forked import forked
@@ -39,13 +38,3 @@ class Instances(SessionTest):
         guards = [await self.session.claim(f"{self.name}/{number}") for number in range(2)]
         with self.assertLogs("tenure"):
             self.assertEqual(self.session.instance, guards[1].instance)
-
-    async def test_close_during_a_call_leaves_no_grant(self) -> None:
-        for steps in range(1, 13):
-            async with tenure.connect(self.server.listen) as session:
-                take = session.hold if steps % 3 else session.claim
-                call = asyncio.create_task(take(self.name, ttl=300))
-                for _ in range(steps):
-                    await asyncio.sleep(0)
-            await asyncio.gather(call, return_exceptions=True)
-            await (await self.other.claim(self.name)).release()

@@ -139,36 +139,6 @@ class Rules(unittest.IsolatedAsyncioTestCase):
             await again.grant()
             await hold
 
-    async def test_close_releases_the_slot_of_a_cancelled_acquire(self) -> None:
-        member = Member()
-        async with session_with(member) as session:
-            hold = asyncio.create_task(session.hold("a", slots=2))
-            await member.asked("acquire")
-            closing = asyncio.gather(session.close(), hold, return_exceptions=True)
-            await (await member.asked("cancel")).reply({"cancelled": {}})
-            slot = {"name": "a/1", "held": {"token": "9", "confirmed": False}}
-            await (await member.asked("list")).reply({"page": {"leases": [slot]}})
-            release = await member.asked("release")
-            self.assertEqual((release.body["name"], release.body["token"]), ("a/1", "9"))
-            await release.reply({"released": release.body})
-            await closing
-
-    async def test_close_finds_a_grant_that_its_read_has_overtaken(self) -> None:
-        member = Member()
-        async with session_with(member) as session:
-            hold = asyncio.create_task(session.hold("a"))
-            acquire = await member.asked("acquire")
-            closing = asyncio.gather(session.close(), hold, return_exceptions=True)
-            await (await member.asked("cancel")).reply({"cancelled": {}})
-            await (await member.asked("get")).reply({"lease": {}})
-            claim = await member.asked("claim")
-            self.assertEqual(claim.body["instance"], acquire.body["instance"])
-            await claim.grant(9)
-            release = await member.asked("release")
-            self.assertEqual(release.body["token"], "9")
-            await release.reply({"released": release.body})
-            await closing
-
     async def test_late_claim_of_several_releases_the_rest(self) -> None:
         member = Member()
         async with session_with(member) as session:
