@@ -3,6 +3,7 @@
 pub(crate) mod dev;
 mod join;
 mod juju;
+mod lost_data;
 mod members;
 mod recover;
 mod timeouts;

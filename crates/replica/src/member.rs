@@ -13,7 +13,7 @@ use crate::raft::machine::Machine;
 use crate::raft::{self, Raft};
 use crate::shared::Shared;
 use crate::snapshot::{Owner, Snapshots};
-use crate::{Handle, Options, Parts, Peers, StartError, World, check_gap, random};
+use crate::{Handle, Options, Parts, Peers, StartError, World, WriteMark, check_gap, random};
 
 /// A running replica.
 pub struct Member<W: World> {
@@ -93,6 +93,12 @@ impl<W: World> Member<W> {
     /// The interface for requests from other members.
     pub fn peers(&self) -> Peers<W> {
         self.raft.peers(self.snapshots.clone())
+    }
+
+    /// Sets the callback for the verdict that this member has lost acknowledged data. It must durably
+    /// prevent another start from this data. Call this once, before the first use of [`Member::peers`].
+    pub fn on_data_lost(&self, record: WriteMark) {
+        self.handle.shared.on_data_lost.get_or_init(|| record);
     }
 
     /// The tail that was cut from the log at startup. The caller should log it prominently.

@@ -47,7 +47,7 @@ impl Shared {
                 self.ask_driver(request, PeerResponse::Members, Err(MemberChangeError::Unknown))
             }
             PeerRequest::DataLost(had) => {
-                self.end_because(bootstrap::lost_entries(self.status().member, had));
+                self.end_with_lost_data(&bootstrap::lost_entries(self.status().member, had));
                 Box::pin(ready(PeerResponse::BootstrapStage(self.bootstrap_stage())))
             }
             PeerRequest::Version => Box::pin(ready(PeerResponse::Version(lease::CLUSTER_VERSION_KNOWN))),

@@ -15,7 +15,7 @@ mod submit;
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::task::{Context, Poll};
 
 use futures_util::task::AtomicWaker;
@@ -72,6 +72,8 @@ pub(crate) struct Shared {
     bootstrap_stage: Mutex<BootstrapStage>,
     /// The fatal error that stopped the member.
     why_ended: Mutex<Option<String>>,
+    /// See [`crate::Member::on_data_lost`].
+    pub(crate) on_data_lost: OnceLock<crate::membership::bootstrap::WriteMark>,
 }
 
 impl Shared {
@@ -112,6 +114,7 @@ impl Shared {
             liveness: Liveness::default(),
             bootstrap_stage: Mutex::default(),
             why_ended: Mutex::default(),
+            on_data_lost: OnceLock::new(),
         }
     }
 
@@ -203,6 +206,18 @@ impl Shared {
     pub(crate) fn end_because(&self, why: String) {
         *self.why_ended.lock().unwrap_or_else(PoisonError::into_inner) = Some(why);
         self.end_engine();
+    }
+
+    /// Stops a member that was caught with lost data. The next leader may not notice the loss, so
+    /// the verdict is stored first.
+    pub(crate) fn end_with_lost_data(&self, why: &str) {
+        let remark = match self.on_data_lost.get().map(|record| record()) {
+            Some(Err(error)) => {
+                format!(". DO NOT START IT AGAIN, because this could not be recorded: {error}")
+            }
+            _ => String::new(),
+        };
+        self.end_because(format!("lost data: {why}{remark}"));
     }
 
     pub(crate) fn why_ended(&self) -> Option<String> {

@@ -115,6 +115,8 @@ impl DataError {
             // A member exits with the same code if it learns from the other members that it has
             // lost its data folder.
             DataError::NeedsFirstStart { is_alone: false, .. } => ExitKind::Unavailable,
+            // As at the verdict itself, only systemd gets the code that prevents a restart.
+            DataError::Lost { .. } if !crate::os::systemd::is_supervised() => ExitKind::Unavailable,
             _ => ExitKind::Refused,
         }
     }

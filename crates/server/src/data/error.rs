@@ -18,6 +18,19 @@ pub enum DataError {
         /// The system's error.
         error: io::Error,
     },
+    /// The member was caught with lost data in an earlier run.
+    #[error(
+        "lost data: {path} records that member {member} lacks data that it had acknowledged, so it must \
+         not take part again. Put its original data folder back, or replace it with a member that has a \
+         new id: run `tenure members invite`, then `tenure members replace {member}` for a voter or \
+         `tenure members remove {member}` for an observer"
+    )]
+    Lost {
+        /// The identity file.
+        path: PathBuf,
+        /// The member's id.
+        member: u64,
+    },
     /// The path exists, but is not a folder.
     #[error("{path} is not a folder: use another path, or move the file away")]
     NoFolder {

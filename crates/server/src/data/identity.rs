@@ -1,5 +1,5 @@
 //! `identity.toml`: the cluster and member that own a data folder. It is written when the folder is
-//! created, and again before the member first votes.
+//! created, again before the member first votes, and if the member is caught with lost data.
 
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -32,6 +32,8 @@ pub(crate) struct Identity {
     pub(crate) begun: bool,
     /// Whether the member was created to join an existing cluster. If so, it never bootstraps one.
     pub(crate) joined: bool,
+    /// Whether the cluster has found that this folder lacks acknowledged data. If so, it never starts.
+    pub(crate) lost: bool,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -43,6 +45,9 @@ struct IdentityFile {
     begun: bool,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     joined: bool,
+    /// Older programs do not know this field, so they refuse the folder too.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    lost: bool,
 }
 
 #[derive(Deserialize)]
@@ -64,8 +69,13 @@ pub(super) fn open(root: &Path, config: &Config) -> Result<Identity, DataError> 
             }
             first_start::check(root, config)?;
             let cluster = config.cluster.unwrap_or_else(rand::random);
-            let identity =
-                Identity { cluster, member: config.member.unwrap_or(1), begun: false, joined: false };
+            let identity = Identity {
+                cluster,
+                member: config.member.unwrap_or(1),
+                begun: false,
+                joined: false,
+                lost: false,
+            };
             write(root, &identity)?;
             Ok(identity)
         }
@@ -117,7 +127,10 @@ pub(super) fn write(root: &Path, identity: &Identity) -> Result<(), DataError> {
 
 /// The identity file that `tenure init` writes for an initial voter. It permits the first start.
 pub(crate) fn founder(cluster: u128, member: u64) -> Result<String, toml::ser::Error> {
-    Ok(format!("{HEADER}{}", text_of(&Identity { cluster, member, begun: false, joined: false })?))
+    Ok(format!(
+        "{HEADER}{}",
+        text_of(&Identity { cluster, member, begun: false, joined: false, lost: false })?
+    ))
 }
 
 pub(crate) fn text_of(identity: &Identity) -> Result<String, toml::ser::Error> {
@@ -127,6 +140,7 @@ pub(crate) fn text_of(identity: &Identity) -> Result<String, toml::ser::Error> {
         member: identity.member,
         begun: identity.begun,
         joined: identity.joined,
+        lost: identity.lost,
     })
 }
 
@@ -150,7 +164,7 @@ pub(crate) fn parse(path: &Path, text: &str) -> Result<Identity, DataError> {
     // Detects a file truncated after `begun`, which would let a joined member bootstrap its own
     // cluster.
     if text.joined == (format == FORMAT) {
-        Ok(Identity { cluster, member: text.member, begun: text.begun, joined: text.joined })
+        Ok(Identity { cluster, member: text.member, begun: text.begun, joined: text.joined, lost: text.lost })
     } else {
         Err(unreadable("the fields format and joined disagree on whether the member joined a cluster"))
     }
@@ -159,6 +173,7 @@ pub(crate) fn parse(path: &Path, text: &str) -> Result<Identity, DataError> {
 fn check(path: PathBuf, found: Identity, config: &Config) -> Result<Identity, DataError> {
     let wanted = (config.cluster.unwrap_or(found.cluster), config.member.unwrap_or(found.member));
     match (found.cluster, found.member) {
+        _ if found.lost => Err(DataError::Lost { path, member: found.member }),
         ids if ids == wanted => Ok(found),
         ids => Err(DataError::Foreign { path, found: ids, wanted }),
     }

@@ -3,7 +3,7 @@
 //! ```text
 //! DIR/                 mode 0700
 //!   lock               locked by the process that uses the folder; contains its pid
-//!   identity.toml      cluster id, member id, and whether the member may have voted
+//!   identity.toml      cluster id, member id, and whether the member may have voted or has lost data
 //!   unfinished         exists while a command fills the folder; prevents a start
 //!   peer-listen        the most recent address of the peer listener
 //!   log/               managed by replica::log
@@ -29,7 +29,7 @@ mod tests;
 use std::net::SocketAddr;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::{fs, io};
 
 use replica::WriteMark;
@@ -51,7 +51,10 @@ use lock::Lock;
 #[derive(Debug)]
 pub(crate) struct DataFolder {
     root: PathBuf,
+    /// As it was when the folder was opened.
     identity: Identity,
+    /// As the callbacks have written it. They run on different threads.
+    stored: Arc<Mutex<Identity>>,
     _lock: Lock,
 }
 
@@ -87,7 +90,7 @@ impl DataFolder {
             ignore_in_git(&root).map_err(|error| DataError::io("writing .gitignore in", &root, error))?;
         }
         files::sync_folder(&root).map_err(|error| DataError::io("syncing", &root, error))?;
-        Ok(DataFolder { root, identity, _lock: lock })
+        Ok(DataFolder { root, identity, stored: Arc::new(identity.into()), _lock: lock })
     }
 
     /// Locks the folder of a stopped member for reading. Only the pid in `lock` changes.
@@ -98,7 +101,7 @@ impl DataFolder {
         let identity = identity::read(root)?;
         let lock = Lock::take(root)?;
         mark::check_none(root)?;
-        Ok(DataFolder { root: root.to_owned(), identity, _lock: lock })
+        Ok(DataFolder { root: root.to_owned(), identity, stored: Arc::new(identity.into()), _lock: lock })
     }
 
     /// This member's identity.
@@ -135,8 +138,22 @@ impl DataFolder {
     /// Returns a callback that writes the bootstrap mark. From then on, this member may vote and
     /// its log must exist. Call the callback only while the folder is open.
     pub(crate) fn on_begun(&self) -> WriteMark {
-        let (root, identity) = (self.root.clone(), Identity { begun: true, ..self.identity });
-        Arc::new(move || identity::write(&root, &identity).map_err(io::Error::other))
+        self.on_change(|identity| identity.begun = true)
+    }
+
+    /// Returns a callback that prevents every later start from this folder.
+    pub(crate) fn on_data_lost(&self) -> WriteMark {
+        self.on_change(|identity| identity.lost = true)
+    }
+
+    fn on_change(&self, change: fn(&mut Identity)) -> WriteMark {
+        let root = self.root.clone();
+        let stored = Arc::clone(&self.stored);
+        Arc::new(move || {
+            let mut identity = stored.lock().unwrap_or_else(PoisonError::into_inner);
+            change(&mut identity);
+            identity::write(&root, &identity).map_err(io::Error::other)
+        })
     }
 }
 

@@ -59,7 +59,13 @@ impl NewDataFolder {
         allow_volatile: bool,
     ) -> Result<NewDataFolder, DataError> {
         mount::check(root, allow_volatile)?;
-        let owner = owner.map(|(cluster, member)| Identity { cluster, member, begun: false, joined: false });
+        let owner = owner.map(|(cluster, member)| Identity {
+            cluster,
+            member,
+            begun: false,
+            joined: false,
+            lost: false,
+        });
         let was_there = root.exists();
         if was_there {
             check_free(root, owner)?;
@@ -127,7 +133,7 @@ impl NewDataFolder {
     /// # Errors
     /// [`DataError::Io`].
     pub(crate) fn join(&self, cluster: u128, member: u64) -> Result<(), DataError> {
-        identity::write(&self.root, &Identity { cluster, member, begun: false, joined: true })
+        identity::write(&self.root, &Identity { cluster, member, begun: false, joined: true, lost: false })
     }
 
     /// Completes the folder after the cluster has added the member.
@@ -151,7 +157,7 @@ impl NewDataFolder {
     /// [`DataError::Io`]. The folder is cleaned up.
     pub(crate) fn finish(mut self, cluster: u128, member: u64) -> Result<(), DataError> {
         files::sync_folder(&self.root).map_err(|error| DataError::io("syncing", &self.root, error))?;
-        identity::write(&self.root, &Identity { cluster, member, begun: true, joined: false })?;
+        identity::write(&self.root, &Identity { cluster, member, begun: true, joined: false, lost: false })?;
         mark::remove(&self.root)?;
         self.lock = None;
         Ok(())

@@ -172,7 +172,7 @@ fn identity_from_init_allows_the_first_start() {
         files::make_folder(&root).unwrap();
         fs::write(root.join("identity.toml"), founder(7, 1).unwrap()).unwrap();
         let identity = DataFolder::open(&named(&root, others)).unwrap().identity();
-        assert_eq!(identity, Identity { cluster: 7, member: 1, begun: false, joined: false });
+        assert_eq!(identity, Identity { cluster: 7, member: 1, begun: false, joined: false, lost: false });
     }
 }
 
@@ -267,7 +267,8 @@ fn incomplete_folder_blocks_a_start_but_not_a_retry() {
     // Interrupted again, after it wrote the identity.
     let new = NewDataFolder::begin(&root, Command::Restore, Some((8, 1)), true).unwrap();
     assert_eq!(fs::read_dir(new.log()).unwrap().count(), 0, "it starts over");
-    identity::write(&root, &Identity { cluster: 8, member: 1, begun: true, joined: false }).unwrap();
+    identity::write(&root, &Identity { cluster: 8, member: 1, begun: true, joined: false, lost: false })
+        .unwrap();
     new.leave();
     assert!(matches!(DataFolder::open(&config(&root)).unwrap_err(), DataError::Unfinished { .. }));
     NewDataFolder::begin(&root, Command::Restore, Some((9, 1)), true).unwrap().finish(9, 1).unwrap();
@@ -299,7 +300,8 @@ fn failed_restore_keeps_the_identity_from_init() {
 
     // The same holds after an attempt that was interrupted once it had written its own identity.
     half_made(&root, (7, 1));
-    identity::write(&root, &Identity { cluster: 7, member: 1, begun: true, joined: false }).unwrap();
+    identity::write(&root, &Identity { cluster: 7, member: 1, begun: true, joined: false, lost: false })
+        .unwrap();
     drop(NewDataFolder::begin(&root, Command::Restore, Some((7, 1)), true).unwrap());
     assert_eq!((names(&root), fs::read_to_string(&identity).unwrap()), (vec!["identity.toml".into()], left));
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use replica::log::UnprovableTail;
-use replica::{BootstrapMode, Handle, Member, Options, Parts, Peer};
+use replica::{BootstrapMode, Handle, Member, Options, Parts, Peer, WriteMark};
 
 use super::replica_thread::{EXIT_BROKEN, PeerListener, Replica, ReplicaThread, Startup};
 use super::{Process, Store, bind_peer_port, start_clock};
@@ -37,13 +37,15 @@ pub(super) fn open(
     }
     let security = peer_tls.map_or(Security::Plain, Security::Mutual);
     let parts = parts(&data, security.clone())?;
-    let replica = run(options(config, &data), parts, listener, security, config.start_within)?;
+    let replica =
+        run(options(config, &data), parts, data.on_data_lost(), listener, security, config.start_within)?;
     Ok(Store { replica, data: Some(data), peer_address })
 }
 
 fn run(
     options: Options,
     parts: Parts<Process>,
+    on_data_lost: WriteMark,
     listener: Option<PeerListener>,
     security: Security,
     within: Duration,
@@ -51,6 +53,7 @@ fn run(
     ReplicaThread::start(listener, within, async move || {
         let identity = PeerIdentity { cluster: options.cluster, member: options.member };
         let replica = replica::start(options, parts).await.map_err(ServeError::Replica)?;
+        replica.on_data_lost(on_data_lost);
         if let Some(cut) = replica.cut() {
             tracing::error!("THE LOG'S END WAS CUT: {cut}");
         }

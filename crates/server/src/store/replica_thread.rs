@@ -16,9 +16,9 @@ use crate::peers::{self, HandlerFactory, PeerIdentity, Query, QuerySender, Secur
 
 /// The exit code after a failure of the log or the replica: unavailable, restart the process.
 pub(crate) const EXIT_BROKEN: i32 = 3;
-/// The exit code of a removed member under systemd: refused, so the unit does not restart it.
-/// Elsewhere the code is [`EXIT_BROKEN`], which scripts rely on.
-const EXIT_REMOVED: i32 = 1;
+/// The exit code under systemd of a member that was removed or has lost data: refused, so the unit
+/// does not restart it. Elsewhere the code is [`EXIT_BROKEN`], which scripts rely on.
+const EXIT_EXCLUDED: i32 = 1;
 
 /// How long a shutdown waits for the replica. This is well above the replica's own timeout for
 /// requests in flight, and only matters if the disk hangs.
@@ -175,7 +175,8 @@ async fn run<R: Replica>(
 
 /// Exits the process after the replica ended unexpectedly, because it can no longer serve requests.
 fn end_broken(why: Option<String>) -> ! {
-    let is_removed = why.as_ref().is_some_and(|why| why.starts_with("removed:"));
+    let is_excluded =
+        why.as_ref().is_some_and(|why| why.starts_with("removed:") || why.starts_with("lost data:"));
     match why {
         Some(why) => eprintln!("tenure: {why}"),
         None => eprintln!(
@@ -183,7 +184,7 @@ fn end_broken(why: Option<String>) -> ! {
              and report a bug if this happens again"
         ),
     }
-    std::process::exit(if is_removed && systemd::is_supervised() { EXIT_REMOVED } else { EXIT_BROKEN });
+    std::process::exit(if is_excluded && systemd::is_supervised() { EXIT_EXCLUDED } else { EXIT_BROKEN });
 }
 
 /// Exits the process, because a hung write or sync cannot be cancelled. The log entries that it

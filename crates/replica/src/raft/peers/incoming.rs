@@ -79,6 +79,7 @@ impl<W: World> Peers<W> {
             () if self.shared.bootstrap_stage() != BootstrapStage::Begun => {
                 Some("the member does not vote before it has finished bootstrap")
             }
+            () if self.shared.engine_has_ended() => Some("the member does not vote after a fatal error"),
             () => None,
         }
     }
@@ -89,16 +90,21 @@ impl<W: World> Peers<W> {
         metrics.id
     }
 
-    /// Returns a fatal error if Raft traffic from `caller` proves that this member has lost its
-    /// data.
-    fn lost_to(&self, caller: u64) -> Option<String> {
+    /// Stops this member, and returns the reason, if Raft traffic from `caller` proves that it has
+    /// lost its data.
+    fn stop_if_lost(&self, caller: u64) -> Option<String> {
         match self.shared.bootstrap_stage() {
             // No voter sends Raft traffic before this member has written its bootstrap mark, so the
-            // mark must have been lost.
-            BootstrapStage::Forming => Some(bootstrap::lost_while_forming(self.me(), caller)),
-            BootstrapStage::Begun if self.is_alone() => Some(bootstrap::another_cluster(self.me(), caller)),
-            _ => None,
+            // mark must have been lost. Its absence also keeps the member out after a restart.
+            BootstrapStage::Forming => {
+                self.shared.end_because(bootstrap::lost_while_forming(self.me(), caller))
+            }
+            BootstrapStage::Begun if self.is_alone() => {
+                self.shared.end_with_lost_data(&bootstrap::another_cluster(self.me(), caller));
+            }
+            _ => return None,
         }
+        self.shared.why_ended()
     }
 
     /// Whether the log shows that this member has always been the cluster's only member. False
@@ -149,8 +155,7 @@ impl<W: World> Connection<W> {
     pub fn take(&mut self, frame: &[u8]) -> Result<ReplyFuture, WireError> {
         let peers = self.peers.clone();
         let request = Request::decode(frame)?;
-        if let Some(why) = caller(&request).and_then(|caller| peers.lost_to(caller)) {
-            peers.shared.end_because(why.clone());
+        if let Some(why) = caller(&request).and_then(|caller| peers.stop_if_lost(caller)) {
             return Ok(answering(async { not_now::<W::Runtime>(why) }));
         }
         Ok(match request {

@@ -69,7 +69,7 @@ fn start_on_a_hung_disk_times_out_and_cleans_up() {
     let (options, parts) = alone(&log);
     let clock = Arc::downgrade(&parts.clock);
     let within = Duration::from_millis(200);
-    let error = run(options, parts, None, Security::Plain, within).err().unwrap();
+    let error = run(options, parts, Arc::new(|| Ok(())), None, Security::Plain, within).err().unwrap();
     assert_eq!(error.exit_kind(), ExitKind::Unavailable);
     let said = error.to_string();
     for word in ["within 200ms", "start.within", "check the disk"] {
@@ -87,7 +87,8 @@ fn start_on_a_hung_disk_times_out_and_cleans_up() {
 fn stop_stuck() {
     let log = MemoryDisk::new();
     let (options, parts) = alone(&log);
-    let mut thread = run(options, parts, None, Security::Plain, Duration::from_secs(30)).unwrap();
+    let mut thread =
+        run(options, parts, Arc::new(|| Ok(())), None, Security::Plain, Duration::from_secs(30)).unwrap();
     thread.stop_within = Duration::from_millis(2_500);
     assert!(matches!(claim(&thread.handle(), "a", 20_000), Answer::Decided { .. }));
     let hangs = AtomicBool::new(true);

@@ -1,0 +1,57 @@
+//! A voter that was caught with lost data stays out of its cluster.
+
+use std::fs;
+use std::process::{Command, Stdio};
+
+use support::until;
+
+use super::dev::{DevCluster, tenure};
+
+/// Starts a member that must exit because its data is lost, and returns its exit code.
+fn refused_start(cluster: &DevCluster, id: u64, under_systemd: bool) -> Option<i32> {
+    let config = cluster.data(id).with_extension("toml");
+    let mut serve =
+        tenure(&["serve", "--dev", "--until-stdin-ends", "--config"], &[config.to_str().unwrap()]);
+    serve.env_remove("NOTIFY_SOCKET");
+    if under_systemd {
+        serve.env("NOTIFY_SOCKET", config.with_extension("socket"));
+    }
+    let mut child = serve.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
+    until("the member has exited", || child.try_wait().unwrap().is_some());
+    let output = child.wait_with_output().unwrap();
+    let message = String::from_utf8(output.stderr).unwrap();
+    assert!(message.contains(&format!("tenure members replace {id}")), "{message}");
+    output.status.code()
+}
+
+#[test]
+fn voter_remembers_that_its_data_is_lost() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut cluster = DevCluster::start(folder.path(), &[]);
+    let (older, original) = (folder.path().join("older"), folder.path().join("original"));
+    let voter = cluster.leader() % 3 + 1;
+    cluster.stop(voter);
+    assert!(Command::new("cp").arg("-a").arg(cluster.data(voter)).arg(&older).status().unwrap().success());
+    let leader = cluster.leader();
+    let absent = 6 - leader - voter;
+    cluster.start_by_hand(voter);
+    until("the voter is ready", || cluster.is_ready(voter));
+    cluster.stop(absent);
+    cluster.done_at(cluster.member(leader), &["claim", "db", "--holder", "first", "--ttl", "1h"]);
+
+    cluster.kill(voter);
+    fs::rename(cluster.data(voter), &original).unwrap();
+    fs::rename(&older, cluster.data(voter)).unwrap();
+    let caught = refused_start(&cluster, voter, true);
+
+    // With the absent member, the voter would now form a quorum that lacks the grant.
+    cluster.kill(leader);
+    cluster.start_by_hand(absent);
+    assert_eq!(refused_start(&cluster, voter, false), Some(3));
+    assert_eq!([caught, refused_start(&cluster, voter, true)], [Some(1), Some(1)]);
+
+    fs::remove_dir_all(cluster.data(voter)).unwrap();
+    fs::rename(&original, cluster.data(voter)).unwrap();
+    cluster.start_by_hand(voter);
+    assert!(cluster.done(&["get", "db"]).contains("first"));
+}
