@@ -9,10 +9,9 @@ use serde_json::json;
 
 use crate::call::{Call, Port};
 use crate::error::Error;
-use crate::service::{AccessError, Right, Service};
+use crate::service::{Right, Service};
 use crate::transport::responses::json_response;
-use crate::wire::{AuthStatusResponse, AuthenticateRequest, AuthenticateResponse};
-use crate::wire::{Member, MemberListResponse, StatusResponse};
+use crate::wire::{AuthStatusResponse, Member, MemberListResponse, StatusResponse};
 
 /// The release of etcd whose behaviour this crate follows. Clients choose their own by it.
 const SERVER_VERSION: &str = "3.5.30";
@@ -72,23 +71,6 @@ pub(crate) fn members<S: Service>(port: &Port<S>, request: &Parts) -> MemberList
         is_learner: !member.is_voter,
     });
     MemberListResponse { header: port.header(0), members: members.collect() }
-}
-
-/// The password is a token of Tenure. It is also the session's token, so that members store nothing.
-pub(crate) async fn authenticate<S: Service>(
-    port: &Port<S>,
-    parts: &Parts,
-    request: AuthenticateRequest,
-) -> Result<AuthenticateResponse, Error> {
-    if !port.service.authenticates() {
-        return Err(Error::AuthenticationOff);
-    }
-    let token = request.password.trim();
-    match port.service.authenticate(parts, Some(token)).await {
-        Ok(_) => Ok(AuthenticateResponse { header: port.header(0), token: token.to_owned() }),
-        Err(AccessError::Missing | AccessError::Invalid) => Err(Error::WrongPassword),
-        Err(why) => Err(why.into()),
-    }
 }
 
 pub(crate) fn auth_status<S: Service>(port: &Port<S>) -> AuthStatusResponse {

@@ -74,6 +74,8 @@ pub(crate) enum Error {
     Unsupported(String),
     #[error("tenure: {0}")]
     NeedsUpgrade(String),
+    #[error("tenure: permission denied: {0}")]
+    OtherKeyspace(String),
 }
 
 impl Error {
@@ -99,7 +101,7 @@ impl Error {
             | Error::WrongPassword
             | Error::Invalid(_) => Code::InvalidArgument,
             Error::InvalidToken => Code::Unauthenticated,
-            Error::Denied => Code::PermissionDenied,
+            Error::Denied | Error::OtherKeyspace(_) => Code::PermissionDenied,
             Error::SessionExpired | Error::NotElected | Error::NobodyElected | Error::NoLeaderKey => {
                 Code::Unknown
             }
@@ -128,6 +130,8 @@ impl From<AccessError> for Error {
             AccessError::Missing => Error::NoCredential,
             AccessError::Invalid => Error::InvalidToken,
             AccessError::Denied => Error::Denied,
+            AccessError::InvalidKeyspace(message) => Error::Invalid(message),
+            AccessError::OtherKeyspace(message) => Error::OtherKeyspace(message),
             AccessError::Unavailable(why) => why.into(),
             AccessError::NeedsUpgrade(message) => Error::NeedsUpgrade(message),
         }

@@ -29,6 +29,7 @@ mod key_watch;
 mod kv;
 mod leases;
 mod locks;
+mod login;
 mod method;
 #[cfg(any(test, feature = "parsers"))]
 #[doc(hidden)]

@@ -25,7 +25,7 @@ use crate::transport::metadata;
 use crate::transport::requests::Requests;
 use crate::transport::responses::{self, Responses};
 use crate::wire::Empty;
-use crate::{cluster, kv, leases, locks, watch};
+use crate::{cluster, kv, leases, locks, login, watch};
 
 /// How long a call without a credential may take to send its request.
 const ANONYMOUS_BODY_TIMEOUT: Duration = Duration::from_secs(10);
@@ -108,7 +108,7 @@ async fn dispatch<S: Service>(
     let anonymous = deadline.min(Instant::now() + ANONYMOUS_BODY_TIMEOUT);
     let message = match method {
         Method::Authenticate => {
-            format.encode(&cluster::authenticate(&port, parts, requests.only(anonymous).await?).await?)
+            format.encode(&login::log_in(&port, parts, requests.only(anonymous).await?).await?)
         }
         Method::AuthStatus => {
             requests.only::<Empty>(anonymous).await?;
@@ -119,7 +119,7 @@ async fn dispatch<S: Service>(
             format.encode(&cluster::members(&port, parts))
         }
         _ => {
-            let caller = port.service.authenticate(parts, metadata::token(&parts.headers)).await?;
+            let caller = login::caller(&port, parts).await?;
             let requires_leader = metadata::requires_leader(&parts.headers);
             let charge = Charge::new(&port.requests);
             let call = Call { port, caller, format, charge, deadline, requires_leader };

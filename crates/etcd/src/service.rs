@@ -29,6 +29,12 @@ pub trait Service: Send + Sync + 'static {
         token: Option<&str>,
     ) -> impl Future<Output = Result<Self::Caller, AccessError>> + Send;
 
+    /// Moves the caller to the keyspace that it has stated.
+    ///
+    /// # Errors
+    /// [`AccessError::InvalidKeyspace`] or [`AccessError::OtherKeyspace`].
+    fn select_keyspace(&self, caller: Self::Caller, keyspace: &str) -> Result<Self::Caller, AccessError>;
+
     /// Checks that the caller's credential is still valid, and has `right` on its keyspace.
     ///
     /// # Errors
@@ -104,6 +110,10 @@ pub enum AccessError {
     Invalid,
     /// The caller's role lacks the right.
     Denied,
+    /// The stated keyspace is not a valid name. The message says why.
+    InvalidKeyspace(String),
+    /// The credential belongs to another keyspace than the stated one. The message names both.
+    OtherKeyspace(String),
     /// The member cannot verify the credential or cannot serve now, or a quota is used up
     /// (`Overloaded`).
     Unavailable(Unavailable),

@@ -7,6 +7,9 @@ from typing import Any
 import yaml
 from servers import ROOT
 
+#: Replaces the page's keyspace. The test reads keys with a certificate, which selects this one.
+KEYSPACE = "etcd"
+
 
 def blocks(heading: str) -> list[str]:
     """The code blocks between this heading and the next one."""
@@ -31,6 +34,7 @@ def configuration(hosts: str, ca: str, token: str) -> dict[str, Any]:
     values = {
         "a.example:2379,b.example:2379,c.example:2379": hosts,
         "/etc/patroni/client.crt": ca,
+        "keyspace=patroni": f"keyspace={KEYSPACE}",
         "TOKEN": token,
     }
     settings: dict[str, Any] = yaml.safe_load(fill(text, values))

@@ -56,12 +56,13 @@ class Pair:
         for node in self.nodes:
             self.configure(node, node.name)
 
-    def configure(self, node: Node, token_name: str) -> None:
+    def configure(self, node: Node, token_name: str, namespace: str = page.KEYSPACE) -> None:
         hosts = ",".join(member.address for member in self.store.members)
         ca = node.folder / "client.crt"
         if isinstance(self.store, Tenure):
             shutil.copyfile(self.store.ca, ca)
-            settings = page.configuration(hosts, str(ca), self.store.new_token(token_name))
+            token = self.store.new_token(token_name, namespace=namespace)
+            settings = page.configuration(hosts, str(ca), token)
         else:
             settings = page.configuration(hosts, str(ca), "unused") | {"etcd3": {"hosts": hosts}}
         node.configure(settings)

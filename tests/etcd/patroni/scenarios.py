@@ -109,12 +109,13 @@ def move(stack: contextlib.ExitStack, patroni: list[str], is_control: bool) -> I
     folder = new_folder(stack)
     values = {"http://etcd.example:2379": old.urls[0], "https://a.example:2379": new.urls[0]}
     if isinstance(new, Tenure):
-        (folder / "patroni.token").write_text(new.new_token("patroni"))
+        (folder / "patroni.token").write_text(new.new_token("patroni", namespace=page.KEYSPACE))
+        values["keyspace=patroni"] = f"keyspace={page.KEYSPACE}"
         (folder / "tenure/ca").mkdir(parents=True)
         shutil.copyfile(new.ca, folder / "tenure/ca/client.crt")
     else:
         values |= {
-            "ETCDCTL_USER=patroni:$(cat patroni.token)": "",
+            "ETCDCTL_USER=keyspace=patroni:$(cat patroni.token)": "",
             "--cacert tenure/ca/client.crt": "",
         }
     pair.shell(page.fill(copy, values), folder)
@@ -159,6 +160,13 @@ def tokens(stack: contextlib.ExitStack, patroni: list[str], is_control: bool) ->
     pair.writers[pair.replica].wait_for_write(after_seconds=1)
     pair.check_one_primary()
     yield "failover from a running primary that cannot extend its lease"
+    pair.configure(node, "misplaced", namespace="db")
+    node.stop()
+    node.start()
+    wait_for("the denial", lambda: "the user name states the keyspace" in node.log.read_text())
+    pair.writers[pair.replica].wait_for_write(after_seconds=5)
+    pair.check_one_primary()
+    yield "no second primary with a token of another namespace"
     pair.configure(node, "third")
     node.stop()
     node.start()

@@ -51,7 +51,7 @@ pub(super) async fn extend<S: Service>(
         match outcome {
             Outcome::Extended(grant) => return Ok(Some(Renewal { ttl: grant.ttl, sent })),
             Outcome::Refused(Refusal::Ending { .. }) => return Ok(None),
-            // The namespace's limits have changed since the grant.
+            // The namespace's limits have changed since the grant, below `OWN_TTL_SINCE`.
             Outcome::Refused(Refusal::Ttl { ttl: refused, min, max }) if ttl == Ttl::ZERO => {
                 ttl = refused.max(min).min(max);
             }

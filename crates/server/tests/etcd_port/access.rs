@@ -154,3 +154,27 @@ fn audit_log_has_keys_but_no_values() {
     let text = json!(member.audit()).to_string();
     assert!(!text.contains("hunter2") && !text.contains(&base64("hunter2")), "{text}");
 }
+
+#[test]
+fn user_name_states_the_keyspace() {
+    let (member, anonymous) = guarded();
+    let login = |name: &str, token: &str| {
+        anonymous.call("auth/authenticate", &json!({"name": name, "password": token}))
+    };
+    let token = member.token("db", "app-admin", &json!({"namespace": "b\u{fc}ro"})).1;
+    for name in ["keyspace=db", "keyspace=etcd", " Keyspace = db", "\"keyspace=db\""] {
+        assert_eq!(code(&login(name, &token)), PERMISSION_DENIED, "{name}");
+    }
+    assert_eq!(code(&login("keyspace=", &member.admin)), INVALID_ARGUMENT);
+    assert_eq!(login("keyspace=bu\u{308}ro", &token).json()["token"], token, "older members accept it");
+
+    let choose = |name| login(name, &member.admin).json()["token"].as_str().unwrap().to_owned();
+    let chosen = choose("keyspace=bu\u{308}ro");
+    assert!(chosen.parse::<server::Secret>().is_err(), "older members reject it");
+    assert_eq!(code(&anonymous.with_token(&chosen).put("k", "v", 0)), 0);
+    assert_eq!(anonymous.with_token(&token).value("k").as_deref(), Some("v"));
+    assert_eq!(anonymous.with_token(&member.admin).value("k"), None);
+
+    let edited = anonymous.with_token(&choose("keyspace=db").replace(&member.admin, &token));
+    assert_eq!([code(&edited.range("k")), code(&edited.put("k", "v", 0))], [PERMISSION_DENIED; 2]);
+}

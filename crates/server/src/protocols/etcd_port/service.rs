@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use axum::http::request::Parts;
 use etcd::{AccessError, Member, Right, Write};
-use lease::{DEADLINE_DEFAULT, Holder, KEYS_SINCE, Namespace, RETRY_AFTER_MIN, Table};
+use lease::{DEADLINE_DEFAULT, Holder, KEYS_SINCE, Namespace, Quoted, RETRY_AFTER_MIN, Table};
 use replica::{Answer, Handle, Unavailable};
 use tokio::sync::oneshot;
 
@@ -15,8 +15,9 @@ use crate::identity::{AccessDenied, AuthFailure, Caller, Operation, Scope, Sourc
 use crate::protocols::authentication::{AuthError, ConnectionInfo, principal_of};
 use crate::protocols::http::health::why_not;
 use crate::service::Service;
+use crate::spelling::composed;
 
-/// The namespace of a caller whose credential has none.
+/// The namespace of a caller that has none in its credential, and states none.
 const NAMESPACE_DEFAULT: &str = "etcd";
 const OVERLOADED: AccessError =
     AccessError::Unavailable(Unavailable::Overloaded { retry_after: RETRY_AFTER_MIN });
@@ -126,6 +127,25 @@ impl etcd::Service for EtcdService {
         }
         self.check_version().await?;
         EtcdCaller::new(caller).ok_or(AccessError::Denied)
+    }
+
+    fn select_keyspace(&self, caller: EtcdCaller, keyspace: &str) -> Result<EtcdCaller, AccessError> {
+        let namespace = Namespace::parse(&composed(keyspace)).map_err(|why| {
+            AccessError::InvalidKeyspace(format!("the NAME in the user name keyspace=NAME is invalid: {why}"))
+        })?;
+        let caller = EtcdCaller { namespace, ..caller };
+        let stated = caller.namespace.as_str();
+        if let Some(own) = caller.caller.principal.namespace.as_deref().filter(|own| *own != stated) {
+            // This audits the denial.
+            drop(self.authorize(&caller, Right::ReadKeys));
+            return Err(AccessError::OtherKeyspace(format!(
+                "the user name states the keyspace {}, but the token belongs to the namespace {}; use a \
+                 token of the stated namespace",
+                Quoted(stated),
+                Quoted(own)
+            )));
+        }
+        Ok(caller)
     }
 
     fn authorize(&self, caller: &EtcdCaller, right: Right) -> Result<(), AccessError> {
