@@ -40,6 +40,7 @@ mod selection;
 mod shell;
 mod signals;
 mod still_held;
+mod times;
 mod unknown_outcome;
 mod usage;
 mod wait_notice;

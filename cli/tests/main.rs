@@ -41,4 +41,5 @@ mod status;
 mod steps;
 mod test_server;
 mod tls;
+mod token_rotation;
 mod tokens;

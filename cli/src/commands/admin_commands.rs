@@ -47,7 +47,7 @@ pub(crate) struct Transfer {
 /// Revoke a grant: it can no longer be extended, and ends at its deadline.
 ///
 /// With --now, this command also ends the cooldown that follows a finished job, a restore or an
-/// expiry.
+/// expiry. The role app may use --now only to repeat a finished job.
 #[derive(Debug, Args)]
 pub(crate) struct Revoke {
     /// The lease's name.

@@ -26,8 +26,8 @@ enum Command {
         #[command(flatten)]
         admin: AdminArgs,
     },
-    /// Change a namespace's limits. Omitted limits keep their values. New limits never end an
-    /// existing grant.
+    /// Change a namespace's limits. Omitted limits keep their values. Existing grants keep their
+    /// ttl, from cluster version 8 on. A waiter with a ttl outside the new limits is refused.
     Set {
         /// The namespace to change.
         #[arg(value_parser = parse::namespace())]

@@ -2,25 +2,24 @@
 //!
 //! The secret is generated here and printed once. The cluster stores only its hash.
 
-use std::fs::OpenOptions;
-use std::io::Write;
-use std::os::unix::fs::OpenOptionsExt;
-use std::path::{Path, PathBuf};
+mod create;
+mod list;
+
+use std::path::PathBuf;
 use std::time::Duration;
 
-use api::wire::{Call, ChangeTokens, CreateToken, Reply, TokenChange, TokenView, Tokens};
+use api::wire::{Call, ChangeTokens, CreateToken, Reply, TokenChange, Tokens};
 use clap::{Args, Subcommand};
-use server::Secret;
 
 use crate::connect::{AdminArgs, unexpected_reply};
 use crate::exit::{Exit, Failure};
-use crate::output::{JsonFlag, format_millis, print, say};
+use crate::output::say;
 use crate::parse;
 
 /// The values of `--role`.
 const ROLES: [&str; 7] = ["app", "unit", "app-admin", "reader", "operator", "auditor", "backup"];
 
-/// Create, list and revoke the bearer tokens of clients.
+/// Create, list, rotate and revoke the bearer tokens of clients.
 #[derive(Debug, Args)]
 pub(crate) struct Token {
     #[command(subcommand)]
@@ -68,12 +67,32 @@ enum Command {
         #[command(flatten)]
         admin: AdminArgs,
     },
+    /// Create a token with the same name and rights as another. The old token stays valid.
+    ///
+    /// Replace the clients' token files, and then revoke the old token. Running clients read their
+    /// file again, and keep their leases and their places in queues.
+    Rotate {
+        /// The old token's id from `tenure token list`: 16 hexadecimal digits.
+        id: String,
+        /// How long the new token is valid [default: the old token's whole lifetime].
+        #[arg(long, value_name = "TIME", value_parser = parse::bearer_token_lifetime())]
+        expires: Option<Duration>,
+        /// Write the token to this new file, with mode 0600, and print only its id.
+        #[arg(long, value_name = "FILE")]
+        out: Option<PathBuf>,
+        #[command(flatten)]
+        admin: AdminArgs,
+    },
     /// List the tokens, without their secrets.
     ///
     /// Columns: ID; PRINCIPAL; ROLE; NAMESPACE and LEASE (a dash if not set; commas separate several); GOOD (the remaining
-    /// validity, or always, expired or revoked).
+    /// validity, or always, expired or revoked). A terminal also gets CREATED, and USED (the last use
+    /// that a running member remembers, or the number of open sessions and requests).
     #[command(alias = "ls")]
     List {
+        /// Print CREATED and USED in piped output too.
+        #[arg(long)]
+        wide: bool,
         #[command(flatten)]
         admin: AdminArgs,
     },
@@ -93,17 +112,9 @@ enum Command {
     },
 }
 
-/// The `--json` output of `token create`.
-#[derive(serde::Serialize)]
-struct CreateOutput<'a> {
-    id: String,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    token: Option<&'a str>,
-}
-
 pub(crate) fn token(args: &Token) -> Result<Exit, Failure> {
     match &args.command {
-        Command::List { admin } => show(&call_tokens(admin, None)?, admin.json),
+        Command::List { wide, admin } => list::show(&call_tokens(admin, None)?, admin.json.format(), *wide),
         Command::Revoke { id, admin } => {
             call_tokens(admin, Some(TokenChange::Revoke { id: id.clone() }))?;
             say(format!("revoked token {id}"));
@@ -126,13 +137,7 @@ pub(crate) fn token(args: &Token) -> Result<Exit, Failure> {
                     lease.len()
                 )));
             }
-            let secret = Secret::draw();
-            // Save the secret first, so that a write error does not leave a valid but unusable
-            // token.
-            out.as_deref().map(|path| save(path, &secret)).transpose()?;
-            let create = CreateToken {
-                id: secret.id().to_string(),
-                hash: secret.hash_hex(),
+            let rights = CreateToken {
                 principal: principal.clone(),
                 role: role.clone(),
                 namespace: namespace.clone(),
@@ -140,50 +145,12 @@ pub(crate) fn token(args: &Token) -> Result<Exit, Failure> {
                 leases: (lease.len() > 1).then(|| lease.clone()),
                 valid_for_ms: expires.map(|lifetime| lifetime.as_millis() as u64),
                 claims_per_second: *claims_per_second,
+                ..CreateToken::default()
             };
-            let made = call_tokens(admin, Some(TokenChange::Create(create)));
-            if let (Err(failure), Some(path)) = (&made, out)
-                && failure.exit != Exit::Unknown
-            {
-                // We just created this file, and its token was never registered.
-                let _ = std::fs::remove_file(path);
-            }
-            made?;
-            print_token(&secret, out.as_deref(), admin.json)
+            create::create(rights, out.as_deref(), admin)
         }
+        Command::Rotate { id, expires, out, admin } => create::rotate(id, *expires, out.as_deref(), admin),
     }
-}
-
-fn print_token(secret: &Secret, out: Option<&Path>, json: JsonFlag) -> Result<Exit, Failure> {
-    let text = secret.reveal();
-    let id = secret.id().to_string();
-    let (title, shown) = if out.is_some() { ("ID", &id) } else { ("TOKEN", &text) };
-    let made = CreateOutput { id: id.clone(), token: out.is_none().then_some(text.as_str()) };
-    print(json.format(), &[title], &[vec![shown.clone()]], &made)?;
-    match out {
-        Some(path) => say(format!(
-            "wrote the token to {}; use it with --token-file or TENURE_TOKEN_FILE",
-            path.display()
-        )),
-        None => say("this token will not be shown again; save it in a file with mode 0600, and use it with \
-             --token-file FILE"),
-    }
-    say(format!("revoke it with `tenure token revoke {id}`"));
-    Ok(Exit::Done)
-}
-
-fn save(path: &Path, secret: &Secret) -> Result<(), Failure> {
-    let written =
-        OpenOptions::new().write(true).create_new(true).mode(0o600).open(path).and_then(|mut file| {
-            writeln!(file, "{}", secret.reveal())?;
-            file.sync_all()
-        });
-    written.map_err(|error| {
-        Failure::usage(format!(
-            "cannot write {}: {error}; choose a new file in an existing folder",
-            path.display()
-        ))
-    })
 }
 
 fn call_tokens(admin: &AdminArgs, change: Option<TokenChange>) -> Result<Tokens, Failure> {
@@ -193,25 +160,4 @@ fn call_tokens(admin: &AdminArgs, change: Option<TokenChange>) -> Result<Tokens,
         Reply::Tokens(tokens) => Ok(tokens),
         _ => Err(unexpected_reply()),
     }
-}
-
-fn show(tokens: &Tokens, json: JsonFlag) -> Result<Exit, Failure> {
-    let dash = |text: &Option<String>| text.clone().unwrap_or_else(|| "-".to_owned());
-    let validity = |token: &TokenView| match (token.revoked, token.expires_in_ms) {
-        (true, _) => "revoked".to_owned(),
-        (false, Some(0)) => "expired".to_owned(),
-        (false, Some(millis)) => format_millis(millis),
-        (false, None) => "always".to_owned(),
-    };
-    let rows: Vec<Vec<String>> = tokens
-        .tokens
-        .iter()
-        .map(|it| {
-            let leases = it.leases.as_ref().map(|leases| leases.join(",")).or_else(|| it.lease.clone());
-            let (namespace, lease) = (dash(&it.namespace), dash(&leases));
-            vec![it.id.clone(), it.principal.clone(), it.role.clone(), namespace, lease, validity(it)]
-        })
-        .collect();
-    print(json.format(), &["ID", "PRINCIPAL", "ROLE", "NAMESPACE", "LEASE", "GOOD"], &rows, tokens)?;
-    Ok(Exit::Done)
 }

@@ -71,6 +71,16 @@ fn observers_are_promoted_and_removed_for_good() {
 }
 
 #[test]
+fn token_list_names_a_member_that_reports_no_usage() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut cluster = DevCluster::start(folder.path(), &[]);
+    let follower = cluster.leader() % 3 + 1;
+    cluster.kill(follower);
+    let list: Value = serde_json::from_str(&cluster.done(&["token", "list", "--json"])).unwrap();
+    assert_eq!(list["silent_members"], json!([follower.to_string()]));
+}
+
+#[test]
 fn invalid_change_names_rule_and_remedy() {
     let folder = tempfile::tempdir().unwrap();
     let cluster = DevCluster::start_with(folder.path(), 3, 1);

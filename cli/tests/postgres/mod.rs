@@ -5,6 +5,7 @@ mod dumps;
 mod etcd_port;
 mod failover;
 mod first_start;
+mod first_token;
 mod leaseholders;
 mod locks;
 mod moving;

@@ -23,6 +23,14 @@ fn servers_share_certificates_and_tokens() {
     second.credential = "--token-file app.token";
     assert_eq!(second.held("a"), Some(held));
     assert!(exits(1, second.command("claim b")).contains("error[forbidden]"));
+    until("the first server sees the use at the second", || {
+        let list = first.json("token list");
+        list["tokens"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .any(|it| it["id"] == created["id"] && it["idle_ms"].is_u64())
+    });
 
     done(first.command(&format!("token revoke {}", created["id"].as_str().unwrap())));
     drop(first);

@@ -76,6 +76,9 @@ pub struct CreateToken {
 pub struct Tokens {
     /// All tokens, including revoked and expired ones.
     pub tokens: Vec<TokenView>,
+    /// The ids of the members that did not report their use of tokens. Only in a list without a change.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub silent_members: Vec<String>,
 }
 
 /// One token.
@@ -97,6 +100,19 @@ pub struct TokenView {
     /// An app's leases, if the token names any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leases: Option<Vec<String>>,
+    /// When it was created, in Unix milliseconds. Absent if that was before cluster version 8.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub created_at_ms: Option<u64>,
+    /// Its whole lifetime. Absent if it never expires, or has no `created_at_ms`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub valid_for_ms: Option<u64>,
+    /// Milliseconds since its last use: 0 while it is in use. Absent if no member has seen it since
+    /// that member started. Only in a list without a change.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub idle_ms: Option<u64>,
+    /// The number of open sessions, streams and requests that use it. Present with `idle_ms`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub open: Option<u64>,
     /// Milliseconds until it expires: 0 if it has expired, absent if it never expires.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expires_in_ms: Option<u64>,

@@ -8,7 +8,8 @@
 use std::fmt;
 
 use crate::{
-    APP_LEASES_MAX, APP_ROLE_SINCE, BACKUP_ROLE_SINCE, CREDENTIALS_SINCE, Holder, Name, Namespace, Refusal,
+    APP_LEASES_MAX, APP_ROLE_SINCE, BACKUP_ROLE_SINCE, CREDENTIAL_HISTORY_SINCE, CREDENTIALS_SINCE, Holder,
+    Name, Namespace, Refusal,
 };
 
 /// A principal's role, which determines its permissions.
@@ -129,6 +130,9 @@ pub struct Credential {
     pub leases: Vec<Name>,
     /// The id of the cluster in which the credential is valid.
     pub audience: u128,
+    /// The creation time in milliseconds since 1970. `None` if the credential predates
+    /// [`CREDENTIAL_HISTORY_SINCE`].
+    pub created_ms: Option<u64>,
     /// The expiry time in seconds since 1970, if any.
     pub expires: Option<u64>,
     /// Whether it was revoked. It stays stored so that later attempts to use it can be attributed.
@@ -138,6 +142,11 @@ pub struct Credential {
 }
 
 impl Credential {
+    /// The first `cluster_version` that can store this credential.
+    pub(crate) fn since(&self) -> u32 {
+        self.role.since().max(self.created_ms.map_or(0, |_| CREDENTIAL_HISTORY_SINCE))
+    }
+
     /// Rejects inconsistent fields.
     pub(crate) fn check(&self) -> Result<(), Refusal> {
         let why = match self {

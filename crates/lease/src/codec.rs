@@ -30,6 +30,7 @@
 //!     15  report      token u64, report
 //!     16  forget job  key
 //!     17  txn         namespace text, branch
+//!     18  end cooldown           token u64
 //!
 //! key        namespace text, name text
 //! successor  holder text, instance u64, ttl u64 ns, confirm u64 ns
@@ -37,9 +38,11 @@
 //!            u8 = 2: namespace text, option limits
 //!            u8 = 3: id u64, option credential
 //!            u8 = 4: namespace text, longest cooldown of a release u64 ns
+//!            u8 = 5: id of the first operator's token u64
 //! limits     ttl_min u64 ns, ttl_max u64 ns, cooldown u64 ns, leases_max u64, history_max u32
 //! credential hash 32 bytes, principal text, role, namespace: option text, lease: option text,
-//!            audience 16 bytes, expires: option u64 s, revoked u8, claims per second: option u32,
+//!            audience 16 bytes, expires: option u64 s, flags u8 (1 revoked, 2 dated),
+//!            only if dated: creation u64 Unix ms; claims per second: option u32,
 //!            and only for an app: count u32, count x lease text
 //! role       u8: 0 unit, 1 app-admin, 2 reader, 3 operator, 4 auditor, 5 backup, 6 app
 //! report     occurrence text, start u64 Unix ms, option (outcome, ran u64 ms, exit code: option u8)
@@ -55,9 +58,9 @@
 //! ```
 //!
 //! Kinds 10 to 12 need cluster version 3. Kind 14 and change 4 need cluster version 4, role 6
-//! needs 5, kinds 15 and 16 need 6, and kind 17 needs 7. A batch that sets the cluster version to N,
-//! from 3 on, has version N - 1. All other batches have version 1. Older programs therefore stop at
-//! exactly that batch.
+//! needs 5, kinds 15 and 16 need 6, and kind 17 needs 7. Kind 18, change 5 and a dated credential
+//! need 8. A batch that sets the cluster version to N, from 3 on, has version N - 1. All other
+//! batches have version 1. Older programs therefore stop at exactly that batch.
 //!
 //! The decoder never panics, and checks every length against the remaining bytes before it
 //! allocates. Its errors name the structure and the byte offset. It rejects:

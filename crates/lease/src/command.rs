@@ -2,9 +2,9 @@
 
 use crate::keys::Txn;
 use crate::{
-    CLAIM_NAMES_MAX, Credential, CredentialId, Entity, Holder, Instance, JOBS_SINCE, KEYS_SINCE, Key,
-    LATE_CLAIMS_SINCE, LOCKS_SINCE, Namespace, NamespaceSettings, Reason, Report, Seq, Time, Token, Ttl,
-    Value,
+    CLAIM_NAMES_MAX, Credential, CredentialId, END_COOLDOWN_SINCE, Entity, Holder, Instance, JOBS_SINCE,
+    KEYS_SINCE, Key, LATE_CLAIMS_SINCE, LOCKS_SINCE, Namespace, NamespaceSettings, Reason, Report, Seq, Time,
+    Token, Ttl, Value,
 };
 
 /// The payload of one log entry, and the input of [`crate::Table::apply`].
@@ -87,6 +87,12 @@ pub enum Command {
         /// The successor, who gets the key when the grant ends.
         heir: Option<Successor>,
     },
+    /// Ends a cooldown that a release started. Unlike a revoke, it never ends a grant, or a cooldown
+    /// that protects a holder.
+    EndCooldown {
+        /// The token of the released grant.
+        token: Token,
+    },
     /// Keeps the key's current and future grants from expiring. Idempotent.
     Pin {
         /// The key, which need not be held.
@@ -141,6 +147,7 @@ impl Command {
             | Command::ReleaseWithCooldown { token, .. }
             | Command::Transfer { token, .. }
             | Command::Report { token, .. }
+            | Command::EndCooldown { token }
             | Command::Revoke { token, .. } => Some(*token),
             Command::Claim(_)
             | Command::ClaimAll(_)
@@ -172,6 +179,7 @@ impl Command {
             Command::GrantNext(grant) if grant.seq > Seq(0) => LATE_CLAIMS_SINCE,
             Command::Report { .. } | Command::ForgetJob { .. } => JOBS_SINCE,
             Command::Txn(_) => KEYS_SINCE,
+            Command::EndCooldown { .. } => END_COOLDOWN_SINCE,
             _ => 0,
         }
     }
@@ -265,6 +273,8 @@ pub enum Change {
     Credential(CredentialId, Option<Credential>),
     /// Sets the longest cooldown that a release in a namespace may start.
     ReleaseCooldownMax(Namespace, Ttl),
+    /// Adds a credential to [`Settings::first_tokens`](crate::Settings::first_tokens).
+    FirstToken(CredentialId),
 }
 
 impl Change {
@@ -272,7 +282,10 @@ impl Change {
     pub(crate) fn namespace(&self) -> Option<&Namespace> {
         match self {
             Change::Namespace(namespace, _) => Some(namespace),
-            Change::ClusterVersion(_) | Change::Credential(..) | Change::ReleaseCooldownMax(..) => None,
+            Change::ClusterVersion(_)
+            | Change::Credential(..)
+            | Change::ReleaseCooldownMax(..)
+            | Change::FirstToken(_) => None,
         }
     }
 }

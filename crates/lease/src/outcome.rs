@@ -116,6 +116,8 @@ pub enum Refusal {
         /// When it ends.
         deadline: Time,
     },
+    /// The key has a grant, or a cooldown that no release started. Only a revoke can end those.
+    NotDone,
     /// The request missed its `not_after`, or a later claim overtook it. It had no effect.
     Late,
     /// The batch was stamped in another term and had no effect. Retrying is safe.

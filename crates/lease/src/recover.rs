@@ -132,12 +132,16 @@ impl Table {
     /// Updates the credentials for the new cluster id `audience` after a recovery.
     ///
     /// A sole survivor's credentials stay valid. A backup's credentials are deleted, because any
-    /// that were revoked after the backup would become valid again.
+    /// that were revoked after the backup would become valid again. Only a first operator's token
+    /// that is valid in the backup may be installed again.
     pub fn readdress(&mut self, audience: u128, how: Recovery) {
         let credentials = std::sync::Arc::make_mut(&mut self.settings.credentials);
         match how {
             Recovery::SoleSurvivor => credentials.values_mut().for_each(|it| it.audience = audience),
-            Recovery::Restore | Recovery::DiscardGrants => credentials.clear(),
+            Recovery::Restore | Recovery::DiscardGrants => {
+                self.settings.first_tokens.retain(|id| credentials.get(id).is_none_or(|it| it.revoked));
+                credentials.clear();
+            }
         }
     }
 }

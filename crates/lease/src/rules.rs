@@ -24,8 +24,8 @@ use std::sync::Arc;
 use crate::record::{Grant, Lease, Slot};
 use crate::{
     Change, Claim, Command, End, EndReason, Entity, Holder, Instance, Key, LOCKS_SINCE, NAMESPACES_MAX,
-    Namespace, PINS_MAX, RELEASE_COOLDOWN_MAX, Refusal, Resource, RevokeWhen, Settings, Successor, TTL_MAX,
-    Table, Time, Token, Ttl, planted,
+    Namespace, NamespaceSettings, OWN_TTL_SINCE, PINS_MAX, RELEASE_COOLDOWN_MAX, Refusal, Resource,
+    RevokeWhen, Settings, Successor, TTL_MAX, Table, Time, Token, Ttl, planted,
 };
 
 impl Table {
@@ -115,6 +115,7 @@ impl Table {
                 Ok(())
             }
             Command::Revoke { token, heir, .. } => self.validate_revoke(lease, *token, heir.as_ref()),
+            Command::EndCooldown { token } => self.validate_end_cooldown(lease, *token),
             Command::Pin { key, entity, .. } => self.validate_pin(lease, key, entity),
             Command::Unpin { .. } | Command::ForgetJob { .. } => Ok(()),
             Command::Report { token, .. } => self.validate_report(lease, *token),
@@ -136,7 +137,8 @@ impl Table {
         if lease.is_some_and(|lease| self.is_overtaken(lease, claim)) {
             return Err(Refusal::Late);
         }
-        self.settings_of(&claim.key.namespace).check_ttl(claim.ttl)?;
+        let own = lease.and_then(|lease| lease.grant.as_ref().filter(|grant| belongs(lease, grant, claim)));
+        self.validate_ttl(self.settings_of(&claim.key.namespace), own, claim.ttl)?;
         let Some(lease) = lease else { return Ok(()) };
         match (&lease.grant, lease.cooldown()) {
             (Some(grant), _) if !belongs(lease, grant, claim) => Err(held(now, lease, grant, &claim.holder)),
@@ -167,7 +169,28 @@ impl Table {
     fn validate_extend(&self, lease: Option<&Lease>, token: Token, ttl: Ttl) -> Result<(), Refusal> {
         let lease = self.live_grant(lease, token).map_err(|lost| newer_of(lease, lost))?;
         not_ending(lease)?;
-        self.spaces.get(lease.space).settings.check_ttl(ttl)
+        self.validate_ttl(self.spaces.get(lease.space).settings, lease.grant.as_ref(), ttl)
+    }
+
+    /// Checks the ttl of a claim or extend. The limits may have changed since the holder got its `own`
+    /// grant, so the range widens to include that grant's ttl. Clamping would be unsafe: the holder
+    /// may compute its belief from the ttl that it requested.
+    fn validate_ttl(&self, limits: NamespaceSettings, own: Option<&Grant>, ttl: Ttl) -> Result<(), Refusal> {
+        if let Some(grant) = own
+            && self.settings.cluster_version >= OWN_TTL_SINCE
+            && (limits.ttl_min.min(grant.ttl)..=limits.ttl_max.max(grant.ttl)).contains(&ttl)
+        {
+            return Ok(());
+        }
+        limits.check_ttl(ttl)
+    }
+
+    fn validate_end_cooldown(&self, lease: Option<&Lease>, token: Token) -> Result<(), Refusal> {
+        match lease.and_then(Lease::cooldown).filter(|cooldown| cooldown.token == token) {
+            Some(cooldown) if cooldown.why == EndReason::Released => Ok(()),
+            Some(_) => Err(Refusal::NotDone),
+            None => self.live_grant(lease, token).and(Err(Refusal::NotDone)),
+        }
     }
 
     fn validate_cooldown(&self, lease: Option<&Lease>, token: Token, cooldown: Ttl) -> Result<(), Refusal> {

@@ -1,17 +1,17 @@
 //! The replicated settings. [`Command::Set`](crate::Command::Set) changes them atomically, with a
 //! compare-and-set on their version.
 //!
-//! A change never ends a grant or a cooldown. A lower limit applies from the next command on. A
-//! shorter history is trimmed immediately.
+//! A change never ends a grant or a cooldown. A lower limit applies from the next command on, but
+//! a grant keeps its ttl. A shorter history is trimmed immediately.
 
 use std::cmp::Ordering;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crate::{
-    COOLDOWN_LIMIT_SINCE, COOLDOWN_MAX, CREDENTIALS_MAX, CREDENTIALS_SINCE, Change, Credential, CredentialId,
-    HISTORY_MAX, LEASES_MAX_DEFAULT, NAMESPACES_MAX, Namespace, RELEASE_COOLDOWN_MAX, Refusal, Resource,
-    TTL_MAX, TTL_MIN, TTL_MIN_DEFAULT, Ttl,
+    COOLDOWN_LIMIT_SINCE, COOLDOWN_MAX, CREDENTIAL_HISTORY_SINCE, CREDENTIALS_MAX, CREDENTIALS_SINCE, Change,
+    Credential, CredentialId, HISTORY_MAX, LEASES_MAX_DEFAULT, NAMESPACES_MAX, Namespace,
+    RELEASE_COOLDOWN_MAX, Refusal, Resource, TTL_MAX, TTL_MIN, TTL_MIN_DEFAULT, Ttl,
 };
 
 /// The replicated settings.
@@ -28,6 +28,9 @@ pub struct Settings {
     pub release_cooldown_limits: BTreeMap<Namespace, Ttl>,
     /// The credentials. There may be many, so readers share the map instead of copying it.
     pub credentials: Arc<BTreeMap<CredentialId, Credential>>,
+    /// The tokens that members have had as `auth.first_token`. No member installs one of these again,
+    /// even if it is missing from `credentials`.
+    pub first_tokens: BTreeSet<CredentialId>,
 }
 
 /// A namespace's limits.
@@ -100,6 +103,11 @@ impl Settings {
         self.release_cooldown_limits.get(namespace).copied().unwrap_or(RELEASE_COOLDOWN_MAX)
     }
 
+    /// Whether the credential `id` was revoked, was deleted, or never existed.
+    pub fn is_revoked(&self, id: CredentialId) -> bool {
+        self.credentials.get(&id).is_none_or(|credential| credential.revoked)
+    }
+
     /// Checks that the cluster version is at least `needed`.
     ///
     /// # Errors
@@ -133,6 +141,10 @@ impl Settings {
             Change::ClusterVersion(version) => self.cluster_version = *version,
             Change::Credential(id, credential) => self.change_credential(*id, credential.as_ref())?,
             Change::ReleaseCooldownMax(namespace, max) => self.limit_cooldown(namespace, *max)?,
+            Change::FirstToken(id) => {
+                self.require(CREDENTIAL_HISTORY_SINCE)?;
+                self.first_tokens.insert(*id);
+            }
             Change::Namespace(namespace, None) => {
                 self.namespaces.remove(namespace);
             }
@@ -183,6 +195,7 @@ impl Settings {
             );
             return Err(Refusal::Settings(why));
         }
+        self.require(credential.map_or(0, Credential::since))?;
         let credentials = Arc::make_mut(&mut self.credentials);
         match credential {
             None => drop(credentials.remove(&id)),

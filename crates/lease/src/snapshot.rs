@@ -14,7 +14,8 @@
 //! tag 1  head        now u64 ns, revision u64, next token u64
 //!     2  settings    version u64, cluster version u32, count u32,
 //!                    count x (namespace text, limits). From cluster version 4 on also: count u32,
-//!                    count x (namespace text, longest cooldown of a release u64 ns)
+//!                    count x (namespace text, longest cooldown of a release u64 ns). From 8 on
+//!                    also: count u32, count x id u64 of a first operator's token, sorted
 //!     7* credentials count u32, count x (id u64, credential), sorted by id
 //!     8* jobs        count u32, count x (key, token u64, holder text, report): the attempts, by key,
 //!                    newest first. Only from cluster version 6 on
@@ -76,7 +77,9 @@ use crate::keys::Keys;
 use crate::record::{Lease, NamespaceId};
 use crate::slab::{Page, walk};
 use crate::versions::format_for;
-use crate::{COOLDOWN_LIMIT_SINCE, Jobs, Namespace, Revision, Settings, Table, Time, Token};
+use crate::{
+    COOLDOWN_LIMIT_SINCE, CREDENTIAL_HISTORY_SINCE, Jobs, Namespace, Revision, Settings, Table, Time, Token,
+};
 
 const VERSION: u8 = 1;
 const HEAD: u8 = 1;
@@ -195,6 +198,12 @@ impl FrozenTable {
                 for (namespace, max) in &self.settings.release_cooldown_limits {
                     writer.text(namespace.as_str());
                     writer.ttl(*max);
+                }
+            }
+            if self.settings.cluster_version >= CREDENTIAL_HISTORY_SINCE {
+                writer.u32(self.settings.first_tokens.len() as u32);
+                for id in &self.settings.first_tokens {
+                    writer.u64(id.0);
                 }
             }
         });

@@ -212,6 +212,7 @@ impl Table {
                 let revoked = Revocation { why: why.clone(), heir: heir.clone() };
                 self.revoke(existing(slot), *token, revoked, *when, step)
             }
+            Command::EndCooldown { token } => self.revoke_cooldown(existing(slot), *token, step),
             Command::Pin { key, entity, why } => self.pin(slot, key, entity, why, step),
             Command::Unpin { key, entity } => self.unpin(slot, key, entity, step),
             Command::Report { token, report } => self.report(existing(slot), *token, report),

@@ -20,8 +20,15 @@ pub const APP_ROLE_SINCE: u32 = 5;
 pub const JOBS_SINCE: u32 = 6;
 /// The first `cluster_version` that supports [keys](crate::keys).
 pub const KEYS_SINCE: u32 = 7;
+/// The first `cluster_version` that supports [`Command::EndCooldown`](crate::Command::EndCooldown).
+pub const END_COOLDOWN_SINCE: u32 = 8;
+/// The first `cluster_version` in which a grant keeps its ttl when its namespace's limits change.
+pub const OWN_TTL_SINCE: u32 = 8;
+/// The first `cluster_version` that records the first operator's token, and when each credential
+/// was created.
+pub const CREDENTIAL_HISTORY_SINCE: u32 = 8;
 /// The newest `cluster_version` that this program supports.
-pub const CLUSTER_VERSION_KNOWN: u32 = KEYS_SINCE;
+pub const CLUSTER_VERSION_KNOWN: u32 = END_COOLDOWN_SINCE;
 
 /// The format version of a batch or snapshot section that sets `cluster_version`.
 ///
@@ -29,6 +36,7 @@ pub const CLUSTER_VERSION_KNOWN: u32 = KEYS_SINCE;
 /// The higher format version makes them stop instead.
 pub(crate) const fn format_for(cluster_version: u32) -> u8 {
     match cluster_version {
+        END_COOLDOWN_SINCE.. => 7,
         KEYS_SINCE.. => 6,
         JOBS_SINCE.. => 5,
         APP_ROLE_SINCE.. => 4,

@@ -61,7 +61,13 @@ fn credential() -> BoxedStrategy<Credential> {
         option::of(text(Name::parse)),
         proptest::collection::vec(text(Name::parse), 0..3),
     );
-    let good = (any::<u128>(), option::of(any::<u64>()), any::<bool>(), option::of(any::<u32>()));
+    let good = (
+        any::<u128>(),
+        option::of(any::<u64>()),
+        any::<bool>(),
+        option::of(any::<u32>()),
+        option::of(any::<u64>()),
+    );
     (any::<[u8; 32]>(), identity, scope, good)
         .prop_map(|(hash, (principal, role), (namespace, lease, leases), good)| Credential {
             hash: SecretHash(hash),
@@ -71,6 +77,7 @@ fn credential() -> BoxedStrategy<Credential> {
             lease,
             leases: if role == Role::App { leases } else { Vec::new() },
             audience: good.0,
+            created_ms: good.4,
             expires: good.1,
             revoked: good.2,
             claims_per_second: good.3,
@@ -85,6 +92,7 @@ fn change() -> BoxedStrategy<Change> {
         namespace.prop_map(|(namespace, limits)| Change::Namespace(namespace, limits)),
         (key(), any::<u64>())
             .prop_map(|(key, max)| Change::ReleaseCooldownMax(key.namespace, Ttl::from_nanos(max))),
+        any::<u64>().prop_map(|id| Change::FirstToken(CredentialId(id))),
         (any::<u64>(), option::of(credential()))
             .prop_map(|(id, it)| Change::Credential(CredentialId(id), it)),
     ]
@@ -131,6 +139,7 @@ fn command() -> BoxedStrategy<Command> {
         (token(), ttl()).prop_map(|(token, cooldown)| Command::ReleaseWithCooldown { token, cooldown }),
         (token(), report()).prop_map(|(token, report)| Command::Report { token, report }),
         key().prop_map(|key| Command::ForgetJob { key }),
+        token().prop_map(|token| Command::EndCooldown { token }),
         (any::<u64>(), text(Namespace::parse), any::<bool>())
             .prop_map(|(seed, namespace, writes)| Command::Txn(Random::new(seed).txn(&namespace, writes))),
         (0..=CLUSTER_VERSION_KNOWN).prop_map(|cluster_version| Command::Initialize { cluster_version }),
@@ -299,7 +308,7 @@ fn unknown_version_or_command_is_rejected_with_its_offset() {
     assert_eq!(refused(0, 2), 0, "version 2 without a new cluster version");
     assert_eq!(refused(0, 3), 0, "version 3");
     assert_eq!(refused(0, 0), 0, "version 0");
-    assert_eq!(refused(25, 18), 25, "an unknown command");
+    assert_eq!(refused(25, 19), 25, "an unknown command");
     assert_eq!(refused(24, 0xff), 21, "four billion requests");
 }
 

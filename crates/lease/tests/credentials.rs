@@ -11,6 +11,7 @@ fn credential(role: Role, namespace: Option<&str>) -> Credential {
         lease: None,
         leases: Vec::new(),
         audience: 1,
+        created_ms: None,
         expires: Some(9),
         revoked: false,
         claims_per_second: Some(3),
@@ -166,4 +167,20 @@ fn deleting_a_credential_is_idempotent() {
         ));
     }
     assert_eq!(table.settings().credentials.keys().collect::<Vec<_>>(), [&CredentialId(2)]);
+}
+
+#[test]
+fn history_of_credentials_needs_its_version_and_survives_a_snapshot() {
+    let mut table = known();
+    let dated = put(3, Credential { created_ms: Some(5), revoked: true, ..credential(Role::Reader, None) });
+    let first = |id| Change::FirstToken(CredentialId(id));
+    for change in [dated.clone(), first(1)] {
+        let refusal = Refusal::ClusterVersion { needed: 8, current: 7 };
+        assert_eq!(set(&mut table, vec![Change::ClusterVersion(7), change]), Outcome::Refused(refusal));
+    }
+    set(&mut table, vec![Change::ClusterVersion(8), dated, first(1), first(3), first(4)]);
+    let mut thawed = Table::thaw(table.freeze().sections().map(Ok)).unwrap();
+    assert_eq!(thawed.settings(), table.settings());
+    thawed.readdress(2, Recovery::Restore);
+    assert_eq!(thawed.settings().first_tokens, [3, 4].map(CredentialId).into(), "only 1 was valid");
 }

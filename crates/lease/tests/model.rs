@@ -106,6 +106,7 @@ fn command(twin: &Twin) -> BoxedStrategy<Command> {
         3 => (token.clone(), report()).prop_map(|(token, report)| Command::Report { token, report }),
         1 => key().prop_map(|key| Command::ForgetJob { key }),
         2 => token.clone().prop_map(|token| Command::Release { token }),
+        2 => token.clone().prop_map(|token| Command::EndCooldown { token }),
         2 => (token.clone(), heir()).prop_map(|(token, to)| Command::Transfer { token, to }),
         3 => (token, reason(), when, proptest::option::of(heir()))
             .prop_map(|(token, why, when, heir)| Command::Revoke { token, why, when, heir }),

@@ -48,6 +48,7 @@ fn refusals() -> Vec<Refusal> {
         Refusal::NeverGiven { newest: Some(token(3)) },
         Refusal::Ending { deadline: Time::from_nanos(4) },
         Refusal::Late,
+        Refusal::NotDone,
         Refusal::Retry,
         Refusal::Done { remaining, end: Box::new(end(EndReason::Released)) },
         Refusal::ClusterVersion { needed: 3, current: 1 },

@@ -20,6 +20,7 @@ fn store(id: CredentialId, revoked: bool) -> Change {
         lease: None,
         leases: Vec::new(),
         audience: 1,
+        created_ms: None,
         expires: None,
         revoked,
         claims_per_second: None,

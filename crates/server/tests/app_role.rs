@@ -27,6 +27,13 @@ fn release(guarded: &Guarded, grant: &Value) {
     assert_eq!(guarded.post(Some(&guarded.admin), "/v1/release", grant).status, 200);
 }
 
+/// Releases with a cooldown, as a job does after its success.
+fn finish(guarded: &Guarded, grant: &Value) {
+    let mut body = grant.clone();
+    body["cooldown_ms"] = 600_000.into();
+    release(guarded, &body);
+}
+
 fn names(items: &Value) -> Vec<&str> {
     items.as_array().unwrap().iter().map(|item| item["name"].as_str().unwrap()).collect()
 }
@@ -147,7 +154,7 @@ fn foreign_token_looks_like_one_that_was_never_issued() {
     let token = app(&guarded, json!({}));
     let [held, ended, elsewhere] = [("prod", "payroll"), ("prod", "billing2"), ("other", "billing")]
         .map(|(ns, name)| claimed(&guarded, ns, name));
-    release(&guarded, &ended);
+    finish(&guarded, &ended);
     let mut session = guarded.session(&token);
     let mut ids = 1..;
     for (call, more) in [
@@ -155,6 +162,7 @@ fn foreign_token_looks_like_one_that_was_never_issued() {
         ("release", json!({"instance": "7"})),
         ("transfer", json!({"instance": "7", "to": "pod-7", "force": true})),
         ("revoke", json!({})),
+        ("revoke", json!({"now": true})),
         ("check", json!({})),
     ] {
         let mut reply_to = |grant: &Value| {
@@ -173,6 +181,23 @@ fn foreign_token_looks_like_one_that_was_never_issued() {
     let after = guarded.get(Some(&guarded.admin), "/v1/leases/prod/payroll").json();
     assert_eq!(after["held"]["token"], held["token"]);
     assert!(after["held"]["ending"].is_null() && after["held"]["value"].is_null(), "{after}");
+}
+
+#[test]
+fn app_repeats_its_own_finished_job_but_ends_no_grant() {
+    let guarded = Guarded::start();
+    let token = app(&guarded, json!({}));
+    let revoke_now = |grant: &Value, heir: Option<&str>| {
+        let body = json!({"namespace": "prod", "name": grant["name"], "token": grant["token"], "now": true, "heir": heir});
+        guarded.post(Some(&token), "/v1/revoke", &body).status
+    };
+    let [own, foreign] = ["billing/for/1", "payroll"].map(|name| claimed(&guarded, "prod", name));
+    assert_eq!([revoke_now(&own, None), revoke_now(&own, Some("pod-7"))], [403, 403]);
+    finish(&guarded, &own);
+    finish(&guarded, &foreign);
+    assert_eq!([revoke_now(&foreign, None), revoke_now(&own, None)], [403, 200]);
+    assert_eq!(guarded.claim(&token, "prod", "billing/for/1", "pod-7").status, 200);
+    assert_eq!(revoke_now(&own, None), 409, "a late repeat leaves the new grant alone");
 }
 
 /// Juju's grants share one instance, and a reserved grant has the instance 0.

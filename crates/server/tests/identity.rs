@@ -121,8 +121,11 @@ fn of_one(namespace: &'static str, name: &'static str) -> Vec<Case> {
         put("hold", None, ("POST /v1/transfer".to_owned(), Some(transfer.clone())), "transfer", transfer);
         put("hold", Some(to), ("POST /v1/transfer".to_owned(), Some(forced.clone())), "transfer", forced);
     }
-    for (right, now) in [("revoke", false), ("manage", true)] {
-        let revoke = with(json!({"token": "999", "now": now}));
+    // Without an heir, apply decides what an app's `now` may end. `app_role` tests that.
+    for (right, now, heir) in
+        [("revoke", false, None), ("revoke", true, None), ("manage", true, Some("mysql/0"))]
+    {
+        let revoke = with(json!({"token": "999", "now": now, "heir": heir}));
         put(right, None, ("POST /v1/revoke".to_owned(), Some(revoke.clone())), "revoke", revoke);
     }
     for verb in ["pin", "unpin"] {

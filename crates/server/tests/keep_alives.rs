@@ -44,3 +44,14 @@ fn header_makes_an_extend_patient() {
     let refused = post_extend(&node, &body, "250ms");
     assert_eq!((refused.status, refused.field().as_deref()), (400, Some("Tenure-Patience-Ms")));
 }
+
+#[test]
+fn grant_keeps_its_ttl_under_a_lower_limit() {
+    let node = Node::start();
+    let post = |path, body: Value| node.post(path, &body.to_string()).json();
+    let grant = post("/v1/claim", json!({"name": "a", "holder": "h", "ttl_ms": 600_000}));
+    post("/v1/namespaces", json!({"change": {"namespace": "default", "ttl_ms_max": 10_000}}));
+    let extend = |ttl_ms| post("/v1/extend", json!({"name": "a", "token": grant["token"], "ttl_ms": ttl_ms}));
+    assert_eq!(extend(600_000)["ttl_ms"], 600_000);
+    assert_eq!(extend(600_001)["error"]["code"], "bad_ttl");
+}

@@ -27,6 +27,7 @@ mod port;
 mod queue;
 mod search;
 mod session;
+mod token_rotation;
 mod tokens;
 mod vanished;
 mod wait;

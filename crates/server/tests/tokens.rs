@@ -332,8 +332,9 @@ fn tokens_are_listed_without_their_secrets_and_outlast_a_restart() {
     let (id, token) = guarded.token("mysql/0", "unit", &json!({"namespace": "mine", "lease": "db"}));
     let listed = guarded.get(Some(&guarded.admin), "/v1/tokens");
     let view = listed.json()["tokens"].as_array().unwrap().iter().find(|it| it["id"] == *id).unwrap().clone();
-    let expected =
+    let mut expected =
         json!({"id": id, "principal": "mysql/0", "role": "unit", "namespace": "mine", "lease": "db"});
+    expected["created_at_ms"] = view["created_at_ms"].as_u64().unwrap().into();
     assert_eq!(view, expected);
     guarded.server.take().unwrap().stop();
     let file = guarded.folder.path().join("tenure.toml");

@@ -5,8 +5,9 @@ use std::time::Duration;
 use api::wire::JobView;
 use input::duration::GoDuration;
 
-use super::view::{ago, ended_at_ms, utc};
+use super::view::ended_at_ms;
 use crate::exit::quoted;
+use crate::times::{ago, utc};
 
 /// Checks that the job's last success has ended within `max_age` of `now_ms`.
 ///

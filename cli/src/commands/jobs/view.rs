@@ -4,9 +4,9 @@
 //! therefore slightly in the future has the age zero.
 
 use api::wire::{JobAttempt, JobView};
-use time::OffsetDateTime;
 
 use crate::output::{Format, cell, format_millis, format_seconds};
+use crate::times::{ago, utc};
 
 pub(super) const JOB_TITLES: [&str; 7] =
     ["NAME", "OCCURRENCE", "STATE", "HOLDER", "STARTED", "RAN FOR", "LAST SUCCESS"];
@@ -60,39 +60,4 @@ impl View {
 /// When an attempt ended, in Unix milliseconds.
 pub(super) fn ended_at_ms(attempt: &JobAttempt) -> u64 {
     attempt.started_at_ms.saturating_add(attempt.ran_ms.unwrap_or_default())
-}
-
-/// The age of a time in its two largest units, such as `9h12m ago`.
-pub(super) fn ago(at_ms: u64, now_ms: u64) -> String {
-    let seconds = now_ms.saturating_sub(at_ms) / 1_000;
-    let (minutes, hours) = (seconds / 60, seconds / 3_600);
-    match hours {
-        48.. => format!("{}d{}h ago", hours / 24, hours % 24),
-        1.. => format!("{hours}h{}m ago", minutes % 60),
-        0 => format!("{} ago", format_seconds(seconds * 1_000)),
-    }
-}
-
-/// A time as in RFC 3339, or a dash if it is beyond the calendar.
-pub(super) fn utc(unix_ms: u64) -> String {
-    let time = OffsetDateTime::from_unix_timestamp((unix_ms / 1_000).cast_signed()).ok();
-    cell(time.map(|it| format!("{}T{:02}:{:02}:{:02}Z", it.date(), it.hour(), it.minute(), it.second())))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn ages_have_at_most_two_units() {
-        let now_ms = 1_000_000_000;
-        let ages = [61_900, 26 * 3_600_000 + 61_000, 50 * 3_600_000].map(|age| ago(now_ms - age, now_ms));
-        assert_eq!(ages, ["1m1s ago", "26h1m ago", "2d2h ago"]);
-        assert_eq!(ago(now_ms + 5_000, now_ms), "0s ago");
-    }
-
-    #[test]
-    fn any_reported_time_can_be_shown() {
-        assert_eq!([1_709_175_845_999, u64::MAX].map(utc), ["2024-02-29T03:04:05Z", "-"]);
-    }
 }

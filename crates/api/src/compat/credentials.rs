@@ -63,11 +63,11 @@ frozen_response! {
     TokenView {
         id: String, principal: String, role: String, namespace: Option<String>, lease: Option<String>,
         expires_in_ms: Option<u64>, revoked: bool, claims_per_second: Option<u32>
-    } lacks leases
+    } lacks leases, created_at_ms, valid_for_ms, idle_ms, open
 }
 
 frozen_response! {
-    Tokens { tokens: Vec<TokenView> => each }
+    Tokens { tokens: Vec<TokenView> => each } lacks silent_members
 }
 
 frozen_response! {

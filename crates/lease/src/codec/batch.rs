@@ -31,11 +31,13 @@ const GRANT_NEXT_WITH_SEQ: u8 = 14;
 const REPORT: u8 = 15;
 const FORGET_JOB: u8 = 16;
 const TXN: u8 = 17;
+const END_COOLDOWN: u8 = 18;
 
 const CLUSTER_VERSION: u8 = 1;
 const NAMESPACE: u8 = 2;
 const CREDENTIAL: u8 = 3;
 const RELEASE_COOLDOWN_MAX: u8 = 4;
+const FIRST_TOKEN: u8 = 5;
 
 impl Batch {
     /// Appends the encoded batch. See docs/format.md.
@@ -127,7 +129,7 @@ impl Writer<'_> {
                 self.ttl(*ttl);
                 self.text(value.as_str());
             }
-            Command::Release { token } => self.u64(token.as_u64()),
+            Command::Release { token } | Command::EndCooldown { token } => self.u64(token.as_u64()),
             Command::Transfer { token, to } => {
                 self.u64(token.as_u64());
                 self.successor(to);
@@ -192,6 +194,10 @@ impl Writer<'_> {
                 self.text(namespace.as_str());
                 self.ttl(*max);
             }
+            Change::FirstToken(id) => {
+                self.u8(FIRST_TOKEN);
+                self.u64(id.0);
+            }
         }
     }
 }
@@ -215,6 +221,7 @@ fn kind_of(command: &Command) -> u8 {
         Command::Report { .. } => REPORT,
         Command::ForgetJob { .. } => FORGET_JOB,
         Command::Txn(_) => TXN,
+        Command::EndCooldown { .. } => END_COOLDOWN,
     }
 }
 
@@ -222,7 +229,7 @@ impl Reader<'_> {
     fn request(&mut self) -> Result<Request, DecodeError> {
         let kind = self.u8()?;
         // Check the kind now, so that the error points at the first invalid byte.
-        if !(CLAIM..=TXN).contains(&kind) {
+        if !(CLAIM..=END_COOLDOWN).contains(&kind) {
             return self.damaged_before(1);
         }
         let not_after = self.option(Reader::time)?;
@@ -266,6 +273,7 @@ impl Reader<'_> {
             REPORT => Command::Report { token: self.token()?, report: self.report()? },
             FORGET_JOB => Command::ForgetJob { key: self.key()? },
             TXN => Command::Txn(self.txn()?),
+            END_COOLDOWN => Command::EndCooldown { token: self.token()? },
             _ => return self.damaged(),
         })
     }
@@ -306,6 +314,7 @@ impl Reader<'_> {
             RELEASE_COOLDOWN_MAX => {
                 Ok(Change::ReleaseCooldownMax(self.text(Namespace::stored)?, self.ttl()?))
             }
+            FIRST_TOKEN => Ok(Change::FirstToken(CredentialId(self.u64()?))),
             _ => self.damaged_before(1),
         }
     }

@@ -19,6 +19,7 @@
 //!          14  one of       name text, any other refusal
 //!          15  cluster version  needed u32, current u32
 //!          16  unchanged    revision i64           17  keys         error u8
+//!          18  not done
 //! ```
 
 use super::{Reader, Writer};
@@ -141,6 +142,7 @@ impl Writer<'_> {
             }
             Refusal::Late => self.u8(7),
             Refusal::Retry => self.u8(8),
+            Refusal::NotDone => self.u8(18),
             Refusal::Ttl { ttl, min, max } => {
                 self.u8(9);
                 [ttl, min, max].into_iter().for_each(|ttl| self.ttl(*ttl));
@@ -248,6 +250,7 @@ impl Reader<'_> {
             13 => Refusal::Done { remaining: self.ttl()?, end: Box::new(self.ended()?) },
             15 => Refusal::ClusterVersion { needed: self.u32()?, current: self.u32()? },
             16 => Refusal::Unchanged { revision: self.i64()? },
+            18 => Refusal::NotDone,
             17 => match KeyError::KNOWN.get(usize::from(self.u8()?)) {
                 Some(error) => Refusal::Keys(*error),
                 None => return self.damaged_before(1),

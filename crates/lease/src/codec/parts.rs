@@ -8,6 +8,9 @@ use crate::{
 
 /// The size of the shortest encoded name.
 const NAME_BYTES_MIN: usize = 2 + 1;
+/// The flags of a credential.
+const REVOKED: u8 = 1;
+const DATED: u8 = 2;
 
 impl Writer<'_> {
     pub(crate) fn time(&mut self, time: Time) {
@@ -46,7 +49,14 @@ impl Writer<'_> {
         self.option(it.lease.as_ref(), |writer, lease| writer.text(lease.as_str()));
         self.bytes(&it.audience.to_le_bytes());
         self.option(it.expires, Writer::u64);
-        self.u8(u8::from(it.revoked));
+        let revoked = if it.revoked { REVOKED } else { 0 };
+        match it.created_ms {
+            Some(created_ms) => {
+                self.u8(revoked | DATED);
+                self.u64(created_ms);
+            }
+            None => self.u8(revoked),
+        }
         self.option(it.claims_per_second, Writer::u32);
         if it.role == Role::App {
             self.u32(it.leases.len() as u32);
@@ -99,26 +109,34 @@ impl Reader<'_> {
     }
 
     pub(crate) fn credential(&mut self) -> Result<Credential, DecodeError> {
-        let mut credential = Credential {
-            hash: SecretHash(self.array()?),
-            principal: self.text(Holder::stored)?,
-            role: match Role::numbered(self.u8()?) {
-                Some(role) => role,
-                None => return self.damaged_before(1),
-            },
-            namespace: self.option(|reader| reader.text(Namespace::stored))?,
-            lease: self.option(|reader| reader.text(Name::stored))?,
-            audience: u128::from_le_bytes(self.array()?),
-            expires: self.option(Reader::u64)?,
-            revoked: self.flag()?,
-            claims_per_second: self.option(Reader::u32)?,
-            leases: Vec::new(),
-        };
-        if credential.role == Role::App {
-            for _ in 0..self.count(NAME_BYTES_MIN)? {
-                credential.leases.push(self.text(Name::stored)?);
-            }
+        let hash = SecretHash(self.array()?);
+        let principal = self.text(Holder::stored)?;
+        let Some(role) = Role::numbered(self.u8()?) else { return self.damaged_before(1) };
+        let namespace = self.option(|reader| reader.text(Namespace::stored))?;
+        let lease = self.option(|reader| reader.text(Name::stored))?;
+        let audience = u128::from_le_bytes(self.array()?);
+        let expires = self.option(Reader::u64)?;
+        let flags = self.u8()?;
+        if flags & !(REVOKED | DATED) != 0 {
+            return self.damaged_before(1);
         }
-        Ok(credential)
+        let revoked = flags & REVOKED != 0;
+        let created_ms = if flags & DATED != 0 { Some(self.u64()?) } else { None };
+        let claims_per_second = self.option(Reader::u32)?;
+        let count = if role == Role::App { self.count(NAME_BYTES_MIN)? } else { 0 };
+        let leases = (0..count).map(|_| self.text(Name::stored)).collect::<Result<_, _>>()?;
+        Ok(Credential {
+            hash,
+            principal,
+            role,
+            namespace,
+            lease,
+            leases,
+            audience,
+            created_ms,
+            expires,
+            revoked,
+            claims_per_second,
+        })
     }
 }

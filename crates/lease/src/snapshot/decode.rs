@@ -14,9 +14,9 @@ use crate::snapshot::{
 use crate::tokens::TokenState;
 use crate::versions::format_for;
 use crate::{
-    CLUSTER_VERSION_KNOWN, COOLDOWN_LIMIT_SINCE, CREDENTIALS_MAX, CREDENTIALS_SINCE, CredentialId,
-    DecodeError, Key, LOCKS_SINCE, NAMESPACES_MAX, Namespace, RELEASE_COOLDOWN_MAX, Revision, SLOTS_MAX,
-    Table, Time, Token,
+    CLUSTER_VERSION_KNOWN, COOLDOWN_LIMIT_SINCE, CREDENTIAL_HISTORY_SINCE, CREDENTIALS_MAX,
+    CREDENTIALS_SINCE, CredentialId, DecodeError, Key, LOCKS_SINCE, NAMESPACES_MAX, Namespace,
+    RELEASE_COOLDOWN_MAX, Revision, SLOTS_MAX, Table, Time, Token,
 };
 
 /// The minimum size of an encoded credential with its id.
@@ -121,6 +121,21 @@ impl Decoder {
         if settings.cluster_version >= COOLDOWN_LIMIT_SINCE {
             self.cooldown_limits(reader)?;
         }
+        if self.table.settings.cluster_version >= CREDENTIAL_HISTORY_SINCE {
+            self.first_tokens(reader)?;
+        }
+        Ok(())
+    }
+
+    fn first_tokens(&mut self, reader: &mut Reader<'_>) -> Result<(), DecodeError> {
+        let ids = &mut self.table.settings.first_tokens;
+        for _ in 0..reader.count(8)? {
+            let id = CredentialId(reader.u64()?);
+            if ids.last().is_some_and(|last| *last >= id) {
+                return reader.damaged();
+            }
+            ids.insert(id);
+        }
         Ok(())
     }
 
@@ -143,7 +158,7 @@ impl Decoder {
         for _ in 0..reader.count(CREDENTIAL_BYTES_MIN)? {
             let (id, credential) = (CredentialId(reader.u64()?), reader.credential()?);
             let follows = known.last_key_value().is_none_or(|(last, _)| *last < id);
-            let is_valid = credential.check().is_ok() && credential.role.since() <= settings.cluster_version;
+            let is_valid = credential.check().is_ok() && credential.since() <= settings.cluster_version;
             if !follows || !is_valid || known.len() >= CREDENTIALS_MAX {
                 return reader.damaged();
             }

@@ -119,6 +119,7 @@ pub(crate) fn command(name: &str, args: &mut Args<'_>, seq: &mut u64) -> Result<
             when: if args.number("now")? == Some(1) { RevokeWhen::Now } else { RevokeWhen::AtDeadline },
             heir: args.heir()?,
         },
+        "end_cooldown" => Command::EndCooldown { token: args.token()? },
         "pin" => Command::Pin { key: args.lease()?, entity: args.entity()?, why: args.why()? },
         "unpin" => Command::Unpin { key: args.lease()?, entity: args.entity()? },
         "set" => set(args)?,

@@ -95,6 +95,7 @@ fn refused(refusal: &Refusal) -> String {
         Refusal::NeverGiven { newest: Some(newest) } => format!("never given, the newest is {newest}"),
         Refusal::NeverGiven { newest: None } => "never given, nor was any other".into(),
         Refusal::Ending { deadline } => format!("ending at {}", time(*deadline)),
+        Refusal::NotDone => "not done".into(),
         Refusal::Late => "late".into(),
         Refusal::Retry => "retry".into(),
         Refusal::Ttl { ttl: it, min, max } => {

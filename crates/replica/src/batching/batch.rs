@@ -462,6 +462,7 @@ fn size_of_command(command: &Command) -> usize {
         Command::Extend { .. }
         | Command::Release { .. }
         | Command::ReleaseWithCooldown { .. }
+        | Command::EndCooldown { .. }
         | Command::Set { .. }
         | Command::Initialize { .. } => 0,
     };

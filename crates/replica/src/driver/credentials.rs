@@ -24,6 +24,7 @@ use crate::clock::Mono;
 use crate::engine::Engine;
 use crate::network::ResponseFuture;
 use crate::peer::peer_messages::{PeerRequest, PeerResponse, decode_response, encode_request};
+use crate::queue::Absence;
 use crate::response::{Answer, send_all};
 use crate::shared::State;
 
@@ -105,7 +106,7 @@ impl<E: Engine> Driver<E> {
         if self.clock.is_none() || std::mem::replace(&mut self.waiters_checked_at, current) == current {
             return;
         }
-        let due = queue.dismiss_by_credential(|id| is_revoked(table, Some(id)), at);
+        let due = queue.dismiss_by_credential(|id| is_revoked(table, Some(id)), at, self.shared.clock.now());
         drop(state);
         send_all(due);
     }
@@ -115,6 +116,7 @@ impl<E: Engine> Driver<E> {
     pub(super) fn dismiss_if_revoked(&mut self, id: u64) {
         let mut state = self.shared.state();
         if self.clock.is_some() && is_revoked(&state.table, state.queue.credential(id)) {
+            state.queue.keep_place(id, Absence::Skipped, self.shared.clock.now());
             let due = state.queue.take(id).map(|reply| (reply, Answer::Unauthenticated));
             drop(state);
             send_all(due);
@@ -140,7 +142,7 @@ impl<E: Engine> Driver<E> {
 
 /// Whether `credential` was revoked or deleted. Each member checks the expiry by its own clock.
 pub(super) fn is_revoked(table: &Table, credential: Option<CredentialId>) -> bool {
-    credential.is_some_and(|id| table.settings().credentials.get(&id).is_none_or(|it| it.revoked))
+    credential.is_some_and(|id| table.settings().is_revoked(id))
 }
 
 fn revokes(pending: &PendingCommand) -> bool {

@@ -149,9 +149,11 @@ impl Backup {
         Some(node.address.clone()).filter(|address| !address.is_empty())
     }
 
-    /// Whether the credential exists and is revoked.
+    /// Whether the credential was revoked or deleted. False if the backup has no credentials: it may
+    /// be from before the first one.
     pub fn is_revoked(&self, id: lease::CredentialId) -> bool {
-        self.table.settings().credentials.get(&id).is_some_and(|credential| credential.revoked)
+        let settings = self.table.settings();
+        !settings.credentials.is_empty() && settings.is_revoked(id)
     }
 
     /// Sets the peer address of the new cluster's first member.

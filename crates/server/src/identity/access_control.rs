@@ -12,6 +12,7 @@ use super::audit::{Audit, Entry};
 use super::audit_sampler::{AuditSampler, RefusalSummary};
 use super::inflight_quota::{InflightQuotaExceeded, InflightQuotas, InflightSlot};
 use super::quota::Quotas;
+use super::token_usage::TokenUsage;
 use super::unknown_token_limiter::{LookupRateExceeded, UnknownTokenLimiter};
 use super::{AuthFailure, Caller, CredentialCache, Denial, Operation, Principal, Scope, Source, authorize};
 
@@ -22,6 +23,7 @@ pub(crate) struct AccessControl {
     open: bool,
     /// The credentials that tokens are checked against.
     pub(crate) cache: CredentialCache,
+    pub(crate) token_usage: TokenUsage,
     audit: Option<Audit>,
     quotas: Quotas,
     inflight_quotas: InflightQuotas,
@@ -50,6 +52,7 @@ impl AccessControl {
         AccessControl {
             open: true,
             cache: CredentialCache::new(cluster),
+            token_usage: TokenUsage::default(),
             audit: None,
             quotas: Quotas::default(),
             inflight_quotas: InflightQuotas::new(lease::QUEUE_MAX),
@@ -94,7 +97,10 @@ impl AccessControl {
     /// Creates the caller for an authenticated principal, with the principal's in-flight quota.
     pub(crate) fn admit(&self, principal: Arc<Principal>, peer: Option<SocketAddr>) -> Caller {
         let inflight_quota = self.inflight_quotas.of(&principal);
-        Caller::new(principal, peer).with_inflight_quota(inflight_quota)
+        let caller = Caller::new(principal, peer).with_inflight_quota(inflight_quota);
+        let token_use =
+            caller.credential().map(|id| self.token_usage.begin(id, |id| self.cache.contains(id)));
+        caller.with_token_use(token_use)
     }
 
     /// Checks the rate limit for looking up an unknown token.

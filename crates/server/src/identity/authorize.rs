@@ -14,8 +14,9 @@
 //! ```
 //!
 //! * *Prefix*: the app's leases in its namespace, with any holder. (1) An app may revoke these, but
-//!   it cannot end a grant in which a holder may still believe: it cannot revoke with `now`, or
-//!   release without the instance. It cannot pin, or forget a job.
+//!   it cannot end a grant in which a holder may still believe: it cannot release without the
+//!   instance, and its revoke with `now` ends only the cooldown of a release. It cannot pin, or
+//!   forget a job.
 //! * *Own*: the leases of the unit's application in its namespace, with the unit itself as holder.
 //! * *Application*: the leases of the app-admin's application in its namespace, with one of that
 //!   application's units as holder (`mysql/0` for `mysql`).
@@ -78,10 +79,12 @@ fn fits(operation: Operation, scope: Scope<'_>) -> bool {
 
 /// Whether the role may perform the operation on anything.
 fn has_operation(role: Role, operation: Operation) -> bool {
-    use Operation::{Backup, Claim, Count, Extend, List, ReadKeys, Release, Revoke, Transfer};
+    use Operation::{Backup, Claim, Count, EndCooldown, Extend, List, ReadKeys, Release, Revoke, Transfer};
     let is_read = operation.is_read();
     match role {
-        Role::App => is_read || matches!(operation, Claim | Extend | Release | Transfer | Revoke),
+        Role::App => {
+            is_read || matches!(operation, Claim | Extend | Release | Transfer | Revoke | EndCooldown)
+        }
         Role::Unit => operation.is_holders() || (is_read && !matches!(operation, List | Count)),
         Role::Reader => is_read || operation == ReadKeys,
         Role::AppAdmin => is_read || operation.is_holders() || operation.manages() || operation.is_of_keys(),

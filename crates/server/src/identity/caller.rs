@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use lease::{CredentialId, Holder, Role};
 
 use super::inflight_quota::InflightQuota;
+use super::token_usage::TokenUse;
 use super::{Principal, Source};
 
 /// A principal and its connection. A session keeps the same caller until it closes.
@@ -19,6 +20,8 @@ pub(crate) struct Caller {
     /// The in-flight quota that all connections of this principal share; `None` if its requests are
     /// not counted.
     pub(super) inflight_quota: Option<Arc<InflightQuota>>,
+    /// Counts the caller's token as in use until the caller is dropped.
+    _token_use: Option<TokenUse>,
     /// The generation of the credential cache in which the credential was last verified.
     seen: AtomicU64,
 }
@@ -29,12 +32,17 @@ const NEVER: u64 = u64::MAX;
 impl Caller {
     /// Creates a caller without an in-flight quota.
     pub(crate) fn new(principal: Arc<Principal>, peer: Option<SocketAddr>) -> Caller {
-        Caller { principal, peer, inflight_quota: None, seen: AtomicU64::new(NEVER) }
+        Caller { principal, peer, inflight_quota: None, _token_use: None, seen: AtomicU64::new(NEVER) }
     }
 
     /// Counts the requests of this caller against a quota.
     pub(super) fn with_inflight_quota(self, inflight_quota: Option<Arc<InflightQuota>>) -> Caller {
         Caller { inflight_quota, ..self }
+    }
+
+    /// Ties the use of a token to this caller.
+    pub(super) fn with_token_use(self, token_use: Option<TokenUse>) -> Caller {
+        Caller { _token_use: token_use, ..self }
     }
 
     /// The caller of a member without authentication.

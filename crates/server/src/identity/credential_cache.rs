@@ -160,6 +160,11 @@ impl CredentialCache {
         Ok(Arc::new(principal(secret.id(), credential)))
     }
 
+    /// Whether this credential is stored, valid or not.
+    pub(super) fn contains(&self, id: CredentialId) -> bool {
+        self.state().credentials.contains_key(&id)
+    }
+
     /// Whether any credential, valid or not, belongs to this namespace.
     pub(crate) fn has_any_of(&self, namespace: &str) -> bool {
         let is_of = |it: &Credential| it.namespace.as_ref().is_some_and(|of| of.as_str() == namespace);
@@ -242,6 +247,7 @@ mod tests {
             lease: None,
             leases: Vec::new(),
             audience: CLUSTER,
+            created_ms: None,
             expires: None,
             revoked: false,
             claims_per_second: None,

@@ -32,6 +32,7 @@ mod operation;
 mod principal;
 mod quota;
 mod secret;
+mod token_usage;
 mod unknown_token_limiter;
 
 pub(crate) use access_control::{AccessControl, AccessDenied, AuditOutcome, CallPermit, PendingAuditEntry};
@@ -45,4 +46,5 @@ pub(crate) use operation::{Operation, Scope};
 pub(crate) use principal::{Principal, Source};
 pub(crate) use secret::hash_of_hex;
 pub use secret::{InvalidBearer, Secret};
+pub(crate) use token_usage::UsageReport;
 pub(crate) use unknown_token_limiter::{LookupRateExceeded, source_of};

@@ -40,6 +40,8 @@ operations! {
     Revoke = "revoke";
     /// End a grant or a cooldown at once.
     RevokeNow = "revoke";
+    /// End a cooldown that a release started.
+    EndCooldown = "revoke";
     /// Keep a lease from expiring.
     Pin = "pin";
     /// Remove a pin.
@@ -121,8 +123,8 @@ impl Operation {
 
     /// Whether this operation overrules a holder.
     pub(super) fn manages(self) -> bool {
-        use Operation::{ForgetJob, Pin, Revoke, RevokeNow, Unpin};
-        matches!(self, Revoke | RevokeNow | Pin | Unpin | ForgetJob)
+        use Operation::{EndCooldown, ForgetJob, Pin, Revoke, RevokeNow, Unpin};
+        matches!(self, Revoke | RevokeNow | EndCooldown | Pin | Unpin | ForgetJob)
     }
 
     /// Whether this operation reads leases.

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use lease::{Credential, DEADLINE_DEFAULT, Role};
+use lease::{CREDENTIAL_HISTORY_SINCE, Credential, DEADLINE_DEFAULT, Role};
 use tokio::runtime::Runtime;
 use tokio::sync::oneshot;
 
@@ -57,14 +57,30 @@ async fn install_first_token(service: Arc<Service>, first: FirstToken) {
         lease: None,
         leases: Vec::new(),
         audience: cluster,
+        created_ms: Some(crate::os::clock::wall_millis()),
         expires: None,
         revoked: false,
         claims_per_second: None,
     };
     let wanted = CredentialChange::First(first.id, Box::new(credential));
+    apply(&service, &wanted).await;
+    // An older cluster can record the token only after its upgrade.
+    while service.cluster_version() < CREDENTIAL_HISTORY_SINCE {
+        if service.is_stopping() {
+            return;
+        }
+        crate::os::upkeep::due().await;
+    }
+    if !service.has_recorded_first_token(first.id) {
+        apply(&service, &wanted).await;
+    }
+}
+
+/// Proposes the change until the settings need no more of it, or the member stops.
+async fn apply(service: &Service, wanted: &CredentialChange) {
     let mut pause = TRY_EVERY;
     loop {
-        match propose(&service, wanted.clone()).await {
+        match propose(service, wanted.clone()).await {
             Some(CallResult::Tokens(_)) => {
                 service.refresh_credentials();
                 service.set_first_token_waits(false);

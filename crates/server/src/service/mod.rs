@@ -202,6 +202,18 @@ impl Service {
         self.stopping.store(true, Ordering::Release);
     }
 
+    /// Submits a call and waits for its reply, at most until its deadline.
+    pub(crate) async fn execute(&self, caller: &Arc<Caller>, call: Call) -> api::wire::Reply {
+        let timeout = response_timeout(&call);
+        let is_command = call.has_effect();
+        let (sender, receiver) = tokio::sync::oneshot::channel();
+        self.submit(caller, call, sender);
+        match tokio::time::timeout(timeout, receiver).await {
+            Ok(Ok(result)) => self.reply_of(result),
+            _ => api::wire::Reply::Error(unanswered(is_command)),
+        }
+    }
+
     /// Starts a call and sends its result to `responder`. Waits, acquires, watches, cancels and
     /// reads of a queue have their own entry points.
     pub(crate) fn submit(&self, caller: &Arc<Caller>, call: Call, responder: impl Responder) {
@@ -227,7 +239,7 @@ impl Service {
             Call::List(list) => self.list(caller, &list, responder),
             Call::Count(count) => self.count(caller, &count, responder),
             Call::Transfer(transfer) => self.propose(caller, prepare::transfer(transfer), responder),
-            Call::Revoke(revoke) => self.propose(caller, self.prepare_revoke(revoke), responder),
+            Call::Revoke(revoke) => self.propose(caller, self.prepare_revoke(caller, revoke), responder),
             Call::Pin(pin) => self.propose(caller, prepare::pin(pin), responder),
             Call::Unpin(unpin) => self.propose(caller, prepare::unpin(unpin), responder),
             Call::Search(search) => self.find(caller, &search, responder),

@@ -5,7 +5,7 @@ use lease::{Claim, Command, Holder, Instance, Key, LOCKS_SINCE, RevokeWhen, Seq,
 use replica::{GrantIdentity, Patience, Proposal, TransferPolicy, WatchTarget};
 
 use super::{CallResult, LeaseAction, LeaseRequest, Responder, Service, parse};
-use crate::identity::Caller;
+use crate::identity::{Caller, Operation, Scope, authorize};
 
 /// A proposal without a responder.
 pub(super) struct Draft {
@@ -168,7 +168,7 @@ pub(super) fn transfer(transfer: api::wire::Transfer) -> PrepareResult<Draft> {
     Ok((request, draft))
 }
 
-pub(super) fn revoke(revoke: api::wire::Revoke) -> PrepareResult<Draft> {
+fn revoke(revoke: api::wire::Revoke) -> PrepareResult<Draft> {
     let token = parse::token(revoke.token)?;
     let request = LeaseRequest::of(revoke.namespace, revoke.name, LeaseAction::Revoke(token));
     let when = if revoke.now { RevokeWhen::Now } else { RevokeWhen::AtDeadline };
@@ -240,7 +240,15 @@ fn heir(field: &str, holder: &str, ttl_ms: Option<u64>) -> Result<Successor, Pro
 impl Service {
     /// Prepares a revoke. An old cluster cannot end a cooldown, and refuses such a revoke with
     /// `lost`. The request is then marked, so that the message names the remedy.
-    pub(super) fn prepare_revoke(&self, revoke: api::wire::Revoke) -> PrepareResult<Draft> {
+    ///
+    /// A caller without the right to end a grant at once gets a command that cannot do so. Only apply
+    /// can tell a grant from a cooldown, because this member's table may be out of date.
+    pub(super) fn prepare_revoke(&self, caller: &Caller, revoke: api::wire::Revoke) -> PrepareResult<Draft> {
+        let scope = Scope::Lease { namespace: &revoke.namespace, name: &revoke.name, holder: None };
+        if revoke.now && authorize(&caller.principal, Operation::RevokeNow, scope).is_err() {
+            let command = Command::EndCooldown { token: parse::token(revoke.token)? };
+            return self::revoke(revoke).map(|(request, draft)| (request, Draft { command, ..draft }));
+        }
         let may_end_cooldown = revoke.now && revoke.heir.is_none();
         let (mut request, draft) = self::revoke(revoke)?;
         if may_end_cooldown && self.cluster_version() < LOCKS_SINCE {

@@ -25,7 +25,12 @@ pub(super) fn operation_of(call: &Call) -> Option<(Operation, Scope<'_>)> {
             (operation, lease(&it.namespace, &it.name, it.force.then_some(it.to.as_str())))
         }
         Call::Revoke(it) => {
-            let operation = if it.now { Operation::RevokeNow } else { Operation::Revoke };
+            let operation = match (it.now, &it.heir) {
+                (false, _) => Operation::Revoke,
+                // `Service::prepare_revoke` checks whether the call may also end a grant.
+                (true, None) => Operation::EndCooldown,
+                (true, Some(_)) => Operation::RevokeNow,
+            };
             (operation, lease(&it.namespace, &it.name, it.heir.as_deref()))
         }
         Call::Pin(it) => (Operation::Pin, lease(&it.namespace, &it.name, None)),

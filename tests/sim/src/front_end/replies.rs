@@ -128,9 +128,11 @@ fn refused(refusal: Refusal, at: Reading) -> Problem {
         Refusal::Ttl { .. } => Code::BadTtl,
         Refusal::Full { .. } => Code::Full,
         Refusal::Version { .. } | Refusal::ClusterVersion { .. } => Code::Version,
-        Refusal::Settings(_) | Refusal::OneOf { .. } | Refusal::Unchanged { .. } | Refusal::Keys(_) => {
-            Code::BadRequest
-        }
+        Refusal::Settings(_)
+        | Refusal::NotDone
+        | Refusal::OneOf { .. }
+        | Refusal::Unchanged { .. }
+        | Refusal::Keys(_) => Code::BadRequest,
         Refusal::NeverGiven { .. } => Code::Lost,
     };
     let mut problem = Problem::new(code, "");

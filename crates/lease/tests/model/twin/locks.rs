@@ -96,4 +96,16 @@ impl Twin {
         }
         ended.is_some()
     }
+
+    pub(super) fn end_cooldown(&mut self, token: Token) -> Result<Outcome, Refusal> {
+        self.require(8)?;
+        let Err(lost) = self.live_grant(token) else { return Err(Refusal::NotDone) };
+        let cooldown = self.key_of(token).and_then(|key| self.leases[&key].cooldown.clone());
+        let (cooldown, _) = cooldown.filter(|(_, after)| *after == token).ok_or(lost)?;
+        if cooldown.why != EndReason::Released {
+            return Err(Refusal::NotDone);
+        }
+        self.revoke_cooldown(token);
+        Ok(Outcome::Released { token })
+    }
 }

@@ -73,6 +73,14 @@ impl Twin {
         Refusal::Cooldown { holder: cooldown.admitted.clone(), remaining: self.now.until(cooldown.until) }
     }
 
+    pub(crate) fn check_own_ttl(&self, key: &Key, own: Option<&GrantView>, ttl: Ttl) -> Result<(), Refusal> {
+        match (self.check_ttl(key, ttl), own.filter(|_| self.require(8).is_ok())) {
+            (Err(Refusal::Ttl { max, .. }), Some(own)) if max < ttl && ttl <= own.ttl => Ok(()),
+            (Err(Refusal::Ttl { min, .. }), Some(own)) if own.ttl <= ttl && ttl < min => Ok(()),
+            (checked, _) => checked,
+        }
+    }
+
     pub(crate) fn check_ttl(&self, key: &Key, ttl: Ttl) -> Result<(), Refusal> {
         let NamespaceSettings { ttl_min: min, ttl_max: max, .. } = self.limits(key);
         if ttl < min || ttl > max { Err(Refusal::Ttl { ttl, min, max }) } else { Ok(()) }

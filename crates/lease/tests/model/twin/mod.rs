@@ -279,6 +279,7 @@ impl Twin {
             Command::ReleaseWithCooldown { token, cooldown } => self.release_with_cooldown(*token, *cooldown),
             Command::Report { token, report } => self.report(*token, report),
             Command::ForgetJob { key } => self.forget_job(key),
+            Command::EndCooldown { token } => self.end_cooldown(*token),
             Command::Txn(txn) => self.txn(txn),
             Command::Initialize { cluster_version } => self.initialize(*cluster_version),
         }
@@ -296,10 +297,13 @@ impl Twin {
         if kept.is_some_and(|grant| *seq < grant.seq) || has_ended {
             return Err(Refusal::Late);
         }
-        self.check_ttl(key, *ttl)?;
+        let forced = lease
+            .grant
+            .as_ref()
+            .filter(|it| !it.confirmed && it.instance == Instance(0) && it.holder == *holder);
+        self.check_own_ttl(key, kept.or(forced), *ttl)?;
         if let Some(grant) = &lease.grant {
-            let forced = !grant.confirmed && grant.instance == Instance(0) && grant.holder == *holder;
-            if kept.is_none() && !forced {
+            if kept.or(forced).is_none() {
                 return Err(self.held(grant, holder));
             }
             self.not_ending(key)?;
@@ -358,7 +362,7 @@ impl Twin {
     fn extend(&mut self, token: Token, ttl: Ttl) -> Result<Outcome, Refusal> {
         let key = self.live_grant(token).map_err(|refusal| self.stale(token, refusal))?;
         self.not_ending(&key)?;
-        self.check_ttl(&key, ttl)?;
+        self.check_own_ttl(&key, self.leases[&key].grant.as_ref(), ttl)?;
         Ok(self.prolong(&key, ttl))
     }
 
@@ -446,7 +450,9 @@ impl Twin {
                     self.settings.release_cooldown_limits.insert(namespace.clone(), *max);
                     self.settings.release_cooldown_limits.retain(|_, max| *max < RELEASE_COOLDOWN_MAX);
                 }
-                Change::Credential(..) => return Err(Refusal::Settings("the model has none".to_owned())),
+                Change::Credential(..) | Change::FirstToken(_) => {
+                    return Err(Refusal::Settings("the model has none".to_owned()));
+                }
                 Change::Namespace(namespace, limits) => {
                     self.settings.namespaces.remove(namespace);
                     let limits = limits.filter(|limits| *limits != NamespaceSettings::default());

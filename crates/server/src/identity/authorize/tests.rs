@@ -79,6 +79,7 @@ fn column(operation: Operation) -> Column {
         Operation::List | Operation::Count => Column::SeesMany,
         Operation::Revoke
         | Operation::RevokeNow
+        | Operation::EndCooldown
         | Operation::Pin
         | Operation::Unpin
         | Operation::ForgetJob => Column::Manages,
@@ -120,7 +121,7 @@ fn expected(role: Role, scoped: bool, operation: Operation, scope: Scope<'_>) ->
         (Role::App, Holders) => {
             mysqls && !matches!(operation, Operation::ReleaseAny | Operation::TransferAny)
         }
-        (Role::App, Manages) => mysqls && operation == Operation::Revoke,
+        (Role::App, Manages) => mysqls && matches!(operation, Operation::Revoke | Operation::EndCooldown),
         (Role::App, SeesOne | SeesMany) => mysqls || may_match,
         (Role::App, SeesCluster | ChangesCluster) => false,
         (Role::Unit, Holders | SeesOne) => own,

@@ -19,7 +19,6 @@ use juju::introspection::{Engine, LeaseFilter, LeasesPage, RevokeForm};
 use lease::LEASES_APPS_MAX;
 
 use super::body::RawBody;
-use super::respond::execute;
 use crate::identity::{Operation, Scope};
 use crate::protocols::RouterState;
 use crate::protocols::authentication::RequestContext;
@@ -206,7 +205,7 @@ async fn revoke_current(context: &RequestContext, lease: &RevokeForm) -> Result<
     let scope = Scope::Lease { namespace: &namespace, name: &name, holder: None };
     context.service.permit(&context.caller, Operation::RevokeNow, scope)?;
     let get = Get { namespace: namespace.clone(), name: name.clone(), stale: false };
-    let held = match execute(&context.service, &context.caller, Call::Get(get)).await {
+    let held = match context.service.execute(&context.caller, Call::Get(get)).await {
         Reply::Lease(found) => found.held,
         Reply::Error(error) => return Err(error),
         _ => None,
@@ -221,7 +220,7 @@ async fn revoke_current(context: &RequestContext, lease: &RevokeForm) -> Result<
         deadline_ms: Some(REVOKED_WITHIN_MS),
         ..api::wire::Revoke::default()
     };
-    match execute(&context.service, &context.caller, Call::Revoke(revoke)).await {
+    match context.service.execute(&context.caller, Call::Revoke(revoke)).await {
         Reply::Error(error) if error.code == Code::Lost => Ok(false),
         Reply::Error(error) => Err(error),
         _ => Ok(true),

@@ -1,6 +1,5 @@
 //! What all handlers share: parses a query, executes a call, and builds the response.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use api::wire::{Call, Code, Problem, Reply};
@@ -20,8 +19,7 @@ use crate::protocols::authentication::RequestContext;
 use crate::protocols::listener::listen::stopped;
 use crate::protocols::reply::{problem, reply};
 use crate::service::{
-    CANCEL_SLACK, CallResult, PendingWait, Service, bounds, response_timeout, stopping, unanswered,
-    unauthenticated,
+    CANCEL_SLACK, CallResult, PendingWait, Service, bounds, stopping, unanswered, unauthenticated,
 };
 
 /// Parses the query, builds a call from it and executes that.
@@ -37,18 +35,12 @@ pub(super) async fn answer_query<T: DeserializeOwned>(
 }
 
 pub(super) async fn answer(context: &RequestContext, call: Call) -> Response {
-    reply(execute(&context.service, &context.caller, call).await)
-}
-
-/// Submits a call and waits for its reply, at most until its deadline.
-pub(crate) async fn execute(service: &Service, caller: &Arc<Caller>, call: Call) -> Reply {
-    let (response_timeout, is_command) = (response_timeout(&call), call.has_effect());
-    let (sender, receiver) = oneshot::channel();
-    service.submit(caller, call, sender);
-    match tokio::time::timeout(response_timeout, receiver).await {
-        Ok(done) => to_reply(service, done, is_command),
-        Err(_) => Reply::Error(unanswered(is_command)),
-    }
+    reply(match call {
+        Call::Tokens(list) if list.change.is_none() => {
+            context.service.list_tokens(&context.caller, list.deadline_ms).await
+        }
+        call => context.service.execute(&context.caller, call).await,
+    })
 }
 
 /// Converts a result to a reply. A dropped sender means that the replica stopped without
@@ -110,7 +102,11 @@ pub(super) async fn answer_when_due(
     let why = tokio::select! {
         biased;
         done = &mut receiver => return reply(to_reply(&protocols.service, done, false)),
-        () = protocols.service.access_control.credential_ended(caller) => Some(unauthenticated()),
+        () = protocols.service.access_control.credential_ended(caller) => {
+            // The client may return with a renewed credential.
+            waiting.0.keep_place(Absence::Skipped);
+            Some(unauthenticated())
+        }
         () = stopped(&mut stop) => {
             waiting.0.keep_place(Absence::Awaited);
             Some(stopping())

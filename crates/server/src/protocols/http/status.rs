@@ -92,6 +92,9 @@ pub(crate) async fn answer_queries(
             Ok(PeerQuery::Queue(request)) => serde_json::to_vec(&protocols.service.local_queue(&request)),
             Ok(PeerQuery::Queues(query)) => serde_json::to_vec(&protocols.service.local_queues(query)),
             Ok(PeerQuery::Samples) => serde_json::to_vec(&protocols.service.local_samples()),
+            Ok(PeerQuery::TokenUsage) => {
+                serde_json::to_vec(&protocols.service.access_control.token_usage.report())
+            }
             Ok(PeerQuery::TicketKeys(keys)) => {
                 serde_json::to_vec(&key_exchange.as_ref().and_then(|it| it.receive(query.caller, keys)))
             }

@@ -15,7 +15,7 @@ use tokio::sync::{Notify, oneshot};
 use super::throttle::{LoginLimiter, LoginPermit};
 use crate::identity::{AuthFailure, Caller, Operation, Principal, Scope, Source, authorize};
 use crate::protocols::authentication::{AuthError, by_token};
-use crate::protocols::http::respond::{CancelGuard, execute};
+use crate::protocols::http::respond::CancelGuard;
 use crate::protocols::session::{Disconnect, GoAway, SessionGuard};
 use crate::protocols::{Registry, RouterState};
 use crate::service::{NamedClaim, Service, stopping, unanswered};
@@ -157,7 +157,7 @@ impl apiserver::Service for JujuService {
     }
 
     fn call(&self, caller: &Arc<Caller>, call: Call) -> impl Future<Output = Reply> + Send {
-        execute(&self.service, caller, call).inspect(|reply| self.service.requests.count_errors(reply))
+        self.service.execute(caller, call).inspect(|reply| self.service.requests.count_errors(reply))
     }
 
     fn audit_overload(&self, caller: &Arc<Caller>, change: Change, namespace: Option<&str>) {

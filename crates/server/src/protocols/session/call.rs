@@ -70,7 +70,7 @@ fn begin_call(
     let serial = serial.inspect_err(|problem| service.audit_rejection(caller, &call, problem))?;
     let responder = SessionResponder { outbox: Arc::clone(outbox), id, serial };
     match call {
-        // Only these calls have a task of their own, because a follower must ask the leader.
+        // Only these calls have a task of their own, because they query other members.
         Call::Queue(request) => {
             let (service, caller) = (Arc::clone(service), Arc::clone(caller));
             spawn(responder, async move { service.queue(&caller, request).await.map(Reply::Queue) });
@@ -78,6 +78,10 @@ fn begin_call(
         Call::Queues(request) => {
             let (service, caller) = (Arc::clone(service), Arc::clone(caller));
             spawn(responder, async move { service.queues(&caller, request).await.map(Reply::Queues) });
+        }
+        Call::Tokens(list) if list.change.is_none() => {
+            let (service, caller) = (Arc::clone(service), Arc::clone(caller));
+            spawn(responder, async move { Ok(service.list_tokens(&caller, list.deadline_ms).await) });
         }
         call => service.submit(caller, call, responder),
     }

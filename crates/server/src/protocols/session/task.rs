@@ -18,7 +18,7 @@ use crate::identity::{Caller, Source};
 use crate::protocols::listener::listen::Permit;
 use crate::protocols::websocket::{Phase, Protocol, Socket};
 use crate::protocols::{RouterState, json};
-use crate::service::{CANCEL_SLACK, CallResult, PendingWait, Service, retry_after_ms, unanswered};
+use crate::service::{CANCEL_SLACK, CallResult, Service, retry_after_ms, unanswered};
 
 /// How long a partitioned member waits for in-flight results.
 const PARTITION_DRAIN: Duration = Duration::from_millis(200);
@@ -152,8 +152,11 @@ impl Session {
         self.send_go_away(why, again);
         if matches!(resumption, Resumption::Never) {
             // Acquires still get their real result: a claim that may be in flight must not be
-            // reported as failed.
-            self.outbox.give_up_acquires(now + CANCEL_SLACK).iter().for_each(PendingWait::cancel);
+            // reported as failed. Their client may return with a new token.
+            for waiting in self.outbox.give_up_acquires(now + CANCEL_SLACK) {
+                waiting.keep_place(Absence::Skipped);
+                waiting.cancel();
+            }
             (self.due, self.has_valid_token) = (Some(now), false);
         }
         for (id, waiting) in self.outbox.cancel_all() {

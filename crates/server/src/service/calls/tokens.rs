@@ -6,12 +6,12 @@ use std::sync::Arc;
 
 use api::wire::{ChangeTokens, Code, CreateToken, Problem, TokenChange};
 use lease::{
-    CREDENTIALS_SINCE, Change, Credential, CredentialId, LOCKS_SINCE, Name, Quoted, Role, SecretHash,
-    Settings, Ttl,
+    CREDENTIAL_HISTORY_SINCE, CREDENTIALS_SINCE, Change, Credential, CredentialId, LOCKS_SINCE, Name, Quoted,
+    Role, SecretHash, Settings, Ttl,
 };
 
 use super::settings::{SettingsUpdate, show};
-use crate::os::clock::wall_seconds;
+use crate::os::clock::wall_millis;
 use crate::service::replies::refusals::version_too_low;
 use crate::service::{CallResult, Responder, Service, parse};
 
@@ -71,7 +71,7 @@ impl Service {
                 if since >= LOCKS_SINCE && settings.cluster_version < since {
                     return Err(version_too_low(since, settings.cluster_version));
                 }
-                wanted.changes(&settings.credentials)
+                wanted.changes(settings)
             }),
             credential,
             since,
@@ -82,8 +82,6 @@ impl Service {
         .begin();
     }
 }
-
-type Credentials = std::collections::BTreeMap<CredentialId, Credential>;
 
 impl CredentialChange {
     /// The cluster version that the change requires.
@@ -97,7 +95,8 @@ impl CredentialChange {
     }
 
     /// The settings changes needed; `None` if the change is already applied.
-    fn changes(&self, present: &Credentials) -> Result<Option<Vec<Change>>, Problem> {
+    fn changes(&self, settings: &Settings) -> Result<Option<Vec<Change>>, Problem> {
+        let present = &settings.credentials;
         let missing = |id| {
             Problem::new(Code::NotFound, format!("there is no token {id}: `tenure token list` shows them"))
         };
@@ -108,7 +107,7 @@ impl CredentialChange {
                     None => return Ok(None),
                     Some(what) => return Err(conflict(*id, what)),
                 },
-                None => Change::Credential(*id, Some((**credential).clone())),
+                None => creation(settings, *id, credential),
             },
             CredentialChange::Revoked(id) => match present.get(id).ok_or_else(|| missing(id))? {
                 there if there.revoked => return Ok(None),
@@ -116,9 +115,10 @@ impl CredentialChange {
             },
             CredentialChange::Gone(id) => {
                 let audience = present.get(id).ok_or_else(|| missing(id))?.audience;
-                // Keep the last token. In a cluster without tokens, a member would install the
-                // first token from its configuration again, even if that token was revoked.
-                if present.values().filter(|it| it.audience == audience).count() == 1 {
+                // Without tokens and without a record of the first one, a member would install that
+                // token from its configuration again, even if it was revoked.
+                let is_last = present.values().filter(|it| it.audience == audience).count() == 1;
+                if is_last && settings.first_tokens.is_empty() {
                     let message = format!(
                         "{id} is the cluster's last token, and forgetting it would reinstall the \
                          first token: revoke it instead, or create another token first"
@@ -127,18 +127,39 @@ impl CredentialChange {
                 }
                 Change::Credential(*id, None)
             }
-            // Never reinstall the first token: an operator may have revoked it or replaced it with
-            // other tokens.
             CredentialChange::First(id, credential) => {
-                let ours = |it: &Credential| it.audience == credential.audience;
-                if present.contains_key(id) || present.values().any(ours) {
-                    return Ok(None);
-                }
-                Change::Credential(*id, Some((**credential).clone()))
+                return Ok(first_token_changes(settings, *id, credential));
             }
         };
         Ok(Some(vec![change]))
     }
+}
+
+/// Stores a new credential, with its creation time if the cluster version allows that.
+fn creation(settings: &Settings, id: CredentialId, credential: &Credential) -> Change {
+    let created_ms = credential.created_ms.filter(|_| settings.cluster_version >= CREDENTIAL_HISTORY_SINCE);
+    Change::Credential(id, Some(Credential { created_ms, ..credential.clone() }))
+}
+
+/// Installs the first token, unless an operator may have revoked it or replaced it with other tokens.
+/// Records it in either case, because a restore deletes those other tokens.
+fn first_token_changes(
+    settings: &Settings,
+    id: CredentialId,
+    credential: &Credential,
+) -> Option<Vec<Change>> {
+    if settings.first_tokens.contains(&id) {
+        return None;
+    }
+    let present = &settings.credentials;
+    let mut changes = Vec::new();
+    if !present.contains_key(&id) && present.values().all(|it| it.audience != credential.audience) {
+        changes.push(creation(settings, id, credential));
+    }
+    if settings.cluster_version >= CREDENTIAL_HISTORY_SINCE {
+        changes.push(Change::FirstToken(id));
+    }
+    (!changes.is_empty()).then_some(changes)
 }
 
 /// The first field in which the stored credential differs from the requested one, or `None` if the
@@ -180,7 +201,7 @@ fn wanted(change: TokenChange, audience: u128) -> Result<CredentialChange, Probl
                 let message = format!("there is no role {}: give one of {roles}", Quoted(&create.role));
                 Problem::new(Code::BadRequest, message).in_field("role")
             })?;
-            let now = u64::try_from(wall_seconds()).unwrap_or_default();
+            let now_ms = wall_millis();
             let (lease, leases) = leases(&create, role)?;
             let credential = Credential {
                 hash: hash(&create.hash)?,
@@ -190,7 +211,10 @@ fn wanted(change: TokenChange, audience: u128) -> Result<CredentialChange, Probl
                 lease,
                 leases,
                 audience,
-                expires: create.valid_for_ms.map(|valid| now.saturating_add(valid.div_ceil(1_000))),
+                created_ms: Some(now_ms),
+                expires: create
+                    .valid_for_ms
+                    .map(|valid| (now_ms / 1_000).saturating_add(valid.div_ceil(1_000))),
                 revoked: false,
                 claims_per_second: create.claims_per_second,
             };

@@ -18,7 +18,7 @@ const _: () = assert!(LOCKS_CLUSTER_VERSION == LOCKS_SINCE);
 impl Service {
     /// The cluster version in the local state. The cluster's actual version may be higher, but is
     /// never lower.
-    pub(in crate::service) fn cluster_version(&self) -> u32 {
+    pub(crate) fn cluster_version(&self) -> u32 {
         let mut version = 0;
         self.backend.peek(&mut |table, _| version = table.settings().cluster_version);
         version

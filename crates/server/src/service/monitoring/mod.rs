@@ -6,3 +6,4 @@ pub(super) mod key_exchange;
 pub(super) mod peer_query;
 pub(super) mod recent;
 mod status;
+mod token_usage;

@@ -37,6 +37,8 @@ pub(crate) enum PeerQuery {
     Queues(QueuesQuery),
     /// The response is the result of [`Service::local_samples`].
     Samples,
+    /// The response is a [`crate::identity::UsageReport`].
+    TokenUsage,
 }
 
 /// A list of queues, limited to the leases that its caller may see.

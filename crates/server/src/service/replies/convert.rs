@@ -202,11 +202,18 @@ pub(in crate::service) fn tokens_of(credentials: &BTreeMap<CredentialId, Credent
         namespace: it.namespace.as_ref().map(ToString::to_string),
         lease: it.lease.as_ref().map(ToString::to_string),
         leases: (!it.leases.is_empty()).then(|| it.leases.iter().map(ToString::to_string).collect()),
+        created_at_ms: it.created_ms,
+        valid_for_ms: it
+            .expires
+            .zip(it.created_ms)
+            .map(|(at, created_ms)| at.saturating_sub(created_ms / 1_000).saturating_mul(1_000)),
+        idle_ms: None,
+        open: None,
         expires_in_ms: it.expires.map(|at| at.saturating_sub(now).saturating_mul(1_000)),
         revoked: it.revoked,
         claims_per_second: it.claims_per_second,
     };
-    Tokens { tokens: credentials.iter().map(view).collect() }
+    Tokens { tokens: credentials.iter().map(view).collect(), silent_members: Vec::new() }
 }
 
 /// Converts the namespaces' settings to their API form.

@@ -80,6 +80,21 @@ pub(in crate::service) fn refused(
             Problem { remaining_ms: Some(remaining_ms), ..Problem::new(Code::Ending, message) }
         }
         Refusal::Done { remaining, end } => done(&lease, remaining, end_of(*end, at)),
+        Refusal::NotDone => {
+            let message = format!(
+                "{lease} is held, or in a cooldown that protects its last holder. With `now`, an app may end \
+                 only the cooldown of a release: revoke a grant without `now`, or ask an operator"
+            );
+            Problem::new(Code::Forbidden, message)
+        }
+        // An older cluster forbids an app every revoke with `now`.
+        Refusal::ClusterVersion { needed, current } if matches!(request.action, LeaseAction::Revoke(_)) => {
+            let message = format!(
+                "an app may not revoke with `now` at cluster version {current}; from version {needed} on, it \
+                 may end the cooldown of a release. Ask an operator to revoke, or to run `tenure members upgrade`"
+            );
+            Problem::new(Code::Forbidden, message)
+        }
         Refusal::ClusterVersion { needed, current } => version_too_low(needed, current),
         Refusal::OneOf { refusal, .. } => refused(request, *refusal, at, random),
         Refusal::Late => late(),

@@ -75,12 +75,17 @@ impl NewFolder {
         self.folder.staging().join("data")
     }
 
-    /// Removes `auth.first_token` if that token was revoked. A cluster without tokens would
-    /// otherwise install it again.
+    /// Removes `auth.first_token` if that token was revoked or deleted. A backup from before cluster
+    /// version 8 has no record of it, so the new cluster would install it again.
     pub(super) fn forget_first_token_if(&mut self, is_revoked: impl Fn(lease::CredentialId) -> bool) {
         let is_over = self.config.first_token.as_ref().is_some_and(|token| is_revoked(token.id));
-        if let Some(Value::Table(auth)) = self.settings.get_mut("auth").filter(|_| is_over) {
-            auth.remove("first_token");
+        let Some(Value::Table(auth)) = self.settings.get_mut("auth").filter(|_| is_over) else { return };
+        auth.remove("first_token");
+        // Without TLS, only this setting turns authentication on. The new secret is discarded.
+        if self.config.tls.is_none() {
+            let unusable = crate::identity::Secret::draw();
+            let setting = format!("{}-{}-unusable", unusable.id(), unusable.hash_hex());
+            auth.insert("first_token".to_owned(), setting.into());
         }
     }
 

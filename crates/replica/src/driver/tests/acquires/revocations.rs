@@ -16,6 +16,7 @@ fn set(version: u64, revoked: bool) -> Command {
         lease: None,
         leases: Vec::new(),
         audience: 1,
+        created_ms: None,
         expires: None,
         revoked,
         claims_per_second: None,

@@ -1,0 +1,145 @@
+//! Creates a token, with given rights or with those of another token.
+
+use std::fs::OpenOptions;
+use std::io::Write;
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::Path;
+use std::time::Duration;
+
+use api::rules::Quoted;
+use api::wire::{CreateToken, TokenChange, TokenView};
+use server::Secret;
+
+use super::call_tokens;
+use crate::connect::AdminArgs;
+use crate::exit::{Exit, Failure};
+use crate::output::{JsonFlag, print, say};
+
+/// The `--json` output of `token create`.
+#[derive(serde::Serialize)]
+struct CreateOutput<'a> {
+    id: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    token: Option<&'a str>,
+}
+
+/// Creates a token with these rights, and a new id and secret.
+pub(super) fn create(rights: CreateToken, out: Option<&Path>, admin: &AdminArgs) -> Result<Exit, Failure> {
+    let id = register(rights, out, admin)?;
+    say(format!("revoke it with `tenure token revoke {id}`"));
+    Ok(Exit::Done)
+}
+
+/// Creates a token with the rights of the token `id`.
+pub(super) fn rotate(
+    id: &str,
+    expires: Option<Duration>,
+    out: Option<&Path>,
+    admin: &AdminArgs,
+) -> Result<Exit, Failure> {
+    let tokens = call_tokens(admin, None)?.tokens;
+    let Some(old) = tokens.into_iter().find(|token| token.id.eq_ignore_ascii_case(id.trim())) else {
+        let message = "no token has this id: use the 16 hexadecimal digits that `tenure token list` shows";
+        return Err(Failure::new(Exit::Refused, "not_found", message));
+    };
+    let valid_for_ms = expires.map(|lifetime| lifetime.as_millis() as u64).or(old.valid_for_ms);
+    if valid_for_ms.is_none() && old.expires_in_ms.is_some() {
+        return Err(Failure::usage(format!(
+            "the lifetime of token {} was not recorded; give --expires",
+            old.id
+        )));
+    }
+    let is_valid = is_valid(&old);
+    let TokenView { id, principal, role, namespace, lease, leases, claims_per_second, .. } = old;
+    let rights = CreateToken {
+        principal,
+        role,
+        namespace,
+        lease,
+        leases,
+        valid_for_ms,
+        claims_per_second,
+        ..CreateToken::default()
+    };
+    register(rights, out, admin)?;
+    if is_valid {
+        say(format!(
+            "the old token stays valid; when all clients have the new one, run `tenure token revoke {id}`"
+        ));
+    }
+    Ok(Exit::Done)
+}
+
+/// Registers and prints a new token, and returns its id.
+fn register(rights: CreateToken, out: Option<&Path>, admin: &AdminArgs) -> Result<String, Failure> {
+    let secret = Secret::draw();
+    let id = secret.id().to_string();
+    // Save the secret first, so that a write error does not leave a valid but unusable token.
+    out.map(|path| save(path, &secret)).transpose()?;
+    let create = CreateToken { id: id.clone(), hash: secret.hash_hex(), ..rights };
+    let made = call_tokens(admin, Some(TokenChange::Create(create)));
+    if let (Err(failure), Some(path)) = (&made, out)
+        && failure.exit != Exit::Unknown
+    {
+        // We just created this file, and its token was never registered.
+        let _ = std::fs::remove_file(path);
+    }
+    warn_of_other_namespace(&made?.tokens, &id);
+    print_token(&secret, out, admin.json)?;
+    Ok(id)
+}
+
+fn is_valid(token: &TokenView) -> bool {
+    !token.revoked && token.expires_in_ms != Some(0)
+}
+
+/// Warns if replicas with the new token `id` may not exclude those with another token of that name.
+fn warn_of_other_namespace(tokens: &[TokenView], id: &str) {
+    let Some(new) = tokens.iter().find(|token| token.id == id) else { return };
+    let differs =
+        |it: &&TokenView| is_valid(it) && it.principal == new.principal && it.namespace != new.namespace;
+    let Some(other) = tokens.iter().find(differs) else { return };
+    let scope = |token: &TokenView| match &token.namespace {
+        Some(namespace) => format!("the namespace {}", Quoted(namespace)),
+        None => "no namespace".to_owned(),
+    };
+    say(format!(
+        "warning: the new token has {}, but token {} of {} has {}. Clients in different namespaces do not \
+         exclude each other. If they must, use `tenure token rotate {1}` instead",
+        scope(new),
+        other.id,
+        Quoted(&new.principal),
+        scope(other),
+    ));
+}
+
+fn print_token(secret: &Secret, out: Option<&Path>, json: JsonFlag) -> Result<(), Failure> {
+    let text = secret.reveal();
+    let id = secret.id().to_string();
+    let (title, shown) = if out.is_some() { ("ID", &id) } else { ("TOKEN", &text) };
+    let made = CreateOutput { id: id.clone(), token: out.is_none().then_some(text.as_str()) };
+    print(json.format(), &[title], &[vec![shown.clone()]], &made)?;
+    match out {
+        Some(path) => say(format!(
+            "wrote the token to {}; use it with --token-file or TENURE_TOKEN_FILE",
+            path.display()
+        )),
+        None => say("this token will not be shown again; save it in a file with mode 0600, and use it with \
+             --token-file FILE"),
+    }
+    Ok(())
+}
+
+fn save(path: &Path, secret: &Secret) -> Result<(), Failure> {
+    let written =
+        OpenOptions::new().write(true).create_new(true).mode(0o600).open(path).and_then(|mut file| {
+            writeln!(file, "{}", secret.reveal())?;
+            file.sync_all()
+        });
+    written.map_err(|error| {
+        Failure::usage(format!(
+            "cannot write {}: {error}; choose a new file in an existing folder",
+            path.display()
+        ))
+    })
+}
