@@ -89,7 +89,9 @@ func (c *claimant) seekStrayGrant(doubtUntil clock.Instant) {
 func (c *claimant) scheduleLook(pause time.Duration, doubtUntil clock.Instant) {
 	c.client.schedule(min(clock.Now()+pause, doubtUntil), func() {
 		isClosing := c.client.open.Err() != nil
-		isLast := clock.Now() >= doubtUntil || isClosing && !slices.ContainsFunc(c.abandoned, isRecent)
+		// A read can overtake the command, so even a closing client repeats an early look.
+		isEarly := pause == firstLook || slices.ContainsFunc(c.abandoned, isRecent)
+		isLast := clock.Now() >= doubtUntil || isClosing && !isEarly
 		var state State
 		c.insist(func() error { return c.client.fetch(c.client.cleanup, c.client.leasePath(c.name), &state) })
 		if state.Held != nil && mayEqual(c.holderName(), state.Held.Holder) {
@@ -108,7 +110,7 @@ func (c *claimant) scheduleLook(pause time.Duration, doubtUntil clock.Instant) {
 }
 
 // isRecent reports whether a healthy member may still be committing an acquire. Its request is
-// closed, so only a search finds its grant. A closing client waits for no older attempts.
+// closed, so only a search finds its grant.
 func isRecent(a *attempt) bool { return a.lifetime == 0 && clock.Now() < a.sentAt+listenMin }
 
 // releaseIfNewer releases a grant that came after c.grant. The program may still hold c.grant, and

@@ -59,12 +59,17 @@ func TestCloseReleasesTheGrantOfASlowMember(t *testing.T) {
 	defer cancel()
 	for path, timeout := range map[string]time.Duration{"/v1/claim": 0, "/v1/acquire": patience} {
 		proxy := proxyTo(f.config.Endpoints[0])
+		var hasArrived atomic.Bool
 		arrived, applied := make(chan struct{}), make(chan struct{})
 		searched, noteSearch := context.WithCancel(ctx)
 		defer noteSearch()
 		config := f.config
 		config.Endpoints = []string{serve(t, "127.0.0.1:0", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path == path {
+				if hasArrived.Swap(true) { // The client repeats a slow claim.
+					w.WriteHeader(http.StatusBadGateway)
+					return
+				}
 				defer close(applied)
 				r = r.Clone(detached)
 				r.Body = io.NopCloser(bytes.NewReader(must(io.ReadAll(r.Body))))
@@ -80,9 +85,7 @@ func TestCloseReleasesTheGrantOfASlowMember(t *testing.T) {
 		client := connect(t, config)
 		go client.Lock(ctx, "a", longTTL, tenure.WithTimeout(timeout))
 		receive(t, arrived)
-		if timeout == 0 {
-			clock.SimulateSuspend(time.Second) // Close waits for a younger claim in any case.
-		}
+		clock.SimulateSuspend(time.Second) // Close waits for a younger attempt in any case.
 		check(client.Close())
 		receive(t, applied)
 		equal(t, f.isFree("a"), true)
