@@ -20,6 +20,8 @@ var typoDistances = map[string]int{
 	"TENURE_CA": 1, "TENURE_CERT": 1, "TENURE_KEY": 1,
 }
 
+var swappedPrefix = regexp.MustCompile("^(ETNURE|TNEURE|TEUNRE|TENRUE|TENUER)")
+
 // unexpanded matches what is left of quotes, comments and substitutions.
 var unexpanded = regexp.MustCompile("['\"`$#{}%«»‹›‘-‟\\pZ]")
 
@@ -45,12 +47,18 @@ func (c Config) warnOfEnvironment(namespace string) {
 		if typoDistances[name] != 0 || name == "TENURE_TOKENS" { // `tenure run` sets this one.
 			continue
 		}
+		upper := strings.ToUpper(name)
 		for known, distance := range typoDistances {
-			if isWithinEdits(strings.ToUpper(name), known, distance) {
+			if isWithinEdits(upper, known, distance) && hasOwnPrefix(upper) {
 				warnOnce(c.Logger, "the variable %q is ignored: did you mean %s?", name, known)
 			}
 		}
 	}
+}
+
+// hasOwnPrefix allows one wrong letter or one swap in TENURE. SECURE_TOKEN belongs to another program.
+func hasOwnPrefix(name string) bool {
+	return isWithinEdits(name[:min(len(name), 6)], "TENURE", 1) || swappedPrefix.MatchString(name)
 }
 
 // isWithinEdits reports whether this many insertions, deletions and replacements can turn a into b.

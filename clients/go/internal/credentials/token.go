@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"sync/atomic"
@@ -37,11 +38,23 @@ func LoadToken(given string, log *slog.Logger) (t Token, err error) {
 	} else if text := os.Getenv("TENURE_CREDENTIAL"); text != "" {
 		t.first, err = parseToken("TENURE_CREDENTIAL", text)
 	} else if path := os.Getenv("TENURE_TOKEN_FILE"); path != "" {
-		t.first, err = readToken(path, log)
-		t.file = &tokenFile{path: path, log: log, loaded: refresh.Of(t.first)}
+		return followFile(path, log)
 	} else if text := os.Getenv("TENURE_TOKEN"); strings.Contains(text, tokenPrefix) {
 		// The prefix matters, because `tenure run` puts the fencing token in this variable.
 		t.first, err = parseToken("TENURE_TOKEN", text)
+	}
+	return t, err
+}
+
+func followFile(path string, log *slog.Logger) (t Token, err error) {
+	info, err := os.Stat(path)
+	isRegular := err == nil && info.Mode().IsRegular() // A pipe has no second content.
+	if absolute, err := filepath.Abs(path); err == nil && isRegular {
+		path = absolute // The program may change its working directory.
+	}
+	t.first, err = readToken(path, log)
+	if isRegular {
+		t.file = &tokenFile{path: path, log: log, loaded: refresh.Of(t.first)}
 	}
 	return t, err
 }
