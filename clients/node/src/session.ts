@@ -139,6 +139,8 @@ export class Session {
     this.open.abort(this.closing.signal.reason);
     using timer = this.cleanup.limit(Math.ceil(this.shutdownBudget.remainingMs));
     while (this.#tasks.size > 0) await Promise.allSettled(this.#tasks);
+    // A work that ends later sends no release, whose retries could keep the process alive.
+    this.cleanup.abort(this.closing.signal.reason);
     for (const member of this.cluster.members) member.closeIdleConnections();
   }
 

@@ -9,6 +9,7 @@ import {
   RefusedError,
   TenureError,
   UsageError,
+  connect,
   occurrenceKey,
   open,
 } from "tenure-client";
@@ -54,6 +55,13 @@ describe("occurrences", { concurrency: true, timeout: PATIENCE }, () => {
     const timeOut = (): void => caller.abort(new DOMException("timed out", "TimeoutError"));
     assert((await client.onceFor("a", { ...KEY, signal: caller.signal }, timeOut)).ran);
     assert(!(await client.onceFor("a", KEY, fail)).ran);
+  });
+
+  test("a job that outlasts close sends no release", async (client, namespace) => {
+    await using closing = await connect(namespace.options);
+    const job = closing.onceFor("a", KEY, () => closing.close());
+    await assert.rejects(job, { why: "closed" });
+    for (const name of ["a", "a/for/k"]) assert((await client.get(name)).held);
   });
 
   test("wrong options start no job", async (client) => {
