@@ -1,11 +1,10 @@
 // Loads bearer tokens and certificates. No error quotes a secret.
 
 import { X509Certificate } from "node:crypto";
-import { type Stats, readFileSync, statSync } from "node:fs";
-import { readFile, stat } from "node:fs/promises";
 import { resolve } from "node:path";
 import { type SecureContext, createSecureContext } from "node:tls";
 import { messageOf, warn, warnOnce } from "./errors.js";
+import { type FileCopy, isRegular, readLater, readNow } from "./files.js";
 import { Refreshed } from "./refreshed.js";
 
 const TOKEN_PREFIX = "tenure-token-";
@@ -59,14 +58,15 @@ function fixedToken(source: string, text: string): TokenSource {
 
 /** The source keeps its previous token while the file is unusable, as during a rotation. */
 function reloadingToken(path: string): TokenSource {
-  const file = readNow(path);
+  const file = readFirst(path);
   let current = parseToken(path, secretOf(file));
   // A pipe has no second content, and a read that waits for one keeps the process alive.
-  if (!file.info.isFile()) return Refreshed.of(current);
+  if (!isRegular(file)) return Refreshed.of(current);
   const absolute = resolve(path); // The program may change its working directory.
   return new Refreshed(current, async () => {
     try {
-      const token = secretOf({ ...(await readLater(absolute)), path }).trim();
+      const [copy] = await readLater([absolute]);
+      const token = secretOf({ ...copy!, path }).trim();
       if (token !== current && !COMPLETE_TOKEN.test(token))
         throw new Error(`${path} has no complete token`);
       current = token;
@@ -102,11 +102,11 @@ export function reloadingTls({ caFile, certFile, keyFile }: TlsFiles): TlsSource
     );
   }
   const paths = certFile && keyFile ? [caFile, certFile, keyFile] : [caFile];
-  let current = loadTls(paths.map(readNow));
+  let current = loadTls(paths.map(readFirst));
   let hasWarned = false;
   return new Refreshed(current.context, async () => {
     try {
-      current = loadTls(await Promise.all(paths.map(readLater)), current);
+      current = loadTls(await readLater(paths), current);
       hasWarned = false;
     } catch (error) {
       if (!hasWarned)
@@ -149,29 +149,16 @@ function repairPem(path: string, text: string): string {
   return blocks.join("");
 }
 
-interface FileCopy {
-  path: string;
-  data: Buffer;
-  info: Stats;
-}
-
-/** The first read is synchronous, so that it needs no thread of libuv. */
-function readNow(path: string): FileCopy {
+function readFirst(path: string): FileCopy {
   if (isSecret(path)) {
     throw new Error("expected a path, but got a file's content: write it to a file with mode 0600");
   }
-  return { path, data: readFileSync(path), info: statSync(path) };
-}
-
-/** Later reads must not block the event loop, which extends the leases. */
-async function readLater(path: string): Promise<FileCopy> {
-  const [data, info] = await Promise.all([readFile(path), stat(path)]);
-  return { path, data, info };
+  return readNow(path);
 }
 
 /** Decodes UTF-8 or, with a byte-order mark, UTF-16. */
 function textOf({ data }: FileCopy): string {
-  const encoding = { fffe: "utf-16le", feff: "utf-16be" }[data.toString("hex", 0, 2)];
+  const encoding = { fffe: "utf-16le", feff: "utf-16be" }[Buffer.from(data).toString("hex", 0, 2)];
   return new TextDecoder(encoding).decode(data);
 }
 
@@ -180,10 +167,10 @@ function textOf({ data }: FileCopy): string {
  * Docker mount secrets with mode 0644 or 0444.
  */
 function secretOf(file: FileCopy): string {
-  const { path, info } = file;
-  if (info.isFile() && info.mode & 0o037 && process.platform !== "win32") {
-    const fault = `${path} (mode 0${(info.mode & 0o777).toString(8)}): use chmod 600`;
-    if (info.mode & 0o022) throw new Error(`other users can change ${fault}`);
+  const { path, mode } = file;
+  if (isRegular(file) && mode & 0o037 && process.platform !== "win32") {
+    const fault = `${path} (mode 0${(mode & 0o777).toString(8)}): use chmod 600`;
+    if (mode & 0o022) throw new Error(`other users can change ${fault}`);
     warnOnce("TENURE_READABLE_SECRET", `other users can read ${fault}`);
   }
   return textOf(file);

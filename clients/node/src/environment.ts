@@ -16,6 +16,8 @@ const VARIABLES = new Map([
   ["TENURE_KEY", 1],
 ]);
 
+const SWAPPED_PREFIX = /^(ETNURE|TNEURE|TEUNRE|TENRUE|TENUER)/;
+
 /** The signs of quotes, comments and substitutions that no shell has processed. */
 const UNPROCESSED = /['"`$#{}%\s«»\u2018-\u201f]/;
 
@@ -24,7 +26,7 @@ export function warnOfMisspellings(env: NodeJS.ProcessEnv): void {
     const upper = name.toUpperCase();
     const isRead = VARIABLES.has(process.platform === "win32" ? upper : name);
     // Of Tenure's other variables, only this one of `tenure run` resembles a client's.
-    if (isRead || name === "TENURE_TOKENS") continue;
+    if (isRead || name === "TENURE_TOKENS" || !hasOwnPrefix(upper)) continue;
     const [meant] = [...VARIABLES].find(([known, edits]) => isWithin(edits, upper, known)) ?? [];
     if (meant) warnOnce("TENURE_VARIABLE", `ignoring the variable ${name}: did you mean ${meant}?`);
   }
@@ -37,6 +39,11 @@ export function warnIfUnprocessed(namespace: string): void {
     `TENURE_NAMESPACE is <${namespace}>, and the client uses exactly that namespace: ` +
       "check it for quotes, a comment or an unexpanded variable",
   );
+}
+
+/** Allows one wrong letter or one swap in TENURE. `SECURE_TOKEN` belongs to another program. */
+function hasOwnPrefix(name: string): boolean {
+  return isWithin(1, name.slice(0, 6), "TENURE") || SWAPPED_PREFIX.test(name);
 }
 
 /** Whether this many insertions, deletions and substitutions can turn `a` into `b`. */

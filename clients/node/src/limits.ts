@@ -78,8 +78,13 @@ export const CLEANUPS_MAX = 8;
 export const EARLY_LOOKS = [50, 450] as const;
 /** How long a new connection waits for renewed credentials and addresses. */
 export const REFRESH_WAIT = 50;
-/** How long a call waits for renewed credentials after a member has refused the previous ones. */
-export const RELOAD_WAIT = 1_000;
+/** How long the read of a file waits for the threads of libuv before it starts its own. */
+export const POOL_WAIT = 100;
+/**
+ * How long a call waits for renewed credentials after a member has refused the previous ones. A busy
+ * machine needs time to start a thread, but a waiter must return within `PLACE_KEPT`.
+ */
+export const RELOAD_WAIT = 3_000;
 /** A request on an open connection reads the token file again if the last read is this old. */
 export const TOKEN_AGE_MAX = 1_000;
 /** How long `close` waits for jobs, and for the work of `lead`. */

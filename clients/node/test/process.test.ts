@@ -10,7 +10,7 @@ import dns from "node:dns/promises";
 import type { ServerResponse } from "node:http";
 import net from "node:net";
 import { after, describe, it } from "node:test";
-import { connect, occurrenceKey } from "tenure-client";
+import { connect, occurrenceKey, open } from "tenure-client";
 import { Operator, fakeMember, startRelay, suspend } from "./network.js";
 import { LONG, Namespace, PATIENCE, start, startSecured, testsOn, until } from "./servers.js";
 
@@ -62,6 +62,35 @@ describe("the process", { timeout: 3 * PATIENCE }, () => {
     });
   });
 
+  it("an open connection uses a replaced token without a thread of libuv", async (context) => {
+    const file = (process.env.TENURE_TOKEN_FILE = `${shared.folder}/token`);
+    context.after(() => delete process.env.TENURE_TOKEN_FILE);
+    const token = `tenure-token-${"1".repeat(16)}-${"2".repeat(64)}-33333333`;
+    const port = await fakeMember(context, ({ headers }, response) =>
+      response.end(JSON.stringify({ name: headers.authorization })),
+    );
+    fs.writeFileSync(file, token.replace("1", "0"), { mode: 0o600 });
+    await using client = await connect({
+      endpoints: `127.0.0.1:${port}`,
+      requestTimeoutMs: PATIENCE,
+    });
+    await using threads = occupyThreads(shared.folder);
+    fs.writeFileSync(file, token);
+    await until(async () => (await client.get("a")).name === `Bearer ${token}`);
+  });
+
+  it("only a variable that resembles Tenure's is reported", async (context) => {
+    const { mock } = context.mock.method(process, "emitWarning", () => {});
+    const misspelled = ["TENUER_TOKEN", "TENUR_TOKEN", "tenure_tokn"];
+    const names = [...misspelled, "SECURE_TOKEN", "VENTURE_TOKEN"];
+    for (const name of names) process.env[name] = "1";
+    context.after(() => names.forEach((name) => delete process.env[name]));
+    await open({ endpoints: shared.members[0].clients }).close();
+    const warnings = mock.calls.map((call) => String(call.arguments[0])).join();
+    const reported = names.filter((name) => warnings.includes(name));
+    assert.deepEqual(reported, misspelled);
+  });
+
   it("a failover uses the address that a name had at the start", async (context) => {
     const first = await fakeMember(context, (_, response) => response.destroy());
     const second = await fakeMember(context, (_, response) => response.end("{}"));
@@ -79,22 +108,6 @@ describe("the process", { timeout: 3 * PATIENCE }, () => {
     context.mock.method(crypto, "randomBytes", (size: number) => Buffer.alloc(size, 1));
     await client.lock("a", LONG);
     assert.equal(await client.tryLock("a"), null);
-  });
-
-  it("an open connection uses a replaced token", async (context) => {
-    const file = (process.env.TENURE_TOKEN_FILE = `${shared.folder}/token`);
-    context.after(() => delete process.env.TENURE_TOKEN_FILE);
-    const token = `tenure-token-${"1".repeat(16)}-${"2".repeat(64)}-33333333`;
-    const port = await fakeMember(context, ({ headers }, response) =>
-      response.end(JSON.stringify({ name: headers.authorization })),
-    );
-    fs.writeFileSync(file, token.replace("1", "0"), { mode: 0o600 });
-    await using client = await connect({
-      endpoints: `127.0.0.1:${port}`,
-      requestTimeoutMs: PATIENCE,
-    });
-    fs.writeFileSync(file, token);
-    await until(async () => (await client.get("a")).name === `Bearer ${token}`);
   });
 
   it("close releases a claim that its read has overtaken", async (context) => {
