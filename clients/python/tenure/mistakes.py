@@ -18,6 +18,7 @@ _READ = {
 }
 #: `tenure run` sets TENURE_TOKENS. Tenure's other variables resemble none of the above.
 _KNOWN = {*_READ, "TENURE_TOKENS"}
+_TRANSPOSED = {"ETNURE", "TNEURE", "TEUNRE", "TENRUE", "TENUER"}
 
 _log = logging.getLogger("tenure")
 
@@ -36,6 +37,9 @@ def check_variable_names() -> None:
 
 
 def _probably_meant(name: str) -> str | None:
+    # SECURE_TOKEN, for example, belongs to another program.
+    if not _is_within(1, name[:6], "TENURE") and name[:6] not in _TRANSPOSED:
+        return None
     return next((known for known, edits in _READ.items() if _is_within(edits, name, known)), None)
 
 

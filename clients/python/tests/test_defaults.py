@@ -22,6 +22,14 @@ class Defaults(SessionTest):
         ):
             return guard.holder
 
+    async def test_only_variables_that_resemble_tenure_are_misspelt(self) -> None:
+        misspelt = {"TENRUE_TOKEN", "TENUR_TOKEN", "TENURE_TOKN", "tenure_token"}
+        names = misspelt | {"SECURE_TOKEN", "VENTURE_TOKEN", "MANURE_HOLDER"}
+        variables = mock.patch.dict(os.environ, dict.fromkeys(names, "1"))
+        with variables, self.assertLogs("tenure") as logs:
+            tenure.open(self.server.listen)
+        self.assertEqual({name for name in names if repr(name) in "".join(logs.output)}, misspelt)
+
     async def test_order_of_holder_names(self) -> None:
         self.enterContext(mock.patch.dict(os.environ, TENURE_ENDPOINTS=self.server.listen))
         os.environ.pop("TENURE_HOLDER", None)
