@@ -6,14 +6,17 @@ The cleanup of `key.py` first waits until no attempt can take effect, which is t
 import asyncio
 import contextlib
 
+from . import timers
 from .channel import Channel
 from .key import Key, Keys
 from .names import composed
 from .outcome import Refused, TenureError
-from .results import Fields, Lease
+from .results import Lease
 
 #: How long the sweep waits for a connection, in seconds.
 CONNECT_SECONDS = 0.5
+#: The pause before the second read of a free lease, in seconds.
+REREAD_SECONDS = 0.1
 
 
 async def sweep(channel: Channel, keys: Keys) -> None:
@@ -34,16 +37,13 @@ async def _sweep_key(channel: Channel, key: Key) -> None:
 
 
 async def _find_grant(channel: Channel, key: Key) -> dict[str, int]:
-    lease = Lease(await channel.ask("get", namespace=key.namespace, name=key.name))
-    if held := lease.held:
-        return {key.name: held.token} if composed(held)["holder"] == key.holder else {}
-    if key.has_late_grant:
-        return {}
-    # The read can overtake a grant that is on its way through the log. A claim cannot: it returns
-    # that grant, or it wins first, and the cluster then refuses the older attempt.
-    claim: Fields = {name: key.asked[name] for name in ("holder", "instance", "ttl_ms")}
-    claim |= {"namespace": key.namespace, "name": key.name, "seq": str(channel.next_seq())}
-    return {key.name: (await channel.ask("claim", **claim))["token"]}
+    lease = {"namespace": key.namespace, "name": key.name}
+    held = Lease(await channel.ask("get", **lease)).held
+    if held is None and not key.has_late_grant:
+        # A read can overtake a grant that still waits for its place in the log.
+        await timers.sleep(REREAD_SECONDS)
+        held = Lease(await channel.ask("get", **lease)).held
+    return {key.name: held.token} if held and composed(held)["holder"] == key.holder else {}
 
 
 async def _find_slots(channel: Channel, key: Key) -> dict[str, int]:

@@ -20,6 +20,17 @@ class Sweep(SessionTest):
             await asyncio.gather(call, return_exceptions=True)
             await (await self.other.claim(self.name)).release()
 
+    async def test_close_does_not_take_the_lease_that_it_waited_for(self) -> None:
+        held = await self.other.hold(self.name)
+        hold = asyncio.create_task(self.session.hold(self.name))
+        await self.queued(self.name)
+        hold.cancel()
+        await self.queued(self.name, 0)
+        await held.release()
+        await self.session.close()
+        end = (await self.other.get(self.name)).last_end
+        self.assertEqual(end and end.token, held.token)
+
     async def test_close_releases_the_slot_of_a_cancelled_acquire(self) -> None:
         member = Member()
         async with session_with(member) as session:
@@ -42,9 +53,8 @@ class Sweep(SessionTest):
             closing = asyncio.gather(session.close(), hold, return_exceptions=True)
             await (await member.asked("cancel")).reply({"cancelled": {}})
             await (await member.asked("get")).reply({"lease": {}})
-            claim = await member.asked("claim")
-            self.assertEqual(claim.body["instance"], acquire.body["instance"])
-            await claim.grant(9)
+            held = {"token": "9", "holder": acquire.body["holder"]}
+            await (await member.asked("get")).reply({"lease": {"held": held}})
             release = await member.asked("release")
             self.assertEqual(release.body["token"], "9")
             await release.reply({"released": release.body})
