@@ -46,6 +46,8 @@ class Repeater:
         self._awaited = {one.task: one.wait_for for one in _tree(task)}
         #: When each task was first seen outside of a cleanup, since its latest cancellation.
         self._seen_at: dict[Task, float] = {}
+        #: The futures that a repeat has cancelled, in place of the tasks that await them.
+        self._cancelled: set[asyncio.Future[Any]] = set()
         self._has_logged = False
         self.close = timers.call_later(POLL_SECONDS, self._poll)
 
@@ -56,11 +58,19 @@ class Repeater:
         for one in _tree(self._task):
             if not one.continues():
                 continue
-            awaited = self._awaited.get(one.task)
             is_overdue = now - self._seen_at.setdefault(one.task, now) >= SWALLOWED_SECONDS
-            if (awaited and not awaited.cancelled()) or (is_overdue and self._is_lost()):
+            if self._has_dropped(one.task) or (is_overdue and self._is_lost()):
                 self._repeat(one)
         self.close = timers.call_later(POLL_SECONDS, self._poll)
+
+    def _has_dropped(self, task: Task) -> bool:
+        awaited = self._awaited.get(task)
+        # A cancelled `gather` is never `cancelled()`.
+        if awaited is None or awaited.cancelled() or getattr(awaited, "_cancel_requested", False):
+            return False
+        # A `wait_for` that has cancelled its task raises, even if that task returns a result.
+        was_cancelled = isinstance(awaited, asyncio.Task) and awaited.cancelling() > 0
+        return not was_cancelled or awaited in self._cancelled
 
     def _repeat(self, one: "_Suspended") -> None:
         if not self._has_logged:
@@ -69,7 +79,9 @@ class Repeater:
         del self._seen_at[one.task]
         self._awaited |= {each.task: each.wait_for for each in _tree(one.task)}
         # A `wait_for` cannot drop the cancellation of the future that it awaits.
-        if one.wait_for is None or not one.wait_for.cancel():
+        if one.wait_for is not None and one.wait_for.cancel():
+            self._cancelled.add(one.wait_for)
+        else:
             one.task.cancel()
             one.task.uncancel()  # A repeat does not count as another request.
 

@@ -46,6 +46,29 @@ def work(guard):
 election.lead(work)
 """
 
+# Each `wait_for` drops a cancellation, because its task is done before the caller wakes.
+TERMINATED_IN_WAIT_FOR = """
+import asyncio, logging, signal, sys, time, tenure
+logging.disable()
+
+async def main():
+    async with tenure.connect() as session, session.hold(sys.argv[1], ttl=300) as guard:
+        deadline = time.monotonic() + 10
+        try:
+            signal.raise_signal(signal.SIGTERM)
+            while time.monotonic() < deadline:
+                await asyncio.wait_for(asyncio.create_task(ready()), 60)
+            print("continued")
+        finally:
+            await asyncio.sleep(0.1)
+            print("cleaned up", guard.is_held())
+
+async def ready():
+    pass
+
+asyncio.run(main())
+"""
+
 
 class Dropped(SessionTest):
     async def assert_stops(self, start: Callable[[Awaitable[None]], Awaitable[object]]) -> None:
@@ -116,13 +139,22 @@ class Dropped(SessionTest):
         self.assertEqual(steps, ["cleaned up"])
 
     async def test_cleanup_below_the_handler_finishes(self) -> None:
+        async def swallow() -> None:
+            with contextlib.suppress(asyncio.CancelledError):
+                await asyncio.Future()
+
+        for step in (asyncio.Future, swallow, lambda: asyncio.gather(asyncio.sleep(60))):
+            with self.subTest(step.__name__):
+                await self.assert_cleans_up_after(step)
+
+    async def assert_cleans_up_after(self, step: Callable[[], Awaitable[object]]) -> None:
         election = self.session.election(self.name, ttl=300)
         steps = []
 
         async def work(_: tenure.Guard) -> None:
             election.stop()
             with contextlib.suppress(asyncio.CancelledError):
-                await asyncio.wait_for(asyncio.Future(), 60)
+                await asyncio.wait_for(step(), 60)
             await asyncio.sleep(0.1)
             steps.append("cleaned up")
 
@@ -131,6 +163,11 @@ class Dropped(SessionTest):
 
 
 class Signals(ServerTest):
+    def test_sigterm_stops_a_loop_around_wait_for(self) -> None:
+        arguments = ("-c", TERMINATED_IN_WAIT_FOR, self.name)
+        ran = run_program(*arguments, TENURE_ENDPOINTS=self.server.listen)
+        self.assertEqual(ran, (143, "cleaned up True\n"))
+
     def test_sigterm_during_a_revoke_ends_lead(self) -> None:
         for handler, code in (("none", 143), ("stop", 0), ("exit", 0)):
             with self.subTest(handler):
