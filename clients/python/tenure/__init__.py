@@ -16,7 +16,7 @@ Modules:
     jobs       the calls for jobs; `once` and `period` space the runs
     once_for   starts a named occurrence, and `occurrence_guard` ends it; both send a `report`
     occurrence keys, markers and defaults; `zone` checks TZ
-    job_guard  decides whether a job was interrupted; `signals` recognizes signal handlers
+    job_guard  decides whether a job was interrupted, with `signals` and `sigterm_watch`
     settings   the arguments of `connect`; `namespace` and `holder` choose those defaults
     lifecycle  a session's start and end; `state` closes it, and `sweep` finds stray grants then
     mistakes   warnings about settings

@@ -50,7 +50,9 @@ class Grant:
         self.stop: Lost | None = None
         #: How long before `safe_until` the work must stop, in ns.
         self._margin = 0
-        #: Whether the grant was lost after `stop_work`, and its release waits for `give_up`.
+        #: Whether a job or a term runs under the grant: from `begin_work` until `give_up`.
+        self._has_work = False
+        #: Whether the grant was lost during that work, and its release waits for `give_up`.
         self._is_release_due = False
         self._keys = keys
         self._has_ended = False
@@ -90,7 +92,7 @@ class Grant:
             self.end(lost)
             # Unless the cluster reported its end, the grant may still exist.
             is_gone = lost.end or lost.why == "lost"
-            self._is_release_due = bool(self.stop and not is_gone and not self.channel.is_closing)
+            self._is_release_due = self.awaits_work() and not is_gone
             if not self._is_release_due:
                 self._keys.leave(self.key, None if is_gone else self.key.body(lost.token))
 
@@ -119,10 +121,15 @@ class Grant:
             self.stop = Lost(self.belief.token, why, reason)
             self._announce_doom()
 
-    def set_stop_margin(self, seconds: float) -> None:
-        """Calls `stop_work` when only this time is left until `safe_until`."""
-        if seconds and self.lost() is None:
-            self._margin = int(seconds * SECOND)
+    def awaits_work(self) -> bool:
+        """Whether only `give_up` releases the grant, even after a loss. Thread-safe."""
+        return self._has_work and not self.channel.is_closing and not self.channel.links.closed
+
+    def begin_work(self, stop_margin: float) -> None:
+        """A job or a term begins. Calls `stop_work` when only `stop_margin` seconds are left."""
+        self._has_work = True
+        if stop_margin and self.lost() is None:
+            self._margin = int(stop_margin * SECOND)
             watch = asyncio.create_task(self._watch_margin())
             self.listeners.append(watch.cancel)
             self._keeper.cancel()
@@ -133,6 +140,7 @@ class Grant:
     ) -> asyncio.Task[TenureError | None] | None:
         """Ends the belief now, and starts a release or transfer, which waits for the task `after`.
         The new task returns the call's error. There is none if the grant was already over."""
+        self._has_work = False
         if self.lost() is not None:
             self.settle()
             if self._is_release_due:

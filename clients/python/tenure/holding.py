@@ -131,7 +131,7 @@ class Holding:
         trace: TracebackType | None,
     ) -> None:
         block = self._close_block()
-        error = self._failure(error)
+        error = self._failure(block, error)
         loss = await self._finish(block, error)
         if loss is not None and error is None and self._has_handled_loss(block):
             _log.warning("%s", loss)
@@ -142,8 +142,8 @@ class Holding:
         """Whether the end of this block only logs a loss, instead of raising it."""
         return False
 
-    def _failure(self, error: BaseException | None) -> BaseException | None:
-        """The exception of a block, or None if it counts as a normal end."""
+    def _failure(self, _block: Block, error: BaseException | None) -> BaseException | None:
+        """Called once for each block: its exception, or None if that counts as a normal end."""
         return error
 
     def _interruption(self) -> LeaseLost | None:
@@ -162,7 +162,7 @@ class Holding:
 
     def _needs_ending(self) -> bool:
         """Whether a release has anything left to do. Thread-safe."""
-        return any(grant.lost() is None for grant in self._grants)
+        return any(grant.lost() is None or grant.awaits_work() for grant in self._grants)
 
     def _release_fields(self, _error: BaseException | None) -> Fields:
         """Further fields for the release after a block that ended with this exception."""

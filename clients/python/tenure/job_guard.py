@@ -21,6 +21,7 @@ from .outcome import Interrupted, LeaseLost, TenureError
 from .period import Period
 from .results import Fields
 from .signals import is_clean_exit
+from .sigterm_watch import SigtermWatch
 
 
 class JobGuard(Guard):
@@ -34,6 +35,8 @@ class JobGuard(Guard):
         self._tasks: dict[asyncio.Task[object], int] = {}
         #: One item for each running call of `run`.
         self._runs: list[object] = []
+        #: One for each open `with` block.
+        self._sigterm_watches: dict[Block, SigtermWatch] = {}
         grant.began = self._channel.clock.now()
         self._follow_task()
 
@@ -104,8 +107,20 @@ class JobGuard(Guard):
         finally:
             self._runs.remove(cancel)
 
-    def _failure(self, error: BaseException | None) -> BaseException | None:
-        return None if is_clean_exit(error) else error
+    def _open_block(self) -> Block:
+        block = super()._open_block()
+        self._sigterm_watches[block] = SigtermWatch()
+        return block
+
+    def _failure(self, block: Block, error: BaseException | None) -> BaseException | None:
+        if block not in self._sigterm_watches:  # `ExitStack.push` ends a block without opening it.
+            return error
+        with contextlib.closing(self._sigterm_watches.pop(block)) as watch:
+            if not block.releases or not is_clean_exit(error):
+                return error
+            self._check_task()
+            # An exit that is no success must still end the program, and not become LeaseLost.
+            return error if self._received or self._error() or watch.may_have_arrived() else None
 
     def _has_handled_loss(self, _block: Block) -> bool:
         return False
@@ -120,7 +135,7 @@ class JobGuard(Guard):
             self._tasks.setdefault(task, task.cancelling())
 
     def _check_task(self) -> None:
-        task = asyncio.current_task()
+        task = asyncio.current_task() if self._tasks else None  # A thread has no loop.
         if task in self._tasks and task.cancelling() > self._tasks[task]:
             self._note_cancellation()
 

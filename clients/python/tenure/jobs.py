@@ -169,5 +169,5 @@ class Jobs(Takes):
             guard = await take(request)
         self._state.add_job(guard)
         for grant in guard._grants:
-            grant.set_stop_margin(margin)
+            grant.begin_work(margin)
         return guard

@@ -161,7 +161,7 @@ class Leadership:
             if not self.is_stopped and (guard := await self._win()):
                 self.term = Term(guard, cancel_work)
                 self._cancel = self.term.cancel
-                guard._grant.set_stop_margin(self._stop_margin)
+                guard._grant.begin_work(self._stop_margin)
         return self.term
 
     async def end_term(self) -> None:

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import signal
 import sys
 from unittest import mock
 
@@ -39,8 +40,57 @@ except tenure.LeaseLost as error:
     print(error.lost.why, end="")
 """
 
+FORKING_JOB = """
+import os, sys, tenure
+with tenure.sync.connect().once_for(sys.argv[1], "1", ttl=300):
+    if os.fork() == 0:
+        sys.exit(0)
+    print(os.wait()[1])
+"""
+
 
 class JobEnds(SessionTest):
+    async def test_exit_after_a_handler_has_set_a_flag_is_no_success(self) -> None:
+        self.addCleanup(signal.signal, signal.SIGTERM, signal.getsignal(signal.SIGTERM))
+        for signals in (1, 0):
+            handler = mock.Mock()
+            signal.signal(signal.SIGTERM, handler)
+            with self.assertRaises(SystemExit):
+                async with self.session.once(self.name, per=600):
+                    if signals:
+                        signal.raise_signal(signal.SIGTERM)
+                    sys.exit(0)
+            self.assertEqual(bool((await self.other.get(self.name)).cooldown), not signals)
+            self.assertEqual(handler.call_count, signals)
+            self.assertIs(signal.getsignal(signal.SIGTERM), handler)
+
+    async def test_exit_from_a_handler_that_the_job_has_set_is_no_success(self) -> None:
+        def handler(number: int, frame: object) -> None:
+            del number, frame
+            sys.exit(0)
+
+        self.addCleanup(signal.signal, signal.SIGTERM, signal.getsignal(signal.SIGTERM))
+        with self.assertRaises(SystemExit), mock.patch("tenure.mistakes._log"):
+            async with self.session.once(self.name, per=600):
+                signal.signal(signal.SIGTERM, handler)
+                signal.raise_signal(signal.SIGTERM)
+        self.assertIsNone((await self.other.get(self.name)).cooldown)
+
+    async def test_exit_of_a_cancelled_job_still_ends_the_program(self) -> None:
+        task = asyncio.current_task()
+        assert task is not None
+        with self.assertRaises(SystemExit):
+            async with self.session.once(self.name, per=600):
+                task.cancel()
+                with contextlib.suppress(asyncio.CancelledError):
+                    await asyncio.Future()
+                sys.exit(0)
+        self.assertIsNone((await self.other.get(self.name)).cooldown)
+
+    async def test_forked_child_of_a_job_keeps_its_exit_code(self) -> None:
+        arguments = ("-W", "ignore", "-c", FORKING_JOB, self.name)
+        self.assertEqual(run_program(*arguments, TENURE_ENDPOINTS=self.server.listen), (0, "0\n"))
+
     async def test_exit_is_a_success_unless_a_signal_caused_it(self) -> None:
         for mode, output in (
             ("exit", ""),
@@ -93,6 +143,16 @@ class JobEnds(SessionTest):
             async with self.session.once(self.name, per=600, ttl=300, stop_margin=100) as guard:
                 clock.jumped = 200 * SECOND
                 await guard.wait_ending()
+                clock.jumped = 300 * SECOND
+                await guard.lost()
+                await until(lambda: not self.session._claimer.keys.cleanups)
+                await self.other.check(self.name, guard.token)
+        await self.other.hold(self.name, timeout=30)
+
+    async def test_lease_that_is_lost_without_a_margin_is_released_after_the_job(self) -> None:
+        self.session.clock = clock = JumpingClock()
+        with self.assertRaises(tenure.LeaseLost):
+            async with self.session.once(self.name, per=600, ttl=300) as guard:
                 clock.jumped = 300 * SECOND
                 await guard.lost()
                 await until(lambda: not self.session._claimer.keys.cleanups)

@@ -117,8 +117,8 @@ class Holding:
         trace: TracebackType | None,
     ) -> None:
         block = self._inner._close_block()
-        error = self._inner._failure(error)
         self._check_thread()
+        error = self._inner._failure(block, error)
         try:
             loss = self._runner.call(lambda: self._inner._finish(block, error), is_release=True)
         except Unavailable:  # The session is closed or inherited.
