@@ -126,7 +126,8 @@ impl Grant {
     /// or the session has a later grant of the lease.
     ///
     /// A grant that only ran out on the local clock is not over, because the cluster does not count
-    /// its own downtime. If an extend or claim returns the same grant, it is held again.
+    /// its own downtime. If an extend or claim returns the same grant, it is held again. A claim can
+    /// do so only while the program keeps this `Grant` or a clone.
     pub fn is_over(&self) -> bool {
         self.validity.is_over()
     }

@@ -265,7 +265,8 @@ impl Session {
     }
 
     /// Closes the session without releasing its grants. Calls in flight fail as unavailable or
-    /// unknown, and the session takes up to 2 s to release what they have won.
+    /// unknown, and the session takes up to 2 s to release what they have won. If it misses a
+    /// grant from the queue, that grant is unconfirmed and ends by itself.
     ///
     /// It first cancels each [`Job`](crate::Job) and [`Election::lead`](crate::Election::lead), and
     /// gives them up to 3 s to end their work and to release their leases.

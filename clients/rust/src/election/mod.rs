@@ -101,6 +101,7 @@ impl Election {
     /// leads. Dropping the future withdraws the candidate.
     ///
     /// The term lasts until [`Election::resign`], a loss, or the drop of the election and the term.
+    /// This call releases a term that the stop margin has cancelled, so end its work first.
     ///
     /// # Errors
     /// `cooldown` after a release with a cooldown, `bad_request` while this candidate campaigns in
@@ -170,8 +171,15 @@ impl Election {
     /// Returns the current term, or waits for a new one.
     async fn win(&self, activity: Activity) -> Result<Term, Error> {
         self.margin.check(self.ttl)?;
-        if let Some(term) = self.candidate.term().filter(|term| !term.is_cancelled()) {
-            return Ok(term);
+        if let Some(term) = self.candidate.term() {
+            if !term.is_cancelled() {
+                return Ok(term);
+            }
+            // The session still extends a term that the margin has cancelled. If the program has
+            // kept that term, this call would wait behind it forever.
+            if term.is_held() && term.ending().is_none() {
+                term.give_up();
+            }
         }
         self.candidate.set_term(None);
         let mut retry = Retry::default();

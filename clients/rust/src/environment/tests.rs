@@ -129,4 +129,5 @@ fn test_server_blocks_only_other_endpoints_from_the_environment() {
     assert_eq!(lists.map(from_env).map(is_allowed), [true, true, false, false]);
     assert!(!is_allowed(options(&[]).unwrap().endpoints));
     assert!(is_allowed(Endpoint::parse_list("a.example:1").unwrap()));
+    crate::isolation::test_ports().retain(|port| *port != 1);
 }

@@ -16,7 +16,9 @@ pub(crate) mod release;
 pub(crate) mod reporter;
 pub(crate) mod wait;
 
+use std::future::poll_fn;
 use std::ops::Deref;
+use std::task::Poll;
 use std::time::Duration;
 
 use api::wire::Problem;
@@ -27,7 +29,7 @@ pub use self::end::{JobEnd, JobReceipt};
 use self::reporter::Reporter;
 use crate::closing::Registration;
 use crate::stop_margin::StopMargin;
-use crate::{Error, Guard, Instant, Loss, LossReason, Period};
+use crate::{Error, Grant, Guard, Instant, Loss, LossReason, Period};
 
 /// Whether this program must run a job.
 #[derive(Debug)]
@@ -113,20 +115,38 @@ impl Job {
         if let Kind::Occurrence(attempt) = &self.kind { Some(attempt) } else { None }
     }
 
-    /// Like [`Guard::is_held`], for the job's lease and its marker.
+    /// Like [`Guard::is_held`], for the job's lease and its marker. Once this method,
+    /// [`Job::safe_until`] or [`Job::remaining`] has shown a loss, the job is [cancelled](Job::cancelled).
     pub fn is_held(&self) -> bool {
-        self.guard.is_held() && self.marker().is_none_or(Guard::is_held)
+        !self.remaining().is_zero()
     }
 
     /// Like [`Guard::safe_until`], for the job's lease and its marker.
     pub fn safe_until(&self) -> Option<Instant> {
         let own = self.guard.safe_until();
-        self.marker().map_or(own, |marker| own.min(marker.safe_until()))
+        let until = self.marker().map_or(own, |marker| own.min(marker.safe_until()));
+        if !self.grants().all(Grant::is_held) {
+            self.deliver_loss();
+        }
+        until
     }
 
     /// Like [`Guard::remaining`], for the job's lease and its marker.
     pub fn remaining(&self) -> Duration {
-        self.guard.remaining().min(self.marker().map_or(Duration::MAX, Guard::remaining))
+        let remaining = self.guard.remaining().min(self.marker().map_or(Duration::MAX, Guard::remaining));
+        if remaining.is_zero() {
+            self.deliver_loss();
+        }
+        remaining
+    }
+
+    fn grants(&self) -> impl Iterator<Item = &Grant> {
+        self.marker().into_iter().chain([&self.guard]).map(Guard::grant)
+    }
+
+    fn deliver_loss(&self) {
+        let why = self.grants().find_map(|grant| grant.validity.over());
+        self.cancellation.deliver(Cause::Loss(why.unwrap_or(LossReason::Expired)));
     }
 
     /// Like [`Guard::ending`], for the job's lease or its marker.
@@ -162,10 +182,12 @@ impl Job {
         let closing = self.session.shared.closing.clone();
         let cancellation = self.cancellation.clone();
         async move {
+            // This needs no waker, because `lost` wakes the task at each check of the clock.
+            let delivered = poll_fn(|_| cancellation.cause().cloned().map_or(Poll::Pending, Poll::Ready));
             let cause = tokio::select! {
                 biased;
                 loss = lost => Cause::Loss(loss.why),
-                Some(cause) = async { cancellation.cause().cloned() } => cause,
+                cause = delivered => cause,
                 () = margin => Cause::Loss(LossReason::Expired),
                 () = closing.requested() => Cause::Close,
             };
@@ -176,9 +198,8 @@ impl Job {
 
     /// Whether [`Job::cancelled`] resolves at once. Once true, it stays true, and [`Job::finish`] fails.
     pub fn is_cancelled(&self) -> bool {
-        let mut grants = self.marker().into_iter().chain([&self.guard]).map(Guard::grant);
-        if let Some(grant) = grants.find(|grant| self.margin.is_reached(grant)) {
-            self.cancellation.deliver(Cause::Loss(grant.validity.over().unwrap_or(LossReason::Expired)));
+        if self.grants().any(|grant| self.margin.is_reached(grant)) {
+            self.deliver_loss();
         } else if self.session.shared.closing.is_requested() {
             self.cancellation.deliver(Cause::Close);
         }

@@ -122,8 +122,8 @@ struct Request<'a> {
 }
 
 impl Request<'_> {
-    /// Returns `None` if a lease was lost before the start, or if the session is closing. Dropping
-    /// the guards then releases what is left.
+    /// Returns `None` if a lease is lost or within the stop margin before the start, or if the session
+    /// is closing. Dropping the guards then releases what is left.
     async fn try_to_start(&self) -> Result<Option<Once>, Error> {
         let marker = match self.wait.hold(&self.marker, Waiter::Call).await {
             Err(Error::Refused(refusal)) if is_done(&refusal) => return Ok(Some(Once::Done(refusal))),
@@ -145,7 +145,8 @@ impl Request<'_> {
         let reporter = Reporter::start(&self.welcome, &guard, self.key).await;
         let (key, remember) = (self.key.to_owned(), self.remember);
         let mut attempt = Attempt { key, remember, marker: Some(marker), reporter };
-        let can_start = |guard: &Guard| guard.is_held() && guard.ending().is_none();
+        let can_start =
+            |guard: &Guard| !self.options.margin.is_reached(guard.grant()) && guard.ending().is_none();
         if guard.session.shared.closing.is_requested()
             || !attempt.marker.iter().chain([&guard]).all(can_start)
         {

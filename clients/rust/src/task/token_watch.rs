@@ -6,17 +6,25 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 
 use super::Task;
-use crate::Bearer;
 use crate::machine::LinkId;
+use crate::{Bearer, Instant};
 
 /// How often a session looks at its token file.
 const INTERVAL: Duration = Duration::from_secs(2);
+/// The pause between two attempts with the same token, which may be wrong.
+const RETRY_INTERVAL: Duration = Duration::from_secs(30);
 
 pub(super) struct TokenWatch {
     /// The content of the file after the next interval.
     next: BoxFuture<'static, Bearer>,
-    /// The latest attempt to replace a connection. A wrong token is tried only once.
-    tried: Option<(LinkId, Bearer)>,
+    /// The latest attempt to replace a connection.
+    tried: Option<Attempt>,
+}
+
+struct Attempt {
+    outdated: LinkId,
+    token: Bearer,
+    retry_at: Instant,
 }
 
 impl TokenWatch {
@@ -41,11 +49,14 @@ impl Task {
             watch.next = read_later(token.clone());
             let current = self.transports.iter().find(|it| Some(it.id) == self.machine.link());
             let Some(outdated) = current.filter(|it| it.token() != Some(&token)) else { continue };
-            let attempt = Some((outdated.id, token));
-            if watch.tried != attempt
-                && let Some(open) = self.machine.renew_link(self.now)
+            let now = self.clock.now();
+            let is_repeat =
+                |it: &Attempt| it.outdated == outdated.id && it.token == token && now < it.retry_at;
+            if !watch.tried.as_ref().is_some_and(is_repeat)
+                && let Some(open) = self.machine.renew_link(now)
             {
-                watch.tried = attempt;
+                watch.tried =
+                    Some(Attempt { outdated: outdated.id, token, retry_at: now.after(RETRY_INTERVAL) });
                 self.carry_out(open, cx);
             }
         }

@@ -69,6 +69,21 @@ async fn expire_during_the_work(campaigns_first: bool) {
 }
 
 #[tokio::test]
+async fn campaign_releases_a_term_that_its_margin_has_cancelled() {
+    let (clock, _member, mut peer, session) = connected_with_manual_clock().await;
+    let election = session.election("a").namespace("default").holder("h").ttl(TTL).stop_margin(TTL / 2);
+    let old = tokio::join!(election.campaign(), peer.grant(7)).0.unwrap();
+    clock.pass(TTL / 2);
+    assert!(old.is_cancelled());
+    assert!(matches!(peer.grant(7).await, Call::Extend(_)));
+    let (new, _) = tokio::join!(election.campaign(), async {
+        assert!(matches!(peer.call().await.1, Call::Release(release) if release.token == 7));
+        peer.grant(8).await
+    });
+    assert!(new.unwrap().is_held() && !old.is_held());
+}
+
+#[tokio::test]
 async fn watch_reports_a_revoke_before_the_next_extend() {
     let (_member, mut peer, session) = connected().await;
     let election = session.election("a").namespace("default").holder("h").ttl(TTL);

@@ -1,10 +1,12 @@
 //! Jobs that run once a period, pools, lease sets and values.
 
+use std::pin::pin;
 use std::time::Duration;
 
 use api::wire::{self, Call, Code, Problem, Reply};
+use futures_util::FutureExt as _;
 use serde_json::{Value, json};
-use tenure_client::{Acquire, Error, Guard, Job, LeaseSet, Once, Options, Period, Session};
+use tenure_client::{Acquire, Error, Guard, Job, LeaseSet, Once, OnceOptions, Options, Period, Session};
 
 use crate::member::*;
 
@@ -192,11 +194,55 @@ async fn job_that_has_seen_its_loss_is_no_success() {
 }
 
 #[tokio::test]
+async fn job_that_has_polled_its_loss_is_no_success() {
+    let checks: [fn(&Job, &Session) -> bool; 3] = [
+        |job, _| job.is_held(),
+        |job, _| !job.remaining().is_zero(),
+        |job, session| job.safe_until() > Some(session.now()),
+    ];
+    for may_continue in checks {
+        let (clock, _member, mut peer, session) = connected_with_manual_clock().await;
+        let job = due_job(&session, &mut peer, 0).await;
+        assert!(may_continue(&job, &session) && !job.is_cancelled());
+        clock.pass(Duration::from_secs(600));
+        assert!(!may_continue(&job, &session));
+        assert_eq!(code(exchange(&mut peer, job.finish(), &[released(5)]).await.0), Code::Lost);
+    }
+}
+
+#[tokio::test]
+async fn occurrence_does_not_start_within_its_margin() {
+    let (clock, _member, mut peer, session) = connected_with_manual_clock().await;
+    let session = session.with_deadline(Duration::from_secs(600));
+    let options = OnceOptions::default().at_most_once(true).stop_margin(Duration::from_secs(300));
+    let Reply::Welcome(mut welcome) = welcome() else { panic!() };
+    welcome.cluster_version = Some(wire::JOBS_CLUSTER_VERSION);
+    let script = async {
+        exchange(&mut peer, async {}, &[Reply::Welcome(welcome), lease("a")]).await;
+        peer.grant(5).await;
+        peer.grant(6).await;
+        let (report, Call::Report(_)) = peer.call().await else { panic!("no report") };
+        clock.pass(Duration::from_secs(300));
+        peer.reply(report, no(Code::NotFound)).await;
+        loop {
+            if let Call::Release(release) = peer.call().await.1 {
+                break release;
+            }
+        }
+    };
+    tokio::select! {
+        result = session.once_for(acquire(), "k", options) => panic!("{result:?}"),
+        release = in_time(script) => assert_eq!(release.cooldown_ms, None),
+    }
+}
+
+#[tokio::test]
 async fn margin_cancels_a_held_job_for_good() {
     let (clock, _member, mut peer, session) = connected_with_manual_clock().await;
     let job = due_job(&session, &mut peer, 100).await;
     clock.pass(job.remaining() - Duration::from_secs(101));
-    assert!(!job.is_cancelled());
+    let mut pending = pin!(job.cancelled());
+    assert!(!job.is_cancelled() && pending.as_mut().now_or_never().is_none());
     clock.pass(Duration::from_secs(1));
     assert!(job.is_cancelled() && job.is_held());
     // This wakes the session, which then extends.
@@ -204,6 +250,7 @@ async fn margin_cancels_a_held_job_for_good() {
     peer.grant(5).await;
     peer.ping().await;
     assert!(job.remaining() > Duration::from_secs(500));
+    assert!(pending.now_or_never().is_some());
     in_time(job.until_ending()).await;
     assert_eq!(code(exchange(&mut peer, job.finish(), &[released(5)]).await.0), Code::Lost);
 }

@@ -174,6 +174,7 @@ pub(crate) async fn connected() -> (Member, Peer, Session) {
 }
 
 /// A clock that the test advances.
+#[derive(Default)]
 pub(crate) struct ManualClock(AtomicU64);
 
 impl ManualClock {

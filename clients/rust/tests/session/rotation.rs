@@ -2,10 +2,12 @@
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
+use std::sync::Arc;
+use std::time::Duration;
 
 use api::wire::{Call, Reply, Watching};
 use tempfile::NamedTempFile;
-use tenure_client::{Acquire, Bearer, Code, Error, Options, Session, Watch};
+use tenure_client::{Acquire, Bearer, Clock, Code, Error, Options, Session, Watch};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio_tungstenite::tungstenite::handshake::server::Request;
 
@@ -24,19 +26,19 @@ async fn accept(member: &Member, number: u8) -> Peer {
     Peer(tokio_tungstenite::accept_hdr_async(in_time(member.accept_raw()).await, check).await.unwrap())
 }
 
-async fn start() -> (NamedTempFile, Member, Peer, Session) {
+async fn start(clock: Option<Arc<dyn Clock>>) -> (NamedTempFile, Member, Peer, Session) {
     let file = NamedTempFile::new().unwrap();
     fs::write(&file, token(1)).unwrap();
     let member = Member::start().await;
     let token = Some(Bearer::parse(&token(1)).unwrap().follow_file(&file));
-    let options = Options { token, ..options(vec![member.endpoint()]) };
+    let options = Options { token, clock, ..options(vec![member.endpoint()]) };
     let (peer, session) = tokio::join!(accept(&member, 1), Session::connect(options));
     (file, member, peer, session.unwrap())
 }
 
 #[tokio::test]
 async fn refused_waiter_and_watch_continue_with_the_new_token() {
-    let (file, member, mut peer, session) = start().await;
+    let (file, member, mut peer, session) = start(None).await;
     let script = async {
         let (id, acquire) = peer.call().await;
         let (watch, _) = peer.call().await;
@@ -55,7 +57,7 @@ async fn refused_waiter_and_watch_continue_with_the_new_token() {
 
 #[tokio::test]
 async fn refusal_stands_if_the_file_is_unchanged() {
-    let (_file, _member, mut peer, session) = start().await;
+    let (_file, _member, mut peer, session) = start(None).await;
     let (result, ()) = tokio::join!(session.claim(claim("a")), async {
         let (id, _) = peer.call().await;
         peer.reply(id, no(Code::Unauthenticated)).await;
@@ -65,7 +67,7 @@ async fn refusal_stands_if_the_file_is_unchanged() {
 
 #[tokio::test]
 async fn file_is_read_again_after_http_401() {
-    let (file, member, peer, session) = start().await;
+    let (file, member, peer, session) = start(None).await;
     drop(peer);
     let (guard, _) = tokio::join!(session.hold(Acquire::new("a", "h")), async {
         let mut tcp = member.accept_raw().await;
@@ -79,7 +81,7 @@ async fn file_is_read_again_after_http_401() {
 
 #[tokio::test]
 async fn idle_session_moves_to_the_new_token_and_keeps_the_last_good_one() {
-    let (file, member, mut old, _session) = start().await;
+    let (file, member, mut old, _session) = start(None).await;
     fs::write(&file, token(2)).unwrap();
     let mut peer = accept(&member, 2).await;
     in_time(async { while old.frame().await.is_some() {} }).await;
@@ -91,5 +93,19 @@ async fn idle_session_moves_to_the_new_token_and_keeps_the_last_good_one() {
     }
     drop(file);
     drop(peer);
+    accept(&member, 2).await;
+}
+
+#[tokio::test]
+async fn new_token_is_tried_again_after_a_failure() {
+    let clock = Arc::<ManualClock>::default();
+    let (file, member, mut old, _session) = start(Some(clock.clone())).await;
+    old.welcome("c", None).await;
+    fs::write(&file, token(2)).unwrap();
+    let mut tcp = in_time(member.accept_raw()).await;
+    tcp.shutdown().await.unwrap();
+    in_time(tcp.read_to_end(&mut Vec::new())).await.unwrap();
+    old.ping().await;
+    clock.pass(Duration::from_secs(30));
     accept(&member, 2).await;
 }
