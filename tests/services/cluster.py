@@ -30,16 +30,11 @@ def reserve_address(stack: contextlib.ExitStack) -> str:
 class Cluster:
     def __init__(self, stack: contextlib.ExitStack) -> None:
         self.folder = new_folder(stack)
+        self.ca = self.folder / "old1/ca/client.crt"
         self._clients = {member: reserve_address(stack) for member in MEMBERS}
         self._peers = {member: reserve_address(stack) for member in MEMBERS}
         self._processes: list[subprocess.Popen[bytes]] = []
         stack.callback(self.kill)
-        endpoints = ",".join(f"https://{address}" for address in self._clients.values())
-        self._access = {
-            "TENURE_ENDPOINTS": endpoints,
-            "TENURE_CA": f"{self.folder}/old1/ca/client.crt",
-            "TENURE_NAMESPACE": NAMESPACE,
-        }
         voters = ",".join(f"{member}={address}" for member, address in self._peers.items())
         self._init("old", 1, f"--voters={voters}")
         for member in MEMBERS[1:]:
@@ -62,13 +57,14 @@ class Cluster:
         while self._processes:
             self._processes.pop().wait()
 
-    def new_app(self, name: str) -> dict[str, str]:
-        """Creates an `app` token, and returns the variables that configure a replica."""
-        file = f"{self.folder}/{name}.token"
-        self.operate(
-            "token", "create", name, "--role=app", f"--namespace={NAMESPACE}", "--out", file
-        )
-        return self._access | {"TENURE_TOKEN_FILE": file}
+    def access(self, namespace: str = NAMESPACE, endpoints: int = len(MEMBERS)) -> dict[str, str]:
+        """The variables that configure a client, except for its credential."""
+        urls = [f"https://{self._clients[member]}" for member in MEMBERS[:endpoints]]
+        return {
+            "TENURE_ENDPOINTS": ",".join(urls),
+            "TENURE_CA": str(self.ca),
+            "TENURE_NAMESPACE": namespace,
+        }
 
     def restore(self, backup: Path) -> None:
         """Starts a new cluster at the same addresses. The old members must be down."""
@@ -91,12 +87,12 @@ class Cluster:
         """Runs a command as the operator, and returns its output."""
         folder = f"{self.folder}/old1/operator"
         operator = {"TENURE_CERT": f"{folder}/admin.crt", "TENURE_KEY": f"{folder}/admin.key"}
-        return self._run(*arguments, "--patience=60s", **self._access, **operator)
+        return self._run(*arguments, "--patience=60s", **self.access(), **operator)
 
     def read(self, path: str) -> Any:
         """Repeats a GET at the first member as the operator, until it succeeds."""
         folder = self.folder / "old1"
-        tls = ssl.create_default_context(cafile=folder / "ca/client.crt")
+        tls = ssl.create_default_context(cafile=self.ca)
         tls.verify_flags &= ~ssl.VERIFY_X509_STRICT
         tls.load_cert_chain(folder / "operator/admin.crt", folder / "operator/admin.key")
 

@@ -4,6 +4,7 @@ import signal
 import time
 from collections.abc import Callable
 from dataclasses import dataclass
+from typing import Any
 
 from cluster import NAMESPACE, Cluster
 from judge import Term, handover
@@ -19,6 +20,13 @@ OUTAGE_SECONDS = 12
 class Service:
     cluster: Cluster
     replicas: Replicas
+    namespace: str = NAMESPACE
+
+    def held(self) -> Any:
+        return self.cluster.read(f"leases/{self.namespace}/{LEASE}").get("held")
+
+    def waiters(self) -> Any:
+        return self.cluster.read(f"queue?namespace={self.namespace}&name={LEASE}")["waiters"]
 
     def settle(self) -> tuple[Term, int]:
         """Starts the missing replicas, and waits until one leads and the others are queued.
@@ -30,8 +38,8 @@ class Service:
             self.replicas.start()
 
         def leader() -> tuple[Term, int] | None:
-            waiters = self.cluster.read(f"queue?namespace={NAMESPACE}&name={LEASE}")["waiters"]
-            held = self.cluster.read(f"leases/{NAMESPACE}/{LEASE}").get("held")
+            waiters = self.waiters()
+            held = self.held()
             terms = self.replicas.terms()
             if not held or not terms or terms[-1].ended_at or terms[-1].token != int(held["token"]):
                 return None

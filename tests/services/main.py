@@ -10,10 +10,12 @@ import traceback
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from cluster import Cluster
-from faults import FAULTS, Fault, Service, sigterm
+from cluster import NAMESPACE, Cluster
+from credentials import Token
+from faults import FAULTS, LEASE, Fault, Service, sigterm
 from judge import Overlap, SlowHandover, StaleToken
 from replicas import Replicas
+from rotation import run_rotations
 from servers import ROOT
 
 EXAMPLES = ROOT / "examples"
@@ -24,6 +26,13 @@ PROGRAMS = {
     "node": ("node/service.ts", ["node", f"{EXAMPLES}/node/build/service.js"]),
     "rust": ("rust/service.rs", [f"{Path(os.environ['TENURE_BIN']).parent}/examples/service"]),
 }
+WORK = """
+trap 'echo stopped with token $TENURE_TOKEN; exit' TERM
+echo leads with token $TENURE_TOKEN
+while :; do sleep 1 & wait; done
+"""
+#: `tenure run` exits after one term, so it goes only through the rotations.
+RUN = [os.environ["TENURE_BIN"], "run", LEASE, "--ttl=5s", "--", "sh", "-c", WORK]
 LINES_MAX = 25
 NOT_COUNTED = re.compile(
     r"""
@@ -58,7 +67,8 @@ def is_short(language: str) -> bool:
 def run(case: Case) -> bool:
     with contextlib.ExitStack() as stack:
         cluster = Cluster(stack)
-        replicas = Replicas(stack, case.command, cluster.new_app("billing"))
+        variables = cluster.access() | Token(cluster, NAMESPACE).variables
+        replicas = Replicas(stack, case.command, variables)
         try:
             for fault in case.faults:
                 report = fault(Service(cluster, replicas))
@@ -76,7 +86,8 @@ def run(case: Case) -> bool:
 
 def main() -> None:
     parser = argparse.ArgumentParser(prog="tests/services/run", description=__doc__)
-    labels = [*PROGRAMS, "planted"]
+    commands = {language: command for language, (_, command) in PROGRAMS.items()} | {"run": RUN}
+    labels = [*commands, "planted"]
     parser.add_argument("languages", nargs="*", default=labels, help=f"any of {', '.join(labels)}")
     chosen = parser.parse_args().languages
     if unknown := set(chosen) - set(labels):
@@ -85,11 +96,13 @@ def main() -> None:
         subprocess.run([ROOT / "clients" / language / "run", "build"], check=True)
 
     faulty = [sys.executable, f"{ROOT}/tests/services/faulty.py"]
-    cases = [Case(language, command) for language, (_, command) in PROGRAMS.items()]
+    cases = [Case(language, commands[language]) for language in PROGRAMS]
     cases += [Case("planted", [*faulty, bug], [sigterm], found) for bug, found in BUGS.items()]
     results = [is_short(language) for language in PROGRAMS if language in chosen]
     # One case at a time: the others would delay its handovers.
     results += [run(case) for case in cases if case.label in chosen]
+    if rotated := {label: commands[label] for label in chosen if label in commands}:
+        results += run_rotations(rotated)
     print(f"{sum(results)} passed, {results.count(False)} failed")
     sys.exit(0 if all(results) else 1)
 
