@@ -40,7 +40,7 @@ use super::forward::Forwarder;
 use super::reaper::{ProgramExit, ReaperHandle};
 use super::schedule::Belief;
 use super::signals::{FORWARDED, TERMINATING};
-use super::tree::{ProcessId, Tree, has_descendant_in_session};
+use super::tree::{ProcessId, Tree, has_descendant, has_descendant_in_session};
 use super::wire::{Event, LineBuffer, Order, Program, Recipients, line, receive_file};
 use super::{SIGNALLED, child};
 use crate::output::say;
@@ -79,10 +79,9 @@ struct Guardian {
 }
 
 /// A command that has exited, while descendants in its session continue.
-#[derive(Clone, Copy)]
 struct Drain {
     /// The ancestor of those descendants. A health check has another reaper.
-    reaper: Pid,
+    handle: ReaperHandle,
     /// The pid that the command had. It may have started a session of its own.
     command: i32,
 }
@@ -351,11 +350,7 @@ impl Guardian {
         // A signal to the whole group may have caused the exit. Report the signal first. Otherwise
         // `tenure` might see the exit before the signal, and count an interrupted job as done.
         self.read_signals()?;
-        self.drain = self
-            .command
-            .take()
-            .filter(|_| drains)
-            .map(|handle| Drain { reaper: handle.reaper, command: exit.pid });
+        self.drain = self.command.take().filter(|_| drains).map(|handle| Drain { handle, command: exit.pid });
         if drains {
             self.send(&Event::Draining(exit.code));
             return Ok(());
@@ -367,17 +362,27 @@ impl Guardian {
 
     /// Ends the drain once the command's session is empty.
     fn poll_drain(&mut self) -> io::Result<()> {
-        let Some(Drain { reaper, command }) = self.drain.filter(|_| self.phase == Phase::Running) else {
+        let Some(Drain { handle, command }) = self.drain.as_ref().filter(|_| self.phase == Phase::Running)
+        else {
             return Ok(());
         };
-        if has_descendant_in_session(reaper.as_raw(), command)? {
+        let reaper = handle.reaper.as_raw();
+        if has_descendant_in_session(reaper, *command)? {
             return Ok(());
         }
+        let was_killed = match handle.has_killed_descendant() {
+            Some(was_killed) => was_killed,
+            // A daemon keeps the reaper alive. Otherwise it is about to reap its last child, and exit.
+            None if has_descendant(reaper)? => false,
+            None => return Ok(()),
+        };
         // If the reaper was killed, we have adopted its descendants, and they are not done.
         let has_orphans = self.tree.has_adopted()?;
         // As at the command's exit, a signal to the whole group is reported first.
         self.read_signals()?;
-        if !has_orphans {
+        if was_killed {
+            self.send(&Event::DescendantKilled);
+        } else if !has_orphans {
             self.send(&Event::Drained);
         }
         self.drain = None;
@@ -401,7 +406,7 @@ impl Guardian {
             (Phase::Waiting, _) | (Phase::Running, None) => None,
         };
         let forward = self.forwarder.next().map(|at| now.until(at));
-        let scan = self.drain.map(|_| POLL_INTERVAL);
+        let scan = self.drain.as_ref().map(|_| POLL_INTERVAL);
         match wake.into_iter().chain(forward).chain(scan).min() {
             // A zero timeout would disarm the timer.
             Some(wake) => {

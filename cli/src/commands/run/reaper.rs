@@ -20,7 +20,7 @@ use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt;
 use std::process::{Command, Stdio};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use nix::sys::prctl;
 use nix::sys::signal::{SigSet, Signal};
@@ -40,6 +40,9 @@ const KILLED: u8 = 128 + 9;
 /// uninterruptible sleep may linger.
 const KILL_INTERVAL_MIN: Duration = Duration::from_millis(2);
 const KILL_INTERVAL_MAX: Duration = Duration::from_secs(1);
+
+/// A descendant that dies this soon after the program is taken for a helper that the program stopped.
+const HELPER_STOPS_WITHIN: Duration = Duration::from_millis(500);
 
 /// The end of a reaper's program.
 #[derive(Clone, Copy, Debug)]
@@ -93,6 +96,12 @@ impl ReaperHandle {
         }
     }
 
+    /// After [`ReaperHandle::ended`]: whether a signal has killed a descendant since. `None` if the
+    /// reaper still runs, and has reported none.
+    pub(crate) fn has_killed_descendant(&self) -> Option<bool> {
+        self.ended().map(|exit| exit.pid != 0)
+    }
+
     /// A descriptor that becomes readable when the program exits.
     pub(crate) fn exit_fd(&self) -> BorrowedFd<'_> {
         self.socket.as_fd()
@@ -122,14 +131,24 @@ fn reap(guardian: Pid, program: &[OsString], socket: &UnixStream) -> io::Result<
     let mut tree = Tree::of_this_process()?;
     let command = start(program, socket)?;
     let wakers: SigSet = [Signal::SIGCHLD, Signal::SIGCONT].into_iter().collect();
+    // The time of the command's exit, until a killed descendant is reported.
+    let mut exited_at: Option<Instant> = None;
     loop {
         match wait(WaitOptions::NOHANG) {
             Ok(Some((pid, status))) if pid.as_raw_nonzero().get() == command.as_raw() => {
                 if let Some(code) = exit_code(status) {
                     send(socket, ProgramExit { code, pid: command.as_raw() });
+                    exited_at = Some(Instant::now());
                 }
             }
-            Ok(Some(_)) | Err(Errno::INTR) => {}
+            Ok(Some((pid, status))) => {
+                if let Some(code) = exit_code(status).filter(|code| is_killed(*code))
+                    && exited_at.take_if(|at| at.elapsed() > HELPER_STOPS_WITHIN).is_some()
+                {
+                    send(socket, ProgramExit { code, pid: pid.as_raw_nonzero().get() });
+                }
+            }
+            Err(Errno::INTR) => {}
             Ok(None) if getppid() != guardian => return end_all(&mut tree),
             Ok(None) => {
                 wakers.wait()?;
@@ -138,6 +157,12 @@ fn reap(guardian: Pid, program: &[OsString], socket: &UnixStream) -> io::Result<
             Err(error) => return Err(error.into()),
         }
     }
+}
+
+/// Whether this is the exit code of a killed process, or of a shell whose last command was killed.
+/// SIGPIPE only means that the reader had enough.
+fn is_killed(code: u8) -> bool {
+    Signal::try_from(i32::from(code) - super::SIGNALLED).is_ok_and(|signal| signal != Signal::SIGPIPE)
 }
 
 /// Starts the program in the process group of `tenure`, and then moves the reaper to a new session.

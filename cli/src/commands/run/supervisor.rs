@@ -191,6 +191,7 @@ impl<'a> Supervisor<'a> {
                 self.on_exit(code);
             }
             Event::Drained => self.drain = None,
+            Event::DescendantKilled => self.abandon_drain("a signal killed one of them"),
             Event::Probed(true) => self.health.on_success(),
             Event::Probed(false) => self.on_unhealthy("failed").await,
         }

@@ -56,6 +56,11 @@ pub(crate) fn has_descendant_in_session(root: i32, leader: i32) -> io::Result<bo
     Ok(scan()? || scan()?)
 }
 
+/// Whether a descendant of `root` lives in any session.
+pub(crate) fn has_descendant(root: i32) -> io::Result<bool> {
+    Ok(!Tree::new(root, BTreeMap::new()).living()?.is_empty())
+}
+
 fn own_pid() -> i32 {
     nix::unistd::getpid().as_raw()
 }

@@ -93,6 +93,8 @@ pub(crate) enum Event {
     Draining(u8),
     /// Those descendants have exited by themselves.
     Drained,
+    /// Replaces `Drained` if a signal from elsewhere has killed one of them.
+    DescendantKilled,
     /// The health check has finished; false if it failed.
     Probed(bool),
     /// The process tree is empty. The guardian had to terminate these processes.

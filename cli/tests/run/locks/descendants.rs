@@ -88,13 +88,14 @@ fn timeout_changes_only_the_report() {
 #[test]
 fn signal_or_revoke_ends_the_wait() {
     let node = Node::start();
-    for name in ["signal", "group", "guardian", "reaper", "revoke"] {
+    for name in ["signal", "group", "guardian", "reaper", "descendant", "revoke"] {
         let (run, descendant) = draining(&node, &format!("--once-for v1 {name}"));
         match name {
             "signal" => run.signal(Signal::SIGINT),
             "group" => killpg(run.pid(), Signal::SIGTERM).unwrap(),
             "guardian" => kill(run.guardian(), Signal::SIGKILL).unwrap(),
             "reaper" => kill(run.reaper(), Signal::SIGKILL).unwrap(),
+            "descendant" => kill(descendant, Signal::SIGKILL).unwrap(),
             _ => drop(node.done(&["revoke", name, "--now"])),
         }
         let stderr = run.ends_as("terminated", 0).stderr;
