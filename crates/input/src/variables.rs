@@ -36,6 +36,10 @@ pub fn intended(name: &str) -> Option<&'static str> {
         return None;
     }
     let name = name.to_ascii_uppercase();
+    // SECURE_TOKEN is only two edits from TENURE_TOKEN. Swapped or missing letters are a typo.
+    if name.chars().take(6).filter(|letter| !"TENURE_".contains(*letter)).count() > 1 {
+        return None;
+    }
     // Short names may differ by only one letter: PORT is two edits from CERT, and unrelated.
     let limit = |known: &str| if known.len() <= "TENURE_CERT".len() { 1 } else { 2 };
     let candidates =
@@ -88,7 +92,9 @@ mod tests {
             assert_eq!(intended(name), Some("TENURE_NAMESPACE"), "{name}");
         }
         assert_eq!(intended("TENURE_CRT"), Some("TENURE_CERT"));
-        for name in ["TENURE_TOKEN", "TENURE_TOKENS", "TENURE_PORT", "TENURE_BIN", "TENURE_ID", ""] {
+        for name in
+            ["TENURE_TOKEN", "TENURE_TOKENS", "TENURE_PORT", "TENURE_BIN", "TENURE_ID", "SECURE_TOKEN", ""]
+        {
             assert_eq!(intended(name), None, "{name}");
         }
     }
