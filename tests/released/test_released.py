@@ -21,7 +21,7 @@ from exchanges import PROGRAMS, play
 from likeness import missing
 from member import TENURE, Member, wait_until
 from postgres import Postgres
-from write_data import LEASEHOLDERS, reads, start_cluster, start_restored
+from write_data import LEASEHOLDERS, reads, repeat_job, start_cluster, start_restored
 
 HERE = pathlib.Path(__file__).parent
 FORMATS = sorted((HERE / "data").iterdir())
@@ -102,6 +102,50 @@ class Data(Released):
                 self.assertEqual(member.http("POST", "/v1/claim", claim)[0], 200)
                 status, refused = member.http("POST", "/v1/claim", claim | {"holder": "mysql/1"})
                 self.assertEqual((status, refused["error"]["code"]), (403, "forbidden"))
+
+    def test_version_7_keeps_its_rules(self) -> None:
+        member = self.start(self.unpack(HERE / "data/7/single.tar.gz"))
+        app = member.tenure("token", "create", "billing", "--role", "app", "--namespace", "prod")
+        self.assertEqual(repeat_job(member, app.stdout), 403)
+        self.assertNotIn("created_at_ms", str(reads(member)["tokens"]))
+        member.etcd("lease/grant", {"ID": 99, "TTL": 600})
+        member.tenure("namespace", "set", "etcd", "--ttl-max", "50s")
+        _, renewed = member.etcd("lease/keepalive", {"ID": 99})
+        self.assertIn(int(renewed["result"]["TTL"]), range(1, 50))
+
+    def test_first_token_that_ended_before_version_8_stays_invalid(self) -> None:
+        folder = self.unpack(HERE / "data/7/single.tar.gz")
+        member = self.start(folder)
+        first = (folder / "admin.token").read_text().split("-")[2]
+        member.token = member.tenure("token", "create", "new", "--role", "operator").stdout.strip()
+
+        def run(*words: str) -> None:
+            done = member.tenure(*words)
+            self.assertEqual(done.returncode, 0, done.stderr)
+
+        def revision() -> int:
+            return int(member.http("GET", "/v1/leases")[1]["revision"])
+
+        run("token", "revoke", first)
+        run("backup", f"{folder}/revoked.backup")
+        run("token", "forget", first)
+        run("backup", f"{folder}/7.backup")
+        before = revision()
+        run("members", "upgrade")
+        wait_until("the first token is recorded", lambda: revision() == before + 2)
+        run("backup", f"{folder}/8.backup")
+        member.kill()
+        restore = [TENURE, "restore", "--allow-volatile-data"]
+        for flags in (
+            "7.backup --from . --folder 7",
+            "8.backup --data 8",
+            "revoked.backup --data revoked",
+        ):
+            subprocess.run([*restore, *flags.split()], cwd=folder, check=True, capture_output=True)
+        (folder / "7/admin.token").write_text((folder / "admin.token").read_text())
+        others = [self.start(folder, "--data", f"{folder}/{name}") for name in ("8", "revoked")]
+        for new in (self.start(folder / "7"), *others):
+            self.assertEqual(new.http("GET", "/v1/tokens")[0], 401)
 
     def test_members_form_their_cluster_again(self) -> None:
         for version in FORMATS:

@@ -121,6 +121,10 @@ def fill(member: Member) -> None:
         call("release", name="nightly", token=token)
     if has_keys(member):
         fill_keys(member)
+    if member.http("GET", "/v1/hello")[1]["cluster_version"] >= 8:
+        token = claim("long", "a", namespace="short")
+        call("namespaces", change={"namespace": "short", "ttl_ms_max": 10_000})
+        call("extend", namespace="short", name="long", token=token, value="above the limit")
 
 
 def has_jobs(member: Member) -> bool:
@@ -156,6 +160,11 @@ def reads(member: Member) -> dict[str, Any]:
     for name, path in READS.items():
         status, answers[name] = member.http("GET", path)
         assert status == 200, f"{path}: {answers[name]}"
+    # Members keep the use of tokens only in memory.
+    answers["tokens"].pop("silent_members", None)
+    for token in answers["tokens"]["tokens"]:
+        token.pop("idle_ms", None)
+        token.pop("open", None)
     if has_jobs(member):
         answers["jobs"] = member.http("GET", "/v1/jobs")[1]["jobs"]
     if has_keys(member):
@@ -176,6 +185,19 @@ def init(folder: pathlib.Path, *flags: str) -> str:
     return (folder / "operator" / "admin.token").read_text().strip()
 
 
+def repeat_job(member: Member, app_token: str) -> int:
+    """Finishes a job as an app, and ends its cooldown. Returns the status of the latter."""
+    operator, member.token = member.token, app_token.strip()
+    lease = {"namespace": "prod", "name": "billing/job"}
+    claim = {"holder": "a", "instance": "16", "seq": "1"}
+    grant = lease | {"token": member.http("POST", "/v1/claim", lease | claim)[1]["token"]}
+    release = {"instance": "16", "cooldown_ms": DAY}
+    assert member.http("POST", "/v1/release", grant | release)[0] == 200
+    status, _ = member.http("POST", "/v1/revoke", grant | {"now": True})
+    member.token = operator
+    return status
+
+
 def create_tokens(member: Member, folder: pathlib.Path) -> None:
     unit = member.tenure("token", "create", "mysql/0", "--role", "unit", "--namespace", "prod")
     assert unit.returncode == 0, unit.stderr
@@ -185,6 +207,8 @@ def create_tokens(member: Member, folder: pathlib.Path) -> None:
         flags = ["--role", "app", "--namespace", "prod", "--lease", "billing", "--lease", "mail"]
         app = member.tenure("token", "create", "shop", *flags)
         assert app.returncode == 0, app.stderr
+    if member.http("GET", "/v1/hello")[1]["cluster_version"] >= 8:
+        assert repeat_job(member, app.stdout) == 200
     (folder / "admin.token").write_text(f"{member.token}\n")
     (folder / "unit.token").write_text(unit.stdout)
 

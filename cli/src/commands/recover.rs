@@ -104,6 +104,10 @@ pub(crate) fn recover(args: &Recover) -> Result<Exit, Failure> {
         output.last_index,
         args.destination.start_command(&beginning)
     ));
+    if old.has_lost_data {
+        say("warning: this member was caught with lost data, so leases that are still held may be free in \
+             the new cluster. If another member's folder is left, recover from that one instead");
+    }
     args.destination.print_next_steps(&beginning, &new);
     Ok(Exit::Done)
 }

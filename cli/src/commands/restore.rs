@@ -97,6 +97,12 @@ pub(crate) fn restore(args: &Restore) -> Result<Exit, Failure> {
              create`, or restore again with --keep-tokens",
             restored.forgotten
         ));
+        if restored.lacks_first_token_record {
+            say(
+                "the backup has no record of the first operator's token. If you had removed that token with \
+                 `tenure token forget`, check that no member has it as auth.first_token, or it is valid again",
+            );
+        }
     }
     Ok(Exit::Done)
 }

@@ -50,6 +50,11 @@ fn voter_remembers_that_its_data_is_lost() {
     assert_eq!(refused_start(&cluster, voter, false), Some(3));
     assert_eq!([caught, refused_start(&cluster, voter, true)], [Some(1), Some(1)]);
 
+    let mut recover = tenure(&["recover", "--allow-volatile-data", "--sole-survivor"], &[]);
+    let (code, message) =
+        crate::secured::said(recover.arg(cluster.data(voter)).arg("--data").arg(folder.path().join("new")));
+    assert!(code == Some(0) && message.contains("caught with lost data"), "{message}");
+
     fs::remove_dir_all(cluster.data(voter)).unwrap();
     fs::rename(&original, cluster.data(voter)).unwrap();
     cluster.start_by_hand(voter);

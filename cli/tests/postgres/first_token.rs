@@ -50,6 +50,9 @@ fn valid_first_token_survives_a_restore() {
         server.credential = FIRST_TOKEN;
         assert_eq!(server.json("token list")["tokens"].as_array().unwrap().len(), 1);
     }
+    done(folder.command("init fresh"));
+    done(folder.command("restore backup --from fresh --folder whole"));
+    assert!(fs::read_to_string(folder.path("whole/tenure.toml")).unwrap().contains("first_token"));
 }
 
 #[test]

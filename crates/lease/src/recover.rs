@@ -15,8 +15,8 @@
 use crate::record::{Lease, Revocation, Slot};
 use crate::table::BatchState;
 use crate::{
-    BatchResult, EndReason, KEYS_SINCE, REVISION_BITS_PER_EPOCH, Reason, Revision, RevokeWhen, Table, Time,
-    Token, planted,
+    BatchResult, EndReason, KEYS_SINCE, REVISION_BITS_PER_EPOCH, Reason, Revision, RevokeWhen, Role, Table,
+    Time, Token, planted,
 };
 
 /// The reason with which a restore revokes a grant that has keys.
@@ -139,8 +139,11 @@ impl Table {
         match how {
             Recovery::SoleSurvivor => credentials.values_mut().for_each(|it| it.audience = audience),
             Recovery::Restore | Recovery::DiscardGrants => {
-                self.settings.first_tokens.retain(|id| credentials.get(id).is_none_or(|it| it.revoked));
-                credentials.clear();
+                let first_tokens = &mut self.settings.first_tokens;
+                let has_record = !first_tokens.is_empty();
+                first_tokens.retain(|id| credentials.get(id).is_none_or(|it| it.revoked));
+                // Without that record, only the revoked credential itself keeps a first token out.
+                credentials.retain(|_, it| !has_record && it.revoked && it.role == Role::Operator);
             }
         }
     }

@@ -103,11 +103,6 @@ impl Settings {
         self.release_cooldown_limits.get(namespace).copied().unwrap_or(RELEASE_COOLDOWN_MAX)
     }
 
-    /// Whether the credential `id` was revoked, was deleted, or never existed.
-    pub fn is_revoked(&self, id: CredentialId) -> bool {
-        self.credentials.get(&id).is_none_or(|credential| credential.revoked)
-    }
-
     /// Checks that the cluster version is at least `needed`.
     ///
     /// # Errors

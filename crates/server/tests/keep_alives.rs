@@ -50,8 +50,16 @@ fn grant_keeps_its_ttl_under_a_lower_limit() {
     let node = Node::start();
     let post = |path, body: Value| node.post(path, &body.to_string()).json();
     let grant = post("/v1/claim", json!({"name": "a", "holder": "h", "ttl_ms": 600_000}));
+    let acquire = || {
+        post(
+            "/v1/acquire",
+            json!({"name": "pool", "slots": 1, "holder": "h", "instance": "7", "seq": "1", "ttl_ms": 600_000}),
+        )
+    };
+    let slot = post("/v1/extend", json!({"name": "pool/0", "token": acquire()["token"]}));
     post("/v1/namespaces", json!({"change": {"namespace": "default", "ttl_ms_max": 10_000}}));
     let extend = |ttl_ms| post("/v1/extend", json!({"name": "a", "token": grant["token"], "ttl_ms": ttl_ms}));
     assert_eq!(extend(600_000)["ttl_ms"], 600_000);
+    assert_eq!(acquire()["token"], slot["token"].as_str().unwrap());
     assert_eq!(extend(600_001)["error"]["code"], "bad_ttl");
 }

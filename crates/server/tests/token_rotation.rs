@@ -52,7 +52,7 @@ fn waiter_keeps_its_place_when_its_token_is_revoked() {
 
 #[test]
 fn waiter_keeps_its_place_when_its_token_expires() {
-    waiters_return_with_a_new_token(&json!({"valid_for_ms": 5_000}), |_, _| {});
+    waiters_return_with_a_new_token(&json!({"valid_for_ms": 8_000}), |_, _| {});
 }
 
 #[test]

@@ -60,7 +60,10 @@ def new_access(cluster: Cluster) -> Access:
         return Access()
     return Access(
         ca={"ETCDCTL_CACERT": str(cluster.ca)},
-        password={"ETCDCTL_USER": "keyspace=etcd", "ETCDCTL_PASSWORD": cluster.new_token("programs")},
+        password={
+            "ETCDCTL_USER": "keyspace=etcd",
+            "ETCDCTL_PASSWORD": cluster.new_token("programs"),
+        },
         certificate={"ETCDCTL_CERT": str(cluster.certificate), "ETCDCTL_KEY": str(cluster.key)},
     )
 

@@ -53,6 +53,10 @@ impl Service for Scripted {
         Err(AccessError::Missing)
     }
 
+    fn select_keyspace(&self, caller: Self::Caller, _: &str) -> Result<Self::Caller, AccessError> {
+        Ok(caller)
+    }
+
     fn authorize(&self, _: &Client, _: Right) -> Result<(), AccessError> {
         Ok(())
     }

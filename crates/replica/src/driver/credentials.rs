@@ -142,7 +142,7 @@ impl<E: Engine> Driver<E> {
 
 /// Whether `credential` was revoked or deleted. Each member checks the expiry by its own clock.
 pub(super) fn is_revoked(table: &Table, credential: Option<CredentialId>) -> bool {
-    credential.is_some_and(|id| table.settings().is_revoked(id))
+    credential.is_some_and(|id| table.settings().credentials.get(&id).is_none_or(|it| it.revoked))
 }
 
 fn revokes(pending: &PendingCommand) -> bool {

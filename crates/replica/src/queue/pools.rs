@@ -39,8 +39,12 @@ impl Queue {
             return Ok(None);
         }
         let claim = &acquire.claim;
-        table.settings().of(&claim.key.namespace).check_ttl(claim.ttl)?;
-        match table.held_pool_slot(claim, pool.slots).filter(|_| !lease::planted!(HeldSlotIgnored)) {
+        let held = table.held_pool_slot(claim, pool.slots).filter(|_| !lease::planted!(HeldSlotIgnored));
+        // The limits may have changed since the holder got its slot.
+        if held.as_ref().is_none_or(|(_, grant)| grant.ttl != claim.ttl) {
+            table.settings().of(&claim.key.namespace).check_ttl(claim.ttl)?;
+        }
+        match held {
             Some((_, grant)) if grant.ending.is_some() => Err(Refusal::Ending { deadline: grant.deadline }),
             Some((slot, grant)) => {
                 Ok(self.take(id).map(|reply| (reply, Answer::Slot { slot, grant: unconfirmed(&grant), at })))

@@ -71,6 +71,8 @@ pub struct RestoreSummary {
     pub next_token: Token,
     /// The number of deleted client credentials.
     pub forgotten: usize,
+    /// Whether the backup has credentials, but no record of the first operator's token.
+    pub lacks_first_token_record: bool,
 }
 
 /// Why a backup cannot be read or restored.
@@ -149,11 +151,19 @@ impl Backup {
         Some(node.address.clone()).filter(|address| !address.is_empty())
     }
 
-    /// Whether the credential was revoked or deleted. False if the backup has no credentials: it may
-    /// be from before the first one.
+    /// Whether the credential exists and is revoked.
     pub fn is_revoked(&self, id: lease::CredentialId) -> bool {
+        self.table.settings().credentials.get(&id).is_some_and(|credential| credential.revoked)
+    }
+
+    /// Whether `id` may be a first operator's token that was deleted without a record.
+    pub fn may_have_forgotten(&self, id: lease::CredentialId) -> bool {
+        self.lacks_first_token_record() && !self.table.settings().credentials.contains_key(&id)
+    }
+
+    fn lacks_first_token_record(&self) -> bool {
         let settings = self.table.settings();
-        !settings.credentials.is_empty() && settings.is_revoked(id)
+        settings.first_tokens.is_empty() && !settings.credentials.is_empty()
     }
 
     /// Sets the peer address of the new cluster's first member.
@@ -203,6 +213,7 @@ impl Backup {
     /// Turns the table into that of the new cluster `cluster`.
     pub(crate) fn recover(&mut self, cluster: u128, epoch: u32, how: Recovery) -> RestoreSummary {
         let (held, known) = (self.held(), self.table.settings().credentials.len());
+        let lacks_first_token_record = self.lacks_first_token_record();
         self.table.recover(epoch, how);
         let credentials = if self.options.keeps_credentials { Recovery::SoleSurvivor } else { how };
         self.table.readdress(cluster, credentials);
@@ -212,6 +223,7 @@ impl Backup {
             kept: if how == Recovery::Restore { self.held() } else { 0 },
             unclaimable: self.table.unclaimable(),
             next_token: self.table.next_token(),
+            lacks_first_token_record,
             forgotten: known - self.table.settings().credentials.len(),
         }
     }

@@ -101,6 +101,8 @@ pub struct Survivor {
     pub last: (u64, u64),
     /// How many leases are held.
     pub held: u64,
+    /// Whether the old cluster has found that this folder lacks acknowledged data.
+    pub has_lost_data: bool,
 }
 
 /// The cluster that a restore or recovery created.
@@ -173,7 +175,7 @@ pub fn recover(recover: &Recover) -> Result<(Survivor, NewCluster), RestoreError
     let epoch = epoch(SystemTime::now())?;
     check_whole(&recover.survivor)?;
     let old = DataFolder::of_stopped(&recover.survivor)?;
-    let Identity { cluster, member, begun, .. } = old.identity();
+    let Identity { cluster, member, begun, lost, .. } = old.identity();
     if !begun {
         return Err(RestoreError::NeverInStep { path: recover.survivor.clone() });
     }
@@ -182,7 +184,8 @@ pub fn recover(recover: &Recover) -> Result<(Survivor, NewCluster), RestoreError
     let home = home(cluster, member, old.log(), old.snapshots())?;
     let left = Backup::of_survivor(&home).map_err(RestoreError::Survivor)?;
     let last = (left.term(), left.index());
-    let survivor = Survivor { cluster, member, voters: left.voters(), last, held: left.held() };
+    let survivor =
+        Survivor { cluster, member, voters: left.voters(), last, held: left.held(), has_lost_data: lost };
     Ok((survivor, target.fill(left, epoch, Recovery::SoleSurvivor)?))
 }
 
@@ -276,7 +279,7 @@ impl PreparedTarget {
         let known = || backup.address_of(member).filter(|_| is_survivor);
         let address = address.or_else(known).or(voter_address);
         if let Some(folder) = &mut folder {
-            folder.forget_first_token_if(|id| backup.is_revoked(id));
+            folder.drop_ended_first_token(&backup);
         }
         let backup = backup.reached_at(address.clone().unwrap_or_default());
         let restored = backup.restore(&home(cluster, member, data.log(), data.snapshots())?, epoch, how)?;

@@ -30,8 +30,8 @@ pub(crate) enum CredentialChange {
     Put(CredentialId, Box<Credential>),
     /// Revoke a credential.
     Revoked(CredentialId),
-    /// Delete a credential.
-    Gone(CredentialId),
+    /// Delete a credential from the cluster with this id.
+    Gone(CredentialId, u128),
     /// Install the credential from `tenure init`, unless the cluster already has one.
     First(CredentialId, Box<Credential>),
 }
@@ -90,7 +90,7 @@ impl CredentialChange {
             CredentialChange::Put(_, credential) | CredentialChange::First(_, credential) => {
                 credential.role.since()
             }
-            CredentialChange::Revoked(_) | CredentialChange::Gone(_) => CREDENTIALS_SINCE,
+            CredentialChange::Revoked(_) | CredentialChange::Gone(..) => CREDENTIALS_SINCE,
         }
     }
 
@@ -113,11 +113,11 @@ impl CredentialChange {
                 there if there.revoked => return Ok(None),
                 there => Change::Credential(*id, Some(Credential { revoked: true, ..there.clone() })),
             },
-            CredentialChange::Gone(id) => {
-                let audience = present.get(id).ok_or_else(|| missing(id))?.audience;
+            CredentialChange::Gone(id, cluster) => {
+                present.get(id).ok_or_else(|| missing(id))?;
                 // Without tokens and without a record of the first one, a member would install that
                 // token from its configuration again, even if it was revoked.
-                let is_last = present.values().filter(|it| it.audience == audience).count() == 1;
+                let is_last = present.iter().all(|(other, it)| other == id || it.audience != *cluster);
                 if is_last && settings.first_tokens.is_empty() {
                     let message = format!(
                         "{id} is the cluster's last token, and forgetting it would reinstall the \
@@ -221,7 +221,7 @@ fn wanted(change: TokenChange, audience: u128) -> Result<CredentialChange, Probl
             CredentialChange::Put(id, Box::new(credential))
         }
         TokenChange::Revoke { id: of } => CredentialChange::Revoked(id(&of)?),
-        TokenChange::Forget { id: of } => CredentialChange::Gone(id(&of)?),
+        TokenChange::Forget { id: of } => CredentialChange::Gone(id(&of)?, audience),
     })
 }
 

@@ -77,8 +77,11 @@ impl NewFolder {
 
     /// Removes `auth.first_token` if that token was revoked or deleted. A backup from before cluster
     /// version 8 has no record of it, so the new cluster would install it again.
-    pub(super) fn forget_first_token_if(&mut self, is_revoked: impl Fn(lease::CredentialId) -> bool) {
-        let is_over = self.config.first_token.as_ref().is_some_and(|token| is_revoked(token.id));
+    pub(super) fn drop_ended_first_token(&mut self, backup: &replica::Backup) {
+        let Some(id) = self.config.first_token.as_ref().map(|token| token.id) else { return };
+        // The token of a new `tenure init` is missing from the backup too.
+        let is_same_cluster = self.config.cluster.is_none_or(|cluster| cluster == backup.cluster());
+        let is_over = backup.is_revoked(id) || (is_same_cluster && backup.may_have_forgotten(id));
         let Some(Value::Table(auth)) = self.settings.get_mut("auth").filter(|_| is_over) else { return };
         auth.remove("first_token");
         // Without TLS, only this setting turns authentication on. The new secret is discarded.

@@ -46,7 +46,7 @@ pub fn restore_to_database(
     }
     let mut folder = whole.as_ref().map(Replacement::begin).transpose()?;
     if let Some(folder) = &mut folder {
-        folder.forget_first_token_if(|id| backup.is_revoked(id));
+        folder.drop_ended_first_token(&backup);
     }
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
