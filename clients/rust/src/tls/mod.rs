@@ -141,6 +141,15 @@ impl Tls {
         reloaded.unwrap_or_else(|_| self.loaded())
     }
 
+    /// Like [`Tls::config`], but waits for any reload until that has run for `wait`.
+    pub(crate) async fn config_within(&self, wait: Duration) -> Arc<ClientConfig> {
+        self.prompt_config().await;
+        while lock(&self.reload_started).is_some_and(|since| since.elapsed() < wait) {
+            tokio::time::sleep(RELOAD_WAIT / 10).await;
+        }
+        self.loaded()
+    }
+
     fn begin_reload(&self) -> Option<Reload> {
         let (mut reload_started, now) = (lock(&self.reload_started), Instant::now());
         if reload_started.is_some_and(|since| now.duration_since(since) < RELOAD_TIMEOUT) {

@@ -8,8 +8,8 @@ use rustls::ClientConfig;
 
 use crate::{Bearer, Tls};
 
-/// How long a refusal waits for the token file. A stale token would then fail the program's call.
-const RECHECK_WAIT: Duration = Duration::from_secs(1);
+/// How long a refusal waits for a file. Stale credentials would then fail the program's call.
+const RECHECK_WAIT: Duration = Duration::from_secs(2);
 
 #[derive(Clone)]
 pub(crate) struct Credentials {
@@ -40,7 +40,7 @@ impl Credentials {
             return true;
         }
         let (Some(tls), Some(used)) = (&self.tls, &self.certificates) else { return false };
-        !Arc::ptr_eq(used, &tls.prompt_config().await)
+        !Arc::ptr_eq(used, &tls.config_within(RECHECK_WAIT).await)
     }
 }
 
