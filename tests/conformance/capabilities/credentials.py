@@ -1,6 +1,8 @@
 """Three replicas with one endpoint, whose credential is replaced three times while they run."""
 
 import asyncio
+import fcntl
+import signal
 from collections.abc import Awaitable, Callable
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
@@ -118,26 +120,56 @@ def issue_certificate(trial: Trial, file: Path) -> datetime:
     return certificate.not_valid_after_utc + timedelta(seconds=1)
 
 
-@row("rotate credentials")
-async def replicas_outlast_their_certificates(trial: Trial) -> None:
-    folder = trial.secured.folder
-    file = folder / f"{trial.name}.crt"
+def with_certificate(trial: Trial, file: Path) -> dict[str, str]:
+    return {
+        "TENURE_CA": f"{trial.secured.folder}/ca/client.crt",
+        "TENURE_CERT": str(file),
+        "TENURE_KEY": f"{trial.secured.folder}/operator/admin.key",
+        "TENURE_NAMESPACE": "prod",
+    }
 
+
+def keep_renewing(trial: Trial, file: Path) -> asyncio.Future[object]:
     async def renew() -> None:
         while True:
-            issue_certificate(trial, file)
             await asyncio.sleep(1)
+            issue_certificate(trial, file)
+
+    issue_certificate(trial, file)
+    return trial.in_background(renew())
+
+
+@row("rotate credentials")
+async def replicas_outlast_their_certificates(trial: Trial) -> None:
+    file = trial.secured.folder / f"{trial.name}.crt"
 
     async def rotate() -> None:
         expiry = issue_certificate(trial, file)
         await until(lambda: datetime.now(UTC) > expiry)
 
-    issue_certificate(trial, file)
-    trial.in_background(renew())
-    variables = {
-        "TENURE_CA": f"{folder}/ca/client.crt",
-        "TENURE_CERT": str(file),
-        "TENURE_KEY": f"{folder}/operator/admin.key",
-        "TENURE_NAMESPACE": "prod",
-    }
-    await expect_no_disruption(trial, variables, rotate)
+    keep_renewing(trial, file)
+    await expect_no_disruption(trial, with_certificate(trial, file), rotate)
+
+
+@row("rotate credentials")
+async def waiter_outlasts_a_slow_read_of_its_renewed_certificate(trial: Trial) -> None:
+    server, file = trial.secured, trial.secured.folder / f"{trial.name}.crt"
+    renewal = keep_renewing(trial, file)
+    client = await trial.new_client(server.endpoint, **with_certificate(trial, file))
+    guard = await client.take(holder="a")
+    lock = client.ask("acquire", holder="b", queued=True)
+    await server.await_waiters(trial.name, 1, "prod")
+    renewal.cancel()
+    expiry = issue_certificate(trial, file)
+    staged = file.with_suffix(".slow")
+    staged.write_bytes((server.folder / "operator/admin.crt").read_bytes())
+    with staged.open() as blocker:
+        # A file lease blocks the client's open(). Its default signal would end this process.
+        fcntl.fcntl(blocker, fcntl.F_SETSIG, signal.SIGURG)
+        fcntl.fcntl(blocker, fcntl.F_SETLEASE, fcntl.F_WRLCK)
+        staged.replace(file)
+        await until(lambda: fcntl.fcntl(blocker, fcntl.F_GETLEASE) != fcntl.F_WRLCK, lock)
+        await asyncio.sleep(0.5)
+    await until(lambda: datetime.now(UTC) > expiry, lock)
+    await client.do("release", guard=guard.id)
+    success(await lock.response)

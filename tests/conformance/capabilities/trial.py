@@ -127,9 +127,11 @@ class Trial:
         self._stack.push_async_callback(relay.close)
         return relay
 
-    def in_background(self, work: Awaitable[object]) -> None:
+    def in_background(self, work: Awaitable[object]) -> asyncio.Future[object]:
         """Runs `work` until the test ends."""
-        self._stack.callback(asyncio.ensure_future(work).cancel)
+        task = asyncio.ensure_future(work)
+        self._stack.callback(task.cancel)
+        return task
 
     async def occupy(self, name: str = "", holder: str = "test", **fields: Any) -> str:
         """Claims a lease at `home` without the client, and returns the token."""
