@@ -53,7 +53,7 @@ export interface TestServer extends AsyncDisposable {
  */
 export async function startServer(defaults: TestClientOptions = {}): Promise<TestServer> {
   const server = await launch(process.env.TENURE_BIN || packagedServer() || "tenure");
-  testServers.add(server.endpoint);
+  testServers.set(server.endpoint, process.env.TENURE_ENDPOINTS ?? "");
   const clients: Client[] = [];
   const connect = async (options?: TestClientOptions): Promise<Client> => {
     const { TENURE_NAMESPACE } = process.env;

@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { after, describe, it } from "node:test";
 import { LeaseLostError, UnavailableError, UsageError, connect, open } from "tenure-client";
 import { FakeLease, startServer } from "tenure-client/testing";
-import { Operator } from "./network.js";
+import { Operator, fakeMember } from "./network.js";
 import { BINARY, LONG, PATIENCE, startSecured, tenure, until } from "./servers.js";
 
 process.env.TENURE_BIN = BINARY;
@@ -109,6 +109,15 @@ describe("the contract", { timeout: 3 * PATIENCE }, () => {
       assert.equal((await kit.client.get("job")).last_end?.why, "revoked");
     }
     assert.deepEqual(process.env, { ...before, ...inherited });
+  });
+
+  it("the kit allows a local proxy that the test names", async (context) => {
+    const port = await fakeMember(context, (_, response) => response.end('{"name":"proxied"}'));
+    const before = process.env;
+    context.after(() => (process.env = before));
+    process.env = { ...before, TENURE_ENDPOINTS: `127.0.0.1:${port}` };
+    await using program = open({ requestTimeoutMs: PATIENCE });
+    assert.equal((await program.get("job")).name, "proxied");
   });
 
   it("the kit reports a missing binary", async (context) => {

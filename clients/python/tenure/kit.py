@@ -2,9 +2,11 @@
 session whose endpoints come from the environment, so that a test cannot reach a real cluster."""
 
 import os
+import re
 from collections.abc import Callable, Collection
 from dataclasses import dataclass, field
 
+from .links import PORT_DEFAULT
 from .settings import VARIABLE
 
 
@@ -13,6 +15,8 @@ class Kit:
     """One server."""
 
     endpoint: str
+    #: TENURE_ENDPOINTS when the server started.
+    inherited: str | None = field(default_factory=lambda: os.environ.get(VARIABLE))
     #: Called when the server closes.
     listeners: list[Callable[[], None]] = field(default_factory=list)
 
@@ -24,7 +28,7 @@ def replacement(endpoints: list[str], used: Collection[Kit | None]) -> Kit | Non
     """The server for a session with these endpoints, which has used these servers before. None if
     the session keeps its endpoints."""
     kits = list(running)
-    if not kits or any(endpoints == [one.endpoint] for one in kits):
+    if not kits or any(endpoints == [one.endpoint] for one in kits) or _is_proxy(endpoints, kits):
         return None
     named = [one for one in kits if one.endpoint == os.environ.get(VARIABLE)]
     candidates = named or [one for one in kits if one in used] or kits
@@ -34,3 +38,12 @@ def replacement(endpoints: list[str], used: Collection[Kit | None]) -> Kit | Non
             f"Nothing was sent; set {VARIABLE} to one server's endpoint, or pass that to connect"
         )
     return candidates[0]
+
+
+def _is_proxy(endpoints: list[str], kits: list[Kit]) -> bool:
+    """Whether the test itself has named these local endpoints, as for a proxy to its server. The
+    default port is more likely a real server from a `.env` file."""
+    value = os.environ.get(VARIABLE, "")
+    local = rf"(127\.0\.0\.1|localhost):(?!{PORT_DEFAULT}$)\d+"
+    is_new = all(value != one.inherited for one in kits)
+    return is_new and all(one in value and re.fullmatch(local, one) for one in endpoints)

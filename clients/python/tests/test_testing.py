@@ -14,7 +14,7 @@ from member import Member
 from server import HERE, run_program
 
 import tenure
-from tenure import testing
+from tenure import kit, testing
 
 MODULE_LEVEL = """
 import asyncio, freezegun, pytest, tenure
@@ -84,6 +84,20 @@ class Kit(unittest.IsolatedAsyncioTestCase):
             os.environ["TENURE_ENDPOINTS"] = first.endpoint
             async with session, first.connect() as direct:
                 await direct.check("a", (await session.claim("a")).token)
+
+    async def test_local_proxy_that_the_test_names_is_used(self) -> None:
+        proxy = await self.enterAsyncContext(Member())
+        with (
+            testing.Server() as server,
+            mock.patch.dict(os.environ, TENURE_ENDPOINTS=proxy.address),
+        ):
+            server.stop()
+            # Only the proxy can respond.
+            async with tenure.connect():
+                pass
+            server.resume()
+            os.environ["TENURE_ENDPOINTS"] = "127.0.0.1:7400"
+            self.assertIsNotNone(kit.replacement(["127.0.0.1:7400"], []))
 
     def test_example_of_the_manual_passes(self) -> None:
         manual = (HERE.parents[2] / "docs/python.md").read_text()
