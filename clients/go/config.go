@@ -149,7 +149,7 @@ func (c Config) token(endpoints []*url.URL) (credentials.Token, error) {
 }
 
 // tlsSource returns a function that supplies the TLS settings of each new connection.
-func (c Config) tlsSource(endpoints []*url.URL) (func() *tls.Config, error) {
+func (c Config) tlsSource(endpoints []*url.URL) (func(time.Duration) *tls.Config, error) {
 	files := credentials.Files{
 		CA:   cmp.Or(c.CAFile, os.Getenv("TENURE_CA")),
 		Cert: cmp.Or(c.CertFile, os.Getenv("TENURE_CERT")),
@@ -164,7 +164,7 @@ func (c Config) tlsSource(endpoints []*url.URL) (func() *tls.Config, error) {
 	if c.TLS != nil {
 		config := c.TLS.Clone()
 		config.NextProtos = nil // The transport speaks only HTTP/1.1.
-		return func() *tls.Config { return config }, nil
+		return func(time.Duration) *tls.Config { return config }, nil
 	}
 	return files.Reloader(c.Logger)
 }

@@ -34,5 +34,6 @@ func IsCleanupIdle(c *Client) bool {
 // TLSSource returns the function that supplies the TLS settings of each new connection.
 func TLSSource(config Config) (func() *tls.Config, error) {
 	config.Logger = slog.Default()
-	return config.tlsSource([]*url.URL{{Scheme: "https"}})
+	source, err := config.tlsSource([]*url.URL{{Scheme: "https"}})
+	return func() *tls.Config { return source(connectTimeout) }, err
 }

@@ -5,6 +5,7 @@ package tenure
 import (
 	"crypto/tls"
 	"errors"
+	"time"
 
 	"tenure/internal/credentials"
 )
@@ -15,7 +16,7 @@ var errRenewed = errors.New("the credential has been replaced since")
 // identitySource supplies the current credentials of a client.
 type identitySource struct {
 	token credentials.Token
-	tls   func() *tls.Config // for a new connection; nil if no endpoint uses TLS
+	tls   func(patience time.Duration) *tls.Config // for a new connection; nil if no endpoint uses TLS
 }
 
 // identity has the credentials of one request.
@@ -35,7 +36,7 @@ func (m *member) failure(problem Problem, used identity) error {
 	failure := &Error{Kind: problem.kind(), Problem: problem}
 	switch {
 	case !problem.is("unauthenticated"):
-	case used.tls != nil && used.tls != m.source.tls():
+	case used.tls != nil && used.tls != m.source.tls(connectTimeout):
 		m.transport.CloseIdleConnections()
 		failure.cause = errRenewed
 	case used.token != m.source.token.Read(connectTimeout):

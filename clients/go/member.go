@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"tenure/internal/dial"
+	"tenure/internal/refresh"
 )
 
 const pathHello = "/v1/hello"
@@ -56,7 +57,7 @@ func newMember(endpoint *url.URL, source identitySource) *member {
 	return &member{url: endpoint.String(), source: source, dialer: dialer, transport: &http.Transport{
 		DialContext: dial.Timed(dialer.Dial),
 		DialTLSContext: dial.Timed(func(ctx context.Context, network, address string) (net.Conn, error) {
-			current := source.tls()
+			current := source.tls(refresh.Patience)
 			config := current.Clone()
 			config.ServerName = cmp.Or(config.ServerName, endpoint.Hostname())
 			ctx, cancel := context.WithTimeout(ctx, connectTimeout)

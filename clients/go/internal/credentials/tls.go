@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"tenure/internal/clock"
 	"tenure/internal/refresh"
@@ -21,7 +22,7 @@ type Files struct{ CA, Cert, Key string }
 // While the files are unusable, as in the middle of a renewal, or while their file system hangs, it
 // returns the previous result.
 // Results with the same certificates share their session tickets.
-func (f Files) Reloader(log *slog.Logger) (func() *tls.Config, error) {
+func (f Files) Reloader(log *slog.Logger) (func(patience time.Duration) *tls.Config, error) {
 	first, err := f.load(log)
 	if err != nil {
 		return nil, err
@@ -41,8 +42,8 @@ func (f Files) Reloader(log *slog.Logger) (func() *tls.Config, error) {
 		}
 		return config, err
 	}
-	return func() *tls.Config {
-		config, _ := loaded.Get(context.Background(), reload) // With a last good result, Get cannot fail.
+	return func(patience time.Duration) *tls.Config {
+		config, _ := loaded.GetWithin(context.Background(), patience, reload) // With a last good result, Get cannot fail.
 		mu.Lock()
 		defer mu.Unlock()
 		if !haveSameCertificates(config, current) || clock.Now()-since >= ticketsMaxAge {

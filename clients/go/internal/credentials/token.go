@@ -70,7 +70,7 @@ func (t Token) Read(waitMax time.Duration) string {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), waitMax)
 	defer cancel()
-	token, _ := t.file.loaded.Get(ctx, t.reload) // With a last good result, Get cannot fail.
+	token, _ := t.file.loaded.GetWithin(ctx, max(waitMax, refresh.Patience), t.reload) // With a last good result, Get cannot fail.
 	return token
 }
 
