@@ -113,7 +113,7 @@ impl Request<'_> {
         let guard = match (self.job, args.slots) {
             (Some(job), _) => {
                 return Ok(match job.wait(args, session, acquire, self.outage).await? {
-                    Once::Due(job) => Acquisition::Held(Held::Job(job)),
+                    Once::Due(job) => Acquisition::Held(Held::Job(Box::new(job))),
                     Once::Done(problem) => Acquisition::Done(Box::new(problem)),
                 });
             }

@@ -5,7 +5,7 @@ use tenure_client::{Guard, Job};
 pub(crate) enum Held {
     /// Empty if the run reuses all its leases.
     Leases(Vec<Guard>),
-    Job(Job),
+    Job(Box<Job>),
 }
 
 impl Held {

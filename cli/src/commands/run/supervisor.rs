@@ -313,7 +313,7 @@ impl<'a> Supervisor<'a> {
             Held::Leases(guards) => {
                 release_all(self.args, &self.session, &guards, why.as_ref(), self.report).await
             }
-            Held::Job(job) => end_job(self.args, job, why.as_ref(), &mut self.signals, self.report).await,
+            Held::Job(job) => end_job(self.args, *job, why.as_ref(), &mut self.signals, self.report).await,
         }
         match (why, self.report.command_exit_code) {
             (Some(why), _) => Err(why.failure(&names)),

@@ -67,11 +67,8 @@ impl Machine {
 
     pub(super) fn assign_instances(&mut self, call: &mut Call) {
         match call {
-            Call::Acquire(acquire) if acquire.slots.is_some() => {
-                if acquire.instance.is_none() {
-                    self.give_own_instance(acquire);
-                }
-            }
+            Call::Acquire(wire::Acquire { slots: Some(_), instance: Some(_), .. }) => {}
+            Call::Acquire(acquire) if acquire.slots.is_some() => self.give_own_instance(acquire),
             Call::Claim(wire::Claim { namespace, name, instance, seq, .. })
             | Call::Acquire(wire::Acquire { namespace, name, instance, seq, .. }) => {
                 self.assign_to_claim(namespace, std::slice::from_ref(name), instance, seq);
