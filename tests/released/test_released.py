@@ -109,7 +109,8 @@ class Data(Released):
         self.assertEqual(repeat_job(member, app.stdout), 403)
         self.assertNotIn("created_at_ms", str(reads(member)["tokens"]))
         member.etcd("lease/grant", {"ID": 99, "TTL": 600})
-        member.tenure("namespace", "set", "etcd", "--ttl-max", "50s")
+        limited = member.tenure("namespace", "set", "etcd", "--ttl-max", "50s")
+        self.assertIn("loses its lease", limited.stderr)
         _, renewed = member.etcd("lease/keepalive", {"ID": 99})
         self.assertIn(int(renewed["result"]["TTL"]), range(1, 50))
 

@@ -84,6 +84,25 @@ fn replicas_outlast_their_tokens() {
 }
 
 #[test]
+fn unusable_token_file_is_reported() {
+    let member = Member::start();
+    let file = member.path("operator/admin.token");
+    let mut run = RunProcess::of(&mut by_token(
+        &member,
+        &file,
+        &["run", "job", "--patience", "20s", "--", "sleep", "600"],
+    ));
+    until("it holds", || !grant(&member).is_null());
+    for (content, cause) in
+        [(&fs::read(&file).unwrap()[..40], "no complete token"), (b"\xff\xfet\0e\0", "UTF-16")]
+    {
+        fs::write(&file, content).unwrap();
+        until(cause, || run.stderr().lines().any(|line| line.contains(&file) && line.contains(cause)));
+    }
+    assert!(!run.has_ended());
+}
+
+#[test]
 fn replicas_outlast_their_certificates() {
     let member = Member::start();
     let uri = format!("tenure://{}/app/default/job", cluster_of(&member));

@@ -13,14 +13,11 @@ pub(crate) fn check_mode(path: &Path) -> Result<(), String> {
     Ok(())
 }
 
-/// The text of a file that has passed its checks before. `None` if it is unusable now.
-pub(crate) fn read_again(path: &Path) -> Option<String> {
-    let bytes = input::file::read(path).ok()?;
-    if let Err(why) = readable_mode(path) {
-        warn_once(&format!("the token file is ignored, because {why}"));
-        return None;
-    }
-    input::text::read(&bytes).ok().map(str::to_owned)
+/// The text of a file that has passed its checks before. An error says why it is unusable now.
+pub(crate) fn read_again(path: &Path) -> Result<String, String> {
+    let bytes = input::file::read(path).map_err(|error| error.to_string())?;
+    readable_mode(path)?;
+    input::text::read(&bytes).map(str::to_owned).map_err(|error| error.to_string())
 }
 
 /// The file's mode, if other users can read it. An error if they can change it.

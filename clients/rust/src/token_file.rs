@@ -11,6 +11,7 @@ use tokio::sync::watch;
 
 use crate::fork::Origin;
 use crate::secret_file;
+use crate::warning::warn_once;
 
 /// After this time, a read counts as hung, and another one may start.
 const READ_TIMEOUT: Duration = Duration::from_secs(60);
@@ -65,23 +66,29 @@ impl TokenFile {
         let since = Instant::now();
         let file = Arc::clone(self);
         drop(std::thread::Builder::new().name("token".to_owned()).spawn(move || {
-            file.read(since);
+            if let Err(why) = file.read(since) {
+                let path = file.path.display();
+                warn_once(&format!("keeping the previous token, because {path} is unusable: {why}"));
+            }
             drop(sender);
         }));
         state.latest.insert(Read { since, running, origin: Origin::default() }).clone()
     }
 
-    fn read(&self, since: Instant) {
+    fn read(&self, since: Instant) -> Result<(), String> {
         // A second read of a pipe, such as /dev/stdin, would take the program's input.
-        if !self.path.is_file() {
-            return;
+        if self.path.exists() && !self.path.is_file() {
+            return Ok(());
         }
-        let Some(text) = secret_file::read_again(&self.path) else { return };
+        let text = secret_file::read_again(&self.path)?;
         let mut state = self.state();
-        let is_latest = state.latest.as_ref().is_some_and(|read| read.since == since);
-        if is_latest && (self.check)(&state.last_good, text.trim()) {
+        if text.trim() != &*state.last_good && !(self.check)(&state.last_good, text.trim()) {
+            return Err("it has no complete token; copy the new token again".to_owned());
+        }
+        if state.latest.as_ref().is_some_and(|read| read.since == since) {
             state.last_good = text.trim().into();
         }
+        Ok(())
     }
 
     fn state(&self) -> MutexGuard<'_, State> {

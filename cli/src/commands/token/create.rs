@@ -39,7 +39,10 @@ pub(super) fn rotate(
 ) -> Result<Exit, Failure> {
     let tokens = call_tokens(admin, None)?.tokens;
     let Some(old) = tokens.into_iter().find(|token| token.id.eq_ignore_ascii_case(id.trim())) else {
-        let message = "no token has this id: use the 16 hexadecimal digits that `tenure token list` shows";
+        let message = format!(
+            "no token has the id {}: use the 16 hexadecimal digits that `tenure token list` shows",
+            Quoted(&input::secret::hidden(id))
+        );
         return Err(Failure::new(Exit::Refused, "not_found", message));
     };
     let valid_for_ms = expires.map(|lifetime| lifetime.as_millis() as u64).or(old.valid_for_ms);
@@ -66,6 +69,8 @@ pub(super) fn rotate(
         say(format!(
             "the old token stays valid; when all clients have the new one, run `tenure token revoke {id}`"
         ));
+    } else {
+        say(format!("the old token {id} is revoked or has expired"));
     }
     Ok(Exit::Done)
 }

@@ -23,6 +23,9 @@ pub(super) fn show(tokens: &Tokens, format: Format, wide: bool) -> Result<Exit, 
             tokens.silent_members.join(", ")
         ));
     }
+    if wide && !rows.is_empty() && tokens.tokens.iter().all(|token| token.idle_ms.is_none()) {
+        say("no use of any token was reported; a member of an older release reports none");
+    }
     Ok(Exit::Done)
 }
 
