@@ -163,7 +163,7 @@ def tokens(stack: contextlib.ExitStack, patroni: list[str], is_control: bool) ->
     pair.configure(node, "misplaced", namespace="db")
     node.stop()
     node.start()
-    wait_for("the denial", lambda: "the user name states the keyspace" in node.log.read_text())
+    wait_for("the denial", lambda: "permission denied" in node.log.read_text())
     pair.writers[pair.replica].wait_for_write(after_seconds=5)
     pair.check_one_primary()
     yield "no second primary with a token of another namespace"
