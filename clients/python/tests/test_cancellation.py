@@ -12,6 +12,30 @@ from server import ServerTest, SessionTest, run_program
 import tenure
 from tenure.testing import FakeGuard
 
+# Counts the signals that arrive in one call of C, which outlasts the loss by 0.5 s.
+LOST_IN_C = """
+import os, signal, sys, threading, time, tenure
+(inside, enters), (waits, leave), (signals, wakeup) = os.pipe(), os.pipe(), os.pipe()
+os.dup2(waits, 0)
+os.set_inheritable(enters, True)
+os.set_blocking(wakeup, False)
+signal.set_wakeup_fd(wakeup)
+session = tenure.sync.connect()
+guard = session.hold(sys.argv[1], ttl=300)
+
+def operate():
+    os.read(inside, 1)
+    guard.release()
+    time.sleep(0.5)
+    os.close(leave)
+
+threading.Thread(target=operate).start()
+try:
+    guard.run(os.system, f"echo >/dev/fd/{enters}; cat")
+except tenure.LeaseLost:
+    print(len(os.read(signals, 1000)))
+"""
+
 # The main thread stays in one call of C until it has both the cancellation and the signal.
 REVOKED_AND_KILLED = """
 import os, signal, sys, threading, time, tenure
@@ -174,3 +198,8 @@ class Signals(ServerTest):
                 arguments = ("-c", REVOKED_AND_KILLED, self.name, handler)
                 ran = run_program(*arguments, TENURE_ENDPOINTS=self.server.listen)
                 self.assertEqual(ran, (code, "cleaned up\n"))
+
+    def test_cancellation_does_not_flood_a_call_of_c_with_signals(self) -> None:
+        code, count = run_program("-c", LOST_IN_C, self.name, TENURE_ENDPOINTS=self.server.listen)
+        self.assertEqual(code, 0, count)
+        self.assertIn(int(count), range(1, 6))

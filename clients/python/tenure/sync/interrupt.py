@@ -22,6 +22,9 @@ from . import green
 
 #: Ignored by default, so a handler that does nothing does not change the program's behaviour.
 WAKE_SIGNAL = signal.SIGURG
+#: The first pause before that signal is repeated, if its handler has not run. The pause doubles,
+#: because C code such as psycopg restarts its timeout at each signal, and would never run the handler.
+WAKE_PAUSE = 1.0
 
 #: The calls around the current code, outermost first. Some may have returned.
 _calls: ContextVar[tuple["Interruption", ...]] = ContextVar("tenure_calls", default=())
@@ -52,6 +55,8 @@ def cancelled_calls() -> int:
 
 
 def _wake(_number: int, frame: FrameType | None) -> None:
+    for one in _signalled.copy():
+        one._wake_at, one._wake_pause = 0.0, WAKE_PAUSE
     for outer, _ in traceback.walk_stack(frame) if frame else ():
         if outer.f_code is Interruption.call.__code__:
             break
@@ -83,6 +88,8 @@ class Interruption:
         #: Not empty once the work has dropped its last reference to the exception.
         self._drops: list[None] = []
         self._repeat_at = 0.0
+        #: The earliest time of the next WAKE_SIGNAL, and the pause after it.
+        self._wake_at, self._wake_pause = 0.0, WAKE_PAUSE
         is_main = self.thread is threading.main_thread()
         if is_main and signal.getsignal(WAKE_SIGNAL) is signal.SIG_DFL:
             signal.signal(WAKE_SIGNAL, _wake)
@@ -146,9 +153,15 @@ class Interruption:
             elif monotonic() >= self._repeat_at and self._is_lost():
                 repeat.log_repeat(self._subject)
                 self._send()
-            if self in _signalled and self._is_due() and self.thread.ident is not None:
-                signal.pthread_kill(self.thread.ident, WAKE_SIGNAL)
+            if self in _signalled and self._is_due():
+                self._signal()
         timers.call_later(repeat.POLL_SECONDS, self._follow)
+
+    def _signal(self) -> None:
+        if monotonic() >= self._wake_at and self.thread.ident is not None:
+            self._wake_at = monotonic() + self._wake_pause
+            self._wake_pause *= 2
+            signal.pthread_kill(self.thread.ident, WAKE_SIGNAL)
 
     def _is_due(self) -> bool:
         return self._is_running and not self._is_raised
