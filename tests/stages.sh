@@ -86,8 +86,8 @@ stage_lints() {
   for suite in clients/{go,node} tests/{conformance,etcd,examples,install,kubernetes,monitoring,openapi,peers,schedule,services}; do
     "$suite/run" lint
   done
-  shellcheck --external-sources test tests/{stages,tools}.sh tests/venv docs/build examples/{shell,recipes}/*.sh tests/guard/* \
-    clients/go/kubelock/run tests/recipes/run tests/etcd/{,programs/}run
+  shellcheck --external-sources test tests/{stages,tools}.sh tests/venv docs/build examples/{shell,recipes}/*.sh tests/system/guard/* \
+    clients/go/kubelock/run tests/system/recipes/run tests/system/etcd/{,programs/}run
 }
 
 stage_clippy() {
@@ -156,13 +156,13 @@ stage_conformance() {
   tests/conformance/run order rust python go node
 }
 
-# Each row of docs/clients.md, with each client and real servers.
+# Each row of docs/reference/clients.md, with each client and real servers.
 stage_contract() {
   need golang-github-lib-pq-dev npm python3-venv
   tests/conformance/run contract
 }
 
-# Each client and the command behind nginx and HAProxy, with the configurations of docs/proxies.md.
+# Each client and the command behind nginx and HAProxy, with the configurations of docs/reference/proxies.md.
 stage_proxies() {
   need golang-github-lib-pq-dev npm haproxy nginx python3-venv
   tests/conformance/run proxies rust python go node
@@ -180,55 +180,55 @@ stage_clients() {
 # Five jobs in five languages, with a killed and a stopped holder.
 stage_examples() {
   need golang-github-lib-pq-dev npm postgresql procps python3-venv
-  tests/examples/run
+  tests/system/examples/run
 }
 
 # Scheduled jobs on three machines, with faked clocks and a real cron daemon.
 stage_schedule() {
   need python3-venv
   need_as_root faketime iproute2 tzdata
-  tests/schedule/run
+  tests/system/schedule/run
 }
 
 # A few of the calls and limits of `differential`, and `etcdctl lock` and `elect`. It downloads Debian 13's etcd.
 stage_etcd() {
   need debian-archive-keyring postgresql python3-venv
-  tests/etcd/run differential --quick
-  tests/etcd/run programs --quick
+  tests/system/etcd/run differential --quick
+  tests/system/etcd/run programs --quick
 }
 
 # 100,000 random calls to etcd and to Tenure, and input past each limit of the etcd port.
 stage_differential() {
   need debian-archive-keyring postgresql python3-venv
-  tests/etcd/run differential
-  tests/etcd/run limits
+  tests/system/etcd/run differential
+  tests/system/etcd/run limits
 }
 
 # etcdctl, etcd's client libraries in four languages, and tooz.
 stage_programs() {
   need debian-archive-keyring libprotobuf-dev npm postgresql protobuf-compiler python3-venv
   need_python
-  tests/etcd/run programs vet
-  tests/etcd/run programs
+  tests/system/etcd/run programs vet
+  tests/system/etcd/run programs
 }
 
 stage_patroni() {
   need debian-archive-keyring postgresql python3-venv
-  tests/etcd/run patroni
+  tests/system/etcd/run patroni
 }
 
 # Three replicas of a service in each language, through a kill, a revoke, an outage and a restore.
 stage_services() {
   need golang-github-lib-pq-dev npm python3-venv
-  tests/services/run
+  tests/system/services/run
 }
 
 # Celery, Django and FastAPI.
 stage_recipes() {
   need postgresql python3-venv redis-server
   need_python
-  tests/recipes/run lint
-  tests/recipes/run
+  tests/system/recipes/run lint
+  tests/system/recipes/run
 }
 
 # The lock for Kubernetes' client-go. It downloads Debian 13's Go and client-go.
@@ -241,12 +241,12 @@ stage_kubelock() {
 # The same jobs with etcd, ZooKeeper and Redis.
 stage_peers() {
   need default-jre-headless etcd-server libzookeeper-java postgresql python3-venv redis-server
-  tests/peers/run
+  tests/system/peers/run
 }
 
 stage_openapi() {
   need python3-venv
-  tests/openapi/run
+  tests/system/openapi/run
 }
 
 # Data that earlier versions wrote, and programs that were written against the first release.
@@ -265,7 +265,7 @@ stage_juju() {
     "$juju/bin/pip" install --quiet --disable-pip-version-check 'juju==3.5.2.1' || rm -rf "$juju"
   fi
   if [ -d "$juju" ]; then
-    python_tests "$juju" tests/juju
+    python_tests "$juju" tests/system/juju
   else
     skip "juju: pip could not install juju==3.5.2.1"
   fi
@@ -287,28 +287,28 @@ stage_upgrade() {
 stage_install() {
   need binutils curl dpkg-dev git npm openssl procps python3-venv strace umoci
   need_as_root debootstrap faketime iproute2 nftables
-  tests/install/run
+  tests/system/install/run
 }
 
 # Each file of a release in a clean Debian root or a real Docker, and the clients from a git URL. It uses the last commit.
 stage_release() {
   need binutils dpkg-dev lintian npm procps python3-venv
   need_as_root debootstrap iproute2
-  tests/install/run release
+  tests/system/install/run release
 }
 
 # The Helm chart and the manifests, with a real API server, controller manager and scheduler.
 stage_helm() {
   need binutils curl etcd-server openssl postgresql procps python3-venv umoci
   need_as_root iproute2
-  tests/kubernetes/run
+  tests/system/kubernetes/run
 }
 
 # From `git clone` to a first lease, with `cargo install`.
 stage_source() {
   need curl python3-venv
   need_as_root iproute2
-  tests/install/run source
+  tests/system/install/run source
 }
 
 # These check correctness only. Speed means nothing on a shared machine.
@@ -324,7 +324,7 @@ stage_benches() {
 stage_guard() {
   need valgrind
   cargo build --quiet --profile optimized
-  tests/guard/run target/optimized/tenure
+  tests/system/guard/run target/optimized/tenure
 }
 
 stage_monitoring() {

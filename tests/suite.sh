@@ -7,7 +7,7 @@ suite=$(realpath "$(dirname "$0")")
 root=$(realpath "$suite/../..")
 venv=$root/target/suites/$(basename "$suite")
 TENURE_BIN=$(realpath --canonicalize-missing --no-symlinks "${TENURE_BIN:-$root/target/debug/tenure}")
-export TENURE_BIN PYTHONPATH=$root/clients/python:$root/tests/examples
+export TENURE_BIN PYTHONPATH=$root/clients/python:$root/tests/system/examples
 # The suites start Python many times. Without cached bytecode, each start compiles all imports.
 export PYTHONDONTWRITEBYTECODE='' PYTHONPYCACHEPREFIX=$root/target/suites/bytecode
 

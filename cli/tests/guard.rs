@@ -1,5 +1,5 @@
 //! `tenure bench guard`: its timed rounds, exit codes and errors. Instruction counts need a release
-//! build, so `tests/guard/run` tests them.
+//! build, so `tests/system/guard/run` tests them.
 
 use std::process::Command;
 

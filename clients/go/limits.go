@@ -2,7 +2,7 @@ package tenure
 
 import "time"
 
-// Limits of the cluster; see docs/api.md.
+// Limits of the cluster; see docs/reference/api.md.
 const (
 	ttlDefault  = 15 * time.Second
 	ttlMin      = 200 * time.Millisecond
@@ -34,7 +34,7 @@ const (
 	placeKept = 5 * time.Second
 )
 
-// Timeouts of the client; see docs/writing-a-client.md.
+// Timeouts of the client; see docs/internals/writing-a-client.md.
 const (
 	requestTimeoutDefault = 5 * time.Second
 	connectTimeout        = 2 * time.Second
@@ -88,7 +88,7 @@ const (
 	cooldownRetryMax = time.Second
 )
 
-// Times of jobs; see docs/writing-a-client.md.
+// Times of jobs; see docs/internals/writing-a-client.md.
 const (
 	// How long the cluster remembers a success of OnceFor.
 	rememberDefault = 30 * 24 * time.Hour

@@ -82,7 +82,7 @@ type Waiter struct {
 	Exact bool `json:"exact"`
 }
 
-// Problem is an error response of the cluster. docs/api.md lists the codes and their fields.
+// Problem is an error response of the cluster. docs/reference/api.md lists the codes and their fields.
 type Problem struct {
 	Code       string `json:"code"`
 	Message    string `json:"message"`

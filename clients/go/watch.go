@@ -18,7 +18,7 @@ import (
 	"tenure/internal/dial"
 )
 
-// Event is a change of a lease. docs/api.md lists the fields that each kind has.
+// Event is a change of a lease. docs/reference/api.md lists the fields that each kind has.
 type Event struct {
 	// Kind is granted, confirmed, valued, ending, ended, pinned or unpinned.
 	Kind      string `json:"-"`

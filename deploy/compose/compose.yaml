@@ -1,4 +1,4 @@
-# Three members with TLS on one machine. docs/install.md describes their use.
+# Three members with TLS on one machine. docs/guide/install.md describes their use.
 #
 #   docker compose --profile setup run --rm setup      once: creates certificates and identities
 #   docker compose up --detach

@@ -21,7 +21,7 @@ tests:
           - exp_labels: { severity: critical, job: tenure }
             exp_annotations:
               summary: Cluster tenure has no leader.
-              runbook_url: docs/monitoring.md#no-leader
+              runbook_url: docs/reference/monitoring.md#no-leader
 
   - name: a scrape fails
     interval: 1m
@@ -40,7 +40,7 @@ tests:
           - exp_labels: { severity: critical, job: tenure, instance: a }
             exp_annotations:
               summary: Prometheus cannot scrape a.
-              runbook_url: docs/monitoring.md#member-down
+              runbook_url: docs/reference/monitoring.md#member-down
 
   - name: a member stops serving without a drain
     interval: 1m
@@ -61,7 +61,7 @@ tests:
           - exp_labels: { severity: critical, job: tenure, instance: a }
             exp_annotations:
               summary: Member a does not serve requests.
-              runbook_url: docs/monitoring.md#member-not-serving
+              runbook_url: docs/reference/monitoring.md#member-not-serving
 
   - name: an expiry is a loss, and a release is not
     interval: 1m
@@ -80,7 +80,7 @@ tests:
           - exp_labels: { severity: warning, job: tenure }
             exp_annotations:
               summary: Leases of cluster tenure expired in the last 5 minutes.
-              runbook_url: docs/monitoring.md#leases-lost
+              runbook_url: docs/reference/monitoring.md#leases-lost
 
   - name: extends are slow
     interval: 1m
@@ -105,7 +105,7 @@ tests:
           - exp_labels: { severity: warning, job: tenure }
             exp_annotations:
               summary: The p99 of extends in cluster tenure is above 500 ms.
-              runbook_url: docs/monitoring.md#slow-extends
+              runbook_url: docs/reference/monitoring.md#slow-extends
 
   - name: syncs are slow
     interval: 1m
@@ -130,7 +130,7 @@ tests:
           - exp_labels: { severity: warning, job: tenure, instance: a }
             exp_annotations:
               summary: The disk or database of a syncs slowly.
-              runbook_url: docs/monitoring.md#slow-disk
+              runbook_url: docs/reference/monitoring.md#slow-disk
 
   - name: a sync never completes
     interval: 1m
@@ -147,7 +147,7 @@ tests:
           - exp_labels: { severity: warning, job: tenure, instance: a }
             exp_annotations:
               summary: The disk or database of a syncs slowly.
-              runbook_url: docs/monitoring.md#slow-disk
+              runbook_url: docs/reference/monitoring.md#slow-disk
 
   - name: commits are slow
     interval: 1m
@@ -172,7 +172,7 @@ tests:
           - exp_labels: { severity: warning, job: tenure }
             exp_annotations:
               summary: The p99 of commits in cluster tenure is above 250 ms.
-              runbook_url: docs/monitoring.md#slow-disk
+              runbook_url: docs/reference/monitoring.md#slow-disk
 
   - name: a member lacks many entries
     interval: 1m
@@ -189,7 +189,7 @@ tests:
           - exp_labels: { severity: warning, job: tenure, member: "2" }
             exp_annotations:
               summary: Member 2 of cluster tenure lags behind the leader.
-              runbook_url: docs/monitoring.md#lagging-member
+              runbook_url: docs/reference/monitoring.md#lagging-member
 
   - name: the leader does not hear a member
     interval: 1m
@@ -206,7 +206,7 @@ tests:
           - exp_labels: { severity: warning, job: tenure, member: "2" }
             exp_annotations:
               summary: Member 2 of cluster tenure lags behind the leader.
-              runbook_url: docs/monitoring.md#lagging-member
+              runbook_url: docs/reference/monitoring.md#lagging-member
 
   - name: a member does not hear the leader
     interval: 1m
@@ -227,7 +227,7 @@ tests:
           - exp_labels: { severity: warning, job: tenure, member: "2" }
             exp_annotations:
               summary: Member 2 of cluster tenure lags behind the leader.
-              runbook_url: docs/monitoring.md#lagging-member
+              runbook_url: docs/reference/monitoring.md#lagging-member
 
   - name: a drain is not ended
     interval: 1m
@@ -244,7 +244,7 @@ tests:
           - exp_labels: { severity: warning, job: tenure, instance: a }
             exp_annotations:
               summary: Member a has been draining for an hour.
-              runbook_url: docs/monitoring.md#member-left-draining
+              runbook_url: docs/reference/monitoring.md#member-left-draining
 
   - name: a certificate reaches its last 14 days
     interval: 1m
@@ -261,7 +261,7 @@ tests:
           - exp_labels: { severity: warning, job: tenure, instance: a, port: peer, kind: leaf }
             exp_annotations:
               summary: The leaf certificate of the peer port of a has less than 14 days left.
-              runbook_url: docs/monitoring.md#expiring-certificate
+              runbook_url: docs/reference/monitoring.md#expiring-certificate
 
   - name: a token reaches its last 7 days
     interval: 1m
@@ -278,7 +278,7 @@ tests:
           - exp_labels: { severity: warning, job: tenure, role: unit }
             exp_annotations:
               summary: A token with the role unit in cluster tenure has less than 7 days left.
-              runbook_url: docs/monitoring.md#expiring-token
+              runbook_url: docs/reference/monitoring.md#expiring-token
 
   - name: little disk is free
     interval: 1m
@@ -299,7 +299,7 @@ tests:
           - exp_labels: { severity: warning, job: tenure, instance: a }
             exp_annotations:
               summary: The disk of a is nearly full, or will be within 4 hours.
-              runbook_url: docs/monitoring.md#disk-filling-up
+              runbook_url: docs/reference/monitoring.md#disk-filling-up
 
   - name: free disk shrinks quickly
     interval: 1m
@@ -320,7 +320,7 @@ tests:
           - exp_labels: { severity: warning, job: tenure, instance: a }
             exp_annotations:
               summary: The disk of a is nearly full, or will be within 4 hours.
-              runbook_url: docs/monitoring.md#disk-filling-up
+              runbook_url: docs/reference/monitoring.md#disk-filling-up
 
   - name: connections approach the limit
     interval: 1m
@@ -341,7 +341,7 @@ tests:
           - exp_labels: { severity: warning, job: tenure, instance: a }
             exp_annotations:
               summary: Member a uses more than 80 % of its connections.
-              runbook_url: docs/monitoring.md#connections-running-out
+              runbook_url: docs/reference/monitoring.md#connections-running-out
 
   - name: audit lines are lost
     interval: 1m
@@ -358,7 +358,7 @@ tests:
           - exp_labels: { severity: warning, job: tenure, instance: a }
             exp_annotations:
               summary: Member a could not write lines of its audit log.
-              runbook_url: docs/monitoring.md#lost-audit-lines
+              runbook_url: docs/reference/monitoring.md#lost-audit-lines
 
   - name: a job stops succeeding, and then succeeds again
     interval: 1m
@@ -393,7 +393,7 @@ tests:
           - exp_labels: { severity: warning, job: tenure, job_namespace: default, job_name: late }
             exp_annotations:
               summary: Job late in namespace default of cluster tenure has reported no success for 10m 0s.
-              runbook_url: docs/monitoring.md#overdue-job
+              runbook_url: docs/reference/monitoring.md#overdue-job
       - { alertname: TenureJobOverdue, eval_time: 20m, exp_alerts: [] }
 
   - name: a job has only failed, and another never ran
@@ -413,11 +413,11 @@ tests:
           - exp_labels: { severity: warning, job: tenure, job_namespace: default, job_name: failing }
             exp_annotations:
               summary: Job failing in namespace default of cluster tenure has reported no success for 10m 0s.
-              runbook_url: docs/monitoring.md#overdue-job
+              runbook_url: docs/reference/monitoring.md#overdue-job
           - exp_labels: { severity: warning, job: tenure, job_namespace: default, job_name: absent }
             exp_annotations:
               summary: Job absent in namespace default of cluster tenure has reported no success for 10m 0s.
-              runbook_url: docs/monitoring.md#overdue-job
+              runbook_url: docs/reference/monitoring.md#overdue-job
 
   - name: one keyspace has many keys, and another large values
     interval: 1m
@@ -446,8 +446,8 @@ tests:
           - exp_labels: { severity: warning, job: tenure, keyspace: many }
             exp_annotations:
               summary: Keyspace many of cluster tenure is more than 80 % full.
-              runbook_url: docs/monitoring.md#keyspace-filling-up
+              runbook_url: docs/reference/monitoring.md#keyspace-filling-up
           - exp_labels: { severity: warning, job: tenure, keyspace: large }
             exp_annotations:
               summary: Keyspace large of cluster tenure is more than 80 % full.
-              runbook_url: docs/monitoring.md#keyspace-filling-up
+              runbook_url: docs/reference/monitoring.md#keyspace-filling-up

@@ -9,7 +9,7 @@ groups:
           severity: critical
         annotations:
           summary: Cluster {{ $labels.job }} has no leader.
-          runbook_url: docs/monitoring.md#no-leader
+          runbook_url: docs/reference/monitoring.md#no-leader
 
       - alert: TenureMemberDown
         expr: up{job=~"tenure.*"} == 0
@@ -18,7 +18,7 @@ groups:
           severity: critical
         annotations:
           summary: Prometheus cannot scrape {{ $labels.instance }}.
-          runbook_url: docs/monitoring.md#member-down
+          runbook_url: docs/reference/monitoring.md#member-down
 
       - alert: TenureMemberNotServing
         expr: tenure_serving == 0 unless tenure_draining == 1
@@ -27,7 +27,7 @@ groups:
           severity: critical
         annotations:
           summary: Member {{ $labels.instance }} does not serve requests.
-          runbook_url: docs/monitoring.md#member-not-serving
+          runbook_url: docs/reference/monitoring.md#member-not-serving
 
       - alert: TenureLeasesLost
         expr: sum by (job) (increase(tenure_grant_ends_total{reason="expired"}[5m])) > 0
@@ -35,7 +35,7 @@ groups:
           severity: warning
         annotations:
           summary: Leases of cluster {{ $labels.job }} expired in the last 5 minutes.
-          runbook_url: docs/monitoring.md#leases-lost
+          runbook_url: docs/reference/monitoring.md#leases-lost
 
       # The ages are in job-ages.yml. With `unless`, a job that has no metric fires too: it never ran.
       - alert: TenureJobOverdue
@@ -49,7 +49,7 @@ groups:
           severity: warning
         annotations:
           summary: Job {{ $labels.job_name }} in namespace {{ $labels.job_namespace }} of cluster {{ $labels.job }} has reported no success for {{ $value | humanizeDuration }}.
-          runbook_url: docs/monitoring.md#overdue-job
+          runbook_url: docs/reference/monitoring.md#overdue-job
 
       - alert: TenureSlowExtends
         expr: |
@@ -59,7 +59,7 @@ groups:
           severity: warning
         annotations:
           summary: The p99 of extends in cluster {{ $labels.job }} is above 500 ms.
-          runbook_url: docs/monitoring.md#slow-extends
+          runbook_url: docs/reference/monitoring.md#slow-extends
 
       - alert: TenureSlowDisk
         expr: |
@@ -70,7 +70,7 @@ groups:
           severity: warning
         annotations:
           summary: The disk or database of {{ $labels.instance }} syncs slowly.
-          runbook_url: docs/monitoring.md#slow-disk
+          runbook_url: docs/reference/monitoring.md#slow-disk
 
       - alert: TenureSlowCommits
         expr: |
@@ -80,7 +80,7 @@ groups:
           severity: warning
         annotations:
           summary: The p99 of commits in cluster {{ $labels.job }} is above 250 ms.
-          runbook_url: docs/monitoring.md#slow-disk
+          runbook_url: docs/reference/monitoring.md#slow-disk
 
       - alert: TenureMemberLagging
         expr: |
@@ -94,7 +94,7 @@ groups:
           severity: warning
         annotations:
           summary: Member {{ $labels.member }} of cluster {{ $labels.job }} lags behind the leader.
-          runbook_url: docs/monitoring.md#lagging-member
+          runbook_url: docs/reference/monitoring.md#lagging-member
 
       - alert: TenureMemberLeftDraining
         expr: tenure_draining == 1
@@ -103,7 +103,7 @@ groups:
           severity: warning
         annotations:
           summary: Member {{ $labels.instance }} has been draining for an hour.
-          runbook_url: docs/monitoring.md#member-left-draining
+          runbook_url: docs/reference/monitoring.md#member-left-draining
 
       - alert: TenureCertificateExpiring
         expr: tenure_certificate_expiry_timestamp_seconds - time() < 14 * 86400
@@ -111,7 +111,7 @@ groups:
           severity: warning
         annotations:
           summary: The {{ $labels.kind }} certificate of the {{ $labels.port }} port of {{ $labels.instance }} has less than 14 days left.
-          runbook_url: docs/monitoring.md#expiring-certificate
+          runbook_url: docs/reference/monitoring.md#expiring-certificate
 
       - alert: TenureTokenExpiring
         expr: min by (job, role) (tenure_token_expiry_timestamp_seconds) - time() < 7 * 86400
@@ -119,7 +119,7 @@ groups:
           severity: warning
         annotations:
           summary: A token with the role {{ $labels.role }} in cluster {{ $labels.job }} has less than 7 days left.
-          runbook_url: docs/monitoring.md#expiring-token
+          runbook_url: docs/reference/monitoring.md#expiring-token
 
       - alert: TenureDiskFillingUp
         expr: |
@@ -133,7 +133,7 @@ groups:
           severity: warning
         annotations:
           summary: The disk of {{ $labels.instance }} is nearly full, or will be within 4 hours.
-          runbook_url: docs/monitoring.md#disk-filling-up
+          runbook_url: docs/reference/monitoring.md#disk-filling-up
 
       - alert: TenureKeyspaceFillingUp
         expr: |
@@ -146,7 +146,7 @@ groups:
           severity: warning
         annotations:
           summary: Keyspace {{ $labels.keyspace }} of cluster {{ $labels.job }} is more than 80 % full.
-          runbook_url: docs/monitoring.md#keyspace-filling-up
+          runbook_url: docs/reference/monitoring.md#keyspace-filling-up
 
       - alert: TenureConnectionsRunningOut
         expr: tenure_connections / tenure_connections_limit > 0.8
@@ -155,7 +155,7 @@ groups:
           severity: warning
         annotations:
           summary: Member {{ $labels.instance }} uses more than 80 % of its connections.
-          runbook_url: docs/monitoring.md#connections-running-out
+          runbook_url: docs/reference/monitoring.md#connections-running-out
 
       - alert: TenureAuditLinesLost
         expr: increase(tenure_audit_lines_lost_total[15m]) > 0
@@ -163,4 +163,4 @@ groups:
           severity: warning
         annotations:
           summary: Member {{ $labels.instance }} could not write lines of its audit log.
-          runbook_url: docs/monitoring.md#lost-audit-lines
+          runbook_url: docs/reference/monitoring.md#lost-audit-lines

@@ -1,4 +1,4 @@
-# Scrapes one Tenure cluster. See docs/monitoring.md. Paths are relative to this file.
+# Scrapes one Tenure cluster. See docs/reference/monitoring.md. Paths are relative to this file.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s

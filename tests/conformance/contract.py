@@ -1,4 +1,4 @@
-"""Tests the clients against the table in docs/clients.md, with real servers."""
+"""Tests the clients against the table in docs/reference/clients.md, with real servers."""
 
 import argparse
 import asyncio
@@ -57,10 +57,10 @@ def spoiled(table: Table) -> Iterator[tuple[str, Table]]:
 
 
 def check_tables() -> bool:
-    table = read_table((ROOT / "docs/clients.md").read_text())
-    kits = read_table((ROOT / "docs/testing-programs.md").read_text())
-    faults = [f"docs/clients.md: {fault}" for fault in faults_of(table)]
-    faults += [f"docs/testing-programs.md: {fault}" for fault in gaps(kits)]
+    table = read_table((ROOT / "docs/reference/clients.md").read_text())
+    kits = read_table((ROOT / "docs/guide/testing-programs.md").read_text())
+    faults = [f"docs/reference/clients.md: {fault}" for fault in faults_of(table)]
+    faults += [f"docs/guide/testing-programs.md: {fault}" for fault in gaps(kits)]
     if not faults:
         planted = dict(spoiled(table))
         missed = [fault for fault, copy in planted.items() if not any(faults_of(copy))]

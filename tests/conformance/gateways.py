@@ -45,8 +45,8 @@ class Gateway:
 
 
 def documented(language: str) -> str:
-    """The configuration in docs/proxies.md."""
-    page = (ROOT / "docs/proxies.md").read_text()
+    """The configuration in docs/reference/proxies.md."""
+    page = (ROOT / "docs/reference/proxies.md").read_text()
     [text] = re.findall(rf"^```{language}\n(.*?)^```", page, re.MULTILINE | re.DOTALL)
     return str(text).replace(" 60s", f" {IDLE_TIMEOUT}")
 

@@ -1,4 +1,4 @@
-"""Tests clients against the rules in docs/writing-a-client.md."""
+"""Tests clients against the rules in docs/internals/writing-a-client.md."""
 
 import argparse
 import asyncio
@@ -50,7 +50,7 @@ def build(names: Iterable[str]) -> None:
 
 
 def check_coverage() -> None:
-    page = (ROOT / "docs/writing-a-client.md").read_text()
+    page = (ROOT / "docs/internals/writing-a-client.md").read_text()
     documented = {int(number) for number in re.findall(r"^### (\d+)\. ", page, re.MULTILINE)}
     if differences := documented ^ {test.rule for test in TESTS}:
         sys.exit(f"rules {sorted(differences)} lack a test, or a section in writing-a-client.md")

@@ -1,6 +1,6 @@
 """Tests the clients and the `tenure` command behind real proxies.
 
-The configurations of docs/proxies.md must carry every call through a silence that is longer than
+The configurations of docs/reference/proxies.md must carry every call through a silence that is longer than
 their idle timeout. Behind other configurations of nginx, a client must work or say why it cannot.
 The token and key files have the modes of mounted secrets, so each must cause one warning.
 """

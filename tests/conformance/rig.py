@@ -57,7 +57,7 @@ Body = Callable[[Rig], Awaitable[None]]
 
 @dataclass(frozen=True)
 class Test:
-    #: The number of the rule in docs/writing-a-client.md.
+    #: The number of the rule in docs/internals/writing-a-client.md.
     rule: int
     body: Body
     members: int

@@ -20,7 +20,7 @@ describe("deploy", () => {
   });
 
   it("every alert has a case, and links to a section that names it", () => {
-    const sections = readFileSync("docs/monitoring.md", "utf8").split(/^#+ /m);
+    const sections = readFileSync("docs/reference/monitoring.md", "utf8").split(/^#+ /m);
     const alerts = rules.split("- alert: ").slice(1);
     assert.ok(alerts.length >= 7);
     for (const alert of alerts) {

@@ -1,4 +1,4 @@
-// The twelve questions of docs/monitoring.md. Each test causes a real fault, and then reads the
+// The twelve questions of docs/reference/monitoring.md. Each test causes a real fault, and then reads the
 // Grafana panel's query, the alert and the member's own dashboard.
 
 /** @import { Member } from "./support/cluster.js" */

@@ -65,7 +65,7 @@ def names() -> dict[str, list[str]]:
         document = member.http("GET", "/v1/openapi.json")[1]
     settings = run(TENURE, "serve", "--print-config", env=ENVIRONMENT)
     # A lone member without TLS lacks some metrics. This page is generated from the complete list.
-    page = (ROOT / "docs/metrics.md").read_text()
+    page = (ROOT / "docs/reference/metrics.md").read_text()
     rows = re.findall(r"(?m)^\| `(\w+)` \| (counter|gauge|histogram) \| ([^|]*)\|", page)
     found = {
         "settings": re.findall(r"(?m)^(?:# )?([a-z_.]+) = ", settings),

@@ -2,7 +2,7 @@
 
     TENURE_BIN=.../tenure python write_data.py data/NAME
 
-NAME is a format version or a release. Build TENURE_BIN from its commit (see docs/format.md). The
+NAME is a format version or a release. Build TENURE_BIN from its commit (see docs/internals/format.md). The
 output is:
 
     single.tar.gz      the data folder of a lone member, killed while it held leases

@@ -149,7 +149,7 @@ fn acquire(name: &str) -> Acquire {
     Acquire { ttl: TTL, ..Acquire::new(name, "h") }
 }
 
-/// Restarts each member as docs/operating.md describes, and then makes it the leader. So both
+/// Restarts each member as docs/reference/operating.md describes, and then makes it the leader. So both
 /// versions get to lead a mixed cluster.
 fn restart(cluster: &mut DevCluster, members: &[u64], program: &Path) {
     for &member in members {

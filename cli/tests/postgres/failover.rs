@@ -6,7 +6,7 @@ use super::support::{
     Database, Folder, Process, done, exits, leader_and_follower, token, until, url_of_both,
 };
 
-/// The quick start of docs/postgresql.md.
+/// The quick start of docs/reference/postgresql.md.
 #[test]
 fn killed_leader_loses_no_lease_and_no_waiter() {
     let (folder, primary) = (Folder::new(), Database::start().unwrap());

@@ -1,4 +1,4 @@
-//! The locks of docs/locks.md, through a follower and across a leader change.
+//! The locks of docs/guide/locks.md, through a follower and across a leader change.
 
 use std::process::Command;
 

@@ -1,4 +1,4 @@
-//! Checks that the tests and files named in docs/contract.md and docs/testing.md exist.
+//! Checks that the tests and files named in docs/reference/contract.md and docs/internals/testing.md exist.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -43,7 +43,7 @@ fn is_a_tests_name(word: &str) -> bool {
 fn named_tests_and_files_exist() {
     let root = root();
     let read = |page| fs::read_to_string(root.join(page)).unwrap();
-    let contract = ["docs/contract.md", "docs/testing.md"].map(read).concat();
+    let contract = ["docs/reference/contract.md", "docs/internals/testing.md"].map(read).concat();
     let sources = sources(&root);
     let is_there = |name: &str| {
         let (function, script) = (format!("fn {name}("), Path::new(name));
@@ -65,7 +65,7 @@ fn named_tests_and_files_exist() {
 #[test]
 fn every_guarantee_names_a_test() {
     let root = root();
-    let contract = fs::read_to_string(root.join("docs/contract.md")).unwrap();
+    let contract = fs::read_to_string(root.join("docs/reference/contract.md")).unwrap();
     for paragraph in contract.split("\n\n") {
         let words = || paragraph.split(|it: char| !it.is_alphanumeric() && it != '_').map(str::to_lowercase);
         if words().any(|word| word == "always" || word == "never") {

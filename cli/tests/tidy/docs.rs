@@ -1,5 +1,5 @@
 //! Checks that the commands, paths and links in the documentation exist, and generates
-//! docs/format.md.
+//! docs/internals/format.md.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -118,7 +118,7 @@ fn examples_have_no_fixed_instance() {
     assert!(checked > 5, "only {checked} examples were found");
 }
 
-/// The generated sections of docs/format.md: heading and source file.
+/// The generated sections of docs/internals/format.md: heading and source file.
 const FORMAT: [(&str, &str); 6] = [
     ("The log", "crates/replica/src/log/format.rs"),
     ("An entry's payload", "crates/replica/src/codec.rs"),
@@ -137,7 +137,7 @@ fn module_docs(path: &str) -> String {
 /// `UPDATE_GOLDENFILES=1` rewrites the generated sections.
 #[test]
 fn format_page_matches_the_module_docs() {
-    let file = root().join("docs/format.md");
+    let file = root().join("docs/internals/format.md");
     let page = fs::read_to_string(&file).unwrap();
     let mut expected = page.split_once("\n## The log\n").unwrap().0.to_owned();
     for (heading, path) in FORMAT {
@@ -146,6 +146,9 @@ fn format_page_matches_the_module_docs() {
     if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
         fs::write(&file, &expected).unwrap();
     } else {
-        assert!(page == expected, "docs/format.md is out of date: run `just fix`, and review the change");
+        assert!(
+            page == expected,
+            "docs/internals/format.md is out of date: run `just fix`, and review the change"
+        );
     }
 }

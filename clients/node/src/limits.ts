@@ -1,4 +1,4 @@
-// Times are in milliseconds. Limits of the cluster; see docs/api.md.
+// Times are in milliseconds. Limits of the cluster; see docs/reference/api.md.
 export const TTL_DEFAULT = 15_000;
 export const TTL_MIN = 200;
 export const TTL_MAX = 86_400_000;
@@ -25,7 +25,7 @@ export const ACQUIRE_MARGIN = 6_500;
 /** How long the cluster keeps the place of a waiter whose request has ended. */
 export const PLACE_KEPT = 5_000;
 
-// Timeouts of the client; see docs/writing-a-client.md.
+// Timeouts of the client; see docs/internals/writing-a-client.md.
 export const REQUEST_TIMEOUT_DEFAULT = 5_000;
 export const CONNECT_TIMEOUT = 2_000;
 /** A member closes an authenticated connection that has been idle for 5 minutes. */
@@ -98,7 +98,7 @@ export const WAIT_SLACK = 2_000;
 /** The longest time between two attempts of a release with a cooldown. */
 export const COOLDOWN_RETRY_MAX = 1_000;
 
-// Times of jobs; see docs/writing-a-client.md.
+// Times of jobs; see docs/internals/writing-a-client.md.
 /** How long the cluster remembers a success of `onceFor`. */
 export const REMEMBER_DEFAULT = 30 * DAY;
 /** The lower bound of that default for `onceEach`. */

@@ -100,7 +100,7 @@ class Kit(unittest.IsolatedAsyncioTestCase):
             self.assertIsNotNone(kit.replacement(["127.0.0.1:7400"], []))
 
     def test_example_of_the_manual_passes(self) -> None:
-        manual = (HERE.parents[2] / "docs/python.md").read_text()
+        manual = (HERE.parents[2] / "docs/reference/python.md").read_text()
         found = re.search(r"## Test your program.*?```python\n(.*?)```", manual, re.DOTALL)
         assert found is not None
         file = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())) / "test_example.py"

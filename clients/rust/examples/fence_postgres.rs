@@ -13,7 +13,7 @@
 //! meanwhile.
 //!
 //! Start it twice, stop the first with SIGSTOP, let the second take over, and wake the first: its
-//! transaction is rejected, and no increment is lost. docs/fencing.md explains the rule.
+//! transaction is rejected, and no increment is lost. docs/guide/fencing.md explains the rule.
 
 use std::time::Duration;
 

@@ -126,7 +126,7 @@ mod watcher;
 
 /// Compiles the examples in the user guide.
 #[cfg(doctest)]
-#[doc = include_str!("../../../docs/rust.md")]
+#[doc = include_str!("../../../docs/reference/rust.md")]
 struct UserGuide;
 
 /// Compiles the example in the README.

@@ -7,7 +7,7 @@
 //!
 //! A client may send binary calls if the server's handshake response has the header [`HEADER`] with
 //! the value [`VERSION`]. After the first such call, the server may send binary replies.
-//! `docs/api.md` specifies the bytes.
+//! `docs/reference/api.md` specifies the bytes.
 
 mod field;
 

@@ -1,5 +1,5 @@
 //! [etcd's v3 API](https://etcd.io/docs/v3.5/learning/api/) on Tenure's table, for programs that
-//! lock or elect through etcd. docs/etcd.md says what users can rely on.
+//! lock or elect through etcd. docs/reference/etcd.md says what users can rely on.
 //!
 //! ```text
 //!  request ─▶ transport ─▶ router ─▶ kv, leases, locks ─▶ call ─▶ Service::propose ─▶ log

@@ -76,7 +76,8 @@ async fn serve<S: Service>(State(port): State<Arc<Port<S>>>, request: Request) -
     let reply = match method {
         Some(method) => dispatch(port, method, format, &parts, &mut requests).await,
         None => {
-            let advice = method::alternative(path).unwrap_or("docs/etcd.md lists the supported calls");
+            let advice =
+                method::alternative(path).unwrap_or("docs/reference/etcd.md lists the supported calls");
             Err(Error::Unsupported(format!("this call is not supported: {advice}")))
         }
     };

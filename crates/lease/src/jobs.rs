@@ -3,7 +3,7 @@
 //! A *job* is a lease name, and an *attempt* is one run under a grant of that lease. The runner
 //! reports an attempt when it starts, and again when it ends. Reports are for display only: no rule
 //! reads them, and their times come from the runner's wall clock. They are kept apart from the
-//! records, so that they outlast the job's markers and the history (docs/adr/0029).
+//! records, so that they outlast the job's markers and the history (docs/internals/adr/0029).
 //!
 //! * The first reported end of an attempt stays, so reports may repeat or arrive out of order.
 //! * A job keeps its newest [`JOB_ATTEMPTS_MAX`] attempts, and its last success.

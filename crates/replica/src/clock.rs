@@ -1,5 +1,5 @@
 //! The lease clock: turns readings of the leader's monotonic clock into the timestamps (*stamps*)
-//! of batches. docs/adr/0004 gives the reasons.
+//! of batches. docs/internals/adr/0004 gives the reasons.
 //!
 //! A new leader *anchors* the clock: it pairs the table's time `now0` with its own reading `mono0`.
 //! The clock then stands still for the *grace*, so that holders can extend first. Time without a

@@ -1,4 +1,4 @@
-//! Holds back *patient* extends, so that they share a log entry. docs/adr/0026 gives the reasons.
+//! Holds back *patient* extends, so that they share a log entry. docs/internals/adr/0026 gives the reasons.
 //!
 //! A patient extend is a keep-alive that no program waits for. It stays in the inbox of the member
 //! that received it until one of these happens:

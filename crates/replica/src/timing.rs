@@ -1,4 +1,4 @@
-//! Adapts a member's timeouts to what it measures. docs/adr/0025 gives the reasons.
+//! Adapts a member's timeouts to what it measures. docs/internals/adr/0025 gives the reasons.
 //!
 //! ```text
 //!   round trips to the voters, or to the database ──▶ slowdown ──▶ timeouts for silence

@@ -1,4 +1,4 @@
-// A client of the public HTTP API (docs/api.md). It does not touch the document, so it also runs
+// A client of the public HTTP API (docs/reference/api.md). It does not touch the document, so it also runs
 // in Node.js.
 
 /** Longer than a call's default deadline of 5 s, so that the member's own error arrives first. */

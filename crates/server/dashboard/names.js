@@ -1,4 +1,4 @@
-// What a lease's name says about it: slots of pools, and markers of jobs (docs/glossary.md).
+// What a lease's name says about it: slots of pools, and markers of jobs (docs/reference/glossary.md).
 
 /** @import { LeaseKey } from "./types.js" */
 

@@ -1,4 +1,4 @@
-// The dashboard's shared types, and the fields of the API's responses that it reads (docs/api.md).
+// The dashboard's shared types, and the fields of the API's responses that it reads (docs/reference/api.md).
 // Ids and tokens are strings, because a number loses digits above 2^53.
 
 import type { Api, Fields } from "./api.js";

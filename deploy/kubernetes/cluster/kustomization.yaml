@@ -1,4 +1,4 @@
-# The settings of your cluster. docs/kubernetes.md has the procedures.
+# The settings of your cluster. docs/reference/kubernetes.md has the procedures.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: tenure

@@ -1,4 +1,4 @@
-"""The tests of the table in docs/clients.md. Importing this package registers them."""
+"""The tests of the table in docs/reference/clients.md. Importing this package registers them."""
 
 from . import (
     clusters,

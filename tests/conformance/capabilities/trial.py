@@ -173,7 +173,7 @@ Body = Callable[[Trial], Awaitable[None]]
 
 @dataclass(frozen=True)
 class Test:
-    #: The first cell of a row in docs/clients.md.
+    #: The first cell of a row in docs/reference/clients.md.
     row: str
     body: Body
 

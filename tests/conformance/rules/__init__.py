@@ -1,4 +1,4 @@
-"""The tests, grouped like the rules in docs/writing-a-client.md. Importing them registers them."""
+"""The tests, grouped like the rules in docs/internals/writing-a-client.md. Importing them registers them."""
 
 from . import (
     at_most_once,

@@ -66,7 +66,7 @@ function layOut() {
 export const BOARD = {
   uid: "tenure",
   title: "Tenure",
-  description: "One Tenure cluster. See docs/monitoring.md.",
+  description: "One Tenure cluster. See docs/reference/monitoring.md.",
   tags: ["tenure"],
   schemaVersion: 39,
   editable: true,

@@ -3,7 +3,7 @@
 
 use crate::rng::MILLI;
 
-/// Recovery time after a fault: the leader change that docs/contract.md allows, plus the new
+/// Recovery time after a fault: the leader change that docs/reference/contract.md allows, plus the new
 /// leader's grace period.
 pub(crate) const RECOVERY_TIME: u64 = 2_500 * MILLI;
 

@@ -35,7 +35,7 @@
 //! * If both are killed, the reaper kills the tree at once.
 //! * The lease is released only after the tree is empty.
 //!
-//! In these cases only the fencing token protects the resource (see docs/contract.md):
+//! In these cases only the fencing token protects the resource (see docs/reference/contract.md):
 //! * A process is in uninterruptible sleep, has switched to another user, or forks and exits faster
 //!   than it can be killed.
 //! * `tenure` and the guardian are both stopped.

@@ -1,5 +1,5 @@
 //! The report of a run, for `--json` and `--report`. Each stage of the run fills in its fields.
-//! docs/run.md describes the format.
+//! docs/reference/run.md describes the format.
 
 use std::fs::File;
 use std::io::{self, Write};

@@ -1,4 +1,4 @@
-//! The locks of docs/locks.md, through the real program.
+//! The locks of docs/guide/locks.md, through the real program.
 
 use nix::sys::signal::Signal;
 use serde_json::Value;

@@ -1,4 +1,4 @@
-//! `tenure run` as the main process of a service. The tests play systemd's part; tests/install uses
+//! `tenure run` as the main process of a service. The tests play systemd's part; tests/system/install uses
 //! the real one.
 
 use std::io::IoSliceMut;

@@ -40,7 +40,7 @@ const RELEASE_COOLDOWN_MAX: u8 = 4;
 const FIRST_TOKEN: u8 = 5;
 
 impl Batch {
-    /// Appends the encoded batch. See docs/format.md.
+    /// Appends the encoded batch. See docs/internals/format.md.
     pub fn encode(&self, into: &mut Vec<u8>) {
         let mut writer = Writer(into);
         writer.u8(self.version());

@@ -16,7 +16,7 @@
 //! ```
 //!
 //! A *round trip* is the time from sending a batch to its result, so the delay follows the speed
-//! of the machine. `docs/adr/0015-batch-delay.md` gives the reasons.
+//! of the machine. `docs/internals/adr/0015-batch-delay.md` gives the reasons.
 //!
 //! This module reads no clock: the caller passes the time in.
 

@@ -2,7 +2,7 @@
 //!
 //! The log is one table. A server can append an entry only directly after the last entry that it
 //! knows, and the primary key allows one entry for each index. The log itself is therefore the
-//! fence, the election and the heartbeat. docs/adr/0018 gives the reasons.
+//! fence, the election and the heartbeat. docs/internals/adr/0018 gives the reasons.
 //!
 //! ```text
 //!   follower's driver ──peer port──▶ leader's driver ──batches──▶ leader's log task ──▶ its table

@@ -2,7 +2,7 @@
 //! file with an older copy.
 //!
 //! Opening the folder must either keep all acknowledged data, or fail and name the file and, if
-//! possible, the offset. docs/contract.md lists the exceptions.
+//! possible, the offset. docs/reference/contract.md lists the exceptions.
 
 mod bytes;
 mod folder;

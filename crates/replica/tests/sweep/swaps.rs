@@ -116,7 +116,7 @@ fn older_file_is_rejected_or_harmless_except_the_tail() {
     assert!(classes.values().sum::<usize>() >= 10, "{classes:?}");
 }
 
-/// The exception in docs/contract.md: an older copy of the tail segment is undetectable, because no
+/// The exception in docs/reference/contract.md: an older copy of the tail segment is undetectable, because no
 /// other file records its length.
 fn assert_is_an_earlier_end(mixed: &Data, expected: &ExpectedState, what: &str) {
     let found = mixed.log().unwrap_or_else(|error| panic!("{what}: {error}"));

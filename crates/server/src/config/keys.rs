@@ -1,4 +1,4 @@
-//! The table of all settings. The parser, `--print-config` and `docs/configuration.md` use it.
+//! The table of all settings. The parser, `--print-config` and `docs/reference/configuration.md` use it.
 
 use input::variables::{CLIENT_VARIABLES, OTHER_VARIABLES, distance};
 

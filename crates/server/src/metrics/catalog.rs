@@ -1,4 +1,4 @@
-//! Every metric of a member. The tables of docs/metrics.md are generated from this file.
+//! Every metric of a member. The tables of docs/reference/metrics.md are generated from this file.
 //!
 //! Names follow [Prometheus' conventions](https://prometheus.io/docs/practices/naming/), except for
 //! six counters that were released without `_total`. Metrics that Juju also has use Juju's names.

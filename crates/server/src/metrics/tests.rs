@@ -127,7 +127,7 @@ fn released_metrics_are_unchanged() {
 /// `UPDATE_GOLDENFILES=1` rewrites the page from its first table of metrics on.
 #[test]
 fn metrics_page_matches_the_catalog() {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/metrics.md");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/metrics.md");
     let page = std::fs::read_to_string(path).unwrap();
     let mut expected = page.split_once(&format!("\n## {}\n", SECTIONS[0].0)).unwrap().0.to_owned();
     for (heading, metrics) in SECTIONS {
@@ -143,7 +143,10 @@ fn metrics_page_matches_the_catalog() {
     if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
         std::fs::write(path, expected).unwrap();
     } else {
-        assert!(page == expected, "docs/metrics.md is out of date: run `just fix`, and review the change");
+        assert!(
+            page == expected,
+            "docs/reference/metrics.md is out of date: run `just fix`, and review the change"
+        );
     }
 }
 

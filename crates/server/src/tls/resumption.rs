@@ -1,5 +1,5 @@
 //! Decides whether a handshake may resume a session, and issues its ticket
-//! ([RFC 8446, 2.2](https://www.rfc-editor.org/rfc/rfc8446#section-2.2), docs/adr/0022).
+//! ([RFC 8446, 2.2](https://www.rfc-editor.org/rfc/rfc8446#section-2.2), docs/internals/adr/0022).
 //!
 //! A resumed handshake verifies no certificate. A ticket therefore has a *deadline*, until which
 //! the verification in the full handshake stays valid. It is the earliest of:

@@ -35,7 +35,7 @@ impl Clock for DriftingClock {
 
 /// The id of a Raft cluster.
 pub(crate) const CLUSTER_ID: u128 = 7;
-/// The offset of a segment's checkpoint. See docs/format.md.
+/// The offset of a segment's checkpoint. See docs/internals/format.md.
 const CHECKPOINT_AT: u64 = 512;
 /// Bytes of a batch without records.
 const SEAL_BYTES: u64 = 64;

@@ -62,7 +62,7 @@ pub(super) enum Outcome {
     },
 }
 
-/// The figures of a cluster that served. docs/benchmarks.md defines them.
+/// The figures of a cluster that served. docs/reference/benchmarks.md defines them.
 #[derive(Debug, Default, Serialize)]
 pub(super) struct Measurements {
     pub(super) start: Timing,

@@ -1,10 +1,10 @@
-//! Generates the reference in `docs/configuration.md` from the table of settings.
+//! Generates the reference in `docs/reference/configuration.md` from the table of settings.
 
 use std::fs;
 
 use crate::config::{DefaultValue, KEYS, Setting};
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/configuration.md");
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/configuration.md");
 /// Everything after this line of the page is generated.
 const MARKER: &str =
     "<!-- The rest is generated from crates/server/src/config/keys.rs: run `just fix`. -->\n";
@@ -42,6 +42,9 @@ fn configuration_page_matches_the_settings() {
     if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
         fs::write(PAGE, expected).unwrap();
     } else {
-        assert!(page == expected, "docs/configuration.md is out of date: run `just fix` and review the diff");
+        assert!(
+            page == expected,
+            "docs/reference/configuration.md is out of date: run `just fix` and review the diff"
+        );
     }
 }

@@ -42,7 +42,7 @@ enum Chunk {
 
 /// Download a backup of all grants, pins, settings and history.
 ///
-/// It includes every change acknowledged before the request. docs/format.md describes the format.
+/// It includes every change acknowledged before the request. docs/internals/format.md describes the format.
 /// Keep backups secret: they contain the instances that may extend a grant.
 #[utoipa::path(
     get, path = "/v1/backup", tag = "operator",

@@ -2,7 +2,7 @@
 //! and the types of `api`, so it stays current. docs/openapi.json is a copy.
 //!
 //! The submodules add what annotations would have to repeat: the limits of fields, and the errors,
-//! headers and credentials that calls share. tests/openapi checks the result against a server.
+//! headers and credentials that calls share. tests/system/openapi checks the result against a server.
 
 mod fields;
 mod operations;
@@ -25,7 +25,7 @@ use crate::protocols::session;
         description = "Leases and leadership: claim a name for a time, extend it, wait for it. Tokens and other u64 \
              values are decimal strings. Durations are whole milliseconds, in fields named `…_ms`. \
              `x-max-bytes` limits the UTF-8 of a string; names are measured in NFC. See \
-             docs/api.md for examples.",
+             docs/reference/api.md for examples.",
         license(name = "Apache-2.0", identifier = "Apache-2.0"),
     ),
     paths(

@@ -62,7 +62,7 @@ pub(crate) struct SessionTimeouts {
     pub(crate) going_for: Duration,
 }
 
-/// Open a session. Calls and replies are JSON text frames, described in docs/api.md.
+/// Open a session. Calls and replies are JSON text frames, described in docs/reference/api.md.
 #[utoipa::path(
     get, path = "/v1/session", tag = "session",
     responses(

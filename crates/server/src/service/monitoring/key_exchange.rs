@@ -1,4 +1,4 @@
-//! Shares the keys of TLS session tickets between the members (docs/adr/0022).
+//! Shares the keys of TLS session tickets between the members (docs/internals/adr/0022).
 //!
 //! In an *exchange*, one member sends its keys in a query, the other responds with its own, and
 //! both keep the union. A member exchanges with every other member after it starts, and whenever

@@ -1,7 +1,7 @@
 //! Checks the PostgreSQL store. The invariants see each entry when it becomes visible in the
 //! database, and are rewound when a failover loses entries.
 //!
-//! A failover relaxes them only as far as docs/contract.md does:
+//! A failover relaxes them only as far as docs/reference/contract.md does:
 //!
 //! | lost in the failover | no longer checked |
 //! |---|---|

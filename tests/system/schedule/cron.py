@@ -1,0 +1,99 @@
+"""Runs the manual's crontab line with Debian's cron, once on each machine.
+
+Each daemon has its own mount namespace, in which the rig's crontab is the only one. The daemon can
+neither read nor change the real machine's crontabs. Its clock starts just before the job is due.
+"""
+
+import contextlib
+import os
+import re
+import shlex
+import subprocess
+from datetime import date, timedelta
+from pathlib import Path
+
+from cluster import Cluster
+from judge import check_completeness, check_reports
+from machines import ZONE, Machines, faketime
+from nights import at
+from schedule import JOB, SUCCESS, Journal
+from servers import ROOT, wait_for
+
+DUE = date(2024, 6, 1)
+LEAD = timedelta(seconds=5)
+LINE = re.compile(
+    r"^(?P<minute>\d+) (?P<hour>\d+) \* \* \* .*tenure run --once-each day .*?"
+    r"(?P<name>\S+) -- (?P<program>/usr/local/bin/\S+).*$",
+    re.MULTILINE,
+)
+#: Hides the machine's crontabs, PAM rules and system log, and installs the files of the folder $1.
+SANDBOX = """
+for folder in /run /var/spool /etc/cron.d /etc/pam.d /usr/local/bin /dev/shm; do
+  [ ! -d $folder ] || mount -t tmpfs -o mode=755 none $folder
+done
+for file in /etc/crontab /dev/log; do
+  [ ! -e $file ] || mount --bind /dev/null $file
+done
+printf '%s required pam_permit.so\\n' auth account session >/etc/pam.d/cron
+install -m 755 "$1"/bin/* /usr/local/bin
+install -D -m 600 "$1/crontab" /var/spool/cron/crontabs/root
+shift
+exec "$@"
+"""
+
+
+def write_files(folder: Path, line: re.Match[str], variables: dict[str, str], log: Path) -> None:
+    """Writes a machine's crontab, and the two programs that its line names."""
+    (folder / "bin").mkdir(parents=True)
+    settings = variables | {"PATH": "/usr/local/bin:/usr/bin:/bin", "MAILTO": ""}
+    lines = [*(f'{name}="{value}"' for name, value in settings.items()), line[0], ""]
+    (folder / "crontab").write_text("\n".join(lines))
+    binary, output, code = (
+        shlex.quote(str(path)) for path in (os.environ["TENURE_BIN"], log, folder / "code")
+    )
+    scripts = {
+        "tenure": f'{binary} "$@" >>{output} 2>&1; echo $? >>{code}',
+        Path(line["program"]).name: f"exec {shlex.join(JOB)}",
+    }
+    for name, script in scripts.items():
+        (folder / "bin" / name).write_text(f"#!/bin/sh\n{script}\n")
+    (folder / "code").touch()
+
+
+def start_daemon(stack: contextlib.ExitStack, folder: Path, clock: str, log: Path) -> None:
+    variables = [f"{name}={value}" for name, value in (faketime() | {"FAKETIME": clock}).items()]
+    command = ["unshare", "--pid", "--kill-child", "--mount-proc", "sh", "-ec", SANDBOX, "sh"]
+    command += [str(folder), "env", "-i", *variables, os.environ["SCHEDULE_CRON"], "-f"]
+    with log.open("ab") as output:
+        daemon = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=output, stderr=output)
+    stack.callback(daemon.wait)
+    stack.callback(daemon.kill)
+
+
+def run_crontab(stack: contextlib.ExitStack, cluster: Cluster, journal: Journal) -> str:
+    line = LINE.search((ROOT / "docs/reference/jobs.md").read_text())
+    assert line, f"docs/reference/jobs.md has no crontab line that matches {LINE.pattern}"
+    start = at(DUE, int(line["hour"]), int(line["minute"])) - LEAD
+    machines = Machines(journal.folder, cluster.endpoints, start)
+    # The daemon's clock counts from the daemon's own start, so that a slow start misses nothing.
+    clock = start.astimezone(ZONE).strftime("@%Y-%m-%d %H:%M:%S")
+    folders = [journal.folder / machine.name for machine in machines.all]
+    for number, (machine, folder) in enumerate(zip(machines.all, folders, strict=True)):
+        log = folder.with_suffix(".log")
+        write_files(folder, line, machine.variables | journal.variables(number, str(DUE)), log)
+        start_daemon(stack, folder, clock, log)
+
+    def codes() -> list[str]:
+        return [code for folder in folders for code in (folder / "code").read_text().split()]
+
+    def have_all_fired() -> bool:
+        assert not codes(), "a caller has exited before the job's end"
+        return len(journal.runs()) == 1 and cluster.waiters(line["name"]) == 2
+
+    wait_for("one job and two waiters", have_all_fired)
+    journal.order(journal.runs()[0].caller, SUCCESS)
+    wait_for("the callers to exit", lambda: journal.runs() and len(codes()) == len(folders))
+    assert codes() == ["0"] * len(folders), codes()
+    check_completeness(journal.runs(), [str(DUE)], at_most_once=False)
+    check_reports(journal.runs(), cluster.job(line["name"]))
+    return f"one run of `{line[0]}`"
