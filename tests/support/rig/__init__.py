@@ -1,0 +1,35 @@
+"""The rig of all Python tests: real servers on loopback, each of which ends with an `ExitStack`.
+
+Importing it removes the shell's settings from this process: see `environment`.
+"""
+
+from .cluster import Cluster, Tenure
+from .environment import PROXIES, ROOT, TENURE_BIN, attempt_tenure, run, run_tenure
+from .member import Member, request
+from .postgres import Database, Postgres
+from .process import Process, new_folder, reserve_address, start_server
+from .relay import Relay
+from .waiting import WAIT_SECONDS_MAX, eventually, until
+
+__all__ = [
+    "PROXIES",
+    "ROOT",
+    "TENURE_BIN",
+    "WAIT_SECONDS_MAX",
+    "Cluster",
+    "Database",
+    "Member",
+    "Postgres",
+    "Process",
+    "Relay",
+    "Tenure",
+    "attempt_tenure",
+    "eventually",
+    "new_folder",
+    "request",
+    "reserve_address",
+    "run",
+    "run_tenure",
+    "start_server",
+    "until",
+]

@@ -1,0 +1,80 @@
+"""A temporary server of Debian's PostgreSQL, which trusts the superuser `tenure` on loopback."""
+
+import contextlib
+import itertools
+import os
+import signal
+import subprocess
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+
+from .environment import run
+from .process import Process, new_folder, reserve_address
+
+#: PostgreSQL refuses to run as root, so it then runs as `nobody`.
+USER = 65534 if os.getuid() == 0 else None
+
+
+def programs() -> Path:
+    """The folder of PostgreSQL's programs."""
+    found = list(Path("/usr/lib/postgresql").glob("*/bin/initdb"))
+    assert found, "PostgreSQL is missing: install Debian's postgresql"
+    return max(found).parent
+
+
+class Database:
+    def __init__(self, server: "Postgres", name: str) -> None:
+        self.server = server
+        self.name = name
+        self.url = f"postgres://tenure@127.0.0.1:{server.port}/{name}?sslmode=disable"
+
+    def run(self, program: str, *words: str | Path) -> str:
+        """Runs a client program, such as pg_dump, which must succeed. Returns its stdout."""
+        return run(programs() / program, "--dbname", self.url, *words)
+
+    def query(self, sql: str) -> str:
+        """Runs a script. Returns a line for each row, with `|` between the columns."""
+        command = [f"{programs()}/psql", "-XqAt", "--set=ON_ERROR_STOP=1", self.url]
+        return subprocess.check_output(command, input=sql, encoding="utf-8").strip()
+
+
+class Postgres(Database):
+    """A running server, and its database `postgres`.
+
+    `flags` override those of the rig. `files` go into the data folder, such as pg_hba.conf.
+    """
+
+    def __init__(
+        self,
+        stack: contextlib.ExitStack,
+        *,
+        port: int | None = None,
+        flags: Sequence[str] = (),
+        files: Mapping[str, str] = {},
+    ) -> None:
+        self.port = port or int(reserve_address(stack).rpartition(":")[2])
+        super().__init__(self, "postgres")
+        self._numbers = itertools.count()
+        folder = new_folder(stack)
+        os.chown(folder, USER or -1, -1)
+        init = [f"{programs()}/initdb", "--no-sync", "--no-locale", "--encoding=UTF8"]
+        init += ["--auth=trust", "--username=tenure", "data"]
+        subprocess.run(init, cwd=folder, user=USER, check=True, stdout=subprocess.DEVNULL)
+        for name, text in files.items():
+            file = folder / "data" / name
+            file.write_text(text)
+            file.chmod(0o600)
+            os.chown(file, USER or -1, -1)
+        #: Each line starts with the name of its database.
+        self.log = folder / "postgres.log"
+        process = Process(stack, self.log, USER)
+        # SIGKILL would leave the server's children and its shared memory behind.
+        stack.callback(process.stop, signal.SIGQUIT)
+        command = [f"{programs()}/postgres", "-D", "data", "-F", "-k", "", "--log_line_prefix=%d "]
+        process.spawn([*command, "-h", "127.0.0.1", "-p", str(self.port), *flags])
+        process.wait_until(lambda output: "ready to" in output)
+
+    def new_database(self) -> Database:
+        database = Database(self, f"test{next(self._numbers)}")
+        self.query(f"CREATE DATABASE {database.name}")
+        return database

@@ -1,0 +1,97 @@
+"""An endpoint under asyncio that forwards TCP, so that a test can redirect, cut or delay it."""
+
+import asyncio
+import contextlib
+import socket
+from dataclasses import dataclass, field
+
+
+@dataclass
+class Connection:
+    """The chunks that the client has sent and received."""
+
+    sent: list[bytes] = field(default_factory=list)
+    received: list[bytes] = field(default_factory=list)
+    #: Clear while the connection is stalled.
+    flows: asyncio.Event = field(default_factory=asyncio.Event)
+
+
+class Relay:
+    """Until the first `route`, it refuses connections."""
+
+    def __init__(self, host: str = "127.0.0.1") -> None:
+        self._socket = socket.socket()
+        self._socket.bind((host, 0))
+        self.address = f"{host}:{self._socket.getsockname()[1]}"
+        #: All connections since the latest `route`.
+        self.connections: list[Connection] = []
+        self._delay: asyncio.Future[None] | None = None
+        self._target: str | None = None
+        self._listener: asyncio.Server | None = None
+        self._tasks: set[asyncio.Task[None]] = set()
+
+    async def route(self, target: str | None) -> None:
+        """Cuts all connections, and sends new ones to HOST:PORT. With None, it closes them."""
+        self._target = target
+        self.connections = []
+        await self._cut()
+        if self._listener is None:
+            self._listener = await asyncio.start_server(self._accept, sock=self._socket)
+
+    def delay_next(self) -> asyncio.Future[None]:
+        """Delays the next message by 0.3 s. The future resolves when that delay begins."""
+        self._delay = asyncio.Future()
+        return self._delay
+
+    def stall(self) -> None:
+        """Holds back the bytes of the open connections until `resume`. New connections work."""
+        for connection in self.connections:
+            connection.flows.clear()
+
+    def resume(self) -> None:
+        for connection in self.connections:
+            connection.flows.set()
+
+    async def close(self) -> None:
+        (self._listener or self._socket).close()
+        await self._cut()
+
+    async def _cut(self) -> None:
+        for task in self._tasks:
+            task.cancel()
+        await asyncio.gather(*self._tasks, return_exceptions=True)
+
+    def _accept(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        if self._target is None:
+            writer.close()
+            return
+        task = asyncio.create_task(self._forward(self._target, reader, writer))
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+        task.add_done_callback(lambda _: writer.close())
+
+    async def _forward(
+        self, target: str, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
+    ) -> None:
+        connection = Connection()
+        connection.flows.set()
+        self.connections.append(connection)
+
+        async def copy(
+            source: asyncio.StreamReader, sink: asyncio.StreamWriter, chunks: list[bytes]
+        ) -> None:
+            with contextlib.closing(sink), contextlib.suppress(OSError):
+                while data := await source.read(65_536):
+                    chunks.append(data)
+                    if self._delay and not self._delay.done():
+                        self._delay.set_result(None)
+                        await asyncio.sleep(0.3)
+                    await connection.flows.wait()
+                    sink.write(data)
+
+        responses, requests = await asyncio.open_connection(*target.split(":"))
+        with contextlib.closing(requests):
+            await asyncio.gather(
+                copy(reader, requests, connection.sent),
+                copy(responses, writer, connection.received),
+            )
