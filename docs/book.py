@@ -4,7 +4,7 @@ Pages link to files of the repository by relative paths, so that they work on a 
 
 preprocess   An mdBook preprocessor. A link to a page, even an included one, leads to its chapter.
              A link to another file outside docs/ leads to a plain-text copy in the book. A link to
-             a folder becomes text with the folder's path.
+             a folder becomes text with the folder's path. It also appends the generated reference.
 finish       Makes those copies, and checks every link, image and anchor in the HTML. Links to
              other sites are not checked.
 """
@@ -19,7 +19,8 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import unquote, urlsplit
 
-DOCS = Path(__file__).resolve().parent
+from generate import DOCS, GENERATED
+
 ROOT = DOCS.parent
 BOOK = (ROOT / "target/book").resolve()
 #: The folder of the book that has the copies. The suffix .txt makes a browser show them.
@@ -66,6 +67,8 @@ def preprocess() -> None:
     def visit(items: list[Any]) -> None:
         for chapter in (item["Chapter"] for item in items if "Chapter" in item):
             chapter["content"] = rewrite_links(chapter["content"], DOCS / chapter["path"], chapters)
+            if generate := GENERATED.get(chapter["path"]):
+                chapter["content"] += "\n" + "\n".join(generate())
             visit(chapter["sub_items"])
 
     _context, book = json.load(sys.stdin.buffer)

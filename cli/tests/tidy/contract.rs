@@ -1,8 +1,9 @@
-//! Checks that the tests and files named in docs/reference/contract.md and docs/internals/testing.md exist.
+//! Checks that each promise of the contract has tests, and that the named tests and files exist.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use crate::docs::anchor;
 use crate::source::root;
 
 /// Lists every file of the crates, with the text of Rust files.
@@ -43,35 +44,39 @@ fn is_a_tests_name(word: &str) -> bool {
 fn named_tests_and_files_exist() {
     let root = root();
     let read = |page| fs::read_to_string(root.join(page)).unwrap();
-    let contract = ["docs/reference/contract.md", "docs/internals/testing.md"].map(read).concat();
+    let pages = ["docs/internals/promises.md", "docs/internals/testing.md"].map(read).concat();
     let sources = sources(&root);
     let is_there = |name: &str| {
         let (function, script) = (format!("fn {name}("), Path::new(name));
         sources.iter().any(|(path, text)| text.contains(&function) || path.ends_with(script))
     };
-    let missing: Vec<&str> =
-        quoted(&contract).filter(|word| is_a_tests_name(word) && !is_there(word)).collect();
+    let missing: Vec<&str> = quoted(&pages).filter(|word| is_a_tests_name(word) && !is_there(word)).collect();
     assert!(missing.is_empty(), "these tests do not exist: {missing:?}");
-    // The contract names invariants by a suffix of their path.
+    // The pages name invariants by a suffix of their path.
     let ends = |word: &&str| word.ends_with(".rs") && !word.contains([' ', '*']);
-    let missing: Vec<&str> = quoted(&contract)
+    let missing: Vec<&str> = quoted(&pages)
         .filter(ends)
         .filter(|file| !sources.iter().any(|(path, _)| path.ends_with(file)))
         .collect();
     assert!(missing.is_empty(), "these files do not exist: {missing:?}");
 }
 
-/// A paragraph that says "always" or "never" must name the test for that guarantee.
+/// A section of the contract makes a guarantee if it has bold text, "always" or "never". A paragraph
+/// of the map must then link to that section, and name a test.
 #[test]
 fn every_guarantee_names_a_test() {
-    let root = root();
-    let contract = fs::read_to_string(root.join("docs/reference/contract.md")).unwrap();
-    for paragraph in contract.split("\n\n") {
-        let words = || paragraph.split(|it: char| !it.is_alphanumeric() && it != '_').map(str::to_lowercase);
-        if words().any(|word| word == "always" || word == "never") {
-            let names = quoted(paragraph)
-                .any(|word| is_a_tests_name(word) || word.contains(".rs") || word.contains("tests"));
-            assert!(names, "this names no test:\n{paragraph}");
+    let contract = fs::read_to_string(root().join("docs/reference/contract.md")).unwrap();
+    let map = fs::read_to_string(root().join("docs/internals/promises.md")).unwrap();
+    let is_test = |word: &str| is_a_tests_name(word) || word.contains(".rs") || word.contains("tests");
+    let mut checked = 0;
+    for section in contract.to_lowercase().split("\n#") {
+        let mut words = section.split(|it: char| !it.is_alphanumeric() && it != '_');
+        if section.contains("**") || words.any(|word| word == "always" || word == "never") {
+            let link = format!("contract.md#{})", anchor(section.lines().next().unwrap()));
+            let has_test = map.split("\n\n").any(|entry| entry.contains(&link) && quoted(entry).any(is_test));
+            assert!(has_test, "docs/internals/promises.md names no test for ({link}");
+            checked += 1;
         }
     }
+    assert!(checked >= 13, "only {checked} guarantees were found");
 }

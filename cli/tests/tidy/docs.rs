@@ -1,21 +1,35 @@
-//! Checks that the commands, paths and links in the documentation exist, and generates
-//! docs/internals/format.md.
+//! Checks that the commands, paths and links in the documentation exist, limits its length, and
+//! generates docs/internals/format.md.
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::CRATES;
 use crate::source::{files, relative, root};
 
+/// The files in git that match these pathspecs.
+fn tracked(pathspecs: &[&str]) -> Vec<PathBuf> {
+    let git =
+        Command::new("git").current_dir(root()).args(["ls-files", "-z"]).args(pathspecs).output().unwrap();
+    assert!(!git.stdout.is_empty(), "git lists no {pathspecs:?}: {}", String::from_utf8_lossy(&git.stderr));
+    let names = String::from_utf8(git.stdout).unwrap();
+    names.split('\0').map(|name| root().join(name)).filter(|file| file.is_file()).collect()
+}
+
 fn pages() -> Vec<PathBuf> {
-    let mut pages = files(&root().join("docs"), "md");
-    pages.extend(
-        ["README.md", "ARCHITECTURE.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md"]
-            .map(|page| root().join(page)),
-    );
-    pages
+    tracked(&["*.md"])
+}
+
+/// Counts as `wc -w` does.
+#[test]
+fn manual_is_short() {
+    for (pathspec, limit) in [("*.md", 90_000), ("docs/guide/*.md", 15_000), ("CHANGELOG.md", 2_000)] {
+        let count = |page| fs::read_to_string(page).unwrap().split_whitespace().count();
+        let words: usize = tracked(&[pathspec]).into_iter().map(count).sum();
+        assert!(words <= limit, "{pathspec} has {words} words, and the limit is {limit}: cut repetition");
+    }
 }
 
 /// The commands that `tenure --help` lists.
@@ -73,9 +87,16 @@ fn mentioned_paths_exist() {
 }
 
 /// The anchor of a Markdown heading.
-fn anchor(heading: &str) -> String {
+pub(crate) fn anchor(heading: &str) -> String {
     let title = heading.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
     title.chars().filter(|c| c.is_alphanumeric() || "-_".contains(*c)).collect()
+}
+
+/// Whether a file exists, and has a heading with the anchor `section` unless that is empty.
+fn resolves(file: &Path, section: &str) -> bool {
+    let has_section =
+        |text: String| text.lines().any(|line| line.starts_with('#') && anchor(line) == section);
+    if section.is_empty() { file.exists() } else { fs::read_to_string(file).is_ok_and(has_section) }
 }
 
 #[test]
@@ -87,21 +108,41 @@ fn links_between_pages_resolve() {
         for link in links.filter(|link| !link.contains(':')) {
             let (file, section) = link.split_once('#').unwrap_or((link, ""));
             let target = if file.is_empty() { page.clone() } else { page.with_file_name(file) };
-            let has_section =
-                |text: String| text.lines().any(|line| line.starts_with('#') && anchor(line) == section);
-            let resolves = if section.is_empty() {
-                target.exists()
-            } else {
-                fs::read_to_string(target).is_ok_and(has_section)
-            };
             checked += 1;
-            if !resolves {
+            if !resolves(&target, section) {
                 broken.push(format!("{}: {link}", relative(&page)));
             }
         }
     }
     assert!(broken.is_empty(), "these links are broken: {broken:#?}");
     assert!(checked > 50, "only {checked} links were found");
+}
+
+/// Covers comments, messages and alerts. The files of earlier releases cannot change.
+#[test]
+fn pages_named_in_code_exist() {
+    let mut checked = 0;
+    let mut broken = Vec::new();
+    for file in tracked(&[":!*.md", ":!tests/released/data", ":!tests/released/programs"]) {
+        let Ok(text) = fs::read_to_string(&file) else { continue };
+        let words = text.split(|c: char| !c.is_ascii_alphanumeric() && !"/.-_#*".contains(c));
+        for link in words.map(|word| word.trim_matches(['.', '/'])).filter(|word| word.starts_with("docs/")) {
+            let is_found = match link.split_once('#') {
+                Some((page, section)) => resolves(&root().join(page), section),
+                // A decision is named by its number, and a template by the start of a file name.
+                None if link.ends_with(|c: char| c.is_ascii_digit() || c == '-') => {
+                    exists(&format!("{link}*"))
+                }
+                None => exists(link),
+            };
+            checked += 1;
+            if !is_found {
+                broken.push(format!("{}: {link}", relative(&file)));
+            }
+        }
+    }
+    assert!(broken.is_empty(), "these pages or sections do not exist: {broken:#?}");
+    assert!(checked > 100, "only {checked} paths were found");
 }
 
 /// Two programs that copy one instance from an example would share a grant.

@@ -2,7 +2,6 @@
 
 mod conflicts;
 mod properties;
-mod reference;
 mod store;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -124,28 +124,26 @@ fn released_metrics_are_unchanged() {
     assert!(!encode(Sample { logins: None, ..sample() }).contains("apiserver"));
 }
 
-/// `UPDATE_GOLDENFILES=1` rewrites the page from its first table of metrics on.
+/// The book's page of metrics is generated from docs/metrics.tsv. `UPDATE_GOLDENFILES=1` rewrites it.
 #[test]
 fn metrics_page_matches_the_catalog() {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/metrics.md");
-    let page = std::fs::read_to_string(path).unwrap();
-    let mut expected = page.split_once(&format!("\n## {}\n", SECTIONS[0].0)).unwrap().0.to_owned();
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/metrics.tsv");
+    let mut expected = String::new();
     for (heading, metrics) in SECTIONS {
-        expected += &format!("\n## {heading}\n\n| metric | type | labels | meaning |\n|---|---|---|---|\n");
         for metric in *metrics {
             let labels = (metric.read)(&sample()).pop().map(|series| series.labels).unwrap_or_default();
-            let labels: Vec<_> = labels.iter().map(|(name, _)| format!("`{name}`")).collect();
+            let labels: Vec<_> = labels.iter().map(|(name, _)| *name).collect();
             let kind = format!("{:?}", metric.kind).to_lowercase();
             expected +=
-                &format!("| `{}` | {kind} | {} | {} |\n", metric.name, labels.join(", "), metric.help);
+                &format!("{heading}\t{}\t{kind}\t{}\t{}\n", metric.name, labels.join(", "), metric.help);
         }
     }
     if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
         std::fs::write(path, expected).unwrap();
     } else {
         assert!(
-            page == expected,
-            "docs/reference/metrics.md is out of date: run `just fix`, and review the change"
+            std::fs::read_to_string(path).unwrap() == expected,
+            "docs/metrics.tsv is out of date: run `just fix`, and review the change"
         );
     }
 }
