@@ -1,4 +1,4 @@
-"""A temporary server of Debian's PostgreSQL, which trusts the superuser `tenure` on loopback."""
+"""A temporary server of Debian's PostgreSQL, which trusts its superuser on loopback."""
 
 import contextlib
 import itertools
@@ -26,7 +26,7 @@ class Database:
     def __init__(self, server: "Postgres", name: str) -> None:
         self.server = server
         self.name = name
-        self.url = f"postgres://tenure@127.0.0.1:{server.port}/{name}?sslmode=disable"
+        self.url = f"postgres://{server.superuser}@127.0.0.1:{server.port}/{name}?sslmode=disable"
 
     def run(self, program: str, *words: str | Path) -> str:
         """Runs a client program, such as pg_dump, which must succeed. Returns its stdout."""
@@ -48,17 +48,19 @@ class Postgres(Database):
         self,
         stack: contextlib.ExitStack,
         *,
+        superuser: str = "tenure",
         port: int | None = None,
         flags: Sequence[str] = (),
         files: Mapping[str, str] = {},
     ) -> None:
+        self.superuser = superuser
         self.port = port or int(reserve_address(stack).rpartition(":")[2])
         super().__init__(self, "postgres")
         self._numbers = itertools.count()
         folder = new_folder(stack)
         os.chown(folder, USER or -1, -1)
         init = [f"{programs()}/initdb", "--no-sync", "--no-locale", "--encoding=UTF8"]
-        init += ["--auth=trust", "--username=tenure", "data"]
+        init += ["--auth=trust", f"--username={superuser}", "data"]
         subprocess.run(init, cwd=folder, user=USER, check=True, stdout=subprocess.DEVNULL)
         for name, text in files.items():
             file = folder / "data" / name

@@ -80,12 +80,14 @@ class Process:
 
         until(f"{self.log.stem} to be ready", probe)
 
-    def stop(self, how: signal.Signals = signal.SIGTERM) -> None:
-        """Sends the signal if the process runs, and waits for the exit."""
-        if self._process is not None:
-            self._process.send_signal(how)
-            self._process.wait(WAIT_SECONDS_MAX)
-            self._process = None
+    def stop(self, how: signal.Signals = signal.SIGTERM) -> int | None:
+        """Sends the signal if the process runs, and waits for its exit code."""
+        if self._process is None:
+            return None
+        self._process.send_signal(how)
+        code = self._process.wait(WAIT_SECONDS_MAX)
+        self._process = None
+        return code
 
     def kill(self) -> None:
         self.stop(signal.SIGKILL)
