@@ -1,7 +1,8 @@
 """Runs pytest as the selected tests declare in their markers: see tests/pytest.ini.
 
 Workers and namespaces must exist before pytest collects, and downloads must come before both. So
-this collects once by itself, prepares, and then starts one pytest for each kind of namespaces.
+this collects once by itself, prepares, and then starts one pytest for each batch: the tests
+that declare the same namespaces and the same number of workers.
 """
 
 import contextlib
@@ -58,19 +59,18 @@ def launcher(item: pytest.Item) -> tuple[str, ...]:
     return (*UNSHARE, "sh", "-ec", f'{MOUNTS}; "$@"', "sh")
 
 
-def workers(items: list[pytest.Item]) -> int:
-    """The largest declared number, but no more than can be busy. With 0, xdist is off."""
-    declared: list[int] = [mark.args[0] for item in items for mark in item.iter_markers("workers")]
+def workers(item: pytest.Item) -> int:
+    marker = item.get_closest_marker("workers")
+    return int(marker.args[0]) if marker else 1
+
+
+def run(prefix: tuple[str, ...], count: int, items: list[pytest.Item]) -> int:
     groups = {str(item.get_closest_marker("xdist_group") or item.nodeid) for item in items}
-    count = min(max(declared, default=1), len(groups))
-    return count if count > 1 else 0
-
-
-def run(prefix: tuple[str, ...], items: list[pytest.Item]) -> int:
+    count = min(count, len(groups))
     with tempfile.NamedTemporaryFile("w") as batch:
         print(*(item.nodeid for item in items), sep="\n", file=batch, flush=True)
         command = [*prefix, sys.executable, "-P", "-m", "pytest", f"--batch={batch.name}"]
-        command += [f"--numprocesses={workers(items)}", *ARGUMENTS]
+        command += [f"--numprocesses={count if count > 1 else 0}", *ARGUMENTS]
         with subprocess.Popen(command, env=SHELL | os.environ) as process:
             # Ctrl-C also reaches pytest, which needs time to end its servers.
             handler = signal.signal(signal.SIGINT, signal.SIG_IGN)
@@ -86,17 +86,17 @@ def main() -> int:
         print(output.getvalue(), end="")
         return code
     os.environ.update(PROXIES)
-    batches: dict[tuple[str, ...], list[pytest.Item]] = {}
+    batches: dict[tuple[tuple[str, ...], int], list[pytest.Item]] = {}
     unprepared = []
     for item in selection.items:
         if item.get_closest_marker("skip"):
-            batches.setdefault((), []).append(item)
+            batches.setdefault(((), 1), []).append(item)
         elif all(succeeds(mark.kwargs["call"]) for mark in item.iter_markers("prepare")):
-            batches.setdefault(launcher(item), []).append(item)
+            batches.setdefault((launcher(item), workers(item)), []).append(item)
         else:
             unprepared.append(item)
-    for prefix, items in batches.items():
-        code = run(prefix, items) or code
+    for (prefix, count), items in batches.items():
+        code = run(prefix, count, items) or code
         if code == pytest.ExitCode.INTERRUPTED:
             break
     for item in unprepared:

@@ -20,7 +20,8 @@ from typing import Any, Protocol
 
 import grpc
 from google.protobuf import json_format
-from wire import METHODS, Json
+
+from .wire import METHODS, Json
 
 #: The deadline of each call, in seconds. It is long enough for an overloaded machine.
 PATIENCE = 60

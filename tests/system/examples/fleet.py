@@ -4,16 +4,16 @@ All workers append their output to one file, so the order of its lines is the or
 """
 
 import contextlib
+import fcntl
 import itertools
 import os
 import re
 import subprocess
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
-from pathlib import Path
 
-import psutil
-from servers import new_folder, wait_for
+from rig import new_folder, until
+from rig.worker import Worker
 
 LINE = re.compile(
     r"(?P<holder>w\d+) (?P<action>works|acquired|read|wrote|finished)"
@@ -32,56 +32,12 @@ class Event:
     token: int | None
 
 
-class MissedJob(Exception):
-    """The job finished before the rig could stop its holder."""
-
-
-class Worker:
-    """A process and its descendants. Together they stand for one machine."""
-
-    def __init__(self, process: subprocess.Popen[bytes]) -> None:
-        self.process = process
-        self._stopped: list[psutil.Process] = []
-
-    def stop(self) -> None:
-        if self.process.poll() is not None:
-            return
-        # A process can fork until it is stopped, so repeat until no new one appears.
-        known = None
-        while known != len(self._stopped):
-            known = len(self._stopped)
-            self._stop_tree(self.process.pid)
-
-    def resume(self) -> None:
-        self._each(psutil.Process.resume)
-        self._stopped = []
-
-    def kill(self) -> None:
-        self.stop()
-        # Children first: the kernel wakes a stopped process group when it becomes an orphan.
-        self._stopped.reverse()
-        self._each(psutil.Process.kill)
-        self.process.wait()
-
-    def exit_code(self) -> int:
-        wait_for("a worker to exit", lambda: self.process.poll() is not None)
-        return self.process.returncode
-
-    def _stop_tree(self, pid: int) -> None:
-        with contextlib.suppress(psutil.NoSuchProcess, FileNotFoundError, ProcessLookupError):
-            process = psutil.Process(pid)
-            process.suspend()
-            if process not in self._stopped:
-                self._stopped.append(process)
-            # `process.children` reads all of /proc, which can take longer than a step.
-            for children in Path(f"/proc/{pid}/task").glob("*/children"):
-                for child in children.read_text().split():
-                    self._stop_tree(int(child))
-
-    def _each(self, action: Callable[[psutil.Process], None]) -> None:
-        for process in self._stopped:
-            with contextlib.suppress(psutil.NoSuchProcess):
-                action(process)
+@contextlib.contextmanager
+def starting() -> Iterator[None]:
+    """A lock across tests. Only the start of a job needs much CPU time, so one starts at a time."""
+    with open(__file__) as file:
+        fcntl.flock(file, fcntl.LOCK_EX)
+        yield
 
 
 class Fleet:
@@ -90,9 +46,8 @@ class Fleet:
     ) -> None:
         self.workers: dict[str, Worker] = {}
         self._stack, self._job, self._command = stack, job, command
-        inherited = {k: v for k, v in os.environ.items() if not k.startswith("TENURE_")}
         # Unbuffered, Python writes a line and its line end separately.
-        self._environment = inherited | {"PYTHONUNBUFFERED": ""} | environment
+        self._environment = os.environ | {"PYTHONUNBUFFERED": ""} | environment
         folder = new_folder(stack)
         self._stdout = stack.enter_context((folder / "stdout").open("ab"))
         self._stderr = stack.enter_context((folder / "stderr").open("ab"))
@@ -100,6 +55,7 @@ class Fleet:
         self._folder, self._partial_line = folder, ""
         self._events: list[Event] = []
         self._numbers = itertools.count(1)
+        stack.callback(self._print_output)
 
     def start(self, count: int) -> None:
         """Starts more workers. Their names are w1, w2 and so on."""
@@ -118,6 +74,11 @@ class Fleet:
             self.workers[name] = Worker(process)
             self._stack.callback(self.workers[name].kill)
 
+    def wait_for_first_step(self) -> None:
+        processes = [worker.process for worker in self.workers.values()]
+        until("a first step", lambda: self.events() or any(p.poll() for p in processes))
+        assert self.events(), "a worker failed at its start"
+
     def events(self, start: int = 0, **fields: object) -> list[Event]:
         """The events from index `start` on that have these field values."""
         *lines, self._partial_line = (self._partial_line + self._reader.read()).split("\n")
@@ -135,8 +96,7 @@ class Fleet:
 
         def attempt() -> Event | None:
             nonlocal seen
-            if self.events(action="finished"):
-                raise MissedJob
+            assert not self.events(action="finished"), "the job finished before the fault"
             steps = [event for event in self.events(seen) if event.action in ("works", "read")]
             if not steps:
                 return None
@@ -147,7 +107,7 @@ class Fleet:
             self.workers[step.holder].resume()
             return None
 
-        return wait_for("a holder at work", attempt)
+        return until("a holder at work", attempt)
 
     def wait_for_successor(self, step: Event) -> None:
         """Waits until another worker has made progress on the step's lease."""
@@ -157,10 +117,9 @@ class Fleet:
             later = self.events(step.index, lease=step.lease, action=action)
             return {event.holder for event in later} - {step.holder}
 
-        wait_for(f"a successor of {step}", successors)
+        until(f"a successor of {step}", successors)
 
-    def output(self) -> str:
-        """The end of the workers' output, for the report of a failure."""
-        return "\n".join(
-            (self._folder / name).read_text()[-2_000:] for name in ("stdout", "stderr")
-        )
+    def _print_output(self) -> None:
+        """Prints the end of the workers' output, which pytest shows after a failure."""
+        for name in ("stdout", "stderr"):
+            print((self._folder / name).read_text()[-2_000:])

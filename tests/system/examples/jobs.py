@@ -1,17 +1,16 @@
 """The five jobs. In each, one holder is killed, and another is stopped for longer than its ttl."""
 
-import threading
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
-from fleet import Event, Fleet
-from servers import Database, Tenure, wait_for
+from rig import Member, until
+
+from .counter import Counter
+from .fleet import Event, Fleet, starting
 
 #: How long the rig watches a resumed worker for steps under its old grants: four steps.
 WATCH_SECONDS = 2
-#: Only the start of workers needs much CPU time, so one job starts at a time.
-STARTING = threading.Lock()
 
 
 class Overlap(AssertionError):
@@ -27,9 +26,9 @@ class Trial:
     """One job in one language."""
 
     fleet: Fleet
-    tenure: Tenure
+    member: Member
     #: Only the job `counter` has one.
-    database: Database | None
+    database: Counter | None
     #: Whether the loss of the lease kills the work, as under `tenure run`.
     is_supervised: bool
     #: The grants of the stopped workers. Each may take one late step, because a process can be
@@ -37,13 +36,9 @@ class Trial:
     excused: set[int | None] = field(default_factory=set)
 
     def start(self, workers: int) -> None:
-        with STARTING:
+        with starting():
             self.fleet.start(workers)
-            processes = [worker.process for worker in self.fleet.workers.values()]
-            wait_for(
-                "a first step", lambda: self.fleet.events() or any(p.poll() for p in processes)
-            )
-        assert self.fleet.events(), "a worker failed at its start"
+            self.fleet.wait_for_first_step()
 
     def kill_holder(self, steps: int | None = None) -> None:
         step = self._catch(steps)
@@ -61,7 +56,7 @@ class Trial:
     def expect_work_on(self, leases: set[str]) -> None:
         """Waits for a new step on each of the leases. Fails if any other lease was used."""
         start = len(self.fleet.events())
-        wait_for(
+        until(
             f"work on all {len(leases)} leases",
             lambda: leases <= {event.lease for event in self.fleet.events(start)},
         )
@@ -90,7 +85,7 @@ class Trial:
 
         def is_at_work(step: Event) -> bool:
             has_work_left = steps is None or len(self.fleet.events(token=step.token)) < steps
-            return has_work_left and self.tenure.token(step.lease) == step.token
+            return has_work_left and self._token(step.lease) == step.token
 
         return self.fleet.stop_holder(is_at_work)
 
@@ -98,8 +93,18 @@ class Trial:
         last_steps = {event.lease: event for event in self.fleet.events(holder=step.holder)}
         for last in last_steps.values():
             self.fleet.wait_for_successor(last)
-        why = self.tenure.ends(step.lease).get(step.token or 0)
+        why = self._ends(step.lease).get(step.token or 0)
         assert why == "expired", f"the work moved on, but the end of {step} is {why}"
+
+    def _token(self, lease: str) -> int | None:
+        """The token of the lease's current grant."""
+        held = self.member.ask(f"/v1/leases/default/{lease}").get("held")
+        return int(held["token"]) if held else None
+
+    def _ends(self, lease: str) -> dict[int, str]:
+        """Why each earlier grant of the lease ended, by token."""
+        ends = self.member.ask(f"/v1/history?name={lease}&limit=1000")["ends"]
+        return {int(entry["end"]["token"]): entry["end"]["why"] for entry in ends}
 
 
 def endless_job(trial: Trial, workers: int, leases: set[str], steps: int | None = None) -> None:
@@ -133,7 +138,7 @@ def counter(trial: Trial) -> None:
     # On a slow machine the stop can come just after the write, and then shows nothing.
     while database.query(f"SELECT token FROM writes WHERE token = {read.token}"):
         read = trial.stop_holder()
-    wait_for(
+    until(
         f"{read.holder} to get the lease again",
         lambda: fleet.events(read.index + 1, holder=read.holder, action="read"),
     )
@@ -151,7 +156,7 @@ def nightly(trial: Trial) -> None:
     trial.kill_holder(steps=6)
     stopped = trial.stop_holder(steps=6).holder
     assert fleet.workers.pop(stopped).exit_code() != 0, "the stopped worker reports success"
-    finish = wait_for("the job to finish", lambda: fleet.events(action="finished"))[0]
+    finish = until("the job to finish", lambda: fleet.events(action="finished"))[0]
     fleet.workers[finish.holder].exit_code()
     # One machine's cron is late.
     fleet.start(1)

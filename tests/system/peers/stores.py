@@ -3,30 +3,31 @@
 import contextlib
 import socket
 
-from servers import Tenure, free_port, new_folder, start_server
+from rig import Tenure, new_folder, reserve_address, start_server
+
+from ..etcd.clusters import Etcd
+
+
+def port_of(address: str) -> int:
+    return int(address.rpartition(":")[2])
 
 
 def tenure(stack: contextlib.ExitStack) -> dict[str, str]:
-    return {"TENURE_ENDPOINTS": Tenure(stack).address}
+    return {"TENURE_ENDPOINTS": Tenure(stack).endpoints}
 
 
 def etcd(stack: contextlib.ExitStack) -> dict[str, str]:
-    port = free_port()
-    clients, peers = f"http://127.0.0.1:{port}", f"http://127.0.0.1:{free_port()}"
-    command = ["etcd", f"--listen-client-urls={clients}", f"--advertise-client-urls={clients}"]
-    command += [f"--listen-peer-urls={peers}", f"--initial-advertise-peer-urls={peers}"]
-    command += [f"--initial-cluster=default={peers}"]
-    start_server(stack, command, new_folder(stack), lambda log: "ready to serve client" in log)
-    return {"PORT": str(port), "no_proxy": "127.0.0.1"}
+    return {"PORT": str(port_of(Etcd(stack).members[0].etcd_address))}
 
 
 def zookeeper(stack: contextlib.ExitStack) -> dict[str, str]:
-    port, folder = free_port(), new_folder(stack)
+    port = port_of(reserve_address(stack))
+    folder = new_folder(stack)
     settings = [f"dataDir={folder}", f"clientPort={port}", "clientPortAddress=127.0.0.1"]
     settings += ["tickTime=500", "admin.enableServer=false"]
     (folder / "zoo.cfg").write_text("\n".join(settings))
     command = ["java", "-cp", "/usr/share/java/zookeeper.jar"]
-    command += ["org.apache.zookeeper.server.ZooKeeperServerMain", "./zoo.cfg"]
+    command += ["org.apache.zookeeper.server.ZooKeeperServerMain", f"{folder}/zoo.cfg"]
 
     def is_ready(_: str) -> bool:
         with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", port), 2) as link:
@@ -34,12 +35,12 @@ def zookeeper(stack: contextlib.ExitStack) -> dict[str, str]:
             return b"version" in link.recv(100)
         return False
 
-    start_server(stack, command, folder, is_ready)
+    start_server(stack, command, is_ready)
     return {"PORT": str(port)}
 
 
 def redis(stack: contextlib.ExitStack) -> dict[str, str]:
-    port = str(free_port())
+    port = str(port_of(reserve_address(stack)))
     command = ["redis-server", "--bind", "127.0.0.1", "--port", port]
-    start_server(stack, command, new_folder(stack), lambda log: "Ready to accept" in log)
+    start_server(stack, command, lambda log: "Ready to accept" in log)
     return {"PORT": port}

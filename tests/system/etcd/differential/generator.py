@@ -5,7 +5,7 @@ import random
 from collections.abc import Callable
 from typing import Any
 
-from wire import Json
+from ..wire import Json
 
 SortOrder = enum.IntEnum("SortOrder", "NONE ASCEND DESCEND", start=0)
 SortTarget = enum.IntEnum("SortTarget", "KEY VERSION CREATE MOD VALUE", start=0)

@@ -9,7 +9,7 @@ import math
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from wire import Json
+from ..wire import Json
 
 #: The default of a namespace's longest ttl, in seconds.
 TTL_MAX = 24 * 60 * 60

@@ -5,10 +5,10 @@ import contextlib
 import time
 from collections.abc import Iterator, Sequence
 
-import intended
-from sides import Side
-from transports import PATIENCE, Stream
-from wire import Json
+from ..transports import PATIENCE, Stream
+from ..wire import Json
+from . import intended
+from .sides import Side
 
 #: Comparisons by method, outcome and protocol.
 Tally = collections.Counter[tuple[str, str, str]]

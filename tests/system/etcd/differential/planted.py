@@ -6,7 +6,7 @@ The comparison must report each of them, at the kind of call that it was planted
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from wire import Json
+from ..wire import Json
 
 
 @dataclass(frozen=True)
@@ -41,7 +41,7 @@ def _without_prev_kv(response: Json) -> list[Json]:
     return [{k: v for k, v in event.items() if k != "prev_kv"} for event in response["events"]]
 
 
-#: `--quick` plants only the first few, which show within a few calls.
+#: CI plants only the first three, which show within a few calls.
 FAULTS = [
     Fault("a write reports a later revision", "Put", _later_revision),
     Fault("a watch repeats an event", "Watch", _with("events", lambda r: r["events"] * 2)),

@@ -5,10 +5,11 @@ import dataclasses
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from generator import REVISION_FILTERS
-from members import Member
-from transports import TRANSPORTS, Stream
-from wire import Json
+from rig import Member
+
+from ..transports import TRANSPORTS, Stream
+from ..wire import Json
+from .generator import REVISION_FILTERS
 
 REVISIONS = {"revision", "start_revision", "compact_revision", "create_revision", "mod_revision"}
 REVISIONS |= {"rev", *REVISION_FILTERS}
@@ -28,8 +29,8 @@ class Side:
         away: Member,
         tamper: Tamper | None = None,
     ) -> None:
-        self._home = {name: new(stack, home.address) for name, new in TRANSPORTS.items()}
-        self._away = {name: new(stack, away.address) for name, new in TRANSPORTS.items()}
+        self._home = {name: new(stack, home.etcd_address) for name, new in TRANSPORTS.items()}
+        self._away = {name: new(stack, away.etcd_address) for name, new in TRANSPORTS.items()}
         self._tamper = tamper
         for lease in self._prepare("LeaseLeases", {}).get("leases", []):
             self._prepare("LeaseRevoke", {"ID": int(lease["ID"])})

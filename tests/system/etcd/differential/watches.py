@@ -10,11 +10,11 @@ import contextlib
 import time
 from dataclasses import dataclass
 
-from generator import KEYS, Filter, Generator
-from pair import EVENTS, Mismatch, Pair, next_message
-from sides import EVERYTHING
-from transports import PATIENCE, Stream
-from wire import Json
+from ..transports import PATIENCE, Stream
+from ..wire import Json
+from .generator import KEYS, Filter, Generator
+from .pair import EVENTS, Mismatch, Pair, next_message
+from .sides import EVERYTHING
 
 WATCHES_MAX = 12
 PROGRESS: Json = {"progress_request": {}}

@@ -8,11 +8,11 @@ import contextlib
 import time
 from collections.abc import Callable
 
-import intended
-from generator import KEYS, LEASES, OPERANDS, VALUES, Generator, Relation, Target
-from pair import Mismatch, Pair
-from watches import Watches
-from wire import Json
+from ..wire import Json
+from . import intended
+from .generator import KEYS, LEASES, OPERANDS, VALUES, Generator, Relation, Target
+from .pair import Mismatch, Pair
+from .watches import Watches
 
 #: The steps that use these names remove their keys again, so they never wait for each other.
 LOCK_NAMES = [b"lock", b"lock/", b"\xfe\0", b""]

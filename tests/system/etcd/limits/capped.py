@@ -8,9 +8,10 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from clusters import Tenure
-from transports import PATIENCE, TRANSPORTS, Login, Transport
-from wire import Json
+from rig import TENURE_BIN, Tenure
+
+from ..transports import PATIENCE, TRANSPORTS, Login, Transport
+from ..wire import Json
 
 MEMORY_BYTES_MAX = 1 << 30
 #: The server's processor time for one refusal. Elapsed time would depend on the machine's load.
@@ -36,13 +37,13 @@ class Error:
 class Server:
     def __init__(self, stack: contextlib.ExitStack, secure: bool = False) -> None:
         # Past this limit an allocation fails, which aborts the server.
-        launcher = ["prlimit", f"--data={MEMORY_BYTES_MAX}"]
-        self.cluster = Tenure(stack, secure=secure, launcher=launcher)
+        program = ["prlimit", f"--data={MEMORY_BYTES_MAX}", TENURE_BIN]
+        self.cluster = Tenure(stack, secure=secure, etcd=True, program=program)
         self._stack, self._member = stack, self.cluster.members[0]
         self._process = Path(f"/proc/{self._member.pid}")
         assert str(MEMORY_BYTES_MAX) in (self._process / "limits").read_text()
         self.transports: dict[str, Transport] = {}
-        self.log_in(self.cluster.new_token("first") if secure else None)
+        self.log_in(self.cluster.new_token("first", "app-admin", "etcd") if secure else None)
         #: The most processor time that a refusal has taken, in seconds.
         self.slowest = 0.0
 
@@ -56,7 +57,7 @@ class Server:
 
     def log_in(self, token: str | None) -> None:
         login = Login(self.cluster.ca, token) if token else None
-        address = self._member.address
+        address = self._member.etcd_address
         self.transports = {
             name: new(self._stack, address, login) for name, new in TRANSPORTS.items()
         }

@@ -1,7 +1,7 @@
 """The limits on the size and shape of one request. They need no stored keys."""
 
-from capped import Error, Server
-from wire import Json
+from ..wire import Json
+from .capped import Error, Server
 
 TOO_LARGE = Error(3, "request is too large")
 TOO_MANY = Error(3, "too many operations in txn request")

@@ -5,10 +5,11 @@ import itertools
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from capped import EVERYTHING, Error, Server
-from servers import wait_for
-from transports import PATIENCE, Stream
-from wire import Json
+from rig import until
+
+from ..transports import PATIENCE, Stream
+from ..wire import Json
+from .capped import EVERYTHING, Error, Server
 
 NO_SPACE = Error(8, "mvcc: database space exceeded")
 COMPACTED = Error(11, "mvcc: required revision has been compacted")
@@ -73,7 +74,7 @@ def keyspaces(server: Server) -> None:
     """It needs a server with authentication, where each credential selects a keyspace."""
     server.accepts("Put", {"key": b"a"})
     for number in range(2, 66):
-        token = server.cluster.new_token(f"token{number}", namespace=f"space{number}")
+        token = server.cluster.new_token(f"token{number}", "app-admin", f"space{number}")
         server.log_in(token)
         if number <= 64:
             server.accepts("Put", {"key": b"a"})
@@ -96,7 +97,7 @@ def range_watches(server: Server) -> None:
         server.call("Put", {"key": b"a"})
         notified = {_receive(stream).get("watch_id", "0") for _ in created}
         assert len(notified) == len(created)
-    wait_for("room for a watch", lambda: "code" not in server.watch("json", EVERYTHING, 1)[0])
+    until("room for a watch", lambda: "code" not in server.watch("json", EVERYTHING, 1)[0])
 
 
 def burst(server: Server) -> None:
@@ -131,7 +132,7 @@ def scans(server: Server) -> None:
             server.call("Txn", lock)
             rounds += 1
     assert all(it.result()["succeeded"] for it in writes)
-    print(f"       {rounds} keep-alives and locks during {len(writes)} writes", flush=True)
+    print(f"{rounds} keep-alives and locks during {len(writes)} writes")
     assert rounds >= len(writes) / 8
 
 

@@ -1,40 +1,46 @@
 """One unchanged Patroni with its PostgreSQL, on loopback."""
 
 import contextlib
-import http.client
-import json
+import importlib.metadata
 import os
 import shutil
 import signal
 import subprocess
 import sys
-import sysconfig
-from pathlib import Path
 from typing import Any
 
 import yaml
-from members import ENVIRONMENT, reserve_address
-from servers import NOBODY, WAIT_SECONDS_MAX, new_folder
+from packaging.requirements import Requirement
+from rig import WAIT_SECONDS_MAX, new_folder, request, reserve_address
+from rig.postgres import USER, programs
 
-PROGRAMS = max(Path("/usr/lib/postgresql").glob("*/bin/initdb")).parent
-#: PostgreSQL refuses to run as root, and Patroni must run as the same user.
-USER = NOBODY if os.getuid() == 0 else None
-#: Patroni's variables override its file, and libpq's variables can name another server.
+#: DCS_URL would override Patroni's file.
 VARIABLES = {
-    name: value
-    for name, value in ENVIRONMENT.items()
-    if not name.startswith(("PATRONI", "PG", "DCS_URL", "PYTHON"))
+    name: value for name, value in os.environ.items() if not name.startswith(("DCS_URL", "PYTHON"))
 }
 
 
+def files_of(requirement: Requirement) -> set[importlib.metadata.PackagePath]:
+    """The installed files of a package and of its dependencies, without their scripts."""
+    package = importlib.metadata.distribution(requirement.name)
+    files = {file for file in package.files or () if ".." not in file.parts}
+    for needed in map(Requirement, package.requires or ()):
+        if not needed.marker or needed.marker.evaluate({"extra": "".join(requirement.extras)}):
+            files |= files_of(needed)
+    return files
+
+
 def install(stack: contextlib.ExitStack) -> list[str]:
-    """The command that runs Patroni as `USER`."""
+    """The command that runs Patroni as the same user as PostgreSQL."""
     if USER is None:
         return [sys.executable, "-m", "patroni"]
     # That user may have no access to this environment, or to the Python that made it.
     folder = new_folder(stack)
     os.chown(folder, USER, -1)
-    shutil.copytree(sysconfig.get_path("purelib"), folder, dirs_exist_ok=True)
+    # psycopg's binary package would fit only one version of Python.
+    for file in files_of(Requirement("patroni[etcd3]")) | files_of(Requirement("psycopg")):
+        (folder / file).parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(file.locate(), folder / file)
     variables = [f"PYTHONPATH={folder}", f"PYTHONPYCACHEPREFIX={folder}/bytecode"]
     return ["/usr/bin/env", *variables, "/usr/bin/python3", "-m", "patroni"]
 
@@ -64,7 +70,7 @@ class Node:
             "postgresql": {
                 "listen": self._address,
                 "connect_address": self._address,
-                "bin_dir": str(PROGRAMS),
+                "bin_dir": str(programs()),
                 "data_dir": str(self.folder / "data"),
                 "pgpass": str(self.folder / "pgpass"),
                 "authentication": {
@@ -116,7 +122,7 @@ class Node:
     def crash(self) -> None:
         """Kills Patroni, and ends PostgreSQL without a checkpoint."""
         self.kill()
-        command = [f"{PROGRAMS}/pg_ctl", "stop", "--pgdata=data", "--mode=immediate"]
+        command = [f"{programs()}/pg_ctl", "stop", "--pgdata=data", "--mode=immediate"]
         # This fails if PostgreSQL is not running.
         subprocess.run(command, cwd=self.folder, user=USER, capture_output=True, check=False)
 
@@ -130,12 +136,5 @@ class Node:
 
     def _get(self, path: str) -> Any:
         assert self._process is None or self._process.poll() is None, f"{self.name} has exited"
-        connection = http.client.HTTPConnection(self._api_address, timeout=10)
-        with (
-            contextlib.closing(connection),
-            contextlib.suppress(OSError, http.client.HTTPException),
-        ):
-            connection.request("GET", path)
-            response = connection.getresponse()
-            return json.load(response) if response.status == 200 else None
-        return None
+        status, body = request(self._api_address, "GET", path)
+        return body if status == 200 else None

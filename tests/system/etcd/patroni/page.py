@@ -5,7 +5,7 @@ import textwrap
 from typing import Any
 
 import yaml
-from servers import ROOT
+from rig import ROOT
 
 #: Replaces the page's keyspace. The test reads keys with a certificate, which selects this one.
 KEYSPACE = "etcd"

@@ -9,11 +9,12 @@ import sys
 from pathlib import Path
 from typing import Any
 
-import page
-from clusters import Cluster, Etcd, Tenure
-from nodes import VARIABLES, Node
-from servers import WAIT_SECONDS_MAX, wait_for
-from writers import Writer, check_one_primary
+from rig import WAIT_SECONDS_MAX, Cluster, Tenure, until
+
+from ..clusters import post
+from . import page
+from .nodes import VARIABLES, Node, install
+from .writers import Writer, check_one_primary
 
 #: Patroni's default.
 TTL_SECONDS = 30
@@ -23,23 +24,21 @@ class SecureTenure(Tenure):
     """Three members with TLS and tokens."""
 
     def __init__(self, stack: contextlib.ExitStack) -> None:
-        super().__init__(stack, 3, secure=True)
+        super().__init__(stack, 3, secure=True, etcd=True)
 
     def start(self) -> None:
         # The default member list assumes that all members have the same port.
+        urls = ",".join(member.etcd_url for member in self.members)
         for member in self.members:
-            member.variables = {"TENURE_ETCD_CLIENT_URLS": ",".join(self.urls)}
+            member.variables = {"TENURE_ETCD_CLIENT_URLS": urls}
         super().start()
-
-
-def new_store(stack: contextlib.ExitStack, is_control: bool) -> Cluster:
-    return Etcd(stack, 3) if is_control else SecureTenure(stack)
 
 
 class Pair:
     """Returns when `primary` accepts writes and `replica` follows it."""
 
-    def __init__(self, stack: contextlib.ExitStack, patroni: list[str], store: Cluster) -> None:
+    def __init__(self, stack: contextlib.ExitStack, store: Cluster) -> None:
+        patroni = install(stack)
         self.primary = Node(stack, patroni, "one")
         self.replica = Node(stack, patroni, "two")
         self.nodes = (self.primary, self.replica)
@@ -57,32 +56,32 @@ class Pair:
             self.configure(node, node.name)
 
     def configure(self, node: Node, token_name: str, namespace: str = page.KEYSPACE) -> None:
-        hosts = ",".join(member.address for member in self.store.members)
+        hosts = ",".join(member.etcd_address for member in self.store.members)
         ca = node.folder / "client.crt"
         if isinstance(self.store, Tenure):
             shutil.copyfile(self.store.ca, ca)
-            token = self.store.new_token(token_name, namespace=namespace)
+            token = self.store.new_token(token_name, "app-admin", namespace)
             settings = page.configuration(hosts, str(ca), token)
         else:
             settings = page.configuration(hosts, str(ca), "unused") | {"etcd3": {"hosts": hosts}}
         node.configure(settings)
 
     def wait_for_leader(self) -> Node:
-        return wait_for("a leader", lambda: next(filter(Node.is_leader, self.nodes), None))
+        return until("a leader", lambda: next(filter(Node.is_leader, self.nodes), None))
 
     def settle(self, primary: Node) -> None:
         """Waits until this node leads, and the other one follows it."""
         [self.replica] = [node for node in self.nodes if node is not primary]
         self.primary = primary
-        wait_for(f"{primary.name} to lead", primary.is_leader)
+        until(f"{primary.name} to lead", primary.is_leader)
         self.writers[primary].wait_for_replication(self.replica)
 
         def is_streaming() -> bool:
             status = self.replica.status()
             return bool(status.get("replication_state") == "streaming")
 
-        wait_for(f"{self.replica.name} to stream", is_streaming)
-        wait_for(
+        until(f"{self.replica.name} to stream", is_streaming)
+        until(
             "the replica's key", lambda: '"running"' in self.value(f"members/{self.replica.name}")
         )
         self.check_one_primary()
@@ -93,9 +92,7 @@ class Pair:
     def key(self, name: str) -> Any:
         """One of Patroni's keys, as the JSON gateway reports it. It is empty if it is missing."""
         request = {"key": base64.b64encode(f"/service/main/{name}".encode()).decode()}
-        response = wait_for(
-            f"key {name}", lambda: self.store.leader().post("/v3/kv/range", request)
-        )
+        response = until(f"key {name}", lambda: post(self.store.leader(), "/v3/kv/range", request))
         return response.get("kvs", [{}])[0]
 
     def value(self, name: str) -> str:
@@ -107,7 +104,7 @@ class Pair:
 
         def has_risen() -> bool:
             nonlocal lowest
-            response = self.store.leader().post("/v3/lease/timetolive", request)
+            response = post(self.store.leader(), "/v3/lease/timetolive", request)
             if response is None:
                 return False
             left = int(response.get("TTL", 0))
@@ -115,7 +112,7 @@ class Pair:
             lowest = min(lowest, left)
             return left > lowest + 1
 
-        wait_for("a keep-alive", has_risen)
+        until("a keep-alive", has_risen)
 
     def shell(self, script: str, folder: Path | None = None) -> str:
         """Runs an operator's commands. patronictl reads the primary's file."""

@@ -12,8 +12,9 @@ import time
 from dataclasses import dataclass
 
 import psycopg
-from nodes import Node
-from servers import wait_for
+from rig import until
+
+from .nodes import Node
 
 INTERVAL_SECONDS = 0.05
 
@@ -42,7 +43,7 @@ class Writer:
     def wait_for_write(self, after_seconds: float = 0) -> Period:
         """Waits for a commit that is sent at least this long from now, and returns its period."""
         since = time.monotonic() + after_seconds
-        wait_for(
+        until(
             f"{self.node.name} to accept a write",
             lambda: self.periods and self.periods[-1].end > since,
         )
@@ -59,7 +60,7 @@ class Writer:
                 return connection.execute(query, row).fetchone() is not None
             return False
 
-        wait_for(f"{replica.name} to replicate from {self.node.name}", has_row)
+        until(f"{replica.name} to replicate from {self.node.name}", has_row)
 
     def check_running(self) -> None:
         assert self._thread.is_alive(), f"the writer of {self.node.name} has failed"

@@ -7,10 +7,11 @@ import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
-from judge import Dropout, Judge, Stall, Turn
-from members import Member
-from process import Output, Process, Setting
-from programs import Program
+from rig import Member
+
+from .judge import Dropout, Judge, Stall, Turn
+from .process import Output, Process, Setting
+from .programs import Program
 
 #: A short turn lasts this long, so that a waiter has time to enter wrongly.
 TURN_SECONDS = 0.1

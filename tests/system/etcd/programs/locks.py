@@ -6,11 +6,13 @@ import functools
 import threading
 from collections.abc import Callable, Mapping, Sequence
 
-from contest import Contender, Contest
-from members import Member
-from process import Setting
-from programs import Program
-from servers import wait_for
+import pytest
+from rig import Member, until
+
+from ..clusters import post
+from .contest import Contender, Contest
+from .process import Setting
+from .programs import Program
 
 Lineups = Mapping[str, Sequence[Program]]
 #: Chooses the endpoints of a contender from its program and its number in the lineup.
@@ -66,10 +68,10 @@ def await_queue(contest: Contest, member: Member) -> None:
 
     def is_complete() -> bool:
         contest.hold(0)
-        response = member.post("/v3/kv/range", request) or {}
+        response = post(member, "/v3/kv/range", request) or {}
         return int(response.get("count", 0)) >= len(contest.contenders)
 
-    wait_for(f"the waiters of {contest.label}", is_complete)
+    until(f"the waiters of {contest.label}", is_complete)
 
 
 def one_round(setting: Setting, lineups: Lineups) -> str:
@@ -151,7 +153,7 @@ def leader_killed(setting: Setting, lineups: Lineups) -> str:
 def hold_at_all_members(fault: Callable[[], None], setting: Setting, lineups: Lineups) -> str:
     lineups = {label: each for label, each in lineups.items() if all(p.fails_over for p in each)}
     if not lineups:
-        return "these libraries take only one endpoint"
+        pytest.skip("these libraries take only one endpoint")
     contests = new_contests(setting, lineups, lambda *_: setting.cluster.members)
     return hold_through(fault, setting, contests, lambda contender: contender.program.resumes)
 
@@ -193,7 +195,7 @@ def killed_between_turns(setting: Setting, lineups: Lineups) -> str:
     with concurrent.futures.ThreadPoolExecutor(1) as thread:
         playing = thread.submit(together, contests, play)
         try:
-            wait_for("a second round", lambda: all(map(has_played, contests)))
+            until("a second round", lambda: all(map(has_played, contests)))
             for contest in contests:
                 contest.expect_fault(must_stay=lambda _: False)
             kill_leader(setting, leader)

@@ -5,11 +5,12 @@ import subprocess
 import time
 from collections.abc import Sequence
 
-from contest import Contender
-from locks import HANDOVER_SECONDS_MAX, LONG_TURN_TTLS, kill_leader, new_contests
-from process import Process, Setting
-from programs import ELECTORS, ETCDCTL, ETCDCTL_LOCK, OBSERVERS, STM, tooz
-from servers import WAIT_SECONDS_MAX, wait_for
+from rig import WAIT_SECONDS_MAX, until
+
+from .contest import Contender
+from .locks import HANDOVER_SECONDS_MAX, LONG_TURN_TTLS, kill_leader, new_contests
+from .process import Process, Setting
+from .programs import ELECTORS, ETCDCTL, ETCDCTL_LOCK, OBSERVERS, STM, tooz
 
 TRANSACTIONS = 25
 
@@ -121,7 +122,7 @@ def groups(setting: Setting) -> str:
         seen = [first.next_line() for first, _ in pairs]
         return seen == [expected] * len(pairs)
 
-    wait_for("both members", lambda: all_see("a b"))
+    until("both members", lambda: all_see("a b"))
     kill_leader(setting, leader)
     killed_at = time.monotonic()
     setting.cluster.leader()
@@ -131,7 +132,7 @@ def groups(setting: Setting) -> str:
     for _, second in pairs:
         second.kill()
     killed_at = time.monotonic()
-    wait_for("the killed members to leave", lambda: all_see("a"))
+    until("the killed members to leave", lambda: all_see("a"))
     seconds = time.monotonic() - killed_at
     assert seconds <= setting.ttl + HANDOVER_SECONDS_MAX, f"they left after {seconds:.1f} s"
     return f"the killed members left after {seconds:.1f} s"

@@ -4,13 +4,15 @@ import base64
 import contextlib
 from collections.abc import Iterator
 
-from contest import Contest
-from judge import Dropout, Judge, Overlap, StaleToken, Stall, Turn
-from locks import await_queue, new_contests
-from others import check_counts
-from process import Setting
-from programs import LINEUPS
-from servers import WAIT_SECONDS_MAX
+from rig import WAIT_SECONDS_MAX
+
+from ..clusters import post
+from .contest import Contest
+from .judge import Dropout, Judge, Overlap, StaleToken, Stall, Turn
+from .locks import await_queue, new_contests
+from .others import check_counts
+from .process import Setting
+from .programs import LINEUPS
 
 
 @contextlib.contextmanager
@@ -42,7 +44,7 @@ def planted(setting: Setting) -> str:
     contest.line_up()
     start = f"{contest.contenders[0].name}/".encode()
     keys = {"key": base64.b64encode(start).decode(), "range_end": "AA==", "limit": 1}
-    member.post("/v3/lease/revoke", {"ID": member.post("/v3/kv/range", keys)["kvs"][0]["lease"]})
+    post(member, "/v3/lease/revoke", {"ID": post(member, "/v3/kv/range", keys)["kvs"][0]["lease"]})
     with detects(Dropout):
         contest.hold(WAIT_SECONDS_MAX)
 

@@ -13,10 +13,9 @@ import time
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from clusters import Cluster
-from members import Member
-from programs import Access, Program
-from servers import WAIT_SECONDS_MAX
+from rig import WAIT_SECONDS_MAX, Cluster, Member
+
+from .programs import Access, Program
 
 ERROR_BYTES = 1_500
 

@@ -10,12 +10,12 @@ observe       prints the value of each leader of NAME
 stm, group    see go/stm.go and python/with_tooz.py
 """
 
+import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from members import ENVIRONMENT, Member
-from servers import ROOT
+from rig import ROOT, Member
 
 HERE = Path(__file__).resolve().parent
 BUILT = ROOT / "target/etcd-programs"
@@ -78,8 +78,8 @@ class Program:
             members = [member for member in members if member.is_running]
         return {
             # The package requests would prefer these to the CA that etcd3gw gives it.
-            **{name: value for name, value in ENVIRONMENT.items() if "_CA_BUNDLE" not in name},
-            "ETCDCTL_ENDPOINTS": ",".join(member.url for member in members),
+            **{name: value for name, value in os.environ.items() if "_CA_BUNDLE" not in name},
+            "ETCDCTL_ENDPOINTS": ",".join(member.etcd_url for member in members),
             "LEASE_TTL": str(ttl),
             **access.ca,
             **(access.certificate if self.needs_certificate else access.password),

@@ -1,0 +1,64 @@
+"""Runs the programs in examples/ against a real server and PostgreSQL, with faults."""
+
+import contextlib
+import functools
+import os
+import sys
+from pathlib import Path
+
+import pytest
+from rig import ROOT, TENURE_BIN, Tenure, run
+
+from .counter import Counter
+from .fleet import Fleet
+from .jobs import JOBS, LostUpdate, Overlap, Trial
+
+pytestmark = [pytest.mark.exclusive, pytest.mark.workers(9)]
+
+BINARIES = Path(TENURE_BIN).parent
+#: The command of each language. `{}` stands for the job.
+COMMANDS = {
+    "shell": [f"{ROOT}/examples/shell/{{}}.sh"],
+    "python": [sys.executable, f"{ROOT}/examples/python/{{}}.py"],
+    "node": ["node", f"{ROOT}/examples/node/build/{{}}.js"],
+    "go": [f"{ROOT}/target/go/bin/{{}}"],
+    "rust": [f"{BINARIES}/examples/{{}}"],
+    "careless": [sys.executable, f"{ROOT}/tests/system/examples/careless.py"],
+}
+NO_FENCE = """CREATE OR REPLACE FUNCTION tenure.fence(resource text, token bigint) RETURNS void
+LANGUAGE sql AS ''"""
+
+
+def built(language: str) -> object:
+    build = functools.partial(run, ROOT / "clients" / language / "run", "build")
+    return pytest.param(language, marks=pytest.mark.prepare(call=build))
+
+
+def new_trial(stack: contextlib.ExitStack, job: str, language: str) -> Trial:
+    [member] = Tenure(stack).members
+    database = Counter(stack) if job == "counter" else None
+    environment = {"TENURE_ENDPOINTS": member.address, "PATH": f"{BINARIES}:{os.environ['PATH']}"}
+    if database:
+        environment["DATABASE_URL"] = database.url
+    command = [word.replace("{}", job) for word in COMMANDS[language]]
+    fleet = Fleet(stack, job, command, environment)
+    return Trial(fleet, member, database, is_supervised=language == "shell")
+
+
+@pytest.mark.parametrize("language", ["shell", "python", built("node"), built("go"), "rust"])
+@pytest.mark.parametrize("job", JOBS)
+def test_job_survives_faults(stack: contextlib.ExitStack, job: str, language: str) -> None:
+    JOBS[job](new_trial(stack, job, language))
+
+
+def test_planted_overlap_is_found(stack: contextlib.ExitStack) -> None:
+    with pytest.raises(Overlap):
+        JOBS["election"](new_trial(stack, "election", "careless"))
+
+
+def test_planted_lost_update_is_found(stack: contextlib.ExitStack) -> None:
+    trial = new_trial(stack, "counter", "python")
+    assert trial.database
+    trial.database.query(NO_FENCE)
+    with pytest.raises(LostUpdate):
+        JOBS["counter"](trial)
