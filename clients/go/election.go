@@ -10,6 +10,9 @@ import (
 )
 
 // Election is a candidate or observer in the election for a lease.
+//
+// Its methods follow etcd's package concurrency. The context of the lease that Campaign returns
+// replaces etcd's Session.Done.
 type Election struct {
 	client      *Client
 	name        string

@@ -126,7 +126,11 @@ class Election:
         the work `stop_margin` before the loss.
 
         Returns None after `stop` or the session's close. If the work ends by itself, the call steps
-        down, and returns its result or raises its exception. It outlasts every outage."""
+        down, and returns its result or raises its exception. It outlasts every outage.
+
+        A work that releases its lease or resigns is not cancelled, and so ends by itself. SIGTERM
+        and the cancellation of this task act like `stop`, but their exception passes through. In a
+        forked child that returns from the work, the call returns None."""
         if not callable(work):
             if inspect.iscoroutine(work):
                 work.close()

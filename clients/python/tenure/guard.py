@@ -59,7 +59,8 @@ class Guard(Holding):
         return (self._channel.clock.now() - self._grant.began) / SECOND
 
     async def set_value(self, value: str) -> None:
-        """Replaces the value that readers of the lease see. Raises LeaseLost if it is not held."""
+        """Replaces the value that readers of the lease see. Raises LeaseLost if it is not held.
+        After Unknown, the value can still arrive, even after a newer one."""
         if not isinstance(value, str):
             raise TypeError(f"value must be a string, not {type(value).__name__}")
         async with self._value_lock:

@@ -31,7 +31,11 @@ def connect(
     TENURE_KEY. Its credential is `token`, or the one in TENURE_CREDENTIAL, TENURE_TOKEN_FILE or
     TENURE_TOKEN. Calls without a namespace use `namespace`, or else TENURE_NAMESPACE, or else
     `default`. Calls without a holder use `holder`, or else TENURE_HOLDER, or else the name that the
-    credential requires, or else `HOST:PID:RANDOM`."""
+    credential requires, or else `HOST:PID:RANDOM`.
+
+    Raises ValueError if certificates are set but no endpoint uses TLS, unless the endpoints are
+    arguments: `connect("a:7400")` ignores the certificates. A reconnect resumes the TLS session,
+    except with a `tls` that is not from `tenure.tls.context`."""
     check_variable_names()
     found = endpoints_of(endpoints)
     if not endpoints:  # Released programs name plain endpoints while certificates are set.
@@ -90,6 +94,8 @@ class Session(Jobs):
 
         Other tasks of this session queue like any client. A caller that already runs under the
         lease gets NestedHold or, with `reuse`, the same guard, which only the outer block releases.
+
+        If the cluster is unreachable, the call fails up to 2 s after its `timeout`.
         """
         request = self._request(namespace, name, ttl, value)
         if slots is not None:

@@ -86,6 +86,9 @@ impl Session {
 
     /// Claims all the leases in one step, or none of them. Never waits, so it ignores the timeout.
     /// Requires cluster version 3.
+    ///
+    /// If a repeated claim returns old and new tokens together, the session releases them all, and
+    /// the outcome is unknown.
     pub async fn try_hold_all(&self, leases: LeaseSet) -> Result<Guards, LeaseSetError> {
         self.hold_all(leases.timeout(Some(Duration::ZERO))).await
     }
