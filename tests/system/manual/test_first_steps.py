@@ -1,0 +1,80 @@
+"""The README and the tutorial, as they are printed, in a folder that stands for a built clone."""
+
+import contextlib
+import json
+import re
+import shutil
+import signal
+import sys
+import tomllib
+
+import pytest
+from rig import ROOT, TENURE_BIN, run
+
+from .reader import Reader
+
+WHEELS = ROOT / "target/manual/wheels"
+# A real build takes minutes. `test_cargo_run_selects_tenure` checks what cargo would start.
+CARGO = '#!/bin/sh -e\ntest "$1 $2" = "run --"\nshift 2\nexec target/debug/tenure "$@"\n'
+
+
+def download_wheels() -> None:
+    """The pages use the default port, so the tests have a network namespace and no registry."""
+    client = tomllib.loads((ROOT / "clients/python/pyproject.toml").read_text())
+    packages = client["build-system"]["requires"] + client["project"]["dependencies"]
+    run(sys.executable, "-m", "pip", "download", "--dest", WHEELS, *packages)
+
+
+@pytest.fixture
+def reader(stack: contextlib.ExitStack) -> Reader:
+    reader = Reader(stack)
+    unused = shutil.ignore_patterns(".*", "build", "tests", "*.egg-info")
+    shutil.copytree(ROOT / "clients/python", reader.folder / "clients/python", ignore=unused)
+    (reader.folder / "target/debug").mkdir(parents=True)
+    (reader.folder / "target/debug/tenure").symlink_to(TENURE_BIN)
+    (reader.programs / "cargo").write_text(CARGO)
+    (reader.programs / "cargo").chmod(0o755)
+    (reader.programs / "python3").symlink_to(sys.executable)
+    reader.type(f"export PIP_NO_INDEX=1 PIP_FIND_LINKS={WHEELS.as_uri()}")
+    return reader
+
+
+def test_cargo_run_selects_tenure() -> None:
+    workspace = json.loads(run("cargo", "metadata", "--no-deps", "--format-version=1", cwd=ROOT))
+    members = workspace["workspace_default_members"]
+    packages = [package for package in workspace["packages"] if package["id"] in members]
+    defaults = [package["default_run"] for package in packages if package["default_run"]]
+    targets = [target for package in packages for target in package["targets"]]
+    programs = [target["name"] for target in targets if "bin" in target["kind"]]
+    assert (defaults or programs) == ["tenure"]
+
+
+@pytest.mark.namespaces
+@pytest.mark.prepare(call=download_wheels)
+def test_readme_and_greeting(reader: Reader) -> None:
+    output = reader.follow((ROOT / "README.md").read_text())
+    assert "I am the only one\n" in output
+    assert "I am the only one, with token 3\n" in output
+
+    greeting = reader.terminals[0].log.read_text()
+    assert "dashboard is at http://127.0.0.1:7400" in greeting
+    suggested = re.findall(r"(?m)^  ((?:tenure|curl) .*)", greeting)
+    assert len(suggested) == 2, greeting
+    for line in suggested:
+        reader.type(line)
+    assert reader.run("curl -s localhost:7400/v1/x").endswith("}\n")
+
+
+@pytest.mark.namespaces
+@pytest.mark.prepare(call=download_wheels)
+def test_tutorial(reader: Reader) -> None:
+    page = (ROOT / "docs/guide/tutorial.md").read_text()
+    assert "deploying with token 2\n" in reader.follow(page)
+
+    _, alice, bob = reader.terminals
+    bob.wait_until(lambda output: "leading" in output)
+    bob.stop(signal.SIGKILL)
+    alice.wait_until(lambda output: len(set(re.findall(r"leading with token \d+\n", output))) > 1)
+
+    (dashboard,) = re.findall("<(http://.*?)>", page)
+    assert "<html" in reader.run(f"curl --fail --location -H accept:text/html {dashboard}")
