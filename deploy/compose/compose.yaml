@@ -6,6 +6,18 @@
 #
 # `up` never runs the setup. Otherwise, after the loss of its volumes, the cluster would bootstrap
 # again and grant leases that are still held.
+#
+# The volume member-1 has the CA keys and the operator's credentials. Copy them with
+# `docker compose cp tenure-1:/var/lib/tenure/tenure/ca .`, and the same for `operator`. Keep them
+# safe: you need them to replace a member. A client on the host needs ca/client.crt and
+# operator/admin.token.
+#
+# A member that has lost its volume exits, and the setup refuses to run while member-1 exists.
+# Replace that voter (docs/guide/operating.md). If all volumes are lost, restore a backup
+# (docs/reference/backup.md).
+#
+# `docker compose --profile setup down` stops the cluster. With --volumes, it also deletes the leases
+# and all keys.
 
 x-container: &container
   image: ${TENURE_IMAGE:-tenure:0.1.2}

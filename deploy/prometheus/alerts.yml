@@ -1,4 +1,6 @@
 # Alerts for Tenure. Each `runbook_url` names the section of the documentation that says what to do.
+# It is a path in the repository: prefix it with the URL at which you host the repository.
+# If you change a threshold, adjust its case and run `promtool test rules alerts.test.yml`.
 groups:
   - name: tenure
     rules:

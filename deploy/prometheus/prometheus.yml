@@ -1,4 +1,4 @@
-# Scrapes one Tenure cluster. See docs/reference/monitoring.md. Paths are relative to this file.
+# Scrapes one Tenure cluster. See docs/guide/production.md. Paths are relative to this file.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s
@@ -11,6 +11,7 @@ scrape_configs:
   # The alerts and the Grafana dashboard expect one job for each cluster, with a name that starts
   # with "tenure".
   - job_name: tenure
+    # For members without TLS and authentication, remove scheme, tls_config and authorization.
     scheme: https
     tls_config:
       ca_file: tenure-ca.crt

@@ -1,3 +1,6 @@
+# docs/guide/kubernetes.md has the procedures. `helm template` rejects unknown values and checks the
+# chart's rules; `helm lint` does not fail on them. The API server checks sizes and schedules.
+
 # Required. The cluster's id, 32 hexadecimal digits. With cert-manager, use the output of
 # `openssl rand -hex 16`. With your own Secrets, use `cluster` in the tenure.toml of `tenure init`.
 clusterId: ""
@@ -5,6 +8,8 @@ clusterId: ""
 # Required. Until this time, the pods may create the cluster on empty volumes or in an empty schema.
 # Afterwards they refuse, because an empty cluster would grant leases that are still held. Use a time
 # in RFC 3339, or a date for the end of that day in UTC, at most 7 days ahead. It may stay set.
+# The chart cannot check that limit: with a later time, a pod exits with 2, even if it has data.
+# A pod that refuses to create the cluster exits with 3, or with 1 if it is the only voter.
 firstStartUntil: ""
 
 image:
@@ -28,10 +33,13 @@ replicas: 3
 
 raft:
   # The number of pods that create the cluster: 1, 3, 5 or 7. Pod N starts as member N.
+  # With 1, the first start needs replicas: 1. If you scale below this number, lower it too; members
+  # with data ignore it.
   initialVoters: 3
   # The member id of each pod that joins later, by the pod's number. With {"3": 6, "4": 4}, pod 3 has
   # returned as member 6 after it lost its volume, and pod 4 was added as member 4.
   memberIds: {}
+  # Kubernetes does not let this change after the installation.
   storage:
     size: 4Gi
     # Default: the default StorageClass. It must provide block storage.
@@ -53,6 +61,10 @@ certManager:
   dnsNames: []
 
 # Further server settings, such as {log.level: debug}. A change restarts the pods one at a time.
+# A server refuses to start with a wrong setting.
+# For IPv6, set listen to "[::]:7400" and peer.listen to "[::]:7401", and with PostgreSQL also
+# peer.advertise to "[$(POD_IP)]:7401".
+# If you set etcd.listen, add a Service for it, and with networkPolicy.enabled also a NetworkPolicy.
 settings: {}
 
 # Two servers never share a node.
@@ -80,6 +92,7 @@ networkPolicy:
   clients:
     - podSelector: {}
 
+# Needs the Prometheus Operator. The job is named tenure/NAMESPACE/NAME, as the alerts expect.
 podMonitor:
   enabled: false
   # The labels by which your Prometheus selects PodMonitors.
@@ -89,6 +102,7 @@ podMonitor:
   # from cert-manager.
   tokenSecret: ""
 
+# A CronJob that writes POD.backup.
 backup:
   enabled: false
   schedule: "17 3 * * *"
