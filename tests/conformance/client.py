@@ -12,7 +12,8 @@ from collections.abc import AsyncIterator, Callable
 from dataclasses import dataclass
 from typing import IO, Any
 
-from fake.table import Json
+from .drivers import PRELOAD
+from .fake.table import Json
 
 #: So long that no grant is extended or lost during a test, unless the test causes it.
 LONG_TTL_MS = 600_000
@@ -132,9 +133,9 @@ async def start_client(
     """Starts a driver, and waits until it responds."""
     with tempfile.NamedTemporaryFile() as clocks:
         clocks.truncate(struct.calcsize("qqq"))
-        environment = {k: v for k, v in os.environ.items() if not k.startswith("TENURE_")} | {
+        environment = os.environ | {
             "TENURE_ENDPOINTS": ",".join(endpoints),
-            "LD_PRELOAD": os.environ["CONFORMANCE_PRELOAD"],
+            "LD_PRELOAD": str(PRELOAD),
             "CONFORMANCE_CLOCKS": clocks.name,
             **variables,
         }

@@ -2,10 +2,8 @@
 
 import time
 
-from fake.table import Json
-
-from client import LONG_TTL_MS, Request, success
-
+from ..client import LONG_TTL_MS, Request, success
+from ..fake.table import Json
 from .environment import new_token, token_id, with_token
 from .trial import Caller, Trial, granted, row, started, until
 
@@ -49,7 +47,7 @@ async def waiting_calls_outlast_a_start_without_the_cluster(trial: Trial) -> Non
     # The read fails after the request timeout, which the earlier calls have then outlasted.
     assert (await client.start("get").response).get("error") == "unavailable"
     assert await client.health(lead) == (True, False)
-    await relay.route(trial.home)
+    await relay.route(trial.home.address)
     for lock in locks:
         await granted(lock)
     await started(lead)
@@ -68,11 +66,11 @@ async def lead_logs_the_endpoint_that_it_cannot_reach(trial: Trial) -> None:
 async def waiting_calls_fail_if_every_endpoint_is_foreign(trial: Trial) -> None:
     relays = [trial.new_relay(), trial.new_relay()]
     for relay in relays:
-        await relay.route(trial.home)
+        await relay.route(trial.home.address)
     client = await trial.new_client(*(relay.address for relay in relays))
     calls = await start_waiting(trial, client)
     for relay in relays:
-        await relay.route(trial.foreign)
+        await relay.route(trial.foreign.address)
     for op, call in calls.items():
         failure = await call.response
         assert failure.get("error") == "other_cluster", (op, failure)
@@ -89,7 +87,7 @@ async def waiting_calls_fail_if_every_endpoint_is_foreign(trial: Trial) -> None:
 @row("another cluster")
 async def call_keeps_waiting_while_one_endpoint_is_unreachable(trial: Trial) -> None:
     relay, unreachable = trial.new_relay(), trial.new_relay()
-    await relay.route(trial.home)
+    await relay.route(trial.home.address)
     client = await trial.new_client(relay.address, unreachable.address)
     token = await trial.occupy()
     lock = client.ask("acquire")
@@ -97,11 +95,15 @@ async def call_keeps_waiting_while_one_endpoint_is_unreachable(trial: Trial) -> 
     lead = client.ask("lead")
     await trial.home.await_waiters(trial.name, 2)
 
-    await relay.route(trial.foreign)
+    def greetings() -> int:
+        chunks = [chunk for connection in relay.connections for chunk in connection.received]
+        return sum(trial.foreign.cluster.encode() in chunk for chunk in chunks)
+
+    await relay.route(trial.foreign.address)
     end = time.monotonic() + PATIENCE_SECONDS
-    await until(lambda: relay.greetings >= 3 and time.monotonic() > end, lock, lead)
+    await until(lambda: greetings() >= 3 and time.monotonic() > end, lock, lead)
     assert await client.health(lead) == (True, False)
-    await relay.route(trial.home)
+    await relay.route(trial.home.address)
     await trial.home.await_waiters(trial.name, 2)
     await client.do("stop", call=lead.id)
     success(await lead.response)
@@ -113,14 +115,14 @@ async def call_keeps_waiting_while_one_endpoint_is_unreachable(trial: Trial) -> 
 async def waiting_calls_fail_if_every_endpoint_rejects_the_token(trial: Trial) -> None:
     # A client sees the same after a restore without --keep-tokens.
     relay = trial.new_relay()
-    await relay.route(trial.secured)
+    await relay.route(trial.secured.address)
     variables = with_token(trial, await new_token(trial, trial.name, "app"))
     client = await trial.new_client(f"https://{relay.address}", **variables)
     await client.take(holder="a")
     lock, lead = (client.ask(op, holder=op, queued=True) for op in ("acquire", "lead"))
     await trial.secured.await_waiters(trial.name, 2, "prod")
     await trial.secured.token("revoke", await token_id(trial))
-    await relay.route(trial.secured)
+    await relay.route(trial.secured.address)
     for call in (lock, lead):
         assert "error" in await call.response
     assert await client.health(lead) == (False, False)

@@ -10,10 +10,9 @@ from pathlib import Path
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
-from fake.table import Json
 
-from client import success
-
+from ..client import success
+from ..fake.table import Json
 from .environment import new_token, token_id, with_token
 from .trial import Trial, row, started, until
 
@@ -86,7 +85,7 @@ async def replicas_outlast_their_tokens(trial: Trial) -> None:
 @row("rotate credentials")
 async def last_good_token_outlasts_a_broken_file(trial: Trial) -> None:
     relay, file = trial.new_relay(), await new_token(trial, trial.name, "app")
-    await relay.route(trial.secured)
+    await relay.route(trial.secured.address)
     client = await trial.new_client(f"https://{relay.address}", **with_token(trial, file))
     guard = await client.take()
     for content in (file.read_text()[:30], "", None):
@@ -94,7 +93,7 @@ async def last_good_token_outlasts_a_broken_file(trial: Trial) -> None:
             file.unlink()
         else:
             file.write_text(content)
-        await relay.route(trial.secured)
+        await relay.route(trial.secured.address)
         assert (await client.do("get"))["token"] == guard.token
 
 

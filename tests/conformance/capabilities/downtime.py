@@ -1,10 +1,8 @@
 """A server that is down at the end of a job, for longer than the ttl."""
 
 import asyncio
-import contextlib
 
-from client import LONG_TTL_MS, Request, success
-
+from ..client import LONG_TTL_MS, Request, success
 from .trial import Trial, granted, refusal, row
 
 TTL_MS = 9_000
@@ -12,8 +10,8 @@ TTL_MS = 9_000
 
 @row("once a period")
 async def jobs_do_not_run_again_after_a_restart(trial: Trial) -> None:
-    server, relay = trial.home.sibling(trial.name), trial.new_relay()
-    flags = ("--dev", f"--data={server.folder}")
+    server = await trial.new_server()
+    relay = trial.new_relay()
     client = await trial.new_client(relay.address, DRIVER_OPEN="1")
 
     def start_both() -> list[Request]:
@@ -22,18 +20,15 @@ async def jobs_do_not_run_again_after_a_restart(trial: Trial) -> None:
             client.ask("occurrence", ttl_ms=TTL_MS, name=f"{trial.name}/named", key="k"),
         ]
 
-    async with contextlib.AsyncExitStack() as first_life:
-        await server.start(first_life, *flags)
-        await relay.route(server)
-        jobs = [await granted(call) for call in start_both()]
-        await relay.route(None)
-        ends = [client.start("release", guard=job.id) for job in jobs]
+    await relay.route(server.address)
+    jobs = [await granted(call) for call in start_both()]
+    await relay.route(None)
+    ends = [client.start("release", guard=job.id) for job in jobs]
+    await asyncio.to_thread(server.member.stop)
     await asyncio.sleep(TTL_MS / 1_000 + 1)
-    async with contextlib.AsyncExitStack() as second_life:
-        await server.start(second_life, *flags)
-        await relay.route(server)
-        for end in ends:
-            success(await end.response)
-        for call in start_both():
-            assert refusal(await call.response) == "cooldown"
-        await relay.route(None)
+    await asyncio.to_thread(server.member.restart)
+    await relay.route(server.address)
+    for end in ends:
+        success(await end.response)
+    for call in start_both():
+        assert refusal(await call.response) == "cooldown"

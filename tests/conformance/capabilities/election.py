@@ -1,7 +1,6 @@
 """Elections, one call at a time."""
 
-from fake.table import Json
-
+from ..fake.table import Json
 from .trial import Trial, granted, row, until
 
 

@@ -85,7 +85,7 @@ async def unit_credential_names_the_holder(trial: Trial) -> None:
     client = await trial.new_client(f"https://{relay.address}", DRIVER_OPEN="1", **variables)
     lock, lead = client.ask("acquire"), client.ask("lead", name=f"{trial.name}/lead")
     assert (await client.start("get").response).get("error") == "unavailable"
-    await relay.route(trial.secured)
+    await relay.route(trial.secured.address)
     await granted(lock)
     await started(lead)
     await client.take(name=f"{trial.name}/try")

@@ -2,7 +2,7 @@
 
 import time
 
-from order import eventually
+from rig import eventually
 
 from .trial import Trial, row, started
 

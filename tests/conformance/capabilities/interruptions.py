@@ -4,10 +4,8 @@ import time
 from dataclasses import dataclass
 from typing import Any
 
-from fake.table import Json
-
-from client import LONG_TTL_MS, Request, success
-
+from ..client import LONG_TTL_MS, Request, success
+from ..fake.table import Json
 from .lead import term
 from .occurrences import cooldown_ms, expect_release, marker
 from .trial import Caller, Trial, row, started, until
@@ -119,7 +117,7 @@ async def close_leaves_the_leases_of_slow_work_to_expire(trial: Trial) -> None:
 @row("close")
 async def job_that_returned_before_the_close_is_a_success(trial: Trial) -> None:
     relay = trial.new_relay()
-    await relay.route(trial.home)
+    await relay.route(trial.home.address)
     client = await trial.new_client(relay.address)
     job = await client.take("occurrence", key="k")
     release_is_sent = relay.delay_next()
@@ -133,7 +131,7 @@ async def job_that_returned_before_the_close_is_a_success(trial: Trial) -> None:
 @row("stop margin")
 async def margin_cancels_the_work_while_its_leases_are_held(trial: Trial) -> None:
     relay = trial.new_relay()
-    await relay.route(trial.home)
+    await relay.route(trial.home.address)
     client = await trial.new_client(relay.address)
     options: Json = {"stop_margin_ms": LONG_TTL_MS // 3, "linger_ms": LONG_TTL_MS}
     jobs = await start_jobs(trial, client, **options)
@@ -145,7 +143,7 @@ async def margin_cancels_the_work_while_its_leases_are_held(trial: Trial) -> Non
     await until(lambda: {"cancelled": token} in lead.events, lead)
     await until(lambda: all(job.call.events for job in jobs))
     assert time.monotonic() - began < 90, "the work ran until the end of its belief"
-    await relay.route(trial.home)
+    await relay.route(trial.home.address)
     await client.take("acquire", name=f"{trial.name}/reconnected")
     await expect_held(trial, jobs)
     assert (await trial.home.held(trial.name))["token"] == token
@@ -154,7 +152,7 @@ async def margin_cancels_the_work_while_its_leases_are_held(trial: Trial) -> Non
 @row("stop margin")
 async def cancellation_by_the_margin_is_final(trial: Trial) -> None:
     relay = trial.new_relay()
-    await relay.route(trial.home)
+    await relay.route(trial.home.address)
     client = await trial.new_client(relay.address)
     # The cluster is back, and extends succeed again, before the work ends.
     options: Json = {"stop_margin_ms": LONG_TTL_MS // 3, "linger_ms": 4_000}
@@ -164,7 +162,7 @@ async def cancellation_by_the_margin_is_final(trial: Trial) -> None:
     await relay.route(None)
     await client.suspend(LONG_TTL_MS * 2 // 3)
     await until(lambda: len(lead.events) > 1 and all(job.call.events for job in jobs), lead)
-    await relay.route(trial.home)
+    await relay.route(trial.home.address)
     for job in jobs:
         await expect_failure(trial, client, job)
     assert int(await started(lead, 2)) > int(first)

@@ -1,9 +1,7 @@
 """Traffic that must not go astray: in a test with a kit, and in a patched runtime."""
 
-import os
-
-from client import success
-
+from ..client import success
+from ..servers import Api
 from .environment import new_token, with_token
 from .trial import Caller, Trial, row
 
@@ -13,8 +11,8 @@ HANDSHAKE = b"\x16"
 
 async def expect_isolation(trial: Trial, client: Caller) -> None:
     """Starts the kit's server. A job of the driver's client must then run there, or nowhere."""
-    kit = trial.home.sibling("kit")
-    kit.port = int((await client.do("kit"))["endpoint"].rpartition(":")[2])
+    endpoint = (await client.do("kit"))["endpoint"]
+    kit = Api(f"http://{endpoint.removeprefix('http://')}")
     response = await client.ask("occurrence", key="k").response
     leases = (await trial.home.ask(f"leases?prefix={trial.name}"))["leases"]
     assert not leases, "the test has reached the cluster of its shell"
@@ -24,7 +22,7 @@ async def expect_isolation(trial: Trial, client: Caller) -> None:
 
 async def new_tester(trial: Trial, **variables: str) -> Caller:
     # The kit's server may be killed with its driver, and then leaves its data behind.
-    variables |= {"TENURE_BIN": os.environ["TENURE_BIN"], "TMPDIR": str(trial.home.folder.parent)}
+    variables["TMPDIR"] = str(trial.home.tenure.folder)
     return await trial.new_client(trial.home.endpoint, **variables)
 
 
@@ -54,8 +52,8 @@ async def client_and_kit_work_beside_fakes_of_time_and_http(trial: Trial) -> Non
 @row("connect")
 async def proxy_support_never_removes_tls(trial: Trial) -> None:
     endpoint, proxy = trial.new_relay(), trial.new_relay()
-    await endpoint.route(trial.secured)
-    await proxy.route(trial.home)
+    await endpoint.route(trial.secured.address)
+    await proxy.route(trial.home.address)
     variables = with_token(trial, await new_token(trial, trial.name, "app"))
     variables |= {"DRIVER_PATCH": "proxy", "DRIVER_OPEN": "1"}
     for exempt in ("", "127.0.0.1"):
@@ -64,7 +62,8 @@ async def proxy_support_never_removes_tls(trial: Trial) -> None:
             variables |= dict.fromkeys((name, name.lower(), f"GLOBAL_AGENT_{name}"), value)
         client = await trial.new_client(f"https://{endpoint.address}", **variables)
         response = await client.start("get").response
-        for opening in endpoint.openings + proxy.openings:
+        connections = endpoint.connections + proxy.connections
+        for opening in (connection.sent[0] for connection in connections if connection.sent):
             assert opening.startswith((HANDSHAKE, b"CONNECT ")), f"in clear: {opening[:20]!r}"
             assert b"tenure-token-" not in opening
         # This proxy opens no tunnels, so only an exempt endpoint is certainly reachable.

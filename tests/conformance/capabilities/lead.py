@@ -4,10 +4,8 @@ A rival waits in the same driver as the leader. The driver's output then has the
 leader's events and the rival's grant.
 """
 
-from fake.table import Json
-
-from client import LONG_TTL_MS, Request, success
-
+from ..client import LONG_TTL_MS, Request, success
+from ..fake.table import Json
 from .trial import Trial, granted, row, started, until
 
 #: A client that does not wait for its work gives the lease away within this time.
@@ -54,7 +52,7 @@ async def next_term_waits_for_the_work_of_a_lost_one(trial: Trial) -> None:
 @row("lead")
 async def lead_outlasts_an_outage(trial: Trial) -> None:
     relay = trial.new_relay()
-    await relay.route(trial.home)
+    await relay.route(trial.home.address)
     client = await trial.new_client(relay.address)
     lead = client.ask("lead", ttl_ms=4_000)
     await started(lead)
@@ -62,7 +60,7 @@ async def lead_outlasts_an_outage(trial: Trial) -> None:
     await until(lambda: "stopped" in lead.events[-1], lead)
     assert await client.health(lead) == (True, False)
     terms = len(lead.events) // 3
-    await relay.route(trial.home)
+    await relay.route(trial.home.address)
     await started(lead, terms + 1)
 
 

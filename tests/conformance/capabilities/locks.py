@@ -1,7 +1,6 @@
 """Taking leases, holding them, and giving them up."""
 
-from client import LONG_TTL_MS, success
-
+from ..client import LONG_TTL_MS, success
 from .trial import Trial, granted, refusal, row
 
 

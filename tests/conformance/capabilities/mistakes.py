@@ -2,10 +2,9 @@
 
 from datetime import UTC, datetime, timedelta
 
-from order import eventually
+from rig import eventually
 
-from client import success
-
+from ..client import success
 from .occurrences import DAY_MS, HOUR_MS, done_by
 from .trial import Caller, Trial, row, until
 

@@ -12,7 +12,7 @@ import re
 from collections.abc import Callable, Iterator
 from inspect import getsource
 
-from main import ROOT
+from rig import ROOT
 
 #: The columns after the first, and the folder and file pattern of each client's source.
 SOURCES = {

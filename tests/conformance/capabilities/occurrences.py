@@ -5,10 +5,8 @@ from datetime import UTC, datetime
 from typing import Any
 from zoneinfo import ZoneInfo
 
-from fake.table import Json
-
-from client import LONG_TTL_MS, Request, success
-
+from ..client import LONG_TTL_MS, Request, success
+from ..fake.table import Json
 from .trial import Trial, granted, refusal, row
 
 HOUR_MS = 3_600_000
@@ -158,7 +156,7 @@ async def key_is_that_of_the_calls_start_despite_an_outage(trial: Trial) -> None
     # The read fails after the request timeout of 5 s.
     assert (await client.start("get").response).get("error") == "unavailable"
     outage_ended = time.time()
-    await relay.route(trial.home)
+    await relay.route(trial.home.address)
     named = datetime.fromisoformat(success(await call.response)["key"]).timestamp()
     assert began - 1 <= named <= outage_ended - 3
 

@@ -1,7 +1,6 @@
 """Calls on leases that the client does not hold."""
 
-from client import success
-
+from ..client import success
 from .trial import Trial, refusal, row
 
 

@@ -9,17 +9,19 @@ an expiry, a test uses a ttl far above its own time limit.
 
 import asyncio
 import contextlib
-from collections.abc import Awaitable, Callable
-from dataclasses import dataclass
+from collections.abc import AsyncIterator, Awaitable, Callable
+from dataclasses import dataclass, field
 from typing import Any
 
-from fake.table import Json
+from rig import Relay, Tenure, eventually
+from rig.overlap import reporting
 
-from client import LONG_TTL_MS, Client, Guard, Request, start_client, success
+from ..client import LONG_TTL_MS, Client, Guard, Request, start_client, success
+from ..fake.table import Json
+from ..servers import Server, Servers
 
-from .servers import Relay, Servers
-
-POLL_SECONDS = 0.05
+#: The longest test takes about 35 s. A test also waits for the start of other tests' drivers.
+TIME_LIMIT_SECONDS = 180
 
 
 class Unsupported(Exception):
@@ -28,10 +30,15 @@ class Unsupported(Exception):
 
 async def until(condition: Callable[[], object], *running: Request) -> None:
     """Waits for a condition, and fails if one of the `running` requests ends first."""
-    while not condition():
+
+    def probe() -> bool:
+        if condition():
+            return True
         for request in running:
             assert not request.response.done(), f"the call ended: {request.response.result()}"
-        await asyncio.sleep(POLL_SECONDS)
+        return False
+
+    await eventually(probe, TIME_LIMIT_SECONDS)
 
 
 def refusal(response: Json) -> str:
@@ -99,6 +106,8 @@ class Subject:
     driver: Client
     #: Only a few drivers start at a time, because a start needs much CPU time.
     starting: asyncio.Semaphore
+    #: Each test holds this during its head start.
+    turn: asyncio.Lock = field(default_factory=asyncio.Lock)
 
 
 class Trial:
@@ -122,6 +131,11 @@ class Trial:
         async with self._subject.starting:
             return Caller(await self._stack.enter_async_context(driver), self)
 
+    async def new_server(self) -> Server:
+        """Starts another cluster, for a test that must stop its server."""
+        stack = self._stack.enter_context(contextlib.ExitStack())
+        return await asyncio.to_thread(lambda: Server(Tenure(stack)))
+
     def new_relay(self) -> Relay:
         relay = Relay()
         self._stack.push_async_callback(relay.close)
@@ -135,10 +149,7 @@ class Trial:
 
     async def occupy(self, name: str = "", holder: str = "test", **fields: Any) -> str:
         """Claims a lease at `home` without the client, and returns the token."""
-        claim = {"name": name or self.name, "holder": holder, "ttl_ms": LONG_TTL_MS}
-        return str(
-            (await self.home.ask("claim", **claim, instance="1", seq="1", **fields))["token"]
-        )
+        return str((await self.home.occupy(name or self.name, holder, **fields))["token"])
 
     async def release(self, token: str, **fields: Any) -> None:
         await self.home.ask("release", **{"name": self.name, "token": token, **fields})
@@ -165,7 +176,8 @@ class Trial:
             lines.append(f"  → {request.id} {fields}")
             lines += [f"    event {event}" for event in request.events[:12]]
             lines.append(f"    ← {response.result() if has_result else 'no response'}")
-        return lines + [f"  {line}" for line in self.log if line.startswith("driver logs")][-10:]
+        lines += [f"  {line}" for line in self.log if line.startswith("driver logs")][-10:]
+        return lines + [f"  shared driver logs {line}" for line in self.client.logged[-10:]]
 
 
 Body = Callable[[Trial], Awaitable[None]]
@@ -180,6 +192,27 @@ class Test:
     @property
     def name(self) -> str:
         return self.body.__name__
+
+    @contextlib.asynccontextmanager
+    async def trial(self, subject: Subject, servers: Servers) -> AsyncIterator[Trial]:
+        async with contextlib.AsyncExitStack() as stack:
+            trial = Trial(f"{subject.name}-{TESTS.index(self):02}", subject, servers, stack)
+            with reporting(trial.transcript):
+                yield trial
+
+    async def perform(self, trial: Trial, seconds: int = TIME_LIMIT_SECONDS) -> None:
+        """Runs a test. An `unsupported` ends it, even in a response that the test does not read."""
+        body = asyncio.ensure_future(self.body(trial))
+        endings: list[asyncio.Future[None] | asyncio.Future[str]] = [body, trial.unsupported]
+        await asyncio.wait(endings, timeout=seconds, return_when=asyncio.FIRST_COMPLETED)
+        body.cancel()
+        try:
+            await body
+        except asyncio.CancelledError as error:
+            raise TimeoutError(f"not finished after {seconds} s") from error
+        finally:
+            if trial.unsupported.done():
+                raise Unsupported(trial.unsupported.result())
 
 
 TESTS: list[Test] = []

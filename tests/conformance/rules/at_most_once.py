@@ -1,12 +1,12 @@
 """Rule 26: a job that may start only once, and only after its marker's cooldown is certain."""
 
-from fake.cluster import Call, Disconnect, Handler, fail
-from fake.table import Json
-from rig import Rig, rule, sleep_after, until
+from rig import eventually
 
-from client import success
-
+from ..client import success
+from ..fake.cluster import Call, Disconnect, Handler, fail
+from ..fake.table import Json
 from .jobs import MARKER, SHORT_BELIEF, answer_after_a_loss, by_name
+from .rig import Rig, rule, sleep_after
 
 
 async def expect_no_start(rig: Rig, *releases: Handler, **fields: int) -> None:
@@ -16,7 +16,7 @@ async def expect_no_start(rig: Rig, *releases: Handler, **fields: int) -> None:
     assert "error" in response, "the job started"
     assert not response.get("done"), "the caller takes a job that never ran for done"
     assert rig.cluster.calls("release", MARKER), f"the call failed too early: {response}"
-    await until(lambda: "job" not in rig.cluster.table.grants)
+    await eventually(lambda: "job" not in rig.cluster.table.grants)
 
 
 def end_marker_silently(rig: Rig, why: str) -> Handler:
@@ -72,7 +72,7 @@ async def refused_cooldown_starts_no_job(rig: Rig) -> None:
         return await rig.cluster.answer(call)
 
     await expect_no_start(rig, lower_the_limit)
-    await until(lambda: not rig.cluster.table.grants)
+    await eventually(lambda: not rig.cluster.table.grants)
 
 
 @rule(26, needs="occurrence")

@@ -4,9 +4,11 @@ import asyncio
 import itertools
 import time
 
-from fake.cluster import Call, Handler, disconnect, fail, stall
-from fake.table import Json
-from rig import Rig, rule, until
+from rig import eventually
+
+from ..fake.cluster import Call, Handler, disconnect, fail, stall
+from ..fake.table import Json
+from .rig import Rig, rule
 
 
 @rule(10)
@@ -56,7 +58,7 @@ async def lose_a_grant(rig: Rig, holder: str) -> None:
 async def lost_grant_is_found_and_released(rig: Rig) -> None:
     await lose_a_grant(rig, "a")
     assert "instance" in (await rig.call("release")).body, "this release can end another's grant"
-    await until(lambda: not rig.cluster.table.grants)
+    await eventually(lambda: not rig.cluster.table.grants)
 
 
 @rule(19)
@@ -99,7 +101,7 @@ async def stalled_attempt_goes_to_another_member(rig: Rig) -> None:
     rig.cluster.grant_fields = {"extend_after_ms": 200}
     rig.cluster.on("extend", stall)
     guard = await rig.client.take()
-    await until(lambda: len({call.member for call in rig.cluster.calls("extend")}) == 2)
+    await eventually(lambda: len({call.member for call in rig.cluster.calls("extend")}) == 2)
     assert await rig.client.is_held(guard)
 
 
@@ -131,5 +133,5 @@ async def attempt_timeout_follows_the_response_times(rig: Rig) -> None:
     rig.cluster.grant_fields = {"extend_after_ms": 200}
     rig.cluster.on("extend", slowly(rig, 3.6))
     guard = await rig.client.take()
-    await until(has_waited_for_an_answer)
+    await eventually(has_waited_for_an_answer)
     assert await rig.client.is_held(guard)

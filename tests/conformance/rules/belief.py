@@ -3,11 +3,12 @@
 import asyncio
 import time
 
-from fake.cluster import Call, fail, stall
-from fake.table import FIRST_TOKEN, Json
-from rig import Rig, rule, sleep_after, until
+from rig import eventually
 
+from ..fake.cluster import Call, fail, stall
+from ..fake.table import FIRST_TOKEN, Json
 from .lapse import HOLD_MS, expect_lapse, take_lapsing_grant
+from .rig import Rig, rule, sleep_after
 
 
 @rule(3)
@@ -80,7 +81,7 @@ async def refused_transfer_ends_the_grant(rig: Rig) -> None:
     guard = await rig.client.take()
     assert "error" in await rig.client.send("transfer", guard=guard.id, to="b")
     assert not await rig.client.is_held(guard), "the client believes after a transfer"
-    await until(lambda: not rig.cluster.table.grants)
+    await eventually(lambda: not rig.cluster.table.grants)
 
 
 @rule(6)

@@ -3,11 +3,12 @@
 import itertools
 import time
 
-from fake.cluster import Call, Cluster, disconnect, fail, proxy_timeout
-from fake.table import Json
-from rig import Rig, rule, sleep_after, until
+from rig import eventually
 
-from client import success
+from ..client import success
+from ..fake.cluster import Call, Cluster, disconnect, fail, proxy_timeout
+from ..fake.table import Json
+from .rig import Rig, rule, sleep_after
 
 
 @rule(14, members=2)
@@ -21,7 +22,7 @@ async def lease_survives_the_loss_of_a_member(rig: Rig) -> None:
     for verb in ("hello", "extend"):
         outage.on(verb, disconnect)
     rig.members[dead].join(outage)
-    await until(lambda: rig.cluster.calls("extend")[-1].member != dead)
+    await eventually(lambda: rig.cluster.calls("extend")[-1].member != dead)
     assert await rig.client.is_held(guard)
 
 
@@ -54,7 +55,7 @@ async def another_cluster_gets_no_call(rig: Rig) -> None:
     other = Cluster(rig.log)
     rig.members[0].join(other)
     assert "error" in await rig.client.ask(name="second"), "another cluster granted a lease"
-    await until(lambda: other.calls("hello"))
+    await eventually(lambda: other.calls("hello"))
     assert not other.calls("claim") + other.calls("extend"), "another cluster got a call"
 
 
@@ -65,7 +66,7 @@ async def recovered_cluster_is_followed(rig: Rig) -> None:
     successor = Cluster(rig.log)
     successor.predecessors, successor.table = [rig.cluster.id], rig.cluster.table
     rig.members[0].join(successor)
-    await until(lambda: successor.calls("extend"))
+    await eventually(lambda: successor.calls("extend"))
     assert await rig.client.is_held(guard)
 
 

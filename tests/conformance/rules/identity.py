@@ -3,13 +3,13 @@
 import contextlib
 import time
 
-from fake.cluster import stall
-from fake.table import Json
-from rig import Rig, rule, until
+from rig import eventually
 
-from client import LONG_TTL_MS, success
-
+from ..client import LONG_TTL_MS, success
+from ..fake.cluster import stall
+from ..fake.table import Json
 from .lapse import expect_lapse, take_lapsing_grant
+from .rig import Rig, rule
 
 
 @rule(1)
@@ -39,7 +39,7 @@ async def each_call_has_its_own_instance(rig: Rig) -> None:
         instances += list({grant.instance for grant in rig.cluster.table.grants.values()})
         assert len(set(instances)) == len(instances), f"{op} repeats an earlier call's instance"
         success(await rig.client.send("release", guard=success(response)["id"]))
-        await until(lambda: not rig.cluster.table.grants)
+        await eventually(lambda: not rig.cluster.table.grants)
         rig.cluster.table.cooldowns.clear()
 
 

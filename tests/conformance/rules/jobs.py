@@ -4,13 +4,13 @@ import asyncio
 import itertools
 from typing import Any
 
-from fake.cluster import Call, Handler, disconnect, fail
-from fake.table import Json
-from rig import Rig, sleep_after, until
+from rig import eventually
 
-from client import success
-
+from ..client import success
+from ..fake.cluster import Call, Handler, disconnect, fail
+from ..fake.table import Json
 from .lapse import HOLD_MS
+from .rig import Rig, sleep_after
 
 #: The marker of the occurrence `k` of the job `job`.
 MARKER = "job/for/k"
@@ -70,11 +70,11 @@ async def expect_release_after_an_outage(rig: Rig, lease: str, op: str, **fields
         # Calls that arrive together belong to one round of attempts.
         return [b - a for a, b in itertools.pairwise(times) if b - a > 0.05]
 
-    await until(lambda: len(pauses()) >= 3 or response.done())
+    await eventually(lambda: len(pauses()) >= 3 or response.done())
     assert not response.done(), f"the client gave up: {response.result()}"
     assert min(pauses()) < 1.5, f"the grant could expire between two attempts: {pauses()}"
     for verb in verbs:
         cluster.on(verb, cluster.answer)
     success(await response)
     assert lease in cluster.table.cooldowns, "the job will run again"
-    await until(lambda: not cluster.table.grants)
+    await eventually(lambda: not cluster.table.grants)

@@ -1,9 +1,8 @@
 """Steps for the tests in which a belief must end by the client's own clock."""
 
-from fake.cluster import stall
-from rig import Rig, sleep_after
-
-from client import Guard
+from ..client import Guard
+from ..fake.cluster import stall
+from .rig import Rig, sleep_after
 
 HOLD_MS = 4_000
 

@@ -3,11 +3,12 @@
 import asyncio
 import contextlib
 
-from fake.cluster import Call, Disconnect, fail, stall
-from fake.table import Json
-from rig import Rig, rule, sleep_after, until
+from rig import eventually
 
-from client import success
+from ..client import success
+from ..fake.cluster import Call, Disconnect, fail, stall
+from ..fake.table import Json
+from .rig import Rig, rule, sleep_after
 
 #: Later than the search for a lost grant, and than the 10 s for which a replaced link stays open.
 LONG_DELAY_MS = 13_000
@@ -37,7 +38,7 @@ class DelayedClaim:
 
 
 async def all_released(rig: Rig) -> None:
-    await until(lambda: not rig.cluster.table.grants)
+    await eventually(lambda: not rig.cluster.table.grants)
     assert all("instance" in call.body for call in rig.cluster.calls("release"))
 
 

@@ -1,10 +1,11 @@
 """Rules 21 and 22: pools, and several leases."""
 
-from fake.cluster import Call, Disconnect, Handler, fail
-from fake.table import Json
-from rig import Rig, rule, sleep_after, until
+from rig import eventually
 
-from client import success
+from ..client import success
+from ..fake.cluster import Call, Disconnect, Handler, fail
+from ..fake.table import Json
+from .rig import Rig, rule, sleep_after
 
 
 @rule(21, needs="slot")
@@ -23,7 +24,9 @@ async def leases_are_acquired_in_byte_order(rig: Rig) -> None:
     names = ["z", "u\u0308", "\uff21", "\U0001f512"]
     rig.cluster.table.occupy(names[-1])
     response = rig.client.ask("all", names=names[::-1])
-    await until(lambda: names[-1] in [call.body["name"] for call in rig.cluster.calls("acquire")])
+    await eventually(
+        lambda: names[-1] in [call.body["name"] for call in rig.cluster.calls("acquire")]
+    )
     rig.cluster.table.end(names[-1], "released")
     success(await response)
     assert list(rig.cluster.table.grants) == ["z", "\u00fc", *names[2:]]
@@ -47,7 +50,7 @@ async def lease_that_is_lost_while_waiting_is_acquired_again(rig: Rig) -> None:
 async def timeout_releases_every_lease(rig: Rig) -> None:
     rig.cluster.table.occupy("b")
     assert "error" in await rig.client.ask("all", names=["a", "b"], timeout_ms=2_000)
-    await until(lambda: "a" not in rig.cluster.table.grants)
+    await eventually(lambda: "a" not in rig.cluster.table.grants)
 
 
 async def expect_no_mixed_grants(rig: Rig, retry: Handler) -> None:

@@ -4,12 +4,11 @@ import asyncio
 import json
 from pathlib import Path
 
-from fake.cluster import Call, disconnect
-from fake.table import Json
-from rig import Rig, rule, until
+from rig import eventually
 
-from client import success
-
+from ..client import success
+from ..fake.cluster import Call, disconnect
+from ..fake.table import Json
 from .jobs import (
     MARKER,
     SHORT_BELIEF,
@@ -19,6 +18,7 @@ from .jobs import (
     job_is_done,
 )
 from .lapse import HOLD_MS
+from .rig import Rig, rule
 
 VECTORS = json.loads((Path(__file__).parents[1] / "occurrences.json").read_text())
 
@@ -43,7 +43,7 @@ async def unfit_cluster_starts_no_occurrence(rig: Rig) -> None:
     for remember in remembers:
         response = await rig.client.ask("occurrence", key="k", **remember)
         assert (response.get("error"), response.get("code")) == ("refused", "bad_ttl"), response
-        await until(lambda: not table.grants)
+        await eventually(lambda: not table.grants)
     assert not table.cooldowns
     await rig.client.release(await rig.client.take("occurrence", key="k", remember_ms=60_000))
 
@@ -61,7 +61,7 @@ async def marker_that_is_lost_during_the_wait_is_acquired_again(rig: Rig) -> Non
     rig.cluster.grant_fields = SHORT_BELIEF
     table.occupy("job")
     response = rig.client.ask("occurrence", key="k")
-    await until(lambda: rig.cluster.calls("acquire", "job"))
+    await eventually(lambda: rig.cluster.calls("acquire", "job"))
     table.end(MARKER, "expired")
     await asyncio.sleep(HOLD_MS * 1.01 / 1_000)
     table.end("job", "released")
@@ -85,7 +85,7 @@ async def job_does_not_start_under_a_lost_marker(rig: Rig) -> None:
     rig.cluster.on("report", done_by_another_holder)
     response = await rig.client.ask("occurrence", key="k")
     assert response.get("done") is True, response
-    await until(lambda: not rig.cluster.table.grants)
+    await eventually(lambda: not rig.cluster.table.grants)
 
 
 @rule(25, needs="occurrence")
@@ -103,7 +103,7 @@ async def marker_is_released_before_the_report_and_the_name(rig: Rig) -> None:
     rig.cluster.on("release", slowly)
     rig.cluster.on("report", slowly)
     await rig.client.release(guard)
-    await until(lambda: not rig.cluster.table.grants)
+    await eventually(lambda: not rig.cluster.table.grants)
     expected = (f"release {MARKER}", "report job", "release job")
     # A slow attempt may be repeated.
     assert list(dict.fromkeys(steps)) == [f"{e} {s}" for s in expected for e in ("begin", "end")]
@@ -123,9 +123,9 @@ async def success_that_is_not_recorded_is_an_error(rig: Rig) -> None:
         table.cooldown_ms_max = 1_000
         rig.cluster.on("release", *lost_attempts, rig.cluster.answer)
         assert "error" in await rig.client.send("release", guard=guard.id), "the limit was lowered"
-        await until(lambda: not table.grants)
+        await eventually(lambda: not table.grants)
     table.cooldown_ms_max = None
     guard = await rig.client.take("occurrence", key="k")
     table.end(MARKER, "expired")
     assert "error" in await rig.client.send("release", guard=guard.id), "the marker has expired"
-    await until(lambda: not table.grants)
+    await eventually(lambda: not table.grants)

@@ -3,13 +3,13 @@
 import asyncio
 import time
 
-from fake.cluster import Call, disconnect, fail
-from fake.table import Json
-from rig import Rig, rule, sleep_after, until
+from rig import eventually
 
-from client import success
-
+from ..client import success
+from ..fake.cluster import Call, disconnect, fail
+from ..fake.table import Json
 from .jobs import expect_release_after_an_outage, job_is_done
+from .rig import Rig, rule, sleep_after
 
 PERIOD_MS = 1_000_000
 
@@ -33,7 +33,7 @@ async def repeated_release_keeps_the_cooldown(rig: Rig) -> None:
     # The outage outlasts the usual deadline of a call.
     await sleep_after(await rig.call("release"), 5_500)
     rig.cluster.on("release", rig.cluster.answer)
-    await until(lambda: not rig.cluster.table.grants)
+    await eventually(lambda: not rig.cluster.table.grants)
     assert rig.cluster.calls("release")[-1].body.get("cooldown_ms"), "the job will run again"
 
 
@@ -58,7 +58,7 @@ async def period_above_the_limit_starts_no_job(rig: Rig) -> None:
         rig.cluster.table.cooldown_ms_max = limit_ms
         response = await rig.client.ask("once", period_ms=PERIOD_MS)
         assert (response.get("error"), response.get("code")) == ("refused", "bad_ttl"), response
-        await until(lambda: not rig.cluster.table.grants)
+        await eventually(lambda: not rig.cluster.table.grants)
     assert not any(call.body.get("cooldown_ms") for call in rig.cluster.calls("release"))
     rig.cluster.table.cooldown_ms_max = PERIOD_MS
     await rig.client.release(await rig.client.take("once", period_ms=PERIOD_MS))
@@ -82,7 +82,7 @@ async def refused_cooldown_is_reported_and_frees_the_lease(rig: Rig) -> None:
         rig.cluster.table.cooldown_ms_max = 1_000
         rig.cluster.on("release", *lost_attempts, rig.cluster.answer)
         assert "error" in await rig.client.send("release", guard=guard.id), "no error is reported"
-        await until(lambda: not rig.cluster.table.grants)
+        await eventually(lambda: not rig.cluster.table.grants)
 
 
 @rule(20, needs="once")

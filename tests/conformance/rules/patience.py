@@ -1,8 +1,8 @@
 """Rule 8: which extends a member may delay, so that they share a log entry."""
 
-from fake.cluster import Call, fail, stall
-from fake.table import Json
-from rig import Rig, rule
+from ..fake.cluster import Call, fail, stall
+from ..fake.table import Json
+from .rig import Rig, rule
 
 
 @rule(8, needs="patience")

@@ -2,12 +2,12 @@
 
 import asyncio
 
-from fake.cluster import Handler, fail, stall
-from rig import Rig, rule, until
+from rig import eventually
 
-from client import success
-
+from ..client import success
+from ..fake.cluster import Handler, fail, stall
 from .jobs import by_name
+from .rig import Rig, rule
 
 
 async def run_jobs(rig: Rig, reports: dict[str, Handler]) -> None:
@@ -18,7 +18,7 @@ async def run_jobs(rig: Rig, reports: dict[str, Handler]) -> None:
 
     rig.cluster.on("report", by_name(rig, reports))
     await asyncio.gather(*map(run, reports))
-    await until(lambda: not rig.cluster.table.grants)
+    await eventually(lambda: not rig.cluster.table.grants)
     assert rig.cluster.table.cooldowns.keys() == {f"{name}/for/k" for name in reports}
 
 
@@ -26,10 +26,10 @@ async def run_jobs(rig: Rig, reports: dict[str, Handler]) -> None:
 async def failed_report_changes_nothing(rig: Rig) -> None:
     codes = ("forbidden", "lost", "no_leader", "unknown")
     await run_jobs(rig, {code: fail(code) for code in codes})
-    await until(lambda: rig.client.logged)
+    await eventually(lambda: rig.client.logged)
     guard = await rig.client.take("occurrence", name="forbidden", key="failing")
     success(await rig.client.send("fail", guard=guard.id))
-    await until(lambda: not rig.cluster.table.grants)
+    await eventually(lambda: not rig.cluster.table.grants)
     assert "forbidden/for/failing" not in rig.cluster.table.cooldowns
 
 

@@ -8,13 +8,22 @@ client is fast, and they judge the shortest of three pauses.
 import asyncio
 import contextlib
 import time
-from collections.abc import Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable
 from dataclasses import dataclass
 
-from fake.cluster import POLL_SECONDS, Call, Cluster
-from fake.member import Member
+from rig import eventually
+from rig.overlap import reporting
 
-from client import Client, start_client
+from ..client import Client, start_client
+from ..fake.cluster import Call, Cluster
+from ..fake.member import Member
+
+#: The longest test takes about 16 s.
+TIME_LIMIT_SECONDS = 45
+#: Tests mostly wait, so many can run at once. Only the start of a driver needs much CPU time.
+RUNNING_MAX = 32
+#: Earlier drivers do not know these features, so `--driver` tests them only on request.
+OPT_IN = {"close"}
 
 
 class Rig:
@@ -45,11 +54,21 @@ class Rig:
 
     async def call(self, verb: str, number: int = 1) -> Call:
         """Waits for the first call of `verb` in this test, or for the second, and so on."""
-        await until(lambda: len(self.cluster.calls(verb)) >= number)
+        await eventually(lambda: len(self.cluster.calls(verb)) >= number)
         return self.cluster.calls(verb)[number - 1]
 
     def log(self, text: str) -> None:
         self.transcript.append(f"{time.monotonic() - self._started_at:7.3f} {text[:400]}")
+
+
+@contextlib.asynccontextmanager
+async def start_rig(command: list[str], members: int, starting: asyncio.Lock) -> AsyncIterator[Rig]:
+    async with contextlib.AsyncExitStack() as stack:
+        rig = Rig(command, stack)
+        with reporting(lambda: rig.transcript[:60]):
+            async with starting, asyncio.timeout(TIME_LIMIT_SECONDS):
+                await rig.start(members)
+            yield rig
 
 
 Body = Callable[[Rig], Awaitable[None]]
@@ -68,6 +87,10 @@ class Test:
     def name(self) -> str:
         return self.body.__name__
 
+    async def perform(self, rig: Rig) -> None:
+        async with asyncio.timeout(TIME_LIMIT_SECONDS):
+            await self.body(rig)
+
 
 TESTS: list[Test] = []
 
@@ -80,12 +103,6 @@ def rule(number: int, *, members: int = 1, needs: str | None = None) -> Callable
         return body
 
     return register
-
-
-async def until(condition: Callable[[], object]) -> None:
-    """Waits for a condition. The time limit of the test ends the wait."""
-    while not condition():
-        await asyncio.sleep(POLL_SECONDS)
 
 
 async def sleep_after(call: Call, milliseconds: int) -> None:

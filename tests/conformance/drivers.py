@@ -1,0 +1,53 @@
+"""The drivers of the clients in this repository, and their builds."""
+
+import os
+import sys
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import pytest
+from rig import ROOT, TENURE_BIN, run
+from rig.builds import BUILDS
+
+PRELOAD = ROOT / "target/conformance-clocks.so"
+
+
+def build_preload() -> None:
+    # The drivers of another run may have the old file mapped.
+    staged = PRELOAD.with_suffix(f".{os.getpid()}")
+    source = Path(__file__).with_name("clocks.c")
+    run("cc", "-shared", "-fPIC", "-O1", "-Wall", "-Wextra", "-o", staged, source)
+    staged.replace(PRELOAD)
+
+
+needs_preload = pytest.mark.prepare(call=build_preload)
+
+
+@dataclass(frozen=True)
+class Driver:
+    name: str
+    command: list[str]
+    #: The optional features that the client does not have. Their tests do not apply.
+    lacks: Sequence[str] = ()
+    marks: Sequence[pytest.MarkDecorator] = ()
+
+    def case(self, *values: object, marks: Sequence[pytest.MarkDecorator] | None = None) -> Any:
+        """This driver and `values` as a test's parameters. `marks` replace the driver's own."""
+        marks = self.marks if marks is None else marks
+        return pytest.param(
+            self, *values, marks=[needs_preload, *BUILDS.get(self.name, []), *marks]
+        )
+
+
+PYTHON = [sys.executable, f"{ROOT}/clients/python/tests/driver.py"]
+DRIVERS = [
+    Driver("rust", [f"{Path(TENURE_BIN).parent}/examples/conformance_driver"], ["fork"]),
+    Driver("python", PYTHON),
+    Driver("python-sync", [*PYTHON, "--sync"], marks=[pytest.mark.slow]),
+    Driver("go", [f"{ROOT}/target/go/bin/driver"], ["fork", "libc-boot-clock", "libc-wall-clock"]),
+    Driver("node", ["node", f"{ROOT}/clients/node/build/driver.js"], ["fork", "libc-boot-clock"]),
+]
+#: A driver that supports nothing. Every test of the contract must fail with it.
+EMPTY = Driver("planted", ["sed", "-uE", r's/^(\{"id": [0-9]+).*/\1,"error":"unsupported"}/'])

@@ -1,0 +1,57 @@
+"""Shows that every test can fail. A faulty driver that does not even start is not a catch."""
+
+import asyncio
+import contextlib
+from collections.abc import Iterator
+
+import pytest
+from rig import new_folder
+from rig.overlap import overlap
+
+from .capabilities import trial as rows
+from .client import start_client
+from .drivers import needs_preload
+from .planted import BUGS, Bug
+from .rules import rig as rules
+from .servers import Servers
+
+pytestmark = [pytest.mark.slow, needs_preload]
+
+RULE_CASES = [(bug, test) for bug in BUGS for test in rules.TESTS if test.name in bug.caught_by]
+ROW_CASES = [(bug, test) for bug in BUGS for test in rows.TESTS if test.name in bug.caught_by]
+
+
+@contextlib.contextmanager
+def planted(bug: Bug) -> Iterator[list[str]]:
+    with contextlib.ExitStack() as stack:
+        yield bug.plant(new_folder(stack, in_memory=True))
+
+
+def test_bugs_name_real_tests_and_all_tests_of_rules() -> None:
+    named = {name for bug in BUGS for name in bug.caught_by}
+    assert named - {test.name for test in rows.TESTS} == {test.name for test in rules.TESTS}
+
+
+@overlap(rules.RUNNING_MAX)
+@pytest.mark.parametrize(("bug", "test"), RULE_CASES)
+async def test_rule_catches(bug: Bug, test: rules.Test, starting: asyncio.Lock) -> None:
+    with planted(bug) as command:
+        async with rules.start_rig(command, test.members, starting) as rig:
+            with pytest.raises(Exception):  # noqa: B017 (any exception fails a test of a rule)
+                await test.perform(rig)
+
+
+@overlap()
+@pytest.mark.parametrize(("bug", "test"), ROW_CASES)
+async def test_row_catches(
+    bug: Bug, test: rows.Test, servers: Servers, starting_few: asyncio.Semaphore
+) -> None:
+    async with contextlib.AsyncExitStack() as stack:
+        command = stack.enter_context(planted(bug))
+        async with starting_few:
+            started = start_client(command, [servers.home.endpoint], lambda _: None)
+            client = await stack.enter_async_context(started)
+        subject = rows.Subject(bug.name, command, client, starting_few)
+        async with test.trial(subject, servers) as trial:
+            with pytest.raises((AssertionError, TimeoutError)):
+                await test.perform(trial, rules.TIME_LIMIT_SECONDS)

@@ -1,0 +1,209 @@
+"""Tests the clients and the `tenure` command behind real proxies.
+
+The configurations of docs/reference/proxies.md must carry every call through a silence that is longer than
+their idle timeout. Behind other configurations of nginx, a client must work or say why it cannot.
+The token and key files have the modes of mounted secrets, so each must cause one warning.
+"""
+
+import asyncio
+import contextlib
+from collections.abc import AsyncIterator, Iterator
+
+import pytest
+from rig import TENURE_BIN
+from rig.overlap import overlap, reporting
+
+from .client import LONG_TTL_MS, Client, start_client, success
+from .drivers import DRIVERS, Driver
+from .fake.table import Json
+from .gateways import Site
+
+TIME_LIMIT_SECONDS = 120
+PIPE = asyncio.subprocess.PIPE
+HTTP_CLIENTS = ("go", "node")
+HTTP_CASES = [driver.case() for driver in DRIVERS if driver.name in HTTP_CLIENTS]
+SESSION_CASES = [driver.case() for driver in DRIVERS if driver.name not in HTTP_CLIENTS]
+documented_proxies = pytest.mark.parametrize("proxy", ["nginx", "haproxy"])
+
+
+@pytest.fixture(scope="module")
+def site() -> Iterator[Site]:
+    with contextlib.ExitStack() as stack:
+        site = Site(stack)
+        site.tenure.token_file.chmod(0o644)
+        site.tenure.key.chmod(0o444)
+        yield site
+
+
+class Route:
+    """One test's use of a proxy."""
+
+    def __init__(self, stack: contextlib.AsyncExitStack, site: Site, proxy: str) -> None:
+        self._stack = stack
+        self._site = site
+        self.gateway = site.gateways[proxy]
+        self._log: list[str] = []
+        self._variables = {"TENURE_TOKEN_FILE": str(site.tenure.token_file)}
+        if self.gateway.endpoint.startswith("https"):
+            self._variables["TENURE_CA"] = str(site.tenure.ca)
+            self._variables["TENURE_CERT"] = str(site.tenure.certificate)
+            self._variables["TENURE_KEY"] = str(site.tenure.key)
+
+    async def client(self, driver: Driver, starting: asyncio.Lock) -> Client:
+        endpoints = [self.gateway.endpoint]
+        started = start_client(driver.command, endpoints, self._log.append, **self._variables)
+        async with starting:
+            return await self._stack.enter_async_context(started)
+
+    async def tenure(self, *words: str) -> asyncio.subprocess.Process:
+        variables = {"TENURE_ENDPOINTS": self.gateway.endpoint} | self._variables
+        process = await asyncio.create_subprocess_exec(
+            TENURE_BIN,
+            *words,
+            "--patience=60s",
+            env=variables,
+            stdout=PIPE,
+            stderr=PIPE,
+            process_group=0,
+        )
+
+        @self._stack.push_async_callback
+        async def stop() -> None:
+            with contextlib.suppress(ProcessLookupError):
+                process.terminate()
+            await process.wait()
+
+        return process
+
+    def check_warnings(self, lines: list[str]) -> None:
+        for path in (self._site.tenure.token_file, self._site.tenure.key):
+            count = sum(str(path) in line for line in lines)
+            assert count == 1, f"{count} warnings about {path}: {lines}"
+
+    async def outlast_idle_timeout(self, name: str) -> None:
+        """Returns when the proxy has cut a wait without heartbeats."""
+        await self._site.occupy(name)
+        async with self.gateway.request(f"wait?name={name}&timeout_ms={LONG_TTL_MS}") as response:
+            assert response.status == 504, await response.text()
+
+    def logs(self) -> list[str]:
+        return [*self._log[-30:], self.gateway.log.read_text()[-2_000:], self._site.tenure.logs()]
+
+
+@contextlib.asynccontextmanager
+async def through(site: Site, proxy: str) -> AsyncIterator[Route]:
+    async with contextlib.AsyncExitStack() as stack, asyncio.timeout(TIME_LIMIT_SECONDS):
+        route = Route(stack, site, proxy)
+        stack.enter_context(reporting(route.logs))
+        yield route
+
+
+@overlap()
+@documented_proxies
+@pytest.mark.parametrize("driver", SESSION_CASES + HTTP_CASES)
+async def test_client_outlasts_a_silence(
+    site: Site, proxy: str, driver: Driver, starting: asyncio.Lock
+) -> None:
+    async with through(site, proxy) as route:
+        client = await route.client(driver, starting)
+        lease = f"{proxy}/{driver.name}"
+        won, done = await site.occupy(f"{lease}/won"), await site.occupy(f"{lease}/done")
+        event = client.send("watch", name=won["name"], after=await site.revision())
+        winner, loser = (client.ask("acquire", name=held["name"]) for held in (won, done))
+        for held in (won, done):
+            await site.await_waiters(held["name"], 1)
+        await route.outlast_idle_timeout(lease)
+        await site.ask("release", **won)
+        await site.ask("release", **done, cooldown_ms=LONG_TTL_MS)
+        success(await event)
+        success(await winner)
+        refusal = await loser
+        # A session was cut, so its client may also report that the outcome is unknown.
+        if driver.name in HTTP_CLIENTS or refusal.get("error") != "unknown":
+            assert (refusal.get("error"), refusal.get("code")) == ("refused", "cooldown"), refusal
+        assert "504 /tenure/v1/acquire" not in route.gateway.log.read_text(), "an acquire was cut"
+        route.check_warnings(client.logged)
+
+
+@overlap()
+@documented_proxies
+async def test_command_outlasts_a_silence(site: Site, proxy: str) -> None:
+    async with through(site, proxy) as route:
+        held = await site.occupy(f"{proxy}/command/won")
+        watch = await route.tenure("watch", held["name"], "--after", await site.revision())
+        run = await route.tenure("run", held["name"], "--", "/bin/true")
+        await site.await_waiters(held["name"], 1)
+        await route.outlast_idle_timeout(f"{proxy}/command")
+        await site.ask("release", **held)
+        assert watch.stdout is not None
+        assert b"ended" in await watch.stdout.readline()
+        for process in (run, await route.tenure("status")):
+            _, said = await process.communicate()
+            assert process.returncode == 0, said
+            route.check_warnings(said.decode().splitlines())
+
+
+@overlap()
+@documented_proxies
+async def test_path_is_not_decoded(site: Site, proxy: str) -> None:
+    async with through(site, proxy) as route:
+        lease = await route.gateway.ask("leases/a%2Fb/c%20d")
+        assert (lease["namespace"], lease["name"]) == ("a/b", "c d"), lease
+
+
+@overlap()
+@documented_proxies
+async def test_closed_request_leaves_the_queue(site: Site, proxy: str) -> None:
+    async with through(site, proxy) as route:
+        name = (await site.occupy(f"{proxy}/closed"))["name"]
+        acquire = {"name": name, "holder": "gone", "timeout_ms": LONG_TTL_MS}
+        # The heartbeats keep the idle timeout from closing the request.
+        async with route.gateway.request("acquire", acquire, {"Tenure-Heartbeat": "1000"}):
+            await site.await_waiters(name, 1)
+        await site.await_waiters(name, 0)
+
+
+@overlap()
+async def test_wait_has_heartbeats(site: Site) -> None:
+    async with through(site, "default") as route:
+        held = await site.occupy("default/wait")
+        path = f"wait?name={held['name']}&timeout_ms={LONG_TTL_MS}"
+        async with route.gateway.request(path, headers={"Tenure-Heartbeat": "999"}) as response:
+            assert (await response.json())["error"]["field"] == "Tenure-Heartbeat"
+        async with route.gateway.request(path, headers={"Tenure-Heartbeat": "1000"}) as response:
+            assert await response.content.readexactly(2) == b"  "
+            await site.ask("release", **held)
+            assert "revision" in success(await response.json())
+
+
+async def watch_a_claim(site: Site, client: Client, name: str) -> Json:
+    after = await site.revision()
+    await site.occupy(name)
+    return await client.send("watch", name=name, after=after)
+
+
+@overlap()
+@pytest.mark.parametrize("driver", HTTP_CASES)
+async def test_watch_passes(site: Site, driver: Driver, starting: asyncio.Lock) -> None:
+    async with through(site, "default") as route:
+        client = await route.client(driver, starting)
+        success(await watch_a_claim(site, client, f"default/{driver.name}"))
+
+
+@overlap()
+@pytest.mark.parametrize("driver", HTTP_CASES)
+async def test_buffered_watch_fails(site: Site, driver: Driver, starting: asyncio.Lock) -> None:
+    async with through(site, "buffering") as route:
+        client = await route.client(driver, starting)
+        failure = await watch_a_claim(site, client, f"buffering/{driver.name}")
+        assert failure.get("error") == "unavailable" and "buffering" in failure["message"], failure
+
+
+@overlap()
+@pytest.mark.parametrize("driver", SESSION_CASES)
+async def test_missing_upgrade_is_explained(
+    site: Site, driver: Driver, starting: asyncio.Lock
+) -> None:
+    async with through(site, "default") as route:
+        failure = await (await route.client(driver, starting)).ask()
+        assert "proxy must forward WebSocket" in failure.get("message", ""), failure

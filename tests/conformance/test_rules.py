@@ -1,0 +1,44 @@
+"""Tests clients against the rules in docs/internals/writing-a-client.md, with fake members."""
+
+import asyncio
+import re
+import shlex
+
+import pytest
+from rig import ROOT
+from rig.overlap import overlap
+
+from .drivers import DRIVERS, Driver
+from .rules import rig as rules
+
+
+def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
+    if metafunc.function is not test_rule:
+        return
+    options = metafunc.config.option
+    drivers = DRIVERS
+    if options.driver:
+        lacks = [*options.lacks, *rules.OPT_IN.difference(options.has)]
+        drivers = [Driver("client", shlex.split(options.driver), lacks)]
+    cases = []
+    for test in sorted(rules.TESTS, key=lambda test: test.rule):
+        for driver in drivers:
+            if test.needs not in driver.lacks:
+                cases.append(driver.case(test))
+            elif options.driver:
+                # For our own clients, ./test would take a skip for a fault of the machine.
+                skip = pytest.mark.skip(reason=f"n/a: the client lacks {test.needs}")
+                cases.append(driver.case(test, marks=[skip]))
+    metafunc.parametrize(("driver", "test"), cases)
+
+
+def test_each_rule_has_a_section_and_a_test() -> None:
+    page = (ROOT / "docs/internals/writing-a-client.md").read_text()
+    documented = {int(number) for number in re.findall(r"^### (\d+)\. ", page, re.MULTILINE)}
+    assert documented == {test.rule for test in rules.TESTS}
+
+
+@overlap(rules.RUNNING_MAX)
+async def test_rule(driver: Driver, test: rules.Test, starting: asyncio.Lock) -> None:
+    async with rules.start_rig(driver.command, test.members, starting) as rig:
+        await test.perform(rig)
