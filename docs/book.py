@@ -48,12 +48,10 @@ def rewrite_links(text: str, page: Path, chapters: dict[Path, Path]) -> str:
             return match[0]
         target = (source.parent / url.path).resolve()
         target = chapters.get(target, target)
+        path = target.relative_to(ROOT)
+        if target.is_dir():
+            return f"`{path}`" if str(path) in match["label"] else f"{match['label']} (`{path}`)"
         if not target.is_relative_to(DOCS):
-            path = target.relative_to(ROOT)
-            if target.is_dir():
-                return (
-                    f"`{path}`" if str(path) in match["label"] else f"{match['label']} (`{path}`)"
-                )
             target = DOCS / COPIES / f"{path}.txt"
         fragment = f"#{url.fragment}" if url.fragment else ""
         return f"[{match['label']}]({os.path.relpath(target, page.parent)}{fragment})"
