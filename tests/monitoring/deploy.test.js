@@ -26,7 +26,7 @@ describe("deploy", () => {
     for (const alert of alerts) {
       const [name] = alert.split("\n");
       assert.ok(readFileSync(CASES_FILE, "utf8").includes(`- alertname: ${name}\n`), name);
-      const anchor = alert.match(/runbook_url: docs\/monitoring.md#(.*)/)?.[1];
+      const anchor = alert.match(/runbook_url: docs\/reference\/monitoring.md#(.*)/)?.[1];
       const section = sections.find((text) =>
         text.toLowerCase().replaceAll(" ", "-").startsWith(`${anchor}\n`),
       );
