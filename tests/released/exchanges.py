@@ -12,7 +12,9 @@ import pathlib
 from collections.abc import AsyncIterator, Iterator
 from typing import Any
 
-from member import Member
+from rig import (
+    Member,
+)
 from websockets.asyncio.client import ClientConnection, connect
 
 PROGRAMS = pathlib.Path(__file__).parent / "programs"
@@ -58,11 +60,11 @@ async def play(
             yield step, [status, answer]
         elif verb == "etcd":
             path, _, body = rest.partition(" ")
-            yield step, list(await asyncio.to_thread(member.etcd, path, json.loads(body)))
+            yield step, list(await asyncio.to_thread(member.etcd, f"/v3/{path}", json.loads(body)))
         elif verb == "open":
             if socket is not None:
                 await socket.close()
-            socket = await connect(f"ws://{member.listen}{rest}")
+            socket = await connect(f"ws://{member.address}{rest}")
         else:
             assert socket is not None, "open comes first"
             await socket.send(rest)

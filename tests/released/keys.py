@@ -5,7 +5,9 @@ from __future__ import annotations
 import base64
 from typing import Any
 
-from member import Member
+from rig import (
+    Member,
+)
 
 #: The range of all keys.
 ALL = {"key": "AA==", "range_end": "AA=="}
@@ -17,7 +19,7 @@ def has_keys(member: Member) -> bool:
 
 
 def call(member: Member, path: str, **body: Any) -> Any:
-    status, answer = member.etcd(path, body)
+    status, answer = member.etcd(f"/v3/{path}", body)
     assert status == 200, f"{path} {body}: {status} {answer}"
     return answer
 
@@ -49,6 +51,6 @@ def fill_keys(member: Member) -> None:
 def read_keys(member: Member) -> dict[str, Any]:
     """The keys, those of the live lease, and the keys of a past revision unless it is compacted."""
     keys = call(member, "kv/range", **ALL)["kvs"]
-    past = member.etcd("kv/range", ALL | {"revision": keys[-1]["create_revision"]})[1]
+    past = member.etcd("/v3/kv/range", ALL | {"revision": keys[-1]["create_revision"]})[1]
     leased = call(member, "lease/timetolive", ID=1, keys=True)["keys"]
     return {"keys": keys, "leased_keys": leased, "past_keys": past.get("kvs")}

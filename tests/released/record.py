@@ -1,6 +1,6 @@
 """Records a release's flags, its names, and its responses to the requests in *.txt.
 
-    TENURE_BIN=.../tenure python record.py programs/RELEASE
+    TENURE_BIN=.../tenure PYTHONPATH=..:../support python -m released.record programs/RELEASE
 
 Record only the released version, in its own checkout, because later versions must match it.
 """
@@ -12,11 +12,14 @@ import contextlib
 import json
 import pathlib
 import sys
-import tempfile
 
-import surface
-from exchanges import INDENT, play
-from member import Member
+from rig import (
+    new_folder,
+)
+
+from . import surface
+from .exchanges import INDENT, play
+from .member import start_member
 
 
 async def record(path: pathlib.Path) -> None:
@@ -25,8 +28,8 @@ async def record(path: pathlib.Path) -> None:
     )
     answered = []
     with contextlib.ExitStack() as stack:
-        folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        member = Member(stack, folder, ["--dev", "--juju", "--data", "data"])
+        folder = new_folder(stack)
+        member = start_member(stack, folder, ["--dev", "--juju", "--data", "data"])
         async for step, received in play(member, text, recording=True):
             answered.append(
                 (

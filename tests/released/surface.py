@@ -4,20 +4,25 @@ from __future__ import annotations
 
 import contextlib
 import functools
-import pathlib
 import re
-import subprocess
-import tempfile
 from collections.abc import Iterator
 from typing import Any
 
-from checkout import ROOT, run
-from member import ENVIRONMENT, TENURE, Member, wait_until
+from rig import (
+    ROOT,
+    Member,
+    attempt_tenure,
+    new_folder,
+    run_tenure,
+    until,
+)
+
+from .member import start_member
 
 
 @functools.cache
 def help_of(command: str) -> str:
-    return run(TENURE, *command.split(), "--help", env=ENVIRONMENT)
+    return run_tenure(*command.split(), "--help")
 
 
 def flags(command: str) -> list[str]:
@@ -32,8 +37,7 @@ def is_hidden_flag(command: str, flag: str) -> bool:
     """Whether a command accepts a flag that its help does not list."""
 
     def complaint(name: str) -> str:
-        words = [TENURE, *command.split(), f"{name}=", "--help"]
-        tried = subprocess.run(words, env=ENVIRONMENT, capture_output=True, text=True, check=False)
+        tried = attempt_tenure(*command.split(), f"{name}=", "--help")
         return tried.stderr.partition("\n")[0].replace(name, "FLAG")
 
     # The wording of the error may change, so an invented flag supplies it.
@@ -56,21 +60,20 @@ def metrics(member: Member) -> list[str]:
 
 def names() -> dict[str, list[str]]:
     with contextlib.ExitStack() as stack:
-        folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        member = Member(stack, folder, ["--dev", "--juju", "--data", "data"])
+        folder = new_folder(stack)
+        member = start_member(stack, folder, ["--dev", "--juju", "--data", "data"])
         # Only a leader reports this, and not from its first moment.
         late = "tenure_member_lag_entries"
-        wait_until(f"the member reports {late}", lambda: late in metrics(member))
+        until(late, lambda: late in metrics(member))
         served = metrics(member)
         document = member.http("GET", "/v1/openapi.json")[1]
-    settings = run(TENURE, "serve", "--print-config", env=ENVIRONMENT)
-    # A lone member without TLS lacks some metrics. This page is generated from the complete list.
-    page = (ROOT / "docs/reference/metrics.md").read_text()
-    rows = re.findall(r"(?m)^\| `(\w+)` \| (counter|gauge|histogram) \| ([^|]*)\|", page)
+    settings = run_tenure("serve", "--print-config")
+    # A lone member without TLS lacks some metrics. This file has the complete list.
+    rows = [line.split("\t")[1:4] for line in (ROOT / "docs/metrics.tsv").read_text().splitlines()]
     found = {
         "settings": re.findall(r"(?m)^(?:# )?([a-z_.]+) = ", settings),
         "metrics": served,
-        "metric types and labels": [" ".join(row).replace("`", "").strip() for row in rows],
+        "metric types and labels": [" ".join(row).strip() for row in rows],
         "routes": list(routes(document["paths"])),
         "schemas": [
             f"{name} {word}".strip()

@@ -14,14 +14,21 @@ import sys
 import tempfile
 import unittest
 
-from checkout import ROOT, extract, run
-from exchanges import PROGRAMS
-from member import ENVIRONMENT, TENURE, Member
-from write_data import init
+import pytest
+from rig import (
+    PROXIES,
+    ROOT,
+    new_folder,
+    run,
+)
+
+from .exchanges import PROGRAMS
+from .member import start_member
+from .write_data import init
 
 MODULES = ROOT / "clients/node/node_modules"
 # As in clients/go/run, so that the standard library is compiled only once.
-GO = ENVIRONMENT | {
+GO = {
     "GOFLAGS": "-race -trimpath -buildvcs=false",
     "CGO_ENABLED": "1",
     "CC": os.environ.get("CC", "cc"),
@@ -32,6 +39,16 @@ GO = ENVIRONMENT | {
 }
 
 
+def extract(commit: str, path: str, folder: pathlib.Path) -> pathlib.Path:
+    """Copies `path` of an earlier commit to below `folder`."""
+    is_shallow = run("git", "rev-parse", "--is-shallow-repository", cwd=ROOT).strip() == "true"
+    if is_shallow and not run("git", "rev-parse", "--revs-only", f"{commit}^{{commit}}", cwd=ROOT):
+        pytest.skip(f"this clone lacks the commit {commit}; fetch the whole history")
+    run("git", "archive", f"--output={folder}/source.tar", commit, path, cwd=ROOT)
+    run("tar", "--extract", "--file", "source.tar", cwd=folder)
+    return folder / path
+
+
 class CurrentClients(unittest.TestCase):
     release = "43a86c7"
 
@@ -39,7 +56,7 @@ class CurrentClients(unittest.TestCase):
         self.programs = PROGRAMS / self.release
         self.stack = contextlib.ExitStack()
         self.addCleanup(self.stack.close)
-        self.folder = pathlib.Path(self.stack.enter_context(tempfile.TemporaryDirectory()))
+        self.folder = new_folder(self.stack)
 
     def client(self, language: str) -> pathlib.Path:
         return ROOT / "clients" / language
@@ -48,14 +65,13 @@ class CurrentClients(unittest.TestCase):
         """Runs a program against a new member that requires TLS and a credential."""
         folder = pathlib.Path(tempfile.mkdtemp(dir=self.folder))
         token = init(folder)
-        member = Member(self.stack, folder, ["--config", "tenure.toml"])
+        member = start_member(self.stack, folder, ["--config", "tenure.toml"])
         variables |= {
-            "TENURE_BIN": TENURE,
-            "TENURE_ENDPOINTS": f"https://{member.listen}",
+            "TENURE_ENDPOINTS": f"https://{member.address}",
             "TENURE_CA": str(folder / "ca/client.crt"),
             "TENURE_CREDENTIAL": token,
         }
-        self.assertEqual(run("timeout", "300", *command, env=ENVIRONMENT | variables), "passed\n")
+        self.assertEqual(run("timeout", "300", *command, env=variables), "passed\n")
 
     def test_python(self) -> None:
         client = self.client("python")
@@ -67,16 +83,16 @@ class CurrentClients(unittest.TestCase):
 
     def test_go(self) -> None:
         if not shutil.which("go", path=GO["PATH"]):
-            run(ROOT / "clients/go/run", "build")  # Installs Go.
+            run(ROOT / "clients/go/run", "build", env=PROXIES)  # Installs Go.
         project = shutil.copytree(self.programs / "go", self.folder / "go")
         run("go", "mod", "edit", f"-replace=tenure={self.client('go')}", cwd=project, env=GO)
         run("go", "build", cwd=project, env=GO)
         self.assert_passes(project / "program")
-        run("go", "test", "-count=1", "-vet=off", cwd=project, env=GO | {"TENURE_BIN": TENURE})
+        run("go", "test", "-count=1", "-vet=off", cwd=project, env=GO)
 
     def test_node(self) -> None:
         if not (MODULES / ".installed").exists():
-            run(ROOT / "clients/node/run", "build")  # Installs TypeScript.
+            run(ROOT / "clients/node/run", "build", env=PROXIES)  # Installs TypeScript.
         client, project = self.client("node"), self.folder / "node"
         shutil.copytree(self.programs / "node", project)
         package = project / "node_modules/tenure-client"
@@ -110,7 +126,3 @@ class CurrentClients11062400(CurrentClients):
 
 class ReleasedClients11062400(ReleasedClients):
     release = "11062400"
-
-
-if __name__ == "__main__":
-    unittest.main()

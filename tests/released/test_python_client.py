@@ -4,20 +4,22 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import pathlib
-import tempfile
 import unittest
 
 import tenure
-from member import Member
+from rig import (
+    new_folder,
+)
+
+from .member import start_member
 
 
 class PythonClient(unittest.IsolatedAsyncioTestCase):
     def setUp(self) -> None:
         stack = contextlib.ExitStack()
         self.addCleanup(stack.close)
-        folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        self.listen = Member(stack, folder, ["--dev", "--data", "data"]).listen
+        folder = new_folder(stack)
+        self.listen = start_member(stack, folder, ["--dev", "--data", "data"]).address
 
     async def test_holds_keeps_and_hands_on(self) -> None:
         async with tenure.connect(self.listen, tls=None, token=None) as session:
@@ -70,7 +72,3 @@ class PythonClient(unittest.IsolatedAsyncioTestCase):
             self.assertEqual((lost.token, lost.reason), (guard.token, "maintenance"))
             await session.wait("a", after=None, namespace="default", timeout=5)
             self.assertEqual(len(await session.history("a", namespace="default", limit=10)), 1)
-
-
-if __name__ == "__main__":
-    unittest.main()

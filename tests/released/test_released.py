@@ -2,7 +2,7 @@
 
 data/ holds the stored data of each format version and release (see write_data.py). programs/ holds
 each release's recorded requests, responses and names (see record.py). test_clients.py and
-projects.py check the programs that use the client libraries.
+test_projects.py check the programs that use the client libraries.
 """
 
 from __future__ import annotations
@@ -11,17 +11,23 @@ import asyncio
 import contextlib
 import json
 import pathlib
-import subprocess
-import tempfile
 import unittest
 from typing import Any
 
-import surface
-from exchanges import PROGRAMS, play
-from likeness import missing
-from member import TENURE, Member, wait_until
-from postgres import Postgres
-from write_data import LEASEHOLDERS, reads, repeat_job, start_cluster, start_restored
+from rig import (
+    Member,
+    Postgres,
+    new_folder,
+    run,
+    run_tenure,
+    until,
+)
+
+from . import surface
+from .exchanges import PROGRAMS, play
+from .likeness import missing
+from .member import attempt_command, start_member
+from .write_data import leaseholders, reads, repeat_job, start_cluster, start_restored
 
 HERE = pathlib.Path(__file__).parent
 FORMATS = sorted((HERE / "data").iterdir())
@@ -38,7 +44,7 @@ class Released(unittest.TestCase):
     def setUp(self) -> None:
         self.stack = contextlib.ExitStack()
         self.addCleanup(self.stack.close)
-        self.folder = pathlib.Path(self.stack.enter_context(tempfile.TemporaryDirectory()))
+        self.folder = new_folder(self.stack)
 
     def assert_says(self, recorded: Any, answer: Any, what: str) -> None:
         self.assertEqual(missing(recorded, answer), [], f"{what}: {recorded}\nis now {answer}")
@@ -46,16 +52,16 @@ class Released(unittest.TestCase):
     def unpack(self, archive: pathlib.Path) -> pathlib.Path:
         folder = self.folder / f"{archive.parent.name}-{archive.name}"
         folder.mkdir()
-        subprocess.run(
-            ["tar", "--extract", "--gzip", "--file", archive, "--directory", folder], check=True
-        )
+        run("tar", "--extract", "--gzip", "--file", archive, "--directory", folder)
         return folder
 
 
 class Data(Released):
     def start(self, folder: pathlib.Path, *flags: str) -> Member:
         token = (folder / "admin.token").read_text().strip()
-        return Member(self.stack, folder, ["--config", str(folder / "tenure.toml"), *flags], token)
+        return start_member(
+            self.stack, folder, ["--config", str(folder / "tenure.toml"), *flags], token
+        )
 
     def test_data_folders_open_completely(self) -> None:
         for version in FORMATS:
@@ -105,44 +111,47 @@ class Data(Released):
 
     def test_version_7_keeps_its_rules(self) -> None:
         member = self.start(self.unpack(HERE / "data/7/single.tar.gz"))
-        app = member.tenure("token", "create", "billing", "--role", "app", "--namespace", "prod")
+        app = attempt_command(
+            member, "token", "create", "billing", "--role", "app", "--namespace", "prod"
+        )
         self.assertEqual(repeat_job(member, app.stdout), 403)
         self.assertNotIn("created_at_ms", str(reads(member)["tokens"]))
-        member.etcd("lease/grant", {"ID": 99, "TTL": 600})
-        limited = member.tenure("namespace", "set", "etcd", "--ttl-max", "50s")
+        member.etcd("/v3/lease/grant", {"ID": 99, "TTL": 600})
+        limited = attempt_command(member, "namespace", "set", "etcd", "--ttl-max", "50s")
         self.assertIn("loses its lease", limited.stderr)
-        _, renewed = member.etcd("lease/keepalive", {"ID": 99})
+        _, renewed = member.etcd("/v3/lease/keepalive", {"ID": 99})
         self.assertIn(int(renewed["result"]["TTL"]), range(1, 50))
 
     def test_first_token_that_ended_before_version_8_stays_invalid(self) -> None:
         folder = self.unpack(HERE / "data/7/single.tar.gz")
         member = self.start(folder)
         first = (folder / "admin.token").read_text().split("-")[2]
-        member.token = member.tenure("token", "create", "new", "--role", "operator").stdout.strip()
+        member.token = attempt_command(
+            member, "token", "create", "new", "--role", "operator"
+        ).stdout.strip()
 
-        def run(*words: str) -> None:
-            done = member.tenure(*words)
+        def operate(*words: str) -> None:
+            done = attempt_command(member, *words)
             self.assertEqual(done.returncode, 0, done.stderr)
 
         def revision() -> int:
             return int(member.http("GET", "/v1/leases")[1]["revision"])
 
-        run("token", "revoke", first)
-        run("backup", f"{folder}/revoked.backup")
-        run("token", "forget", first)
-        run("backup", f"{folder}/7.backup")
+        operate("token", "revoke", first)
+        operate("backup", f"{folder}/revoked.backup")
+        operate("token", "forget", first)
+        operate("backup", f"{folder}/7.backup")
         before = revision()
-        run("members", "upgrade")
-        wait_until("the first token is recorded", lambda: revision() == before + 2)
-        run("backup", f"{folder}/8.backup")
+        operate("members", "upgrade")
+        until("the record of the first token", lambda: revision() == before + 2)
+        operate("backup", f"{folder}/8.backup")
         member.kill()
-        restore = [TENURE, "restore", "--allow-volatile-data"]
         for flags in (
             "7.backup --from . --folder 7",
             "8.backup --data 8",
             "revoked.backup --data revoked",
         ):
-            subprocess.run([*restore, *flags.split()], cwd=folder, check=True, capture_output=True)
+            run_tenure("restore", "--allow-volatile-data", *flags.split(), cwd=folder)
         (folder / "7/admin.token").write_text((folder / "admin.token").read_text())
         others = [self.start(folder, "--data", f"{folder}/{name}") for name in ("8", "revoked")]
         for new in (self.start(folder / "7"), *others):
@@ -154,7 +163,7 @@ class Data(Released):
                 expected = json.loads((version / "expected.json").read_text())["cluster"]
                 folder = self.unpack(version / "cluster.tar.gz")
                 for member in start_cluster(stack, folder):
-                    self.assert_says(expected, reads(member), member.listen)
+                    self.assert_says(expected, reads(member), member.address)
 
     def test_dumps_of_postgresql_open_completely(self) -> None:
         database = Postgres(self.stack)
@@ -169,15 +178,15 @@ class Data(Released):
         # A server that finds its schema in another database raises the revision.
         expected = json.loads(text, object_hook=without_revision)["postgresql"]
         folder = self.unpack(version / "postgresql.tar.gz")
-        database.rows("DROP SCHEMA IF EXISTS tenure CASCADE")
+        database.query("DROP SCHEMA IF EXISTS tenure CASCADE")
         database.run("pg_restore", "--exit-on-error", str(folder / "dump"))
         member = self.start(folder, "--store", database.url)
         member.wait_until_serving()
         self.assert_says(expected["reads"], reads(member), "reads")
         self.assert_goes_on(member, expected["reads"])
-        wait_until("the new grant has a row", lambda: "|new|" in database.rows(LEASEHOLDERS)[-1])
-        self.assertEqual(database.rows(LEASEHOLDERS)[:-1], expected["leaseholders"])
-        self.assertEqual(database.rows("TABLE tenure.fences"), ["counter|41"])
+        until("the new grant's row", lambda: "|new|" in leaseholders(database)[-1])
+        self.assertEqual(leaseholders(database)[:-1], expected["leaseholders"])
+        self.assertEqual(database.query("TABLE tenure.fences"), "counter|41")
         member.kill()
         again = self.start(folder, "--store", database.url)
         again.wait_until_serving()
@@ -188,9 +197,7 @@ class Data(Released):
         for version in FORMATS:
             with self.subTest(version=version.name):
                 backup = version / "backup"
-                subprocess.run(
-                    [TENURE, "backup", "--check", backup], check=True, stdout=subprocess.DEVNULL
-                )
+                run_tenure("backup", "--check", backup)
                 folder = self.folder / f"restored-{version.name}"
                 member = start_restored(self.stack, backup, folder)
                 if version.name not in WITHOUT_DUMP:
@@ -211,7 +218,7 @@ class Programs(Released):
             with self.subTest(release=program.parent.name, program=program.name):
                 folder = self.folder / f"{program.parent.name}-{program.stem}"
                 folder.mkdir()
-                member = Member(self.stack, folder, ["--dev", "--juju", "--data", "data"])
+                member = start_member(self.stack, folder, ["--dev", "--juju", "--data", "data"])
                 compared = asyncio.run(self.compare(member, program.read_text()))
                 self.assertGreater(compared, 5)
 
@@ -224,10 +231,10 @@ class Programs(Released):
 
     def test_commands_have_their_output_and_exit_codes(self) -> None:
         for release in RELEASES:
-            member = Member(self.stack, self.folder, ["--dev", "--data", release.name])
+            member = start_member(self.stack, self.folder, ["--dev", "--data", release.name])
             for command in json.loads((release / "commands.json").read_text()):
                 with self.subTest(release=release.name, command=command["words"]):
-                    done = member.tenure(*command["words"])
+                    done = attempt_command(member, *command["words"])
                     self.assertEqual(done.returncode, command["exit"], done.stderr)
                     self.assertRegex(done.stdout, command["stdout"])
 
@@ -246,7 +253,3 @@ class Programs(Released):
                 with self.subTest(release=release.name, kind=kind):
                     self.assertTrue(names)
                     self.assertEqual(set(names) - set(current[kind]), set())
-
-
-if __name__ == "__main__":
-    unittest.main()

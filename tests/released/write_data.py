@@ -1,6 +1,6 @@
 """Creates stored data with one version of `tenure`, for later versions to open.
 
-    TENURE_BIN=.../tenure python write_data.py data/NAME
+    TENURE_BIN=.../tenure PYTHONPATH=..:../support python -m released.write_data data/NAME
 
 NAME is a format version or a release. Build TENURE_BIN from its commit (see docs/internals/format.md). The
 output is:
@@ -20,19 +20,27 @@ from __future__ import annotations
 
 import contextlib
 import json
+import os
 import pathlib
 import re
-import subprocess
+import signal
 import sys
-import tempfile
 import time
 import tomllib
 from collections.abc import Callable
 from typing import Any
 
-from keys import fill_keys, has_keys, read_keys
-from member import TENURE, Member, wait_until
-from postgres import Postgres
+from rig import (
+    Member,
+    Postgres,
+    new_folder,
+    run,
+    run_tenure,
+    until,
+)
+
+from .keys import fill_keys, has_keys, read_keys
+from .member import attempt_command, start_member
 
 CLUSTER = "5f3a0c1d2e4b69788796a5b4c3d2e1f0"
 # The data contains the peer addresses. Dedicated loopback addresses keep their ports free on any
@@ -46,9 +54,11 @@ READS = {
     "tokens": "/v1/tokens",
 }
 CONFIGURATION = ["tenure.toml", "admin.token", "unit.token"]
-LEASEHOLDERS = (
-    "SELECT namespace, name, holder, token, md5(value), ttl FROM tenure.leaseholders ORDER BY token"
-)
+
+
+def leaseholders(database: Postgres) -> list[str]:
+    columns = "namespace, name, holder, token, md5(value), ttl"
+    return database.query(f"SELECT {columns} FROM tenure.leaseholders ORDER BY token").splitlines()
 
 
 def settings(first_token: str, snapshot: str) -> str:
@@ -173,15 +183,12 @@ def reads(member: Member) -> dict[str, Any]:
 
 
 def pack(folder: pathlib.Path, names: list[str], archive: pathlib.Path) -> None:
-    subprocess.run(
-        ["tar", "--create", "--gzip", "--sparse", "--file", archive, "--directory", folder, *names],
-        check=True,
-    )
+    run("tar", "--create", "--gzip", "--sparse", "--file", archive, "--directory", folder, *names)
 
 
 def init(folder: pathlib.Path, *flags: str) -> str:
     """Runs `tenure init`, and returns the operator's token."""
-    subprocess.run([TENURE, "init", folder, *flags], check=True, capture_output=True)
+    run_tenure("init", folder, *flags)
     return (folder / "operator" / "admin.token").read_text().strip()
 
 
@@ -199,13 +206,15 @@ def repeat_job(member: Member, app_token: str) -> int:
 
 
 def create_tokens(member: Member, folder: pathlib.Path) -> None:
-    unit = member.tenure("token", "create", "mysql/0", "--role", "unit", "--namespace", "prod")
+    unit = attempt_command(
+        member, "token", "create", "mysql/0", "--role", "unit", "--namespace", "prod"
+    )
     assert unit.returncode == 0, unit.stderr
-    role = member.tenure("token", "create", "nightly", "--role", "backup")
+    role = attempt_command(member, "token", "create", "nightly", "--role", "backup")
     assert role.returncode == 0, role.stderr
     if member.http("GET", "/v1/hello")[1]["cluster_version"] >= 5:
         flags = ["--role", "app", "--namespace", "prod", "--lease", "billing", "--lease", "mail"]
-        app = member.tenure("token", "create", "shop", *flags)
+        app = attempt_command(member, "token", "create", "shop", *flags)
         assert app.returncode == 0, app.stderr
     if member.http("GET", "/v1/hello")[1]["cluster_version"] >= 8:
         assert repeat_job(member, app.stdout) == 200
@@ -215,7 +224,7 @@ def create_tokens(member: Member, folder: pathlib.Path) -> None:
 
 def lone(out: pathlib.Path, name: str, snapshot: str) -> dict[str, Any]:
     with contextlib.ExitStack() as stack:
-        folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        folder = new_folder(stack)
         made = folder / "made"
         token = init(made)
         first_token = tomllib.loads((made / "tenure.toml").read_text())["auth"]["first_token"]
@@ -223,12 +232,12 @@ def lone(out: pathlib.Path, name: str, snapshot: str) -> dict[str, Any]:
         # not affect the stored data.
         (made / "data").rename(folder / "data")
         (folder / "tenure.toml").write_text(settings(first_token, snapshot))
-        member = Member(stack, folder, ["--config", str(folder / "tenure.toml")], token)
+        member = start_member(stack, folder, ["--config", str(folder / "tenure.toml")], token)
         create_tokens(member, folder)
         fill(member)
         if name == "snapshot":
             fill_until_snapshot(member, lambda: snapshot_taken(folder / "data"))
-            backup = member.tenure("backup", str(out / "backup"))
+            backup = attempt_command(member, "backup", str(out / "backup"))
             assert backup.returncode == 0, backup.stderr
         answers = reads(member)
         member.kill()
@@ -238,28 +247,28 @@ def lone(out: pathlib.Path, name: str, snapshot: str) -> dict[str, Any]:
 
 def postgresql(out: pathlib.Path) -> dict[str, Any]:
     with contextlib.ExitStack() as stack:
-        folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory())) / "made"
+        folder = new_folder(stack) / "made"
         database = Postgres(stack)
         token = init(folder, "--store", "postgres:///replaced-by-the-flag")
         config = folder / "tenure.toml"
         without_tls = re.sub(r"\[tls\]\n(.+\n)+", "", config.read_text())
         config.write_text(f'{without_tls}\n[snapshot]\nlog_bytes = "1MiB"\n')
         flags = ["--config", str(config), "--store", database.url, "--first-start"]
-        member = Member(stack, folder, flags, token)
+        member = start_member(stack, folder, flags, token)
         member.wait_until_serving()
         create_tokens(member, folder)
         fill(member)
-        fill_until_snapshot(member, lambda: bool(database.rows("TABLE tenure.snapshots")))
-        database.rows("SELECT tenure.fence('counter', 41)")
+        fill_until_snapshot(member, lambda: bool(database.query("TABLE tenure.snapshots")))
+        database.query("SELECT tenure.fence('counter', 41)")
         answers = reads(member)
         # A server that finds its schema in another database clears the history of keys.
         answers.pop("past_keys", None)
         held = member.http("GET", "/v1/count")[1]["held"]
-        wait_until("all grants have rows", lambda: len(database.rows(LEASEHOLDERS)) == held)
+        until("the rows of all grants", lambda: len(leaseholders(database)) == held)
         member.kill()
         database.run("pg_dump", "--format=custom", "--schema=tenure", f"--file={folder}/dump")
         pack(folder, ["dump", *CONFIGURATION], out / "postgresql.tar.gz")
-        return {"reads": answers, "leaseholders": database.rows(LEASEHOLDERS)}
+        return {"reads": answers, "leaseholders": leaseholders(database)}
 
 
 def start_restored(
@@ -267,31 +276,33 @@ def start_restored(
 ) -> Member:
     """Restores a backup into `folder`, and starts the new cluster's member."""
     flags = ["--data", str(folder), "--keep-tokens", "--allow-volatile-data"]
-    subprocess.run([TENURE, "restore", backup, *flags], check=True, capture_output=True)
-    return Member(stack, folder.parent, ["--dev", "--data", str(folder)])
+    run_tenure("restore", backup, *flags)
+    return start_member(stack, folder.parent, ["--dev", "--data", str(folder)])
 
 
 def restored(out: pathlib.Path) -> dict[str, Any]:
     with contextlib.ExitStack() as stack:
-        folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        folder = new_folder(stack)
         return reads(start_restored(stack, out / "backup", folder / "data"))
 
 
 def cluster(out: pathlib.Path) -> dict[str, Any]:
     with contextlib.ExitStack() as stack:
-        folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        folder = new_folder(stack)
         members = start_cluster(stack, folder, "--first-start")
         fill(members[0])
         answers = reads(members[0])
         for member in members:
-            member.process.kill()
+            os.kill(member.pid, signal.SIGKILL)
         pack(folder, [str(member) for member in PEERS], out / "cluster.tar.gz")
         return answers
 
 
 def start_cluster(stack: contextlib.ExitStack, folder: pathlib.Path, *flags: str) -> list[Member]:
     """Starts all three, and returns once they serve."""
-    members = [Member(stack, folder, [*cluster_flags(folder, member), *flags]) for member in PEERS]
+    members = [
+        start_member(stack, folder, [*cluster_flags(folder, member), *flags]) for member in PEERS
+    ]
     for member in members:
         member.wait_until_serving()
     return members

@@ -1,84 +1,44 @@
-"""Runs a real server (TENURE_BIN) on a free port, and holders as separate processes."""
+"""Test cases with a real server, and holders as separate processes."""
 
 import asyncio
 import contextlib
-import http.client
-import json
+import functools
 import os
 import pathlib
 import signal
 import subprocess
 import sys
-import tempfile
-import time
 import unittest
 import urllib.parse
-from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any
+
+import rig
 
 import tenure
 
-Found = TypeVar("Found")
 HERE = pathlib.Path(__file__).parent
+#: The limit is below the long TTLs of these tests, so that an expiry cannot satisfy a wait.
+until = functools.partial(rig.eventually, seconds=20)
 
 
-def initialized(folder: pathlib.Path, *flags: str) -> None:
-    """Runs `tenure init`."""
-    command = [os.environ["TENURE_BIN"], "init", str(folder), *flags]
-    subprocess.run(command, check=True, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+class Server(rig.Member):
+    """A started member. With `secured`, it has the defaults of `tenure init`."""
 
-
-class Server:
     def __init__(self, stack: contextlib.ExitStack, secured: bool = False) -> None:
-        self.folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        self.process: subprocess.Popen[str] | None = None
-        self.secured = secured
-        stack.callback(self.kill)
-        self.listen = "127.0.0.1:0"
+        flags = ["--config=tenure/tenure.toml"] if secured else ["--dev", "--data=data"]
+        super().__init__(stack, rig.new_folder(stack), flags)
         if secured:
-            initialized(self.folder / "tenure", "--listen", self.listen)
+            rig.run_tenure("init", "--listen", self.address, cwd=self.folder)
         self.start()
 
     def path(self, name: str) -> str:
         """A file that init made."""
         return str(self.folder / "tenure" / name)
 
-    def start(self) -> None:
-        """Starts it, on the port that it had before if any, and waits until it serves."""
-        command = [os.environ["TENURE_BIN"], "serve", "--listen", self.listen]
-        command += (
-            ["--config", self.path("tenure.toml"), "--allow-volatile-data"]
-            if self.secured
-            else ["--dev", "--data", str(self.folder / "data")]
-        )
-        with open(self.folder / "stderr", "ab") as stderr:
-            self.process = subprocess.Popen(
-                command, stdout=subprocess.PIPE, stderr=stderr, text=True
-            )
-        assert self.process.stdout is not None
-        line = self.process.stdout.readline()
-        assert line.startswith("listening on "), f"{line!r}: {(self.folder / 'stderr').read_text()}"
-        self.listen = line.split()[-1]
-
     def wait_for_queue(self, name: str, waiters: int = 1) -> None:
         """Blocks until the lease has exactly this number of waiters."""
-        query = urllib.parse.urlencode({"name": name})
-
-        def total() -> object:
-            with contextlib.closing(http.client.HTTPConnection(self.listen)) as connection:
-                connection.request("GET", f"/v1/queue?{query}")
-                return json.load(connection.getresponse()).get("total")
-
-        wait_until(lambda: total() == waiters)
-
-    def kill(self) -> None:
-        """Kills the server with SIGKILL."""
-        if self.process is not None:
-            self.process.kill()
-            self.process.wait()
-            if self.process.stdout is not None:
-                self.process.stdout.close()
-            self.process = None
+        path = f"/v1/queue?{urllib.parse.urlencode({'name': name})}"
+        rig.until(f"{waiters} waiters", lambda: self.ask(path)["total"] == waiters, seconds=30)
 
 
 class Holder:
@@ -92,13 +52,13 @@ class Holder:
         command = [
             sys.executable,
             str(HERE / "holder.py"),
-            server.listen,
+            server.address,
             mode,
             holder,
             str(ttl),
             str(self.log),
         ]
-        self.process = subprocess.Popen(command, env=os.environ | {"PYTHONPATH": str(HERE.parent)})
+        self.process = subprocess.Popen(command)
         stack.callback(self.end)
 
     def lines(self) -> list[tuple[Any, ...]]:
@@ -119,27 +79,11 @@ class Holder:
         self.process.wait()
 
 
-async def until(what: Callable[[], Found], seconds: float = 20.0) -> Found:
-    """Polls `what` until it returns a true value, and returns that. Fails after `seconds`."""
-    async with asyncio.timeout(seconds):
-        while not (found := what()):
-            await asyncio.sleep(0.005)
-        return found
-
-
-def wait_until(condition: Callable[[], object], seconds: float = 30.0) -> None:
-    """The blocking form of `until`."""
-    deadline = time.monotonic() + seconds
-    while not condition():
-        assert time.monotonic() < deadline, f"the condition was false for {seconds} s"
-        time.sleep(0.02)
-
-
 def run_program(*arguments: str | pathlib.Path, **variables: str) -> tuple[int, str]:
-    """Runs Python with the package on its path. Returns the exit code, and stdout with stderr."""
+    """Runs Python. Returns the exit code, and stdout with stderr."""
     ran = subprocess.run(
         [sys.executable, *arguments],
-        env=os.environ | {"PYTHONPATH": str(HERE.parent)} | variables,
+        env=os.environ | variables,
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,
         text=True,
@@ -191,4 +135,4 @@ class SessionTest(ServerTest, unittest.IsolatedAsyncioTestCase):
 
 
 def session(server: Server) -> tenure.Session:
-    return tenure.connect(server.listen)
+    return tenure.connect(server.address)

@@ -17,7 +17,7 @@ class Busy(SessionTest):
         await session.get(self.name)
 
     def by_name(self) -> tenure.Session:
-        return tenure.connect(self.server.listen.replace("127.0.0.1", "localhost"), token=None)
+        return tenure.connect(self.server.address.replace("127.0.0.1", "localhost"), token=None)
 
     async def test_reconnect_needs_no_executor(self) -> None:
         loop, finish = asyncio.get_running_loop(), threading.Event()

@@ -189,17 +189,17 @@ class Dropped(SessionTest):
 class Signals(ServerTest):
     def test_sigterm_stops_a_loop_around_wait_for(self) -> None:
         arguments = ("-c", TERMINATED_IN_WAIT_FOR, self.name)
-        ran = run_program(*arguments, TENURE_ENDPOINTS=self.server.listen)
+        ran = run_program(*arguments, TENURE_ENDPOINTS=self.server.address)
         self.assertEqual(ran, (143, "cleaned up True\n"))
 
     def test_sigterm_during_a_revoke_ends_lead(self) -> None:
         for handler, code in (("none", 143), ("stop", 0), ("exit", 0)):
             with self.subTest(handler):
                 arguments = ("-c", REVOKED_AND_KILLED, self.name, handler)
-                ran = run_program(*arguments, TENURE_ENDPOINTS=self.server.listen)
+                ran = run_program(*arguments, TENURE_ENDPOINTS=self.server.address)
                 self.assertEqual(ran, (code, "cleaned up\n"))
 
     def test_cancellation_does_not_flood_a_call_of_c_with_signals(self) -> None:
-        code, count = run_program("-c", LOST_IN_C, self.name, TENURE_ENDPOINTS=self.server.listen)
+        code, count = run_program("-c", LOST_IN_C, self.name, TENURE_ENDPOINTS=self.server.address)
         self.assertEqual(code, 0, count)
         self.assertIn(int(count), range(1, 6))

@@ -57,7 +57,3 @@ class Clusters(unittest.IsolatedAsyncioTestCase):
                 await first.grant(token=7)
             await again.grant(token=8)
             self.assertEqual((await claim).token, 8)
-
-
-if __name__ == "__main__":
-    unittest.main()

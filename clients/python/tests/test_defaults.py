@@ -27,11 +27,11 @@ class Defaults(SessionTest):
         names = misspelt | {"SECURE_TOKEN", "VENTURE_TOKEN", "MANURE_HOLDER"}
         variables = mock.patch.dict(os.environ, dict.fromkeys(names, "1"))
         with variables, self.assertLogs("tenure") as logs:
-            tenure.open(self.server.listen)
+            tenure.open(self.server.address)
         self.assertEqual({name for name in names if repr(name) in "".join(logs.output)}, misspelt)
 
     async def test_order_of_holder_names(self) -> None:
-        self.enterContext(mock.patch.dict(os.environ, TENURE_ENDPOINTS=self.server.listen))
+        self.enterContext(mock.patch.dict(os.environ, TENURE_ENDPOINTS=self.server.address))
         os.environ.pop("TENURE_HOLDER", None)
         self.assertRegex(await self.holder(), rf"^.+:{os.getpid()}:[0-9a-f]{{8}}$")
         os.environ["TENURE_HOLDER"] = "variable"
@@ -55,16 +55,16 @@ class Defaults(SessionTest):
             self.assertEqual((await hold).holder, "mysql/0")
 
     async def test_endpoints_as_a_list_or_a_variable(self) -> None:
-        async with tenure.connect([self.server.listen, self.server.listen]) as session:
+        async with tenure.connect([self.server.address, self.server.address]) as session:
             await session.get(self.name)
         with mock.patch.dict(os.environ, TENURE_ENDPOINTS=""):
             self.assertRaisesRegex(ValueError, "TENURE_ENDPOINTS", tenure.connect)
 
     async def test_opened_sessions_wait_for_the_cluster(self) -> None:
         self.server.kill()
-        blocking = tenure.sync.connect(self.server.listen)
+        blocking = tenure.sync.connect(self.server.address)
         self.addAsyncCleanup(asyncio.to_thread, blocking.close)
-        async with tenure.open(self.server.listen) as session:
+        async with tenure.open(self.server.address) as session:
             hold = asyncio.create_task(session.hold(self.name))
             campaign = asyncio.create_task(
                 asyncio.to_thread(blocking.election(f"{self.name}/2").campaign)

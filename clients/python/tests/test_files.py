@@ -7,7 +7,7 @@ import unittest
 from collections.abc import Callable
 from unittest import mock
 
-from server import initialized
+from rig import run_tenure
 
 import tenure
 
@@ -23,7 +23,7 @@ class Files(unittest.TestCase):
         folder = tempfile.TemporaryDirectory()
         cls.addClassCleanup(folder.cleanup)
         cls.folder = pathlib.Path(folder.name)
-        initialized(cls.folder / "made")
+        run_tenure("init", cls.folder / "made")
         cls.files = {
             "ca": cls.folder / "made/ca/client.crt",
             "cert": cls.folder / "made/operator/admin.crt",
@@ -105,7 +105,3 @@ class Files(unittest.TestCase):
             with self.assertRaisesRegex(ValueError, "TENURE_CREDENTIAL") as caught:
                 tenure.tls.token()
             self.assertNotIn("secret", str(caught.exception))
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -6,7 +6,6 @@ import json
 import os
 import subprocess
 import sys
-import unittest
 
 from forked import forked
 from server import HERE, FreshServerTest, session
@@ -74,18 +73,13 @@ class Forks(FreshServerTest):
     async def test_child_exit_does_not_affect_the_parent(
         self,
     ) -> None:
-        command = [sys.executable, str(HERE / "unwind.py"), self.server.listen]
+        command = [sys.executable, str(HERE / "unwind.py"), self.server.address]
         ran = await asyncio.to_thread(
             subprocess.run,
             command,
-            env=os.environ | {"PYTHONPATH": str(HERE.parent)},
             stdout=subprocess.PIPE,
             timeout=60,
             check=True,
         )
         found = json.loads(ran.stdout)
         self.assertEqual(found, {"held": True, "same_connection": True, "is_awake": True})
-
-
-if __name__ == "__main__":
-    unittest.main()

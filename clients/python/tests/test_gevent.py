@@ -11,7 +11,7 @@ import tenure
 class Gevent(unittest.TestCase):
     def test_greenlets_take_turns_and_are_cancelled(self) -> None:
         server = Server(self.enterContext(contextlib.ExitStack()), secured=True)
-        endpoint = f"https://{server.listen}".replace("127.0.0.1", "localhost")
+        endpoint = f"https://{server.address}".replace("127.0.0.1", "localhost")
         files = [
             server.path(one)
             for one in ("ca/client.crt", "operator/admin.crt", "operator/admin.key")

@@ -9,6 +9,7 @@ import sys
 import tempfile
 import unittest
 
+from rig import PROXIES
 from server import HERE, Server, ServerTest
 
 PROGRAM = """
@@ -42,10 +43,11 @@ class Install(ServerTest):
 
     def install_and_use(self, source: str) -> None:
         target = self.folder / "packages"
-        run(sys.executable, "-m", "pip", "install", "--no-compile", "--target", target, source)
+        pip = (sys.executable, "-m", "pip")
+        run(*pip, "install", "--no-compile", "--target", target, source, **PROXIES)
         self.assertEqual(package_files(target), package_files(HERE.parent))
         # -S and -P hide all other packages, so the wheel must declare its dependencies.
-        said = run(sys.executable, "-SPc", PROGRAM, self.server.listen, PYTHONPATH=str(target))
+        said = run(sys.executable, "-SPc", PROGRAM, self.server.address, PYTHONPATH=str(target))
         self.assertEqual(said, f"True {target}/tenure/__init__.py\n")
 
     def test_wheel_installs_from_the_checkout(self) -> None:
@@ -67,8 +69,7 @@ class Portability(unittest.TestCase):
         )
         damaged.chmod(0o600)
         said = run(
-            *(sys.executable, "-Wignore", HERE / "portable.py", f"https://{server.listen}"),
-            PYTHONPATH=str(HERE.parent),
+            *(sys.executable, "-Wignore", HERE / "portable.py", f"https://{server.address}"),
             TENURE_CA=server.path("ca/client.crt"),
             TENURE_CERT=server.path("operator/admin.crt"),
             TENURE_KEY=str(damaged),

@@ -10,7 +10,7 @@ import tenure
 
 class Copies(ServerTest):
     def test_copies_of_a_process_share_no_grant(self) -> None:
-        session = tenure.sync.connect(self.server.listen)
+        session = tenure.sync.connect(self.server.address)
         self.addCleanup(session.close)
         pid, forks = tenure.fork.process()
 

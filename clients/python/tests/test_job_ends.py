@@ -89,7 +89,7 @@ class JobEnds(SessionTest):
 
     async def test_forked_child_of_a_job_keeps_its_exit_code(self) -> None:
         arguments = ("-W", "ignore", "-c", FORKING_JOB, self.name)
-        self.assertEqual(run_program(*arguments, TENURE_ENDPOINTS=self.server.listen), (0, "0\n"))
+        self.assertEqual(run_program(*arguments, TENURE_ENDPOINTS=self.server.address), (0, "0\n"))
 
     async def test_exit_is_a_success_unless_a_signal_caused_it(self) -> None:
         for mode, output in (
@@ -100,7 +100,7 @@ class JobEnds(SessionTest):
             ("close", "held closed"),
         ):
             with self.subTest(mode):
-                ran = run_program("-c", JOB, self.name, mode, TENURE_ENDPOINTS=self.server.listen)
+                ran = run_program("-c", JOB, self.name, mode, TENURE_ENDPOINTS=self.server.address)
                 self.assertEqual(ran, (0, output))
                 marker = await self.other.get(f"{self.name}/for/{mode}")
                 self.assertEqual((marker.held, bool(marker.cooldown)), (None, mode == "exit"))

@@ -2,10 +2,9 @@
 
 import asyncio
 import itertools
-import os
-import subprocess
 import time
 
+from rig import run_tenure
 from server import SessionTest, until
 
 import tenure
@@ -43,8 +42,7 @@ class Once(SessionTest):
 
     async def test_namespace_limits_the_period_and_the_cooldown(self) -> None:
         limit = ["namespace", "set", "short", "--release-cooldown-max", "1h", "--patience", "60s"]
-        command = [os.environ["TENURE_BIN"], *limit, "--endpoints", self.server.listen]
-        await asyncio.to_thread(subprocess.run, command, check=True, capture_output=True)
+        await asyncio.to_thread(run_tenure, *limit, "--endpoints", self.server.address)
         with self.assertRaisesRegex(tenure.BadCall, "86400 s.* 3600 s.*--release-cooldown-max"):
             await self.session.once(self.name, per=DAY, holder="a", ttl=600, namespace="short")
         guard = await self.other.hold(self.name, holder="b", ttl=600, namespace="short", timeout=60)

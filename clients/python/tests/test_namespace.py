@@ -1,9 +1,9 @@
 """A session chooses its namespace as the `tenure` command does."""
 
 import os
-import subprocess
 from unittest import mock
 
+from rig import attempt_tenure
 from server import ServerTest
 
 import tenure
@@ -12,7 +12,7 @@ import tenure
 class Namespaces(ServerTest):
     def connect(self, variable: str, namespace: str | None = None) -> tenure.sync.Session:
         with mock.patch.dict(os.environ, TENURE_NAMESPACE=variable):
-            return self.enterContext(tenure.sync.connect(self.server.listen, namespace=namespace))
+            return self.enterContext(tenure.sync.connect(self.server.address, namespace=namespace))
 
     def test_every_call_follows_the_variable(self) -> None:
         session, name = self.connect("prod"), self.name
@@ -46,11 +46,9 @@ class Namespaces(ServerTest):
     def test_session_and_command_reject_the_same_values(self) -> None:
         valid = ("a b", "a.b/..c", "\u00e9" * 32)
         invalid = ("", " a", "a\u00a0", "a\nb", "a\u200bb", "a/..", "\u00e9" * 33, "\udcff")
-        command = [os.environ["TENURE_BIN"], "count", "--endpoints", self.server.listen]
-        command += ["--patience", "60s"]
+        words = ["count", "--endpoints", self.server.address, "--patience", "60s"]
         for value in valid + invalid:
-            environment = os.environ | {"TENURE_NAMESPACE": value}
-            result = subprocess.run(command, env=environment, capture_output=True, check=False)
+            result = attempt_tenure(*words, env={"TENURE_NAMESPACE": value})
             self.assertEqual(result.returncode, 0 if value in valid else 2, result.stderr)
         for value in valid:
             self.assertEqual(self.connect(value).get(self.name).namespace, value)

@@ -4,13 +4,12 @@ import asyncio
 import contextlib
 import http.client
 import json
-import os
-import subprocess
 import time
 from collections.abc import Awaitable, Callable
 from typing import Any
 from unittest import mock
 
+from rig import run_tenure
 from server import FreshServerTest, SessionTest, until
 from test_outage import JumpingClock
 
@@ -23,7 +22,7 @@ DAY = 86_400
 class Occurrences(SessionTest):
     def attempts(self) -> list[tuple[str, str]]:
         """The key and the state of the job's reported attempts, oldest first."""
-        with contextlib.closing(http.client.HTTPConnection(self.server.listen)) as connection:
+        with contextlib.closing(http.client.HTTPConnection(self.server.address)) as connection:
             connection.request("GET", f"/v1/jobs?name={self.name}")
             [job] = json.load(connection.getresponse())["jobs"]
         return [(one["occurrence"], one["state"]) for one in reversed(job["attempts"])]
@@ -50,7 +49,7 @@ class Occurrences(SessionTest):
 
     async def test_blocking_call_derives_its_key_from_the_clock(self) -> None:
         def run() -> None:
-            with tenure.sync.connect(self.server.listen) as session:
+            with tenure.sync.connect(self.server.address) as session:
                 with session.once_each(self.name, 900) as guard:
                     self.assertEqual(guard.occurrence, "2026-12-26T03:15Z")
                 with self.assertRaises(tenure.Done) as caught:
@@ -139,8 +138,7 @@ class Occurrences(SessionTest):
     async def test_namespace_limit_is_reported_before_and_after_the_job(self) -> None:
         guard = await self.session.once_for(self.name, "1", namespace="short", ttl=600)
         limit = "namespace set short --release-cooldown-max 1h --patience 60s".split()
-        command = [os.environ["TENURE_BIN"], *limit, "--endpoints", self.server.listen]
-        await asyncio.to_thread(subprocess.run, command, check=True, capture_output=True)
+        await asyncio.to_thread(run_tenure, *limit, "--endpoints", self.server.address)
         with self.assertRaisesRegex(tenure.BadCall, "may run again"):
             async with guard:
                 pass
@@ -159,7 +157,7 @@ class JobsInAnOutage(FreshServerTest):
     async def release_outlasts_the_belief(
         self, start: Callable[[tenure.Session], Awaitable[tenure.Guard]]
     ) -> None:
-        async with tenure.connect(self.server.listen) as session:
+        async with tenure.connect(self.server.address) as session:
             session.clock = clock = JumpingClock()
             guard = await start(session)
             with mock.patch("tenure.links._log"):
@@ -185,10 +183,10 @@ class JobsInAnOutage(FreshServerTest):
         await self.release_outlasts_the_belief(lambda session: session.once_for("a", "1", ttl=300))
 
     async def test_first_call_of_a_blocking_session_waits_for_the_cluster(self) -> None:
-        async with tenure.connect(self.server.listen) as early:
+        async with tenure.connect(self.server.address) as early:
             await early.claim("started")  # Waits until the server has created its cluster.
         self.server.kill()
-        session = tenure.sync.connect(self.server.listen)
+        session = tenure.sync.connect(self.server.address)
         self.addAsyncCleanup(asyncio.to_thread, session.close)
         with self.assertLogs("tenure") as logs:
             jobs = asyncio.gather(

@@ -62,8 +62,8 @@ class Outage(FreshServerTest):
         self.enterContext(mock.patch.dict(os.environ))
         self.enterContext(mock.patch("tenure.links.OUTAGE_LOG_SECONDS", 0.05, create=True))
         for ca, endpoint, cause in (
-            ("", self.server.listen, self.server.listen),
-            (other.path("ca/client.crt"), f"https://{secured.listen}", "certificate is invalid"),
+            ("", self.server.address, self.server.address),
+            (other.path("ca/client.crt"), f"https://{secured.address}", "certificate is invalid"),
         ):
             os.environ["TENURE_CA"] = ca
             for api in APIS:
@@ -73,7 +73,7 @@ class Outage(FreshServerTest):
 
     async def test_later_outage_is_logged_once_an_interval(self) -> None:
         self.enterContext(mock.patch("tenure.links.OUTAGE_LOG_SECONDS", 3_600, create=True))
-        async with tenure.connect(self.server.listen) as session:
+        async with tenure.connect(self.server.address) as session:
             with (
                 self.assertLogs("tenure") as logs,
                 mock.patch("tenure.links.pause", return_value=0.01) as pause,
@@ -82,10 +82,10 @@ class Outage(FreshServerTest):
                 wait = asyncio.create_task(session.wait("a"))
                 await until(lambda: pause.call_count > 10)
                 wait.cancel()
-        self.assertEqual([self.server.listen in line for line in logs.output], [True])
+        self.assertEqual([self.server.address in line for line in logs.output], [True])
 
     async def test_certificates_need_a_tls_endpoint(self) -> None:
-        plain = self.server.listen
+        plain = self.server.address
         for variable in ("TENURE_CA", "TENURE_CERT", "TENURE_KEY"):
             with mock.patch.dict(os.environ, {variable: "file.pem", "TENURE_ENDPOINTS": plain}):
                 for api in APIS:
@@ -100,7 +100,7 @@ class Outage(FreshServerTest):
         # The clock jumps over one request timeout. A second one would outlast the test.
         self.enterContext(mock.patch("tenure.state.DEADLINE_SECONDS", 600))
         self.enterContext(mock.patch("tenure.links._log"))
-        async with leading(api, self.server.listen) as (session, election):
+        async with leading(api, self.server.address) as (session, election):
             await until(lambda: any(one.term for one in tuple(session._leaderships)))
             self.server.kill()
             await until(lambda: session._channel.links.causes)

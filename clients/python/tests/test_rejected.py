@@ -72,10 +72,10 @@ class Rejected(unittest.IsolatedAsyncioTestCase):
     async def test_waiting_calls_fail_after_401_from_every_endpoint(self) -> None:
         server = Server(self.enterContext(contextlib.ExitStack()), secured=True)
         tls = tenure.tls.context(ca=server.path("ca/client.crt"))
-        async with tenure.open(f"https://{server.listen}", tls=tls) as session:
+        async with tenure.open(f"https://{server.address}", tls=tls) as session:
             for error in await errors_of(session.hold("a"), session.election("e").lead(forever)):
                 assert isinstance(error, tenure.Refused)
                 self.assertEqual(error.code, "unauthenticated")
         with self.assertRaisesRegex(tenure.Unavailable, "401.*TENURE_CREDENTIAL"):
-            async with tenure.connect(f"https://{server.listen}", tls=tls):
+            async with tenure.connect(f"https://{server.address}", tls=tls):
                 pass

@@ -290,7 +290,3 @@ class Connecting(unittest.TestCase):
         ):
             call = Call(links, Clock(), verb, {}, ends=None, ttl=ttl)
             self.assertEqual(call._timeout(), most * SECOND, (verb, ttl))
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -4,7 +4,6 @@ import asyncio
 import itertools
 import signal
 import time
-import unittest
 
 from server import FreshServerTest, Holder, session, until
 
@@ -157,7 +156,9 @@ class RealServer(FreshServerTest):
 
     async def test_three_processes_take_turns_and_never_overlap(self) -> None:
         holders = [Holder(self.stack, self.server, "turns", f"p{number}") for number in range(3)]
-        await until(lambda: all(holder.process.poll() is not None for holder in holders), 60)
+        await until(
+            lambda: all(holder.process.poll() is not None for holder in holders), seconds=60
+        )
         self.assertEqual([holder.process.returncode for holder in holders], [0, 0, 0])
         turns = []
         for holder in holders:
@@ -282,7 +283,3 @@ async def until_queued(waiter: tenure.Session, name: str) -> None:
     """
     for _ in range(2):
         await waiter.get(name)
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -473,7 +473,3 @@ class Rules(unittest.IsolatedAsyncioTestCase):
             await again.refuse("compacted")
             with self.assertRaises(tenure.Refused):
                 await anext(watcher)
-
-
-if __name__ == "__main__":
-    unittest.main()

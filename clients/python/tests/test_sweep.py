@@ -12,7 +12,7 @@ import tenure
 class Sweep(SessionTest):
     async def test_close_during_a_call_leaves_no_grant(self) -> None:
         for steps in range(1, 13):
-            async with tenure.connect(self.server.listen) as session:
+            async with tenure.connect(self.server.address) as session:
                 take = session.hold if steps % 3 else session.claim
                 call = asyncio.create_task(take(self.name, ttl=300))
                 for _ in range(steps):

@@ -9,7 +9,8 @@ from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
 from forked import forked
-from server import ServerTest, wait_until
+from rig import until
+from server import ServerTest
 
 import tenure
 from tenure.sync.interrupt import Interruption
@@ -18,7 +19,7 @@ from tenure.sync.interrupt import Interruption
 class Sync(ServerTest):
     def setUp(self) -> None:
         self.threads = self.enterContext(ThreadPoolExecutor(4))
-        self.session = tenure.sync.connect(self.server.listen)
+        self.session = tenure.sync.connect(self.server.address)
         self.addCleanup(self.session.close)
 
     def revoke(self, guard: tenure.sync.Guard) -> None:
@@ -111,7 +112,7 @@ class Sync(ServerTest):
                 self.revoke(guard)
                 self.assertIsNotNone(guard.lost())
                 self.assertEqual(counts.get(timeout=30), 0)
-                wait_until(lambda: logs.output)
+                until("a log line", lambda: logs.output, seconds=30)
 
     def test_once_pool_several_and_value(self) -> None:
         with self.session.once(self.name, per=3_600, holder="h") as guard:
@@ -149,7 +150,7 @@ class Sync(ServerTest):
         finish.set()
         self.assertIsInstance(worker.exception(), tenure.LeaseLost)
         self.assertRaises(tenure.Unavailable, self.session.get, self.name)
-        with tenure.sync.connect(self.server.listen) as other:
+        with tenure.sync.connect(self.server.address) as other:
             held = [lease.name for lease in other.list(prefix=self.name) if lease.held]
         self.assertEqual(held, [self.name])
         self.assertNotIn("tenure", [thread.name for thread in threading.enumerate()])

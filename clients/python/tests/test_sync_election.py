@@ -56,8 +56,8 @@ print(tenure.sync.connect().election(sys.argv[1]).lead(work), len(terms))
 class SyncElections(ServerTest):
     def setUp(self) -> None:
         self.threads = self.enterContext(ThreadPoolExecutor(1))
-        self.session = self.enterContext(tenure.sync.connect(self.server.listen))
-        self.other = self.enterContext(tenure.sync.connect(self.server.listen))
+        self.session = self.enterContext(tenure.sync.connect(self.server.address))
+        self.other = self.enterContext(tenure.sync.connect(self.server.address))
         self.election = self.session.election(self.name, ttl=300, value="v")
 
     def test_campaign_and_observe(self) -> None:
@@ -134,7 +134,7 @@ class SyncElections(ServerTest):
         self.assertEqual((lead.result(30), continued), (None, []))
 
     def test_forked_child_of_the_work_does_not_campaign(self) -> None:
-        ran = run_program("-c", FORKING, self.name, TENURE_ENDPOINTS=self.server.listen)
+        ran = run_program("-c", FORKING, self.name, TENURE_ENDPOINTS=self.server.address)
         self.assertEqual(ran, (0, "None 1\n"))
 
     def test_work_that_has_outlasted_the_close_is_healthy_after_its_end(self) -> None:
@@ -164,7 +164,7 @@ class SyncElections(ServerTest):
         for handler, code in (("none", 143), ("stop", 0), ("close", 0)):
             with self.subTest(handler):
                 ran = run_program(
-                    "-c", TERMINATED, self.name, handler, TENURE_ENDPOINTS=self.server.listen
+                    "-c", TERMINATED, self.name, handler, TENURE_ENDPOINTS=self.server.address
                 )
                 self.assertEqual(ran, (code, "True\n"))
                 self.assertIsNone(self.other.get(self.name).held)

@@ -1,6 +1,5 @@
 """`tenure.sync` releases leases on SIGTERM and at exit, but only after their work has ended."""
 
-import os
 import subprocess
 import sys
 
@@ -15,8 +14,7 @@ class Exits(ServerTest):
     def stop(self, mode: str) -> tuple[int, str, list[str]]:
         """The program's exit code, its last output, and how its first grant ended."""
         program = subprocess.Popen(
-            [sys.executable, HERE / "stopped_sync.py", self.server.listen, mode],
-            env=os.environ | {"PYTHONPATH": str(HERE.parent)},
+            [sys.executable, HERE / "stopped_sync.py", self.server.address, mode],
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             text=True,
@@ -28,7 +26,7 @@ class Exits(ServerTest):
         if mode != "daemon":
             program.terminate()
         code = program.wait(60)
-        with tenure.sync.connect(self.server.listen) as session:
+        with tenure.sync.connect(self.server.address) as session:
             return code, program.stdout.read(), [one.end.why for one in session.history(mode)[-1:]]
 
     def test_sigterm_ends_the_work_and_then_the_lease(self) -> None:

@@ -1,21 +1,18 @@
 """SIGTERM releases leases, unless the program handles it itself."""
 
 import asyncio
-import os
 import signal
 import subprocess
 import sys
-import unittest
 
 from server import HERE, FreshServerTest, session, until
 
 
 class Stops(FreshServerTest):
     def start(self, mode: str) -> subprocess.Popen[str]:
-        command = [sys.executable, str(HERE / "stopped.py"), self.server.listen, mode]
-        environment = os.environ | {"PYTHONPATH": str(HERE.parent)}
+        command = [sys.executable, str(HERE / "stopped.py"), self.server.address, mode]
         program = subprocess.Popen(
-            command, env=environment, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True
+            command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True
         )
         self.stack.callback(program.__exit__, None, None, None)
         self.stack.callback(program.kill)
@@ -68,7 +65,3 @@ class Stops(FreshServerTest):
         program = self.start("child")
         said, errors = await asyncio.to_thread(program.communicate, None, 60)
         self.assertEqual((said, errors), (f"{-signal.SIGTERM}\nclean\n", ""))
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -7,11 +7,11 @@ import os
 import pathlib
 import shutil
 import ssl
-import subprocess
 import threading
 import unittest
 from unittest import mock
 
+from rig import run_tenure
 from server import Server
 
 import tenure
@@ -22,7 +22,7 @@ class TlsServer(unittest.IsolatedAsyncioTestCase):
         self.stack = contextlib.ExitStack()
         self.addCleanup(self.stack.close)
         self.server = Server(self.stack, secured=True)
-        self.endpoint = "https://localhost:" + self.server.listen.rpartition(":")[2]
+        self.endpoint = "https://localhost:" + self.server.address.rpartition(":")[2]
         self.files = {
             "ca": "ca/client.crt",
             "cert": "operator/admin.crt",
@@ -65,13 +65,10 @@ class TlsServer(unittest.IsolatedAsyncioTestCase):
 
     async def test_unit_may_not_claim_the_lease_of_another_application(self) -> None:
         environment = {f"TENURE_{name.upper()}": path for name, path in self.files.items()}
-        command = [os.environ["TENURE_BIN"], "token", "create", "mysql/0", "--role", "unit"]
-        command += ["--namespace", "default", "--endpoints", self.endpoint]
-        made = subprocess.run(
-            command, check=True, env=os.environ | environment, capture_output=True, text=True
-        )
+        words = ["token", "create", "mysql/0", "--role", "unit", "--namespace", "default"]
+        token = run_tenure(*words, "--endpoints", self.endpoint, env=environment)
         tls = tenure.tls.context(ca=self.files["ca"])
-        async with tenure.connect(self.endpoint, tls=tls, token=made.stdout) as session:
+        async with tenure.connect(self.endpoint, tls=tls, token=token) as session:
             with self.assertRaises(tenure.Refused) as caught:
                 await session.hold("postgresql", holder="mysql/0")
             self.assertEqual(caught.exception.code, "forbidden")
@@ -83,16 +80,7 @@ class TlsServer(unittest.IsolatedAsyncioTestCase):
             self.assertEqual(await session.count(), 0)
 
     async def test_a_renewed_certificate_is_read_before_the_next_link(self) -> None:
-        made = [
-            os.environ["TENURE_BIN"],
-            "init",
-            self.server.path("../bob"),
-            "--from",
-            self.server.path("."),
-            "--operator",
-            "bob",
-        ]
-        subprocess.run(made, check=True, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        run_tenure("init", "bob", "--from", "tenure", "--operator", "bob", cwd=self.server.folder)
         own = {end: self.server.path(f"own.{end}") for end in ("crt", "key")}
         for end, path in own.items():
             shutil.copy(self.server.path(f"operator/admin.{end}"), path)
@@ -151,7 +139,7 @@ class TlsServer(unittest.IsolatedAsyncioTestCase):
 
     async def test_tls_to_a_plain_port_is_diagnosed(self) -> None:
         plain = Server(self.stack)
-        await self.refused("does not speak TLS", endpoint=f"https://{plain.listen}", **self.files)
+        await self.refused("does not speak TLS", endpoint=f"https://{plain.address}", **self.files)
 
 
 class Files(unittest.TestCase):

@@ -9,7 +9,7 @@ import tenure
 
 class WrongUse(ServerTest):
     def setUp(self) -> None:
-        self.session = self.enterContext(tenure.sync.connect(self.server.listen))
+        self.session = self.enterContext(tenure.sync.connect(self.server.address))
 
     def test_released_guard_starts_no_block(self) -> None:
         guard = self.session.hold(self.name, holder="h")
@@ -19,7 +19,7 @@ class WrongUse(ServerTest):
 
     def test_asyncio_guard_starts_no_second_block(self) -> None:
         async def main() -> None:
-            async with tenure.connect(self.server.listen) as session:
+            async with tenure.connect(self.server.address) as session:
                 async with await session.hold(self.name, holder="h") as guard:
                     pass
                 with self.assertRaises(tenure.LeaseLost):

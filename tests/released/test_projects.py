@@ -6,19 +6,24 @@ programs.
 
 from __future__ import annotations
 
-import os
 import pathlib
 import re
 import shutil
 import unittest
 
-from checkout import ROOT, run
+import pytest
+from rig import (
+    PROXIES,
+    ROOT,
+    run,
+)
 
 PROJECTS = sorted(it.parent for it in ROOT.glob("tests/released/programs/*/*/Cargo.toml"))
 # A fixed folder lets Cargo reuse its results, and its clone of the repository.
 WORK = ROOT / "target/released"
 
 
+@pytest.mark.slow
 class RustProjects(unittest.TestCase):
     def check(self, kind: str, source: str) -> None:
         """Checks each project, with `source` in place of its relative paths."""
@@ -39,7 +44,7 @@ class RustProjects(unittest.TestCase):
                     "CARGO_TARGET_DIR": str(ROOT / "target"),
                     "CARGO_PROFILE_DEV_DEBUG": "false",
                 }
-                run("cargo", "check", "--quiet", cwd=copy, env=os.environ | cargo)
+                run("cargo", "check", "--quiet", cwd=copy, env=PROXIES | cargo)
 
     def test_dependencies_by_path(self) -> None:
         self.check("path", rf'path = "{ROOT}/\1"')
@@ -52,13 +57,9 @@ def commit_working_tree() -> pathlib.Path:
     """Commits the files to a separate repository, because Cargo sees no uncommitted changes."""
     repository = WORK / "repository.git"
     run("git", "init", "--quiet", "--bare", repository)
-    git = ["git", f"--git-dir={repository}", f"--work-tree={ROOT}"]
+    git = ["git", "-C", str(ROOT), f"--git-dir={repository}", f"--work-tree={ROOT}"]
     run(*git, "add", "--all")
     if run(*git, "status", "--porcelain"):
         author = ["-c", "user.name=test", "-c", "user.email=test@example.org"]
         run(*git, *author, "commit", "--no-verify", "--no-gpg-sign", "--message=The working tree")
     return repository
-
-
-if __name__ == "__main__":
-    unittest.main()
