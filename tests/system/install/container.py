@@ -7,7 +7,9 @@ import signal
 import subprocess
 from pathlib import Path
 
-from support import PATIENCE, Result, Word, attempt, child_named, children, released, run
+from rig import WAIT_SECONDS_MAX
+
+from .support import Result, Word, attempt, child_named, children, released, run
 
 
 class Image:
@@ -88,7 +90,9 @@ class Container:
         )
 
     def wait(self, code: int = 0) -> None:
-        assert self.runtime.wait(PATIENCE) == code, f"{self.runtime}: {self.log.read_text()}"
+        assert self.runtime.wait(WAIT_SECONDS_MAX) == code, (
+            f"{self.runtime}: {self.log.read_text()}"
+        )
 
     def stop(self, code: int = 0) -> None:
         os.kill(self.pid, signal.SIGTERM)
@@ -98,4 +102,4 @@ class Container:
         if self.runtime.poll() is None:
             for pid in children(self.runtime.pid):
                 os.kill(pid, signal.SIGKILL)
-        self.runtime.wait(PATIENCE)
+        self.runtime.wait(WAIT_SECONDS_MAX)

@@ -14,8 +14,10 @@ from pathlib import Path
 from typing import Any
 
 import yaml
-from container import Container, Image
-from support import run, until
+from rig import until
+
+from .container import Container, Image
+from .support import run
 
 Manifest = dict[str, Any]
 Files = dict[str, bytes]
@@ -49,7 +51,7 @@ class Kubelet:
         self.numbers = itertools.count(2)
         self.hosts = folder / "hosts"
         self.publish({})
-        # `run` has put the tests into their own mount and network namespaces.
+        # The tests have their own mount and network namespaces.
         run("mount", "--bind", self.hosts, "/etc/hosts")
         run("ip", "link", "add", "pods", "address", "02:00:00:00:00:01", "up", "type", "bridge")
         run("ip", "address", "add", "10.0.0.1/24", "dev", "pods")

@@ -4,7 +4,9 @@ import os
 import subprocess
 from pathlib import Path
 
-from support import CACHE, HERE, PATIENCE, Shell, child_named, run, until
+from rig import WAIT_SECONDS_MAX, until
+
+from .support import CACHE, HERE, Shell, child_named, run
 
 
 def own_cgroup() -> Path:
@@ -50,7 +52,7 @@ class Machine(Shell):
     def reboot(self) -> None:
         # The shutdown may kill this command before it exits.
         self.attempt("systemctl --no-block start poweroff.target")
-        self.process.wait(PATIENCE)
+        self.process.wait(WAIT_SECONDS_MAX)
         self.kill()
         self.boot()
 

@@ -1,23 +1,19 @@
-"""Commands, processes and temporary folders for the tests. `run` prepares their environment."""
+"""Commands, processes and temporary folders for the tests."""
 
+import contextlib
 import os
 import subprocess
 import tempfile
-import time
 import unittest
-from collections.abc import Callable
 from pathlib import Path
 
+from rig import ROOT, TENURE_BIN, WAIT_SECONDS_MAX, Process, until
+
 HERE = Path(__file__).resolve().parent
-ROOT = HERE.parent.parent
 CACHE = ROOT / "target/install"
-TENURE = Path(os.environ["TENURE_BIN"])
-PATIENCE = 90
-"""The timeout for any expected event, in seconds."""
 
 Word = str | Path
 Result = subprocess.CompletedProcess[str]
-Process = subprocess.Popen[bytes]
 
 
 def attempt(*command: Word) -> Result:
@@ -26,7 +22,7 @@ def attempt(*command: Word) -> Result:
         stdin=subprocess.DEVNULL,
         capture_output=True,
         text=True,
-        timeout=PATIENCE,
+        timeout=WAIT_SECONDS_MAX,
         check=False,
     )
 
@@ -43,16 +39,9 @@ def run(*command: Word) -> str:
     return output(attempt(*command))
 
 
-def until(event: str, condition: Callable[[], object]) -> None:
-    deadline = time.monotonic() + PATIENCE
-    while not condition():
-        assert time.monotonic() < deadline, f"timed out until {event}"
-        time.sleep(0.2)
-
-
 def released(pattern: str) -> Path:
     """The one file of the release that matches `pattern`."""
-    (file,) = Path(os.environ["RELEASE"]).glob(pattern)
+    (file,) = Path(os.environ["RELEASE_FOLDER"]).glob(pattern)
     return file
 
 
@@ -89,18 +78,15 @@ class Case(unittest.TestCase):
     def setUp(self) -> None:
         # /tmp may be a tmpfs, on which a member refuses to keep data.
         self.folder = Path(self.enterContext(tempfile.TemporaryDirectory(dir="/var/tmp")))
+        self.stack = self.enterContext(contextlib.ExitStack())
         (self.folder / "bin").mkdir()
-        (self.folder / "bin/tenure").symlink_to(TENURE)
+        (self.folder / "bin/tenure").symlink_to(TENURE_BIN)
         path = f"PATH={self.folder}/bin:{os.environ['PATH']}"
         self.sh = Shell("env", "--ignore-environment", "--chdir", self.folder, path)
 
     def serve(self, command: str) -> Process:
-        """Starts a member, and waits until it listens."""
-        with open(self.folder / "stderr", "ab") as log:
-            words = [*self.sh.prefix, "sh", "-c", f"exec {command}"]
-            member = subprocess.Popen(words, stdout=subprocess.PIPE, stderr=log)
-        self.enterContext(member)
-        self.addCleanup(member.kill)
-        assert member.stdout
-        self.assertIn(b"listening on", member.stdout.readline(), self.sh("cat stderr"))
+        """Starts a member with a user's exact command, and waits until it listens."""
+        member = Process(self.stack, self.folder / "members.log")
+        member.spawn([*self.sh.prefix, "sh", "-c", f"exec {command}"])
+        member.wait_until(lambda output: "listening on " in output)
         return member

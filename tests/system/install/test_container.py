@@ -4,8 +4,13 @@ import os
 import signal
 from pathlib import Path
 
-from container import Container, Image
-from support import Case, child_named, children, output, run, until
+from rig import until
+
+from .container import Container, Image
+from .prepare import WITH_RELEASE
+from .support import Case, child_named, children, output, run
+
+pytestmark = WITH_RELEASE
 
 CONNECT = (
     "--endpoints=https://localhost:7400",

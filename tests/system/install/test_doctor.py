@@ -4,7 +4,12 @@ import json
 from pathlib import Path
 from typing import Any
 
-from support import Case, run, until
+from rig import until
+
+from .prepare import ISOLATED
+from .support import Case, run
+
+pytestmark = ISOLATED
 
 CONFIG = "--config tenure/tenure.toml"
 OPERATOR = ". tenure/operator.env; "

@@ -3,7 +3,10 @@
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
-from support import CACHE, PATIENCE, Case, released, run
+from .prepare import WITH_RELEASE
+from .support import CACHE, Case, released, run
+
+pytestmark = WITH_RELEASE
 
 SERVE = "tenure serve --config tenure/tenure.toml"
 CLAIM = (
@@ -23,16 +26,17 @@ asyncio.run(main())
 """
 
 
-class FirstLease(Case):
+class FirstLeaseCase(Case):
     def assert_survives_a_restart(self, claim: str) -> None:
         self.sh("tenure init")
         member = self.serve(SERVE)
         token = self.sh(claim).split()[0]
-        member.terminate()
-        self.assertEqual(member.wait(PATIENCE), 0)
+        self.assertEqual(member.stop(), 0)
         self.serve(SERVE)
         self.sh(f". tenure/operator.env; tenure check db/primary {token} --patience 60s")
 
+
+class FirstLease(FirstLeaseCase):
     def test_installed_program(self) -> None:
         self.assert_survives_a_restart(CLAIM)
 

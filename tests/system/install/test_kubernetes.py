@@ -11,9 +11,15 @@ import ssl
 import tomllib
 
 import kubernetes_validate  # type: ignore[import-untyped]
-from container import Container
-from kubelet import Files, Kubelet, Manifest, find, issue, render
-from support import ROOT, Case, output, until
+import pytest
+from rig import ROOT, until
+
+from .container import Container
+from .kubelet import Files, Kubelet, Manifest, find, issue, render
+from .prepare import WITH_RELEASE, install_kubectl
+from .support import Case, output
+
+pytestmark = [*WITH_RELEASE, pytest.mark.prepare(call=install_kubectl)]
 
 MANIFESTS = ROOT / "deploy/kubernetes"
 OLDEST_KUBERNETES = "1.31"

@@ -3,7 +3,12 @@
 import socket
 from concurrent.futures import ThreadPoolExecutor
 
-from support import PATIENCE, Case, run
+from rig import WAIT_SECONDS_MAX
+
+from .prepare import ISOLATED
+from .support import Case, run
+
+pytestmark = ISOLATED
 
 FLAGS = "--endpoints localhost:7400 --patience 20s"
 
@@ -31,7 +36,7 @@ class Names(Case):
         # A member listens before it is ready, and `status` fails until then.
         self.sh.until(f"tenure status --endpoints {self.first}:7400")
         busy = self.enterContext(socket.create_server((self.second, 7400)))
-        busy.settimeout(PATIENCE)
+        busy.settimeout(WAIT_SECONDS_MAX)
         run("kill", "-STOP", str(member.pid))
         status = self.enterContext(ThreadPoolExecutor()).submit(self.sh, f"tenure status {FLAGS}")
         with busy.accept()[0] as connection:

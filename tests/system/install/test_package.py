@@ -4,8 +4,14 @@ import json
 import shutil
 from pathlib import Path
 
-from machine import Machine
-from support import ROOT, TENURE, Case, released, run, until
+import pytest
+from rig import ROOT, TENURE_BIN, until
+
+from .machine import Machine
+from .prepare import WITH_RELEASE, build_debian_root
+from .support import Case, released, run
+
+pytestmark = [*WITH_RELEASE, pytest.mark.prepare(call=build_debian_root)]
 
 OPERATOR = ". /etc/tenure/operator.env; "
 
@@ -58,7 +64,7 @@ class Package(Case):
 
         before = self.unit("InvocationID")
         self.install(
-            Path(run("env", f"OUT={self.folder}", ROOT / "deploy/debian/build", TENURE, "2"))
+            Path(run("env", f"OUT={self.folder}", ROOT / "deploy/debian/build", TENURE_BIN, "2"))
         )
         self.assertNotEqual(self.unit("InvocationID"), before)
         sh(is_held)

@@ -1,16 +1,17 @@
 """The arguments of the release script, and the metadata of its files."""
 
 import json
-import os
 import re
 import shlex
 import tomllib
 import zipfile
 
-from support import ROOT, TENURE, Case, attempt, output, released, run
+from rig import ROOT, TENURE_BIN
 
-ADDRESS = os.environ["PROJECT_ADDRESS"]
-VERSION = released("SHA256SUMS").parent.name
+from .prepare import ADDRESS, VERSION, WITH_RELEASE
+from .support import Case, attempt, output, released, run
+
+pytestmark = WITH_RELEASE
 
 
 def packed(pattern: str, member: str) -> str:
@@ -29,7 +30,7 @@ class Arguments(Case):
         for arguments, message in [
             (["99.0.0", ADDRESS], "Cargo.toml"),
             ([VERSION], "ADDRESS is missing"),
-            ([VERSION, str(TENURE)], "before the PROGRAM"),
+            ([VERSION, TENURE_BIN], "before the PROGRAM"),
             ([VERSION, "tenure"], "Go module"),
             ([VERSION, "example.org:8080/tenure"], "Go module"),
             ([VERSION, "git@example.org:tenure"], "Go module"),
@@ -100,7 +101,9 @@ class Files(Case):
 class Glibc(Case):
     def setUp(self) -> None:
         super().setUp()
-        versions = re.findall(r"@GLIBC_2\.(\d+)", run("readelf", "--wide", "--dyn-syms", TENURE))
+        versions = re.findall(
+            r"@GLIBC_2\.(\d+)", run("readelf", "--wide", "--dyn-syms", TENURE_BIN)
+        )
         self.minor = max(map(int, versions))
 
     def test_wheel_names_its_glibc(self) -> None:

@@ -9,7 +9,7 @@ import warnings
 from juju import errors
 from juju.client import client
 from juju.client.connection import Connection
-from server import Server
+from rig import Tenure, eventually
 
 MODEL = "a9b1c2d3-0000-4000-8000-00000000000a"
 LEADERSHIP = f"application-leadership:{MODEL}"
@@ -29,11 +29,12 @@ def agent(tag):
 
 class Libjuju(unittest.IsolatedAsyncioTestCase):
     def setUp(self):
-        self.stack = contextlib.ExitStack()
-        self.addCleanup(self.stack.close)
-        self.server = Server(self.stack)
-        with open(self.server.path("ca/client.crt"), encoding="utf-8") as file:
-            self.ca = file.read()
+        stack = self.enterContext(contextlib.ExitStack())
+        self.server = Tenure(stack, secure=True, flags=["--juju"])
+
+    def token(self, principal, role):
+        scope = ("--role", role, "--namespace", LEADERSHIP)
+        return self.server.operate("token", "create", principal, *scope).strip()
 
     async def asyncSetUp(self):
         # Debug mode would warn about the server's slow start.
@@ -46,18 +47,18 @@ class Libjuju(unittest.IsolatedAsyncioTestCase):
 
     async def connect(self, cls, password, username="x", uuid=MODEL, **more):
         connection = await cls.connect(
-            endpoint=self.server.listen,
+            endpoint=self.server.members[0].address,
             uuid=uuid,
             username=username,
             password=password,
-            cacert=self.ca,
+            cacert=self.server.ca.read_text(),
             **{"retries": 0} | more,
         )
         self.addAsyncCleanup(connection.close)
         return connection
 
     async def unit(self, number, **more):
-        token = self.server.token(f"mysql/{number}", "unit", LEADERSHIP)
+        token = self.token(f"mysql/{number}", "unit")
         return await self.connect(agent(f"unit-mysql-{number}"), token, **more)
 
     async def claim(self, connection, number, seconds=5.0):
@@ -110,7 +111,7 @@ class Libjuju(unittest.IsolatedAsyncioTestCase):
         with self.assertRaises(errors.JujuAPIError) as caught:
             await self.connect(agent("unit-mysql-0"), "password")
         self.assertEqual(caught.exception.error_code, "model not found", "it has no token yet")
-        token = self.server.token("mysql/0", "unit", LEADERSHIP)
+        token = self.token("mysql/0", "unit")
         with self.assertRaises(errors.JujuAPIError) as caught:
             await self.connect(agent("unit-mysql-0"), "password")
         self.assertEqual(caught.exception.error_code, "unauthorized access")
@@ -118,9 +119,7 @@ class Libjuju(unittest.IsolatedAsyncioTestCase):
             await self.connect(agent("unit-mysql-1"), token)
 
     async def test_a_user_sees_who_pins(self):
-        user = await self.connect(
-            Connection, self.server.token("bob", "reader", LEADERSHIP), username="bob"
-        )
+        user = await self.connect(Connection, self.token("bob", "reader"), username="bob")
         self.assertEqual(user.info["user-info"]["identity"], "user-bob")
         self.server.operate(
             "pin", "mysql", "--namespace", LEADERSHIP, "--entity", "machine-0", "--why", "upgrade"
@@ -140,14 +139,14 @@ class Libjuju(unittest.IsolatedAsyncioTestCase):
         # Pings are answered in order, so after this one, the library's own is no longer in flight.
         await client.PingerFacade.from_connection(leader).Ping()
         self.server.kill()
-        self.server.start()
         # This also waits for a leader. The library does not retry a login that fails.
+        self.server.start()
         self.assertIn("mysql/0", self.server.operate("get", "mysql", "--namespace", LEADERSHIP))
-        async with asyncio.timeout(PATIENCE):
-            while True:
-                # Retry until the client has reconnected.
-                with contextlib.suppress(Exception):
-                    await self.claim(leader, 0, 300.0)
-                    break
-                await asyncio.sleep(0.05)
+
+        async def has_reconnected():
+            with contextlib.suppress(Exception):
+                await self.claim(leader, 0, 300.0)
+                return True
+
+        await asyncio.wait_for(eventually(has_reconnected), PATIENCE)
         await self.denied(await self.unit(1), 1)

@@ -6,10 +6,12 @@ import json
 import subprocess
 from collections.abc import Callable
 
-from control_plane import NAMESPACE, control_plane
-from kubelet import Manifest
-from nodes import IdleNodes, is_ready
-from support import ROOT, Case, Shell, until
+from rig import ROOT, until
+
+from ..install.kubelet import Manifest
+from ..install.support import Case, Shell
+from .control_plane import NAMESPACE, control_plane
+from .nodes import IdleNodes, is_ready
 
 CHART = ROOT / "deploy/helm/tenure"
 ZONE = "topology.kubernetes.io/zone"

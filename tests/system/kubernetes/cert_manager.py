@@ -3,8 +3,8 @@
 import base64
 from pathlib import Path
 
-from control_plane import NAMESPACE, ControlPlane
-from kubelet import issue
+from ..install.kubelet import issue
+from .control_plane import NAMESPACE, ControlPlane
 
 GROUP = "cert-manager.io"
 

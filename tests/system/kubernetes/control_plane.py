@@ -4,19 +4,19 @@ All tests of a run share one control plane. Its nodes are only objects: `nodes.p
 """
 
 import atexit
+import contextlib
 import functools
 import json
 import secrets
-import shutil
 import ssl
-import subprocess
-import tempfile
 import urllib.error
 import urllib.request
 from pathlib import Path
 
-from kubelet import Manifest
-from support import attempt, run, until
+from rig import Process, new_folder, until
+
+from ..install.kubelet import Manifest
+from ..install.support import attempt, run
 
 SERVER = "https://127.0.0.1:6443"
 NAMESPACE = "/api/v1/namespaces/tenure"
@@ -24,8 +24,9 @@ NAMESPACE = "/api/v1/namespaces/tenure"
 
 class ControlPlane:
     def __init__(self) -> None:
-        self.folder = folder = Path(tempfile.mkdtemp())
-        atexit.register(shutil.rmtree, folder)
+        self.stack = contextlib.ExitStack()
+        atexit.register(self.stack.close)
+        self.folder = folder = new_folder(self.stack)
         self.token, self.config = secrets.token_hex(16), folder / "kubeconfig"
         key, certificate = folder / "tls.key", folder / "tls.crt"
         run(
@@ -65,10 +66,8 @@ class ControlPlane:
         self.spawn(f"kube-scheduler {common}")
 
     def spawn(self, command: str) -> None:
-        with (self.folder / f"{command.split()[0]}.log").open("wb") as log:
-            process = subprocess.Popen(command.split(), stdout=log, stderr=log)
-        atexit.register(process.wait)
-        atexit.register(process.kill)
+        words = command.split()
+        Process(self.stack, self.folder / f"{words[0]}.log").spawn(words)
 
     def call(self, method: str, path: str, body: Manifest | None = None) -> Manifest:
         """Raises KeyError if the object does not exist."""

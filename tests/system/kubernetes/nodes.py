@@ -9,8 +9,8 @@ import contextlib
 import datetime
 from pathlib import Path
 
-from control_plane import NAMESPACE, ControlPlane
-from kubelet import Files, Kubelet, Manifest
+from ..install.kubelet import Files, Kubelet, Manifest
+from .control_plane import NAMESPACE, ControlPlane
 
 
 def is_ready(pod: Manifest) -> bool:

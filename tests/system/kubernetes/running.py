@@ -1,20 +1,21 @@
-"""A test whose pods run, with the commands of docs/reference/helm.md and of the chart's notes."""
+"""A test whose pods run, with the commands of docs/guide/kubernetes.md and of the chart's notes."""
 
 import json
 import re
 import textwrap
 
 import yaml
-from case import ClusterCase
-from cert_manager import CertManager
-from nodes import RunningNodes
-from support import ROOT
+from rig import ROOT
+
+from .case import ClusterCase
+from .cert_manager import CertManager
+from .nodes import RunningNodes
 
 
 def documented(heading: str, language: str = "sh") -> list[str]:
-    """The code blocks under a heading of docs/reference/helm.md."""
+    """The code blocks under a heading of docs/guide/kubernetes.md."""
     section = (
-        (ROOT / "docs/reference/helm.md")
+        (ROOT / "docs/guide/kubernetes.md")
         .read_text()
         .split(f"\n## {heading}\n")[1]
         .split("\n## ")[0]

@@ -2,10 +2,13 @@
 
 import shutil
 
-from case import ClusterCase
-from kubelet import Manifest
-from nodes import is_ready
-from support import ROOT
+from ..install.kubelet import Manifest
+from .case import ClusterCase
+from .nodes import is_ready
+from .prepare import WITH_KUBERNETES
+
+pytestmark = WITH_KUBERNETES
+from rig import ROOT
 
 DRAIN = "kubectl drain --delete-emptydir-data"
 CORDON = "node.kubernetes.io/unschedulable:NoSchedule"

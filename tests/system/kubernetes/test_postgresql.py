@@ -1,15 +1,13 @@
 """The chart with PostgreSQL: real Helm and controllers, a real database, and each pod as a process."""
 
-import signal
-import subprocess
-from pathlib import Path
+from rig import Database, Postgres
 
-from case import from_now
-from running import RunningCase, documented
-from support import run
+from .case import from_now
+from .prepare import WITH_KUBERNETES
+from .running import RunningCase, documented
 
-PROGRAMS = max(Path("/usr/lib/postgresql").glob("*/bin"), key=lambda it: int(it.parent.name))
-AS_POSTGRES = ("setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups")
+pytestmark = WITH_KUBERNETES
+
 ADDRESS = "10.0.0.1"
 """The tests' own address on the pods' network."""
 
@@ -17,30 +15,23 @@ ADDRESS = "10.0.0.1"
 class PostgreSql(RunningCase):
     def setUp(self) -> None:
         super().setUp()
-        self.folder.chmod(0o755)
-        self.home = home = self.folder / "postgres"
         self.sh(
-            f"mkdir {home}; openssl req -x509 -newkey rsa:2048 -noenc -subj /CN=db -out db-ca.crt"
-            f" -keyout {home}/key -addext subjectAltName=IP:{ADDRESS}"
-            f" -addext basicConstraints=CA:false; chown -R postgres {home}"
+            "openssl req -x509 -newkey rsa:2048 -noenc -subj /CN=db -out db-ca.crt -keyout db.key"
+            f" -addext subjectAltName=IP:{ADDRESS} -addext basicConstraints=CA:false"
         )
-        run(*AS_POSTGRES, PROGRAMS / "initdb", "--no-sync", "--auth=trust", home / "data")
-        rules = "local all all trust\nhostssl app tenure 10.0.0.0/24 scram-sha-256\n"
-        (home / "data/pg_hba.conf").write_text(rules)
-        settings = (
-            f"-D {home}/data -h {ADDRESS} -k {home} --ssl=on"
-            f" --ssl_cert_file={self.folder}/db-ca.crt --ssl_key_file={home}/key"
-        )
-        log = self.enterContext((self.folder / "postgres.log").open("wb"))
-        command = [*AS_POSTGRES, f"{PROGRAMS}/postgres", *settings.split()]
-        database = self.enterContext(subprocess.Popen(command, stderr=log, cwd=home))
-        self.addCleanup(database.send_signal, signal.SIGQUIT)
-        self.sh.until(f"{PROGRAMS}/createdb -h {home} -U postgres app")
+        rules = "host all all 127.0.0.1/32 trust\nhostssl app tenure 10.0.0.0/24 scram-sha-256\n"
+        files = {
+            "pg_hba.conf": rules,
+            "server.crt": self.sh("cat db-ca.crt"),
+            "server.key": self.sh("cat db.key"),
+        }
+        flags = ["-h", f"127.0.0.1,{ADDRESS}", "--ssl=on"]
+        # The pods log in as `tenure`, which must own nothing but its schema.
+        server = Postgres(self.stack, superuser="postgres", port=5432, flags=flags, files=files)
+        server.query("CREATE DATABASE app")
+        self.sql = Database(server, "app").query
         self.sql("CREATE ROLE tenure LOGIN PASSWORD 'PASSWORD'")
         self.sql("CREATE SCHEMA tenure AUTHORIZATION tenure")
-
-    def sql(self, statement: str) -> None:
-        run(PROGRAMS / "psql", "-h", self.home, "-U", "postgres", "app", "-c", statement)
 
     def install_with(self, script: str) -> None:
         """Adds the documented values to a script that ends with `helm install`."""

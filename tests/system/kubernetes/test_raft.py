@@ -6,9 +6,13 @@ import signal
 import ssl
 
 import yaml
-from case import from_now
-from running import RunningCase, documented
-from support import output
+
+from ..install.support import output
+from .case import from_now
+from .prepare import WITH_KUBERNETES
+from .running import RunningCase, documented
+
+pytestmark = WITH_KUBERNETES
 
 PODS = ("tenure-1", "tenure-2", "tenure-3")
 

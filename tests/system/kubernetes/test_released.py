@@ -4,9 +4,14 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import yaml
-from case import CHART
-from kubelet import Manifest
-from support import ROOT, Case
+from rig import ROOT
+
+from ..install.kubelet import Manifest
+from ..install.support import Case
+from .case import CHART
+from .prepare import WITH_KUBERNETES
+
+pytestmark = WITH_KUBERNETES
 
 #: The fields of a `spec` that an upgrade cannot change.
 IMMUTABLE = ("clusterIP", "podManagementPolicy", "selector", "serviceName", "volumeClaimTemplates")

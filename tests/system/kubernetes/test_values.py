@@ -3,9 +3,13 @@
 import json
 
 import yaml
-from case import CHART, required_values
-from kubelet import Manifest, find
-from support import Case, Result, output
+
+from ..install.kubelet import Manifest, find
+from ..install.support import Case, Result, output
+from .case import CHART, required_values
+from .prepare import WITH_KUBERNETES
+
+pytestmark = WITH_KUBERNETES
 
 ENABLED = {"enabled": True}
 EVERYTHING = {

@@ -5,20 +5,22 @@ neither read nor change the real machine's crontabs. Its clock starts just befor
 """
 
 import contextlib
-import os
 import re
 import shlex
-import subprocess
+import shutil
 from datetime import date, timedelta
 from pathlib import Path
 
-from cluster import Cluster
-from judge import check_completeness, check_reports
-from machines import ZONE, Machines, faketime
-from nights import at
-from schedule import JOB, SUCCESS, Journal
-from servers import ROOT, wait_for
+from rig import ROOT, TENURE_BIN, Process, run, until
 
+from .cluster import Cluster
+from .judge import check_completeness, check_reports
+from .machines import ZONE, Machines, faketime
+from .nights import at
+from .schedule import JOB, SUCCESS, Journal
+
+UNPACKED = ROOT / "target/tools/cron"
+CRON = Path(shutil.which("cron") or UNPACKED / "usr/sbin/cron")
 DUE = date(2024, 6, 1)
 LEAD = timedelta(seconds=5)
 LINE = re.compile(
@@ -42,15 +44,23 @@ exec "$@"
 """
 
 
+def unpack_cron() -> None:
+    """An installation of cron would start it as a service, so the package is only unpacked."""
+    if CRON.exists():
+        return
+    UNPACKED.mkdir(parents=True, exist_ok=True)
+    download = "apt-get -qq -o APT::Sandbox::User=root download cron"
+    script = f"{download} || (apt-get -qq update && {download}); dpkg-deb --extract cron_*.deb ."
+    run("sh", "-ec", script, cwd=UNPACKED)
+
+
 def write_files(folder: Path, line: re.Match[str], variables: dict[str, str], log: Path) -> None:
     """Writes a machine's crontab, and the two programs that its line names."""
     (folder / "bin").mkdir(parents=True)
     settings = variables | {"PATH": "/usr/local/bin:/usr/bin:/bin", "MAILTO": ""}
     lines = [*(f'{name}="{value}"' for name, value in settings.items()), line[0], ""]
     (folder / "crontab").write_text("\n".join(lines))
-    binary, output, code = (
-        shlex.quote(str(path)) for path in (os.environ["TENURE_BIN"], log, folder / "code")
-    )
+    binary, output, code = (shlex.quote(str(path)) for path in (TENURE_BIN, log, folder / "code"))
     scripts = {
         "tenure": f'{binary} "$@" >>{output} 2>&1; echo $? >>{code}',
         Path(line["program"]).name: f"exec {shlex.join(JOB)}",
@@ -63,18 +73,15 @@ def write_files(folder: Path, line: re.Match[str], variables: dict[str, str], lo
 def start_daemon(stack: contextlib.ExitStack, folder: Path, clock: str, log: Path) -> None:
     variables = [f"{name}={value}" for name, value in (faketime() | {"FAKETIME": clock}).items()]
     command = ["unshare", "--pid", "--kill-child", "--mount-proc", "sh", "-ec", SANDBOX, "sh"]
-    command += [str(folder), "env", "-i", *variables, os.environ["SCHEDULE_CRON"], "-f"]
-    with log.open("ab") as output:
-        daemon = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=output, stderr=output)
-    stack.callback(daemon.wait)
-    stack.callback(daemon.kill)
+    command += [str(folder), "env", "-i", *variables, str(CRON), "-f"]
+    Process(stack, log).spawn(command)
 
 
-def run_crontab(stack: contextlib.ExitStack, cluster: Cluster, journal: Journal) -> str:
-    line = LINE.search((ROOT / "docs/reference/jobs.md").read_text())
-    assert line, f"docs/reference/jobs.md has no crontab line that matches {LINE.pattern}"
+def run_crontab(stack: contextlib.ExitStack, cluster: Cluster, journal: Journal) -> None:
+    line = LINE.search((ROOT / "docs/guide/jobs.md").read_text())
+    assert line, f"docs/guide/jobs.md has no crontab line that matches {LINE.pattern}"
     start = at(DUE, int(line["hour"]), int(line["minute"])) - LEAD
-    machines = Machines(journal.folder, cluster.endpoints, start)
+    machines = Machines(journal.folder, cluster.addresses, start)
     # The daemon's clock counts from the daemon's own start, so that a slow start misses nothing.
     clock = start.astimezone(ZONE).strftime("@%Y-%m-%d %H:%M:%S")
     folders = [journal.folder / machine.name for machine in machines.all]
@@ -90,10 +97,9 @@ def run_crontab(stack: contextlib.ExitStack, cluster: Cluster, journal: Journal)
         assert not codes(), "a caller has exited before the job's end"
         return len(journal.runs()) == 1 and cluster.waiters(line["name"]) == 2
 
-    wait_for("one job and two waiters", have_all_fired)
+    until("one job and two waiters", have_all_fired)
     journal.order(journal.runs()[0].caller, SUCCESS)
-    wait_for("the callers to exit", lambda: journal.runs() and len(codes()) == len(folders))
+    until("the callers to exit", lambda: journal.runs() and len(codes()) == len(folders))
     assert codes() == ["0"] * len(folders), codes()
     check_completeness(journal.runs(), [str(DUE)], at_most_once=False)
     check_reports(journal.runs(), cluster.job(line["name"]))
-    return f"one run of `{line[0]}`"

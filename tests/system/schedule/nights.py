@@ -7,8 +7,8 @@ import time
 from collections.abc import Callable
 from datetime import UTC, date, datetime, timedelta
 
-from machines import ZONE
-from schedule import CRASH, FAILURE, SUCCESS, Schedule
+from .machines import ZONE
+from .schedule import CRASH, FAILURE, SUCCESS, Schedule
 
 DAY = timedelta(days=1)
 #: Longer than `tenure run` waits for the cluster without a job's flags.
@@ -56,7 +56,7 @@ def outage_between_runs(schedule: Schedule, day: date) -> None:
     schedule.end_all_jobs(SUCCESS)
     schedule.cluster.kill()
     schedule.machines.advance(schedule.machines.all[1], at(day, 12))
-    schedule.cluster.restart()
+    schedule.cluster.start()
     schedule.fire(at(day, 23), str(day))
     schedule.end_all_jobs(SUCCESS)
 
@@ -82,7 +82,7 @@ def outage_at_the_cron_time(schedule: Schedule, day: date) -> None:
     for machine in schedule.machines.all:
         schedule.launch(machine, at(day), str(day))
     time.sleep(OUTAGE_SECONDS)
-    schedule.cluster.restart()
+    schedule.cluster.start()
     schedule.settle()
     schedule.end_all_jobs(SUCCESS)
 

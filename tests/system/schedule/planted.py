@@ -2,15 +2,15 @@
 
 from dataclasses import dataclass
 
-from judge import Overlap, SecondRun, Skipped, WrongKey
-from nights import (
+from .judge import Overlap, SecondRun, Skipped, WrongKey
+from .nights import (
     Night,
     clocks_a_minute_apart,
     job_longer_than_a_day,
     late_retry,
     summer_time_begins,
 )
-from schedule import Schedule
+from .schedule import Schedule
 
 DAILY = ["--once-each", "day"]
 

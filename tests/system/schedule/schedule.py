@@ -14,10 +14,11 @@ from dataclasses import dataclass
 from datetime import datetime
 from pathlib import Path
 
-from cluster import ENVIRONMENT, Cluster
-from judge import Run, check_completeness, check_reports, check_safety, read_journal
-from machines import Machine, Machines
-from servers import new_folder, wait_for
+from rig import TENURE_BIN, new_folder, until
+
+from .cluster import Cluster
+from .judge import Run, check_completeness, check_reports, check_safety, read_journal
+from .machines import Machine, Machines
 
 JOB = [sys.executable, "-S", str(Path(__file__).with_name("job.py"))]
 SUCCESS, FAILURE, CRASH = 0, 7, 128 + signal.SIGKILL
@@ -44,6 +45,7 @@ class Journal:
     def __init__(self, stack: contextlib.ExitStack, at_most_once: bool = False) -> None:
         self.folder, self.at_most_once = new_folder(stack), at_most_once
         (self.folder / "journal").touch()
+        stack.callback(lambda: print(self.output()))
 
     def variables(self, caller: int, due: str) -> dict[str, str]:
         return {"JOB_FOLDER": str(self.folder), "JOB_CALLER": str(caller), "JOB_DUE": due}
@@ -69,7 +71,7 @@ class Schedule:
         self, cluster: Cluster, journal: Journal, name: str, flags: list[str], start: datetime
     ) -> None:
         self.cluster, self.journal, self.name, self.flags = cluster, journal, name, flags
-        self.machines = Machines(journal.folder, cluster.endpoints, start)
+        self.machines = Machines(journal.folder, cluster.addresses, start)
         self.callers: list[Caller] = []
         self._crashed: set[int] = set()
 
@@ -78,8 +80,8 @@ class Schedule:
         self.machines.advance(machine, at)
         number = len(self.callers)
         options = self.options(list(flags) or self.flags)
-        command = [os.environ["TENURE_BIN"], "run", *options, self.lease_of(due), "--", *JOB]
-        variables = ENVIRONMENT | machine.variables | self.journal.variables(number, due)
+        command = [TENURE_BIN, "run", *options, self.lease_of(due), "--", *JOB]
+        variables = os.environ | machine.variables | self.journal.variables(number, due)
         log = self.journal.folder / f"{number:02}-{machine.name}-{due}.log"
         with log.open("wb") as output:
             process = subprocess.Popen(
@@ -170,4 +172,4 @@ class Schedule:
             self.journal.runs()
             return is_met
 
-        wait_for(what, probe)
+        until(what, probe)

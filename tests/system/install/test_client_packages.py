@@ -8,10 +8,14 @@ import shutil
 import subprocess
 import sys
 
-from support import CACHE, ROOT, Case, output, released
+import pytest
+from rig import PROXIES, ROOT
 
-ADDRESS = os.environ["PROJECT_ADDRESS"]
-VERSION = released("SHA256SUMS").parent.name
+from .prepare import ADDRESS, VERSION, WITH_REGISTRIES, install_go
+from .support import CACHE, Case, output, released
+
+pytestmark = [*WITH_REGISTRIES, pytest.mark.prepare(call=install_go)]
+
 BUILD_SECONDS = 1200
 
 PYTHON = """
@@ -60,10 +64,11 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
 
 class Project(Case):
     def do(self, script: str) -> str:
-        """Runs commands with the user's settings for the registries, and without TENURE_BIN."""
+        """Runs commands with the user's settings for the registries, and without the checkout."""
         result = subprocess.run(
-            ["env", "--unset=TENURE_BIN", "sh", "-ec", script],
+            ["env", "--unset=TENURE_BIN", "--unset=PYTHONPATH", "sh", "-ec", script],
             cwd=self.folder,
+            env=os.environ | PROXIES,
             stdin=subprocess.DEVNULL,
             capture_output=True,
             text=True,

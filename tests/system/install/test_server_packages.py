@@ -4,10 +4,15 @@ import re
 import shutil
 import time
 
-from machine import Machine
-from support import CACHE, ROOT, TENURE, Case, released, run
+import pytest
+from rig import ROOT, TENURE_BIN
 
-RELEASE = released("SHA256SUMS").parent
+from .machine import Machine
+from .prepare import VERSION, WITH_REGISTRIES, build_tools_root
+from .support import CACHE, Case, released, run
+
+pytestmark = [*WITH_REGISTRIES, pytest.mark.prepare(call=build_tools_root)]
+
 FIRST_LEASE_SECONDS = 30
 EARLIER_RELEASE = "43a86c7"
 """Its package has the unit in /lib."""
@@ -18,7 +23,7 @@ class CleanRoot(Case):
         super().setUp()
         self.machine = Machine(self.folder, CACHE / "tools")
         self.addCleanup(self.machine.kill)
-        shutil.copytree(RELEASE, self.machine.root / "srv/release")
+        shutil.copytree(released("SHA256SUMS").parent, self.machine.root / "srv/release")
 
     def user(self, script: str, code: int = 0) -> str:
         # The machine has no network, and pipx would look for a newer pip.
@@ -47,7 +52,7 @@ class FirstLease(CleanRoot):
     def test_installations_put_the_program_on_the_path(self) -> None:
         self.user("pipx install ./tenure_server-*.whl; npm install --global ./tenure-server-*.tgz")
         for program in ("~/.local/bin/tenure", "tenure"):
-            self.assertEqual(self.user(f"{program} --version"), f"tenure {RELEASE.name}")
+            self.assertEqual(self.user(f"{program} --version"), f"tenure {VERSION}")
 
 
 class Docker(CleanRoot):
@@ -59,7 +64,7 @@ class Docker(CleanRoot):
         )
         self.user("systemctl start docker || ! journalctl --unit docker || exit 1")
         loaded = self.user("docker load --input tenure-*.oci.tar")
-        self.assertIn(f"Loaded image: tenure:{RELEASE.name}", loaded)
+        self.assertIn(f"Loaded image: tenure:{VERSION}", loaded)
 
     def test_commands_of_the_manual_take_a_lease(self) -> None:
         manual = (ROOT / "docs/guide/install.md").read_text()
@@ -103,7 +108,7 @@ class Debian(Case):
 
     def test_upgrade_moves_the_unit_and_keeps_it_enabled(self) -> None:
         self.sh(f"git -C '{ROOT}' archive {EARLIER_RELEASE} | tar --extract")
-        earlier = self.sh(f"COMPRESSION=1 OUT=. deploy/debian/build '{TENURE}' 0")
+        earlier = self.sh(f"COMPRESSION=1 OUT=. deploy/debian/build '{TENURE_BIN}' 0")
         sh = Machine(self.folder / "machine")
         self.addCleanup(sh.kill)
         shutil.copy(earlier, sh.root / "srv/earlier.deb")

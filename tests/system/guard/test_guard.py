@@ -1,0 +1,38 @@
+"""`tenure bench guard` finds a slower binary by its instruction counts, and only that.
+
+It needs valgrind, and `cargo build --profile optimized`: under callgrind, a debug build spends all
+its time on timers.
+"""
+
+import json
+import os
+import subprocess
+from pathlib import Path
+
+import pytest
+from rig import ROOT
+
+OPTIMIZED = ROOT / "target/optimized/tenure"
+
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.skipif(not OPTIMIZED.exists(), reason="needs `cargo build --profile optimized`"),
+]
+
+
+def guard(*words: str | Path) -> int:
+    command = (OPTIMIZED, "bench", "guard", "--only", "instructions", OPTIMIZED, *words)
+    return subprocess.call(command, env=os.environ | {"REAL_TENURE": str(OPTIMIZED)})
+
+
+def test_same_binary_passes() -> None:
+    assert guard(OPTIMIZED) == 0
+
+
+def test_slower_binary_fails(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+    file = tmp_path / "report.json"
+    assert guard(Path(__file__).with_name("slower"), "--json", file) == 1
+    assert "\nslower: extend instructions_per_op" in f"\n{capfd.readouterr().out}"
+    report = json.loads(file.read_text())
+    extend = report["results"][0]
+    assert (extend["workload"], extend["verdict"], report["passed"]) == ("extend", "slower", False)
