@@ -8,8 +8,10 @@ import unittest
 from collections.abc import Callable
 from pathlib import Path
 
-from fleet import Worker
-from servers import ROOT, Found, Tenure, new_folder, wait_for
+import pytest
+from rig import ROOT, TENURE_BIN, Tenure, new_folder, until
+from rig.waiting import Found
+from rig.worker import Worker
 
 RECIPES = ROOT / "examples/recipes"
 SUITE = ROOT / "tests/system/recipes"
@@ -17,11 +19,16 @@ SUITE = ROOT / "tests/system/recipes"
 
 class Server(Tenure):
     def ends(self, lease: str) -> dict[int, str]:
-        """Leaves out the grants that a slow waiter did not confirm. No work ran under them."""
-        return {token: why for token, why in super().ends(lease).items() if why != "unconfirmed"}
+        """Why each grant ended, by token. Omits unconfirmed grants, under which no work ran."""
+        history = self.members[0].ask(f"/v1/history?name={lease}&limit=1000")
+        ends = [entry["end"] for entry in history["ends"]]
+        return {int(end["token"]): end["why"] for end in ends if end["why"] != "unconfirmed"}
+
+    def token(self, lease: str) -> int:
+        return int(self.members[0].ask(f"/v1/leases/default/{lease}")["held"]["token"])
 
     def waiters(self, lease: str) -> int:
-        return int(self._get(f"/v1/queue?name={lease}")["total"])
+        return int(self.members[0].ask(f"/v1/queue?name={lease}")["total"])
 
 
 class Machine(Worker):
@@ -35,6 +42,7 @@ class Machine(Worker):
         return (self.folder / "stderr").read_text()
 
 
+@pytest.mark.slow
 class RecipeTest(unittest.TestCase):
     def setUp(self) -> None:
         self.stack = self.enterContext(contextlib.ExitStack())
@@ -43,12 +51,12 @@ class RecipeTest(unittest.TestCase):
         self._stdout = new_folder(self.stack) / "stdout"
         self._stdout.touch()
         programs = new_folder(self.stack)
-        (programs / "tenure").symlink_to(os.environ["TENURE_BIN"])
+        (programs / "tenure").symlink_to(TENURE_BIN)
         inherited = ("PYTHONDONTWRITEBYTECODE", "PYTHONPYCACHEPREFIX")
         self.environment = {name: os.environ[name] for name in inherited} | {
             "PATH": f"{programs}:{Path(sys.executable).parent}:{os.environ['PATH']}",
             "PYTHONPATH": f"{ROOT}/clients/python:{RECIPES}:{SUITE}",
-            "TENURE_ENDPOINTS": self.tenure.address,
+            "TENURE_ENDPOINTS": self.tenure.endpoints,
             "TZ": "UTC",
         }
 
@@ -73,9 +81,9 @@ class RecipeTest(unittest.TestCase):
         return self._stdout.read_text()
 
     def until(self, what: str, probe: Callable[[], Found | None]) -> Found:
-        """Like `wait_for`, but a timeout shows the machines' logs."""
+        """Like the rig's `until`, but a timeout shows the machines' logs."""
         try:
-            return wait_for(what, probe)
+            return until(what, probe)
         except TimeoutError as error:
             error.add_note(self.logs())
             raise

@@ -5,8 +5,9 @@ import re
 from datetime import datetime, timedelta
 
 from celery import Celery
-from machines import Machine, RecipeTest
-from servers import free_port, new_folder, start_server
+from rig import reserve_address, start_server
+
+from .machines import Machine, RecipeTest
 
 BEAT = "celery --app celery_app beat --loglevel INFO"
 LOCKED_BEAT = f"tenure run billing/beat -- {BEAT}"
@@ -39,10 +40,10 @@ def steps(worker: Machine) -> list[tuple[str, str, int]]:
 class CeleryTest(RecipeTest):
     def setUp(self) -> None:
         super().setUp()
-        port = free_port()
-        command = ["redis-server", "--bind", "127.0.0.1", "--port", str(port), "--save", ""]
-        start_server(self.stack, command, new_folder(self.stack), lambda log: "Ready to" in log)
-        self.environment["CELERY_BROKER_URL"] = f"redis://127.0.0.1:{port}"
+        host, port = reserve_address(self.stack).split(":")
+        command = ["redis-server", "--bind", host, "--port", port, "--save", ""]
+        start_server(self.stack, command, lambda log: "Ready to" in log)
+        self.environment["CELERY_BROKER_URL"] = f"redis://{host}:{port}"
 
     def start_worker(self, app: str) -> Machine:
         options = "--pool prefork --concurrency 3 --loglevel INFO --without-mingle"

@@ -3,8 +3,9 @@
 import shutil
 
 import psycopg
-from machines import RECIPES, SUITE, Machine, RecipeTest
-from servers import Database, Postgres, new_folder
+from rig import Postgres, new_folder
+
+from .machines import RECIPES, SUITE, Machine, RecipeTest
 
 PODS = 6
 BLOCKED = "SELECT 1 FROM pg_locks WHERE NOT granted"
@@ -13,13 +14,12 @@ BLOCKED = "SELECT 1 FROM pg_locks WHERE NOT granted"
 class DjangoTest(RecipeTest):
     def setUp(self) -> None:
         super().setUp()
-        postgres = Postgres(self.stack)
-        self.database = Database(postgres, "postgres")
+        self.database = Postgres(self.stack)
         self.database.query("CREATE SEQUENCE schema_runs")
         self.environment |= {
             "PGHOST": "127.0.0.1",
-            "PGPORT": str(postgres.port),
-            "PGUSER": "app",
+            "PGPORT": str(self.database.port),
+            "PGUSER": "tenure",
             "PGDATABASE": self.database.name,
         }
 

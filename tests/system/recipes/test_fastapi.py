@@ -1,14 +1,11 @@
 """examples/recipes/fastapi_app.py under uvicorn."""
 
-import contextlib
-import http.client
-import json
-import os
 import re
 import signal
 
-from machines import Machine, RecipeTest
-from servers import free_port, new_folder, start_server
+from rig import Member, new_folder, request
+
+from .machines import Machine, RecipeTest
 
 UVICORN = "uvicorn fastapi_app:app --host 127.0.0.1 --port 0 --no-access-log"
 LEADER, FOLLOWER, UNHEALTHY = (200, True), (200, False), (503, False)
@@ -18,10 +15,9 @@ class FastApiTest(RecipeTest):
     def health(self, replica: Machine) -> tuple[int, bool]:
         """The status of the health endpoint, and whether the replica leads."""
         found = self.until("uvicorn", lambda: re.search(r"running on http://(\S+) ", replica.log()))
-        with contextlib.closing(http.client.HTTPConnection(found[1], timeout=60)) as connection:
-            connection.request("GET", "/healthz")
-            response = connection.getresponse()
-            return response.status, json.load(response)["leading"]
+        status, body = request(found[1], "GET", "/healthz", seconds=60)
+        self.assertIsInstance(body, dict)
+        return status, body["leading"]
 
     def leader(self, replicas: list[Machine]) -> Machine:
         return self.until(
@@ -56,22 +52,19 @@ class FastApiTest(RecipeTest):
         self.assertEqual(self.events(4), [f"{what} with token {token}" for what, token in order])
 
     def test_health_fails_only_if_a_restart_helps(self) -> None:
-        address = self.environment["TENURE_ENDPOINTS"] = f"127.0.0.1:{free_port()}"
-
-        def start_cluster(stack: contextlib.ExitStack) -> None:
-            command = [os.environ["TENURE_BIN"], "serve", "--dev", "--data=d", "--listen", address]
-            start_server(stack, command, new_folder(stack), lambda log: "listening on" in log)
-
+        member = Member(self.stack, new_folder(self.stack), ["--dev", "--data=first"])
+        self.environment["TENURE_ENDPOINTS"] = member.address
         replica = self.start(UVICORN)
         self.assertEqual(self.health(replica), FOLLOWER)
-        with contextlib.ExitStack() as first_cluster:
-            start_cluster(first_cluster)
-            self.leader([replica])
-            self.events(1)
+        member.start()
+        self.leader([replica])
+        self.events(1)
+        member.kill()
         self.assertRegex(self.events(2)[1], "^stopped")
         self.assertEqual(self.health(replica), FOLLOWER)
 
-        start_cluster(self.stack)  # It has another id, as after a restore.
+        member.flags = ["--dev", "--data=second"]  # It has another id, as after a restore.
+        member.start()
         self.until("an unhealthy replica", lambda: self.health(replica) == UNHEALTHY)
         replica.process.terminate()
         replica.exit_code()

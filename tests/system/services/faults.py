@@ -2,13 +2,12 @@
 
 import signal
 import time
-from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from cluster import NAMESPACE, Cluster
-from judge import Term, handover
-from replicas import Replicas
+from .cluster import NAMESPACE, Cluster
+from .judge import Term, handover
+from .replicas import Replicas
 
 LEASE = "billing/leader"
 REPLICAS = 3
@@ -76,7 +75,7 @@ def sigterm(service: Service) -> str:
 def revoke(service: Service) -> str:
     term, _ = service.settle()
     asked_at = time.monotonic()
-    service.cluster.operate("revoke", LEASE, f"--token={term.token}")
+    service.cluster.operate("revoke", LEASE, f"--token={term.token}", f"--namespace={NAMESPACE}")
     successor = service.replicas.successor(term)
     seconds = handover(service.replicas.end_of(term), successor)
     return (
@@ -130,5 +129,4 @@ def restore(service: Service) -> str:
     return f"all replicas exited within {exited_at - restored_at:.1f} s of the restore"
 
 
-Fault = Callable[[Service], str]
-FAULTS: list[Fault] = [kill, sigterm, revoke, outage, restore]
+FAULTS = [kill, sigterm, revoke, outage, restore]

@@ -13,9 +13,10 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
-from cluster import ENVIRONMENT
-from judge import Line, Term, terms_of
-from servers import Found, new_folder, wait_for
+from rig import new_folder, until
+from rig.waiting import Found
+
+from .judge import Line, Term, terms_of
 
 
 @dataclass(frozen=True)
@@ -32,7 +33,7 @@ class Replicas:
         self.running: dict[int, Replica] = {}
         self._command, self._folder = command, new_folder(stack)
         # Unbuffered, Python writes a line and its line end separately.
-        self._environment = ENVIRONMENT | {"PYTHONUNBUFFERED": ""} | variables
+        self._environment = os.environ | {"PYTHONUNBUFFERED": ""} | variables
         self._lines: list[Line] = []
         self._numbers = itertools.count(1)
         self._stack = stack
@@ -68,7 +69,7 @@ class Replicas:
         return terms_of(list(self._lines))
 
     def wait(self, what: str, probe: Callable[[], Found | None]) -> Found:
-        """Like `wait_for`, but fails at once if the output is wrong or a replica has exited."""
+        """Like `until`, but fails at once if the output is wrong or a replica has exited."""
 
         def checked() -> Found | None:
             self.terms()
@@ -77,7 +78,7 @@ class Replicas:
                 assert code is None, f"{replica.stderr.name} exited with {code} before {what}"
             return probe()
 
-        return wait_for(what, checked)
+        return until(what, checked)
 
     def end_of(self, term: Term) -> float:
         """Waits until a term has ended, and returns the time of that."""
