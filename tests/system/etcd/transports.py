@@ -13,6 +13,7 @@ import queue
 import random
 import ssl
 import threading
+import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -120,6 +121,7 @@ class Gateway:
         self._address, self._login = address, login
         self._headers = {"Authorization": login.token} if login else {}
         self._connection = self._connect()
+        self._used_at = time.monotonic()
         self._random = random.Random(0)
         stack.callback(self._connection.close)
 
@@ -129,6 +131,10 @@ class Gateway:
         has_old_route = method in ("LeaseRevoke", "LeaseTimeToLive", "LeaseLeases")
         if has_old_route and self._random.random() < 0.5:
             route = route.replace("/v3/", "/v3/kv/")
+        # Tenure closes a connection after 10 idle seconds. `request` opens a new one.
+        if time.monotonic() - self._used_at > 5:
+            self._connection.close()
+        self._used_at = time.monotonic()
         was_cut = False
         try:
             headers = self._headers | {"Grpc-Timeout": f"{PATIENCE}S"}

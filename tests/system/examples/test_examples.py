@@ -1,13 +1,13 @@
 """Runs the programs in examples/ against a real server and PostgreSQL, with faults."""
 
 import contextlib
-import functools
 import os
 import sys
 from pathlib import Path
 
 import pytest
-from rig import ROOT, TENURE_BIN, Tenure, run
+from rig import ROOT, TENURE_BIN, Tenure
+from rig.builds import BUILDS
 
 from .counter import Counter
 from .fleet import Fleet
@@ -23,41 +23,38 @@ COMMANDS = {
     "node": ["node", f"{ROOT}/examples/node/build/{{}}.js"],
     "go": [f"{ROOT}/target/go/bin/{{}}"],
     "rust": [f"{BINARIES}/examples/{{}}"],
-    "careless": [sys.executable, f"{ROOT}/tests/system/examples/careless.py"],
 }
+CARELESS = [sys.executable, f"{ROOT}/tests/system/examples/careless.py"]
 NO_FENCE = """CREATE OR REPLACE FUNCTION tenure.fence(resource text, token bigint) RETURNS void
 LANGUAGE sql AS ''"""
 
 
-def built(language: str) -> object:
-    build = functools.partial(run, ROOT / "clients" / language / "run", "build")
-    return pytest.param(language, marks=pytest.mark.prepare(call=build))
-
-
-def new_trial(stack: contextlib.ExitStack, job: str, language: str) -> Trial:
+def new_trial(stack: contextlib.ExitStack, job: str, program: list[str]) -> Trial:
     [member] = Tenure(stack).members
     database = Counter(stack) if job == "counter" else None
     environment = {"TENURE_ENDPOINTS": member.address, "PATH": f"{BINARIES}:{os.environ['PATH']}"}
     if database:
         environment["DATABASE_URL"] = database.url
-    command = [word.replace("{}", job) for word in COMMANDS[language]]
+    command = [word.replace("{}", job) for word in program]
     fleet = Fleet(stack, job, command, environment)
-    return Trial(fleet, member, database, is_supervised=language == "shell")
+    return Trial(fleet, member, database, is_supervised=program is COMMANDS["shell"])
 
 
-@pytest.mark.parametrize("language", ["shell", "python", built("node"), built("go"), "rust"])
+@pytest.mark.parametrize(
+    "language", [pytest.param(each, marks=BUILDS.get(each, [])) for each in COMMANDS]
+)
 @pytest.mark.parametrize("job", JOBS)
 def test_job_survives_faults(stack: contextlib.ExitStack, job: str, language: str) -> None:
-    JOBS[job](new_trial(stack, job, language))
+    JOBS[job](new_trial(stack, job, COMMANDS[language]))
 
 
 def test_planted_overlap_is_found(stack: contextlib.ExitStack) -> None:
     with pytest.raises(Overlap):
-        JOBS["election"](new_trial(stack, "election", "careless"))
+        JOBS["election"](new_trial(stack, "election", CARELESS))
 
 
 def test_planted_lost_update_is_found(stack: contextlib.ExitStack) -> None:
-    trial = new_trial(stack, "counter", "python")
+    trial = new_trial(stack, "counter", COMMANDS["python"])
     assert trial.database
     trial.database.query(NO_FENCE)
     with pytest.raises(LostUpdate):

@@ -43,7 +43,7 @@ class Pair:
         self.replica = Node(stack, patroni, "two")
         self.nodes = (self.primary, self.replica)
         self.writers = {node: Writer(stack, node) for node in self.nodes}
-        stack.push(self._report)
+        stack.callback(self._print_logs)
         self.use(store)
         for node in self.nodes:
             node.start()
@@ -134,9 +134,8 @@ class Pair:
         assert done.returncode == 0, f"{script}\n{done.stdout}"
         return done.stdout
 
-    def _report(self, _kind: object, error: BaseException | None, _traceback: object) -> None:
-        if error is not None:
-            for node in self.nodes:
-                if node.log.exists():
-                    error.add_note(f"\n{node.name}:\n{node.log.read_text()[-6_000:]}")
-            error.add_note(self.store.logs())
+    def _print_logs(self) -> None:
+        for node in self.nodes:
+            if node.log.exists():
+                print(f"{node.name}:\n{node.log.read_text()[-6_000:]}")
+        print(self.store.logs())
