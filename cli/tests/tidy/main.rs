@@ -15,6 +15,7 @@ use source::{code, files, product_files, relative, root};
 const CRATES: &[(&str, &[&str])] = &[
     ("crates/lease", &[]),
     ("crates/replica", &["crates/lease"]),
+    ("crates/runtime", &["crates/lease", "crates/replica"]),
     ("crates/api", &["crates/lease"]),
     ("crates/input", &["crates/lease"]),
     ("crates/clock", &[]),
@@ -34,6 +35,7 @@ const CRATES: &[(&str, &[&str])] = &[
             "crates/juju",
             "crates/lease",
             "crates/replica",
+            "crates/runtime",
         ],
     ),
     (

@@ -9,7 +9,8 @@ use std::time::{Duration, Instant};
 
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
-use replica::{Connection, Peers, ReplyFuture, WireError, World, postgres};
+use replica::{Connection, Peers, ReplyFuture, WireError, postgres};
+use runtime::Process;
 use tokio::io::{AsyncBufReadExt as _, AsyncRead, AsyncWrite, AsyncWriteExt, BufReader, BufWriter};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
@@ -51,17 +52,17 @@ pub(crate) trait RequestHandler: Send + 'static {
     fn take(&mut self, frame: &[u8]) -> Result<ReplyFuture, WireError>;
 }
 
-impl<W: World> HandlerFactory for Peers<W> {
-    type Connection = Connection<W>;
+impl HandlerFactory for Peers<Process> {
+    type Connection = Connection<Process>;
 
-    fn connection(&self, caller: u64) -> Connection<W> {
+    fn connection(&self, caller: u64) -> Connection<Process> {
         Peers::connection(self, caller)
     }
 }
 
-impl<W: World> RequestHandler for Connection<W> {
+impl RequestHandler for Connection<Process> {
     fn take(&mut self, frame: &[u8]) -> Result<ReplyFuture, WireError> {
-        Connection::take(self, frame)
+        runtime::take_frame(self, frame)
     }
 }
 
