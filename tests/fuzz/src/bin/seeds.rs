@@ -30,6 +30,9 @@ pinned:
 global-time: 0001-01-01T00:00:30Z
 ";
 
+// It defines the coverage hooks, which instrumented code calls.
+use libfuzzer_sys as _;
+
 fn main() -> Result<(), Failure> {
     let folder = std::env::args().nth(1).ok_or("name a folder: seeds tests/fuzz/corpus")?;
     let put = |target: &str, bytes: &[u8]| {
