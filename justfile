@@ -1,7 +1,7 @@
 # `just verify` only reads; `just fix` writes.
 
 verify:
-    ./test
+    ./test --ci
 
 fix:
     cargo fmt --all
@@ -25,10 +25,9 @@ deny:
 
 # Runs the microbenchmarks. `tenure claimer` measures the whole system.
 bench:
-    cargo bench -p tenure-lease
-    cargo bench -p replica
+    cargo bench -p benches
     cargo bench -p server
 
-# Runs one fuzz target for a minute. tests/fuzz/README.md lists the prerequisites.
+# Runs one fuzz target for a minute.
 fuzz target:
-    cargo +nightly fuzz run --fuzz-dir tests/fuzz {{target}} -- -max_total_time=60
+    tests/fuzz/run 60 {{target}}

@@ -1,6 +1,13 @@
 # shellcheck shell=bash
-# Installs what the stages of ./test need, if it is missing. Nothing but Debian packages stays
-# installed outside target/.
+# Finds and installs what the stages of ./test need. Only Debian packages go outside target/.
+
+# The Rust programs that go into target/tools, with their versions.
+declare -A tools=([cargo-deny]=0.19 [cargo-nextest]=0.9.143 [mdbook]=0.5)
+# What the user has to install.
+declare -A instructions=(
+  [cargo]=https://rustup.rs
+  [micromamba]=https://mamba.readthedocs.io/en/latest/installation/micromamba-installation.html
+)
 
 # Whether the programs or files of a Debian package are there, however they were installed.
 has_package() {
@@ -16,6 +23,8 @@ has_package() {
     debian-archive-keyring) [ -e /usr/share/keyrings/debian-archive-keyring.gpg ] ;;
     tzdata) [ -e /usr/share/zoneinfo/America/Havana ] ;;
     libc6-dev) [ -e /usr/include/stdio.h ] ;;
+    libprotobuf-dev) [ -d /usr/include/google/protobuf ] ;;
+    protobuf-compiler) command -v protoc ;;
     gcc) command -v cc ;;
     binutils) command -v strip ;;
     default-jre-headless) command -v java ;;
@@ -29,72 +38,56 @@ has_package() {
   esac >/dev/null 2>&1
 }
 
-# Runs a command under a lock, because stages run side by side. A daemon that the command starts does
-# not inherit the lock.
-exclusively() { { flock 9; "$@" 9>&-; } 9>"target/test/$1.lock"; }
-
-# Installs Debian packages. Without root, prints the command and fails.
-need() { exclusively install_packages "$@"; }
-install_packages() {
-  local package missing=()
-  for package in "$@"; do has_package "$package" || missing+=("$package"); done
-  [ ${#missing[@]} -gt 0 ] || return 0
-  if [ "$(id -u)" != 0 ] || ! command -v apt-get >/dev/null; then
-    echo "This stage needs more programs. On Debian: sudo apt-get install ${missing[*]}" >&2
+# Lists all needs that are missing. Then it installs them, or fails if it cannot.
+provide() {
+  local need packages=() programs=() can_install=true
+  set -- "${@/#build/cargo-nextest}"
+  [ $EUID != 0 ] || set -- "${@#root:}"
+  for need in $(printf '%s\n' "$@" | sort -u); do
+    if [[ $need == root:* ]] || has_package "$need"; then
+      continue
+    elif [ -n "${tools[$need]:-}" ]; then
+      programs+=("$need")
+    elif [ -n "${instructions[$need]:-}" ]; then
+      echo "missing: $need. Install it as described at ${instructions[$need]}"
+      can_install=false
+    else
+      packages+=("$need")
+    fi
+  done
+  [ ${#programs[@]} = 0 ] || echo "missing tools, which ./test installs in target/tools: ${programs[*]}"
+  if [ ${#packages[@]} != 0 ]; then
+    printf 'missing packages. On Debian:\n\n    sudo apt-get install --no-install-recommends %s\n\n' "${packages[*]}"
+    if [ $EUID != 0 ] || ! has_package apt-get; then can_install=false; fi
+  fi
+  if ! $can_install; then
+    echo "Nothing was run. Plain ./test needs only Rust and a C compiler."
     return 1
   fi
-  echo "installing ${missing[*]}"
-  if [ ! -e target/test/apt-updated ]; then
+  if [ ${#packages[@]} != 0 ]; then
+    echo "installing the packages"
     apt-get update -qq
-    touch target/test/apt-updated
+    DEBIAN_FRONTEND=noninteractive apt-get install -qq -y --no-install-recommends "${packages[@]}" >/dev/null
   fi
-  DEBIAN_FRONTEND=noninteractive apt-get install -qq -y --no-install-recommends "${missing[@]}" >/dev/null
-}
+  for need in "${programs[@]}"; do install_tool "$need" "${tools[$need]}"; done
+} >&2
 
-# For suites that skip their tests without root.
-need_as_root() { [ "$(id -u)" != 0 ] || need "$@"; }
-
-need_nextest() {
-  if ! cargo nextest --version >/dev/null 2>&1; then
-    echo "installing cargo-nextest"
-    cargo install --locked --quiet --debug --root target/tools/nextest cargo-nextest@0.9.143
-  fi
-}
-
-python=$PWD/target/python
-need_python() {
-  need python3-venv
-  exclusively install_python
-}
-install_python() {
-  if ! "$python/bin/python" -c 'import freezegun, gevent, mypy, pytest, ruff, websockets' 2>/dev/null; then
-    python3 -m venv --clear "$python"
-    "$python/bin/pip" install --quiet --disable-pip-version-check 'websockets>=15' mypy==2.4.1 ruff==0.17.7 \
-      'freezegun>=1.5' 'gevent>=24' 'pytest>=8'
-  fi
-}
-
-# If a Rust program is missing, installs this version of it: from conda-forge if micromamba is
-# there, or else from source.
-need_program() {
-  if command -v "$1" >/dev/null; then
-    return
-  elif command -v micromamba >/dev/null; then
-    micromamba create --yes --quiet --prefix "$PWD/target/tools/$1" --channel conda-forge "$1=$2"
+install_tool() { # name, version
+  if [ "$1" = cargo-nextest ]; then
+    cargo install --locked --quiet --debug --root target/tools/nextest "$1@$2"
+  elif has_package micromamba; then
+    micromamba create --yes --quiet --prefix "$PWD/target/tools/$1" --override-channels --channel conda-forge "$1=$2"
   else
     echo "building $1; with micromamba (https://mamba.readthedocs.io), it would be downloaded"
     cargo install --locked --quiet --debug --root "target/tools/$1" "$1@^$2"
   fi
 }
 
+install_python() { tests/venv target/venv tests/requirements.txt; }
+
 # Runs a command with a major version of PostgreSQL from conda-forge. The installation is temporary, and
 # outside target/: under root, PostgreSQL runs as another user, who may have no access to this folder.
 with_postgresql() ( # version, command
-  if ! command -v micromamba >/dev/null; then
-    echo "This stage needs micromamba, to get PostgreSQL $1 from conda-forge. Install it as described at" \
-      "https://mamba.readthedocs.io/en/latest/installation/micromamba-installation.html" >&2
-    exit 1
-  fi
   folder=$(mktemp -d)
   trap 'rm -rf "$folder"' EXIT
   chmod 755 "$folder"

@@ -20,7 +20,7 @@ use crate::rig::command::{CommandError, run};
 use crate::rig::prerequisites::is_there;
 
 /// The interpreter that `./test` installs, relative to the repository.
-const PYTHON: &str = "target/python/bin/python";
+const PYTHON: &str = "target/venv/bin/python";
 /// The pause before a driver that could not connect is started again.
 const RESTART: Duration = Duration::from_millis(500);
 
