@@ -15,7 +15,6 @@ use source::{code, files, product_files, relative, root};
 const CRATES: &[(&str, &[&str])] = &[
     ("crates/lease", &[]),
     ("crates/replica", &["crates/lease"]),
-    ("crates/runtime", &["crates/lease", "crates/replica"]),
     ("crates/api", &["crates/lease"]),
     ("crates/input", &["crates/lease"]),
     ("crates/clock", &[]),
@@ -35,7 +34,6 @@ const CRATES: &[(&str, &[&str])] = &[
             "crates/juju",
             "crates/lease",
             "crates/replica",
-            "crates/runtime",
         ],
     ),
     (

@@ -12,10 +12,18 @@ use std::time::{Duration, Instant};
 
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use lease::{Claim, Command, Holder, Instance, Key, Name, Namespace, Outcome, Seq, Token, Ttl};
+use openraft_rt_tokio::TokioRuntime;
 use replica::log::{Folder, UnprovableTail};
-use replica::{Answer, Clock, Handle, Mono, NoNetwork, Options, Parts, Proposal, Window};
-use runtime::{BoxedNetwork, Process};
+use replica::{Answer, Clock, Handle, Mono, NoNetwork, Options, Parts, Proposal, Window, World};
+use tokio::runtime;
 use tokio::sync::oneshot;
+
+struct Bench;
+
+impl World for Bench {
+    type Runtime = TokioRuntime;
+    type Network = NoNetwork;
+}
 
 struct ProcessClock(Instant);
 
@@ -39,11 +47,11 @@ impl Node {
             std::fs::create_dir_all(&path).expect("a folder");
             Arc::new(Folder::open(&path).expect("a folder"))
         };
-        let parts = Parts::<Process> {
+        let parts = Parts::<Bench> {
             clock: Arc::new(ProcessClock(Instant::now())),
             log_disk: disk("log"),
             snapshot_disk: disk("snapshots"),
-            network: BoxedNetwork::new(NoNetwork),
+            network: NoNetwork,
             on_begun: Arc::new(|| Ok(())),
             on_fatal: Box::new(|fatal| panic!("{fatal}")),
         };
@@ -62,7 +70,7 @@ impl Node {
         let (started, member) = mpsc::channel();
         let thread = std::thread::spawn(move || {
             current_thread().block_on(async {
-                let member = runtime::start_raft(options, parts).await.expect("the replica starts");
+                let member = replica::start(options, parts).await.expect("the replica starts");
                 started.send(member.handle()).expect("the bench waits for it");
                 let _ = stopped.await;
                 member.stop().await;
@@ -83,7 +91,7 @@ impl Drop for Node {
 }
 
 fn current_thread() -> runtime::Runtime {
-    tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime")
+    runtime::Builder::new_current_thread().enable_all().build().expect("a runtime")
 }
 
 async fn ask(handle: &Handle, command: Command) -> Answer {

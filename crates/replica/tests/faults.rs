@@ -129,7 +129,7 @@ async fn nothing_is_acknowledged_after_a_failed_sync() {
         let told = Arc::clone(&told);
         Box::new(move |fatal: &io::Error| *told.lock().unwrap() = fatal.to_string())
     };
-    let member = runtime::start_raft(small(), disks.parts(on_fatal)).await.unwrap();
+    let member = replica::start(small(), disks.parts(on_fatal)).await.unwrap();
     let handle = member.handle();
     token(&ask(&handle, claim("before", "h", 1, 3_600_000)).await);
     disks.log.set_hook(Arc::new(|act| match act {
@@ -304,7 +304,7 @@ async fn stalled_disk_expires_no_lease_early() {
     let clock = Arc::new(JumpingClock::default());
     let parts = disks.parts(Box::new(|fatal| panic!("{fatal}")));
     let parts = replica::Parts { clock: Arc::clone(&clock) as Arc<dyn Clock>, ..parts };
-    let member = runtime::start_raft(small(), parts).await.unwrap();
+    let member = replica::start(small(), parts).await.unwrap();
     let handle = member.handle();
     let granted = token(&ask(&handle, claim("a", "h", 1, 60_000)).await);
     let bystander = token(&ask(&handle, claim("b", "h", 2, 60_000)).await);

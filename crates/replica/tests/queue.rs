@@ -24,7 +24,7 @@ async fn release(handle: &Handle, token: Token) {
 }
 
 /// A member past its grace, during which no waiter is granted a lease.
-async fn past_grace() -> (tempfile::TempDir, replica::Member<Process>) {
+async fn past_grace() -> (tempfile::TempDir, replica::Member<Test>) {
     let folder = tempfile::tempdir().unwrap();
     let member = start(folder.path(), options()).await.unwrap();
     let handle = member.handle();

@@ -6,11 +6,17 @@ use std::time::Instant;
 use database::{Postgres, Projection, Url};
 use lease::{Claim, Command, Holder, Instance, Key, Name, Namespace, Outcome, Seq, Token, Ttl, Value};
 use replica::log::{Folder, UnprovableTail};
-use replica::{Answer, Clock, Handle, Mono, NoNetwork, Proposal, Window, postgres};
-use runtime::{BoxedNetwork, Process};
+use replica::{Answer, Clock, Handle, Mono, NoNetwork, Proposal, Window, World, postgres};
 use tempfile::TempDir;
 
 use crate::support::retry;
+
+pub(crate) struct Local;
+
+impl World for Local {
+    type Runtime = openraft_rt_tokio::TokioRuntime;
+    type Network = NoNetwork;
+}
 
 struct Stopwatch {
     started: Instant,
@@ -30,7 +36,7 @@ impl Clock for Stopwatch {
 /// A Raft cluster of one member.
 pub(crate) struct RaftMember {
     pub(crate) handle: Handle,
-    _member: replica::Member<Process>,
+    _member: replica::Member<Local>,
     _folders: [TempDir; 2],
 }
 
@@ -48,30 +54,30 @@ impl RaftMember {
             snapshot_log_bytes: 1 << 30,
             unprovable_tail: UnprovableTail::Refuse,
         };
-        let parts = replica::Parts::<Process> {
-            network: BoxedNetwork::new(NoNetwork),
+        let parts = replica::Parts::<Local> {
+            network: NoNetwork,
             clock: Arc::new(Stopwatch { started: Instant::now(), strays: false }),
             log_disk: Arc::new(Folder::open(folders[0].path()).unwrap()),
             snapshot_disk: Arc::new(Folder::open(folders[1].path()).unwrap()),
             on_begun: Arc::new(|| Ok(())),
             on_fatal: Box::new(|fatal| panic!("{fatal}")),
         };
-        let member = runtime::start_raft(options, parts).await.unwrap();
+        let member = replica::start(options, parts).await.unwrap();
         RaftMember { handle: member.handle(), _member: member, _folders: folders }
     }
 }
 
 /// Starts a server of the cluster in PostgreSQL, with its projection.
-pub(crate) async fn start_stored(url: &Url, id: u64) -> postgres::Member<Process> {
+pub(crate) async fn start_stored(url: &Url, id: u64) -> postgres::Member<Local> {
     start_with_clock(url, id, Arc::new(Stopwatch { started: Instant::now(), strays: false })).await
 }
 
 /// Like [`start_stored`], on a machine whose two clocks disagree.
-pub(crate) async fn start_with_disagreeing_clocks(url: &Url, id: u64) -> postgres::Member<Process> {
+pub(crate) async fn start_with_disagreeing_clocks(url: &Url, id: u64) -> postgres::Member<Local> {
     start_with_clock(url, id, Arc::new(Stopwatch { started: Instant::now(), strays: true })).await
 }
 
-async fn start_with_clock(url: &Url, id: u64, clock: Arc<dyn Clock>) -> postgres::Member<Process> {
+async fn start_with_clock(url: &Url, id: u64, clock: Arc<dyn Clock>) -> postgres::Member<Local> {
     let store = Postgres::open(url, None).await.unwrap();
     let cluster = store.cluster();
     let options = postgres::Options {
@@ -82,8 +88,8 @@ async fn start_with_clock(url: &Url, id: u64, clock: Arc<dyn Clock>) -> postgres
         entries_kept: 4_096,
         commands: lease::QUEUE_MAX,
     };
-    let parts = postgres::Parts { clock, network: BoxedNetwork::new(NoNetwork), database: Arc::new(store) };
-    let member = runtime::start_postgres(options, parts).await.unwrap();
+    let parts = postgres::Parts { clock, network: NoNetwork, database: Arc::new(store) };
+    let member = postgres::start::<Local>(options, parts).await.unwrap();
     tokio::spawn(Projection::for_store(url.clone(), cluster, member.handle()).run());
     member
 }

@@ -1,19 +1,35 @@
 //! Several members in one process, over links that the test can cut.
 
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use openraft_rt_tokio::TokioRuntime;
 use replica::log::MemoryDisk;
 use replica::{
     BootstrapMode, Clock, Handle, Link, Member, Mono, Network, Options, Parts, Peer, Peers, ResponseFuture,
-    SendError, Status,
+    SendError, Status, World,
 };
-pub use runtime::FIRST_VERSION;
-use runtime::{BoxedNetwork, Process};
 use tokio::sync::{mpsc, oneshot};
 
 use super::{ProcessClock, options};
+
+pub struct ClusterWorld;
+
+impl World for ClusterWorld {
+    type Runtime = TokioRuntime;
+    type Network = Port;
+
+    fn first_cluster_version() -> u32 {
+        FIRST_VERSION.get()
+    }
+}
+
+thread_local! {
+    /// The version at which this test's clusters start.
+    pub static FIRST_VERSION: Cell<u32> = const { Cell::new(lease::CLUSTER_VERSION_KNOWN) };
+}
 
 /// The frame kind and lane of an append that is not a heartbeat.
 const ENTRIES: [u8; 2] = [1, 0];
@@ -32,7 +48,7 @@ pub struct Switch(Arc<Mutex<Wires>>);
 
 #[derive(Default)]
 struct Wires {
-    members: BTreeMap<u64, Peers<Process>>,
+    members: BTreeMap<u64, Peers<ClusterWorld>>,
     connections: BTreeMap<(u64, u64), mpsc::UnboundedSender<Frame>>,
     /// Members that are isolated in both directions.
     cut: BTreeSet<u64>,
@@ -146,7 +162,7 @@ impl Switch {
         Ok(answered)
     }
 
-    fn join(&self, id: u64, peers: Peers<Process>) {
+    fn join(&self, id: u64, peers: Peers<ClusterWorld>) {
         let mut wires = self.0.lock().unwrap();
         wires.members.insert(id, peers);
         wires.connections.retain(|(_, to), _| *to != id);
@@ -175,7 +191,7 @@ impl Switch {
     }
 }
 
-fn connect(peers: &Peers<Process>, caller: u64) -> mpsc::UnboundedSender<Frame> {
+fn connect(peers: &Peers<ClusterWorld>, caller: u64) -> mpsc::UnboundedSender<Frame> {
     let (sender, mut frames) = mpsc::unbounded_channel::<Frame>();
     let mut connection = peers.connection(caller);
     tokio::spawn(async move {
@@ -193,7 +209,7 @@ pub struct Cluster {
     /// The number of initial voters, numbered from 1.
     size: u64,
     disks: BTreeMap<u64, (MemoryDisk, MemoryDisk)>,
-    pub members: BTreeMap<u64, Member<Process>>,
+    pub members: BTreeMap<u64, Member<ClusterWorld>>,
     /// The members that have the bootstrap mark, each with its log as of that moment.
     begun: Arc<Mutex<BTreeMap<u64, MemoryDisk>>>,
     /// Members with drifting clocks.
@@ -293,7 +309,7 @@ impl Cluster {
         let new = || (MemoryDisk::new(), MemoryDisk::new());
         let (log, snapshots) = self.disks.entry(id).or_insert_with(new).clone();
         let begun = self.begun.lock().unwrap().contains_key(&id);
-        let parts = Parts::<Process> {
+        let parts = Parts::<ClusterWorld> {
             clock: Arc::new(StrayingClock {
                 clock: ProcessClock(Instant::now()),
                 member: id,
@@ -301,7 +317,7 @@ impl Cluster {
             }),
             log_disk: Arc::new(log.clone()),
             snapshot_disk: Arc::new(snapshots),
-            network: BoxedNetwork::new(Port { from: id, to: id, switch: self.switch.clone() }),
+            network: Port { from: id, to: id, switch: self.switch.clone() },
             on_begun: {
                 let (begun, log) = (Arc::clone(&self.begun), log.clone());
                 Arc::new(move || {
@@ -312,7 +328,7 @@ impl Cluster {
             on_fatal: Box::new(|fatal| panic!("{fatal}")),
         };
         let options = Options { member: id, first, begun, snapshot_log_bytes: 20_000, ..options() };
-        let member = runtime::start_raft(options, parts).await.expect("it starts");
+        let member = replica::start(options, parts).await.expect("it starts");
         self.switch.join(id, member.peers());
         self.members.insert(id, member);
     }

@@ -8,14 +8,20 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use lease::{Claim, Command, GrantInfo, Holder, Instance, Key, Name, Namespace, Outcome, Seq, Token, Ttl};
+use openraft_rt_tokio::TokioRuntime;
 use replica::log::{Folder, MemoryDisk, UnprovableTail};
 use replica::{
     Answer, Clock, GrantIdentity, Handle, Member, Mono, NoNetwork, Options, Parts, Proposal, Read, Reading,
-    StartError, WaitId,
+    StartError, WaitId, World,
 };
-use runtime::BoxedNetwork;
-pub use runtime::Process;
 use tokio::sync::oneshot;
+
+pub struct Test;
+
+impl World for Test {
+    type Runtime = TokioRuntime;
+    type Network = NoNetwork;
+}
 
 /// This process's monotonic clock.
 pub struct ProcessClock(pub Instant);
@@ -40,7 +46,7 @@ pub fn options() -> Options {
     }
 }
 
-pub fn parts(folder: &Path, clock: Arc<dyn Clock>) -> Parts<Process> {
+pub fn parts(folder: &Path, clock: Arc<dyn Clock>) -> Parts<Test> {
     let disk = |name: &str| {
         let path = folder.join(name);
         std::fs::create_dir_all(&path).unwrap();
@@ -50,14 +56,14 @@ pub fn parts(folder: &Path, clock: Arc<dyn Clock>) -> Parts<Process> {
         clock,
         log_disk: disk("log"),
         snapshot_disk: disk("snapshots"),
-        network: BoxedNetwork::new(NoNetwork),
+        network: NoNetwork,
         on_begun: Arc::new(|| Ok(())),
         on_fatal: Box::new(|fatal| panic!("{fatal}")),
     }
 }
 
-pub async fn start(folder: &Path, options: Options) -> Result<Member<Process>, StartError> {
-    runtime::start_raft(options, parts(folder, Arc::new(ProcessClock(Instant::now())))).await
+pub async fn start(folder: &Path, options: Options) -> Result<Member<Test>, StartError> {
+    replica::start::<Test>(options, parts(folder, Arc::new(ProcessClock(Instant::now())))).await
 }
 
 pub fn key(name: &str) -> Key {
@@ -135,19 +141,19 @@ pub struct Disks {
 }
 
 impl Disks {
-    pub fn parts(&self, on_fatal: replica::log::OnFatal) -> Parts<Process> {
+    pub fn parts(&self, on_fatal: replica::log::OnFatal) -> Parts<Test> {
         Parts {
             clock: Arc::new(ProcessClock(Instant::now())),
             log_disk: Arc::new(self.log.clone()),
             snapshot_disk: Arc::new(self.snapshots.clone()),
-            network: BoxedNetwork::new(NoNetwork),
+            network: NoNetwork,
             on_begun: Arc::new(|| Ok(())),
             on_fatal,
         }
     }
 
-    pub async fn start(&self, options: Options) -> Result<Member<Process>, StartError> {
-        runtime::start_raft(options, self.parts(Box::new(|fatal| panic!("{fatal}")))).await
+    pub async fn start(&self, options: Options) -> Result<Member<Test>, StartError> {
+        replica::start(options, self.parts(Box::new(|fatal| panic!("{fatal}")))).await
     }
 }
 

@@ -9,8 +9,7 @@ use std::time::{Duration, Instant};
 
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
-use replica::{Connection, Peers, ReplyFuture, WireError, postgres};
-use runtime::Process;
+use replica::{Connection, Peers, ReplyFuture, WireError, World, postgres};
 use tokio::io::{AsyncBufReadExt as _, AsyncRead, AsyncWrite, AsyncWriteExt, BufReader, BufWriter};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
@@ -52,17 +51,17 @@ pub(crate) trait RequestHandler: Send + 'static {
     fn take(&mut self, frame: &[u8]) -> Result<ReplyFuture, WireError>;
 }
 
-impl HandlerFactory for Peers<Process> {
-    type Connection = Connection<Process>;
+impl<W: World> HandlerFactory for Peers<W> {
+    type Connection = Connection<W>;
 
-    fn connection(&self, caller: u64) -> Connection<Process> {
+    fn connection(&self, caller: u64) -> Connection<W> {
         Peers::connection(self, caller)
     }
 }
 
-impl RequestHandler for Connection<Process> {
+impl<W: World> RequestHandler for Connection<W> {
     fn take(&mut self, frame: &[u8]) -> Result<ReplyFuture, WireError> {
-        runtime::take_frame(self, frame)
+        Connection::take(self, frame)
     }
 }
 

@@ -17,17 +17,39 @@ pub(crate) mod replica_thread;
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 
-use replica::Clock;
+use openraft_rt_tokio::TokioRuntime;
+use replica::{Clock, World};
 
 use self::replica_thread::{PeerListener, ReplicaThread};
 use crate::config::Config;
 use crate::data::DataFolder;
 use crate::error::ServeError;
 use crate::os::clock::MachineClock;
-use crate::peers;
+use crate::peers::{self, TcpNetwork};
 use crate::tls::{PeerConfigs, ReloadingCert};
 pub(crate) use health::DatabaseProbe;
 pub use health::DatabaseState;
+
+/// A snapshot has a lower priority than the client threads, but still gets about a tenth of a busy
+/// processor. With less, the log would grow for minutes.
+const SNAPSHOT_THREAD_NICE: i32 = 10;
+
+/// The replica's production environment: tokio and TCP.
+struct Process;
+
+impl World for Process {
+    type Runtime = TokioRuntime;
+    type Network = TcpNetwork;
+
+    // `TokioRuntime` starts a new thread for each blocking call, so no other work is affected.
+    fn on_snapshot_thread() {
+        // Otherwise profiles count it as the replica's thread, whose name it inherits.
+        let _ = nix::sys::prctl::set_name(c"snapshot");
+        if let Err(error) = rustix::process::nice(SNAPSHOT_THREAD_NICE) {
+            tracing::debug!(%error, "could not lower the priority of the snapshot thread");
+        }
+    }
+}
 
 /// An open store with its running replica.
 pub(crate) struct Store {

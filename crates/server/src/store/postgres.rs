@@ -12,10 +12,9 @@ use std::sync::{Arc, OnceLock};
 use database::{Postgres, Url};
 use replica::Handle;
 use replica::postgres::{self, Database, ENTRIES_KEPT, Member, Options, Parts};
-use runtime::{BoxedNetwork, Process};
 
 use super::replica_thread::{Replica, ReplicaThread, Startup};
-use super::{Store, advertise, bind_peer_port, first_start, start_clock};
+use super::{Process, Store, advertise, bind_peer_port, first_start, start_clock};
 use crate::config::Config;
 use crate::error::{DatabaseError, ServeError};
 use crate::peers::{PeerIdentity, Pinning, Security, TcpNetwork};
@@ -69,9 +68,9 @@ async fn start(
         entries_kept: ENTRIES_KEPT,
         commands: config.commands,
     };
-    let network = BoxedNetwork::new(TcpNetwork::new(identity, security.clone()));
-    let parts = Parts { clock: start_clock()?, network, database };
-    let replica = runtime::start_postgres(options, parts).await.map_err(DatabaseError::from)?;
+    let parts =
+        Parts { clock: start_clock()?, network: TcpNetwork::new(identity, security.clone()), database };
+    let replica = postgres::start(options, parts).await.map_err(DatabaseError::from)?;
     Ok(Startup { replica, identity, security })
 }
 

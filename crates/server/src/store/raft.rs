@@ -9,10 +9,9 @@ use std::time::Duration;
 
 use replica::log::UnprovableTail;
 use replica::{BootstrapMode, Handle, Member, Options, Parts, Peer, WriteMark};
-use runtime::{BoxedNetwork, Process};
 
 use super::replica_thread::{EXIT_BROKEN, PeerListener, Replica, ReplicaThread, Startup};
-use super::{Store, bind_peer_port, start_clock};
+use super::{Process, Store, bind_peer_port, start_clock};
 use crate::config::{Config, PEER_LISTEN_DEFAULT};
 use crate::data::{DataFolder, has_joined, remembered_peer_listen};
 use crate::error::ServeError;
@@ -53,7 +52,7 @@ fn run(
 ) -> Result<ReplicaThread, ServeError> {
     ReplicaThread::start(listener, within, async move || {
         let identity = PeerIdentity { cluster: options.cluster, member: options.member };
-        let replica = runtime::start_raft(options, parts).await.map_err(ServeError::Replica)?;
+        let replica = replica::start(options, parts).await.map_err(ServeError::Replica)?;
         replica.on_data_lost(on_data_lost);
         if let Some(cut) = replica.cut() {
             tracing::error!("THE LOG'S END WAS CUT: {cut}");
@@ -136,10 +135,10 @@ fn parts(data: &DataFolder, security: Security) -> Result<Parts<Process>, ServeE
         clock: start_clock()?,
         log_disk: disk(&data.log())?,
         snapshot_disk: disk(&data.snapshots())?,
-        network: BoxedNetwork::new(TcpNetwork::new(
+        network: TcpNetwork::new(
             PeerIdentity { cluster: identity.cluster, member: identity.member },
             security,
-        )),
+        ),
         on_begun: data.on_begun(),
         on_fatal: Box::new(end_at_once),
     })

@@ -4,14 +4,21 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use api::wire::{Call, Claim, Code, Get, Problem, Reply};
+use openraft_rt_tokio::TokioRuntime;
 use replica::log::{MemoryDisk, UnprovableTail};
 use replica::{BootstrapMode, NoNetwork, Options, Parts, Unavailable, Window};
-use runtime::{BoxedNetwork, Process};
 use tokio::sync::oneshot;
 
 use crate::identity::Caller;
 use crate::os::clock::MachineClock;
 use crate::service::Service;
+
+struct World;
+
+impl replica::World for World {
+    type Runtime = TokioRuntime;
+    type Network = NoNetwork;
+}
 
 async fn execute(service: &Service, call: Call) -> Reply {
     let (sender, receiver) = oneshot::channel();
@@ -33,15 +40,15 @@ async fn blocked_reads_report_the_full_disk() {
         snapshot_log_bytes: u64::MAX,
         commands: lease::QUEUE_MAX,
     };
-    let parts = Parts::<Process> {
+    let parts = Parts::<World> {
         clock: Arc::new(MachineClock::start().unwrap()),
         log_disk: Arc::new(log.clone()),
         snapshot_disk: Arc::new(MemoryDisk::new()),
-        network: BoxedNetwork::new(NoNetwork),
+        network: NoNetwork,
         on_begun: Arc::new(|| Ok(())),
         on_fatal: Box::new(|fatal| panic!("{fatal}")),
     };
-    let member = runtime::start_raft(options, parts).await.unwrap();
+    let member = replica::start::<World>(options, parts).await.unwrap();
     let handle = member.handle();
     let service = Service::new(Arc::new(handle.clone()), 7, 1);
     log.set_room(Some(24 * 1024));

@@ -49,7 +49,7 @@ fn alone(log: &MemoryDisk) -> (Options, Parts<Process>) {
         clock: Arc::new(MachineClock::start().unwrap()),
         log_disk: Arc::new(log.clone()),
         snapshot_disk: Arc::new(MemoryDisk::new()),
-        network: BoxedNetwork::new(TcpNetwork::new(PeerIdentity { cluster: 7, member: 1 }, Security::Plain)),
+        network: TcpNetwork::new(PeerIdentity { cluster: 7, member: 1 }, Security::Plain),
         on_begun: Arc::new(|| Ok(())),
         on_fatal: Box::new(|error| panic!("{error}")),
     };
