@@ -1,12 +1,14 @@
 # `just verify` only reads; `just fix` writes.
 
+export PATH := env_var("PATH") + ":" + justfile_directory() + "/target/tools/nextest/bin"
+
 verify:
     ./test --ci
 
 fix:
     cargo fmt --all
-    cargo clippy --workspace --all-targets --fix --allow-dirty --allow-staged
-    UPDATE_GOLDENFILES=1 cargo nextest run --workspace -E 'binary(main) & (test(/^scripts::/) + package(server) & test(/^(juju|openapi)::/)) + test(golden_file) + test(introspection::engine) + test(page_matches)'
+    cargo clippy --workspace --all-targets --test external --fix --allow-dirty --allow-staged
+    UPDATE_GOLDENFILES=1 cargo nextest run -E 'binary(main) & (test(/^scripts::/) + package(server) & test(/^(juju|openapi)::/)) + test(golden_file) + test(introspection::engine) + test(page_matches)'
     tests/monitoring/run fix
     clients/go/run fix
     clients/node/run fix
