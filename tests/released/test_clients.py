@@ -75,11 +75,14 @@ class CurrentClients(unittest.TestCase):
 
     def test_python(self) -> None:
         client = self.client("python")
-        programs = sorted(self.programs.glob("python/*.py"))
+        # One program runs pytest, which must not find this repository's settings or plugins.
+        project = shutil.copytree(self.programs / "python", self.folder / "python")
+        variables = {"PYTHONPATH": str(client), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
+        programs = sorted(project.glob("*.py"))
         self.assertTrue(programs)
         for program in programs:
             with self.subTest(program.name):
-                self.assert_passes(sys.executable, program, PYTHONPATH=str(client))
+                self.assert_passes(sys.executable, program, **variables)
 
     def test_go(self) -> None:
         if not shutil.which("go", path=GO["PATH"]):

@@ -105,7 +105,8 @@ class Kit(unittest.IsolatedAsyncioTestCase):
         assert found is not None
         file = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())) / "test_example.py"
         file.write_text(found[1])
-        code, output = run_program("-m", "pytest", "-p", "tenure.testing", file)
+        plugins = ("--disable-plugin-autoload", "-p", "tenure.testing")
+        code, output = run_program("-m", "pytest", *plugins, file)
         self.assertEqual(code, 0, output)
 
     async def test_fake_guards(self) -> None:
