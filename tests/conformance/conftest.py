@@ -13,8 +13,9 @@ from .rules.rig import OPT_IN
 from .rules.rig import TESTS as RULES
 from .servers import Servers
 
-#: The parameter and its field by which each option selects.
+#: The parameter and its field by which each option selects. Tests without them stay selected.
 SELECTORS = {
+    "driver": ("driver", "name"),
     "client": ("driver", "name"),
     "rule": ("test", "rule"),
     "row": ("test", "row"),
@@ -45,14 +46,16 @@ def pytest_make_parametrize_id(val: object) -> str | None:
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    def is_selected(item: pytest.Item, option: str) -> bool:
+    def value_of(item: pytest.Item, option: str) -> str:
         parameter, field = SELECTORS[option]
         parameters = item.callspec.params if hasattr(item, "callspec") else {}
-        value = getattr(parameters.get(parameter), field, None)
-        return value is None or str(value) in config.getoption(option)
+        return str(getattr(parameters.get(parameter), field, ""))
 
     for option in filter(config.getoption, SELECTORS):
-        items[:] = [item for item in items if is_selected(item, option)]
+        chosen = ["client"] if option == "driver" else config.getoption(option)
+        items[:] = [item for item in items if value_of(item, option) in ("", *chosen)]
+        if not any(value_of(item, option) for item in items):
+            raise pytest.UsageError(f"--{option} matches none of these tests; nothing was run")
 
 
 @pytest.fixture(scope="module")
