@@ -9,10 +9,13 @@ from typing import Any
 from urllib.parse import quote
 
 import aiohttp
-from rig import Tenure, eventually
+from rig import Tenure, eventually, run_tenure
 
 from .client import LONG_TTL_MS, success
 from .fake.table import Json
+
+#: Each request can cost a TLS handshake. Faster polls of many tests would starve a debug build.
+POLL_SECONDS = 0.1
 
 
 class Api:
@@ -48,7 +51,7 @@ class Api:
             async with self.request(path, body or None) as response:
                 return await response.json() if response.status < 500 else None
 
-        return success(await eventually(attempt))
+        return success(await eventually(attempt, pause_min=POLL_SECONDS))
 
     async def occupy(self, name: str, holder: str = "test", **fields: Any) -> Json:
         """Claims a lease, and returns the fields of its release."""
@@ -72,7 +75,7 @@ class Api:
             waiters = (await self.ask(f"queue?namespace={namespace}&name={name}"))["waiters"]
             return sum(bool(waiter["connected"]) for waiter in waiters) == count
 
-        await eventually(is_reached)
+        await eventually(is_reached, pause_min=POLL_SECONDS)
 
     async def await_age(self, name: str, age_ms: int) -> None:
         """Waits until the lease's grant is this old. The lease must stay held."""
@@ -95,7 +98,9 @@ class Server(Api):
 
     async def token(self, *words: str | Path) -> None:
         """Runs `tenure token` as the operator of a secure cluster."""
-        await asyncio.to_thread(self.tenure.operate, "token", *words, "--patience=60s")
+        access = (f"--ca={self.tenure.ca}", f"--token-file={self.tenure.token_file}")
+        options = (f"--endpoints={self.endpoint}", "--patience=60s", *access)
+        await asyncio.to_thread(run_tenure, "token", *words, *options)
 
 
 class Servers:

@@ -20,8 +20,10 @@ def until(what: str, probe: Callable[[], Found | None], seconds: float = WAIT_SE
     return found
 
 
-async def eventually(probe: Callable[[], Any], seconds: float = WAIT_SECONDS_MAX) -> Any:
-    """`until` for asyncio. `probe` may return an awaitable."""
+async def eventually(
+    probe: Callable[[], Any], seconds: float = WAIT_SECONDS_MAX, pause_min: float = 0
+) -> Any:
+    """`until` for asyncio. `probe` may return an awaitable. `pause_min` is for costly probes."""
     pauses = _pauses("a condition", seconds)
     while True:
         found = probe()
@@ -29,7 +31,7 @@ async def eventually(probe: Callable[[], Any], seconds: float = WAIT_SECONDS_MAX
             found = await found
         if found:
             return found
-        await asyncio.sleep(next(pauses))
+        await asyncio.sleep(max(next(pauses), pause_min))
 
 
 def _pauses(what: str, seconds: float) -> Iterator[float]:
