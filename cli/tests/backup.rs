@@ -5,26 +5,19 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
-use crate::node;
-use crate::node::Node;
 use serde_json::Value;
+use support::{Server, binary, columns, program, until};
 use tempfile::TempDir;
 
-fn columns(line: &str) -> Vec<&str> {
-    line.trim_end().split('\t').collect()
-}
-
 /// Claims a lease and returns its token.
-fn claimed(node: &Node, args: &[&str]) -> u64 {
+fn claimed(node: &Server, args: &[&str]) -> u64 {
     let line = node.done(&[&["claim"], args].concat());
     columns(&line)[0].parse().expect("a token comes first")
 }
 
 /// Runs a command that needs no cluster.
 fn tenure(args: &[&str]) -> Output {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_tenure"));
-    command.env_remove("TENURE_ENDPOINTS").stdin(Stdio::null());
-    command.args(args).output().expect("the binary runs")
+    support::tenure(args).output().expect("the binary runs")
 }
 
 fn refused(output: &Output, code: i32) -> String {
@@ -49,7 +42,7 @@ fn restored(file: &str, data: &str, more: &[&str]) -> Value {
 
 /// Backs up a temporary node with two grants. Returns the file and the token of `db/primary`.
 fn create_backup(folder: &TempDir, ttl: &str) -> (String, u64) {
-    let node = Node::start();
+    let node = Server::start();
     claimed(&node, &["first", "--holder", "h1", "--ttl", "1h"]);
     node.done(&["pin", "first", "--entity", "machine-0", "--why", "repair"]);
     let token = claimed(&node, &["db/primary", "--holder", "h1", "--ttl", ttl]);
@@ -70,7 +63,7 @@ fn restored_leases_are_unclaimable_for_their_ttl() {
     let home = TempDir::new().expect("a temporary folder");
     let made = restored(&file, &path(&home, "data"), &[]);
     assert_eq!((&made["ended"], &made["unclaimable"]), (&2.into(), &2.into()));
-    let node = Node::start_in(home);
+    let node = Server::start_in(home);
     let token = old.to_string();
     let stderr = node.fails(&["extend", "db/primary", "--token", &token], 1);
     assert!(stderr.contains("error[lost]: ") && stderr.contains("restored"), "{stderr}");
@@ -97,7 +90,7 @@ fn release_after_a_restore_names_the_reservation() {
     let (folder, home) = (TempDir::new().expect("a folder"), TempDir::new().expect("a folder"));
     let (file, token) = create_backup(&folder, "3h");
     restored(&file, &path(&home, "data"), &[]);
-    let stderr = Node::start_in(home).fails(&["release", "db/primary", "--token", &token.to_string()], 1);
+    let stderr = Server::start_in(home).fails(&["release", "db/primary", "--token", &token.to_string()], 1);
     assert!(stderr.contains("acquire") && stderr.contains("in cooldown"), "{stderr}");
     assert!(!stderr.contains("claim it again"), "{stderr}");
 }
@@ -110,7 +103,7 @@ fn later_restore_has_higher_tokens_and_can_discard_grants() {
     let token = |made: &Value| made["next_token"].as_str().and_then(|token| token.parse::<u64>().ok());
     // The high bits of a token come from the wall clock, so they change only once a second.
     let mut second = Value::Null;
-    node::until("a later restore has higher tokens", || {
+    until("a later restore has higher tokens", || {
         let data = TempDir::new_in(folder.path()).expect("a temporary folder");
         second = restored(&file, &path(&data, "data"), &["--discard-grants"]);
         assert!(token(&second) >= token(&first), "tokens never decrease");
@@ -125,7 +118,7 @@ fn later_restore_has_higher_tokens_and_can_discard_grants() {
 #[test]
 fn backup_is_verified_and_never_overwrites() {
     let folder = TempDir::new().expect("a temporary folder");
-    let node = Node::start();
+    let node = Server::start();
     claimed(&node, &["a", "--holder", "h1"]);
     let file = path(&folder, "backup");
     node.done(&["backup", &file]);
@@ -155,15 +148,15 @@ fn backup_is_verified_and_never_overwrites() {
 #[test]
 fn backup_to_a_full_disk_leaves_no_file() {
     let folder = TempDir::new().expect("a temporary folder");
-    let node = Node::start();
+    let node = Server::start();
     let value = "v".repeat(1_000);
     for name in ["a", "b", "c", "d"] {
         claimed(&node, &[name, "--holder", "h1", "--value", &value]);
     }
     let file = path(&folder, "backup");
     let script = r#"trap '' XFSZ; ulimit -f 1; exec "$0" backup "$1" --endpoints "$2""#;
-    let mut shell = Command::new("sh");
-    shell.args(["-c", script, env!("CARGO_BIN_EXE_tenure"), &file, &node.address]);
+    let mut shell = program("sh");
+    shell.args(["-c", script, binary(), &file, &node.address]);
     let stderr = refused(&shell.output().expect("a shell"), 3);
     assert!(stderr.contains("cannot write") && stderr.contains("enough space"), "{stderr}");
     assert!(files(folder.path()).is_empty(), "{:?}", files(folder.path()));
@@ -173,7 +166,7 @@ fn backup_to_a_full_disk_leaves_no_file() {
 #[test]
 fn backup_without_a_server_leaves_no_file() {
     let folder = TempDir::new().expect("a temporary folder");
-    let mut node = Node::start();
+    let mut node = Server::start();
     node.kill();
     let stderr = node.fails(&["backup", &path(&folder, "backup"), "--patience", "500ms"], 3);
     assert!(stderr.contains(&node.address) && stderr.contains("connection refused"), "{stderr}");
@@ -217,8 +210,8 @@ fn restore_leaves_a_non_empty_folder_unchanged() {
     let stderr = refused(&restore(&file, &file, &[]), 2);
     assert!(stderr.contains("not a folder"), "{stderr}");
     // The folder of a running node is rejected too.
-    let node = Node::start_in(TempDir::new().expect("a temporary folder"));
-    assert!(refused(&restore(&file, &node.data(), &[]), 2).contains("is not empty"));
+    let node = Server::start_in(TempDir::new().expect("a temporary folder"));
+    assert!(refused(&restore(&file, &node.path("data"), &[]), 2).contains("is not empty"));
     claimed(&node, &["still", "--holder", "h1"]);
 }
 

@@ -5,12 +5,10 @@ use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
 use std::process::{Command, Output, Stdio};
 
+use support::{binary, closed_pipe, program};
+
 fn tenure<S: AsRef<OsStr>>(args: &[S]) -> Output {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_tenure"));
-    for name in ["TENURE_HOLDER", "TENURE_ENDPOINTS", "TENURE_NAMESPACE"] {
-        command.env_remove(name);
-    }
-    command.args(args).stdin(Stdio::null()).output().expect("the binary runs")
+    support::tenure(&[]).args(args).output().expect("the binary runs")
 }
 
 /// Runs a command, checks its exit code and that stdout is empty, and returns stderr.
@@ -230,8 +228,8 @@ fn malformed_endpoints_are_named_with_an_example() {
 #[test]
 fn invalid_or_misspelt_variables_are_named() {
     let run = |args: &[&str], name: &str, value: &str| {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_tenure"));
-        command.env_remove("TENURE_ENDPOINTS").env(name, value).stdin(Stdio::null());
+        let mut command = support::tenure(&[]);
+        command.env(name, value);
         let output = command.args(args).output().expect("the binary runs");
         (output.status.code(), String::from_utf8(output.stderr).expect("UTF-8"))
     };
@@ -248,7 +246,7 @@ fn invalid_or_misspelt_variables_are_named() {
 
 #[test]
 fn usage_line_omits_flags_set_by_variables() {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_tenure"));
+    let mut command = support::tenure(&[]);
     command.env("TENURE_ENDPOINTS", "127.0.0.1:1").env("TENURE_NAMESPACE", "n");
     let output = command.args(["release", "a"]).output().expect("the binary runs");
     assert_says(
@@ -330,14 +328,7 @@ fn each_unreachable_endpoint_is_listed_with_its_cause() {
 
 #[test]
 fn a_closed_pipe_ends_quietly() {
-    let mut child = Command::new(env!("CARGO_BIN_EXE_tenure"))
-        .args(["completions", "bash"])
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()
-        .expect("the binary runs");
-    drop(child.stdout.take());
-    let output = child.wait_with_output().expect("it ends");
+    let output = support::tenure(&["completions", "bash"]).stdout(closed_pipe()).output().expect("it runs");
     assert_eq!((output.status.code(), String::from_utf8_lossy(&output.stderr).as_ref()), (Some(0), ""));
 }
 
@@ -380,8 +371,7 @@ fn claimer_rejects_invalid_workloads() {
 #[test]
 fn claimer_rejects_more_connections_than_open_files() {
     let script = r#"ulimit -n 500; exec "$0" claimer --leases 8000 --processes 1"#;
-    let output =
-        Command::new("sh").args(["-c", script, env!("CARGO_BIN_EXE_tenure")]).output().expect("it runs");
+    let output = program("sh").args(["-c", script, binary()]).output().expect("it runs");
     let stderr = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(2), "{stderr}");
     assert_says(&stderr, &["24000 connections", "the limit is 500", "ulimit -n", "--processes"]);

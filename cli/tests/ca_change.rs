@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use crate::extends::wait_for_extends;
-use crate::secured::{Member, PATIENCE, hold, init, said, tenure};
+use nix::sys::signal::Signal;
+use support::{PATIENCE, Port, Server, init, init_three, said, tenure};
 use tempfile::TempDir;
 use tenure_client::{Acquire, ClientCertFiles, Endpoint, Guard, Options, Session, Tls, TlsFiles};
 use tokio::net::TcpSocket;
@@ -19,27 +20,20 @@ const TTL: Duration = Duration::from_secs(10);
 /// Three voters with their folders and ports, and a client's certificate files.
 struct Cluster {
     parent: TempDir,
-    members: Vec<Option<Member>>,
-    _held: Vec<TcpSocket>,
+    members: Vec<Option<Server>>,
+    _ports: [[Port; 3]; 2],
 }
 
 impl Cluster {
     fn start() -> Cluster {
         let parent = TempDir::new().unwrap();
-        let held: Vec<TcpSocket> = (0..6).map(|_| hold()).collect();
-        let address = |at: usize| held[at].local_addr().unwrap().to_string();
-        let voters = format!("1={},2={},3={}", address(0), address(1), address(2));
+        let (peers, voters) = Port::of_voters();
+        let clients = init_three(parent.path(), ["--voters", &voters]);
         let folder = |id: usize| parent.path().join(id.to_string());
-        init(&folder(1), &["--listen", &address(3), "--voters", &voters]);
-        for id in [2, 3] {
-            let (node, from) = (id.to_string(), folder(1));
-            let args = ["--listen", &address(id + 2), "--node", &node, "--from", from.to_str().unwrap()];
-            init(&folder(id), &args);
-        }
         let client = parent.path().join("client");
         fs::create_dir(&client).unwrap();
-        let members = (1..=3).map(|id| Some(Member::of(&folder(id)))).collect();
-        let cluster = Cluster { parent, members, _held: held };
+        let members = (1..=3).map(|id| Some(Server::of(&folder(id)))).collect();
+        let cluster = Cluster { parent, members, _ports: [peers, clients] };
         put(&cluster.folder(1).join("ca/client.crt"), &client.join("ca.crt"));
         cluster.renew_client(&cluster.folder(1));
         cluster
@@ -63,7 +57,7 @@ impl Cluster {
     fn restart(&mut self, id: usize) {
         // Kill the old process first, because the new one uses the same ports.
         drop(self.members[id - 1].take());
-        self.members[id - 1] = Some(Member::of(&self.folder(id)));
+        self.members[id - 1] = Some(Server::of(&self.folder(id)));
     }
 
     /// Applies `change` to each member's folder, and waits for the member to reload.
@@ -72,7 +66,7 @@ impl Cluster {
             const TAKEN: &str = "loaded new certificates";
             let before = member.log().matches(TAKEN).count();
             change(id, &self.folder(id));
-            member.hang_up();
+            member.signal(Signal::SIGHUP);
             // One line for the client port, and one for the peer port.
             member.logged(TAKEN, before + 2);
         }
@@ -173,7 +167,7 @@ async fn ca_rotation_loses_no_lease() {
         assert_eq!(checked.unwrap().holder, "holder", "{}", grant.name());
     }
     let member = cluster.members[0].as_ref().unwrap();
-    let mut get = member.anonymous(&["get", "0/0", "--patience", "1s"]);
+    let mut get = member.command(&["get", "0/0", "--patience", "1s"]);
     get.env("TENURE_CERT", old.join("own.crt")).env("TENURE_KEY", old.join("own.key"));
     let (code, stderr) = said(&mut get);
     assert_eq!(code, Some(3), "a certificate of the old CA is refused: {stderr}");

@@ -4,21 +4,9 @@ use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
 
-use crate::node::Node;
+use crate::common::claimer;
 use serde_json::Value;
-
-fn run(args: &[&str]) -> (Value, String) {
-    let output = Command::new(env!("CARGO_BIN_EXE_tenure"))
-        .arg("claimer")
-        .args(args)
-        .env_remove("TENURE_ENDPOINTS")
-        .stdin(Stdio::null())
-        .output()
-        .expect("the binary runs");
-    let stderr = String::from_utf8(output.stderr).expect("messages are UTF-8");
-    assert!(output.status.success(), "{stderr}");
-    (serde_json::from_slice(&output.stdout).unwrap_or_else(|error| panic!("{error}: {stderr}")), stderr)
-}
+use support::{Server, tenure};
 
 fn assert_shape(json: &Value) {
     let fields: Vec<&str> = json.as_object().expect("an object").keys().map(String::as_str).collect();
@@ -49,7 +37,7 @@ fn assert_shape(json: &Value) {
 
 #[test]
 fn embedded_run_is_clean() {
-    let (json, stderr) = run(&[
+    let (json, stderr) = claimer(&[
         "--embedded",
         "--leases",
         "20",
@@ -93,11 +81,9 @@ const OTHERS: [(&str, &str); 3] = [
 
 /// Runs the claimer with the first `set` of those variables.
 fn beside_others(set: usize, args: &[&str]) -> (Option<i32>, String) {
-    let output = Command::new(env!("CARGO_BIN_EXE_tenure"))
-        .args(["claimer", "a/0", "a/1", "--sleep", "0s", "--duration", "3s"])
+    let output = tenure(&["claimer", "a/0", "a/1", "--sleep", "0s", "--duration", "3s"])
         .args(args)
         .envs(OTHERS.into_iter().take(set))
-        .stdin(Stdio::null())
         .output()
         .expect("the binary runs");
     (output.status.code(), String::from_utf8(output.stderr).expect("messages are UTF-8"))
@@ -123,14 +109,12 @@ fn flags_override_variables_for_other_servers() {
 
 #[test]
 fn closed_stdout_ends_the_run_quietly() {
-    let mut claimer = Command::new(env!("CARGO_BIN_EXE_tenure"))
-        .args(["claimer", "--embedded", "--leases", "3", "--claimtime", "2s", "--sleep", "0s"])
-        .env_remove("TENURE_ENDPOINTS")
-        .stdin(Stdio::null())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()
-        .expect("the binary runs");
+    let mut claimer =
+        tenure(&["claimer", "--embedded", "--leases", "3", "--claimtime", "2s", "--sleep", "0s"])
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()
+            .expect("the binary runs");
     let mut line = String::new();
     BufReader::new(claimer.stdout.take().expect("a pipe")).read_line(&mut line).expect("UTF-8");
     assert!(line.contains("connected ["), "{line}");
@@ -140,7 +124,7 @@ fn closed_stdout_ends_the_run_quietly() {
 
 #[test]
 fn several_processes_form_one_run_in_scaled_time() {
-    let (json, stderr) = run(&[
+    let (json, stderr) = claimer(&[
         "--embedded",
         "--leases",
         "10",
@@ -181,7 +165,7 @@ fn several_processes_form_one_run_in_scaled_time() {
 
 #[test]
 fn server_crash_loses_no_lease() {
-    let mut node = Node::start();
+    let mut node = Server::start();
     let mut claimer = node
         .command(&[
             "claimer",
@@ -229,7 +213,7 @@ fn server_crash_loses_no_lease() {
     assert_eq!(tokens(&node), before, "the holders kept extending the same grants");
 }
 
-fn tokens(node: &Node) -> BTreeMap<String, String> {
+fn tokens(node: &Server) -> BTreeMap<String, String> {
     let list = node.done(&["list"]);
     list.lines()
         .filter_map(|line| line.split('\t').collect::<Vec<_>>()[..2].to_vec().try_into().ok())
@@ -239,11 +223,19 @@ fn tokens(node: &Node) -> BTreeMap<String, String> {
 
 #[test]
 fn unreachable_server_is_reported_once() {
-    let output = Command::new(env!("CARGO_BIN_EXE_tenure"))
-        .args(["claimer", "--leases", "2", "--endpoints", "127.0.0.1:1", "--sleep", "0s", "--duration", "2s"])
-        .stdin(Stdio::null())
-        .output()
-        .expect("the binary runs");
+    let output = tenure(&[
+        "claimer",
+        "--leases",
+        "2",
+        "--endpoints",
+        "127.0.0.1:1",
+        "--sleep",
+        "0s",
+        "--duration",
+        "2s",
+    ])
+    .output()
+    .expect("the binary runs");
     let stderr = String::from_utf8(output.stderr).expect("messages are UTF-8");
     assert_eq!(output.status.code(), Some(3), "{stderr}");
     assert!(stderr.contains("error[unavailable]: ") && stderr.contains("127.0.0.1:1 ("), "{stderr}");
@@ -252,20 +244,6 @@ fn unreachable_server_is_reported_once() {
         1,
         "six holders, one cause: {stderr}"
     );
-}
-
-#[test]
-fn runs_on_postgresql_are_clean() {
-    let postgres = database::temporary::Server::start().expect("PostgreSQL starts");
-    let url = postgres.url_for("postgres:sesame");
-    let load = ["--leases", "20", "--processes", "2", "--renewtime", "1s", "--duration", "6s", "--json", "-"];
-    for (target, system) in [("--embedded", "tenure-postgres"), ("--target=postgres-rows", "postgres-rows")] {
-        let (json, stderr) = run(&[&[target, "--store", &url], &load[..]].concat());
-        assert!(json["verdict"] == "clean" && json["held"] == 20 && json["lost"] == 0, "{stderr}");
-        assert_eq!(json["timeline"]["system"], system);
-        assert!(!format!("{json}{stderr}").contains("sesame"));
-    }
-    assert_eq!(postgres.psql("SELECT count(*) FROM tenure.leaseholders").expect("a count"), "20");
 }
 
 #[test]

@@ -5,16 +5,12 @@ use std::net::{TcpListener, TcpStream};
 use std::os::unix::process::ExitStatusExt;
 use std::process::Stdio;
 
-use crate::node::Node;
 use serde_json::Value;
-
-fn columns(line: &str) -> Vec<&str> {
-    line.trim_end().split('\t').collect()
-}
+use support::{Relay, Server, closed_pipe, columns};
 
 #[test]
 fn lease_is_claimed_extended_read_and_released() {
-    let node = Node::start();
+    let node = Server::start();
     let claimed =
         node.done(&["claim", "db/primary", "--holder", "mysql/0", "--ttl", "1m", "--value", "10.0.0.1:3306"]);
     let [token, name, ttl, _hold] = columns(&claimed)[..] else { panic!("{claimed:?}") };
@@ -36,7 +32,7 @@ fn lease_is_claimed_extended_read_and_released() {
 
 #[test]
 fn refused_claim_names_holder_and_remaining_time() {
-    let node = Node::start();
+    let node = Server::start();
     let token = node.done(&["claim", "a", "--holder", "h1"]);
     let message = node.fails(&["claim", "a", "--holder", "h2"], 1);
     assert!(message.contains("error[held]: ") && message.contains("h1"), "{message}");
@@ -50,7 +46,7 @@ fn refused_claim_names_holder_and_remaining_time() {
 
 #[test]
 fn stale_release_names_the_current_holder() {
-    let node = Node::start();
+    let node = Server::start();
     let first = node.done(&["claim", "a", "--holder", "h1"]);
     node.done(&["release", "a", "--token", columns(&first)[0]]);
     node.done(&["claim", "a", "--holder", "h2"]);
@@ -61,7 +57,7 @@ fn stale_release_names_the_current_holder() {
 
 #[test]
 fn default_holder_is_unique_and_printed() {
-    let node = Node::start();
+    let node = Server::start();
     let output = node.tenure(&["claim", "a"]);
     let message = String::from_utf8_lossy(&output.stderr).into_owned();
     let holder = message
@@ -75,7 +71,7 @@ fn default_holder_is_unique_and_printed() {
 
 #[test]
 fn claim_with_the_same_instance_and_seq_is_idempotent() {
-    let node = Node::start();
+    let node = Server::start();
     let claim = |seq| ["claim", "a", "--holder", "h", "--instance", "7", "--seq", seq];
     let first = node.done(&claim("2"));
     assert_eq!(node.done(&claim("2")), first, "the same grant");
@@ -85,7 +81,7 @@ fn claim_with_the_same_instance_and_seq_is_idempotent() {
 
 #[test]
 fn lists_and_counts_are_filtered_by_prefix_holder_and_namespace() {
-    let node = Node::start();
+    let node = Server::start();
     for (name, holder, namespace) in
         [("a/1", "h1", "default"), ("a/2", "h2", "default"), ("b", "h1", "other")]
     {
@@ -111,7 +107,7 @@ fn lists_and_counts_are_filtered_by_prefix_holder_and_namespace() {
 
 #[test]
 fn wait_ends_on_release_or_timeout() {
-    let node = Node::start();
+    let node = Server::start();
     assert!(node.done(&["wait", "a"]).starts_with("a\tfree\t"));
     let token = node.done(&["claim", "a", "--holder", "h", "--ttl", "1h"]);
     let message = node.fails(&["wait", "a", "--timeout", "200ms"], 1);
@@ -126,7 +122,7 @@ fn wait_ends_on_release_or_timeout() {
 
 #[test]
 fn wait_notice_appears_only_for_a_held_lease() {
-    let node = Node::start();
+    let node = Server::start();
     let silent = |args: &[&str]| {
         let done = node.tenure(args);
         assert_eq!((done.status.code(), String::from_utf8_lossy(&done.stderr).as_ref()), (Some(0), ""));
@@ -141,7 +137,7 @@ fn wait_notice_appears_only_for_a_held_lease() {
 
 #[test]
 fn change_is_reported_on_stderr_if_stdout_fails() {
-    let node = Node::start();
+    let node = Server::start();
     let onto_a_full_disk = |args: &[&str]| {
         let full = std::fs::OpenOptions::new().write(true).open("/dev/full").expect("/dev/full exists");
         let output = node.command(args).stdout(full).output().expect("the binary runs");
@@ -157,9 +153,7 @@ fn change_is_reported_on_stderr_if_stdout_fails() {
     assert!(message.contains(&format!("lease x was released, token {token};")), "{message}");
 
     let mut claim = node.command(&["claim", "y", "--holder", "h"]);
-    let mut claim = claim.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("it starts");
-    drop(claim.stdout.take());
-    let output = claim.wait_with_output().expect("it ends");
+    let output = claim.stdout(closed_pipe()).output().expect("it runs");
     let held: Value = serde_json::from_str(&node.done(&["get", "y", "--json"])).expect("JSON");
     let token = held["held"]["token"].as_str().expect("it is held");
     let message = String::from_utf8_lossy(&output.stderr);
@@ -169,7 +163,7 @@ fn change_is_reported_on_stderr_if_stdout_fails() {
 
 #[test]
 fn interrupted_wait_explains_and_dies_of_the_signal() {
-    let node = Node::start();
+    let node = Server::start();
     node.done(&["claim", "a", "--holder", "h", "--ttl", "1h"]);
     let mut waiting = node.command(&["wait", "a"]).stderr(Stdio::piped()).spawn().expect("it starts");
     // The signal handling is set up before the notice is printed.
@@ -188,7 +182,7 @@ fn interrupted_wait_explains_and_dies_of_the_signal() {
 
 #[test]
 fn wait_reports_an_outage_once_with_its_cause() {
-    let mut node = Node::start();
+    let mut node = Server::start();
     node.done(&["claim", "a", "--holder", "h", "--ttl", "1h"]);
     let mut waiting = node.command(&["wait", "a", "--timeout", "30s"]);
     let mut waiting = waiting.stderr(Stdio::piped()).stdout(Stdio::null()).spawn().expect("it starts");
@@ -224,11 +218,11 @@ fn wait_reports_an_outage_once_with_its_cause() {
 
 #[test]
 fn a_killed_node_comes_back_with_every_grant() {
-    let mut node = Node::start();
+    let mut node = Server::start();
     for name in ["a", "b", "c"] {
         node.done(&["claim", name, "--holder", "h", "--ttl", "1h"]);
     }
-    let grants = |node: &Node| -> Vec<(String, String)> {
+    let grants = |node: &Server| -> Vec<(String, String)> {
         let list = node.done(&["list"]);
         list.lines().map(|line| (columns(line)[0].to_owned(), columns(line)[1].to_owned())).collect()
     };
@@ -239,30 +233,6 @@ fn a_killed_node_comes_back_with_every_grant() {
     node.start_again();
     assert_eq!(grants(&node), before);
     assert_eq!(before.len(), 3);
-}
-
-/// Starts a proxy that drops all responses after the welcome, and returns its address.
-fn lossy_proxy(node: &Node) -> String {
-    let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
-    let address = listener.local_addr().expect("it has one").to_string();
-    let node = node.address.clone();
-    std::thread::spawn(move || {
-        let (client, _) = listener.accept().expect("tenure comes");
-        let server = TcpStream::connect(node).expect("the node serves");
-        let (mut out, mut back) =
-            (client.try_clone().expect("a socket"), server.try_clone().expect("a socket"));
-        std::thread::spawn(move || std::io::copy(&mut { client }, &mut { server }));
-        let (mut bytes, mut all, mut sent) = ([0; 4096], Vec::new(), 0);
-        while let Ok(read @ 1..) = back.read(&mut bytes) {
-            all.extend_from_slice(&bytes[..read]);
-            let end = greeting_end(&all).min(all.len());
-            if sent < end && out.write_all(&all[sent..end]).is_err() {
-                break;
-            }
-            sent = sent.max(end);
-        }
-    });
-    address
 }
 
 /// The offset after the upgrade response and the first frame.
@@ -279,9 +249,10 @@ fn greeting_end(bytes: &[u8]) -> usize {
 
 #[test]
 fn lost_response_explains_how_to_check_and_retry() {
-    let node = Node::start();
+    let node = Server::start();
     for (subcommand, name) in [("claim", "a"), ("acquire", "b c")] {
-        let proxy = lossy_proxy(&node);
+        // The proxy drops all responses after the welcome.
+        let proxy = Relay::start_with(node.port(), greeting_end).address.to_string();
         let mut args = vec![subcommand, name, "--endpoints", &proxy, "--patience", "1s", "--ttl", "1m"];
         if subcommand == "acquire" {
             args.extend(["--timeout", "1s", "--instance", "7", "--seq", "3"]);
@@ -301,7 +272,7 @@ fn lost_response_explains_how_to_check_and_retry() {
 
 #[test]
 fn spellings_of_other_tools_work() {
-    let node = Node::start();
+    let node = Server::start();
     node.done(&["-n", "prod", "claim", "a", "--ttl", "1d"]);
     assert_eq!(columns(&node.done(&["--patience=30s", "ls", "-n=prod"]))[0], "a");
     assert!(node.fails(&["claim", "-namespace", "prod", "a"], 2).contains("--namespace NAME"));
@@ -314,7 +285,7 @@ fn spellings_of_other_tools_work() {
 
 #[test]
 fn each_mistake_in_the_environment_is_reported() {
-    let node = Node::start();
+    let node = Server::start();
     let variables =
         [("TENURE_NAMESPACE", "prod # live"), ("tenure_holder", "private"), ("TENURE_CRT", "private")];
     let claim = |flags: &[&str]| {

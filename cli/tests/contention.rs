@@ -5,15 +5,12 @@ use std::process::{Command, Stdio};
 
 use serde_json::{Value, json};
 use support::guarded::Guarded;
-use support::{Session, until};
+use support::{Server, Session, on_terminal, tenure, until};
 use tokio_tungstenite::tungstenite::{self, Message};
 
-use crate::node::{Node, on_terminal};
-use crate::secured::tenure;
-
 /// A server with the held lease `db`, and the full pool `gpu` of two slots.
-fn busy_node() -> Node {
-    let node = Node::start();
+fn busy_node() -> Server {
+    let node = Server::start();
     for (name, holder) in [("db", "alice"), ("gpu/0", "g0"), ("gpu/1", "g1")] {
         node.done(&["claim", name, "--holder", holder, "--ttl", "10m"]);
     }
@@ -21,8 +18,8 @@ fn busy_node() -> Node {
 }
 
 /// Adds a waiter, which leaves when the result is dropped.
-fn enqueue(node: &Node, name: &str, holder: &str, slots: Option<u32>) -> Session {
-    let mut session = Session::open(node.address.parse().unwrap());
+fn enqueue(node: &Server, name: &str, holder: &str, slots: Option<u32>) -> Session {
+    let mut session = Session::open(node.clients());
     let mut acquire =
         json!({"name": name, "holder": holder, "instance": "7", "seq": "1", "timeout_ms": 600_000});
     if let Some(slots) = slots {
@@ -40,7 +37,7 @@ fn columns(text: &str, chosen: &[usize]) -> Vec<String> {
     text.lines().map(row).collect()
 }
 
-fn json_of(node: &Node, args: &[&str]) -> Value {
+fn json_of(node: &Server, args: &[&str]) -> Value {
     serde_json::from_str(&node.done(&[args, &["--json"]].concat())).unwrap()
 }
 
@@ -99,7 +96,7 @@ fn get_and_list_show_waiters_without_changing_piped_rows() {
 
 #[test]
 fn pool_is_shown_while_its_first_slot_is_free() {
-    let node = Node::start();
+    let node = Server::start();
     for name in ["gpu/10", "gpu/2", "gpu/02", "gpu/a/1"] {
         node.done(&["claim", name, "--ttl", "10m"]);
     }
@@ -110,9 +107,9 @@ fn pool_is_shown_while_its_first_slot_is_free() {
 }
 
 /// Relays sessions to `node`, but answers the newer reads with `reply`, or else not at all.
-fn relay_without_queues(node: &Node, reply: Option<Value>) -> String {
+fn relay_without_queues(node: &Server, reply: Option<Value>) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let (address, member) = (listener.local_addr().unwrap(), node.address.parse().unwrap());
+    let (address, member) = (listener.local_addr().unwrap(), node.clients());
     std::thread::spawn(move || {
         for stream in listener.incoming() {
             let Ok(mut client) = tungstenite::accept(stream.unwrap()) else { continue };
@@ -156,10 +153,10 @@ fn restricted_tokens_cause_no_denials() {
     let member = Guarded::start();
     assert_eq!(member.claim(&member.admin, "default", "gpu/0", "g0").status, 200);
     let run = |principal: &str, role: &str, more: Value, line: &str| {
-        let mut script = Command::new("script");
-        script.env("TENURE_ENDPOINTS", member.server().address().to_string()).stdin(Stdio::null());
-        script.env("TENURE_CREDENTIAL", member.token(principal, role, &more).1);
-        on_terminal(script, line).join("\n")
+        let mut command = tenure(&[]);
+        command.env("TENURE_ENDPOINTS", member.server().address().to_string());
+        command.env("TENURE_CREDENTIAL", member.token(principal, role, &more).1);
+        on_terminal(command, line).join("\n")
     };
     assert!(run("mysql/0", "unit", json!({"namespace": "default"}), "get mysql").ends_with("free - - 0"));
     let app = json!({"namespace": "default", "leases": ["gpu"]});

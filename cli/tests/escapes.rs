@@ -4,7 +4,7 @@ use std::io::{BufRead, BufReader, Write};
 use std::net::TcpStream;
 use std::process::Stdio;
 
-use crate::node::{BUSY, Node};
+use support::{PATIENCE, Server};
 
 const VALUE: &str = "é\\\u{7f}\u{9b}\u{202e}\u{200b}\u{e0041}";
 const IN_JSON: &str = r"é\\\u007f\u009b\u202e\u200b\udb40\udc41";
@@ -16,7 +16,7 @@ fn line_with_value(output: impl std::io::Read) -> String {
 #[test]
 fn json_escapes_invisible_characters() {
     assert_eq!(serde_json::from_str::<String>(&format!("\"{IN_JSON}\"")).unwrap(), VALUE);
-    let node = Node::start();
+    let node = Server::start();
     node.done(&["claim", "a", "--ttl", "5m", "--value", VALUE]);
     for line in ["get a", "list", "watch --after 0"] {
         let mut command = node.command(&line.split(' ').collect::<Vec<_>>());
@@ -28,7 +28,7 @@ fn json_escapes_invisible_characters() {
     }
     for path in ["/v1/leases/default/a", "/v1/watch?after=0"] {
         let mut stream = TcpStream::connect(&node.address).unwrap();
-        stream.set_read_timeout(Some(BUSY)).unwrap();
+        stream.set_read_timeout(Some(PATIENCE)).unwrap();
         write!(stream, "GET {path} HTTP/1.1\r\nhost: localhost\r\n\r\n").unwrap();
         let json = line_with_value(stream);
         assert!(json.contains(IN_JSON), "{path}: {json:?}");
@@ -37,7 +37,7 @@ fn json_escapes_invisible_characters() {
 
 #[test]
 fn errors_and_messages_escape_invisible_characters() {
-    let node = Node::start();
+    let node = Server::start();
     let error = line_with_value(&node.tenure(&["get", VALUE, "--json"]).stdout[..]);
     assert!(error.replace('é', "").is_ascii(), "{error:?}");
     let folder = tempfile::tempdir().unwrap();

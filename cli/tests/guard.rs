@@ -1,14 +1,13 @@
 //! `tenure bench guard`: its timed rounds, exit codes and errors. Instruction counts need a release
-//! build, so `tests/system/guard/run` tests them.
+//! build, so `tests/system/guard` tests them.
 
 use std::process::Command;
 
 use serde_json::Value;
-
-const TENURE: &str = env!("CARGO_BIN_EXE_tenure");
+use support::{binary, tenure};
 
 fn guard(old: &str, new: &str, flags: &str) -> Command {
-    let mut command = Command::new(TENURE);
+    let mut command = tenure(&[]);
     command.args(["bench", "guard", old, new, "--json", "-"]).args(flags.split_whitespace());
     command
 }
@@ -24,7 +23,7 @@ fn run(command: &mut Command, code: i32) -> (String, Value) {
 #[test]
 fn timed_rounds_need_no_valgrind() {
     // The high threshold keeps the verdict independent of the machine's load.
-    let mut command = guard(TENURE, TENURE, "--only times --runs 2 --holders 2 --threshold 1000");
+    let mut command = guard(binary(), binary(), "--only times --runs 2 --holders 2 --threshold 1000");
     let (text, report) = run(command.env("PATH", "/nonexistent"), 0);
     let results = report["results"].as_array().unwrap();
     assert!(results.len() == 4 && report["passed"] == true, "{text}");
@@ -35,14 +34,14 @@ fn timed_rounds_need_no_valgrind() {
 
 #[test]
 fn missing_valgrind_is_reported_with_remedies() {
-    let (text, _) = run(guard(TENURE, TENURE, "").env("PATH", "/nonexistent"), 3);
+    let (text, _) = run(guard(binary(), binary(), "").env("PATH", "/nonexistent"), 3);
     assert!(text.contains("install valgrind") && text.contains("--only times"), "{text}");
 }
 
 #[test]
 fn other_files_are_usage_errors() {
     for path in ["/nonexistent", "Cargo.toml", "src", "/bin/true", "/bin/false"] {
-        for (role, old, new) in [("OLD", path, TENURE), ("NEW", TENURE, path)] {
+        for (role, old, new) in [("OLD", path, binary()), ("NEW", binary(), path)] {
             let (text, _) = run(&mut guard(old, new, ""), 2);
             assert!(text.contains(&format!("{role} {path} is not a usable tenure binary")), "{text}");
         }

@@ -3,10 +3,7 @@
 use std::time::UNIX_EPOCH;
 
 use serde_json::{Value, json};
-use support::Answer;
-
-use crate::node::Node;
-use crate::places::cluster::post;
+use support::{Answer, Server, post_request};
 
 const HOUR_MS: u64 = 3_600_000;
 /// 2024-02-29T03:00:00Z.
@@ -16,14 +13,14 @@ fn hours_ago(hours: u64) -> u64 {
     UNIX_EPOCH.elapsed().unwrap().as_millis() as u64 - hours * HOUR_MS
 }
 
-fn call(node: &Node, path: &str, body: &Value) -> Answer {
-    let answer = support::http(node.address.parse().unwrap(), &post(path, body));
+fn call(node: &Server, path: &str, body: &Value) -> Answer {
+    let answer = support::http(node.clients(), &post_request(path, body));
     assert!(answer.status < 300, "{answer:?}");
     answer
 }
 
 /// Reports an attempt. It has run for an hour, unless its state is `running` or `lost`.
-fn attempt(node: &Node, name: &str, occurrence: &str, started_at_ms: u64, state: &str) {
+fn attempt(node: &Server, name: &str, occurrence: &str, started_at_ms: u64, state: &str) {
     let grant = call(node, "/v1/claim", &json!({"name": name, "holder": "m1", "ttl_ms": HOUR_MS})).json();
     let lease = json!({"name": name, "token": grant["token"]});
     let mut report = lease.clone();
@@ -40,7 +37,7 @@ fn attempt(node: &Node, name: &str, occurrence: &str, started_at_ms: u64, state:
 
 #[test]
 fn jobs_show_their_last_attempt_and_their_recent_ones() {
-    let node = Node::start();
+    let node = Server::start();
     for (day, state) in (0..).zip(["succeeded", "lost", "failed"]) {
         attempt(&node, "backup", &format!("day-{day}"), LEAP_DAY_MS + day * 24 * HOUR_MS, state);
     }
@@ -72,7 +69,7 @@ fn jobs_show_their_last_attempt_and_their_recent_ones() {
 
 #[test]
 fn list_of_jobs_has_all_pages() {
-    let node = Node::start();
+    let node = Server::start();
     // A page has 100 jobs. Concurrent reports share their syncs.
     std::thread::scope(|scope| {
         for first in 0..17 {
@@ -89,7 +86,7 @@ fn list_of_jobs_has_all_pages() {
 
 #[test]
 fn max_age_fails_with_one_line_unless_a_success_is_recent() {
-    let node = Node::start();
+    let node = Server::start();
     let finding = |max_age: &str| {
         let stderr = node.fails(&["jobs", "backup", "--max-age", max_age], 1);
         assert!(stderr.lines().count() == 1 && stderr.contains("\"backup\""), "{stderr}");
@@ -114,7 +111,7 @@ fn max_age_fails_with_one_line_unless_a_success_is_recent() {
 
 #[test]
 fn forget_deletes_only_that_job() {
-    let node = Node::start();
+    let node = Server::start();
     for name in ["old", "older"] {
         attempt(&node, name, "a", LEAP_DAY_MS, "succeeded");
     }

@@ -5,10 +5,8 @@ use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use crate::node;
-use crate::node::Node;
-use crate::secured::{Member, said, tenure};
 use serde_json::Value;
+use support::{Server, binary, done, program, said, tenure, until};
 
 const MODEL: &str = "8e6e52a5-6aca-4bd4-8e1f-3b0c6e9a7a11";
 
@@ -57,14 +55,14 @@ fn file(folder: &Path, text: &str) -> String {
     path.to_str().unwrap().to_owned()
 }
 
-fn lease(node: &Node, name: &str) -> Value {
+fn lease(node: &Server, name: &str) -> Value {
     let text = node.done(&["get", name, "--namespace", &namespace(), "--json"]);
     serde_json::from_str(&text).unwrap()
 }
 
 #[test]
 fn import_and_export_keep_the_remaining_time() {
-    let node = Node::start();
+    let node = Server::start();
     let folder = tempfile::tempdir().unwrap();
     let snapshot = file(folder.path(), SNAPSHOT);
     assert_eq!(node.done(&["juju", "import", &snapshot]), "2\t2\t1\t0\n");
@@ -85,7 +83,7 @@ fn import_and_export_keep_the_remaining_time() {
     );
 
     let exported = node.done(&["juju", "export"]);
-    let other = Node::start();
+    let other = Server::start();
     let exported = file(folder.path(), &exported);
     assert_eq!(other.done(&["juju", "import", &exported]), "2\t2\t0\t0\n");
     let there = lease(&other, "mysql")["held"]["remaining_ms"].as_u64().unwrap();
@@ -96,7 +94,7 @@ fn import_and_export_keep_the_remaining_time() {
 /// A controller ignores a snapshot with a wrong checksum.
 #[test]
 fn exported_snapshot_has_a_meta_json_that_a_controller_accepts() {
-    let node = Node::start();
+    let node = Server::start();
     let folder = tempfile::tempdir().unwrap();
     let snapshots = folder.path().join("snapshots");
     let path = snapshots.to_str().unwrap();
@@ -124,14 +122,14 @@ fn exported_snapshot_has_a_meta_json_that_a_controller_accepts() {
     let state = fs::read(made.join("state.bin")).unwrap();
     assert_eq!(meta["Size"], state.len());
     assert!(meta["CRC"].as_str().is_some_and(|crc| crc.len() == 12), "{meta}");
-    let other = Node::start();
+    let other = Server::start();
     assert_eq!(other.done(&["juju", "import", made.join("state.bin").to_str().unwrap()]), "2\t2\t0\t0\n");
     assert_eq!(fs::read_dir(&snapshots).unwrap().count(), 3, "no temporary folder remains");
 }
 
 #[test]
 fn import_reports_conflicts_and_continues() {
-    let node = Node::start();
+    let node = Server::start();
     let folder = tempfile::tempdir().unwrap();
     node.done(&["claim", "mysql", "--holder", "mysql/9", "--namespace", &namespace(), "--ttl", "1h"]);
     let output = node.tenure(&["juju", "import", &file(folder.path(), SNAPSHOT)]);
@@ -143,7 +141,7 @@ fn import_reports_conflicts_and_continues() {
 
 #[test]
 fn invalid_snapshot_imports_nothing() {
-    let node = Node::start();
+    let node = Server::start();
     let folder = tempfile::tempdir().unwrap();
     let table = [
         (SNAPSHOT.replace("version: 1", "version: 2"), "snapshot version 2 not valid"),
@@ -165,17 +163,19 @@ fn invalid_snapshot_imports_nothing() {
 
 #[test]
 fn the_report_is_jujus_engine_report() {
-    let node = Node::start();
+    let node = Server::start();
     let report = node.done(&["report"]);
     assert!(report.starts_with("Dependency Engine Report\n\nmanifolds:\n"), "{report}");
     assert!(report.contains("\n  raft-leader-flag:\n"), "{report}");
 }
 
 /// Starts a node with Juju's API and no login limit, where any agent may claim for any holder.
-fn juju_node() -> (Node, String) {
-    let node =
-        Node::start_with(&["--juju", "--load-test-any-holder"], &[("TENURE_JUJU_AGENT_RATELIMIT_MAX", "0")]);
-    let port = node.address.rsplit_once(':').unwrap().1.to_owned();
+fn juju_node() -> (Server, String) {
+    let node = Server::start_with(
+        &["--juju", "--load-test-any-holder"],
+        &[("TENURE_JUJU_AGENT_RATELIMIT_MAX", "0")],
+    );
+    let port = node.port().to_string();
     (node, port)
 }
 
@@ -208,12 +208,12 @@ fn leadershipclaimer_script_runs_unchanged() {
     let folder = tempfile::tempdir().unwrap();
     // A wrapper supplies the program name and the port. The loop is from the article on Juju's load
     // test, with two processes instead of 100.
-    let program = folder.path().join("leadershipclaimer");
-    let (tenure, go_on) = (env!("CARGO_BIN_EXE_tenure"), "--duration 4s");
+    let (tenure, go_on) = (binary(), "--duration 4s");
     let script =
         format!("#!/bin/sh\nexec {tenure} claimer --target juju --no-tls --port {port} {go_on} \"$@\"\n");
-    fs::write(&program, script).unwrap();
-    fs::set_permissions(&program, std::os::unix::fs::PermissionsExt::from_mode(0o755)).unwrap();
+    // If this process wrote the file, another test's child could keep it open, which prevents an exec.
+    let install = r#"printf %s "$0" > leadershipclaimer && chmod +x leadershipclaimer"#;
+    done(program("sh").args(["-c", install, &script]).current_dir(&folder));
     let article = r#"
 for i in `seq -f%02g 0 1`; do
     x="";
@@ -229,12 +229,8 @@ for i in `seq -f%02g 0 1`; do
 done
 wait
 "#;
-    let mut shell = Command::new("bash");
-    shell
-        .args(["-c", article])
-        .current_dir(folder.path())
-        .stdin(Stdio::null())
-        .env_remove("TENURE_ENDPOINTS");
+    let mut shell = program("bash");
+    shell.args(["-c", article]).current_dir(folder.path());
     shell.envs([
         ("CONTROLLERS", "127.0.0.1,localhost"),
         ("UUID", MODEL),
@@ -293,7 +289,7 @@ fn holder_renews_at_half_time_and_reclaims_after_loss() {
 
     // Give the lease to another holder. Retry, because the first may reclaim it in between.
     let other = [&["claim", "mysql", "--holder", "mysql/9", "--ttl", "1h"], &at[..]].concat();
-    node::until("another has it", || {
+    until("another has it", || {
         take_away();
         node.tenure(&other).status.success()
     });
@@ -331,7 +327,7 @@ fn holders_survive_a_node_restart() {
             .spawn()
             .unwrap();
     let held = || node.done(&["count", "--namespace", &namespace()]).trim() == "4";
-    node::until("all are held", held);
+    until("all are held", held);
     node.kill();
     node.start_again();
     let output = claimer.wait_with_output_within();
@@ -379,12 +375,12 @@ fn agent_extends_its_imported_lease() {
 }
 
 /// Starts a member with TLS, authentication and Juju's API.
-fn secured_member() -> Member {
-    Member::start_with(&[("TENURE_JUJU_ENABLED", "true")])
+fn secured_member() -> Server {
+    Server::secured_with(&[("TENURE_JUJU_ENABLED", "true")])
 }
 
 /// Creates a token for the unit `mysql/0`, and returns its file.
-fn unit_token(member: &Member) -> String {
+fn unit_token(member: &Server) -> String {
     let token = member.path("mysql.token");
     let (code, words) = said(
         member
@@ -398,7 +394,7 @@ fn unit_token(member: &Member) -> String {
 #[test]
 fn blocked_call_describes_a_dead_member_plainly() {
     let member = secured_member();
-    let (token, port) = (unit_token(&member), member.port.to_string());
+    let (token, port) = (unit_token(&member), member.port().to_string());
     let claim = ["claim", "mysql", "--holder", "mysql/1", "--ttl", "5m", "--namespace", &namespace()];
     assert_eq!(said(&mut member.operator(&claim)).0, Some(0));
     let mut claimer = tenure(&["claimer", "--target", "juju", "--hosts", "localhost", "--port", &port]);
@@ -418,7 +414,7 @@ fn blocked_call_describes_a_dead_member_plainly() {
 #[test]
 fn a_unit_logs_in_by_tls_with_its_token_as_the_password() {
     let member = secured_member();
-    let (token, port) = (unit_token(&member), member.port.to_string());
+    let (token, port) = (unit_token(&member), member.port().to_string());
     let flags =
         ["--target", "juju", "--hosts", "localhost", "--port", &port, "--uuid", MODEL, "--unit", "mysql/0"];
     let pace = ["--claimtime", "10s", "--renewtime", "1s", "--sleep", "0s", "--duration", "3s"];

@@ -5,10 +5,10 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
-use crate::node::Node;
-use crate::steps::{
-    StartOutcome, assert_synced_before_commit, begins, killed_at_each_step, killed_server, run, tenure,
+use crate::common::steps::{
+    assert_synced_before_commit, begins, killed_at_each_step, killed_server, try_serve,
 };
+use support::{Server, tenure};
 use tempfile::TempDir;
 
 const CLUSTER: &str = "000102030405060708090a0b0c0d0e0f";
@@ -22,19 +22,19 @@ fn text(path: &Path) -> String {
 }
 
 /// The exit code of a claim that waits for the server to become ready.
-fn claim(address: &str, name: &str) -> Option<i32> {
-    run(&["claim", name, "--holder", "h2", "--endpoints", address, "--patience", "20s"]).0
+fn claim(server: &Server, name: &str) -> Option<i32> {
+    server.tenure(&["claim", name, "--holder", "h2", "--patience", "20s"]).status.code()
 }
 
 /// Returns true if the server rejects the folder as incomplete. Otherwise checks that the lease
 /// `held` is still protected.
 fn is_refused(data: &str, step: u32) -> bool {
-    match StartOutcome::start(&["serve", "--data", data]) {
-        StartOutcome::Listening(address, _server) => {
-            assert_eq!(claim(&address, "held"), Some(1), "step {step}: the cluster started empty");
+    match try_serve(&["serve", "--data", data]) {
+        Ok(server) => {
+            assert_eq!(claim(&server, "held"), Some(1), "step {step}: the cluster started empty");
             false
         }
-        StartOutcome::Refused(code, stderr) => {
+        Err((code, stderr)) => {
             assert_eq!(code, Some(1), "step {step}: {stderr}");
             assert!(stderr.contains("is incomplete"), "step {step}: {stderr}");
             true
@@ -44,14 +44,14 @@ fn is_refused(data: &str, step: u32) -> bool {
 
 /// Returns a backup and the data folder of a stopped node with the lease `held`.
 fn ended(folder: &Path) -> (String, String) {
-    let mut node = Node::start_in(TempDir::new_in(folder).expect("a temporary folder"));
+    let mut node = Server::start_in(TempDir::new_in(folder).expect("a temporary folder"));
     node.done(&["claim", "held", "--holder", "h1", "--ttl", "1h"]);
     let backup = text(&folder.join("backup"));
     node.done(&["backup", &backup]);
     node.kill();
     // Dropping the node deletes its folder.
     let data = folder.join("old");
-    fs::rename(node.data(), &data).expect("it exists");
+    fs::rename(node.path("data"), &data).expect("it exists");
     (backup, text(&data))
 }
 
@@ -119,19 +119,14 @@ fn killed_init_leaves_nothing_that_starts() {
         |_| tenure(&["init", &text(&target)]),
         |step| {
             if !target.exists() {
-                let StartOutcome::Refused(code, stderr) =
-                    StartOutcome::start(&["serve", "--config", &config])
-                else {
+                let Err((code, stderr)) = try_serve(&["serve", "--config", &config]) else {
                     panic!("step {step}: it serves")
                 };
                 assert_eq!(code, Some(2), "step {step}: {stderr}");
                 return;
             }
             // Only the last sync was missing.
-            assert!(
-                matches!(StartOutcome::start(&["serve", "--config", &config]), StartOutcome::Listening(..)),
-                "step {step}"
-            );
+            assert!(try_serve(&["serve", "--config", &config]).is_ok(), "step {step}");
             fs::remove_dir_all(&target).expect("it exists");
         },
     );
@@ -148,22 +143,21 @@ fn interrupted_first_start_resumes_without_the_flag() {
         let shown = text(&data);
         let plain = ["serve", "--cluster", CLUSTER, "--member", "1", "--data", &shown];
         let first = [&plain[..], &["--first-start"]].concat();
-        if let StartOutcome::Listening(address, _server) = killed_server(&first, step)
-            && run(&["claim", "a", "--holder", "h1", "--endpoints", &address, "--patience", "2s"]).0
-                == Some(0)
+        if let Some(server) = killed_server(&first, step)
+            && server.tenure(&["claim", "a", "--holder", "h1", "--patience", "2s"]).status.success()
         {
             assert!(step > 20, "{} steps", step - 1);
             return;
         }
         let has_identity = data.join("identity.toml").exists();
-        match StartOutcome::start(&plain) {
-            StartOutcome::Listening(address, _server) => {
+        match try_serve(&plain) {
+            Ok(server) => {
                 assert!(has_identity, "step {step}: it bootstrapped without --first-start");
-                assert_eq!(claim(&address, "b"), Some(0), "step {step}");
+                assert_eq!(claim(&server, "b"), Some(0), "step {step}");
             }
-            StartOutcome::Refused(_, stderr) => {
+            Err((_, stderr)) => {
                 assert!(!has_identity && stderr.contains("--first-start"), "step {step}: {stderr}");
-                assert!(matches!(StartOutcome::start(&first), StartOutcome::Listening(..)), "step {step}");
+                assert!(try_serve(&first).is_ok(), "step {step}");
             }
         }
     }

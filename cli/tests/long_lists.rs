@@ -1,12 +1,12 @@
 //! `tenure list` and `tenure juju export` print a list of several pages as they read it.
 
-use std::io::Read;
+use std::io::{Cursor, Read};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use crate::node::{BUSY, Node};
 use juju::snapshot::Snapshot;
 use serde_json::Value;
+use support::{PATIENCE, Server, Terminal};
 use tenure_client::{Claim, Endpoint, Options, Session, Step};
 
 const NAMESPACE: &str = "application-leadership:8e6e52a5-6aca-4bd4-8e1f-3b0c6e9a7a11";
@@ -18,10 +18,12 @@ fn name(number: usize) -> String {
 }
 
 /// Starts a node with two pages of leases.
-fn filled_node() -> Node {
-    let node = Node::start();
-    let options =
-        Options { deadline: 2 * BUSY, ..Options::new(Endpoint::parse_list(&node.address).expect("valid")) };
+fn filled_node() -> Server {
+    let node = Server::start();
+    let options = Options {
+        deadline: 2 * PATIENCE,
+        ..Options::new(Endpoint::parse_list(&node.address).expect("valid"))
+    };
     let (namespace, ttl) = (NAMESPACE.to_owned(), Duration::from_hours(1));
     let claim = Claim { namespace, ttl, ..Claim::new("", "h") };
     tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime").block_on(async {
@@ -41,22 +43,27 @@ fn filled_node() -> Node {
 }
 
 /// A command that has begun to print, and is blocked because its output is not read.
-struct Blocked(Child, Vec<u8>);
+struct Blocked(Child, Box<dyn Read>);
 
 impl Blocked {
     fn start(mut command: Command) -> Blocked {
         let mut child = command.stdout(Stdio::piped()).spawn().expect("it starts");
-        let mut first = vec![0];
-        child.stdout.as_mut().expect("a pipe").read_exact(&mut first).expect("output");
-        Blocked(child, first)
+        let stdout = child.stdout.take().expect("a pipe");
+        Blocked::reading(child, stdout)
+    }
+
+    fn reading(child: Child, mut output: impl Read + 'static) -> Blocked {
+        let mut first = [0];
+        output.read_exact(&mut first).expect("output");
+        Blocked(child, Box::new(Cursor::new(first).chain(output)))
     }
 
     /// Reads the rest, checks the exit code, and returns the whole output.
     fn finish(self, code: i32) -> String {
-        let Blocked(child, first) = self;
-        let output = child.wait_with_output().expect("it ends");
-        assert_eq!(output.status.code(), Some(code));
-        String::from_utf8([first, output.stdout].concat()).expect("UTF-8")
+        let Blocked(mut child, output) = self;
+        let text = std::io::read_to_string(output).expect("UTF-8");
+        assert_eq!(child.wait().expect("it ends").code(), Some(code));
+        text
     }
 }
 
@@ -64,14 +71,14 @@ impl Blocked {
 fn second_page_is_read_after_the_first_is_printed() {
     let node = filled_node();
     let list = ["list", "--namespace", NAMESPACE, "--patience", "30s"];
-    // `script` provides a terminal.
-    let mut terminal = node.program("script");
-    terminal.args(["-qec", &format!("'{}' {}", env!("CARGO_BIN_EXE_tenure"), list.join(" ")), "/dev/null"]);
+    let (child, terminal) = Terminal::spawn(node.command(&list));
+    let table = Blocked::reading(child, terminal);
     let json = node.command(&[&list[..], &["--json"]].concat());
     let export = node.command(&["juju", "export", "--patience", "30s"]);
-    let blocked = [node.command(&list), terminal, json, export].map(Blocked::start);
+    let blocked = [node.command(&list), json, export].map(Blocked::start);
     node.done(&["claim", "last", "--namespace", NAMESPACE, "--holder", "h", "--ttl", "1h"]);
-    let [plain, table, json, export] = blocked.map(|command| command.finish(0));
+    let table = table.finish(0);
+    let [plain, json, export] = blocked.map(|command| command.finish(0));
 
     let expected: Vec<_> = (0..LEASES).map(name).chain(["last".to_owned()]).collect();
     assert!(plain.lines().map(|line| line.split('\t').next().expect("a name")).eq(&expected));

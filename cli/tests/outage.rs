@@ -6,9 +6,9 @@ use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::node::{Node, until};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use support::{Server, until};
 use tenure_client::{Acquire, Claim, ClusterBinding, ForeignEndpoint, Grant, Options, Session};
 
 /// The default minimum ttl.
@@ -16,7 +16,7 @@ const TTL: Duration = Duration::from_secs(1);
 /// More than two ttls, so that the session no longer considers any lease held.
 const OUTAGE: Duration = Duration::from_millis(2_600);
 
-async fn connect(node: &Node) -> Session {
+async fn connect(node: &Server) -> Session {
     let endpoints = vec![node.address.parse().expect("an address")];
     let options = Options { deadline: Duration::from_secs(20), ..Options::new(endpoints) };
     Session::connect(options).await.expect("the node serves")
@@ -43,14 +43,13 @@ fn assert_held_again(grant: &Grant, extended: &Grant) {
 
 #[tokio::test]
 async fn extend_after_a_server_pause_restores_the_grant() {
-    let node = Node::start();
+    let node = Server::start();
     let session = connect(&node).await;
     let grant = won(&session).await;
-    let pid = Pid::from_raw(i32::try_from(node.pid()).expect("a pid"));
-    kill(pid, Signal::SIGSTOP).expect("the node runs");
+    node.signal(Signal::SIGSTOP);
     tokio::time::sleep(OUTAGE).await;
     assert!(!grant.is_held(), "a grant is not safe during a long outage");
-    kill(pid, Signal::SIGCONT).expect("the node is there");
+    node.signal(Signal::SIGCONT);
     assert_held_again(&grant, &extended(&session, &grant).await);
     assert!(matches!(session.release(&grant).await, Ok(())));
     assert!(grant.is_over());
@@ -58,7 +57,7 @@ async fn extend_after_a_server_pause_restores_the_grant() {
 
 #[tokio::test]
 async fn extend_during_a_restart_restores_the_grant() {
-    let mut node = Node::start();
+    let mut node = Server::start();
     let session = connect(&node).await;
     let grant = won(&session).await;
     node.kill();
@@ -77,7 +76,7 @@ async fn extend_during_a_restart_restores_the_grant() {
 
 #[tokio::test]
 async fn waiter_never_switches_to_another_cluster() {
-    let (mut own, other) = (Node::start(), Node::start());
+    let (mut own, other) = (Server::start(), Server::start());
     own.done(&["claim", "job", "--holder", "h1", "--ttl", "10m"]);
     let (tell, mut told) = tokio::sync::mpsc::unbounded_channel();
     let endpoints = [&own.address, &other.address].map(|address| address.parse().expect("an address"));
@@ -101,7 +100,7 @@ async fn waiter_never_switches_to_another_cluster() {
 
 #[test]
 fn waiting_commands_end_if_another_cluster_replaces_theirs() {
-    let mut node = Node::start();
+    let mut node = Server::start();
     node.done(&["claim", "job", "--ttl", "10m"]);
     let mut watch = node.command(&["watch", "job", "--after", "0"]);
     let mut watch = watch.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
@@ -113,7 +112,7 @@ fn waiting_commands_end_if_another_cluster_replaces_theirs() {
     notices.read_line(&mut String::new()).unwrap();
 
     node.kill();
-    std::fs::remove_dir_all(node.data()).unwrap();
+    std::fs::remove_dir_all(node.path("data")).unwrap();
     node.start_again();
     until("both commands end", || watch.try_wait().unwrap().is_some() && run.try_wait().unwrap().is_some());
     let (watch, run) = (watch.wait_with_output().unwrap(), run.wait_with_output().unwrap());

@@ -4,31 +4,24 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
-use crate::secured;
-use crate::secured::{Member, hold, init, said, serve};
 use rcgen::string::Ia5String;
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, SanType};
+use support::{Port, Server, init, init_three, said, serve, tenure};
 use tempfile::TempDir;
 use tokio::net::TcpSocket;
 
-/// The folders and reserved peer ports of three voters.
+/// The folders and reserved ports of three voters.
 struct Folders {
     parent: TempDir,
-    _held: Vec<TcpSocket>,
+    _ports: [[Port; 3]; 2],
 }
 
 impl Folders {
     fn make() -> Folders {
         let parent = TempDir::new().unwrap();
-        let held: Vec<TcpSocket> = (0..3).map(|_| hold()).collect();
-        let address = |at: usize| held[at].local_addr().unwrap();
-        let voters = format!("1={},2={},3={}", address(0), address(1), address(2));
-        let first = init(&parent.path().join("1"), &["--listen", "127.0.0.1:0", "--voters", &voters]);
-        let from = first.to_str().unwrap();
-        for id in ["2", "3"] {
-            init(&parent.path().join(id), &["--listen", "127.0.0.1:0", "--node", id, "--from", from]);
-        }
-        Folders { parent, _held: held }
+        let (peers, voters) = Port::of_voters();
+        let clients = init_three(parent.path(), ["--voters", &voters]);
+        Folders { parent, _ports: [peers, clients] }
     }
 
     fn folder(&self, id: u64) -> PathBuf {
@@ -43,7 +36,7 @@ impl Folders {
 }
 
 /// A claim through all of these members, as the operator.
-fn claim(members: &[&Member], name: &str) -> (Option<i32>, String) {
+fn claim(members: &[&Server], name: &str) -> (Option<i32>, String) {
     let endpoints: Vec<String> = members.iter().map(|member| member.endpoint()).collect();
     let first = members[0];
     let args = ["claim", name, "--holder", "me", "--patience", "20s"];
@@ -53,13 +46,13 @@ fn claim(members: &[&Member], name: &str) -> (Option<i32>, String) {
 #[test]
 fn tls_cluster_survives_the_loss_of_one_member() {
     let folders = Folders::make();
-    let [one, two, three] = [1, 2, 3].map(|id| Member::of(&folders.folder(id)));
+    let [one, two, three] = [1, 2, 3].map(|id| Server::of(&folders.folder(id)));
     let (code, said) = claim(&[&one, &two, &three], "a");
     assert_eq!(code, Some(0), "{said}");
     drop(three);
     let (code, said) = claim(&[&one, &two], "b");
     assert_eq!(code, Some(0), "{said}");
-    let three = Member::of(&folders.folder(3));
+    let three = Server::of(&folders.folder(3));
     drop(two);
     let (code, said) = claim(&[&one, &three], "c");
     assert_eq!(code, Some(0), "{said}");
@@ -74,20 +67,20 @@ fn tls_cluster_survives_the_loss_of_one_member() {
 #[test]
 fn join_requires_a_token_and_a_matching_certificate() {
     let folders = Folders::make();
-    let [one, two, three] = [1, 2, 3].map(|id| Member::of(&folders.folder(id)));
+    let [one, two, three] = [1, 2, 3].map(|id| Server::of(&folders.folder(id)));
     assert_eq!(claim(&[&one, &two, &three], "a").0, Some(0));
     let output = one.operator(&["members", "invite", "4"]).output().unwrap();
     let token = String::from_utf8(output.stdout).unwrap().trim_end().to_owned();
-    let held = hold();
-    let at = held.local_addr().unwrap().to_string();
+    let held = Port::reserve();
+    let at = held.address.to_string();
     let join = |config: &Path, token: &str| {
         let config = config.join("tenure.toml");
         let words = ["join", "--allow-volatile-data", "--address", &at, "--token", token, "--config"];
-        said(secured::tenure(&words).arg(config))
+        said(tenure(&words).arg(config))
     };
     let dev = folders.parent.path().join("dev");
     let (code, said) =
-        said(secured::tenure(&["join", "--dev", "--address", &at, "--token", &token, "--data"]).arg(&dev));
+        said(tenure(&["join", "--dev", "--address", &at, "--token", &token, "--data"]).arg(&dev));
     assert!(code == Some(2) && said.contains("tenure init --node 4 --join --from tenure"), "{said}");
 
     // First with a certificate from another cluster's CA, then from ours.
@@ -111,7 +104,7 @@ fn join_requires_a_token_and_a_matching_certificate() {
     fs::write(four.join("ca/peer.crt"), right).unwrap();
     let (code, said) = join(&four, &token);
     assert_eq!(code, Some(0), "{said}");
-    let four = Member::of(&four);
+    let four = Server::of(&four);
     four.logged("leads=false", 1);
     let (_, _) = claim(&[&one], "b");
     let output = one.operator(&["members", "list"]).output().unwrap();
@@ -157,13 +150,13 @@ fn forge(folder: &Path, cluster: &str, id: u64) {
 #[test]
 fn forged_peer_certificate_is_rejected_and_logged() {
     let folders = Folders::make();
-    let [one, two, three] = [1, 2, 3].map(|id| Member::of(&folders.folder(id)));
+    let [one, two, three] = [1, 2, 3].map(|id| Server::of(&folders.folder(id)));
     // Bootstrap needs all initial voters.
     let (code, said) = claim(&[&one, &two, &three], "a");
     assert_eq!(code, Some(0), "{said}");
     drop(three);
     forge(&folders.folder(3), &folders.cluster(), 3);
-    let three = Member::of(&folders.folder(3));
+    let three = Server::of(&folders.folder(3));
     let (code, said) = claim(&[&one, &two], "b");
     assert_eq!(code, Some(0), "{said}");
     let refused = format!("refused the certificate of \"tenure://{}/member/3\"", folders.cluster());

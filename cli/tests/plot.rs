@@ -6,6 +6,8 @@ use std::process::{Command, Stdio};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
+use crate::common::plots::Folder;
+
 const LOG: &str = r#"Some text, in which a lease was claimed in 5s.
    1.250s claimed  a0001/0 in 1.2s
    2.500s claimed  a0002/1 in 800µs
@@ -14,40 +16,6 @@ const LOG: &str = r#"Some text, in which a lease was claimed in 5s.
  125.000s lost     a0002/1 after 2m2s in 1m32.5s
  130.000s claim of "a0002" for "a0002/2" failed in 5s: lease operation timed out
 "#;
-
-/// A working directory.
-struct Folder(TempDir);
-
-impl Folder {
-    fn new() -> Folder {
-        Folder(tempfile::tempdir().unwrap())
-    }
-
-    fn command(&self, line: &str) -> Command {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_tenure"));
-        command.args(line.split(' ')).current_dir(self.0.path()).stdin(Stdio::null());
-        command
-    }
-
-    /// Checks the exit code. Returns stdout after a success, and otherwise stderr.
-    fn run(&self, line: &str, code: i32) -> String {
-        let output = self.command(line).output().unwrap();
-        assert_eq!(output.status.code(), Some(code), "{line}: {output:?}");
-        String::from_utf8(if code == 0 { output.stdout } else { output.stderr }).unwrap()
-    }
-
-    fn json(&self, line: &str) -> Value {
-        serde_json::from_str(&self.run(line, 0)).unwrap()
-    }
-
-    fn write(&self, file: &str, bytes: impl AsRef<[u8]>) {
-        fs::write(self.0.path().join(file), bytes).unwrap();
-    }
-
-    fn read(&self, file: &str) -> String {
-        String::from_utf8_lossy(&fs::read(self.0.path().join(file)).unwrap()).into_owned()
-    }
-}
 
 #[test]
 fn log_lines_are_counted_however_the_file_was_saved() {
@@ -145,32 +113,6 @@ fn log_and_json_of_one_run_have_equal_counts() {
     let counts = folder.json("plot --counts run.json");
     assert!(counts["claimed"] == 5 && counts["extended"].as_u64() > Some(0), "{counts}");
     assert_eq!(folder.json("plot --counts log"), counts);
-}
-
-#[test]
-fn comparison_writes_a_complete_report() {
-    let folder = Folder::new();
-    let data = folder.json("compare --leases 5 --ttl 6 --processes 2 --out . --json");
-    let (page, figure, summary) =
-        (folder.read("index.html"), folder.read("claims.svg"), folder.read("summary.csv"));
-    for (at, id) in ["raft-1", "raft-3", "tenure-postgres", "postgres-rows", "etcd"].into_iter().enumerate() {
-        let result = &data["systems"][at];
-        assert!(result["system"] == id && result["held"] == 5 && result["verdict"] == "clean", "{result}");
-        let title = result["timeline"]["system"].as_str().unwrap();
-        assert!(page.contains(title) && figure.contains(title), "{title}");
-        assert!(summary.lines().nth(at + 1).unwrap().starts_with(id), "{summary}");
-    }
-    for link in ["src=\"", "href=\""].iter().flat_map(|start| page.split(start).skip(1)) {
-        assert!(!folder.read(link.split('"').next().unwrap()).is_empty());
-    }
-    assert_eq!(page.matches("<img").count(), 4);
-    for csv in ["claims.csv", "timeline.csv"].map(|file| folder.read(file)) {
-        let mut cells = csv.lines().skip(1).flat_map(|line| line.split(',').skip(1));
-        assert!(cells.all(|cell| cell.is_empty() || cell.parse::<f64>().is_ok()), "{csv}");
-    }
-    assert!(folder.read("commands.txt").contains(data["command"].as_str().unwrap()));
-    folder.run("plot data.json --article --out again.svg", 0);
-    assert_eq!(folder.read("again.svg"), figure);
 }
 
 #[test]

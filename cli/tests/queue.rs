@@ -3,56 +3,19 @@
 use std::io::{BufRead, BufReader};
 use std::process::{Child, ChildStdout, Stdio};
 
-use crate::node::{Node, until};
 use serde_json::Value;
-
-fn columns(line: &str) -> Vec<&str> {
-    line.trim_end().split('\t').collect()
-}
-
-/// A background command and its stdout.
-struct Background {
-    child: Child,
-    /// `None` after the test has closed the pipe.
-    lines: Option<std::io::Lines<BufReader<ChildStdout>>>,
-}
-
-impl Background {
-    fn start(node: &Node, args: &[&str]) -> Background {
-        let mut command = node.command(args);
-        let mut child =
-            command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().expect("the command starts");
-        let lines = Some(BufReader::new(child.stdout.take().expect("a pipe")).lines());
-        Background { child, lines }
-    }
-
-    fn next(&mut self) -> String {
-        self.lines
-            .as_mut()
-            .and_then(Iterator::next)
-            .expect("there is another line")
-            .expect("the line is UTF-8")
-    }
-}
-
-impl Drop for Background {
-    fn drop(&mut self) {
-        // It may have ended by itself.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
-}
+use support::{Process, Server, columns, until};
 
 #[test]
 fn acquire_follows_a_release_and_watch_reports_both() {
-    let node = Node::start();
-    let mut watch = Background::start(&node, &["watch", "--prefix", "db/", "--after", "0", "--json"]);
+    let node = Server::start();
+    let mut watch = Process::spawn(node.command(&["watch", "--prefix", "db/", "--after", "0", "--json"]));
     let held = node.done(&["claim", "db/a", "--holder", "h1"]);
     let held = columns(&held)[0].to_owned();
-    let mut next = Background::start(&node, &["acquire", "db/a", "--holder", "h2", "--ttl", "1m"]);
+    let mut next = Process::spawn(node.command(&["acquire", "db/a", "--holder", "h2", "--ttl", "1m"]));
     // The acquire succeeds whether it arrives before or after the release.
     assert_eq!(node.done(&["release", "db/a", "--token", &held]), format!("{held}\tdb/a\treleased\n"));
-    let line = next.next();
+    let line = next.line();
     let [token, name, ttl, _hold] = columns(&line)[..] else { panic!("{line:?}") };
     assert_eq!((name, ttl), ("db/a", "1m0s"));
     assert!(node.done(&["get", "db/a"]).contains("\th2\t"), "the grant outlives the command");
@@ -62,7 +25,7 @@ fn acquire_follows_a_release_and_watch_reports_both() {
     assert!(stderr.contains("error[stale_token]: ") && stderr.ends_with("reject it\n"), "{stderr}");
     let mut seen: Vec<String> = Vec::new();
     while !seen.iter().any(|what| what == "ended") || seen.len() < 3 {
-        let event: Value = serde_json::from_str(&watch.next()).expect("a line is an event");
+        let event: Value = serde_json::from_str(&watch.line()).expect("a line is an event");
         let what = ["granted", "confirmed", "ended"].into_iter().find(|what| event.get(what).is_some());
         seen.push(what.expect("nothing else happens").to_owned());
     }
@@ -71,7 +34,7 @@ fn acquire_follows_a_release_and_watch_reports_both() {
 
 #[test]
 fn acquire_timeout_names_the_flag() {
-    let node = Node::start();
+    let node = Server::start();
     node.done(&["claim", "a", "--holder", "h1"]);
     let stderr = node.fails(&["acquire", "a", "--holder", "h2", "--timeout", "1s"], 1);
     assert!(stderr.contains("error[still_held]: ") && stderr.contains("--timeout"), "{stderr}");
@@ -79,7 +42,7 @@ fn acquire_timeout_names_the_flag() {
 
 #[test]
 fn forced_transfer_appears_in_history() {
-    let node = Node::start();
+    let node = Server::start();
     let held = node.done(&["claim", "a", "--holder", "h1", "--instance", "7", "--seq", "1"]);
     let held = columns(&held)[0];
     let to = ["transfer", "a", "--token", held, "--instance", "7", "--to", "h2"];
@@ -96,7 +59,7 @@ fn forced_transfer_appears_in_history() {
 
 #[test]
 fn revoke_names_the_holder_and_records_the_reason() {
-    let node = Node::start();
+    let node = Server::start();
     let stderr = node.fails(&["revoke", "a"], 1);
     assert!(stderr.contains("error[lost]: \"a\""), "{stderr}");
     let held = node.done(&["claim", "a", "--holder", "h1"]);
@@ -132,7 +95,7 @@ fn revoke_names_the_holder_and_records_the_reason() {
 
 #[test]
 fn pin_owner_defaults_to_the_host() {
-    let node = Node::start();
+    let node = Server::start();
     assert!(node.done(&["pin", "a", "--why", "upgrade"]).ends_with("\tpinned\n"));
     assert!(node.done(&["pin", "a", "--entity", "m1"]).starts_with("a\tm1\t"));
     let lease: Value = serde_json::from_str(&node.done(&["get", "a", "--json"])).expect("JSON");
@@ -165,7 +128,7 @@ fn pin_owner_defaults_to_the_host() {
 
 #[test]
 fn refusal_names_the_pin_that_prevents_expiry() {
-    let node = Node::start();
+    let node = Server::start();
     node.done(&["claim", "a", "--holder", "h1", "--ttl", "1s"]);
     node.done(&["pin", "a", "--entity", "m1"]);
     let early = node.fails(&["claim", "a", "--holder", "h2"], 1);
@@ -192,7 +155,7 @@ fn refusal_names_the_pin_that_prevents_expiry() {
 
 #[test]
 fn watch_rejects_a_future_revision_and_conflicting_filters() {
-    let node = Node::start();
+    let node = Server::start();
     let stderr = node.fails(&["watch", "--after", "99"], 2);
     assert!(stderr.contains("error[index_ahead]: "), "{stderr}");
     assert!(node.fails(&["watch", "a", "--prefix", "b"], 2).contains("--prefix"));
@@ -200,24 +163,24 @@ fn watch_rejects_a_future_revision_and_conflicting_filters() {
 
 #[test]
 fn closed_stdout_ends_a_watch_quietly() {
-    let node = Node::start();
+    let node = Server::start();
     node.done(&["claim", "a", "--holder", "h1"]);
     node.done(&["claim", "b", "--holder", "h1"]);
-    let mut watch = Background::start(&node, &["watch", "--after", "0"]);
-    assert!(watch.next().contains("\tgranted\t"));
-    watch.lines = None;
+    let mut watch = Process::spawn(node.command(&["watch", "--after", "0"]));
+    assert!(watch.line().contains("\tgranted\t"));
+    watch.stdout = None;
     node.done(&["claim", "c", "--holder", "h1"]);
-    assert!(watch.child.wait().expect("it ends").success());
+    assert!(watch.wait().success());
 }
 
 #[test]
 fn acquire_with_an_instance_is_confirmed_and_transferable() {
-    let node = Node::start();
+    let node = Server::start();
     let held = node.done(&["claim", "a", "--holder", "h1"]);
     let flags = ["--holder", "h2", "--instance", "9", "--seq", "3", "--value", "there", "--ttl", "1m"];
-    let mut next = Background::start(&node, &[&["acquire", "a"], &flags[..]].concat());
+    let mut next = Process::spawn(node.command(&[&["acquire", "a"], &flags[..]].concat()));
     node.done(&["release", "a", "--token", columns(&held)[0]]);
-    let line = next.next();
+    let line = next.line();
     let token = columns(&line)[0];
     let seen = node.done(&["get", "a"]);
     assert_eq!(columns(&seen)[4..], ["held", "there"], "{seen}");
@@ -228,7 +191,7 @@ fn acquire_with_an_instance_is_confirmed_and_transferable() {
 
 #[test]
 fn json_results_name_their_lease() {
-    let node = Node::start();
+    let node = Server::start();
     let claim = |seq| {
         let flags = ["--holder", "h", "--instance", "7", "--seq", seq, "--namespace", "n"];
         columns(&node.done(&[&["claim", "a"], &flags[..]].concat()))[0].to_owned()
@@ -251,17 +214,17 @@ fn json_results_name_their_lease() {
 
 #[test]
 fn watch_prints_a_dash_for_an_empty_detail() {
-    let node = Node::start();
+    let node = Server::start();
     let held = node.done(&["claim", "a", "--holder", "h1", "--ttl", "1m"]);
     node.done(&["revoke", "a"]);
-    let mut watch = Background::start(&node, &["watch", "a", "--after", "0"]);
-    assert_eq!(columns(&watch.next())[2..], ["granted", columns(&held)[0], "h1"]);
-    assert_eq!(columns(&watch.next())[2..], ["ending", columns(&held)[0], "-"]);
+    let mut watch = Process::spawn(node.command(&["watch", "a", "--after", "0"]));
+    assert_eq!(columns(&watch.line())[2..], ["granted", columns(&held)[0], "h1"]);
+    assert_eq!(columns(&watch.line())[2..], ["ending", columns(&held)[0], "-"]);
 }
 
 #[test]
 fn watch_announces_its_filter_and_revision() {
-    let node = Node::start();
+    let node = Server::start();
     let lease: Value = serde_json::from_str(&node.done(&["get", "a", "--json"])).expect("JSON");
     let now = lease["revision"].as_str().expect("a revision").to_owned();
     for (args, what, from) in [

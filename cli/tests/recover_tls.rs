@@ -6,14 +6,15 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Instant;
 
-use crate::secured::{Member, PATIENCE, hold, init, said, tenure};
+use support::{Port, Server, done, init, init_three, said, tenure, until};
 use tempfile::TempDir;
 use tokio::net::TcpSocket;
 
 /// A stopped cluster, and its clients' credentials.
 struct OldCluster {
     parent: TempDir,
-    peers: Vec<TcpSocket>,
+    peers: [Port; 3],
+    _clients: [Port; 3],
     /// The token of the grant of `db`, which `db/0` holds.
     grant: String,
 }
@@ -22,27 +23,20 @@ impl OldCluster {
     /// Creates three members, a unit with a bearer token, and a backup.
     fn make() -> OldCluster {
         let parent = TempDir::new().unwrap();
-        let peers: Vec<TcpSocket> = (0..3).map(|_| hold()).collect();
-        let at = |index: usize| peers[index].local_addr().unwrap();
-        let voters = format!("1={},2={},3={}", at(0), at(1), at(2));
+        let (peers, voters) = Port::of_voters();
+        let _clients = init_three(parent.path(), ["--voters", &voters]);
         let folder = |id: u64| parent.path().join(id.to_string());
-        let first = init(&folder(1), &["--listen", "127.0.0.1:0", "--voters", &voters]);
-        for id in [2, 3] {
-            let (node, from) = (id.to_string(), first.to_str().unwrap());
-            init(&folder(id), &["--listen", "127.0.0.1:0", "--node", &node, "--from", from]);
-        }
-        let members = [1, 2, 3].map(|id| Member::of(&folder(id)));
-        let mut old = OldCluster { parent, peers, grant: String::new() };
+        let members = [1, 2, 3].map(|id| Server::of(&folder(id)));
+        let mut old = OldCluster { parent, peers, _clients, grant: String::new() };
         let unit = old.unit();
         let create = ["token", "create", "db/0", "--role", "unit", "--namespace", "default", "--out"];
         done(members[0].operator(&create).arg(&unit));
-        let claimed =
-            done(&mut old.as_unit(&members[0], &["claim", "db", "--holder", "db/0", "--ttl", "1h"]));
+        let claimed = done(old.as_unit(&members[0], &["claim", "db", "--holder", "db/0", "--ttl", "1h"]));
         old.grant = claimed.split('\t').next().unwrap().to_owned();
         done(members[0].operator(&["backup"]).arg(old.parent.path().join("backup")));
         // Wait until every member has the grant.
         for member in &members {
-            done(&mut old.as_unit(member, &["check", "db", &old.grant]));
+            done(old.as_unit(member, &["check", "db", &old.grant]));
         }
         old
     }
@@ -56,7 +50,7 @@ impl OldCluster {
     }
 
     /// Builds a command with the unit's token and the old cluster's CA.
-    fn as_unit(&self, member: &Member, args: &[&str]) -> Command {
+    fn as_unit(&self, member: &Server, args: &[&str]) -> Command {
         let mut command = tenure(args);
         command.env("TENURE_ENDPOINTS", member.endpoint()).env("TENURE_CA", self.folder("1/ca/client.crt"));
         command.env("TENURE_TOKEN_FILE", self.unit());
@@ -64,7 +58,7 @@ impl OldCluster {
     }
 
     /// Builds a command with the certificate of the old cluster's operator.
-    fn as_operator(&self, member: &Member, args: &[&str]) -> Command {
+    fn as_operator(&self, member: &Server, args: &[&str]) -> Command {
         let mut command = tenure(args);
         command.env("TENURE_ENDPOINTS", member.endpoint()).env("TENURE_CA", self.folder("1/ca/client.crt"));
         command.env("TENURE_CERT", self.folder("1/operator/admin.crt"));
@@ -73,33 +67,22 @@ impl OldCluster {
     }
 }
 
-/// Runs a command that must succeed, and returns its stdout.
-#[track_caller]
-fn done(command: &mut Command) -> String {
-    let output = command.output().unwrap();
-    assert!(output.status.success(), "{command:?}: {}", String::from_utf8_lossy(&output.stderr));
-    String::from_utf8(output.stdout).unwrap()
-}
-
 /// Adds member `id`, with certificates issued from the folder of `first`.
-fn joins(old: &OldCluster, first: &Member, id: &str) {
-    let held = hold();
-    let at = held.local_addr().unwrap().to_string();
+fn joins(old: &OldCluster, first: &Server, id: &str) {
+    let held = Port::reserve();
+    let at = held.address.to_string();
     let from = first.folder.to_str().unwrap();
     let words = ["--listen", "127.0.0.1:0", "--node", id, "--join", "--from", from];
     let folder = init(&old.folder(&format!("joins-{id}")), &words);
     let config = folder.join("tenure.toml");
     let text = fs::read_to_string(&config).unwrap();
     fs::write(&config, text.replace("127.0.0.1:7401", &at)).unwrap();
-    let token = done(&mut old.as_operator(first, &["members", "invite", id]));
+    let token = done(old.as_operator(first, &["members", "invite", id]));
     let words = ["join", "--allow-volatile-data", "--address", &at, "--token", token.trim_end(), "--config"];
     done(tenure(&words).arg(&config));
-    let member = Member::of(&folder);
+    let member = Server::of(&folder);
     // The member may need to catch up before it serves.
-    let began = Instant::now();
-    while !old.as_operator(&member, &["count"]).output().unwrap().status.success() {
-        assert!(began.elapsed() < PATIENCE, "member {id} does not serve: {}", member.log());
-    }
+    until("the member serves", || old.as_operator(&member, &["count"]).output().unwrap().status.success());
 }
 
 #[test]
@@ -109,11 +92,11 @@ fn recovery_keeps_client_credentials() {
         |folder: &Path| done(tenure(&["recover", "--allow-volatile-data", "--sole-survivor"]).arg(folder));
     // Only member 1 has the CA keys, so this survivor has none.
     recover(&old.folder("2"));
-    let first = Member::of(&old.folder("2-recovered"));
+    let first = Server::of(&old.folder("2-recovered"));
     let extend = ["extend", "db", "--token", &old.grant, "--ttl", "1h", "--patience", "20s"];
-    done(&mut old.as_unit(&first, &extend));
-    let list = done(&mut old.as_operator(&first, &["members", "list"]));
-    let address = old.peers[1].local_addr().unwrap();
+    done(old.as_unit(&first, &extend));
+    let list = done(old.as_operator(&first, &["members", "list"]));
+    let address = old.peers[1].address;
     assert!(list.starts_with(&format!("2\tleader\t{address}\t")), "the peer address is unchanged: {list}");
 
     // With the client CA's key, new members can join.
@@ -121,7 +104,7 @@ fn recovery_keeps_client_credentials() {
     joins(&old, &first, "4");
     let folder = first.folder.clone();
     drop(first);
-    let again = Member::of(&folder);
+    let again = Server::of(&folder);
     joins(&old, &again, "5");
 }
 
@@ -132,8 +115,8 @@ fn restore_keeps_certificates_and_optionally_tokens() {
     let restore = |folder: &str, more: &[&str]| {
         let mut command = tenure(&["restore", "--allow-volatile-data", "--from"]);
         command.arg(old.folder("1")).arg("--folder").arg(old.folder(folder)).args(more).arg(&backup);
-        done(&mut command);
-        Member::of(&old.folder(folder))
+        done(command);
+        Server::of(&old.folder(folder))
     };
     let first = restore("kept", &["--keep-tokens"]);
     let claim = ["claim", "db", "--holder", "db/0", "--patience", "20s"];
@@ -148,5 +131,5 @@ fn restore_keeps_certificates_and_optionally_tokens() {
     let first = restore("forgotten", &[]);
     let (_, stderr) = said(&mut old.as_unit(&first, &claim));
     assert!(stderr.contains("error[unauthenticated]"), "bearer tokens are not restored by default: {stderr}");
-    done(&mut old.as_operator(&first, &["token", "list", "--patience", "20s"]));
+    done(old.as_operator(&first, &["token", "list", "--patience", "20s"]));
 }

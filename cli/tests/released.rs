@@ -1,10 +1,11 @@
 //! Runs the Rust programs of earlier releases against a real server.
-//! `tests/released/projects.py` also compiles them as projects outside this workspace.
+//! `tests/released/test_projects.py` also compiles them as projects outside this workspace.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on must stop")]
 #![allow(unreachable_pub, reason = "the programs are libraries in their own projects")]
 
-mod node;
+use support::{Server, binary};
+
 #[path = "../../tests/released/programs/11062400/rust/src/program.rs"]
 mod release_11062400;
 #[path = "../../tests/released/programs/43a86c7/rust/src/program.rs"]
@@ -17,7 +18,7 @@ macro_rules! tests {
     ($release:ident: $($function:ident),*) => {$(
         #[tokio::test]
         async fn $function() {
-            let node = node::Node::start();
+            let node = Server::start();
             $release::$function(&node.address).await;
         }
     )*};
@@ -41,7 +42,7 @@ tests! {
 
 #[tokio::test]
 async fn kit_takes_leases_away() {
-    release_11062400::kit_takes_leases_away(env!("CARGO_BIN_EXE_tenure")).await;
+    release_11062400::kit_takes_leases_away(binary()).await;
 }
 
 #[test]

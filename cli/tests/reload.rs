@@ -6,14 +6,15 @@ use std::net::TcpStream;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::secured::{Member, PATIENCE, init};
+use nix::sys::signal::Signal;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ClientConfig, ClientConnection, RootCertStore};
+use support::{PATIENCE, Server, init};
 use tenure_client::{Claim, ClientCertFiles, Endpoint, Options, Session, Tls, TlsFiles};
 
 /// The certificate that the member presents to a new connection.
-fn presented(member: &Member) -> CertificateDer<'static> {
+fn presented(member: &Server) -> CertificateDer<'static> {
     let mut roots = RootCertStore::empty();
     roots.add(CertificateDer::from_pem_file(member.path("ca/client.crt")).unwrap()).unwrap();
     let own = CertificateDer::from_pem_file(member.path("operator/admin.crt")).unwrap();
@@ -22,7 +23,7 @@ fn presented(member: &Member) -> CertificateDer<'static> {
     let config = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions().unwrap();
     let config = config.with_root_certificates(roots).with_client_auth_cert(vec![own], key).unwrap();
     let mut connection = ClientConnection::new(Arc::new(config), "localhost".try_into().unwrap()).unwrap();
-    let mut stream = TcpStream::connect(("127.0.0.1", member.port)).unwrap();
+    let mut stream = TcpStream::connect(("127.0.0.1", member.port())).unwrap();
     stream.set_read_timeout(Some(PATIENCE)).unwrap();
     while connection.is_handshaking() {
         connection.complete_io(&mut stream).unwrap();
@@ -32,7 +33,7 @@ fn presented(member: &Member) -> CertificateDer<'static> {
 
 #[tokio::test]
 async fn reload_applies_only_valid_certificates_to_new_connections() {
-    let member = Member::start();
+    let member = Server::secured();
     let endpoints: Vec<Endpoint> = vec![member.endpoint().parse().unwrap()];
     let own = ClientCertFiles {
         cert: member.path("operator/admin.crt").into(),
@@ -60,7 +61,7 @@ async fn reload_applies_only_valid_certificates_to_new_connections() {
     for file in ["server.crt", "server.key"] {
         fs::copy(next.join("node").join(file), member.folder.join("node").join(file)).unwrap();
     }
-    member.hang_up();
+    member.signal(Signal::SIGHUP);
     member.logged("new certificates", 1);
     let second = presented(&member);
     assert_ne!(first, second);
@@ -68,7 +69,7 @@ async fn reload_applies_only_valid_certificates_to_new_connections() {
     assert_eq!(second, renewed);
 
     fs::write(member.path("node/server.crt"), "nonsense").unwrap();
-    member.hang_up();
+    member.signal(Signal::SIGHUP);
     member.logged("the old ones stay", 1);
     assert!(member.log().contains("node/server.crt contains no certificate"), "{}", member.log());
     assert_eq!(presented(&member), second);

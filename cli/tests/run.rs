@@ -3,36 +3,24 @@
 
 mod locks;
 mod rotation;
-mod runs;
+mod signals;
+mod systemd;
 
-use crate::node::{Node, until};
+use crate::common::runs::{Journal, RunProcess, is_alive, sh, two};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use runs::{Journal, RunProcess, is_alive};
-
-fn sh(script: &str) -> Vec<&str> {
-    vec!["sh", "-c", script]
-}
-
-/// Starts two runs of a script: one holds the lease, and the other waits.
-fn two(node: &Node, journal: &Journal, script: &str) -> (RunProcess, RunProcess) {
-    let first = RunProcess::start(node, &[], &sh(script));
-    until("the first runs", || !journal.tokens().is_empty());
-    let other = RunProcess::start(node, &[], &sh(script));
-    until("the other waits", || other.stderr().contains("waiting in the queue for \"job\""));
-    (first, other)
-}
+use support::{Server, binary, program, until};
 
 #[test]
 fn run_passes_environment_stdin_and_exit_code() {
-    let node = Node::start();
+    let node = Server::start();
     let script = "echo $TENURE_LEASE $TENURE_NAMESPACE $TENURE_HOLDER $TENURE_TOKEN; exit 7";
     let ended = RunProcess::start(&node, &["--holder", "mysql/0"], &sh(script)).end();
     assert_eq!(ended.code, Some(7), "{}", ended.stderr);
     assert_eq!(ended.stdout, "job default mysql/0 1\n");
     assert!(node.done(&["get", "job"]).contains("\tfree\t"), "it is released at once");
 
-    let check = format!("{} check $TENURE_LEASE $TENURE_TOKEN", env!("CARGO_BIN_EXE_tenure"));
+    let check = format!("{} check $TENURE_LEASE $TENURE_TOKEN", binary());
     let ended = RunProcess::start(&node, &["--holder", "mysql/0"], &sh(&check)).end();
     assert!(ended.stdout.contains("mysql/0"), "{}", ended.stderr);
     assert!(!ended.stderr.contains("unknown variable"), "{}", ended.stderr);
@@ -50,22 +38,8 @@ fn run_passes_environment_stdin_and_exit_code() {
 }
 
 #[test]
-fn descendants_are_killed_before_the_release() {
-    let node = Node::start();
-    let journal = Journal::new();
-    let left = format!("trap '' TERM; setsid sh -c 'trap \"\" TERM; {}' & sleep 0.3", journal.script());
-    let ended = RunProcess::start(&node, &[], &sh(&left)).end();
-    assert_eq!(ended.code, Some(0), "{}", ended.stderr);
-    let (before, free) = (journal.entries().len(), node.done(&["get", "job"]));
-    assert!(before > 0 && free.contains("\tfree\t"), "{free}");
-    let ended = RunProcess::start(&node, &[], &sh("sleep 0.3")).end();
-    assert_eq!(ended.code, Some(0), "{}", ended.stderr);
-    assert_eq!(journal.entries().len(), before, "no writer survives");
-}
-
-#[test]
 fn waiter_takes_over_when_tenure_is_killed() {
-    let node = Node::start();
+    let node = Server::start();
     let journal = Journal::new();
     let (first, other) = two(&node, &journal, &journal.script());
     let (command, guardian) = (first.command(), first.guardian());
@@ -82,7 +56,7 @@ fn waiter_takes_over_when_tenure_is_killed() {
 
 #[test]
 fn command_of_a_stopped_tenure_ends_before_the_next_starts() {
-    let node = Node::start();
+    let node = Server::start();
     let journal = Journal::new();
     let (first, other) = two(&node, &journal, &journal.script());
     let command = first.command();
@@ -106,7 +80,7 @@ fn command_of_a_stopped_tenure_ends_before_the_next_starts() {
 #[test]
 fn first_process_to_resume_kills_an_overdue_command() {
     for guardian_first in [true, false] {
-        let node = Node::start();
+        let node = Server::start();
         let journal = Journal::new();
         let (first, other) = two(&node, &journal, &journal.script());
         let (command, guardian) = (first.command(), first.guardian());
@@ -132,25 +106,8 @@ fn first_process_to_resume_kills_an_overdue_command() {
 }
 
 #[test]
-fn ignoring_sigterm_or_calling_setsid_does_not_escape() {
-    let node = Node::start();
-    let journal = Journal::new();
-    let beat = journal.script();
-    let script = format!("trap '' TERM; setsid sh -c 'trap \"\" TERM HUP; {beat}' & {beat}");
-    let (first, other) = two(&node, &journal, &script);
-    first.signal(Signal::SIGSTOP);
-    until("the other runs", || journal.tokens().len() > 1);
-    until("it has written for a while", || {
-        journal.entries().iter().filter(|(token, _)| *token == 2).count() > 100
-    });
-    journal.assert_no_overlap();
-    assert_eq!(journal.tokens(), [1, 2]);
-    drop((first, other));
-}
-
-#[test]
 fn server_outage_terminates_the_command_in_time() {
-    let mut node = Node::start();
+    let mut node = Server::start();
     let journal = Journal::new();
     let script = format!("trap 'echo asked; exit 0' TERM; {}", journal.script());
     let run = RunProcess::start(&node, &[], &sh(&script));
@@ -163,26 +120,8 @@ fn server_outage_terminates_the_command_in_time() {
 }
 
 #[test]
-fn guardian_death_kills_the_command_and_releases() {
-    let node = Node::start();
-    let journal = Journal::new();
-    let script = format!("setsid sh -c '{}' & sleep 1000", journal.script());
-    let run = RunProcess::start(&node, &[], &sh(&script));
-    until("it runs", || !journal.tokens().is_empty());
-    kill(run.guardian(), Signal::SIGKILL).expect("it runs");
-    let ended = run.end();
-    assert_eq!(ended.code, Some(3), "{}", ended.stderr);
-    assert!(ended.stderr.contains("error[unguarded]: "), "{}", ended.stderr);
-    assert!(node.done(&["get", "job"]).contains("\tfree\t"));
-    let next = RunProcess::start(&node, &[], &sh(&journal.script()));
-    until("the next one writes", || journal.tokens().len() == 2);
-    journal.assert_no_overlap();
-    drop(next);
-}
-
-#[test]
 fn tenure_takes_over_from_a_stopped_guardian() {
-    let node = Node::start();
+    let node = Server::start();
     let journal = Journal::new();
     let (first, other) = two(&node, &journal, &journal.script());
     let guardian = first.guardian();
@@ -197,7 +136,7 @@ fn tenure_takes_over_from_a_stopped_guardian() {
 
 #[test]
 fn revoke_terminates_the_command_and_reports_the_reason() {
-    let node = Node::start();
+    let node = Server::start();
     let journal = Journal::new();
     let (first, other) = two(&node, &journal, &journal.script());
     node.done(&["revoke", "job", "--why", "maintenance"]);
@@ -215,7 +154,7 @@ fn revoke_terminates_the_command_and_reports_the_reason() {
 
 #[test]
 fn revoke_is_reported_at_once_with_the_remaining_time() {
-    let node = Node::start();
+    let node = Server::start();
     let journal = Journal::new();
     let run = RunProcess::start(&node, &["--ttl=1m"], &sh(&journal.script()));
     until("it runs", || !journal.tokens().is_empty());
@@ -226,7 +165,7 @@ fn revoke_is_reported_at_once_with_the_remaining_time() {
 
 #[test]
 fn start_and_end_of_an_outage_are_reported() {
-    let mut node = Node::start();
+    let mut node = Server::start();
     let journal = Journal::new();
     let run = RunProcess::start(&node, &["--ttl=1m"], &sh(&journal.script()));
     until("it runs", || !journal.tokens().is_empty());
@@ -245,7 +184,7 @@ fn start_and_end_of_an_outage_are_reported() {
 
 #[test]
 fn immediate_revoke_kills_the_command_at_once() {
-    let node = Node::start();
+    let node = Server::start();
     let journal = Journal::new();
     let script = format!("trap '' TERM; {}", journal.script());
     // The long ttl rules out expiry as the cause.
@@ -259,7 +198,7 @@ fn immediate_revoke_kills_the_command_at_once() {
 
 #[test]
 fn release_by_another_client_is_reported() {
-    let node = Node::start();
+    let node = Server::start();
     let run = RunProcess::start(&node, &[], &sh("sleep 1000"));
     let token = || {
         let lease = node.done(&["get", "job"]);
@@ -280,7 +219,7 @@ fn release_by_another_client_is_reported() {
 /// only after nine minutes.
 #[test]
 fn orphan_that_missed_sigterm_gets_it_later() {
-    let node = Node::start();
+    let node = Server::start();
     let folder = tempfile::tempdir().expect("a temporary folder");
     let ready = folder.path().join("ready");
     let health = format!("test ! -e {}", ready.display());
@@ -295,7 +234,7 @@ fn orphan_that_missed_sigterm_gets_it_later() {
 
 #[test]
 fn failed_health_check_terminates_and_releases() {
-    let node = Node::start();
+    let node = Server::start();
     for (script, how) in [("exit 9", "failed"), ("sleep 1000", "--health-every")] {
         let run =
             RunProcess::start(&node, &["--health", script, "--health-every", "300ms"], &sh("sleep 1000"));
@@ -313,7 +252,7 @@ fn failed_health_check_terminates_and_releases() {
 
 #[test]
 fn missing_command_is_rejected_before_the_claim() {
-    let node = Node::start();
+    let node = Server::start();
     let ended = RunProcess::start(&node, &[], &["/no/such/command"]).end();
     assert_eq!(ended.code, Some(2));
     assert!(
@@ -325,7 +264,7 @@ fn missing_command_is_rejected_before_the_claim() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let script = folder.path().join("script").display().to_string();
     std::fs::write(&script, "#!/no/such/shell\n").expect("a file");
-    assert!(std::process::Command::new("chmod").args(["+x", &script]).status().expect("it runs").success());
+    assert!(program("chmod").args(["+x", &script]).status().expect("it runs").success());
     let stderr = node.fails(&["run", "job", "--", &script], 2);
     assert!(stderr.contains("\"/no/such/shell\""), "{stderr}");
     let lease = node.done(&["get", "job", "--json"]);
@@ -336,7 +275,7 @@ fn missing_command_is_rejected_before_the_claim() {
 
 #[test]
 fn signal_or_timeout_leaves_the_queue() {
-    let node = Node::start();
+    let node = Server::start();
     let held = node.done(&["claim", "job", "--holder", "h", "--ttl", "1h"]);
     let token = held.split('\t').next().expect("a token").to_owned();
     let run = RunProcess::start(&node, &[], &sh("echo ran"));
@@ -372,7 +311,7 @@ fn signal_or_timeout_leaves_the_queue() {
 /// During a double fork, a scan of `/proc` can see the parent exit and miss the child.
 #[test]
 fn double_fork_is_killed_before_the_release() {
-    let node = Node::start();
+    let node = Server::start();
     let journal = Journal::new();
     let beat = journal.script();
     let hop = format!("trap '' TERM; ( ( {beat} ) & ) & exit 0");
@@ -385,21 +324,18 @@ fn double_fork_is_killed_before_the_release() {
 
 #[test]
 fn real_time_signal_gives_a_shell_exit_code() {
-    let node = Node::start();
+    let node = Server::start();
     let ended = RunProcess::start(&node, &[], &["sh", "-c", "kill -s 34 $$; sleep 5"]).end();
     assert_eq!(ended.code, Some(128 + 34), "{}", ended.stderr);
 }
 
 #[test]
 fn earlier_child_survives_the_guardians_death() {
-    let node = Node::start();
+    let node = Server::start();
     let folder = tempfile::tempdir().expect("a temporary folder");
     let pid = folder.path().join("pid");
-    let script = format!(
-        "sleep 1000 & echo $! > {}; exec {} run job --ttl 1s -- sleep 1000",
-        pid.display(),
-        env!("CARGO_BIN_EXE_tenure")
-    );
+    let script =
+        format!("sleep 1000 & echo $! > {}; exec {} run job --ttl 1s -- sleep 1000", pid.display(), binary());
     let first = RunProcess::of(node.program("sh").args(["-c", &script]));
     let sidecar = || std::fs::read_to_string(&pid).ok()?.trim().parse().ok().map(Pid::from_raw);
     until("the sidecar runs", || sidecar().is_some_and(is_alive));

@@ -3,6 +3,7 @@
 use std::future::pending;
 use std::time::Duration;
 
+use support::binary;
 use tenure_client::testing::TestServer;
 use tenure_client::{
     Acquire, Code, Election, Error, GetQueue, LeaseSet, LossReason, OnceOptions, Revoke, Session, Term,
@@ -13,7 +14,7 @@ use tokio::task::JoinHandle;
 const NAME: &str = "billing/1";
 
 async fn start() -> (TestServer, Session) {
-    let server = TestServer::start_program(env!("CARGO_BIN_EXE_tenure")).unwrap();
+    let server = TestServer::start_program(binary()).unwrap();
     let session = server.session().await.unwrap().with_deadline(Duration::from_secs(30));
     (server, session)
 }

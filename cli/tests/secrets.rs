@@ -7,7 +7,8 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::secured::{Member, init, serve, tenure};
+use nix::sys::signal::Signal;
+use support::{Server, init, serve, tenure};
 use tempfile::TempDir;
 
 /// This many consecutive characters of a secret count as a leak.
@@ -172,19 +173,19 @@ fn misplaced_secret_is_never_quoted() {
 
 #[test]
 fn a_running_member_logs_nothing_of_a_damaged_key() {
-    let member = Member::start();
+    let member = Server::secured();
     let path = member.folder.join("node/server.key");
     let key = Secret::key(&path);
     let mut complaints = 0;
     for bytes in key.damaged() {
         fs::write(&path, bytes).unwrap();
-        member.hang_up();
+        member.signal(Signal::SIGHUP);
         complaints += 1;
         member.logged("the old ones stay", complaints);
     }
     key.check(member.log().as_bytes(), "the log");
     // A key that has only lost its line breaks is still valid.
     fs::write(&path, key.text.replace('\n', "")).unwrap();
-    member.hang_up();
+    member.signal(Signal::SIGHUP);
     member.logged("new certificates", 1);
 }

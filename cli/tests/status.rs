@@ -3,20 +3,15 @@
 use std::io::{BufRead, BufReader};
 use std::process::Stdio;
 
-use crate::node::{Node, until};
-use crate::secured;
 use serde_json::Value;
-
-fn cells(text: &str) -> Vec<&str> {
-    text.trim_end().split('\t').collect()
-}
+use support::{Server, columns, until};
 
 #[test]
 fn status_has_one_line_for_a_member() {
-    let node = Node::start();
+    let node = Server::start();
     node.done(&["claim", "a", "--ttl", "5m"]);
     let text = node.done(&["status"]);
-    let cells = cells(&text);
+    let cells = columns(&text);
     assert_eq!(cells[..5], ["1", "-", env!("CARGO_PKG_VERSION"), "leader", "0"]);
     assert!(cells.len() == 10 && cells[5].ends_with("iB") && cells[8] == "-", "{text}");
     let status: api::ClusterStatus = serde_json::from_str(&node.done(&["status", "--json"])).unwrap();
@@ -26,7 +21,7 @@ fn status_has_one_line_for_a_member() {
 
 #[test]
 fn refusals_of_a_taken_lease_are_no_errors() {
-    let node = Node::start();
+    let node = Server::start();
     node.done(&["claim", "a", "--ttl", "5m"]);
     node.fails(&["claim", "a"], 1);
     node.fails(&["acquire", "a", "--timeout", "50ms"], 1);
@@ -39,17 +34,17 @@ fn refusals_of_a_taken_lease_are_no_errors() {
 
 #[test]
 fn status_needs_a_credential_and_shows_the_certificate() {
-    let member = secured::Member::start();
+    let member = Server::secured();
     until("it serves", || member.operator(&["status"]).output().unwrap().status.success());
     let text = String::from_utf8(member.operator(&["status"]).output().unwrap().stdout).unwrap();
-    let days: u32 = cells(&text)[8].strip_suffix('d').unwrap().parse().unwrap();
+    let days: u32 = columns(&text)[8].strip_suffix('d').unwrap().parse().unwrap();
     assert!(days > 30, "{text}");
-    assert_eq!(secured::said(&mut member.anonymous(&["status", "--watch"])).0, Some(1));
+    assert_eq!(support::said(&mut member.command(&["status", "--watch"])).0, Some(1));
 }
 
 #[test]
 fn watch_outlasts_an_outage_and_ends_with_its_reader() {
-    let mut node = Node::start();
+    let mut node = Server::start();
     let mut command =
         node.command(&["status", "--watch", "--json", "--interval", "20ms", "--patience", "1s"]);
     let mut watch = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();

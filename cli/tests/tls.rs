@@ -7,10 +7,9 @@ use std::net::TcpStream;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
-use crate::node;
-use crate::secured;
-use crate::secured::{Member, PATIENCE, init, said, serve, tenure};
+use nix::sys::signal::Signal;
 use rcgen::{CertificateParams, Issuer, KeyPair, date_time_ymd};
+use support::{PATIENCE, Server, binary, connect, init, said, serve, tenure, until};
 use tenure_client::{Claim, ClientCertFiles, Options, Session, Tls, TlsFiles};
 
 /// Runs a command that must fail to connect, and returns its stderr.
@@ -29,7 +28,7 @@ fn has(text: &str, words: &[&str]) {
 
 #[test]
 fn init_creates_a_working_member_and_operator() {
-    let member = Member::start();
+    let member = Server::secured();
     let (code, said) = said(&mut member.operator(&["claim", "db/primary", "--holder", "me"]));
     assert_eq!(code, Some(0), "{said}");
     // A command under `tenure run` inherits the TLS files given as flags.
@@ -39,13 +38,13 @@ fn init_creates_a_working_member_and_operator() {
     let endpoint = member.endpoint();
     let mut run =
         tenure(&["run", "job", "--endpoints", &endpoint, "--ca", &ca, "--cert", &cert, "--key", &key, "--"]);
-    let (code, stderr) = secured::said(run.args(["sh", "-c", check, env!("CARGO_BIN_EXE_tenure")]));
+    let (code, stderr) = support::said(run.args(["sh", "-c", check, binary()]));
     assert_eq!(code, Some(0), "{stderr}");
 }
 
 #[test]
 fn new_session_uses_a_renewed_certificate() {
-    let member = Member::start();
+    let member = Server::secured();
     let bob = member.folder.with_file_name("bob");
     init(&bob, &["--from", &member.path(""), "--operator", "bob"]);
     let own = |end: &str| member.folder.join(format!("own.{end}"));
@@ -70,12 +69,8 @@ fn new_session_uses_a_renewed_certificate() {
         fs::rename(bob.join(format!("operator/bob.{end}")), own(end)).unwrap();
     }
     claim("db/second");
-    let start = std::time::Instant::now();
     let claims = || fs::read_to_string(member.path("audit.jsonl")).unwrap();
-    while !claims().contains("db/second") {
-        assert!(start.elapsed() < PATIENCE, "{}", claims());
-        std::thread::sleep(std::time::Duration::from_millis(5));
-    }
+    until("the claim is audited", || claims().contains("db/second"));
     let log = claims();
     let who = |name: &str| log.lines().find(|line| line.contains(name)).unwrap();
     assert!(who("db/first").contains(r#""who":"admin""#), "{log}");
@@ -84,7 +79,7 @@ fn new_session_uses_a_renewed_certificate() {
 
 #[test]
 fn connection_limit_is_explained_and_admits_an_operator() {
-    let member = Member::start_with(&[("TENURE_LIMITS_CONNECTIONS", "1")]);
+    let member = Server::secured_with(&[("TENURE_LIMITS_CONNECTIONS", "1")]);
     let files = ClientCertFiles {
         cert: member.path("operator/admin.crt").into(),
         key: member.path("operator/admin.key").into(),
@@ -93,10 +88,10 @@ fn connection_limit_is_explained_and_admits_an_operator() {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let options = Options { tls: Some(tls), ..Options::new(vec![member.endpoint().parse().unwrap()]) };
     let session = runtime.block_on(Session::connect(options)).unwrap();
-    let (code, said) = said(&mut member.anonymous(&["get", "a", "--patience", "500ms"]));
+    let (code, said) = said(&mut member.command(&["get", "a", "--patience", "500ms"]));
     assert_eq!(code, Some(3), "{said}");
     has(&said, &["1 connections are open (the limit)", "raise limits.connections"]);
-    let (code, said) = secured::said(&mut member.operator(&["get", "a"]));
+    let (code, said) = support::said(&mut member.operator(&["get", "a"]));
     assert_eq!(code, Some(0), "{said}");
     runtime.block_on(session.close());
 }
@@ -104,9 +99,9 @@ fn connection_limit_is_explained_and_admits_an_operator() {
 /// Covers a missing certificate, and an unknown CA on either side.
 #[test]
 fn missing_or_untrusted_certificate_is_explained() {
-    let member = Member::start();
+    let member = Server::secured();
     let get = ["get", "a", "--patience", "500ms"];
-    let (code, said) = said(&mut member.anonymous(&get));
+    let (code, said) = said(&mut member.command(&get));
     assert_eq!(code, Some(1), "{said}");
     has(&said, &["error[unauthenticated]", &member.endpoint(), "--token-file", "client certificate"]);
 
@@ -115,7 +110,7 @@ fn missing_or_untrusted_certificate_is_explained() {
     let other = |name: &str| other.join(name).to_str().unwrap().to_owned();
     let stranger = other("operator/admin.crt");
     let said = unreachable(
-        member.anonymous(&get).env("TENURE_CERT", &stranger).env("TENURE_KEY", other("operator/admin.key")),
+        member.command(&get).env("TENURE_CERT", &stranger).env("TENURE_KEY", other("operator/admin.key")),
     );
     has(&said, &["does not know the CA that issued", &stranger]);
     member.logged("no CA in tls.client_ca", 1);
@@ -126,9 +121,9 @@ fn missing_or_untrusted_certificate_is_explained() {
 
 #[test]
 fn peer_certificate_is_rejected_on_the_client_port() {
-    let member = Member::start();
+    let member = Server::secured();
     let peer = member.path("node/peer.crt");
-    let mut get = member.anonymous(&["get", "a", "--patience", "500ms"]);
+    let mut get = member.command(&["get", "a", "--patience", "500ms"]);
     let said = unreachable(get.env("TENURE_CERT", &peer).env("TENURE_KEY", member.path("node/peer.key")));
     has(&said, &["does not know the CA that issued", &peer]);
     member.logged("/member/1", 1);
@@ -139,8 +134,8 @@ fn peer_certificate_is_rejected_on_the_client_port() {
 fn host_mismatch_lists_the_certificates_names() {
     let parent = tempfile::tempdir().unwrap();
     let args = ["--listen", "127.0.0.1:0", "--host", "lease1.example,10.0.0.7"];
-    let member = Member::of(&init(&parent.path().join("tenure"), &args));
-    let endpoint = format!("https://127.0.0.1:{}", member.port);
+    let member = Server::of(&init(&parent.path().join("tenure"), &args));
+    let endpoint = format!("https://127.0.0.1:{}", member.port());
     let said =
         unreachable(member.operator(&["get", "a", "--patience", "500ms"]).env("TENURE_ENDPOINTS", endpoint));
     has(&said, &["for 127.0.0.1", "lease1.example, 10.0.0.7", "tenure init --host"]);
@@ -161,9 +156,9 @@ fn dated(folder: &Path, from: i32, until: i32) {
 
 #[test]
 fn expired_or_future_client_certificate_is_explained() {
-    let member = Member::start();
+    let member = Server::secured();
     let get = || {
-        let mut get = member.anonymous(&["get", "a", "--patience", "500ms"]);
+        let mut get = member.command(&["get", "a", "--patience", "500ms"]);
         get.env("TENURE_CERT", member.path("dated.crt")).env("TENURE_KEY", member.path("dated.key"));
         get
     };
@@ -179,8 +174,8 @@ fn expired_or_future_client_certificate_is_explained() {
 
 #[test]
 fn token_works_with_an_expired_certificate() {
-    let member = Member::start();
-    let mut claim = member.anonymous(&["claim", "a", "--holder", "me"]);
+    let member = Server::secured();
+    let mut claim = member.command(&["claim", "a", "--holder", "me"]);
     claim.env("TENURE_TOKEN_FILE", member.path("operator/admin.token"));
     claim.env("TENURE_CERT", member.path("dated.crt")).env("TENURE_KEY", member.path("dated.key"));
     dated(&member.folder, 2001, 2002);
@@ -246,12 +241,12 @@ fn init_never_overwrites() {
 
 #[test]
 fn tls_and_plaintext_mismatch_is_explained() {
-    let member = Member::start();
-    let plain = format!("localhost:{}", member.port);
+    let member = Server::secured();
+    let plain = format!("localhost:{}", member.port());
     let said = unreachable(&mut tenure(&["get", "a", "--patience", "500ms", "--endpoints", &plain]));
     has(&said, &[&plain, "this port speaks TLS", "https"]);
 
-    let node = node::Node::start();
+    let node = Server::start();
     let endpoint = format!("https://{}", node.address);
     let said =
         unreachable(member.operator(&["get", "a", "--patience", "500ms"]).env("TENURE_ENDPOINTS", &endpoint));
@@ -260,7 +255,7 @@ fn tls_and_plaintext_mismatch_is_explained() {
 
 #[test]
 fn inconsistent_tls_flags_are_usage_errors() {
-    let member = Member::start();
+    let member = Server::secured();
     let usage = |command: &mut std::process::Command, words: &[&str]| {
         let (code, said) = said(command);
         assert_eq!(code, Some(2), "{said}");
@@ -287,17 +282,11 @@ fn hello_of(minor: u8) -> Vec<u8> {
     [&[22, 3, 1, 0, message.len() as u8][..], &message].concat()
 }
 
-fn connect(member: &Member) -> TcpStream {
-    let stream = TcpStream::connect(("127.0.0.1", member.port)).unwrap();
-    stream.set_read_timeout(Some(PATIENCE)).unwrap();
-    stream
-}
-
 #[test]
 fn invalid_or_stalled_handshakes_are_closed() {
-    let member = Member::start();
+    let member = Server::secured();
     for bytes in [&b"\x00\x01\x02\x03"[..], b"\x16\x03\x01\x00\x05hello", b"\x80\x2e\x01\x03\x01"] {
-        let mut stream = connect(&member);
+        let mut stream = connect(member.clients());
         stream.write_all(bytes).unwrap();
         let mut answer = Vec::new();
         // The server may close or reset the connection.
@@ -306,14 +295,14 @@ fn invalid_or_stalled_handshakes_are_closed() {
     }
     // An older TLS version gets a fatal `protocol_version` alert.
     for minor in [1, 2, 3] {
-        let mut stream = connect(&member);
+        let mut stream = connect(member.clients());
         stream.write_all(&hello_of(minor)).unwrap();
         let mut answer = [0; 7];
         stream.read_exact(&mut answer).unwrap();
         assert_eq!((answer[0], answer[3..].to_vec()), (21, vec![0, 2, 2, 70]), "TLS 1.{}", minor - 1);
         assert_eq!(stream.read(&mut answer).unwrap_or(0), 0, "closed after the alert");
     }
-    let mut http = connect(&member);
+    let mut http = connect(member.clients());
     http.write_all(b"GET /v1/leases HTTP/1.1\r\nhost: localhost\r\n\r\n").unwrap();
     let mut answer = String::new();
     http.read_to_string(&mut answer).unwrap();
@@ -322,7 +311,7 @@ fn invalid_or_stalled_handshakes_are_closed() {
 
     // One client sends nothing, and one stalls in its hello. Both time out, and neither blocks a
     // third.
-    let (mut mute, mut slow) = (connect(&member), connect(&member));
+    let (mut mute, mut slow) = (connect(member.clients()), connect(member.clients()));
     slow.write_all(b"\x16\x03\x01").unwrap();
     let (code, stderr) = said(&mut member.operator(&["count"]));
     assert_eq!(code, Some(0), "{stderr}");
@@ -338,10 +327,9 @@ fn keys_with_the_mode_of_a_secret_cause_one_warning() {
     let folder = init(&parent.path().join("tenure"), &["--listen", "127.0.0.1:0"]);
     for mode in [0o644, 0o444] {
         fs::set_permissions(folder.join("node/server.key"), fs::Permissions::from_mode(mode)).unwrap();
-        let member = Member::of(&folder);
-        let log = || fs::read_to_string(folder.join("log.txt")).unwrap();
-        member.hang_up();
-        node::until("it has read the key again", || log().contains("the certificates are unchanged"));
-        assert_eq!(log().matches(&format!("server.key has mode 0{mode:o}")).count(), 1, "{}", log());
+        let member = Server::of(&folder);
+        member.signal(Signal::SIGHUP);
+        member.logged("the certificates are unchanged", 1);
+        assert_eq!(member.log().matches(&format!("server.key has mode 0{mode:o}")).count(), 1);
     }
 }

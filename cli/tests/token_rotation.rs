@@ -1,24 +1,23 @@
 //! `tenure token rotate`, and what `token list` and `token create` tell an operator.
 
 use serde_json::{Value, json};
+use support::{Server, said};
 
-use crate::secured::{Member, said};
-
-fn token(member: &Member, line: &str) -> Value {
+fn token(member: &Server, line: &str) -> Value {
     let mut command = member.operator(&["token"]);
     let output = command.args(line.split(' ')).args(["--json", "--patience", "20s"]).output().unwrap();
     assert!(output.status.success(), "{output:?}");
     serde_json::from_slice(&output.stdout).unwrap()
 }
 
-fn listed(member: &Member, created: &Value) -> Value {
+fn listed(member: &Server, created: &Value) -> Value {
     let list = token(member, "list");
     list["tokens"].as_array().unwrap().iter().find(|it| it["id"] == created["id"]).unwrap().clone()
 }
 
 #[test]
 fn rotated_token_has_the_same_rights_and_revokes_nothing() {
-    let member = Member::start();
+    let member = Server::secured();
     for rights in [
         "app -n prod --lease a --lease b --expires 2h --claims-per-second 9",
         "unit -n prod --lease a",
@@ -37,7 +36,7 @@ fn rotated_token_has_the_same_rights_and_revokes_nothing() {
         assert!(before["created_at_ms"].as_u64().unwrap() < after["created_at_ms"].as_u64().unwrap());
         for created in [&old, &new] {
             let run = |args: &[&str]| {
-                said(member.anonymous(args).env("TENURE_TOKEN", created["token"].as_str().unwrap()))
+                said(member.command(args).env("TENURE_TOKEN", created["token"].as_str().unwrap()))
             };
             assert_eq!(listed(&member, created)["idle_ms"], json!(null));
             assert_eq!(run(&["get", "a", "-n", "prod"]).0, Some(0));
@@ -50,7 +49,7 @@ fn rotated_token_has_the_same_rights_and_revokes_nothing() {
 
 #[test]
 fn name_that_is_live_in_another_namespace_gets_a_warning() {
-    let member = Member::start();
+    let member = Server::secured();
     let warns = |name, namespace| {
         let (code, message) =
             said(&mut member.operator(&["token", "create", name, "--role", "app-admin", "-n", namespace]));

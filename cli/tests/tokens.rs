@@ -5,24 +5,15 @@ use std::os::unix::fs::PermissionsExt;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use crate::secured;
-use crate::secured::{Member, said, tenure};
 use rcgen::string::Ia5String;
 use rcgen::{CertificateParams, Issuer, KeyPair, SanType, date_time_ymd};
+use support::{Server, binary, done, program, said, tenure, until};
 
 /// Builds a command that authenticates with the token in `file`.
-pub(crate) fn by_token(member: &Member, file: &str, args: &[&str]) -> Command {
-    let mut command = member.anonymous(args);
+pub(crate) fn by_token(member: &Server, file: &str, args: &[&str]) -> Command {
+    let mut command = member.command(args);
     command.env("TENURE_TOKEN_FILE", file);
     command
-}
-
-/// Runs a command that must succeed, and returns its stdout.
-pub(crate) fn done(command: &mut Command) -> String {
-    let output = command.output().unwrap();
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{said}");
-    String::from_utf8(output.stdout).unwrap()
 }
 
 /// Runs a command, and returns its exit code and error code.
@@ -35,19 +26,16 @@ fn refused(command: &mut Command) -> (Option<i32>, String) {
 #[test]
 fn from_an_empty_folder_to_the_first_lease_over_tls_with_a_token() {
     let begun = Instant::now();
-    let member = Member::start();
+    let member = Server::secured();
     let folder = member.folder.parent().unwrap();
     // The documented commands, with a free port. The certificate is unset, so that only the token
     // authenticates.
     let lines = format!(
         ". ./tenure/operator.env && unset TENURE_CERT TENURE_KEY && export TENURE_ENDPOINTS={} && {} claim db/primary --holder me",
         member.endpoint(),
-        env!("CARGO_BIN_EXE_tenure"),
+        binary(),
     );
-    let mut shell = Command::new("sh");
-    for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("TENURE_")) {
-        shell.env_remove(name);
-    }
+    let mut shell = program("sh");
     done(shell.arg("-c").arg(lines).current_dir(folder));
     assert!(begun.elapsed() < Duration::from_secs(60), "it took {:?}", begun.elapsed());
     let mode = fs::metadata(member.path("operator/admin.token")).unwrap().permissions().mode();
@@ -56,7 +44,7 @@ fn from_an_empty_folder_to_the_first_lease_over_tls_with_a_token() {
 
 #[test]
 fn app_token_covers_each_given_lease_for_any_holder() {
-    let member = Member::start();
+    let member = Server::secured();
     let (admin, app) = (member.path("operator/admin.token"), member.path("app.token"));
     let create = |role| {
         let flags = ["-n", "default", "--lease", "billing", "--lease", "mail", "--patience", "20s"];
@@ -66,22 +54,20 @@ fn app_token_covers_each_given_lease_for_any_holder() {
         command
     };
     assert_eq!(refused(&mut create("unit")).0, Some(2));
-    done(&mut create("app"));
-    assert!(
-        done(&mut by_token(&member, &admin, &["token", "list"])).contains("\tapp\tdefault\tbilling,mail\t")
-    );
+    done(create("app"));
+    assert!(done(by_token(&member, &admin, &["token", "list"])).contains("\tapp\tdefault\tbilling,mail\t"));
 
-    done(&mut by_token(&member, &admin, &["claim", "payroll"]));
+    done(by_token(&member, &admin, &["claim", "payroll"]));
     for name in ["billing/leader", "mail"] {
-        done(&mut by_token(&member, &app, &["claim", name]));
+        done(by_token(&member, &app, &["claim", name]));
     }
     assert_eq!(refused(&mut by_token(&member, &app, &["claim", "shop"])), (Some(1), "forbidden".to_owned()));
-    assert_eq!(done(&mut by_token(&member, &app, &["list"])).lines().count(), 2);
+    assert_eq!(done(by_token(&member, &app, &["list"])).lines().count(), 2);
 }
 
 #[test]
 fn unit_token_covers_its_own_leases_until_revoked() {
-    let member = Member::start();
+    let member = Server::secured();
     let admin = member.path("operator/admin.token");
     let unit = member.path("unit.token");
     let create = [
@@ -97,13 +83,13 @@ fn unit_token_covers_its_own_leases_until_revoked() {
         "--patience",
         "20s",
     ];
-    let id = done(&mut by_token(&member, &admin, &create)).trim().to_owned();
-    done(&mut by_token(&member, &unit, &["claim", "mysql", "--holder", "mysql/0"]));
+    let id = done(by_token(&member, &admin, &create)).trim().to_owned();
+    done(by_token(&member, &unit, &["claim", "mysql", "--holder", "mysql/0"]));
     // The unit's name is the default holder.
-    done(&mut by_token(&member, &unit, &["claim", "mysql/a"]));
-    done(&mut by_token(&member, &unit, &["acquire", "mysql/b"]));
+    done(by_token(&member, &unit, &["claim", "mysql/a"]));
+    done(by_token(&member, &unit, &["acquire", "mysql/b"]));
     let run = ["run", "mysql/c", "--", "printenv", "TENURE_HOLDER"];
-    assert_eq!(done(&mut by_token(&member, &unit, &run)), "mysql/0\n");
+    assert_eq!(done(by_token(&member, &unit, &run)), "mysql/0\n");
     for args in [
         &["claim", "mysql", "--holder", "mysql/1"][..],
         &["claim", "redis", "--holder", "mysql/0"],
@@ -118,14 +104,11 @@ fn unit_token_covers_its_own_leases_until_revoked() {
             "{args:?}"
         );
     }
-    let listed = done(&mut by_token(&member, &admin, &["token", "list"]));
+    let listed = done(by_token(&member, &admin, &["token", "list"]));
     assert!(listed.contains(&format!("{id}\tmysql/0\tunit\tdefault\t-\talways")), "{listed}");
-    done(&mut by_token(&member, &admin, &["token", "revoke", &id]));
-    let begun = Instant::now();
+    done(by_token(&member, &admin, &["token", "revoke", &id]));
     let get = ["get", "mysql", "--patience", "1s"];
-    while refused(&mut by_token(&member, &unit, &get)).1 != "unauthenticated" {
-        assert!(begun.elapsed() < secured::PATIENCE, "the token is still valid");
-    }
+    until("the token is rejected", || refused(&mut by_token(&member, &unit, &get)).1 == "unauthenticated");
     assert_eq!(refused(&mut by_token(&member, &unit, &get)).0, Some(1));
     let log = fs::read_to_string(member.path("audit.jsonl")).unwrap();
     for words in ["\"outcome\":\"denied\"", "was revoked", "create ", "\"outcome\":\"granted\""] {
@@ -138,7 +121,7 @@ fn unit_token_covers_its_own_leases_until_revoked() {
 
 #[test]
 fn invalid_token_is_a_usage_error_and_is_not_quoted() {
-    let member = Member::start();
+    let member = Server::secured();
     let text = fs::read_to_string(member.path("operator/admin.token")).unwrap();
     let file = member.path("bad.token");
     let put = |text: &str, mode| {
@@ -159,11 +142,11 @@ fn invalid_token_is_a_usage_error_and_is_not_quoted() {
     }
     // A numeric TENURE_TOKEN is a fencing token from `tenure run`, and is ignored.
     assert_eq!(
-        refused(member.anonymous(&["count", "--patience", "1s"]).env("TENURE_TOKEN", "41")).1,
+        refused(member.command(&["count", "--patience", "1s"]).env("TENURE_TOKEN", "41")).1,
         "unauthenticated"
     );
     let (code, stderr) =
-        said(member.anonymous(&["count", "--patience", "20s"]).env("TENURE_TOKEN", text.trim()));
+        said(member.command(&["count", "--patience", "20s"]).env("TENURE_TOKEN", text.trim()));
     assert_eq!(code, Some(0), "{stderr}");
     let mut clear = tenure(&["count", "--endpoints", "lease.example:1"]);
     let (code, stderr) = said(clear.env("TENURE_TOKEN", text.trim()));
@@ -174,14 +157,14 @@ fn invalid_token_is_a_usage_error_and_is_not_quoted() {
 /// The command inherits the credential from any source, and TENURE_TOKEN holds the fencing token.
 #[test]
 fn command_has_the_credential_of_its_run() {
-    let member = Member::start();
+    let member = Server::secured();
     let file = member.path("operator/admin.token");
     let text = fs::read_to_string(&file).unwrap();
     let script = r#""$0" check "$TENURE_LEASE" "$TENURE_TOKEN" > /dev/null && echo "$TENURE_TOKEN""#;
     let run = |flags: &[&str], variables: &[(&str, &str)]| {
-        let command = ["--", "sh", "-c", script, env!("CARGO_BIN_EXE_tenure")];
+        let command = ["--", "sh", "-c", script, binary()];
         let args = [&["run", "job", "--patience", "20s"], flags, &command].concat();
-        let printed = done(member.anonymous(&args).envs(variables.iter().copied()));
+        let printed = done(member.command(&args).envs(variables.iter().copied()));
         assert!(printed.trim().parse::<u64>().is_ok(), "not a fencing token: {printed}");
     };
     let (text, file) = (text.trim(), file.as_str());
@@ -190,32 +173,32 @@ fn command_has_the_credential_of_its_run() {
     run(&[], &[("TENURE_CREDENTIAL", text), ("TENURE_TOKEN_FILE", "/no/such/file"), ("TENURE_TOKEN", "41")]);
     // The flag overrides all variables, for the command too.
     run(&["--token-file", file], &[("TENURE_CREDENTIAL", "nonsense")]);
-    let (code, said) = said(member.anonymous(&["count"]).env("TENURE_CREDENTIAL", "nonsense"));
+    let (code, said) = said(member.command(&["count"]).env("TENURE_CREDENTIAL", "nonsense"));
     assert_eq!(code, Some(2), "{said}");
     assert!(said.contains("TENURE_CREDENTIAL") && !said.contains("nonsense"), "{said}");
 }
 
 #[test]
 fn load_tools_authenticate_with_a_token() {
-    let member = Member::start();
+    let member = Server::secured();
     let file = member.path("operator/admin.token");
     for processes in ["1", "2"] {
         let holders = ["claimer", "a/0", "b/0", "--claimtime", "2s", "--sleep", "0s", "--duration", "2s"];
         let args = [&holders[..], &["--token-file", &file, "--processes", processes]].concat();
-        done(&mut member.anonymous(&args));
+        done(member.command(&args));
     }
     let endpoint = member.endpoint();
     let bench = ["bench", "handover", "--runs", "3", "--endpoints", &endpoint, "--token-file", &file];
-    done(&mut member.anonymous(&bench));
+    done(member.command(&bench));
 }
 
 /// Issues a client certificate for this URI.
-fn certify(member: &Member, uri: &str) {
+fn certify(member: &Server, uri: &str) {
     certify_until(member, uri, server::wall_seconds() + 3_600);
 }
 
 /// Issues a client certificate that expires at the Unix time `until`.
-pub(crate) fn certify_until(member: &Member, uri: &str, until: u64) {
+pub(crate) fn certify_until(member: &Server, uri: &str, until: u64) {
     let ca = |name: &str| fs::read_to_string(member.path(name)).unwrap();
     let issuer_key = KeyPair::from_pem(&ca("ca/client.key")).unwrap();
     let issuer = Issuer::from_ca_cert_pem(&ca("ca/client.crt"), issuer_key).unwrap();
@@ -232,7 +215,7 @@ pub(crate) fn certify_until(member: &Member, uri: &str, until: u64) {
     fs::rename(member.path("new.crt"), member.path("own.crt")).unwrap();
 }
 
-pub(crate) fn cluster_of(member: &Member) -> String {
+pub(crate) fn cluster_of(member: &Server) -> String {
     let toml = fs::read_to_string(member.path("tenure.toml")).unwrap();
     let id = toml.lines().find_map(|line| line.strip_prefix("cluster = \"")).unwrap();
     id.trim_end_matches('"').to_owned()
@@ -241,12 +224,12 @@ pub(crate) fn cluster_of(member: &Member) -> String {
 /// The session only waits, so no new request triggers the check.
 #[test]
 fn session_closes_when_its_certificate_expires() {
-    let member = Member::start();
-    done(&mut member.operator(&["claim", "mysql", "--holder", "me", "--ttl", "1h", "--patience", "20s"]));
+    let member = Server::secured();
+    done(member.operator(&["claim", "mysql", "--holder", "me", "--ttl", "1h", "--patience", "20s"]));
     // Long enough to open the session and send the acquire, which the audit log records.
     let until = server::wall_seconds() + 8;
     certify_until(&member, &format!("tenure://{}/unit/default/mysql/0", cluster_of(&member)), until);
-    let mut acquire = member.anonymous(&["acquire", "mysql", "--holder", "mysql/0"]);
+    let mut acquire = member.command(&["acquire", "mysql", "--holder", "mysql/0"]);
     acquire.env("TENURE_CERT", member.path("own.crt")).env("TENURE_KEY", member.path("own.key"));
     let mut acquires = acquire.stderr(Stdio::null()).stdout(Stdio::null()).spawn().unwrap();
     let has_line = |of: &[&str]| {
@@ -254,11 +237,9 @@ fn session_closes_when_its_certificate_expires() {
         log.lines().any(|line| of.iter().all(|word| line.contains(word)))
     };
     // The member drops the acquire without a response, and audits it as unanswered.
-    let begun = Instant::now();
-    while !(has_line(&["certificate has expired"]) && has_line(&["\"mysql/0\"", "\"unanswered\""])) {
-        assert!(begun.elapsed() < secured::PATIENCE, "the session outlived its certificate");
-        std::thread::sleep(Duration::from_millis(20));
-    }
+    support::until("the session ends", || {
+        has_line(&["certificate has expired"]) && has_line(&["\"mysql/0\"", "\"unanswered\""])
+    });
     acquires.kill().unwrap();
     acquires.wait().unwrap();
     assert!(server::wall_seconds() > until, "the session was closed too early");
@@ -267,11 +248,11 @@ fn session_closes_when_its_certificate_expires() {
 /// A certificate gives exactly the permissions of a token with the same role.
 #[test]
 fn certificate_uri_determines_the_identity() {
-    let member = Member::start();
+    let member = Server::secured();
     let cluster = cluster_of(&member);
     let by_certificate = |uri: &str, args: &[&str]| {
         certify(&member, uri);
-        let mut command = member.anonymous(args);
+        let mut command = member.command(args);
         command.env("TENURE_CERT", member.path("own.crt")).env("TENURE_KEY", member.path("own.key"));
         refused(&mut command)
     };

@@ -5,25 +5,23 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use serde_json::Value;
+use support::{Cluster, Port, Server, serve, tenure};
 use tokio::net::TcpSocket;
 
-use super::dev::{DevCluster, ServerProcess, tenure};
-use crate::steps;
+use crate::common::steps;
 
 /// A new member's data folder and reserved peer port.
 pub(crate) struct Newcomer {
     pub(crate) data: PathBuf,
     pub(crate) address: SocketAddr,
-    _held: TcpSocket,
-    serving: Option<ServerProcess>,
+    _held: Port,
+    serving: Option<Server>,
 }
 
 impl Newcomer {
     pub(crate) fn new(parent: &Path, name: &str) -> Newcomer {
-        let held = TcpSocket::new_v4().unwrap();
-        held.set_reuseaddr(true).unwrap();
-        held.bind("127.0.0.1:0".parse().unwrap()).unwrap();
-        let address = held.local_addr().unwrap();
+        let held = Port::reserve();
+        let address = held.address;
         Newcomer { data: parent.join(name), address, _held: held, serving: None }
     }
 
@@ -31,7 +29,7 @@ impl Newcomer {
     fn command(&self, token: &str) -> Command {
         let address = self.address.to_string();
         let data = self.data.to_str().unwrap();
-        tenure(&["join", "--dev", "--data", data, "--address", &address, "--token", token], &[])
+        tenure(&["join", "--dev", "--data", data, "--address", &address, "--token", token])
     }
 
     /// Joins, and returns the exit code and stderr.
@@ -51,12 +49,12 @@ impl Newcomer {
     pub(crate) fn serve(&mut self) -> SocketAddr {
         self.stop();
         let peers = self.address.to_string();
-        let serving = ServerProcess::start(&self.data, &["--peer-listen", &peers]);
-        self.serving.insert(serving).clients
+        let serving = Server::start_on(&self.data, &["--peer-listen", &peers]);
+        self.serving.insert(serving).clients()
     }
 
     /// The running server.
-    pub(crate) fn serving(&self) -> &ServerProcess {
+    pub(crate) fn serving(&self) -> &Server {
         self.serving.as_ref().unwrap()
     }
 
@@ -65,15 +63,13 @@ impl Newcomer {
     }
 }
 
-fn invite(cluster: &DevCluster, id: &str) -> String {
+fn invite(cluster: &Cluster, id: &str) -> String {
     invited(&cluster.done(&["members", "invite", id, "--json"]), id)
 }
 
 /// Creates a join token through the given server.
-pub(crate) fn invite_at(serving: &ServerProcess, id: &str) -> String {
-    let endpoint = serving.clients.to_string();
-    let output = tenure(&["members", "invite", id, "--json"], &["--endpoints", &endpoint]).output().unwrap();
-    invited(&String::from_utf8(output.stdout).unwrap(), id)
+pub(crate) fn invite_at(serving: &Server, id: &str) -> String {
+    invited(&serving.done(&["members", "invite", id, "--json"]), id)
 }
 
 fn invited(printed: &str, id: &str) -> String {
@@ -85,7 +81,7 @@ fn invited(printed: &str, id: &str) -> String {
 #[test]
 fn join_token_admits_one_member_once() {
     let folder = tempfile::tempdir().unwrap();
-    let cluster = DevCluster::start_with(folder.path(), 3, 0);
+    let cluster = Cluster::start_with(folder.path(), 3, 0);
     cluster.done(&["claim", "a", "--holder", "h1", "--ttl", "10m"]);
     let token = invite(&cluster, "4");
     let mut new = Newcomer::new(folder.path(), "new");
@@ -99,7 +95,7 @@ fn join_token_admits_one_member_once() {
 
     let clients = new.serve().to_string();
     support::until("the new member has caught up", || {
-        let counted = tenure(&["count"], &["--endpoints", &clients]).output().unwrap();
+        let counted = tenure(&["count"]).args(["--endpoints", &clients]).output().unwrap();
         counted.stdout == b"1\n"
     });
     support::until("the identity file records the first start", || {
@@ -126,20 +122,20 @@ fn join_token_admits_one_member_once() {
 #[test]
 fn invalid_foreign_or_expired_token_changes_nothing() {
     let folder = tempfile::tempdir().unwrap();
-    let cluster = DevCluster::start_with(folder.path(), 1, 0);
+    let cluster = Cluster::start_with(folder.path(), 1, 0);
     let token = invite(&cluster, "2");
     let new = Newcomer::new(folder.path(), "new");
     new.refused("abc", 2, &["tenure-join-"]);
     new.refused(&token[..80], 2, &["the token was cut or altered", "members invite"]);
     let data = new.data.to_str().unwrap();
     let nowhere = ["join", "--dev", "--data", data, "--address", "nowhere", "--token", &token];
-    let stderr = String::from_utf8(tenure(&nowhere, &[]).output().unwrap().stderr).unwrap();
+    let stderr = String::from_utf8(tenure(&nowhere).output().unwrap().stderr).unwrap();
     assert!(stderr.contains("\"nowhere\"") && stderr.contains("--address"), "{stderr}");
     assert!(!new.data.exists(), "nothing was created");
 
     // A folder of another cluster, then a folder with unrelated content.
     let elsewhere = tempfile::tempdir().unwrap();
-    let others = DevCluster::start_with(elsewhere.path(), 1, 0);
+    let others = Cluster::start_with(elsewhere.path(), 1, 0);
     let theirs = invite(&others, "2");
     assert_eq!(new.join(&theirs, &[]).0, Some(0));
     new.refused(&token, 1, &["member 2 of cluster ", "name the right folder"]);
@@ -159,9 +155,7 @@ fn invalid_foreign_or_expired_token_changes_nothing() {
     // Until the token expires, the invalid address causes a usage error.
     let data = late.data.to_str().unwrap();
     let words = ["join", "--dev", "--data", data, "--address", "nowhere", "--token", brief];
-    support::until("the token has expired", || {
-        tenure(&words, &[]).output().unwrap().status.code() == Some(1)
-    });
+    support::until("the token has expired", || tenure(&words).output().unwrap().status.code() == Some(1));
     late.refused(brief, 1, &["expired", "clock", "members invite"]);
     assert!(!late.data.exists());
 }
@@ -169,13 +163,13 @@ fn invalid_foreign_or_expired_token_changes_nothing() {
 #[test]
 fn server_may_start_before_the_join() {
     let folder = tempfile::tempdir().unwrap();
-    let cluster = DevCluster::start_with(folder.path(), 1, 0);
+    let cluster = Cluster::start_with(folder.path(), 1, 0);
     let id = cluster.cluster_id();
     for (member, runs) in [("2", true), ("3", false)] {
         let mut new = Newcomer::new(folder.path(), member);
         let peers = new.address.to_string();
         let flags = ["--peer-join", "--cluster", &id, "--member", member, "--peer-listen", &peers];
-        new.serving = Some(ServerProcess::start(&new.data, &flags));
+        new.serving = Some(Server::start_on(&new.data, &flags));
         if !runs {
             new.stop();
         }
@@ -193,7 +187,7 @@ fn server_may_start_before_the_join() {
 #[test]
 fn an_address_without_a_listener_is_refused() {
     let folder = tempfile::tempdir().unwrap();
-    let cluster = DevCluster::start_with(folder.path(), 1, 0);
+    let cluster = Cluster::start_with(folder.path(), 1, 0);
     let new = Newcomer::new(folder.path(), "new");
     let config = folder.path().join("new.toml");
     std::fs::write(&config, "data = \"new\"\npeer.listen = \"127.0.0.1:1\"\n").unwrap();
@@ -206,7 +200,7 @@ fn an_address_without_a_listener_is_refused() {
 #[test]
 fn killed_join_is_complete_or_can_be_repeated() {
     let folder = tempfile::tempdir().unwrap();
-    let cluster = DevCluster::start_with(folder.path(), 1, 0);
+    let cluster = Cluster::start_with(folder.path(), 1, 0);
     // Each step needs a new member, because ids are never reused.
     let new = |step: u32| Newcomer::new(folder.path(), &format!("new-{step}"));
     let mut tokens = std::collections::BTreeMap::new();
@@ -224,13 +218,12 @@ fn killed_join_is_complete_or_can_be_repeated() {
     for step in 1..=steps {
         let (new, id) = (&joining[&step], (step + 1).to_string());
         let data = new.data.to_str().unwrap();
-        let served =
-            new.data.exists().then(|| steps::StartOutcome::start(&["serve", "--dev", "--data", data]));
-        if let Some(steps::StartOutcome::Listening(..)) = served {
+        let served = new.data.exists().then(|| steps::try_serve(&["serve", "--dev", "--data", data]));
+        if let Some(Ok(_)) = served {
             let is_member = cluster.done(&["members", "list"]).contains(&format!("\n{id}\tobserver\t"));
             assert!(is_member, "step {step}: the server runs but is not a member");
         } else {
-            if let Some(steps::StartOutcome::Refused(code, stderr)) = served {
+            if let Some(Err((code, stderr))) = served {
                 assert!(code == Some(1) && stderr.contains("`tenure join`"), "step {step}: {stderr}");
             }
             let (code, stderr) = new.join(&tokens[&step], &[]);

@@ -8,13 +8,12 @@ use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 use tenure_client::{Acquire, Claim, Error};
 
-use super::dev::{DevCluster, Member, ServerProcess};
 use super::{TTL, connect, is_extended};
 use support::juju::{Juju, MODEL, model_path};
-use support::{PATIENCE, http, until};
+use support::{Cluster, Member, PATIENCE, Server, http, post_request, until};
 
-fn start(folder: &Path) -> DevCluster {
-    DevCluster::start(folder, &["--juju"])
+fn start(folder: &Path) -> Cluster {
+    Cluster::start(folder, &["--juju"])
 }
 
 fn unit(member: &Member, unit: &str) -> Juju {
@@ -26,8 +25,7 @@ fn unit(member: &Member, unit: &str) -> Juju {
 
 fn held(member: &Member) -> Value {
     let path = format!("/v1/leases/application-leadership:{MODEL}/mysql");
-    let request = format!("GET {path} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n");
-    http(member.clients, &request).json()["held"].clone()
+    support::get(member.clients, &path).json()["held"].clone()
 }
 
 /// Revokes the lease immediately through this member.
@@ -35,11 +33,7 @@ fn revoke(member: &Member) {
     let namespace = format!("application-leadership:{MODEL}");
     let token = held(member)["token"].clone();
     let body = json!({"namespace": namespace, "name": "mysql", "token": token, "why": "moved", "now": true});
-    let body = body.to_string();
-    let head =
-        "POST /v1/revoke HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\ncontent-type: application/json";
-    let request = format!("{head}\r\ncontent-length: {}\r\n\r\n{body}", body.len());
-    assert_eq!(http(member.clients, &request).status, 200);
+    assert_eq!(http(member.clients, &post_request("/v1/revoke", &body)).status, 200);
 }
 
 #[test]
@@ -167,8 +161,8 @@ fn sighup_applies_new_login_limits() {
     };
     throttle(1);
     let more = ["--juju", "--config", config.to_str().unwrap()];
-    let member = ServerProcess::start(&folder.path().join("data"), &more);
-    let mut agents = [0, 1].map(|_| Juju::open_at(member.clients, &model_path(MODEL)));
+    let member = Server::start_on(&folder.path().join("data"), &more);
+    let mut agents = [0, 1].map(|_| Juju::open_at(member.clients(), &model_path(MODEL)));
     assert!(agents[0].try_login("unit-mysql-0", "")["error"].is_null());
     assert_eq!(agents[1].try_login("unit-mysql-1", "")["error"], "try again");
     throttle(0);

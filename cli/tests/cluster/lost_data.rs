@@ -3,35 +3,30 @@
 use std::fs;
 use std::process::{Command, Stdio};
 
-use support::until;
-
-use super::dev::{DevCluster, tenure};
+use support::{Cluster, Process, program, tenure, until};
 
 /// Starts a member that must exit because its data is lost, and returns its exit code.
-fn refused_start(cluster: &DevCluster, id: u64, under_systemd: bool) -> Option<i32> {
+fn refused_start(cluster: &Cluster, id: u64, under_systemd: bool) -> Option<i32> {
     let config = cluster.data(id).with_extension("toml");
-    let mut serve =
-        tenure(&["serve", "--dev", "--until-stdin-ends", "--config"], &[config.to_str().unwrap()]);
-    serve.env_remove("NOTIFY_SOCKET");
+    let mut serve = tenure(&["serve", "--dev", "--until-stdin-ends", "--config", config.to_str().unwrap()]);
     if under_systemd {
         serve.env("NOTIFY_SOCKET", config.with_extension("socket"));
     }
-    let mut child = serve.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
-    until("the member has exited", || child.try_wait().unwrap().is_some());
-    let output = child.wait_with_output().unwrap();
-    let message = String::from_utf8(output.stderr).unwrap();
+    let mut member = Process::spawn(serve);
+    let status = member.wait();
+    let message = member.log();
     assert!(message.contains(&format!("tenure members replace {id}")), "{message}");
-    output.status.code()
+    status.code()
 }
 
 #[test]
 fn voter_remembers_that_its_data_is_lost() {
     let folder = tempfile::tempdir().unwrap();
-    let mut cluster = DevCluster::start(folder.path(), &[]);
+    let mut cluster = Cluster::start(folder.path(), &[]);
     let (older, original) = (folder.path().join("older"), folder.path().join("original"));
     let voter = cluster.leader() % 3 + 1;
     cluster.stop(voter);
-    assert!(Command::new("cp").arg("-a").arg(cluster.data(voter)).arg(&older).status().unwrap().success());
+    assert!(program("cp").arg("-a").arg(cluster.data(voter)).arg(&older).status().unwrap().success());
     let leader = cluster.leader();
     let absent = 6 - leader - voter;
     cluster.start_by_hand(voter);
@@ -50,9 +45,9 @@ fn voter_remembers_that_its_data_is_lost() {
     assert_eq!(refused_start(&cluster, voter, false), Some(3));
     assert_eq!([caught, refused_start(&cluster, voter, true)], [Some(1), Some(1)]);
 
-    let mut recover = tenure(&["recover", "--allow-volatile-data", "--sole-survivor"], &[]);
+    let mut recover = tenure(&["recover", "--allow-volatile-data", "--sole-survivor"]);
     let (code, message) =
-        crate::secured::said(recover.arg(cluster.data(voter)).arg("--data").arg(folder.path().join("new")));
+        support::said(recover.arg(cluster.data(voter)).arg("--data").arg(folder.path().join("new")));
     assert!(code == Some(0) && message.contains("caught with lost data"), "{message}");
 
     fs::remove_dir_all(cluster.data(voter)).unwrap();

@@ -1,12 +1,11 @@
 //! `tenure members`: valid changes, and the rule and remedy named for invalid ones.
 
 use serde_json::{Value, json};
-
-use super::dev::{DevCluster, tenure};
+use support::{Cluster, on_terminal, tenure};
 
 /// Runs a command and returns the members in its output, as `1v` for a voter and `4` for an
 /// observer.
-fn members(cluster: &DevCluster, words: &[&str]) -> Vec<String> {
+fn members(cluster: &Cluster, words: &[&str]) -> Vec<String> {
     let printed: Value = serde_json::from_str(&cluster.done(&[words, &["--json"]].concat())).unwrap();
     let members = printed["members"].as_array().unwrap();
     let word = |member: &Value| {
@@ -17,7 +16,7 @@ fn members(cluster: &DevCluster, words: &[&str]) -> Vec<String> {
 }
 
 /// Waits until every member has caught up with the leader.
-fn until_caught_up(cluster: &DevCluster) {
+fn until_caught_up(cluster: &Cluster) {
     support::until("every member has the log", || {
         let printed: Value = serde_json::from_str(&cluster.done(&["members", "list", "--json"])).unwrap();
         printed["members"].as_array().unwrap().iter().all(|member| member["lacks"] == json!("0"))
@@ -27,11 +26,11 @@ fn until_caught_up(cluster: &DevCluster) {
 #[test]
 fn members_list_and_status_use_the_same_words() {
     let folder = tempfile::tempdir().unwrap();
-    let cluster = DevCluster::start_with(folder.path(), 3, 0);
+    let cluster = Cluster::start_with(folder.path(), 3, 0);
     until_caught_up(&cluster);
     for command in ["members list", "status"] {
         let line = format!("{command} --endpoints {}", cluster.member(1).clients);
-        let text = crate::node::on_terminal(std::process::Command::new("script"), &line).join("\n");
+        let text = on_terminal(tenure(&[]), &line).join("\n");
         assert!(
             ["MEMBER ", " ROLE ", " LAG ", " follower "].iter().all(|word| text.contains(word)),
             "{text}"
@@ -44,7 +43,7 @@ fn members_list_and_status_use_the_same_words() {
 #[test]
 fn observers_are_promoted_and_removed_for_good() {
     let folder = tempfile::tempdir().unwrap();
-    let cluster = DevCluster::start_with(folder.path(), 3, 2);
+    let cluster = Cluster::start_with(folder.path(), 3, 2);
     assert_eq!(members(&cluster, &["members", "list"]), ["1v", "2v", "3v", "4", "5"]);
     let observer = cluster.member(4);
     support::until("the observer is ready", || cluster.is_ready(4));
@@ -73,7 +72,7 @@ fn observers_are_promoted_and_removed_for_good() {
 #[test]
 fn token_list_names_a_member_that_reports_no_usage() {
     let folder = tempfile::tempdir().unwrap();
-    let mut cluster = DevCluster::start(folder.path(), &[]);
+    let mut cluster = Cluster::start(folder.path(), &[]);
     let follower = cluster.leader() % 3 + 1;
     cluster.kill(follower);
     let list: Value = serde_json::from_str(&cluster.done(&["token", "list", "--json"])).unwrap();
@@ -83,7 +82,7 @@ fn token_list_names_a_member_that_reports_no_usage() {
 #[test]
 fn invalid_change_names_rule_and_remedy() {
     let folder = tempfile::tempdir().unwrap();
-    let cluster = DevCluster::start_with(folder.path(), 3, 1);
+    let cluster = Cluster::start_with(folder.path(), 3, 1);
     until_caught_up(&cluster);
     let leader = cluster.leader().to_string();
     let taken = cluster.member(1).peers.to_string();
@@ -128,7 +127,7 @@ fn invalid_change_names_rule_and_remedy() {
 #[test]
 fn a_member_is_reached_at_its_new_address() {
     let folder = tempfile::tempdir().unwrap();
-    let cluster = DevCluster::start_with(folder.path(), 1, 1);
+    let cluster = Cluster::start_with(folder.path(), 1, 1);
     until_caught_up(&cluster);
     let moved = format!("localhost:{}", cluster.member(2).peers.port());
     members(&cluster, &["members", "set-address", "2", &moved]);
@@ -143,8 +142,8 @@ fn a_member_is_reached_at_its_new_address() {
 #[test]
 fn set_address_requires_the_member_to_respond() {
     let (folder, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let cluster = DevCluster::start_with(folder.path(), 3, 0);
-    let others = DevCluster::start_with(other.path(), 1, 1);
+    let cluster = Cluster::start_with(folder.path(), 3, 0);
+    let others = Cluster::start_with(other.path(), 1, 1);
     until_caught_up(&cluster);
     let before = cluster.done(&["members", "list", "--json"]);
     let addresses = |listed: &str| {
@@ -186,12 +185,12 @@ fn invalid_member_arguments_are_usage_errors() {
         (&["lst"], "'list'"),
     ] {
         let output =
-            tenure(&[&["members"], words].concat(), &["--endpoints", "127.0.0.1:9"]).output().unwrap();
+            tenure(&[&["members"], words].concat()).args(["--endpoints", "127.0.0.1:9"]).output().unwrap();
         let said = String::from_utf8(output.stderr).unwrap();
         assert!(output.status.code() == Some(2) && said.contains(part), "{words:?}: {said}");
     }
     let output =
-        tenure(&["members", "list"], &["--endpoints", "127.0.0.1:9", "--patience", "100ms"]).output();
+        tenure(&["members", "list"]).args(["--endpoints", "127.0.0.1:9", "--patience", "100ms"]).output();
     let output = output.unwrap();
     let said = String::from_utf8(output.stderr).unwrap();
     assert!(output.status.code() == Some(3) && said.contains("127.0.0.1:9"), "{said}");

@@ -1,6 +1,5 @@
 //! Clusters of real processes: a holder keeps its lease when any member dies.
 
-pub(crate) mod dev;
 mod join;
 mod juju;
 mod lost_data;
@@ -12,16 +11,15 @@ mod upgrade;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use dev::{DevCluster, tenure};
 use nix::sys::signal::Signal;
-use support::PATIENCE;
+use support::{Cluster, PATIENCE, Process, tenure, until};
 use tenure_client::{Acquire, Guard, Options, Session};
 
 const TTL: Duration = Duration::from_secs(5);
 /// How long a grant is safe to use after its request was sent.
 const HOLD: Duration = Duration::from_millis(4_900);
 
-async fn connect(cluster: &DevCluster) -> Session {
+async fn connect(cluster: &Cluster) -> Session {
     let endpoints = cluster.members.iter().map(|member| member.clients.to_string().parse().unwrap());
     Session::connect(Options { deadline: PATIENCE, ..Options::new(endpoints.collect()) }).await.unwrap()
 }
@@ -39,7 +37,7 @@ async fn is_extended(session: &Session, guard: &Guard) {
 #[test]
 fn every_member_serves_requests() {
     let folder = tempfile::tempdir().unwrap();
-    let cluster = DevCluster::start(folder.path(), &[]);
+    let cluster = Cluster::start(folder.path(), &[]);
     for member in &cluster.members {
         let (name, held) = (format!("a/{}", member.id), format!("{}\n", member.id));
         let claimed = cluster.done_at(member, &["claim", &name, "--holder", "h1", "--ttl", "10m"]);
@@ -56,7 +54,7 @@ fn every_member_serves_requests() {
 #[test]
 fn report_shows_leader_workers_stopped_on_followers() {
     let folder = tempfile::tempdir().unwrap();
-    let cluster = DevCluster::start(folder.path(), &[]);
+    let cluster = Cluster::start(folder.path(), &[]);
     let leader = cluster.leader();
     for member in &cluster.members {
         let of = |report: &str, worker: &str| {
@@ -76,7 +74,7 @@ fn report_shows_leader_workers_stopped_on_followers() {
         let (leads, state) =
             if member.id == leader { ("Leader", "started") } else { ("Follower", "stopped") };
         // A leader anchors its clock shortly after its election.
-        support::until("the report matches the member's role", || {
+        until("the report matches the member's role", || {
             let report = cluster.done_at(member, &["report"]);
             report.contains(&format!("      state: {leads}\n"))
                 && ["raft-clusterer", "raft-forwarder", "lease-clock-updater"]
@@ -94,7 +92,7 @@ fn report_shows_leader_workers_stopped_on_followers() {
 #[tokio::test]
 async fn lease_survives_two_leader_crashes() {
     let folder = tempfile::tempdir().unwrap();
-    let mut cluster = DevCluster::start(folder.path(), &[]);
+    let mut cluster = Cluster::start(folder.path(), &[]);
     let session = connect(&cluster).await;
     let acquire = Acquire { ttl: TTL, ..Acquire::new("db/primary", "h1") };
     let guard = session.hold(acquire).await.unwrap();
@@ -108,7 +106,7 @@ async fn lease_survives_two_leader_crashes() {
 
     // The first leader must catch up, or killing the second would lose the quorum.
     cluster.start_by_hand(first);
-    support::until("the dead member serves again", || cluster.is_ready(first));
+    until("the dead member serves again", || cluster.is_ready(first));
     let seen = cluster.done_at(cluster.member(first), &["get", "db/primary"]);
     assert!(seen.contains(&format!("\t{token}\th1\t")), "{seen}");
     cluster.kill(second);
@@ -119,9 +117,28 @@ async fn lease_survives_two_leader_crashes() {
 }
 
 #[test]
+fn run_keeps_its_command_through_a_leader_crash() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut cluster = Cluster::start(folder.path(), &[]);
+    let mut command = tenure(&["run", "job", "--ttl", "8s", "--endpoints", &cluster.endpoints(), "--"]);
+    let mut run = Process::spawn(command.args(["sh", "-c", "echo $TENURE_TOKEN; cat"]));
+    let token = run.line();
+    cluster.kill(cluster.leader());
+    until("the grant outlives its ttl", || {
+        let lease = cluster.done(&["get", "job", "--json", "--patience", "20s"]);
+        let held = &lease.parse::<serde_json::Value>().unwrap()["held"];
+        assert_eq!(held["token"], token.trim_end());
+        held["held_for_ms"].as_u64() > Some(8_000)
+    });
+    run.child.stdin = None;
+    assert_eq!(run.wait().code(), Some(0), "the command ends only with its input");
+    assert_eq!(cluster.done(&["count"]), "0\n");
+}
+
+#[test]
 fn restart_flag_restarts_a_dead_member() {
     let folder = tempfile::tempdir().unwrap();
-    let mut cluster = DevCluster::start(folder.path(), &["--restart"]);
+    let mut cluster = Cluster::start(folder.path(), &["--restart"]);
     let claimed = cluster.done(&["claim", "a", "--holder", "h1", "--ttl", "10m"]);
     let leader = cluster.leader();
     let before = cluster.member(leader).clone();
@@ -139,19 +156,19 @@ fn restart_flag_restarts_a_dead_member() {
 #[test]
 fn dev_cluster_keeps_its_data_and_leaves_no_process() {
     let folder = tempfile::tempdir().unwrap();
-    let cluster = DevCluster::start(folder.path(), &[]);
+    let cluster = Cluster::start(folder.path(), &[]);
     let claimed = cluster.done(&["claim", "a", "--holder", "h1", "--ttl", "10m"]);
     let token = claimed.split('\t').next().unwrap().to_owned();
     let addresses = cluster.addresses();
     cluster.end(Signal::SIGTERM);
 
-    let mut cluster = DevCluster::start(folder.path(), &[]);
+    let mut cluster = Cluster::start(folder.path(), &[]);
     assert_eq!(cluster.addresses(), addresses);
     assert!(cluster.done(&["get", "a"]).contains(&format!("\t{token}\th1\t")));
     // The members exit even if `dev-cluster` is killed.
-    cluster.kill_itself();
+    cluster.process.kill();
     for (clients, _) in addresses {
-        support::until("the member is gone", || std::net::TcpStream::connect(clients).is_err());
+        until("the member is gone", || std::net::TcpStream::connect(clients).is_err());
     }
 }
 
@@ -160,7 +177,7 @@ fn dev_cluster_rejects_invalid_options() {
     let folder = tempfile::tempdir().unwrap();
     let refused = |args: &[&str], code, parts: &[&str]| {
         let data = folder.path().join("c");
-        let output = tenure(&["dev-cluster", "--data", data.to_str().unwrap()], args).output().unwrap();
+        let output = tenure(&["dev-cluster", "--data", data.to_str().unwrap()]).args(args).output().unwrap();
         let stderr = String::from_utf8(output.stderr).unwrap();
         assert_eq!(output.status.code(), Some(code), "{stderr}");
         assert!(parts.iter().all(|part| stderr.contains(part)), "{parts:?}: {stderr}");
@@ -187,16 +204,18 @@ fn dev_cluster_rejects_invalid_options() {
 #[test]
 fn only_stale_reads_work_without_a_quorum() {
     let folder = tempfile::tempdir().unwrap();
-    let mut cluster = DevCluster::start(folder.path(), &[]);
+    let mut cluster = Cluster::start(folder.path(), &[]);
     cluster.done(&["claim", "a", "--holder", "h1", "--ttl", "10m"]);
     let leader = cluster.leader();
     let last = cluster.member(leader).clients;
     let [one, two] = [1, 2].map(|ahead| (leader + ahead - 1) % 3 + 1);
     cluster.kill(one);
     cluster.kill(two);
-    support::until("the member has lost its quorum", || cluster.readyz(leader)["error"]["code"] == "behind");
-    let newest =
-        tenure(&["get", "a"], &["--endpoints", &last.to_string(), "--patience", "500ms"]).output().unwrap();
+    until("the member has lost its quorum", || cluster.readyz(leader)["error"]["code"] == "behind");
+    let newest = tenure(&["get", "a"])
+        .args(["--endpoints", &last.to_string(), "--patience", "500ms"])
+        .output()
+        .unwrap();
     assert_eq!(newest.status.code(), Some(3), "{newest:?}");
     let member = cluster.member(leader);
     assert!(cluster.done_at(member, &["get", "a", "--stale"]).contains("\th1\t"));
@@ -215,11 +234,9 @@ fn only_stale_reads_work_without_a_quorum() {
     assert!(lease["stale"]["heard_ago_ms"].is_u64(), "{lease}");
     let listed = cluster.done_at(member, &["members", "list", "--stale"]);
     assert_eq!(listed.lines().filter(|line| line.ends_with("\t-\t-")).count(), 3, "{listed}");
-    let get = "GET /v1/leases/default/a?stale=true HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n";
-    let seen = support::http(last, get);
+    let seen = support::get(last, "/v1/leases/default/a?stale=true");
     assert!(seen.text.contains("\"holder\":\"h1\""), "{seen:?}");
-    let get = "GET /v1/members?stale=true HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n";
-    let seen = support::http(last, get);
+    let seen = support::get(last, "/v1/members?stale=true");
     assert!(seen.text.contains(&format!("\"stale\":{{\"member\":\"{}\"", member.id)), "{seen:?}");
 }
 
@@ -239,7 +256,7 @@ fn connections_to(address: SocketAddr) -> usize {
 #[tokio::test(flavor = "multi_thread")]
 async fn drain_moves_clients_and_leadership_until_it_is_ended() {
     let folder = tempfile::tempdir().unwrap();
-    let mut cluster = DevCluster::start(folder.path(), &[]);
+    let mut cluster = Cluster::start(folder.path(), &[]);
     let session = connect(&cluster).await;
     let acquire = Acquire { ttl: TTL, ..Acquire::new("db/primary", "h1") };
     let guard = session.hold(acquire).await.unwrap();
@@ -254,7 +271,7 @@ async fn drain_moves_clients_and_leadership_until_it_is_ended() {
         "drain returns after the leadership transfer: {listed}"
     );
     assert_ne!(cluster.leader(), drained);
-    support::until("the session has gone", || connections_to(clients) == 0);
+    until("the session has gone", || connections_to(clients) == 0);
     is_extended(&session, &guard).await;
     let stderr = cluster.readyz(drained);
     assert_eq!(stderr["error"]["code"], "draining", "{stderr}");
@@ -267,13 +284,11 @@ async fn drain_moves_clients_and_leadership_until_it_is_ended() {
 
     cluster.kill(drained);
     cluster.start_by_hand(drained);
-    support::until("draining continues after a restart", || {
-        cluster.readyz(drained)["error"]["code"] == "draining"
-    });
+    until("draining continues after a restart", || cluster.readyz(drained)["error"]["code"] == "draining");
     let refused = cluster.refused(&["members", "transfer-leadership", &id]);
     assert!(refused.contains(&format!("member {id} is draining")), "{refused}");
     cluster.done(&["members", "drain", &id, "--end"]);
-    support::until("the member is ready again", || cluster.is_ready(drained));
+    until("the member is ready again", || cluster.is_ready(drained));
     assert!(guard.is_held());
     cluster.end(Signal::SIGTERM);
 }

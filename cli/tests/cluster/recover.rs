@@ -4,23 +4,22 @@ use std::path::Path;
 
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
+use support::{Cluster, Server, Session, tenure, until};
 
-use super::dev::{DevCluster, ServerProcess, tenure};
 use super::join::{Newcomer, invite_at};
-use support::{Session, until};
 
 /// Runs a recovery, and returns its exit code, stdout and stderr.
 fn recover(survivor: &Path, data: &Path, more: &[&str]) -> (Option<i32>, String, String) {
     let words =
         ["recover", survivor.to_str().unwrap(), "--data", data.to_str().unwrap(), "--allow-volatile-data"];
-    let output = tenure(&words, more).output().unwrap();
+    let output = tenure(&words).args(more).output().unwrap();
     let text = |bytes| String::from_utf8(bytes).unwrap();
     (output.status.code(), text(output.stdout), text(output.stderr))
 }
 
 /// Runs a command against a server, and returns its exit code and combined output.
-fn at(serving: &ServerProcess, args: &[&str]) -> (Option<i32>, String) {
-    let output = tenure(args, &["--endpoints", &serving.clients.to_string()]).output().unwrap();
+fn at(serving: &Server, args: &[&str]) -> (Option<i32>, String) {
+    let output = serving.tenure(args);
     let said = [output.stdout, output.stderr].concat();
     (output.status.code(), String::from_utf8(said).unwrap())
 }
@@ -28,7 +27,7 @@ fn at(serving: &ServerProcess, args: &[&str]) -> (Option<i32>, String) {
 #[test]
 fn recovery_keeps_known_grants_and_raises_tokens() {
     let folder = tempfile::tempdir().unwrap();
-    let cluster = DevCluster::start(folder.path(), &[]);
+    let cluster = Cluster::start(folder.path(), &[]);
     let claimed = cluster.done(&["claim", "a", "--holder", "h1", "--ttl", "10m"]);
     let token = claimed.split('\t').next().unwrap().to_owned();
     cluster.done(&["claim", "b", "--holder", "h1", "--ttl", "10m"]);
@@ -49,7 +48,7 @@ fn recovery_keeps_known_grants_and_raises_tokens() {
     assert_eq!((&made["held"], &made["member"]), (&2.into(), &left.to_string().into()));
     assert_ne!(made["cluster"], made["old_cluster"]);
 
-    let serving = ServerProcess::start(&data, &[]);
+    let serving = Server::start_on(&data, &[]);
     let (code, said) = at(&serving, &["extend", "a", "--token", &token, "--ttl", "10m"]);
     assert_eq!(code, Some(0), "the holder keeps its lease: {said}");
     let (code, said) = at(&serving, &["claim", "b", "--holder", "h2"]);
@@ -82,8 +81,8 @@ fn recovery_rejects_a_folder_without_a_member() {
 }
 
 /// The predecessor clusters in a member's welcome; null if it does not accept sessions yet.
-fn predecessors(serving: &ServerProcess) -> Value {
-    let mut session = Session::open(serving.clients);
+fn predecessors(serving: &Server) -> Value {
+    let mut session = Session::open(serving.clients());
     let frame = session.ask(r#"{"id":1,"call":{"hello":{"version":1,"agent":"test"}}}"#);
     frame["reply"]["welcome"]["predecessors"].clone()
 }
@@ -91,7 +90,7 @@ fn predecessors(serving: &ServerProcess) -> Value {
 #[test]
 fn every_member_of_a_recovered_cluster_names_its_predecessor() {
     let folder = tempfile::tempdir().unwrap();
-    let cluster = DevCluster::start_with(folder.path(), 1, 0);
+    let cluster = Cluster::start_with(folder.path(), 1, 0);
     cluster.done(&["claim", "a", "--holder", "h1", "--ttl", "10m"]);
     let survivor = cluster.data(1);
     cluster.end(Signal::SIGTERM);
@@ -102,9 +101,9 @@ fn every_member_of_a_recovered_cluster_names_its_predecessor() {
     let old = json!([made["old_cluster"]]);
 
     let peers = first.address.to_string();
-    drop(ServerProcess::start(&first.data, &["--peer-listen", &peers]));
+    drop(Server::start_on(&first.data, &["--peer-listen", &peers]));
     // The peer address from the first start is remembered.
-    let serving = ServerProcess::start(&first.data, &[]);
+    let serving = Server::start_on(&first.data, &[]);
     assert_eq!(predecessors(&serving), old);
     let (code, said) = at(&serving, &["members", "set-address", "1", &peers]);
     assert_eq!(code, Some(0), "{said}");
@@ -125,6 +124,6 @@ fn every_member_of_a_recovered_cluster_names_its_predecessor() {
     assert_eq!(at(&serving, &["backup", backup.to_str().unwrap()]).0, Some(0));
     let restored = folder.path().join("restored");
     let words = ["restore", backup.to_str().unwrap(), "--allow-volatile-data", "--data"];
-    assert!(tenure(&words, &[restored.to_str().unwrap()]).output().unwrap().status.success());
-    assert_eq!(predecessors(&ServerProcess::start(&restored, &[])), Value::Null);
+    assert!(tenure(&words).args([restored.to_str().unwrap()]).output().unwrap().status.success());
+    assert_eq!(predecessors(&Server::start_on(&restored, &[])), Value::Null);
 }

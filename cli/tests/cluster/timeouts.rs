@@ -3,12 +3,10 @@
 use std::process::Stdio;
 
 use nix::sys::signal::Signal;
-
-use super::dev::{DevCluster, tenure};
-use support::{http, until};
+use support::{Cluster, http, tenure, until};
 
 /// The endpoints of all members but these.
-fn endpoints_without(cluster: &DevCluster, gone: &[u64]) -> String {
+fn endpoints_without(cluster: &Cluster, gone: &[u64]) -> String {
     let left = cluster.members.iter().filter(|member| !gone.contains(&member.id));
     left.map(|member| member.clients.to_string()).collect::<Vec<_>>().join(",")
 }
@@ -16,7 +14,7 @@ fn endpoints_without(cluster: &DevCluster, gone: &[u64]) -> String {
 #[test]
 fn timeout_during_an_election_leaks_no_lease() {
     let folder = tempfile::tempdir().unwrap();
-    let mut cluster = DevCluster::start(folder.path(), &["--restart"]);
+    let mut cluster = Cluster::start(folder.path(), &["--restart"]);
     for round in 0..3 {
         let leader = cluster.leader();
         let endpoints = endpoints_without(&cluster, &[leader]);
@@ -24,7 +22,7 @@ fn timeout_during_an_election_leaks_no_lease() {
         let runs = (0..8).map(|run| {
             let name = format!("job-{round}-{run}");
             let words = ["run", &name, "--ttl", "10m", "--timeout", "10ms", "--endpoints", &endpoints];
-            tenure(&words, &["--", "true"]).stderr(Stdio::null()).spawn().unwrap()
+            tenure(&words).args(["--", "true"]).stderr(Stdio::null()).spawn().unwrap()
         });
         for mut run in runs.collect::<Vec<_>>() {
             let code = run.wait().unwrap().code();
@@ -40,7 +38,7 @@ fn timeout_during_an_election_leaks_no_lease() {
 #[test]
 fn free_lease_without_quorum_is_unavailable() {
     let folder = tempfile::tempdir().unwrap();
-    let mut cluster = DevCluster::start(folder.path(), &[]);
+    let mut cluster = Cluster::start(folder.path(), &[]);
     let leader = cluster.leader();
     let (other, left) = (leader % 3 + 1, (leader + 1) % 3 + 1);
     cluster.kill(other);
@@ -52,7 +50,7 @@ fn free_lease_without_quorum_is_unavailable() {
         &["acquire", "free", "--timeout", "100ms"],
         &["wait", "free", "--timeout", "100ms"],
     ] {
-        let output = tenure(words, &[]).env("TENURE_ENDPOINTS", &last).output().unwrap();
+        let output = tenure(words).env("TENURE_ENDPOINTS", &last).output().unwrap();
         assert_eq!(output.status.code(), Some(3), "{words:?}: {output:?}");
     }
     let address = last.parse().unwrap();

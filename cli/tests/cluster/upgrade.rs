@@ -10,12 +10,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use api::rules::{APP_ROLE_SINCE, CLUSTER_VERSION_KNOWN, LOCKS_SINCE};
+use support::{Cluster, Process, Server, binary, tenure, until};
 use tenure_client::{Acquire, Session};
 
 use super::connect;
-use super::dev::{DevCluster, ServerProcess, TENURE, tenure, tenure_as};
 use crate::extends::wait_for_extends;
-use support::until;
 
 /// The number of leases held throughout the test.
 const LEASES: usize = 50;
@@ -23,18 +22,18 @@ const TTL: Duration = Duration::from_secs(10);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rolling_upgrade_and_rollback_lose_no_lease() {
-    let current = format!("{CLUSTER_VERSION_KNOWN}={TENURE}");
+    let current = format!("{CLUSTER_VERSION_KNOWN}={}", binary());
     for entry in std::env::var("TENURE_PREVIOUS").unwrap_or(current).split(':') {
         let (version, program) = entry.split_once('=').expect("VERSION=PATH");
         println!("upgrading from format version {version}");
-        upgrade_from(version.parse().unwrap(), Path::new(program)).await;
+        upgrade_from(version.parse().unwrap(), program).await;
     }
 }
 
-async fn upgrade_from(version: u32, old: &Path) {
-    let (new, is_older) = (Path::new(TENURE), version < CLUSTER_VERSION_KNOWN);
+async fn upgrade_from(version: u32, old: &str) {
+    let (new, is_older) = (binary(), version < CLUSTER_VERSION_KNOWN);
     let folder = tempfile::tempdir().unwrap();
-    let mut cluster = DevCluster::start_as(old, folder.path(), &[]);
+    let mut cluster = Cluster::start_as(old, folder.path(), &[]);
     // Creating these tokens raises the cluster version to the highest that the old program
     // supports.
     cluster.done(&["token", "create", "t", "--role", if version == 1 { "auditor" } else { "backup" }]);
@@ -97,7 +96,7 @@ async fn upgrade_from(version: u32, old: &Path) {
 
 /// Runs jobs with both command lines, at a member of each version. The jobs take a slot from the
 /// leader's queue, claim several leases, and release with a cooldown.
-fn assert_locks_work(cluster: &DevCluster, programs: [&Path; 2], phase: &str) {
+fn assert_locks_work(cluster: &Cluster, programs: [&str; 2], phase: &str) {
     for (index, program) in programs.into_iter().enumerate() {
         for member in [1, 3] {
             let name = format!("{phase}/{index}/{member}");
@@ -110,29 +109,24 @@ fn assert_locks_work(cluster: &DevCluster, programs: [&Path; 2], phase: &str) {
             ];
             for (job, expected) in jobs {
                 let line = format!("run {job} --ttl 1m --patience 60s --endpoints {endpoint} -- echo ran");
-                let output = tenure_as(program, &line.split(' ').collect::<Vec<_>>(), &[]).output().unwrap();
+                let output = support::program(program).args(line.split(' ')).output().unwrap();
                 let is_expected = output.status.success() && output.stdout == expected.as_bytes();
-                assert!(is_expected, "{} {line}: {output:?}", program.display());
+                assert!(is_expected, "{program} {line}: {output:?}");
             }
         }
     }
 }
 
 /// The old program must refuse a newer data folder and backup, and leave the folder usable.
-fn assert_late_rollback_is_harmless(old: &Path) {
+fn assert_late_rollback_is_harmless(old: &str) {
     let folder = tempfile::tempdir().unwrap();
-    let start = || ServerProcess::start(&folder.path().join("data"), &[]);
-    let exit_code = |program: &Path, line: &str| {
-        let words: Vec<_> = line.split(' ').collect();
-        let mut command = tenure_as(program, &words, &[]);
-        let mut child = command.current_dir(&folder).stdin(Stdio::piped()).spawn().unwrap();
-        // `wait` would close stdin, and a server would then stop before it has read its data.
-        let _stdin = child.stdin.take();
-        child.wait().unwrap().code()
+    let start = || Server::start_on(&folder.path().join("data"), &[]);
+    let exit_code = |program: &str, line: &str| {
+        Process::spawn(support::program(program).args(line.split(' ')).current_dir(&folder)).wait().code()
     };
-    let succeeds = |server: &ServerProcess, line: &str| {
-        let line = format!("{line} --patience 60s --endpoints {}", server.clients);
-        assert_eq!(exit_code(Path::new(TENURE), &line), Some(0), "{line}");
+    let succeeds = |server: &Server, line: &str| {
+        let line = format!("{line} --patience 60s --endpoints {}", server.address);
+        assert_eq!(exit_code(binary(), &line), Some(0), "{line}");
     };
     let server = start();
     succeeds(&server, "claim a --ttl 1h");
@@ -151,10 +145,10 @@ fn acquire(name: &str) -> Acquire {
 
 /// Restarts each member as docs/reference/operating.md describes, and then makes it the leader. So both
 /// versions get to lead a mixed cluster.
-fn restart(cluster: &mut DevCluster, members: &[u64], program: &Path) {
+fn restart(cluster: &mut Cluster, members: &[u64], program: &str) {
     for &member in members {
         let id = member.to_string();
-        let succeeds = |cluster: &DevCluster, words: &[&str]| {
+        let succeeds = |cluster: &Cluster, words: &[&str]| {
             until(&words.join(" "), || run(cluster, words, &[]).0 == Some(0));
         };
         succeeds(cluster, &["members", "drain", &id]);
@@ -181,20 +175,20 @@ async fn claim_and_release(session: Session, stop: Arc<AtomicBool>) -> u64 {
     last
 }
 
-fn has_reason(cluster: &DevCluster, code: &str) -> bool {
+fn has_reason(cluster: &Cluster, code: &str) -> bool {
     let status: api::ClusterStatus =
         serde_json::from_str(&run(cluster, &["status", "--json"], &[]).1).unwrap();
     status.reasons.iter().any(|reason| reason.code == code)
 }
 
-fn run_once(cluster: &DevCluster) -> (Option<i32>, String, String) {
+fn run_once(cluster: &Cluster) -> (Option<i32>, String, String) {
     run(cluster, &["run", "--once-per", "1h", "job"], &["--", "echo", "ran"])
 }
 
 /// Runs a command at member 1. Returns its exit code, stdout and stderr.
-fn run(cluster: &DevCluster, words: &[&str], more: &[&str]) -> (Option<i32>, String, String) {
+fn run(cluster: &Cluster, words: &[&str], more: &[&str]) -> (Option<i32>, String, String) {
     let endpoint = cluster.member(1).clients.to_string();
-    let output = tenure(words, more).env("TENURE_ENDPOINTS", endpoint).output().unwrap();
+    let output = tenure(words).args(more).env("TENURE_ENDPOINTS", endpoint).output().unwrap();
     let text = |bytes| String::from_utf8(bytes).unwrap();
     (output.status.code(), text(output.stdout), text(output.stderr))
 }

@@ -6,32 +6,31 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
 use serde_json::Value;
+use support::{Server, done, until};
 
-use super::runs::RunProcess;
-use crate::node::until;
-use crate::secured::Member;
-use crate::tokens::{by_token, certify_until, cluster_of, done};
+use crate::common::runs::RunProcess;
+use crate::tokens::{by_token, certify_until, cluster_of};
 
 const TTL_MS: u64 = 12_000;
 const CERTIFICATE_SECONDS: u64 = 5;
 
-fn operate(member: &Member, args: &[&str]) -> String {
+fn operate(member: &Server, args: &[&str]) -> String {
     done(member.operator(args).args(["--patience", "20s"]))
 }
 
-fn grant(member: &Member) -> Value {
+fn grant(member: &Server) -> Value {
     let output = member.operator(&["get", "job", "--json", "--patience", "20s"]).output().unwrap();
     serde_json::from_slice::<Value>(&output.stdout).unwrap()["held"].take()
 }
 
-fn connected_waiters(member: &Member) -> Vec<String> {
+fn connected_waiters(member: &Server) -> Vec<String> {
     let queue = operate(member, &["queue", "job"]);
     let connected = queue.lines().filter(|line| line.contains("\tconnected\t"));
     connected.map(|line| line.split('\t').nth(1).unwrap().to_owned()).collect()
 }
 
 /// `rotate` returns when the previous credential is invalid.
-fn assert_no_disruption(member: &Member, replica: impl Fn(&[&str]) -> Command, mut rotate: impl FnMut()) {
+fn assert_no_disruption(member: &Server, replica: impl Fn(&[&str]) -> Command, mut rotate: impl FnMut()) {
     let ttl = format!("{TTL_MS}ms");
     let mut runs = Vec::new();
     for holder in ["a", "b", "c", "last"] {
@@ -65,7 +64,7 @@ fn assert_no_disruption(member: &Member, replica: impl Fn(&[&str]) -> Command, m
 
 #[test]
 fn replicas_outlast_their_tokens() {
-    let member = Member::start();
+    let member = Server::secured();
     let file = member.path("app.token");
     let issue = || {
         let staged = member.path("new.token");
@@ -85,7 +84,7 @@ fn replicas_outlast_their_tokens() {
 
 #[test]
 fn unusable_token_file_is_reported() {
-    let member = Member::start();
+    let member = Server::secured();
     let file = member.path("operator/admin.token");
     let mut run = RunProcess::of(&mut by_token(
         &member,
@@ -104,11 +103,11 @@ fn unusable_token_file_is_reported() {
 
 #[test]
 fn replicas_outlast_their_certificates() {
-    let member = Member::start();
+    let member = Server::secured();
     let uri = format!("tenure://{}/app/default/job", cluster_of(&member));
     let issue = || certify_until(&member, &uri, server::wall_seconds() + CERTIFICATE_SECONDS);
     let replica = |args: &[&str]| {
-        let mut command = member.anonymous(args);
+        let mut command = member.command(args);
         command.env("TENURE_CERT", member.path("own.crt")).env("TENURE_KEY", member.path("own.key"));
         command
     };

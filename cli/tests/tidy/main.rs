@@ -61,7 +61,7 @@ const CRATES: &[(&str, &[&str])] = &[
         ],
     ),
     ("tests/sim", &["crates/api", "clients/rust", "crates/lease", "crates/replica"]),
-    ("tests/support", &["crates/server"]),
+    ("tests/support", &["crates/database", "crates/server"]),
     ("tests/torture", &["crates/api", "clients/rust"]),
 ];
 

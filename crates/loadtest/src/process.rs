@@ -205,29 +205,6 @@ mod tests {
     }
 
     #[test]
-    fn evicted_file_pages_do_not_hide_growth() {
-        // Between its two prompts, the child loses 16 MiB of a mapped file and allocates 4 MiB.
-        let script = "import mmap, tempfile
-file = tempfile.TemporaryFile()
-file.truncate(16 << 20)
-pages = mmap.mmap(file.fileno(), 0)
-pages.find(b'x')
-input('?')
-pages.madvise(mmap.MADV_DONTNEED)
-allocated = b'x' * (4 << 20)
-input('?')";
-        let mut child = server("python3").args(["-c", script]).spawn().unwrap();
-        let [before, after] = [(); 2].map(|()| {
-            io::Read::read_exact(child.stdout.as_mut().unwrap(), &mut [0]).unwrap();
-            let bytes = anonymous_bytes(&[child.id()]).unwrap();
-            io::Write::write_all(child.stdin.as_mut().unwrap(), b"\n").unwrap();
-            bytes
-        });
-        assert!(child.wait().unwrap().success());
-        assert!(after > before + (2 << 20), "from {before} to {after} bytes");
-    }
-
-    #[test]
     fn cpu_time_includes_running_children() {
         // The parent only waits. Its child counts, reports that, and waits for the end of stdin.
         let script = "(i=0; while [ $i -lt 200000 ]; do i=$((i+1)); done; echo; read line); true";
@@ -242,5 +219,35 @@ input('?')";
         assert!(own > Duration::ZERO, "less than a tick is visible");
         assert!(usage(&[parent.id()])[0].cpu_seconds > 2.0 * own.as_secs_f64());
         parent.wait().unwrap();
+    }
+
+    mod slow {
+        use super::*;
+
+        #[test]
+        fn evicted_file_pages_do_not_hide_growth() {
+            if support::skip_without("python3") {
+                return;
+            }
+            // Between its two prompts, the child loses 16 MiB of a mapped file and allocates 4 MiB.
+            let script = "import mmap, tempfile
+file = tempfile.TemporaryFile()
+file.truncate(16 << 20)
+pages = mmap.mmap(file.fileno(), 0)
+pages.find(b'x')
+input('?')
+pages.madvise(mmap.MADV_DONTNEED)
+allocated = b'x' * (4 << 20)
+input('?')";
+            let mut child = server("python3").args(["-c", script]).spawn().unwrap();
+            let [before, after] = [(); 2].map(|()| {
+                io::Read::read_exact(child.stdout.as_mut().unwrap(), &mut [0]).unwrap();
+                let bytes = anonymous_bytes(&[child.id()]).unwrap();
+                io::Write::write_all(child.stdin.as_mut().unwrap(), b"\n").unwrap();
+                bytes
+            });
+            assert!(child.wait().unwrap().success());
+            assert!(after > before + (2 << 20), "from {before} to {after} bytes");
+        }
     }
 }

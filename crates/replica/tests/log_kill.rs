@@ -143,17 +143,11 @@ fn victim(folder: &Path) {
     tell.join().unwrap();
 }
 
-/// The victim's entry point. Does nothing when run as an ordinary test.
-#[test]
-fn the_victim() {
-    if let Some(folder) = std::env::var_os(FOLDER) {
-        victim(Path::new(&folder));
-    }
-}
-
+/// Runs the current test again, as the victim. The test harness names its thread after the test.
 fn start(folder: &Path, syncs: Option<u64>) -> Child {
+    let test = std::thread::current();
     let mut command = Command::new(std::env::current_exe().unwrap());
-    command.args(["--exact", "log_kill::the_victim", "--nocapture", "--test-threads=1"]).env(FOLDER, folder);
+    command.args(["--exact", test.name().unwrap(), "--nocapture", "--test-threads=1"]).env(FOLDER, folder);
     if let Some(syncs) = syncs {
         command.env(SYNCS, syncs.to_string());
     }
@@ -193,6 +187,9 @@ fn finish(mut child: Child) -> (ExitStatus, String) {
 
 #[test]
 fn two_hundred_kills_lose_nothing_acknowledged() {
+    if let Some(folder) = std::env::var_os(FOLDER) {
+        return victim(Path::new(&folder));
+    }
     let folder = tempfile::tempdir().unwrap();
     let mut state = Model::default();
     let (mut random, mut acknowledgements) = (0x2545_F491_4F6C_DD1D_u64, 0);
@@ -217,6 +214,9 @@ fn two_hundred_kills_lose_nothing_acknowledged() {
 
 #[test]
 fn a_failed_sync_ends_the_process() {
+    if let Some(folder) = std::env::var_os(FOLDER) {
+        return victim(Path::new(&folder));
+    }
     let folder = tempfile::tempdir().unwrap();
     let mut state = Model::default();
     for syncs in [5, 9, 20, 40, 100] {

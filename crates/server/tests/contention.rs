@@ -1,8 +1,7 @@
 //! Who waits, for what, and for how long; and the members' recent counters.
 
 use serde_json::{Value, json};
-use support::three::three_with;
-use support::{Node, Session, call, until};
+use support::{Node, Session, call, three_with, until};
 
 fn claim(node: &Node, name: &str) {
     let claim = json!({"name": name, "holder": "owner", "ttl_ms": 600_000});

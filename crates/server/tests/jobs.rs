@@ -1,8 +1,7 @@
 //! The reports of jobs, as clients see them.
 
 use serde_json::{Value, json};
-use support::Node;
-use support::three::three_with;
+use support::{Node, three_with};
 
 /// Claims `name`, and returns the report of an attempt's start.
 fn start(node: &Node, name: &str, holder: &str) -> Value {

@@ -9,8 +9,7 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 use server::Config;
 use support::juju::{Juju, MODEL};
-use support::three::three_with;
-use support::{Node, ask, token, until};
+use support::{Node, ask, three_with, token, until};
 
 /// Enables the lease log next to the data folder.
 fn log_it(config: &mut Config) {

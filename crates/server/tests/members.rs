@@ -1,7 +1,6 @@
 //! Three members in this process, over real sockets.
 
-use support::three::three_with;
-use support::{Node, token, until};
+use support::{Node, three_with, token, until};
 
 #[test]
 fn members_elect_a_leader_and_replicate() {

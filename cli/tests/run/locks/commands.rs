@@ -1,11 +1,12 @@
 //! Values, ages, cooldowns and single attempts, in the commands other than `run`.
 
-use super::{is_free, json, start, words};
-use crate::node::{Node, until};
+use support::{Server, until};
+
+use crate::common::locks::{is_free, json, start, words};
 
 #[test]
 fn command_can_change_its_value() {
-    let node = Node::start();
+    let node = Server::start();
     let script = "$T extend job --token $TENURE_TOKEN --value 'phase 2' >&2; $T get job | cut -f6-";
     assert_eq!(start(&node, "job --value one", script).ends_as("succeeded", 0).output(), "phase 2");
     assert_eq!(json(&node, "extend job --token 1 --value late", 1)["error"]["code"], "lost");
@@ -14,7 +15,7 @@ fn command_can_change_its_value() {
 
 #[test]
 fn age_survives_an_extend_and_is_an_optional_column() {
-    let node = Node::start();
+    let node = Server::start();
     json(&node, "claim a --ttl 1h", 0);
     until("it ages", || json(&node, "get a", 0)["held"]["held_for_ms"].as_u64() > Some(1_000));
     json(&node, "extend a --token 1", 0);
@@ -28,7 +29,7 @@ fn age_survives_an_extend_and_is_an_optional_column() {
 
 #[test]
 fn only_revoke_now_ends_a_cooldown() {
-    let node = Node::start();
+    let node = Server::start();
     json(&node, "claim a", 0);
     json(&node, "release a --token 1 --cooldown 100h", 0);
     assert!(node.fails(&words("revoke a"), 1).contains("--now"));
@@ -42,7 +43,7 @@ fn only_revoke_now_ends_a_cooldown() {
 
 #[test]
 fn cooldown_can_be_ended_without_a_history() {
-    let node = Node::start();
+    let node = Server::start();
     json(&node, "namespace set default --history-max 0", 0);
     start(&node, "--once-per 1h a", "true").ends_as("succeeded", 0);
     start(&node, "--once-per 1h a", "true").ends_as("skipped", 0);
@@ -52,13 +53,13 @@ fn cooldown_can_be_ended_without_a_history() {
 
 #[test]
 fn revoke_now_frees_one_restored_lease() {
-    let old = Node::start();
+    let old = Server::start();
     json(&old, "claim a b --ttl 1h", 0);
     let folder = tempfile::tempdir().expect("a temporary folder");
     let [backup, data] = ["backup", "data"].map(|name| folder.path().join(name).display().to_string());
     old.done(&["backup", &backup]);
     old.done(&["restore", &backup, "--data", &data, "--allow-volatile-data"]);
-    let node = Node::start_in(folder);
+    let node = Server::start_in(folder);
     json(&node, "revoke a --now", 0);
     json(&node, "claim a", 0);
     assert_eq!(json(&node, "claim b", 1)["error"]["code"], "cooldown");
@@ -68,7 +69,7 @@ fn revoke_now_frees_one_restored_lease() {
 
 #[test]
 fn zero_timeout_tries_once() {
-    let node = Node::start();
+    let node = Server::start();
     for code in [0, 1] {
         json(&node, "wait a --timeout 0", code);
         json(&node, "acquire a --timeout 0 --ttl 1h", code);
@@ -78,7 +79,7 @@ fn zero_timeout_tries_once() {
 #[test]
 fn new_cluster_needs_no_upgrade() {
     assert_eq!(
-        json(&Node::start(), "members upgrade", 0)["cluster_version"],
+        json(&Server::start(), "members upgrade", 0)["cluster_version"],
         api::rules::CLUSTER_VERSION_KNOWN
     );
 }

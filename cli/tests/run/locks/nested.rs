@@ -1,12 +1,13 @@
 //! A `tenure run` inside another.
 
-use super::{JOB, finish, holder, is_free, json, start, waiter, words};
-use crate::node::{Node, until};
-use crate::run::runs::{Journal, RunProcess};
+use support::{Server, until};
+
+use crate::common::locks::{JOB, finish, holder, is_free, json, start, waiter, words};
+use crate::common::runs::{Journal, RunProcess};
 
 #[test]
 fn nested_run_is_refused_at_once() {
-    let node = Node::start();
+    let node = Server::start();
     for (outer, inner) in [
         ("a", "-E 75 a"),
         ("a", "b -- $T run a"),
@@ -26,14 +27,14 @@ fn nested_run_is_refused_at_once() {
 
 #[test]
 fn same_name_in_another_namespace_or_cluster_is_not_nested() {
-    let (node, other) = (Node::start(), Node::start());
+    let (node, other) = (Server::start(), Server::start());
     let script = format!("$T run --namespace n a -- true && $T run --endpoints {} a -- true", other.address);
     start(&node, "a", &script).ends_as("succeeded", 0);
 }
 
 #[test]
 fn reuse_goes_on_under_the_same_token_and_releases_nothing() {
-    let node = Node::start();
+    let node = Server::start();
     let script = "$T run b -- $T run --reuse a -- sh -c 'echo $TENURE_LEASE $TENURE_TOKEN; exit 7'; \
                   echo $?; $T check a 1 >/dev/null";
     assert_eq!(start(&node, "--reuse a", script).ends_as("succeeded", 0).output(), "a 1\n7");
@@ -42,7 +43,7 @@ fn reuse_goes_on_under_the_same_token_and_releases_nothing() {
 
 #[test]
 fn reuse_acquires_only_the_missing_leases() {
-    let node = Node::start();
+    let node = Server::start();
     let script = "$T run --reuse c a b -- sh -c 'echo $TENURE_TOKENS'; $T list | cut -f1";
     assert_eq!(start(&node, "a", script).ends_as("succeeded", 0).output(), "2 1 3\na");
     let script = "$T run --reuse --slots 2 gpu -- printenv TENURE_SLOT; $T run x -- printenv TENURE_SLOT";
@@ -51,14 +52,15 @@ fn reuse_acquires_only_the_missing_leases() {
 
 #[test]
 fn reuse_checks_the_token() {
-    let node = Node::start();
-    let script = "TENURE_HELD=$(echo \"$TENURE_HELD\" | sed 's/\ta\t/\tb\t/') $T run --reuse b -- echo ran";
+    let node = Server::start();
+    let script =
+        "TENURE_HELD=\"${TENURE_HELD%%\ta\t*}\tb\t${TENURE_HELD#*\ta\t}\" $T run --reuse b -- echo ran";
     assert_eq!(start(&node, "a", script).ends_as("failed", 1).output(), "");
 }
 
 #[test]
 fn reusing_command_ends_with_the_outer_lease() {
-    let (node, journal) = (Node::start(), Journal::new());
+    let (node, journal) = (Server::start(), Journal::new());
     let run = start(&node, "a", &format!("$T run --reuse a -- sh -c '{}'", journal.script()));
     until("it runs", || !journal.tokens().is_empty());
     json(&node, "revoke a --now", 0);
@@ -68,7 +70,7 @@ fn reusing_command_ends_with_the_outer_lease() {
 
 #[test]
 fn inherited_environment_outside_the_tree_waits_in_line() {
-    let node = Node::start();
+    let node = Server::start();
     let outer = start(&node, "--holder outer a", &JOB.replace("$TENURE_LEASE", "\"$TENURE_HELD\""));
     until("it runs", || outer.stdout().contains("\ta\t1\t"));
     let mut command = node.command(&words("run --json --reuse a -- printenv TENURE_TOKEN"));
@@ -80,7 +82,7 @@ fn inherited_environment_outside_the_tree_waits_in_line() {
 
 #[test]
 fn only_a_wait_for_a_lower_name_warns() {
-    let node = Node::start();
+    let node = Server::start();
     let _middle = holder(&node, "m");
     for (outer, warns) in [("a", false), ("z", true)] {
         let stderr = waiter(&node, outer, "$T run m -- true").stderr();

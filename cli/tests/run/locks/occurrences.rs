@@ -2,17 +2,17 @@
 
 use api::wire::{Call, ListJobs, Reply};
 use nix::sys::signal::Signal;
+use support::{PATIENCE, Server, until};
 use tenure_client::{Acquire, OnceOptions, Options, Session};
 
-use super::{finish, holder, is_free, json, start, waiter};
-use crate::node::{BUSY, Node, until};
-use crate::run::runs::RunProcess;
+use crate::common::locks::{finish, holder, is_free, json, start, waiter};
+use crate::common::runs::RunProcess;
 
 const V1: &str = "--once-for v1 job";
 
 #[test]
 fn success_skips_its_occurrence_and_no_other() {
-    let node = Node::start();
+    let node = Server::start();
     let first = holder(&node, "--once-for v1 --holder a --value address job");
     assert!(json(&node, "get job/for/v1", 0)["held"]["value"].is_null());
     let same = waiter(&node, V1, "echo ran");
@@ -39,7 +39,7 @@ fn success_skips_its_occurrence_and_no_other() {
 /// The two zones are 26 hours apart, so they never have the same date.
 #[test]
 fn day_is_local_and_remembered_ten_times() {
-    let node = Node::start();
+    let node = Server::start();
     let day = |zone: &str| {
         let mut command = node.command(&["run", "--json", "--once-each", "Day", "job", "--"]);
         let run = RunProcess::of(command.args(["printenv", "TENURE_OCCURRENCE"]).env("TZ", zone));
@@ -58,7 +58,7 @@ fn day_is_local_and_remembered_ten_times() {
 #[test]
 fn waiter_runs_the_occurrence_after_a_failure_an_interruption_or_a_crash() {
     for signal in [Signal::SIGUSR2, Signal::SIGTERM, Signal::SIGKILL] {
-        let node = Node::start();
+        let node = Server::start();
         let first = holder(&node, "--once-for v1 --ttl 4s job");
         let waiting = waiter(&node, V1, "true");
         first.signal(signal);
@@ -68,7 +68,7 @@ fn waiter_runs_the_occurrence_after_a_failure_an_interruption_or_a_crash() {
 
 #[test]
 fn failure_prints_shell_words_that_repeat_the_run() {
-    let node = Node::start();
+    let node = Server::start();
     let key = "--once-for=-it's $HOME";
     let mut command =
         node.command(&["run", "--json", key, "--count-failures", "-n", "n", "job", "--", "false"]);
@@ -81,7 +81,7 @@ fn failure_prints_shell_words_that_repeat_the_run() {
 
 #[test]
 fn at_most_once_is_not_repeated_after_a_failure_or_a_crash() {
-    let node = Node::start();
+    let node = Server::start();
     start(&node, "--once-for v0 --at-most-once --remember 1h job", "exit 7").ends_as("failed", 7);
     start(&node, "--once-for v0 job", "true").ends_as("skipped", 0);
     assert!(is_free(&node, "job"));
@@ -95,18 +95,21 @@ fn at_most_once_is_not_repeated_after_a_failure_or_a_crash() {
 
 #[tokio::test]
 async fn runs_are_reported() {
-    let node = Node::start();
+    let node = Server::start();
     start(&node, "--once-for v1 --holder a job", "exit 7").ends_as("failed", 7);
     let interrupted = holder(&node, "--once-for v1 --holder b job");
     interrupted.signal(Signal::SIGTERM);
     interrupted.end();
     start(&node, "--once-for v1 --holder c --at-most-once job", "true").ends_as("succeeded", 0);
-    let options = Options { deadline: BUSY, ..Options::new(vec![node.address.parse().expect("an address")]) };
+    let options =
+        Options { deadline: PATIENCE, ..Options::new(vec![node.address.parse().expect("an address")]) };
     let session = Session::connect(options).await.expect("the node serves");
     let once = |key, holder| session.once_for(Acquire::new("job", holder), key, OnceOptions::default());
     drop(once("v2", "dropped").await);
     let _running = once("v3", "d").await;
-    let Ok(Reply::Jobs(page)) = session.call(Call::Jobs(ListJobs::default()), BUSY).await else { panic!() };
+    let Ok(Reply::Jobs(page)) = session.call(Call::Jobs(ListJobs::default()), PATIENCE).await else {
+        panic!()
+    };
     let attempts = page.jobs[0].attempts.iter().rev();
     assert_eq!(
         attempts.map(|it| (&*it.occurrence, &*it.holder, &*it.state, it.exit_code)).collect::<Vec<_>>(),
@@ -122,7 +125,7 @@ async fn runs_are_reported() {
 
 #[test]
 fn invalid_occurrence_starts_no_job() {
-    let node = Node::start();
+    let node = Server::start();
     node.done(&["namespace", "set", "default", "--release-cooldown-max", "1h"]);
     let long = format!("--once-for {} job", "k".repeat(249));
     for (args, parts) in [
@@ -150,7 +153,7 @@ fn invalid_occurrence_starts_no_job() {
 
 #[test]
 fn cooldown_of_the_name_is_an_error() {
-    let node = Node::start();
+    let node = Server::start();
     start(&node, "--once-per 1h job", "true").ends_as("succeeded", 0);
     let ended = start(&node, V1, "echo ran").ends_as("conflict", 1);
     assert!(ended.stderr.contains("--once-per") && ended.output().is_empty(), "{}", ended.stderr);
@@ -159,7 +162,7 @@ fn cooldown_of_the_name_is_an_error() {
 
 #[test]
 fn loss_of_the_marker_ends_the_job() {
-    let node = Node::start();
+    let node = Server::start();
     let run = holder(&node, V1);
     node.done(&["revoke", "job/for/v1", "--now"]);
     let ended = run.ends_as("terminated", 1);
@@ -168,7 +171,7 @@ fn loss_of_the_marker_ends_the_job() {
 
 #[test]
 fn waiter_takes_its_lost_marker_again_and_frees_it_at_a_signal() {
-    let node = Node::start();
+    let node = Server::start();
     let _other = holder(&node, "job");
     let waiting = waiter(&node, "--once-for v1 --ttl 4s job", "true");
     let token = || json(&node, "get job/for/v1", 0)["held"]["token"].clone();
@@ -186,7 +189,7 @@ fn waiter_takes_its_lost_marker_again_and_frees_it_at_a_signal() {
 
 #[test]
 fn nested_runs_have_no_occurrence_and_cannot_wait_for_the_outer_one() {
-    let node = Node::start();
+    let node = Server::start();
     let script = "for inner in other '--reuse job' '--once-for v2 job' job/for/v1; do \
                   $T run $inner -- printenv TENURE_OCCURRENCE; printf $?; done";
     assert_eq!(start(&node, V1, script).ends_as("succeeded", 0).output(), "1122");

@@ -3,17 +3,16 @@
 use std::os::unix::process::CommandExt;
 
 use nix::sys::signal::{Signal, killpg};
+use support::{Server, said, until};
 
-use super::{finish, holder, is_free, json, start, waiter};
-use crate::node::{Node, until};
-use crate::run::runs::RunProcess;
-use crate::secured::{Member, said};
+use crate::common::locks::{JOB, finish, holder, is_free, json, start, waiter};
+use crate::common::runs::RunProcess;
 
 const NIGHTLY: &str = "--once-per 24h nightly";
 
 #[test]
 fn success_skips_waiters_and_later_runs_until_revoked() {
-    let node = Node::start();
+    let node = Server::start();
     let first = holder(&node, "--once-per 24h --holder a nightly");
     let waiting = waiter(&node, NIGHTLY, "echo ran");
     start(&node, "--once-per 24h --timeout 0 -E 75 nightly", "true").ends_as("conflict", 75);
@@ -37,7 +36,7 @@ fn success_skips_waiters_and_later_runs_until_revoked() {
 #[test]
 fn waiter_runs_the_job_after_a_failure_an_interruption_or_a_crash() {
     for signal in [Signal::SIGUSR2, Signal::SIGTERM, Signal::SIGKILL] {
-        let node = Node::start();
+        let node = Server::start();
         let first = holder(&node, "--once-per 24h --ttl 4s nightly");
         let waiting = waiter(&node, NIGHTLY, "true");
         first.signal(signal);
@@ -48,10 +47,10 @@ fn waiter_runs_the_job_after_a_failure_an_interruption_or_a_crash() {
 /// The command's exit races with the signal to `tenure`, so one round is not enough.
 #[test]
 fn signal_to_the_process_group_starts_no_cooldown() {
-    let node = Node::start();
+    let node = Server::start();
     for _ in 0..30 {
         let mut command = node.command(&["run", "--json", "--once-per", "24h", "nightly", "--", "sh", "-c"]);
-        let run = RunProcess::of(command.arg(super::JOB).process_group(0));
+        let run = RunProcess::of(command.arg(JOB).process_group(0));
         until("the job runs", || !run.stdout().is_empty());
         killpg(run.pid(), Signal::SIGTERM).expect("it runs");
         let report = run.end().report();
@@ -61,7 +60,7 @@ fn signal_to_the_process_group_starts_no_cooldown() {
 
 #[test]
 fn counted_failure_starts_the_cooldown() {
-    let node = Node::start();
+    let node = Server::start();
     start(&node, "--once-per 8784h --count-failures a", "exit 7").ends_as("failed", 7);
     start(&node, "--once-per 8784h a", "true").ends_as("skipped", 0);
     let unhealthy = "--once-per 1h --health false --health-every 100ms b";
@@ -72,7 +71,7 @@ fn counted_failure_starts_the_cooldown() {
 
 #[test]
 fn slightly_early_run_waits_for_the_end_of_the_cooldown() {
-    let node = Node::start();
+    let node = Server::start();
     json(&node, "claim nightly", 0);
     json(&node, "release nightly --token 1 --cooldown 5s", 0);
     // A run cannot tell a very recent release from one that happened during its wait.
@@ -84,7 +83,7 @@ fn slightly_early_run_waits_for_the_end_of_the_cooldown() {
 
 #[test]
 fn job_longer_than_its_period_times_out_early_waiters_and_skips_later_ones() {
-    let node = Node::start();
+    let node = Server::start();
     let first = holder(&node, "--once-per 1s job");
     let waiting = waiter(&node, "--once-per 1h job", "true");
     let ended = start(&node, "--once-per 2s job", "true").ends_as("conflict", 1);
@@ -97,7 +96,7 @@ fn job_longer_than_its_period_times_out_early_waiters_and_skips_later_ones() {
 
 #[test]
 fn skip_long_after_the_success_names_once_each() {
-    let node = Node::start();
+    let node = Server::start();
     start(&node, "--once-per 1h job", "true").ends_as("succeeded", 0);
     let warns = |args| start(&node, args, "true").ends_as("skipped", 0).stderr.contains("--once-each");
     assert!(!warns("--once-per 1h job"));
@@ -106,7 +105,7 @@ fn skip_long_after_the_success_names_once_each() {
 
 #[test]
 fn period_above_the_cooldown_limit_starts_no_job() {
-    let node = Node::start();
+    let node = Server::start();
     node.done(&["namespace", "set", "default", "--release-cooldown-max", "1h"]);
     let ended = start(&node, "--once-per 24h --ttl 1h nightly", "echo ran").ends_as("not_started", 2);
     assert_eq!((ended.output(), ended.report()["error"]["code"].as_str()), ("", Some("bad_ttl")));
@@ -120,7 +119,7 @@ fn period_above_the_cooldown_limit_starts_no_job() {
 
 #[test]
 fn cooldown_limit_that_is_lowered_during_the_job_leaves_the_lease_free() {
-    let node = Node::start();
+    let node = Server::start();
     let run = holder(&node, "--once-per 24h --ttl 1h nightly");
     node.done(&["namespace", "set", "default", "--release-cooldown-max", "1h"]);
     let ended = finish(run);
@@ -131,7 +130,7 @@ fn cooldown_limit_that_is_lowered_during_the_job_leaves_the_lease_free() {
 
 #[test]
 fn unit_may_read_the_cooldown_limit() {
-    let member = Member::start();
+    let member = Server::secured();
     let token = member.path("unit.token");
     for args in [
         &["namespace", "set", "default", "--release-cooldown-max", "1h"][..],
@@ -141,7 +140,7 @@ fn unit_may_read_the_cooldown_limit() {
         assert_eq!(code, Some(0), "{stderr}");
     }
     for (period, expected, message) in [("2h", 2, "error[bad_ttl]"), ("1h", 0, ""), ("1h", 0, "skipped")] {
-        let mut run = member.anonymous(&["run", "--once-per", period, "--holder", "mysql/0", "mysql"]);
+        let mut run = member.command(&["run", "--once-per", period, "--holder", "mysql/0", "mysql"]);
         let (code, stderr) =
             said(run.args(["--patience", "30s", "--", "true"]).env("TENURE_TOKEN_FILE", &token));
         assert!(code == Some(expected) && stderr.contains(message), "{code:?}: {stderr}");

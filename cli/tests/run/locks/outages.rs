@@ -3,10 +3,10 @@
 use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
+use support::{Server, until};
 
-use super::{holder, start};
-use crate::node::{Node, until};
-use crate::run::runs::{RunProcess, is_alive};
+use crate::common::locks::{holder, start};
+use crate::common::runs::{RunProcess, is_alive};
 
 const JOBS: [&str; 2] = ["--once-per 24h periodic", "--once-for v1 named"];
 
@@ -19,7 +19,7 @@ fn succeed(run: &RunProcess) {
 
 #[test]
 fn job_stays_done_after_an_outage_longer_than_the_ttl() {
-    let mut node = Node::start();
+    let mut node = Server::start();
     let runs = JOBS.map(|job| holder(&node, &format!("--ttl 8s {job}")));
     node.kill();
     let killed = Instant::now();
@@ -35,7 +35,7 @@ fn job_stays_done_after_an_outage_longer_than_the_ttl() {
 
 #[test]
 fn job_that_an_outage_stops_is_not_counted_as_a_failure() {
-    let mut node = Node::start();
+    let mut node = Server::start();
     let runs = JOBS.map(|job| holder(&node, &format!("--ttl 5s --count-failures {job}")));
     let guardians = runs.each_ref().map(RunProcess::guardian);
     node.kill();
@@ -49,7 +49,7 @@ fn job_that_an_outage_stops_is_not_counted_as_a_failure() {
 
 #[test]
 fn signal_ends_the_wait_for_the_cooldown() {
-    let mut node = Node::start();
+    let mut node = Server::start();
     let run = holder(&node, "--ttl 1m --once-for v1 job");
     node.kill();
     succeed(&run);
@@ -61,7 +61,7 @@ fn signal_ends_the_wait_for_the_cooldown() {
 
 #[test]
 fn job_waits_for_the_cluster_unless_its_patience_or_timeout_ends() {
-    let mut node = Node::start();
+    let mut node = Server::start();
     // A new cluster gets its version just after it starts to listen.
     start(&node, "--once-for v1 first", "true").ends_as("succeeded", 0);
     node.kill();

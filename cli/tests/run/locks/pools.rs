@@ -1,11 +1,12 @@
 //! `--slots` in `tenure run` and `tenure acquire`.
 
-use super::{finish, holder, is_free, json, start, waiter, words};
-use crate::node::Node;
+use support::Server;
+
+use crate::common::locks::{finish, holder, is_free, json, start, waiter, words};
 
 #[test]
 fn waiter_gets_the_slot_that_becomes_free() {
-    let node = Node::start();
+    let node = Server::start();
     let (first, second) =
         (holder(&node, "--slots 2 gpu"), holder(&node, "--slots 2 --timeout 0 --value v gpu"));
     assert_eq!([first.stdout(), second.stdout()], ["gpu/0\n", "gpu/1\n"]);
@@ -19,7 +20,7 @@ fn waiter_gets_the_slot_that_becomes_free() {
 
 #[test]
 fn acquire_returns_a_confirmed_slot() {
-    let node = Node::start();
+    let node = Server::start();
     let variants = ["--timeout 0", "--value v", "--instance 5 --seq 1", "--instance 6 --seq 1 --value v"];
     for (slot, flags) in variants.into_iter().enumerate() {
         assert_eq!(json(&node, &format!("acquire --slots 4 --ttl 1h gpu {flags}"), 0)["slot"], slot);
@@ -32,7 +33,7 @@ fn acquire_returns_a_confirmed_slot() {
 
 #[test]
 fn holder_beyond_the_size_causes_a_warning() {
-    let node = Node::start();
+    let node = Server::start();
     json(&node, "claim gpu/2 --ttl 1h", 0);
     for (line, warns) in [
         ("run --slots 3 gpu -- true", false),
@@ -46,7 +47,7 @@ fn holder_beyond_the_size_causes_a_warning() {
 
 #[test]
 fn failed_health_check_releases_the_slot() {
-    let node = Node::start();
+    let node = Server::start();
     start(&node, "--slots 2 --ttl 1h --health false --health-every 100ms gpu", "sleep 1000")
         .ends_as("terminated", 3);
     assert!(is_free(&node, "gpu/0"));
@@ -54,7 +55,7 @@ fn failed_health_check_releases_the_slot() {
 
 #[test]
 fn writer_and_readers_exclude_each_other() {
-    let node = Node::start();
+    let node = Server::start();
     let (read, write) = ("--slots 2 db", "db/writer db/0 db/1");
     let writer = holder(&node, write);
     assert_eq!(writer.stdout(), "db/writer\n");

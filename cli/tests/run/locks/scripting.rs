@@ -2,13 +2,13 @@
 
 use nix::sys::signal::Signal;
 use serde_json::Value;
+use support::{Server, until};
 
-use super::{holder, is_free, json, start, words};
-use crate::node::{Node, until};
+use crate::common::locks::{holder, is_free, json, start, words};
 
 #[test]
 fn conflict_exit_code_applies_only_to_conflicts() {
-    let mut node = Node::start();
+    let mut node = Server::start();
     let flags = "--timeout 0 --conflict-exit-code 75 job";
     let failed = start(&node, flags, "printf unfinished; exit 1").ends_as("failed", 1);
     assert_eq!(failed.output(), "unfinished");
@@ -23,9 +23,10 @@ fn conflict_exit_code_applies_only_to_conflicts() {
 
 #[test]
 fn killed_processes_are_listed_with_their_last_signal() {
-    let node = Node::start();
+    let node = Server::start();
     for (prefix, signal) in [("", "SIGTERM"), ("trap '' TERM;", "SIGKILL")] {
-        let script = format!("{prefix} sleep 1000 & echo $!; until grep -q sleep /proc/$!/comm; do :; done");
+        let script =
+            format!("{prefix} sleep 1000 & echo $!; until [ $(cat /proc/$!/comm) = sleep ]; do :; done");
         let ended = start(&node, "job", &script).ends_as("succeeded", 0);
         let pid: u32 = ended.output().parse().expect("a pid");
         assert_eq!(
@@ -39,7 +40,7 @@ fn killed_processes_are_listed_with_their_last_signal() {
 
 #[test]
 fn guardian_lists_the_killed_processes_if_tenure_has_died() {
-    let node = Node::start();
+    let node = Server::start();
     let run = holder(&node, "job");
     let command = run.command();
     run.signal(Signal::SIGKILL);
@@ -48,7 +49,7 @@ fn guardian_lists_the_killed_processes_if_tenure_has_died() {
 
 #[test]
 fn report_file_leaves_stdout_to_the_command() {
-    let node = Node::start();
+    let node = Server::start();
     let folder = tempfile::tempdir().expect("a temporary folder");
     let file = folder.path().join("report").display().to_string();
     assert_eq!(node.done(&["run", "job", "--holder", "h", "--report", &file, "--", "echo", "ran"]), "ran\n");
@@ -64,7 +65,7 @@ fn report_file_leaves_stdout_to_the_command() {
 
 #[test]
 fn invalid_combinations_name_the_mistake() {
-    let node = Node::start();
+    let node = Server::start();
     for (line, expected) in [
         ("run --once-per 1h --slots 2 a -- true", "cannot be used with --slots"),
         ("run --once-per 1h --reuse a -- true", "cannot be used with --reuse"),

@@ -1,13 +1,13 @@
 //! Several names in `tenure run` and `tenure claim`.
 
 use nix::sys::signal::Signal;
+use support::{Server, until};
 
-use super::{finish, holder, is_free, json, start, waiter};
-use crate::node::{Node, until};
+use crate::common::locks::{finish, holder, is_free, json, start, waiter};
 
 #[test]
 fn claim_takes_all_or_none() {
-    let node = Node::start();
+    let node = Server::start();
     for _retry in 0..2 {
         let grants = &json(&node, "claim c b --holder h --instance 5 --seq 1 --ttl 1h", 0)["grants"];
         assert_eq!([&grants[0]["name"], &grants[0]["token"], &grants[1]["token"]], ["c", "1", "2"]);
@@ -21,7 +21,7 @@ fn claim_takes_all_or_none() {
 
 #[test]
 fn opposite_orders_do_not_deadlock() {
-    let node = Node::start();
+    let node = Server::start();
     let first = holder(&node, "a b");
     let script =
         "echo $TENURE_LEASES; set -- $TENURE_LEASES $TENURE_TOKENS; $T check $1 $3 >&2 && $T check $2 $4 >&2";
@@ -35,7 +35,7 @@ fn opposite_orders_do_not_deadlock() {
 
 #[test]
 fn timeout_or_signal_releases_the_acquired_leases() {
-    let node = Node::start();
+    let node = Server::start();
     json(&node, "claim b --ttl 1h", 0);
     for timeout in ["0", "3s"] {
         let ended =
@@ -53,7 +53,7 @@ fn timeout_or_signal_releases_the_acquired_leases() {
 #[test]
 fn loss_of_any_lease_ends_the_command_and_releases_the_others() {
     for revoke in ["revoke b --now", "revoke b"] {
-        let node = Node::start();
+        let node = Server::start();
         let run = holder(&node, "a b --ttl 5s");
         json(&node, revoke, 0);
         let ended = run.ends_as("terminated", 1);

@@ -7,9 +7,9 @@ use database::temporary::Server;
 use futures_util::future::join_all;
 use replica::postgres::AppendOutcome::{Committed, Rejected};
 use replica::postgres::{self, Append, Database, DatabaseErrorKind, EntryId, FOLLOW_ENTRIES_MAX, Snapshot};
+use support::Relay;
 use tokio::time::timeout;
 
-use crate::proxy::Proxy;
 use crate::support::{
     WAIT_MAX, admin, commit, entry, id, open, query, retry, server_with, wait_for, wait_for_backends,
     write_snapshot,
@@ -135,8 +135,12 @@ async fn deposed_leader_cannot_append_during_a_clean_up() {
 #[tokio::test]
 async fn stuck_connections_are_replaced_or_ended() {
     let server = Server::start().unwrap();
-    let proxy = Proxy::start(&server).await;
-    let (store, other, observer) = (open(&proxy.url).await, admin(&server).await, admin(&server).await);
+    let proxy = Relay::start(server.port());
+    let (store, other, observer) = (
+        open(&format!("postgres://postgres@{}/postgres", proxy.address)).await,
+        admin(&server).await,
+        admin(&server).await,
+    );
     commit(&store, 1).await;
 
     proxy.black_hole();

@@ -1,4 +1,5 @@
-//! Tests against real PostgreSQL servers, which each test starts for itself.
+//! Tests against real PostgreSQL servers, which each test starts for itself. Run them with
+//! `cargo test --test external`.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking")]
 
@@ -12,10 +13,8 @@ mod log;
 mod managed;
 mod member;
 mod projection;
-mod proxy;
 mod registry;
 mod released;
 mod setup;
 mod support;
 mod tls;
-mod urls;

@@ -5,10 +5,10 @@ use database::{Connection, Projection};
 use futures_util::future::join_all;
 use lease::{Claim, Command, Filter, Ttl};
 use replica::{Handle, Window};
+use support::Relay;
 use tokio::task::JoinHandle;
 
 use crate::member::{RaftMember, claim, decide, grant, start_stored};
-use crate::proxy::Proxy;
 use crate::support::{admin, connect, query, retry, server_with, url, wait_for, wait_for_backends};
 
 fn mirror(text: &str, cluster: u128, handle: &Handle) -> JoinHandle<()> {
@@ -96,8 +96,8 @@ async fn comparison_repairs_the_table_and_leaves_correct_rows_alone() {
 async fn outages_delay_only_the_table() {
     let mut server = Server::start().unwrap();
     let member = RaftMember::start(Window { events: 8, age: Ttl::ZERO, ..Window::default() }).await;
-    let (proxy, handle) = (Proxy::start(&server).await, &member.handle);
-    mirror(&proxy.url, 7, handle);
+    let (proxy, handle) = (Relay::start(server.port()), &member.handle);
+    mirror(&format!("postgres://postgres@{}/postgres", proxy.address), 7, handle);
     // The database is down at the start. Later it is down for more events than the replica keeps.
     let mut token = grant(handle, claim("first", None)).await;
     for round in 0..2 {

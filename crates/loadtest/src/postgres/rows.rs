@@ -149,13 +149,16 @@ fn token(row: &Row) -> u64 {
 }
 
 #[cfg(test)]
-mod tests {
+mod slow {
     use super::*;
 
     const HOUR: Duration = Duration::from_secs(3_600);
 
     #[test]
     fn lease_has_one_holder_until_it_expires() {
+        if support::skip_without("initdb") {
+            return;
+        }
         let database = create(&Store::Temporary).unwrap();
         let race = async |pool: &Pool| {
             let claims = try_join_all((0..32).map(|_| pool.claim("a", "holder", HOUR))).await.unwrap();

@@ -59,7 +59,7 @@ impl RedisServer {
 }
 
 #[cfg(test)]
-mod tests {
+mod slow {
     use std::time::Duration;
 
     use futures_util::future::try_join_all;
@@ -70,6 +70,9 @@ mod tests {
 
     #[test]
     fn only_the_owner_extends_and_pipelined_replies_keep_their_order() {
+        if support::skip_without("redis-server") {
+            return;
+        }
         version(default_program()).unwrap();
         let server = RedisServer::start(default_program()).unwrap();
         crate::on_one_thread(async {

@@ -83,7 +83,7 @@ impl Pinning {
 }
 
 #[cfg(test)]
-mod tests {
+mod slow {
     use database::{Postgres, temporary};
     use replica::postgres::Server;
     use tokio::net::{TcpListener, TcpStream};
@@ -103,6 +103,9 @@ mod tests {
 
     #[tokio::test]
     async fn only_a_registered_certificate_is_accepted() {
+        if support::skip_without("initdb") {
+            return;
+        }
         let postgres = temporary::Server::start().unwrap();
         let database: Arc<dyn Database> =
             Arc::new(Postgres::open(&postgres.url().parse().unwrap(), Some(7)).await.unwrap());

@@ -1,9 +1,9 @@
-//! The etcd port at followers, in unhealthy members, and in a cluster of an earlier version.
+//! The etcd port at followers and in unhealthy members.
 
 use std::process::Command;
 
 use server::{Flags, Server};
-use support::three::three_with;
+use support::three_with;
 
 use super::*;
 
@@ -46,23 +46,4 @@ fn member_list_has_the_configured_urls_or_the_requested_one() {
         config.etcd_client_urls = urls.map(str::to_owned).into();
     });
     assert_eq!(client_urls(&Gateway::of(node.server())), [json!(urls)]);
-}
-
-#[test]
-fn old_cluster_names_the_upgrade_and_serves_after_it() {
-    let mut node = Node { server: None, folder: tempfile::tempdir().unwrap() };
-    let (folder, data) = (node.folder.path(), "../../tests/released/data/6/single.tar.gz");
-    let mut unpack = Command::new("tar");
-    unpack.current_dir(env!("CARGO_MANIFEST_DIR")).args(["-xf", data, "-C"]).arg(folder);
-    assert!(unpack.status().unwrap().success());
-    let (config, any) = (Some(folder.join("tenure.toml")), Some("127.0.0.1:0".to_owned()));
-    let flags = Flags { dev: true, config, listen: any.clone(), etcd_listen: any, ..Flags::default() };
-    node.server = Some(Server::start(&Config::load(&flags).unwrap()).unwrap());
-    let gateway = Gateway::of(node.server());
-    for refused in [gateway.range("k"), gateway.put("k", "v", 0), gateway.grant(26)] {
-        assert_eq!(code(&refused), FAILED_PRECONDITION);
-        assert!(refused.text.contains("tenure members upgrade"), "{refused:?}");
-    }
-    assert_eq!(node.post("/v1/upgrade", "{}").status, 200);
-    assert_eq!((code(&gateway.put("k", "v", 0)), gateway.value("k").as_deref()), (0, Some("v")));
 }

@@ -1,0 +1,36 @@
+//! Runs the commands of docs/reference/operating.md as they are written.
+
+use std::path::Path;
+use std::process::{Command, Output};
+
+use support::{Port, Server, init, program};
+use tempfile::TempDir;
+
+/// The step of a rolling restart that waits for a member, with this port in its URL.
+fn readiness_script(port: u16) -> String {
+    let page = include_str!("../../../docs/reference/operating.md");
+    let mut scripts = page.split("```sh\n").skip(1).filter_map(|rest| rest.split("```").next());
+    let script = scripts.find(|script| script.contains("b.example:7400/readyz")).expect("the step exists");
+    script.replace("b.example:7400", &format!("localhost:{port}"))
+}
+
+/// Runs a script in `folder`. The exit code is 124 if the script does not end.
+fn run(script: &str, folder: &Path) -> Output {
+    let mut command = program("timeout");
+    command.args(["30", "sh", "-c", script]).current_dir(folder);
+    command.output().expect("it runs")
+}
+
+/// The first release rejects `/readyz` without a credential. This one omits the details.
+#[test]
+fn wait_for_readiness_authenticates_and_gives_up() {
+    let (parent, closed) = (TempDir::new().expect("a temporary folder"), Port::reserve());
+    let member = Server::of(&init(&parent.path().join("tenure"), &["--listen", "127.0.0.1:0"]));
+    let output = run(&readiness_script(member.port()), parent.path());
+    let body: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
+    assert!(output.status.success() && body["ready"] == true && !body["member"].is_null(), "{output:?}");
+
+    let script = readiness_script(closed.address.port());
+    let output = run(&script.replace("--retry 120", "--retry 1"), parent.path());
+    assert_eq!(output.status.code(), Some(7), "curl cannot connect: {output:?}");
+}

@@ -1,0 +1,59 @@
+//! The production setup: TLS and access control for clients, and TLS to the database.
+
+use std::fs;
+
+use database::temporary::Options;
+use support::folder::{Folder, exits, until};
+use support::{Database, done};
+
+#[test]
+fn servers_share_certificates_and_tokens() {
+    let (folder, database) = (Folder::new(), Database::start().unwrap());
+    done(folder.command(&format!("init --store {}", database.url())));
+    done(folder.command("init --node 2 --from tenure"));
+    done(folder.command("config check tenure-2/tenure.toml"));
+    assert!(!folder.path("tenure-2/ca/client.key").exists() && !folder.path("tenure/data").exists());
+    let (mut first, mut second) = (folder.serve_secured("tenure-2"), folder.serve_secured("tenure-2"));
+    let held = second.claim("a");
+
+    first.credential = "--token-file tenure/operator/admin.token";
+    let created = first.json("token create app --role reader --out app.token");
+    second.credential = "";
+    assert!(exits(1, second.command("get a")).contains("error[unauthenticated]"));
+    second.credential = "--token-file app.token";
+    assert_eq!(second.held("a"), Some(held));
+    assert!(exits(1, second.command("claim b")).contains("error[forbidden]"));
+    until("the first server sees the use at the second", || {
+        let list = first.json("token list");
+        list["tokens"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .any(|it| it["id"] == created["id"] && it["idle_ms"].is_u64())
+    });
+
+    done(first.command(&format!("token revoke {}", created["id"].as_str().unwrap())));
+    drop(first);
+    until("the token is rejected", || second.command("get a").output().unwrap().status.code() == Some(1));
+
+    done(folder.command(&format!("init other --store {}", database.url())));
+    exits(1, folder.serve_command("--config other/tenure.toml"));
+}
+
+#[test]
+fn certificate_of_the_database_is_verified() {
+    let folder = Folder::new();
+    done(folder.command("init pki"));
+    let read =
+        |name: &str| (name.to_owned(), fs::read_to_string(folder.path("pki/node").join(name)).unwrap());
+    let options = Options {
+        settings: vec!["ssl = on".to_owned()],
+        files: vec![read("server.crt"), read("server.key")],
+        ..Options::default()
+    };
+    let database = Database::start_with(&options).unwrap();
+    let url = format!("{}?sslmode=verify-full&sslrootcert=pki/ca", database.url());
+    let message = exits(2, folder.serve_command(&format!("--store {url}/peer.crt")));
+    assert!(message.contains("sslrootcert"), "{message}");
+    folder.serve_store(&format!("{url}/client.crt")).claim("a");
+}

@@ -1,0 +1,138 @@
+//! Only connections to the database may use TLS 1.2 or fall back to plain text.
+
+use std::fs;
+use std::io::{Read, Write};
+use std::net::{TcpListener, TcpStream};
+use std::sync::Arc;
+
+use database::temporary::Options;
+use rustls::version::TLS12;
+use rustls::{
+    AlertDescription, ClientConfig, ClientConnection, PeerIncompatible, RootCertStore, ServerConfig,
+    ServerConnection,
+};
+use support::folder::{Folder, exits, until};
+use support::{Database, Process, done};
+
+use super::finding;
+
+const FALLBACK: &str = "fell back to plain text";
+
+/// The error of a handshake that must fail.
+fn tls_error(result: std::io::Result<(usize, usize)>) -> rustls::Error {
+    result.unwrap_err().downcast().unwrap()
+}
+
+#[test]
+fn fallback_to_plain_text_is_reported() {
+    let folder = Folder::new();
+    done(folder.command("init pki"));
+    let read =
+        |name: &str| (name.to_owned(), fs::read_to_string(folder.path("pki/node").join(name)).unwrap());
+    let options = Options {
+        settings: vec!["ssl = on".to_owned(), "ssl_max_protocol_version = 'TLSv1.2'".to_owned()],
+        files: vec![read("server.crt"), read("server.key")],
+        ..Options::default()
+    };
+    let (secure, plain) = (Database::start_with(&options).unwrap(), Database::start().unwrap());
+    let (secure, plain) = (secure.url(), plain.url());
+    for (flags, cause) in [
+        (format!("--store {secure}"), None),
+        (format!("--store {plain}?sslmode=disable"), None),
+        (format!("--store {plain}"), Some("offers no TLS")),
+        (format!("--store {secure}?sslrootcert=pki/ca/peer.crt"), Some("certificate")),
+        (format!("--mirror-postgres {plain}?schema=mirror"), Some("offers no TLS")),
+    ] {
+        let server = folder.serve(&format!("--dev {flags}"));
+        until("the fallback is logged", || cause.is_none() || server.log().contains(FALLBACK));
+        let log = server.log();
+        let line = log.lines().find(|line| line.contains(FALLBACK));
+        assert_eq!(line.is_some(), cause.is_some(), "{flags}");
+        assert!(line.unwrap_or_default().contains(cause.unwrap_or_default()), "{flags}");
+        let (severity, message) = finding(server.command("doctor"), "database_tls");
+        assert_eq!(severity, if cause.is_some() { "warning" } else { "ok" }, "{flags}");
+        assert!(message.contains(cause.unwrap_or_default()), "{message}");
+        if flags.starts_with("--mirror") {
+            done(server.command("backup backup"));
+        }
+        server.stop();
+    }
+    assert!(
+        exits(0, folder.command(&format!("restore backup --store {plain}?schema=new"))).contains(FALLBACK)
+    );
+}
+
+#[test]
+fn service_file_keeps_a_server_from_starting() {
+    let (folder, database) = (Folder::new(), Database::start().unwrap());
+    fs::write(folder.path(".pg_service.conf"), "[app]\ndbname=template1\n").unwrap();
+    let mut command =
+        folder.serve_command(&format!("--store postgres://postgres@127.0.0.1:{}", database.port()));
+    command.env("PGSERVICE", "app");
+    assert!(exits(2, command).contains("PGSERVICE"));
+    assert_eq!(database.psql("SELECT to_regnamespace('tenure')").unwrap(), "");
+}
+
+/// Cargo compiles TLS 1.2 into every crate of the binary, because the database needs it.
+#[test]
+fn client_and_peer_ports_refuse_tls_1_2() {
+    let (folder, database) = (Folder::new(), Database::start().unwrap());
+    done(folder.command("init raft"));
+    done(folder.command(&format!("init stored --store {}", database.url())));
+    let config = ClientConfig::builder_with_protocol_versions(&[&TLS12]);
+    let config = Arc::new(config.with_root_certificates(RootCertStore::empty()).with_no_client_auth());
+    for name in ["raft", "stored"] {
+        let server = folder.serve_secured(name);
+        let log = server.log();
+        let serving = log.lines().find(|line| line.contains(" peers=")).unwrap();
+        for field in ["address=", "peers="] {
+            let address = serving.split(' ').find_map(|word| word.strip_prefix(field)).unwrap();
+            let mut client =
+                ClientConnection::new(Arc::clone(&config), "localhost".try_into().unwrap()).unwrap();
+            let error = tls_error(client.complete_io(&mut TcpStream::connect(address).unwrap()));
+            assert_eq!(
+                error,
+                rustls::Error::AlertReceived(AlertDescription::ProtocolVersion),
+                "{name} {field}"
+            );
+        }
+    }
+}
+
+/// Creates the folder `tenure`, and the TLS 1.2 side of a server with its certificate.
+fn tls_1_2_server(folder: &Folder) -> ServerConnection {
+    done(folder.command("init"));
+    let read = |name| fs::read(folder.path("tenure/node").join(name)).unwrap();
+    let chain = input::pem::certificates(&read("server.crt")).unwrap();
+    let key = input::pem::private_key(&read("server.key")).unwrap();
+    let config = ServerConfig::builder_with_protocol_versions(&[&TLS12]).with_no_client_auth();
+    ServerConnection::new(Arc::new(config.with_single_cert(chain, key).unwrap())).unwrap()
+}
+
+#[test]
+fn database_that_dies_during_the_login_is_described_plainly() {
+    let (folder, listener) = (Folder::new(), TcpListener::bind("127.0.0.1:0").unwrap());
+    let mut server = tls_1_2_server(&folder);
+    let url = format!("postgres://postgres@{}?sslmode=require", listener.local_addr().unwrap());
+    std::thread::spawn(move || {
+        let mut socket = listener.accept().unwrap().0;
+        // The request for TLS, its acceptance, and the whole startup message.
+        socket.read_exact(&mut [0; 8]).unwrap();
+        socket.write_all(b"S").unwrap();
+        rustls::Stream::new(&mut server, &mut socket).read_exact(&mut [0; 8]).unwrap();
+    });
+    fs::write(folder.path("stored.toml"), format!("store.url = {url:?}")).unwrap();
+    let (_, message) = finding(folder.command("doctor --config stored.toml"), "database");
+    assert!(message.contains("closed by the server") && !message.contains("rustls"), "{message}");
+}
+
+#[test]
+fn rust_client_does_not_offer_tls_1_2() {
+    let (folder, listener) = (Folder::new(), TcpListener::bind("127.0.0.1:0").unwrap());
+    let mut server = tls_1_2_server(&folder);
+    let address = listener.local_addr().unwrap();
+    let line = format!("get a --patience 60s --endpoints https://{address} --ca tenure/ca/client.crt");
+    let _client = Process::spawn(folder.command(&line));
+    let error = tls_error(server.complete_io(&mut listener.accept().unwrap().0));
+    assert_eq!(error, PeerIncompatible::Tls12NotOfferedOrEnabled.into());
+}

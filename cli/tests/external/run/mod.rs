@@ -1,0 +1,96 @@
+//! `tenure run` with the sessions, terminals and namespaces of util-linux.
+
+mod descendants;
+mod killed;
+
+use std::fs;
+
+use nix::sys::signal::{Signal, kill};
+use support::{Server, binary, until};
+
+use crate::common::runs::{Journal, RunProcess, sh, two};
+
+#[test]
+fn descendants_are_killed_before_the_release() {
+    let node = Server::start();
+    let journal = Journal::new();
+    let left = format!("trap '' TERM; setsid sh -c 'trap \"\" TERM; {}' & sleep 0.3", journal.script());
+    let ended = RunProcess::start(&node, &[], &sh(&left)).end();
+    assert_eq!(ended.code, Some(0), "{}", ended.stderr);
+    let (before, free) = (journal.entries().len(), node.done(&["get", "job"]));
+    assert!(before > 0 && free.contains("\tfree\t"), "{free}");
+    let ended = RunProcess::start(&node, &[], &sh("sleep 0.3")).end();
+    assert_eq!(ended.code, Some(0), "{}", ended.stderr);
+    assert_eq!(journal.entries().len(), before, "no writer survives");
+}
+
+#[test]
+fn ignoring_sigterm_or_calling_setsid_does_not_escape() {
+    let node = Server::start();
+    let journal = Journal::new();
+    let beat = journal.script();
+    let script = format!("trap '' TERM; setsid sh -c 'trap \"\" TERM HUP; {beat}' & {beat}");
+    let (first, other) = two(&node, &journal, &script);
+    first.signal(Signal::SIGSTOP);
+    until("the other runs", || journal.tokens().len() > 1);
+    until("it has written for a while", || {
+        journal.entries().iter().filter(|(token, _)| *token == 2).count() > 100
+    });
+    journal.assert_no_overlap();
+    assert_eq!(journal.tokens(), [1, 2]);
+    drop((first, other));
+}
+
+#[test]
+fn guardian_death_kills_the_command_and_releases() {
+    let node = Server::start();
+    let journal = Journal::new();
+    let script = format!("setsid sh -c '{}' & sleep 1000", journal.script());
+    let run = RunProcess::start(&node, &[], &sh(&script));
+    until("it runs", || !journal.tokens().is_empty());
+    kill(run.guardian(), Signal::SIGKILL).expect("it runs");
+    let ended = run.end();
+    assert_eq!(ended.code, Some(3), "{}", ended.stderr);
+    assert!(ended.stderr.contains("error[unguarded]: "), "{}", ended.stderr);
+    assert!(node.done(&["get", "job"]).contains("\tfree\t"));
+    let next = RunProcess::start(&node, &[], &sh(&journal.script()));
+    until("the next one writes", || journal.tokens().len() == 2);
+    journal.assert_no_overlap();
+    drop(next);
+}
+
+/// Simulates a broken connection under `ssh -t host 'tenure run …'`. The terminal signals only its
+/// session leader.
+#[test]
+fn closed_terminal_ends_the_command() {
+    let node = Server::start();
+    let journal = Journal::new();
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let file = folder.path().join("script");
+    fs::write(&file, journal.script()).expect("a file");
+    let tenure = binary();
+    let line = format!("exec {tenure} run job --ttl 1h -- sh {}", file.display());
+    // `script` provides a pseudo-terminal, which hangs up when `script` exits.
+    let terminal = RunProcess::of(node.program("script").args(["-qec", &line, "/dev/null"]));
+    until("it runs", || !journal.tokens().is_empty());
+    terminal.signal(Signal::SIGKILL);
+    until("the lease is released", || node.done(&["get", "job"]).contains("\tfree\t"));
+}
+
+/// The caller leads a session, as under cron, systemd or `ssh`, and has a stopped child.
+#[test]
+fn exit_of_the_command_sends_no_sighup_to_the_caller() {
+    let node = Server::start();
+    let script = r#"
+        sleep 1000 & stopped=$!
+        trap 'kill -KILL $stopped' EXIT
+        trap 'echo hangup' HUP
+        kill -STOP $stopped
+        until grep -q '^State:.T' /proc/$stopped/status; do sleep 0.01; done
+        "$0" run job --ttl 1h -- true
+        echo "exit $?"
+        grep '^State:' /proc/$stopped/status"#;
+    let args = ["--wait", "sh", "-c", script, binary()];
+    let ended = RunProcess::of(node.program("setsid").args(args)).end();
+    assert_eq!(ended.stdout, "exit 0\nState:\tT (stopped)\n", "{}", ended.stderr);
+}
