@@ -180,29 +180,6 @@ fn juju_node() -> (Server, String) {
 }
 
 #[test]
-fn load_test_over_jujus_api_is_clean() {
-    let output = tenure(&["claimer", "--embedded", "--target", "juju", "--uuid", MODEL])
-        .args(["--leases", "5", "--units", "3", "--claimtime", "5s", "--renewtime", "1s", "--sleep", "0s"])
-        .args(["--duration", "6s", "--json", "-"])
-        .output()
-        .unwrap();
-    let said = String::from_utf8(output.stderr).unwrap();
-    assert!(output.status.success(), "{said}");
-    let json: Value = serde_json::from_slice(&output.stdout).unwrap();
-    assert_eq!(
-        (&json["verdict"], &json["held"], &json["lost"]),
-        (&"clean".into(), &5.into(), &0.into()),
-        "{said}"
-    );
-    assert_eq!(json["connections"], 15);
-    assert!(json["extend_ms"]["max"].as_f64().unwrap() > 0.0, "{json}");
-    assert!(said.contains("no tokens"), "{said}");
-    for line in ["claimed leadership of \"a0000\" for \"a0000/", "denied in", "blocking until released"] {
-        assert!(said.contains(line), "{line:?} not in {said}");
-    }
-}
-
-#[test]
 fn leadershipclaimer_script_runs_unchanged() {
     let (node, port) = juju_node();
     let folder = tempfile::tempdir().unwrap();
@@ -304,37 +281,6 @@ fn holder_renews_at_half_time_and_reclaims_after_loss() {
     claimer.wait().unwrap();
 }
 
-#[test]
-fn holders_survive_a_node_restart() {
-    let (mut node, port) = juju_node();
-    let mut claimer =
-        tenure(&["claimer", "--target", "juju", "--no-tls", "--hosts", "127.0.0.1", "--port", &port])
-            .args([
-                "--uuid",
-                MODEL,
-                "--leases",
-                "4",
-                "--units",
-                "2",
-                "--claimtime",
-                "20s",
-                "--renewtime",
-                "1s",
-            ])
-            .args(["--sleep", "0s", "--duration", "8s", "--quiet", "--json", "-"])
-            .stdout(Stdio::piped())
-            .stderr(Stdio::null())
-            .spawn()
-            .unwrap();
-    let held = || node.done(&["count", "--namespace", &namespace()]).trim() == "4";
-    until("all are held", held);
-    node.kill();
-    node.start_again();
-    let output = claimer.wait_with_output_within();
-    let json: Value = serde_json::from_slice(&output).unwrap();
-    assert_eq!((&json["verdict"], &json["lost"]), (&"clean".into(), &0.into()), "{json}");
-}
-
 /// A child's stdout, once it has ended.
 trait ChildExt {
     fn wait_with_output_within(&mut self) -> Vec<u8>;
@@ -412,30 +358,6 @@ fn blocked_call_describes_a_dead_member_plainly() {
 }
 
 #[test]
-fn a_unit_logs_in_by_tls_with_its_token_as_the_password() {
-    let member = secured_member();
-    let (token, port) = (unit_token(&member), member.port().to_string());
-    let flags =
-        ["--target", "juju", "--hosts", "localhost", "--port", &port, "--uuid", MODEL, "--unit", "mysql/0"];
-    let pace = ["--claimtime", "10s", "--renewtime", "1s", "--sleep", "0s", "--duration", "3s"];
-    let claim = |more: &[&str]| said(tenure(&["claimer"]).args(flags).args(pace).args(more));
-    let (code, words) = claim(&["--token-file", &token]);
-    assert_eq!(code, Some(0), "{words}");
-    assert!(words.contains("its certificate is not checked without --ca"), "{words}");
-    let (code, words) = claim(&["--token-file", &token, "--ca", &member.path("ca/client.crt")]);
-    assert_eq!(code, Some(0), "{words}");
-    assert!(!words.contains("not checked"), "{words}");
-    let (code, words) = claim(&["--token-file", &token, "--ca", &member.path("ca/peer.crt")]);
-    assert_eq!(code, Some(3), "the wrong CA must fail: {words}");
-    let (code, words) = claim(&["--token-file", &token, "redis/0"]);
-    assert_eq!(code, Some(2), "{words}");
-    assert!(words.contains("the claim of redis for redis/0: permission denied: log in as that"), "{words}");
-    let (code, words) = claim(&["--password", "sesame"]);
-    assert_eq!(code, Some(3), "{words}");
-    assert!(words.contains("invalid entity name or password"), "{words}");
-}
-
-#[test]
 fn invalid_load_test_flags_fail_immediately() {
     let fails = |args: &[&str]| {
         let (code, words) = said(tenure(&["claimer", "--target", "juju"]).args(args));
@@ -445,4 +367,110 @@ fn invalid_load_test_flags_fail_immediately() {
     assert!(fails(&["--uuid", "f00"]).contains("--uuid \"f00\""));
     assert!(fails(&["--uuid", MODEL, "--claimtime", "2s"]).contains("Juju takes claims of 5 s to 300 s"));
     assert!(fails(&["--uuid", MODEL, "--ca", "/nowhere"]).contains("/nowhere"));
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn a_unit_logs_in_by_tls_with_its_token_as_the_password() {
+        let member = secured_member();
+        let (token, port) = (unit_token(&member), member.port().to_string());
+        let flags = [
+            "--target",
+            "juju",
+            "--hosts",
+            "localhost",
+            "--port",
+            &port,
+            "--uuid",
+            MODEL,
+            "--unit",
+            "mysql/0",
+        ];
+        let pace = ["--claimtime", "10s", "--renewtime", "1s", "--sleep", "0s", "--duration", "3s"];
+        let claim = |more: &[&str]| said(tenure(&["claimer"]).args(flags).args(pace).args(more));
+        let (code, words) = claim(&["--token-file", &token]);
+        assert_eq!(code, Some(0), "{words}");
+        assert!(words.contains("its certificate is not checked without --ca"), "{words}");
+        let (code, words) = claim(&["--token-file", &token, "--ca", &member.path("ca/client.crt")]);
+        assert_eq!(code, Some(0), "{words}");
+        assert!(!words.contains("not checked"), "{words}");
+        let (code, words) = claim(&["--token-file", &token, "--ca", &member.path("ca/peer.crt")]);
+        assert_eq!(code, Some(3), "the wrong CA must fail: {words}");
+        let (code, words) = claim(&["--token-file", &token, "redis/0"]);
+        assert_eq!(code, Some(2), "{words}");
+        assert!(
+            words.contains("the claim of redis for redis/0: permission denied: log in as that"),
+            "{words}"
+        );
+        let (code, words) = claim(&["--password", "sesame"]);
+        assert_eq!(code, Some(3), "{words}");
+        assert!(words.contains("invalid entity name or password"), "{words}");
+    }
+
+    #[test]
+    fn holders_survive_a_node_restart() {
+        let (mut node, port) = juju_node();
+        let mut claimer =
+            tenure(&["claimer", "--target", "juju", "--no-tls", "--hosts", "127.0.0.1", "--port", &port])
+                .args([
+                    "--uuid",
+                    MODEL,
+                    "--leases",
+                    "4",
+                    "--units",
+                    "2",
+                    "--claimtime",
+                    "20s",
+                    "--renewtime",
+                    "1s",
+                ])
+                .args(["--sleep", "0s", "--duration", "8s", "--quiet", "--json", "-"])
+                .stdout(Stdio::piped())
+                .stderr(Stdio::null())
+                .spawn()
+                .unwrap();
+        let held = || node.done(&["count", "--namespace", &namespace()]).trim() == "4";
+        until("all are held", held);
+        node.kill();
+        node.start_again();
+        let output = claimer.wait_with_output_within();
+        let json: Value = serde_json::from_slice(&output).unwrap();
+        assert_eq!((&json["verdict"], &json["lost"]), (&"clean".into(), &0.into()), "{json}");
+    }
+
+    #[test]
+    fn load_test_over_jujus_api_is_clean() {
+        let output = tenure(&["claimer", "--embedded", "--target", "juju", "--uuid", MODEL])
+            .args([
+                "--leases",
+                "5",
+                "--units",
+                "3",
+                "--claimtime",
+                "5s",
+                "--renewtime",
+                "1s",
+                "--sleep",
+                "0s",
+            ])
+            .args(["--duration", "6s", "--json", "-"])
+            .output()
+            .unwrap();
+        let said = String::from_utf8(output.stderr).unwrap();
+        assert!(output.status.success(), "{said}");
+        let json: Value = serde_json::from_slice(&output.stdout).unwrap();
+        assert_eq!(
+            (&json["verdict"], &json["held"], &json["lost"]),
+            (&"clean".into(), &5.into(), &0.into()),
+            "{said}"
+        );
+        assert_eq!(json["connections"], 15);
+        assert!(json["extend_ms"]["max"].as_f64().unwrap() > 0.0, "{json}");
+        assert!(said.contains("no tokens"), "{said}");
+        for line in ["claimed leadership of \"a0000\" for \"a0000/", "denied in", "blocking until released"] {
+            assert!(said.contains(line), "{line:?} not in {said}");
+        }
+    }
 }

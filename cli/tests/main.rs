@@ -7,8 +7,6 @@
 
 mod backup;
 mod bad_input;
-mod ca_change;
-mod claimer;
 mod cluster;
 mod commands;
 mod common;
@@ -19,15 +17,11 @@ mod extends;
 mod guard;
 mod jobs;
 mod juju;
-mod killed;
-mod long_lists;
 mod outage;
 mod peers_tls;
-mod places;
 mod plot;
 mod process;
 mod queue;
-mod recover_tls;
 mod reload;
 mod run;
 mod rust_client;
@@ -35,7 +29,17 @@ mod secrets;
 mod status;
 mod store_usage;
 mod test_server;
-mod ticket_deadlines;
 mod tls;
 mod token_rotation;
 mod tokens;
+
+#[path = "."]
+mod slow {
+    mod ca_change;
+    mod claimer;
+    mod killed;
+    mod long_lists;
+    mod places;
+    mod recover_tls;
+    mod ticket_deadlines;
+}

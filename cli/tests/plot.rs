@@ -104,30 +104,6 @@ fn unusable_input_is_a_usage_error() {
 }
 
 #[test]
-fn log_and_json_of_one_run_have_equal_counts() {
-    let folder = Folder::new();
-    folder.write(
-        "log",
-        folder.run("claimer --embedded --leases 5 --renewtime 500ms --duration 4s --json run.json", 0),
-    );
-    let counts = folder.json("plot --counts run.json");
-    assert!(counts["claimed"] == 5 && counts["extended"].as_u64() > Some(0), "{counts}");
-    assert_eq!(folder.json("plot --counts log"), counts);
-}
-
-#[test]
-fn ramp_stops_when_calls_fail() {
-    let folder = Folder::new();
-    let mut compare = folder.command("compare --systems raft-1 --leases 5000 --processes 2 --out .");
-    let output = compare.env("TENURE_LIMITS_CONNECTIONS", "64").output().unwrap();
-    assert_eq!(output.status.code(), Some(1), "{output:?}");
-    let data: Value = serde_json::from_str(&folder.read("data.json")).unwrap();
-    let result = &data["systems"][0];
-    assert!(result["stopped"].is_string() && result["errors"].as_u64() >= Some(10), "{result}");
-    assert!(folder.read("latency.svg").contains("calls failed"));
-}
-
-#[test]
 fn missing_peer_is_reported_before_any_run() {
     let folder = Folder::new();
     let output =
@@ -138,4 +114,32 @@ fn missing_peer_is_reported_before_any_run() {
         stderr.contains("apt-get install etcd-server") && stderr.contains("--systems raft-1\n"),
         "{stderr}"
     );
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn ramp_stops_when_calls_fail() {
+        let folder = Folder::new();
+        let mut compare = folder.command("compare --systems raft-1 --leases 5000 --processes 2 --out .");
+        let output = compare.env("TENURE_LIMITS_CONNECTIONS", "64").output().unwrap();
+        assert_eq!(output.status.code(), Some(1), "{output:?}");
+        let data: Value = serde_json::from_str(&folder.read("data.json")).unwrap();
+        let result = &data["systems"][0];
+        assert!(result["stopped"].is_string() && result["errors"].as_u64() >= Some(10), "{result}");
+        assert!(folder.read("latency.svg").contains("calls failed"));
+    }
+
+    #[test]
+    fn log_and_json_of_one_run_have_equal_counts() {
+        let folder = Folder::new();
+        folder.write(
+            "log",
+            folder.run("claimer --embedded --leases 5 --renewtime 500ms --duration 4s --json run.json", 0),
+        );
+        let counts = folder.json("plot --counts run.json");
+        assert!(counts["claimed"] == 5 && counts["extended"].as_u64() > Some(0), "{counts}");
+        assert_eq!(folder.json("plot --counts log"), counts);
+    }
 }

@@ -2,9 +2,13 @@
 //! holder's command starts, even if `tenure` fails.
 
 mod locks;
-mod rotation;
 mod signals;
 mod systemd;
+
+#[path = "run"]
+mod slow {
+    mod rotation;
+}
 
 use crate::common::runs::{Journal, RunProcess, is_alive, sh, two};
 use nix::sys::signal::{Signal, kill};
@@ -308,20 +312,6 @@ fn signal_or_timeout_leaves_the_queue() {
     );
 }
 
-/// During a double fork, a scan of `/proc` can see the parent exit and miss the child.
-#[test]
-fn double_fork_is_killed_before_the_release() {
-    let node = Server::start();
-    let journal = Journal::new();
-    let beat = journal.script();
-    let hop = format!("trap '' TERM; ( ( {beat} ) & ) & exit 0");
-    for _ in 0..20 {
-        let ended = RunProcess::start(&node, &[], &["sh", "-c", &hop]).end();
-        assert_eq!(ended.code, Some(0), "{}", ended.stderr);
-        assert!(journal.writers().is_empty(), "a process survived the release");
-    }
-}
-
 #[test]
 fn real_time_signal_gives_a_shell_exit_code() {
     let node = Server::start();
@@ -345,4 +335,22 @@ fn earlier_child_survives_the_guardians_death() {
     assert_eq!(first.end().code, Some(3));
     assert!(is_alive(sidecar));
     kill(sidecar, Signal::SIGKILL).expect("it runs");
+}
+
+mod slow {
+    use super::*;
+
+    /// During a double fork, a scan of `/proc` can see the parent exit and miss the child.
+    #[test]
+    fn double_fork_is_killed_before_the_release() {
+        let node = Server::start();
+        let journal = Journal::new();
+        let beat = journal.script();
+        let hop = format!("trap '' TERM; ( ( {beat} ) & ) & exit 0");
+        for _ in 0..20 {
+            let ended = RunProcess::start(&node, &[], &["sh", "-c", &hop]).end();
+            assert_eq!(ended.code, Some(0), "{}", ended.stderr);
+            assert!(journal.writers().is_empty(), "a process survived the release");
+        }
+    }
 }

@@ -283,45 +283,6 @@ fn hello_of(minor: u8) -> Vec<u8> {
 }
 
 #[test]
-fn invalid_or_stalled_handshakes_are_closed() {
-    let member = Server::secured();
-    for bytes in [&b"\x00\x01\x02\x03"[..], b"\x16\x03\x01\x00\x05hello", b"\x80\x2e\x01\x03\x01"] {
-        let mut stream = connect(member.clients());
-        stream.write_all(bytes).unwrap();
-        let mut answer = Vec::new();
-        // The server may close or reset the connection.
-        let _ = stream.read_to_end(&mut answer);
-        assert!(!answer.starts_with(b"HTTP"), "{answer:?}");
-    }
-    // An older TLS version gets a fatal `protocol_version` alert.
-    for minor in [1, 2, 3] {
-        let mut stream = connect(member.clients());
-        stream.write_all(&hello_of(minor)).unwrap();
-        let mut answer = [0; 7];
-        stream.read_exact(&mut answer).unwrap();
-        assert_eq!((answer[0], answer[3..].to_vec()), (21, vec![0, 2, 2, 70]), "TLS 1.{}", minor - 1);
-        assert_eq!(stream.read(&mut answer).unwrap_or(0), 0, "closed after the alert");
-    }
-    let mut http = connect(member.clients());
-    http.write_all(b"GET /v1/leases HTTP/1.1\r\nhost: localhost\r\n\r\n").unwrap();
-    let mut answer = String::new();
-    http.read_to_string(&mut answer).unwrap();
-    assert!(answer.starts_with("HTTP/1.1 400 Bad Request\r\n"), "{answer}");
-    has(&answer, &["this port speaks TLS"]);
-
-    // One client sends nothing, and one stalls in its hello. Both time out, and neither blocks a
-    // third.
-    let (mut mute, mut slow) = (connect(member.clients()), connect(member.clients()));
-    slow.write_all(b"\x16\x03\x01").unwrap();
-    let (code, stderr) = said(&mut member.operator(&["count"]));
-    assert_eq!(code, Some(0), "{stderr}");
-    for stream in [&mut mute, &mut slow] {
-        assert_eq!(stream.read(&mut [0]).unwrap_or(0), 0);
-    }
-    member.logged("waiting for the TLS hello", 1);
-}
-
-#[test]
 fn keys_with_the_mode_of_a_secret_cause_one_warning() {
     let parent = tempfile::tempdir().unwrap();
     let folder = init(&parent.path().join("tenure"), &["--listen", "127.0.0.1:0"]);
@@ -331,5 +292,48 @@ fn keys_with_the_mode_of_a_secret_cause_one_warning() {
         member.signal(Signal::SIGHUP);
         member.logged("the certificates are unchanged", 1);
         assert_eq!(member.log().matches(&format!("server.key has mode 0{mode:o}")).count(), 1);
+    }
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn invalid_or_stalled_handshakes_are_closed() {
+        let member = Server::secured();
+        for bytes in [&b"\x00\x01\x02\x03"[..], b"\x16\x03\x01\x00\x05hello", b"\x80\x2e\x01\x03\x01"] {
+            let mut stream = connect(member.clients());
+            stream.write_all(bytes).unwrap();
+            let mut answer = Vec::new();
+            // The server may close or reset the connection.
+            let _ = stream.read_to_end(&mut answer);
+            assert!(!answer.starts_with(b"HTTP"), "{answer:?}");
+        }
+        // An older TLS version gets a fatal `protocol_version` alert.
+        for minor in [1, 2, 3] {
+            let mut stream = connect(member.clients());
+            stream.write_all(&hello_of(minor)).unwrap();
+            let mut answer = [0; 7];
+            stream.read_exact(&mut answer).unwrap();
+            assert_eq!((answer[0], answer[3..].to_vec()), (21, vec![0, 2, 2, 70]), "TLS 1.{}", minor - 1);
+            assert_eq!(stream.read(&mut answer).unwrap_or(0), 0, "closed after the alert");
+        }
+        let mut http = connect(member.clients());
+        http.write_all(b"GET /v1/leases HTTP/1.1\r\nhost: localhost\r\n\r\n").unwrap();
+        let mut answer = String::new();
+        http.read_to_string(&mut answer).unwrap();
+        assert!(answer.starts_with("HTTP/1.1 400 Bad Request\r\n"), "{answer}");
+        has(&answer, &["this port speaks TLS"]);
+
+        // One client sends nothing, and one stalls in its hello. Both time out, and neither blocks a
+        // third.
+        let (mut mute, mut slow) = (connect(member.clients()), connect(member.clients()));
+        slow.write_all(b"\x16\x03\x01").unwrap();
+        let (code, stderr) = said(&mut member.operator(&["count"]));
+        assert_eq!(code, Some(0), "{stderr}");
+        for stream in [&mut mute, &mut slow] {
+            assert_eq!(stream.read(&mut [0]).unwrap_or(0), 0);
+        }
+        member.logged("waiting for the TLS hello", 1);
     }
 }

@@ -178,20 +178,6 @@ fn command_has_the_credential_of_its_run() {
     assert!(said.contains("TENURE_CREDENTIAL") && !said.contains("nonsense"), "{said}");
 }
 
-#[test]
-fn load_tools_authenticate_with_a_token() {
-    let member = Server::secured();
-    let file = member.path("operator/admin.token");
-    for processes in ["1", "2"] {
-        let holders = ["claimer", "a/0", "b/0", "--claimtime", "2s", "--sleep", "0s", "--duration", "2s"];
-        let args = [&holders[..], &["--token-file", &file, "--processes", processes]].concat();
-        done(member.command(&args));
-    }
-    let endpoint = member.endpoint();
-    let bench = ["bench", "handover", "--runs", "3", "--endpoints", &endpoint, "--token-file", &file];
-    done(member.command(&bench));
-}
-
 /// Issues a client certificate for this URI.
 fn certify(member: &Server, uri: &str) {
     certify_until(member, uri, server::wall_seconds() + 3_600);
@@ -221,30 +207,6 @@ pub(crate) fn cluster_of(member: &Server) -> String {
     id.trim_end_matches('"').to_owned()
 }
 
-/// The session only waits, so no new request triggers the check.
-#[test]
-fn session_closes_when_its_certificate_expires() {
-    let member = Server::secured();
-    done(member.operator(&["claim", "mysql", "--holder", "me", "--ttl", "1h", "--patience", "20s"]));
-    // Long enough to open the session and send the acquire, which the audit log records.
-    let until = server::wall_seconds() + 8;
-    certify_until(&member, &format!("tenure://{}/unit/default/mysql/0", cluster_of(&member)), until);
-    let mut acquire = member.command(&["acquire", "mysql", "--holder", "mysql/0"]);
-    acquire.env("TENURE_CERT", member.path("own.crt")).env("TENURE_KEY", member.path("own.key"));
-    let mut acquires = acquire.stderr(Stdio::null()).stdout(Stdio::null()).spawn().unwrap();
-    let has_line = |of: &[&str]| {
-        let log = fs::read_to_string(member.path("audit.jsonl")).unwrap();
-        log.lines().any(|line| of.iter().all(|word| line.contains(word)))
-    };
-    // The member drops the acquire without a response, and audits it as unanswered.
-    support::until("the session ends", || {
-        has_line(&["certificate has expired"]) && has_line(&["\"mysql/0\"", "\"unanswered\""])
-    });
-    acquires.kill().unwrap();
-    acquires.wait().unwrap();
-    assert!(server::wall_seconds() > until, "the session was closed too early");
-}
-
 /// A certificate gives exactly the permissions of a token with the same role.
 #[test]
 fn certificate_uri_determines_the_identity() {
@@ -267,5 +229,47 @@ fn certificate_uri_determines_the_identity() {
     for uri in ["https://example.org/me", &format!("tenure://{cluster}/member/1"), &elsewhere] {
         let outcome = by_certificate(uri, &["count", "--patience", "500ms"]);
         assert_eq!(outcome, (Some(1), "unauthenticated".to_owned()), "{uri}");
+    }
+}
+
+mod slow {
+    use super::*;
+
+    /// The session only waits, so no new request triggers the check.
+    #[test]
+    fn session_closes_when_its_certificate_expires() {
+        let member = Server::secured();
+        done(member.operator(&["claim", "mysql", "--holder", "me", "--ttl", "1h", "--patience", "20s"]));
+        // Long enough to open the session and send the acquire, which the audit log records.
+        let until = server::wall_seconds() + 8;
+        certify_until(&member, &format!("tenure://{}/unit/default/mysql/0", cluster_of(&member)), until);
+        let mut acquire = member.command(&["acquire", "mysql", "--holder", "mysql/0"]);
+        acquire.env("TENURE_CERT", member.path("own.crt")).env("TENURE_KEY", member.path("own.key"));
+        let mut acquires = acquire.stderr(Stdio::null()).stdout(Stdio::null()).spawn().unwrap();
+        let has_line = |of: &[&str]| {
+            let log = fs::read_to_string(member.path("audit.jsonl")).unwrap();
+            log.lines().any(|line| of.iter().all(|word| line.contains(word)))
+        };
+        // The member drops the acquire without a response, and audits it as unanswered.
+        support::until("the session ends", || {
+            has_line(&["certificate has expired"]) && has_line(&["\"mysql/0\"", "\"unanswered\""])
+        });
+        acquires.kill().unwrap();
+        acquires.wait().unwrap();
+        assert!(server::wall_seconds() > until, "the session was closed too early");
+    }
+
+    #[test]
+    fn load_tools_authenticate_with_a_token() {
+        let member = Server::secured();
+        let file = member.path("operator/admin.token");
+        for processes in ["1", "2"] {
+            let holders = ["claimer", "a/0", "b/0", "--claimtime", "2s", "--sleep", "0s", "--duration", "2s"];
+            let args = [&holders[..], &["--token-file", &file, "--processes", processes]].concat();
+            done(member.command(&args));
+        }
+        let endpoint = member.endpoint();
+        let bench = ["bench", "handover", "--runs", "3", "--endpoints", &endpoint, "--token-file", &file];
+        done(member.command(&bench));
     }
 }

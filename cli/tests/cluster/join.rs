@@ -197,38 +197,42 @@ fn an_address_without_a_listener_is_refused() {
     assert!(!new.data.exists());
 }
 
-#[test]
-fn killed_join_is_complete_or_can_be_repeated() {
-    let folder = tempfile::tempdir().unwrap();
-    let cluster = Cluster::start_with(folder.path(), 1, 0);
-    // Each step needs a new member, because ids are never reused.
-    let new = |step: u32| Newcomer::new(folder.path(), &format!("new-{step}"));
-    let mut tokens = std::collections::BTreeMap::new();
-    let mut joining = std::collections::BTreeMap::new();
-    let steps = steps::killed_at_each_step(
-        |step| {
-            let id = (step + 1).to_string();
-            tokens.insert(step, invite(&cluster, &id));
-            joining.insert(step, new(step));
-            joining[&step].command(&tokens[&step])
-        },
-        |_| {},
-    );
-    assert!(steps > 15, "{steps}");
-    for step in 1..=steps {
-        let (new, id) = (&joining[&step], (step + 1).to_string());
-        let data = new.data.to_str().unwrap();
-        let served = new.data.exists().then(|| steps::try_serve(&["serve", "--dev", "--data", data]));
-        if let Some(Ok(_)) = served {
-            let is_member = cluster.done(&["members", "list"]).contains(&format!("\n{id}\tobserver\t"));
-            assert!(is_member, "step {step}: the server runs but is not a member");
-        } else {
-            if let Some(Err((code, stderr))) = served {
-                assert!(code == Some(1) && stderr.contains("`tenure join`"), "step {step}: {stderr}");
+mod slow {
+    use super::*;
+
+    #[test]
+    fn killed_join_is_complete_or_can_be_repeated() {
+        let folder = tempfile::tempdir().unwrap();
+        let cluster = Cluster::start_with(folder.path(), 1, 0);
+        // Each step needs a new member, because ids are never reused.
+        let new = |step: u32| Newcomer::new(folder.path(), &format!("new-{step}"));
+        let mut tokens = std::collections::BTreeMap::new();
+        let mut joining = std::collections::BTreeMap::new();
+        let steps = steps::killed_at_each_step(
+            |step| {
+                let id = (step + 1).to_string();
+                tokens.insert(step, invite(&cluster, &id));
+                joining.insert(step, new(step));
+                joining[&step].command(&tokens[&step])
+            },
+            |_| {},
+        );
+        assert!(steps > 15, "{steps}");
+        for step in 1..=steps {
+            let (new, id) = (&joining[&step], (step + 1).to_string());
+            let data = new.data.to_str().unwrap();
+            let served = new.data.exists().then(|| steps::try_serve(&["serve", "--dev", "--data", data]));
+            if let Some(Ok(_)) = served {
+                let is_member = cluster.done(&["members", "list"]).contains(&format!("\n{id}\tobserver\t"));
+                assert!(is_member, "step {step}: the server runs but is not a member");
+            } else {
+                if let Some(Err((code, stderr))) = served {
+                    assert!(code == Some(1) && stderr.contains("`tenure join`"), "step {step}: {stderr}");
+                }
+                let (code, stderr) = new.join(&tokens[&step], &[]);
+                assert_eq!(code, Some(0), "step {step}: {stderr}");
             }
-            let (code, stderr) = new.join(&tokens[&step], &[]);
-            assert_eq!(code, Some(0), "step {step}: {stderr}");
+            cluster.done(&["members", "remove", &id]);
         }
-        cluster.done(&["members", "remove", &id]);
     }
 }

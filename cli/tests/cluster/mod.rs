@@ -2,11 +2,15 @@
 
 mod join;
 mod juju;
-mod lost_data;
 mod members;
 mod recover;
-mod timeouts;
-mod upgrade;
+
+#[path = "."]
+mod slow {
+    mod lost_data;
+    mod timeouts;
+    mod upgrade;
+}
 
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};

@@ -13,7 +13,7 @@ use api::rules::{APP_ROLE_SINCE, CLUSTER_VERSION_KNOWN, LOCKS_SINCE};
 use support::{Cluster, Process, Server, binary, tenure, until};
 use tenure_client::{Acquire, Session};
 
-use super::connect;
+use crate::cluster::connect;
 use crate::extends::wait_for_extends;
 
 /// The number of leases held throughout the test.
@@ -143,7 +143,7 @@ fn acquire(name: &str) -> Acquire {
     Acquire { ttl: TTL, ..Acquire::new(name, "h") }
 }
 
-/// Restarts each member as docs/reference/operating.md describes, and then makes it the leader. So both
+/// Restarts each member as docs/guide/operating.md describes, and then makes it the leader. So both
 /// versions get to lead a mixed cluster.
 fn restart(cluster: &mut Cluster, members: &[u64], program: &str) {
     for &member in members {

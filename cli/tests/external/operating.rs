@@ -1,4 +1,4 @@
-//! Runs the commands of docs/reference/operating.md as they are written.
+//! Runs the commands of docs/guide/operating.md as they are written.
 
 use std::path::Path;
 use std::process::{Command, Output};
@@ -8,7 +8,7 @@ use tempfile::TempDir;
 
 /// The step of a rolling restart that waits for a member, with this port in its URL.
 fn readiness_script(port: u16) -> String {
-    let page = include_str!("../../../docs/reference/operating.md");
+    let page = include_str!("../../../docs/guide/operating.md");
     let mut scripts = page.split("```sh\n").skip(1).filter_map(|rest| rest.split("```").next());
     let script = scripts.find(|script| script.contains("b.example:7400/readyz")).expect("the step exists");
     script.replace("b.example:7400", &format!("localhost:{port}"))

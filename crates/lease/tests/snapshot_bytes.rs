@@ -119,11 +119,6 @@ fn damage(damages: fn(u8) -> Vec<u8>) {
 }
 
 #[test]
-fn snapshot_with_flipped_bits_is_rejected_or_canonical() {
-    damage(|byte| [1, 16, 128, 255].map(|bits| byte ^ bits).to_vec());
-}
-
-#[test]
 fn snapshot_with_colliding_numbers_is_rejected_or_canonical() {
     // Small values make slots, tokens, counts and namespace numbers collide.
     damage(|byte| if (1..=12).contains(&byte) { (0..=12).collect() } else { Vec::new() });
@@ -175,4 +170,13 @@ fn a_large_table_makes_sections_of_at_most_256_kib() {
     let restored = thaw(&written).unwrap();
     assert_eq!(restored.count(&Filter::default()), 20_000);
     assert!(sections(&restored) == written);
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn snapshot_with_flipped_bits_is_rejected_or_canonical() {
+        damage(|byte| [1, 16, 128, 255].map(|bits| byte ^ bits).to_vec());
+    }
 }

@@ -49,23 +49,6 @@ async fn isolated_leader_acknowledges_nothing_and_is_replaced() {
 }
 
 #[tokio::test]
-async fn lagging_member_receives_a_snapshot() {
-    let mut cluster = Cluster::start(3).await;
-    let leader = cluster.leader().await;
-    let behind = cluster.others(leader)[0];
-    cluster.stop(behind).await;
-    let handle = cluster.handle(leader);
-    // More entries than the log keeps after a snapshot.
-    for at in 0..3_000 {
-        token(&ask(&handle, claim(&format!("lease-{at}"), "h", 1, 3_600_000)).await);
-    }
-    cluster.begin(behind).await;
-    cluster.until_alike().await;
-    assert_eq!(cluster.status(behind).held, 3_000);
-    assert!(cluster.switch.pieces() > 0, "it was sent a snapshot");
-}
-
-#[tokio::test]
 async fn voter_without_its_data_stops_and_can_be_replaced() {
     let mut cluster = Cluster::start(3).await;
     let leader = cluster.leader().await;
@@ -264,82 +247,6 @@ async fn lead(handle: &replica::Handle, to: u64) {
 }
 
 #[tokio::test]
-async fn removed_id_stays_refused_across_leaders_and_snapshots() {
-    let mut cluster = Cluster::start(3).await;
-    let leader = cluster.leader().await;
-    let behind = cluster.others(leader)[0];
-    cluster.stop(behind).await;
-    let handle = cluster.handle(leader);
-    let add = |id: u64| MemberChange::Add { id, address: format!("m{id}:7401") };
-    change(&handle, add(4)).await.unwrap();
-    change(&handle, MemberChange::Remove([4].into())).await.unwrap();
-    let again = change(&handle, add(4)).await;
-    let is_refused = |done: &Result<Vec<MemberView>, MemberChangeError>| matches!(done, Err(MemberChangeError::Refused(why)) if why.contains("member 4 was removed") && why.contains("such as 5"));
-    assert!(is_refused(&again), "{again:?}");
-    // More entries than the log keeps after a snapshot.
-    for at in 0..3_000 {
-        token(&ask(&handle, claim(&format!("lease-{at}"), "h", 1, 3_600_000)).await);
-    }
-    cluster.begin(behind).await;
-    cluster.until_alike().await;
-    assert!(cluster.switch.pieces() > 0, "it was sent a snapshot");
-    lead(&handle, behind).await;
-    let again = change(&cluster.handle(behind), add(4)).await;
-    assert!(is_refused(&again), "{again:?}");
-
-    // The same holds after a restart from its own snapshot.
-    cluster.stop(behind).await;
-    cluster.begin(behind).await;
-    cluster.until_alike().await;
-    lead(&handle, behind).await;
-    let again = change(&cluster.handle(behind), add(4)).await;
-    assert!(is_refused(&again), "{again:?}");
-    change(&handle, add(5)).await.expect("the id is unused");
-}
-
-#[tokio::test]
-async fn cluster_grows_transfers_leadership_and_shrinks_under_load() {
-    let mut cluster = Cluster::start(3).await;
-    let leader = cluster.leader().await;
-    let stays = cluster.others(leader)[0];
-    let load = {
-        let handle = cluster.handle(stays);
-        tokio::spawn(async move {
-            for at in 0..400 {
-                token(&ask(&handle, claim(&format!("lease-{at}"), "h", 1, 3_600_000)).await);
-            }
-        })
-    };
-    let handle = cluster.handle(leader);
-    for id in [4, 5] {
-        cluster.add(id).await;
-        change(&handle, MemberChange::Add { id, address: format!("m{id}:7401") }).await.unwrap();
-    }
-    let promoted = loop {
-        match change(&handle, MemberChange::Promote([4, 5].into())).await {
-            Ok(members) => break members,
-            // The observers have not responded yet.
-            Err(MemberChangeError::Refused(why)) => assert!(why.contains("has not responded yet"), "{why}"),
-            Err(other) => panic!("{other}"),
-        }
-        tokio::time::sleep(std::time::Duration::from_millis(10)).await;
-    };
-    assert_eq!(promoted.iter().filter(|member| member.is_voter).count(), 5);
-    let members = change(&handle, MemberChange::Lead(Some(5))).await.unwrap();
-    assert!(members.iter().any(|member| member.id == 5 && member.leads));
-    assert_eq!(cluster.leader().await, 5);
-    let gone: Vec<u64> = cluster.others(5).into_iter().filter(|id| ![4, stays].contains(id)).collect();
-    change(&cluster.handle(stays), MemberChange::Remove(gone.iter().copied().collect())).await.unwrap();
-    load.await.unwrap();
-    for id in &gone {
-        cluster.stop(*id).await;
-    }
-    cluster.until_alike().await;
-    assert_eq!(change(&cluster.handle(4), MemberChange::List).await.unwrap().len(), 3);
-    assert_eq!(cluster.status(4).held, 400);
-}
-
-#[tokio::test]
 async fn clock_drift_transfers_leadership() {
     let cluster = Cluster::start(3).await;
     let strays = cluster.leader().await;
@@ -436,4 +343,103 @@ async fn cluster_version_needs_the_support_of_every_member() {
             .contains(&format!("member {silent} did not confirm that it supports cluster version")),
         "{refused}"
     );
+}
+
+mod slow {
+    use super::*;
+
+    #[tokio::test]
+    async fn removed_id_stays_refused_across_leaders_and_snapshots() {
+        let mut cluster = Cluster::start(3).await;
+        let leader = cluster.leader().await;
+        let behind = cluster.others(leader)[0];
+        cluster.stop(behind).await;
+        let handle = cluster.handle(leader);
+        let add = |id: u64| MemberChange::Add { id, address: format!("m{id}:7401") };
+        change(&handle, add(4)).await.unwrap();
+        change(&handle, MemberChange::Remove([4].into())).await.unwrap();
+        let again = change(&handle, add(4)).await;
+        let is_refused = |done: &Result<Vec<MemberView>, MemberChangeError>| matches!(done, Err(MemberChangeError::Refused(why)) if why.contains("member 4 was removed") && why.contains("such as 5"));
+        assert!(is_refused(&again), "{again:?}");
+        // More entries than the log keeps after a snapshot.
+        for at in 0..3_000 {
+            token(&ask(&handle, claim(&format!("lease-{at}"), "h", 1, 3_600_000)).await);
+        }
+        cluster.begin(behind).await;
+        cluster.until_alike().await;
+        assert!(cluster.switch.pieces() > 0, "it was sent a snapshot");
+        lead(&handle, behind).await;
+        let again = change(&cluster.handle(behind), add(4)).await;
+        assert!(is_refused(&again), "{again:?}");
+
+        // The same holds after a restart from its own snapshot.
+        cluster.stop(behind).await;
+        cluster.begin(behind).await;
+        cluster.until_alike().await;
+        lead(&handle, behind).await;
+        let again = change(&cluster.handle(behind), add(4)).await;
+        assert!(is_refused(&again), "{again:?}");
+        change(&handle, add(5)).await.expect("the id is unused");
+    }
+
+    #[tokio::test]
+    async fn lagging_member_receives_a_snapshot() {
+        let mut cluster = Cluster::start(3).await;
+        let leader = cluster.leader().await;
+        let behind = cluster.others(leader)[0];
+        cluster.stop(behind).await;
+        let handle = cluster.handle(leader);
+        // More entries than the log keeps after a snapshot.
+        for at in 0..3_000 {
+            token(&ask(&handle, claim(&format!("lease-{at}"), "h", 1, 3_600_000)).await);
+        }
+        cluster.begin(behind).await;
+        cluster.until_alike().await;
+        assert_eq!(cluster.status(behind).held, 3_000);
+        assert!(cluster.switch.pieces() > 0, "it was sent a snapshot");
+    }
+
+    #[tokio::test]
+    async fn cluster_grows_transfers_leadership_and_shrinks_under_load() {
+        let mut cluster = Cluster::start(3).await;
+        let leader = cluster.leader().await;
+        let stays = cluster.others(leader)[0];
+        let load = {
+            let handle = cluster.handle(stays);
+            tokio::spawn(async move {
+                for at in 0..400 {
+                    token(&ask(&handle, claim(&format!("lease-{at}"), "h", 1, 3_600_000)).await);
+                }
+            })
+        };
+        let handle = cluster.handle(leader);
+        for id in [4, 5] {
+            cluster.add(id).await;
+            change(&handle, MemberChange::Add { id, address: format!("m{id}:7401") }).await.unwrap();
+        }
+        let promoted = loop {
+            match change(&handle, MemberChange::Promote([4, 5].into())).await {
+                Ok(members) => break members,
+                // The observers have not responded yet.
+                Err(MemberChangeError::Refused(why)) => {
+                    assert!(why.contains("has not responded yet"), "{why}")
+                }
+                Err(other) => panic!("{other}"),
+            }
+            tokio::time::sleep(std::time::Duration::from_millis(10)).await;
+        };
+        assert_eq!(promoted.iter().filter(|member| member.is_voter).count(), 5);
+        let members = change(&handle, MemberChange::Lead(Some(5))).await.unwrap();
+        assert!(members.iter().any(|member| member.id == 5 && member.leads));
+        assert_eq!(cluster.leader().await, 5);
+        let gone: Vec<u64> = cluster.others(5).into_iter().filter(|id| ![4, stays].contains(id)).collect();
+        change(&cluster.handle(stays), MemberChange::Remove(gone.iter().copied().collect())).await.unwrap();
+        load.await.unwrap();
+        for id in &gone {
+            cluster.stop(*id).await;
+        }
+        cluster.until_alike().await;
+        assert_eq!(change(&cluster.handle(4), MemberChange::List).await.unwrap().len(), 3);
+        assert_eq!(cluster.status(4).held, 400);
+    }
 }

@@ -113,34 +113,6 @@ fn reappearing_purged_segment_is_removed() {
 }
 
 #[test]
-fn truncated_segment_is_detected() {
-    let (disk, harness) = filled();
-    let names = disk.list().unwrap();
-    for (at, name) in names.iter().enumerate() {
-        for length in 0..4096 {
-            let disk = disk.fork();
-            disk.damage(name, |bytes| bytes.truncate(length));
-            if at == names.len() - 1 {
-                assert_eq!(&model_of(&open_memory(&disk, small()).unwrap().0), harness.state(), "{length}");
-                continue;
-            }
-            match refusal(&disk, IDENTITY, small()) {
-                OpenError::WrongLength { file, found, wanted, .. } => {
-                    assert!(
-                        file.ends_with(name) && (found, wanted) == (length as u64, 4096),
-                        "{file} {found} {wanted}"
-                    );
-                }
-                OpenError::Damaged { file, offset: 0, .. } => {
-                    assert!(file.ends_with(name) && length < 64, "{length}")
-                }
-                error => panic!("{name} {length}: {error}"),
-            }
-        }
-    }
-}
-
-#[test]
 fn older_copy_of_a_closed_segment_is_detected() {
     let disk = MemoryDisk::new();
     let mut harness = Harness::new(&disk, small());
@@ -208,4 +180,40 @@ fn segment_overfilled_by_the_first_release_opens() {
         assert_eq!(&model_of(&open_memory(&overfilled(surplus), small()).unwrap().0), harness.state());
     }
     assert!(matches!(refusal(&overfilled(256), IDENTITY, small()), OpenError::WrongLength { .. }));
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn truncated_segment_is_detected() {
+        let (disk, harness) = filled();
+        let names = disk.list().unwrap();
+        for (at, name) in names.iter().enumerate() {
+            for length in 0..4096 {
+                let disk = disk.fork();
+                disk.damage(name, |bytes| bytes.truncate(length));
+                if at == names.len() - 1 {
+                    assert_eq!(
+                        &model_of(&open_memory(&disk, small()).unwrap().0),
+                        harness.state(),
+                        "{length}"
+                    );
+                    continue;
+                }
+                match refusal(&disk, IDENTITY, small()) {
+                    OpenError::WrongLength { file, found, wanted, .. } => {
+                        assert!(
+                            file.ends_with(name) && (found, wanted) == (length as u64, 4096),
+                            "{file} {found} {wanted}"
+                        );
+                    }
+                    OpenError::Damaged { file, offset: 0, .. } => {
+                        assert!(file.ends_with(name) && length < 64, "{length}")
+                    }
+                    error => panic!("{name} {length}: {error}"),
+                }
+            }
+        }
+    }
 }

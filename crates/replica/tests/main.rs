@@ -9,23 +9,27 @@ mod any_member;
 mod cluster;
 mod common;
 mod cuts;
-mod faults;
 mod keys;
 mod locks;
 mod log_append_and_reopen;
-mod log_bit_flips;
 mod log_disk_full;
 mod log_failed_sync;
-mod log_kill;
 mod log_odd_records;
-mod log_power_cut;
-mod log_sealed_records;
 mod log_support;
-mod log_torn_write;
 mod log_wrong_files;
 mod one_node;
 mod queue;
 mod removed;
 mod restore;
 mod revoked;
-mod sweep;
+
+#[path = "."]
+mod slow {
+    mod faults;
+    mod log_bit_flips;
+    mod log_kill;
+    mod log_power_cut;
+    mod log_sealed_records;
+    mod log_torn_write;
+    mod sweep;
+}

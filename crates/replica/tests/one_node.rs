@@ -179,34 +179,6 @@ async fn acknowledged_changes_survive_a_restart() {
 }
 
 #[tokio::test]
-async fn restart_reads_the_snapshot_and_the_compacted_log() {
-    let folder = tempfile::tempdir().unwrap();
-    let small =
-        || replica::Options { segment_bytes: Some(64 * 1024), snapshot_log_bytes: 64 * 1024, ..options() };
-    let member = start(folder.path(), small()).await.unwrap();
-    let handle = member.handle();
-    let kept = token(&ask(&handle, claim("kept", "h1", 1, 3_600_000)).await);
-    // Write enough entries for several snapshots and purges.
-    for seq in 0..3_000 {
-        let granted = token(&ask(&handle, claim("b", "h2", seq + 1, 60_000)).await);
-        ask(&handle, Command::Release { token: granted }).await;
-    }
-    member.stop().await;
-    let snapshots = std::fs::read_dir(folder.path().join("snapshots")).unwrap().count();
-    assert_eq!(snapshots, 1, "older snapshots are unlinked");
-    let segment = |number: u64| folder.path().join("log").join(format!("segment-{number:016}.log"));
-    assert!(!segment(1).exists(), "segments covered by a snapshot are removed");
-    assert!((2..100).any(|number| segment(number).exists()), "later segments are kept");
-
-    let member = start(folder.path(), replica::Options { begun: true, ..small() }).await.unwrap();
-    let handle = member.handle();
-    assert_eq!(token(&ask(&handle, extend(kept, 60_000)).await), kept);
-    let ends = read(&handle, |table, _| table.history(&key("b").namespace, None, 5_000).len()).await;
-    assert_eq!(ends, 3_000);
-    member.stop().await;
-}
-
-#[tokio::test]
 async fn stopped_replica_answers_all_requests() {
     let folder = tempfile::tempdir().unwrap();
     let member = start(folder.path(), options()).await.unwrap();
@@ -269,4 +241,39 @@ async fn another_clusters_log_is_refused_with_both_ids() {
     let other = replica::Options { cluster: 8, begun: true, ..options() };
     let error = start(folder.path(), other).await.err().unwrap().to_string();
     assert!(error.contains(&format!("{:032x}", 7)) && error.contains(&format!("{:032x}", 8)), "{error}");
+}
+
+mod slow {
+    use super::*;
+
+    #[tokio::test]
+    async fn restart_reads_the_snapshot_and_the_compacted_log() {
+        let folder = tempfile::tempdir().unwrap();
+        let small = || replica::Options {
+            segment_bytes: Some(64 * 1024),
+            snapshot_log_bytes: 64 * 1024,
+            ..options()
+        };
+        let member = start(folder.path(), small()).await.unwrap();
+        let handle = member.handle();
+        let kept = token(&ask(&handle, claim("kept", "h1", 1, 3_600_000)).await);
+        // Write enough entries for several snapshots and purges.
+        for seq in 0..3_000 {
+            let granted = token(&ask(&handle, claim("b", "h2", seq + 1, 60_000)).await);
+            ask(&handle, Command::Release { token: granted }).await;
+        }
+        member.stop().await;
+        let snapshots = std::fs::read_dir(folder.path().join("snapshots")).unwrap().count();
+        assert_eq!(snapshots, 1, "older snapshots are unlinked");
+        let segment = |number: u64| folder.path().join("log").join(format!("segment-{number:016}.log"));
+        assert!(!segment(1).exists(), "segments covered by a snapshot are removed");
+        assert!((2..100).any(|number| segment(number).exists()), "later segments are kept");
+
+        let member = start(folder.path(), replica::Options { begun: true, ..small() }).await.unwrap();
+        let handle = member.handle();
+        assert_eq!(token(&ask(&handle, extend(kept, 60_000)).await), kept);
+        let ends = read(&handle, |table, _| table.history(&key("b").namespace, None, 5_000).len()).await;
+        assert_eq!(ends, 3_000);
+        member.stop().await;
+    }
 }

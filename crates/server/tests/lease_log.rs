@@ -82,49 +82,6 @@ fn log_is_reopened_after_rotation_and_flushed_on_stop() {
     assert_eq!(fs::read_to_string(old).unwrap().lines().count(), 1);
 }
 
-/// Simulates an unresponsive network file system.
-#[test]
-fn stop_times_out_on_hung_log_files() {
-    let pipes = tempfile::tempdir().unwrap();
-    let pipe = |name: &str| {
-        let path = pipes.path().join(name);
-        nix::unistd::mkfifo(&path, nix::sys::stat::Mode::S_IRWXU).unwrap();
-        let nonblocking = nix::fcntl::OFlag::O_NONBLOCK.bits();
-        // A small pipe with a reader that never reads.
-        let reader = fs::OpenOptions::new().read(true).custom_flags(nonblocking).open(&path).unwrap();
-        nix::fcntl::fcntl(&reader, nix::fcntl::FcntlArg::F_SETPIPE_SZ(4_096)).unwrap();
-        (path, reader)
-    };
-    let [(audit, _audit), (leases, _leases)] = ["audit.jsonl", "lease.log"].map(pipe);
-    let mut node = Node::start_with(|config| {
-        config.audit = Some(audit);
-        config.lease_log = Some(leases);
-    });
-    (0..100).for_each(|at| drop(claim(&node, &format!("{at}-{}", "x".repeat(100)), 60_000)));
-    let server = node.server.take().unwrap();
-    let said = pipes.path().join("said");
-    let logs = tracing_subscriber::fmt().with_ansi(false).with_writer(fs::File::create(&said).unwrap());
-    let (began, (told, stopped)) = (Instant::now(), mpsc::channel());
-    std::thread::spawn(move || {
-        tracing::subscriber::with_default(logs.finish(), || server.stop());
-        let _ = told.send(());
-    });
-    stopped.recv_timeout(Duration::from_secs(60)).expect("the stop hangs");
-    // The stop waits 3 s for each log.
-    let took = began.elapsed();
-    assert!((Duration::from_secs(6)..Duration::from_secs(20)).contains(&took), "{took:?}");
-    let said = fs::read_to_string(said).unwrap();
-    for (log, file) in [("audit log", "audit.jsonl"), ("lease log", "lease.log")] {
-        let hangs = format!("the {log}'s file hangs");
-        let line = said.lines().find(|line| line.contains(&hangs)).unwrap_or_else(|| panic!("{log}: {said}"));
-        assert!(line.contains(file) && line.contains(" lines may never be written"), "{line}");
-        let unwritten = line.rsplit("unwritten=").next().unwrap();
-        // The lines that fit into the pipe were written.
-        assert!((1..=100).contains(&unwritten.parse::<u64>().unwrap()), "{line}");
-    }
-    assert!(said.trim_end().ends_with("stopped"), "{said}");
-}
-
 #[test]
 fn only_the_leader_writes_and_each_grant_is_in_one_log() {
     let (_reserved, mut nodes) = three_with(log_it);
@@ -156,4 +113,52 @@ fn only_the_leader_writes_and_each_grant_is_in_one_log() {
     let mut other = nodes.remove(1 - second);
     other.server.take().unwrap().stop();
     assert_eq!(lines(&other), [""; 0]);
+}
+
+mod slow {
+    use super::*;
+
+    /// Simulates an unresponsive network file system.
+    #[test]
+    fn stop_times_out_on_hung_log_files() {
+        let pipes = tempfile::tempdir().unwrap();
+        let pipe = |name: &str| {
+            let path = pipes.path().join(name);
+            nix::unistd::mkfifo(&path, nix::sys::stat::Mode::S_IRWXU).unwrap();
+            let nonblocking = nix::fcntl::OFlag::O_NONBLOCK.bits();
+            // A small pipe with a reader that never reads.
+            let reader = fs::OpenOptions::new().read(true).custom_flags(nonblocking).open(&path).unwrap();
+            nix::fcntl::fcntl(&reader, nix::fcntl::FcntlArg::F_SETPIPE_SZ(4_096)).unwrap();
+            (path, reader)
+        };
+        let [(audit, _audit), (leases, _leases)] = ["audit.jsonl", "lease.log"].map(pipe);
+        let mut node = Node::start_with(|config| {
+            config.audit = Some(audit);
+            config.lease_log = Some(leases);
+        });
+        (0..100).for_each(|at| drop(claim(&node, &format!("{at}-{}", "x".repeat(100)), 60_000)));
+        let server = node.server.take().unwrap();
+        let said = pipes.path().join("said");
+        let logs = tracing_subscriber::fmt().with_ansi(false).with_writer(fs::File::create(&said).unwrap());
+        let (began, (told, stopped)) = (Instant::now(), mpsc::channel());
+        std::thread::spawn(move || {
+            tracing::subscriber::with_default(logs.finish(), || server.stop());
+            let _ = told.send(());
+        });
+        stopped.recv_timeout(Duration::from_secs(60)).expect("the stop hangs");
+        // The stop waits 3 s for each log.
+        let took = began.elapsed();
+        assert!((Duration::from_secs(6)..Duration::from_secs(20)).contains(&took), "{took:?}");
+        let said = fs::read_to_string(said).unwrap();
+        for (log, file) in [("audit log", "audit.jsonl"), ("lease log", "lease.log")] {
+            let hangs = format!("the {log}'s file hangs");
+            let line =
+                said.lines().find(|line| line.contains(&hangs)).unwrap_or_else(|| panic!("{log}: {said}"));
+            assert!(line.contains(file) && line.contains(" lines may never be written"), "{line}");
+            let unwritten = line.rsplit("unwritten=").next().unwrap();
+            // The lines that fit into the pipe were written.
+            assert!((1..=100).contains(&unwritten.parse::<u64>().unwrap()), "{line}");
+        }
+        assert!(said.trim_end().ends_with("stopped"), "{said}");
+    }
 }

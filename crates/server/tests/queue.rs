@@ -291,66 +291,6 @@ fn session_watch_streams_its_prefix_until_cancelled() {
 }
 
 #[test]
-fn slow_watcher_gets_compacted_without_affecting_others() {
-    // Enough for about 2,000 events.
-    let node = Node::start_with(|config| {
-        config.watch_bytes = 1 << 20;
-        // The slow watcher must stay connected, however slow the machine is.
-        config.stall_after *= 30;
-        config.dead_after *= 30;
-    });
-    let mut holder = node.session();
-    let begin = |session: &mut Session| ask(session, 1, "watch", json!({}))["watching"]["revision"].clone();
-    let (mut slow, mut quick) = (node.session(), node.session());
-    let from: u64 = begin(&mut slow).as_str().unwrap().parse().unwrap();
-    begin(&mut quick);
-    let reader = std::thread::spawn(move || {
-        let mut revisions = Vec::new();
-        while revisions.len() < 20_000 {
-            let push = quick.next()["push"]["events"]["events"].clone();
-            let of = |event: &Value| event["revision"].as_str().unwrap().parse::<u64>().unwrap();
-            revisions.extend(push.as_array().unwrap().iter().map(of));
-        }
-        revisions
-    });
-    for round in 0..10u64 {
-        let steps: Vec<Value> = (0..1_000)
-            .map(|at| {
-                json!({"claim": {"name": format!("lease/{}", round * 1_000 + at), "holder": "h",
-                    "instance": "9", "seq": "1", "value": "v".repeat(900)}})
-            })
-            .collect();
-        let granted = ask(&mut holder, 2 + 2 * round, "bulk", json!(steps));
-        let releases: Vec<Value> = granted["bulk"]
-            .as_array()
-            .unwrap()
-            .iter()
-            .map(|granted| {
-                let granted = &granted["granted"];
-                json!({"release": {"name": granted["name"], "token": granted["token"], "instance": "9"}})
-            })
-            .collect();
-        ask(&mut holder, 3 + 2 * round, "bulk", json!(releases));
-    }
-    let revisions = reader.join().unwrap();
-    assert_eq!(revisions, (from + 1..=from + 20_000).collect::<Vec<u64>>(), "in order, none twice");
-    // The slow watcher receives the buffered events and then the error.
-    let mut last = from;
-    loop {
-        let frame = slow.next();
-        if frame["id"] == 1 {
-            assert_eq!(frame["reply"]["error"]["code"], "compacted", "{frame}");
-            break;
-        }
-        for event in frame["push"]["events"]["events"].as_array().unwrap() {
-            let revision = event["revision"].as_str().unwrap().parse().unwrap();
-            assert_eq!(revision, last + 1, "the buffered events are in order");
-            last = revision;
-        }
-    }
-}
-
-#[test]
 fn http_watch_resumes_from_the_last_event_id() {
     let node = node();
     let mut holder = node.session();
@@ -402,4 +342,69 @@ fn watch_from_a_discarded_revision_is_compacted() {
         gone.json()["error"]["revision"].is_string(),
         "the error names the first available revision: {gone:?}"
     );
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn slow_watcher_gets_compacted_without_affecting_others() {
+        // Enough for about 2,000 events.
+        let node = Node::start_with(|config| {
+            config.watch_bytes = 1 << 20;
+            // The slow watcher must stay connected, however slow the machine is.
+            config.stall_after *= 30;
+            config.dead_after *= 30;
+        });
+        let mut holder = node.session();
+        let begin =
+            |session: &mut Session| ask(session, 1, "watch", json!({}))["watching"]["revision"].clone();
+        let (mut slow, mut quick) = (node.session(), node.session());
+        let from: u64 = begin(&mut slow).as_str().unwrap().parse().unwrap();
+        begin(&mut quick);
+        let reader = std::thread::spawn(move || {
+            let mut revisions = Vec::new();
+            while revisions.len() < 20_000 {
+                let push = quick.next()["push"]["events"]["events"].clone();
+                let of = |event: &Value| event["revision"].as_str().unwrap().parse::<u64>().unwrap();
+                revisions.extend(push.as_array().unwrap().iter().map(of));
+            }
+            revisions
+        });
+        for round in 0..10u64 {
+            let steps: Vec<Value> = (0..1_000)
+                .map(|at| {
+                    json!({"claim": {"name": format!("lease/{}", round * 1_000 + at), "holder": "h",
+                    "instance": "9", "seq": "1", "value": "v".repeat(900)}})
+                })
+                .collect();
+            let granted = ask(&mut holder, 2 + 2 * round, "bulk", json!(steps));
+            let releases: Vec<Value> = granted["bulk"]
+                .as_array()
+                .unwrap()
+                .iter()
+                .map(|granted| {
+                    let granted = &granted["granted"];
+                    json!({"release": {"name": granted["name"], "token": granted["token"], "instance": "9"}})
+                })
+                .collect();
+            ask(&mut holder, 3 + 2 * round, "bulk", json!(releases));
+        }
+        let revisions = reader.join().unwrap();
+        assert_eq!(revisions, (from + 1..=from + 20_000).collect::<Vec<u64>>(), "in order, none twice");
+        // The slow watcher receives the buffered events and then the error.
+        let mut last = from;
+        loop {
+            let frame = slow.next();
+            if frame["id"] == 1 {
+                assert_eq!(frame["reply"]["error"]["code"], "compacted", "{frame}");
+                break;
+            }
+            for event in frame["push"]["events"]["events"].as_array().unwrap() {
+                let revision = event["revision"].as_str().unwrap().parse().unwrap();
+                assert_eq!(revision, last + 1, "the buffered events are in order");
+                last = revision;
+            }
+        }
+    }
 }

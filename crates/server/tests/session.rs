@@ -297,59 +297,6 @@ fn silent_client_is_pinged_and_then_closed() {
 }
 
 #[test]
-fn stalled_reader_is_closed_without_affecting_others() {
-    let node = Node::start_with(|config| config.stall_after = Duration::from_millis(100));
-    for number in 0..200 {
-        let value = "v".repeat(1_000);
-        let body = json!({"name": format!("l{number}"), "holder": "h", "value": value, "ttl_ms": 600_000})
-            .to_string();
-        assert_eq!(node.post("/v1/claim", &body).status, 200);
-    }
-    let mut slow = node.session();
-    // Each answer is 200 KiB; no socket buffers a thousand of them.
-    slow.0.get_ref().set_write_timeout(Some(Duration::from_millis(50))).unwrap();
-    for id in 0..1_000 {
-        let list = json!({"id": id, "call": {"list": {"limit": 1_000}}}).to_string();
-        if slow.0.send(Message::text(list)).is_err() {
-            break;
-        }
-    }
-    until("the stalled session is closed", || node.server().sessions() == 0);
-    assert_eq!(node.get("/v1/count").json()["held"], 200);
-    drop(slow);
-}
-
-#[test]
-fn slow_but_steady_reader_gets_all_replies() {
-    let patience = Duration::from_millis(1_500);
-    let node = Node::start_with(|config| {
-        (config.stall_after, config.dead_after) = (patience, patience);
-        config.ping_every = patience / 2;
-    });
-    for number in 0..200 {
-        let body =
-            json!({"name": format!("l{number}"), "holder": "h", "value": "v".repeat(1_000)}).to_string();
-        assert_eq!(node.post("/v1/claim", &body).status, 200);
-    }
-    let mut slow = node.session();
-    // Each reply is 250 KiB. Together they exceed the socket buffers, so the server's writes are
-    // always blocked.
-    let list = |slow: &mut Session, id: u64| {
-        slow.send(&json!({"id": id, "call": {"list": {"limit": 1_000}}}).to_string());
-    };
-    let in_flight = SESSION_READS_MAX as u64;
-    (0..in_flight).for_each(|id| list(&mut slow, id));
-    let began = Instant::now();
-    for id in in_flight..in_flight + 200 {
-        let answer = slow.next();
-        assert!(answer["reply"]["page"].is_object(), "{answer}");
-        std::thread::sleep(Duration::from_millis(20));
-        list(&mut slow, id);
-    }
-    assert!(began.elapsed() > 2 * patience, "the test must outlast the timeouts");
-}
-
-#[test]
 fn shutdown_notifies_sessions_and_waits() {
     let node = Node::start();
     let mut session = node.session();
@@ -371,4 +318,62 @@ fn shutdown_notifies_sessions_and_waits() {
         assert_eq!(code, Some(1001));
         assert_eq!(poll.join().unwrap().problem().1, "stopping");
     });
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn stalled_reader_is_closed_without_affecting_others() {
+        let node = Node::start_with(|config| config.stall_after = Duration::from_millis(100));
+        for number in 0..200 {
+            let value = "v".repeat(1_000);
+            let body =
+                json!({"name": format!("l{number}"), "holder": "h", "value": value, "ttl_ms": 600_000})
+                    .to_string();
+            assert_eq!(node.post("/v1/claim", &body).status, 200);
+        }
+        let mut slow = node.session();
+        // Each answer is 200 KiB; no socket buffers a thousand of them.
+        slow.0.get_ref().set_write_timeout(Some(Duration::from_millis(50))).unwrap();
+        for id in 0..1_000 {
+            let list = json!({"id": id, "call": {"list": {"limit": 1_000}}}).to_string();
+            if slow.0.send(Message::text(list)).is_err() {
+                break;
+            }
+        }
+        until("the stalled session is closed", || node.server().sessions() == 0);
+        assert_eq!(node.get("/v1/count").json()["held"], 200);
+        drop(slow);
+    }
+
+    #[test]
+    fn slow_but_steady_reader_gets_all_replies() {
+        let patience = Duration::from_millis(1_500);
+        let node = Node::start_with(|config| {
+            (config.stall_after, config.dead_after) = (patience, patience);
+            config.ping_every = patience / 2;
+        });
+        for number in 0..200 {
+            let body =
+                json!({"name": format!("l{number}"), "holder": "h", "value": "v".repeat(1_000)}).to_string();
+            assert_eq!(node.post("/v1/claim", &body).status, 200);
+        }
+        let mut slow = node.session();
+        // Each reply is 250 KiB. Together they exceed the socket buffers, so the server's writes are
+        // always blocked.
+        let list = |slow: &mut Session, id: u64| {
+            slow.send(&json!({"id": id, "call": {"list": {"limit": 1_000}}}).to_string());
+        };
+        let in_flight = SESSION_READS_MAX as u64;
+        (0..in_flight).for_each(|id| list(&mut slow, id));
+        let began = Instant::now();
+        for id in in_flight..in_flight + 200 {
+            let answer = slow.next();
+            assert!(answer["reply"]["page"].is_object(), "{answer}");
+            std::thread::sleep(Duration::from_millis(20));
+            list(&mut slow, id);
+        }
+        assert!(began.elapsed() > 2 * patience, "the test must outlast the timeouts");
+    }
 }

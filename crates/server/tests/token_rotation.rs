@@ -51,11 +51,6 @@ fn waiter_keeps_its_place_when_its_token_is_revoked() {
 }
 
 #[test]
-fn waiter_keeps_its_place_when_its_token_expires() {
-    waiters_return_with_a_new_token(&json!({"valid_for_ms": 8_000}), |_, _| {});
-}
-
-#[test]
 fn token_of_a_silent_session_is_in_use() {
     let guarded = Guarded::start();
     let (id, token) = guarded.token("app", "reader", &json!({}));
@@ -69,4 +64,13 @@ fn token_of_a_silent_session_is_in_use() {
     drop(session);
     until("it is idle", || listed()["idle_ms"].as_u64() > Some(0));
     assert_eq!(listed()["open"], 0);
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn waiter_keeps_its_place_when_its_token_expires() {
+        waiters_return_with_a_new_token(&json!({"valid_for_ms": 8_000}), |_, _| {});
+    }
 }

@@ -169,81 +169,6 @@ fn in_line(guarded: &Guarded) -> u64 {
 }
 
 #[test]
-fn unknown_tokens_cause_few_reads_and_audit_entries() {
-    let guarded = Guarded::start();
-    let reads = || guarded.server().status().reads;
-    // Each request uses a different token that was never created.
-    let began = (Instant::now(), reads());
-    let asked = |_| guarded.get(Some(&Secret::draw().reveal()), "/v1/count");
-    let mut looked_for = 0;
-    let turned_away = (0..10_000).map(asked).find(|answer| {
-        looked_for += u64::from(answer.status == 401);
-        answer.status != 401
-    });
-    let turned_away = turned_away.expect("ten thousand from one address are too many");
-    // Beyond the burst, only ten requests per second cause a read.
-    looked_for += (0..300).map(asked).filter(|answer| answer.status == 401).count() as u64;
-    let (took, read) = (began.0.elapsed(), reads() - began.1);
-    // Polling for the first operator token may have used some of the burst of 100.
-    assert!(looked_for >= 90, "{looked_for}");
-    assert!(read >= looked_for, "each lookup is a read: {read}, {looked_for}");
-    // Allow for lookups that were repeated while the first token was being installed.
-    assert!(read as f64 <= 120.0 + 10.0 * took.as_secs_f64(), "{read} reads in {took:?}");
-    assert_eq!(
-        (turned_away.status, turned_away.problem().1.as_str()),
-        (503, "overloaded"),
-        "{turned_away:?}"
-    );
-    assert!(turned_away.head.contains("retry-after: "), "{turned_away:?}");
-    assert!(turned_away.json()["error"]["retry_after_ms"].is_u64(), "{turned_away:?}");
-    // A valid token from the same address still works, with no extra read. Requests without a token
-    // cause no read.
-    let before = reads();
-    assert_eq!(guarded.get(Some(&guarded.admin), "/v1/count").status, 200);
-    assert_eq!((0..300).filter(|_| guarded.get(None, "/v1/count").status == 401).count(), 300);
-    assert_eq!(reads() - before, 1);
-    guarded.audited("omitted failures are counted", |line| {
-        line["outcome"] == "unauthenticated" && line["left_out"].as_u64().is_some_and(|left_out| left_out > 0)
-    });
-}
-
-#[test]
-fn flood_of_extends_does_not_starve_other_units() {
-    let guarded = Guarded::start_with("[limits]\ncommands = 64\n");
-    let mine = json!({"namespace": "mine"});
-    let [(_, loud), (_, quiet)] = ["mysql/0", "redis/0"].map(|unit| guarded.token(unit, "unit", &mine));
-    let extend = |token: &str, name: &str, holder: &str| {
-        let granted = guarded.claim(token, "mine", name, holder);
-        assert_eq!(granted.status, 200, "{granted:?}");
-        json!({"namespace": "mine", "name": name, "token": granted.json()["token"]})
-    };
-    let of_loud = json!({"extend": extend(&loud, "mysql", "mysql/0")});
-    let of_quiet = extend(&quiet, "redis", "redis/0");
-    let (over, refused) = (AtomicBool::new(false), AtomicU64::new(0));
-    std::thread::scope(|scope| {
-        for _ in 0..2 {
-            scope.spawn(|| {
-                let mut session = guarded.session(&loud);
-                let steps = Value::Array(vec![of_loud.clone(); 1_000]);
-                for id in (1..).take_while(|_| !over.load(Ordering::Relaxed)) {
-                    let reply = support::ask(&mut session, id, "bulk", steps.clone());
-                    let codes = reply["bulk"].as_array().unwrap().iter();
-                    let codes = codes.filter(|step| step["error"]["code"] == "overloaded");
-                    refused.fetch_add(codes.count() as u64, Ordering::Relaxed);
-                }
-            });
-        }
-        let mut session = guarded.session(&quiet);
-        let replies: Vec<Value> =
-            (1..=300).map(|id| support::ask(&mut session, id, "extend", of_quiet.clone())).collect();
-        over.store(true, Ordering::Relaxed);
-        let lost: Vec<&Value> = replies.iter().filter(|reply| !reply["granted"].is_object()).collect();
-        assert!(lost.is_empty(), "{} of 300: {:?}", lost.len(), lost[0]);
-    });
-    assert!(refused.load(Ordering::Relaxed) > 0, "there was a flood");
-}
-
-#[test]
 fn duplicate_token_id_is_rejected_unless_it_is_a_retry() {
     let guarded = Guarded::start();
     let secret = Secret::draw();
@@ -366,4 +291,84 @@ fn namespace_quota_limits_claims() {
     guarded.audited("the change is in the audit log", |line| {
         line["verb"] == "change namespaces" && line["outcome"] == "done"
     });
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn unknown_tokens_cause_few_reads_and_audit_entries() {
+        let guarded = Guarded::start();
+        let reads = || guarded.server().status().reads;
+        // Each request uses a different token that was never created.
+        let began = (Instant::now(), reads());
+        let asked = |_| guarded.get(Some(&Secret::draw().reveal()), "/v1/count");
+        let mut looked_for = 0;
+        let turned_away = (0..10_000).map(asked).find(|answer| {
+            looked_for += u64::from(answer.status == 401);
+            answer.status != 401
+        });
+        let turned_away = turned_away.expect("ten thousand from one address are too many");
+        // Beyond the burst, only ten requests per second cause a read.
+        looked_for += (0..300).map(asked).filter(|answer| answer.status == 401).count() as u64;
+        let (took, read) = (began.0.elapsed(), reads() - began.1);
+        // Polling for the first operator token may have used some of the burst of 100.
+        assert!(looked_for >= 90, "{looked_for}");
+        assert!(read >= looked_for, "each lookup is a read: {read}, {looked_for}");
+        // Allow for lookups that were repeated while the first token was being installed.
+        assert!(read as f64 <= 120.0 + 10.0 * took.as_secs_f64(), "{read} reads in {took:?}");
+        assert_eq!(
+            (turned_away.status, turned_away.problem().1.as_str()),
+            (503, "overloaded"),
+            "{turned_away:?}"
+        );
+        assert!(turned_away.head.contains("retry-after: "), "{turned_away:?}");
+        assert!(turned_away.json()["error"]["retry_after_ms"].is_u64(), "{turned_away:?}");
+        // A valid token from the same address still works, with no extra read. Requests without a token
+        // cause no read.
+        let before = reads();
+        assert_eq!(guarded.get(Some(&guarded.admin), "/v1/count").status, 200);
+        assert_eq!((0..300).filter(|_| guarded.get(None, "/v1/count").status == 401).count(), 300);
+        assert_eq!(reads() - before, 1);
+        guarded.audited("omitted failures are counted", |line| {
+            line["outcome"] == "unauthenticated"
+                && line["left_out"].as_u64().is_some_and(|left_out| left_out > 0)
+        });
+    }
+
+    #[test]
+    fn flood_of_extends_does_not_starve_other_units() {
+        let guarded = Guarded::start_with("[limits]\ncommands = 64\n");
+        let mine = json!({"namespace": "mine"});
+        let [(_, loud), (_, quiet)] = ["mysql/0", "redis/0"].map(|unit| guarded.token(unit, "unit", &mine));
+        let extend = |token: &str, name: &str, holder: &str| {
+            let granted = guarded.claim(token, "mine", name, holder);
+            assert_eq!(granted.status, 200, "{granted:?}");
+            json!({"namespace": "mine", "name": name, "token": granted.json()["token"]})
+        };
+        let of_loud = json!({"extend": extend(&loud, "mysql", "mysql/0")});
+        let of_quiet = extend(&quiet, "redis", "redis/0");
+        let (over, refused) = (AtomicBool::new(false), AtomicU64::new(0));
+        std::thread::scope(|scope| {
+            for _ in 0..2 {
+                scope.spawn(|| {
+                    let mut session = guarded.session(&loud);
+                    let steps = Value::Array(vec![of_loud.clone(); 1_000]);
+                    for id in (1..).take_while(|_| !over.load(Ordering::Relaxed)) {
+                        let reply = support::ask(&mut session, id, "bulk", steps.clone());
+                        let codes = reply["bulk"].as_array().unwrap().iter();
+                        let codes = codes.filter(|step| step["error"]["code"] == "overloaded");
+                        refused.fetch_add(codes.count() as u64, Ordering::Relaxed);
+                    }
+                });
+            }
+            let mut session = guarded.session(&quiet);
+            let replies: Vec<Value> =
+                (1..=300).map(|id| support::ask(&mut session, id, "extend", of_quiet.clone())).collect();
+            over.store(true, Ordering::Relaxed);
+            let lost: Vec<&Value> = replies.iter().filter(|reply| !reply["granted"].is_object()).collect();
+            assert!(lost.is_empty(), "{} of 300: {:?}", lost.len(), lost[0]);
+        });
+        assert!(refused.load(Ordering::Relaxed) > 0, "there was a flood");
+    }
 }

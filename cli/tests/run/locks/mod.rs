@@ -4,8 +4,12 @@ mod commands;
 mod nested;
 mod occurrences;
 mod once;
-mod outages;
 mod pools;
 mod scripting;
 mod several;
 mod units;
+
+#[path = "."]
+mod slow {
+    mod outages;
+}

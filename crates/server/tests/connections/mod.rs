@@ -3,7 +3,11 @@
 mod etcd_port;
 mod heads;
 mod retired;
-mod silent;
+
+#[path = "."]
+mod slow {
+    mod silent;
+}
 
 use std::io::{ErrorKind, Read, Write};
 use std::path::{Path, PathBuf};

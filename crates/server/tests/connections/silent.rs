@@ -5,7 +5,7 @@ use std::thread::{scope, sleep};
 
 use serde_json::json;
 
-use super::*;
+use crate::connections::*;
 
 /// A connection in each stage in which a client can fall silent.
 fn stages(connect: &dyn Fn() -> Link, operator: &dyn Fn() -> Link) -> Vec<(&'static str, Link)> {
