@@ -10,7 +10,6 @@ use nix::sys::signal::Signal;
 use support::{PATIENCE, Port, Server, init, init_three, said, tenure};
 use tempfile::TempDir;
 use tenure_client::{Acquire, ClientCertFiles, Endpoint, Guard, Options, Session, Tls, TlsFiles};
-use tokio::net::TcpSocket;
 
 /// The number of leases in each of the three sessions.
 const LEASES: usize = 10;

@@ -1,7 +1,7 @@
 //! `tenure queue`, and the waiters in `get` and `list`, against real servers.
 
 use std::net::TcpListener;
-use std::process::{Command, Stdio};
+use std::process::Command;
 
 use serde_json::{Value, json};
 use support::guarded::Guarded;

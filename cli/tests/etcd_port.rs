@@ -1,8 +1,6 @@
 //! The commands that start the etcd port, and those that show or restore its keys.
 
-use std::io::{BufRead, BufReader};
 use std::path::Path;
-use std::process::{Child, Output, Stdio};
 
 use serde_json::{Value, json};
 use support::etcd::{Gateway, code};

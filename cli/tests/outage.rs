@@ -6,8 +6,7 @@ use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
+use nix::sys::signal::Signal;
 use support::{Server, until};
 use tenure_client::{Acquire, Claim, ClusterBinding, ForeignEndpoint, Grant, Options, Session};
 

@@ -8,7 +8,6 @@ use rcgen::string::Ia5String;
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, SanType};
 use support::{Port, Server, init, init_three, said, serve, tenure};
 use tempfile::TempDir;
-use tokio::net::TcpSocket;
 
 /// The folders and reserved ports of three voters.
 struct Folders {

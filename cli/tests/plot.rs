@@ -1,10 +1,6 @@
 //! `tenure plot` and `tenure compare`, with real servers. Speed is not tested.
 
-use std::fs;
-use std::process::{Command, Stdio};
-
 use serde_json::{Value, json};
-use tempfile::TempDir;
 
 use crate::common::plots::Folder;
 

@@ -1,17 +1,14 @@
 //! `tenure serve` as a process: startup output, signals, exit codes and restarts.
 
 use std::fs;
-use std::io::{BufRead, BufReader, Read, Write};
-use std::net::SocketAddr;
+use std::io::{Read, Write};
 use std::os::unix::fs::{FileExt, PermissionsExt};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Stdio};
-use std::time::Instant;
+use std::process::Command;
 
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
+use nix::sys::signal::Signal;
 use serde_json::json;
-use support::{PATIENCE, Server, Session, http, post_request, program, tenure, token, until};
+use support::{Server, Session, http, post_request, program, tenure, token};
 
 fn command(data: &Path) -> Command {
     let mut command = tenure(&["serve"]);

@@ -1,7 +1,7 @@
 //! `acquire`, `transfer`, `revoke`, `pin`, `watch` and `check` against a real server.
 
 use std::io::{BufRead, BufReader};
-use std::process::{Child, ChildStdout, Stdio};
+use std::process::Stdio;
 
 use serde_json::Value;
 use support::{Process, Server, columns, until};

@@ -4,11 +4,9 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Instant;
 
 use support::{Port, Server, done, init, init_three, said, tenure, until};
 use tempfile::TempDir;
-use tokio::net::TcpSocket;
 
 /// A stopped cluster, and its clients' credentials.
 struct OldCluster {

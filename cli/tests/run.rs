@@ -5,11 +5,6 @@ mod locks;
 mod signals;
 mod systemd;
 
-#[path = "run"]
-mod slow {
-    mod rotation;
-}
-
 use crate::common::runs::{Journal, RunProcess, is_alive, sh, two};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
@@ -337,7 +332,10 @@ fn earlier_child_survives_the_guardians_death() {
     kill(sidecar, Signal::SIGKILL).expect("it runs");
 }
 
+#[path = "run"]
 mod slow {
+    mod rotation;
+
     use super::*;
 
     /// During a double fork, a scan of `/proc` can see the parent exit and miss the child.

@@ -1,8 +1,5 @@
 //! `tenure test-server`, on which the clients' test kits rely.
 
-use std::io::{BufRead, BufReader};
-use std::process::{Command, Stdio};
-
 use serde_json::Value;
 use support::{Server, done, tenure};
 

@@ -5,8 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use serde_json::Value;
-use support::{Cluster, Port, Server, serve, tenure};
-use tokio::net::TcpSocket;
+use support::{Cluster, Port, Server, tenure};
 
 use crate::common::steps;
 

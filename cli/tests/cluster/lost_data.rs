@@ -1,7 +1,6 @@
 //! A voter that was caught with lost data stays out of its cluster.
 
 use std::fs;
-use std::process::{Command, Stdio};
 
 use support::{Cluster, Process, program, tenure, until};
 

@@ -3,8 +3,6 @@
 //! `TENURE_PREVIOUS=1=PATH:3=PATH`. Without that variable, the test upgrades from the current
 //! program, which amounts to rolling restarts.
 
-use std::path::Path;
-use std::process::Stdio;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;

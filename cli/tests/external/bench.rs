@@ -1,7 +1,5 @@
 //! The output of `tenure bench`, on temporary and on existing servers. Speed is not tested.
 
-use std::process::{Command, Stdio};
-
 use serde_json::{Value, json};
 use support::{Database, Server, binary, tenure};
 

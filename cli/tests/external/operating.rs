@@ -1,7 +1,7 @@
 //! Runs the commands of docs/guide/operating.md as they are written.
 
 use std::path::Path;
-use std::process::{Command, Output};
+use std::process::Output;
 
 use support::{Port, Server, init, program};
 use tempfile::TempDir;

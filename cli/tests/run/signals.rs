@@ -1,7 +1,5 @@
 //! Signals to `tenure run`: the command gets each of them, once.
 
-use std::fs;
-
 use nix::sys::signal::{Signal, kill};
 use support::{Server, until};
 

@@ -4,38 +4,58 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use crate::CRATES;
 use crate::source::{files, relative, root};
 
-/// The files in git that match these pathspecs.
-fn tracked(pathspecs: &[&str]) -> Vec<PathBuf> {
-    let git =
-        Command::new("git").current_dir(root()).args(["ls-files", "-z"]).args(pathspecs).output().unwrap();
-    assert!(!git.stdout.is_empty(), "git lists no {pathspecs:?}: {}", String::from_utf8_lossy(&git.stderr));
-    let names = String::from_utf8(git.stdout).unwrap();
-    names.split('\0').map(|name| root().join(name)).filter(|file| file.is_file()).collect()
+/// The files below `folder` that no `.gitignore` excludes. The tests must work without git.
+fn tracked(folder: &Path, inherited: &str) -> Vec<PathBuf> {
+    let own = fs::read_to_string(folder.join(".gitignore")).unwrap_or_default();
+    let patterns = format!("{inherited}\n{own}");
+    let mut found = Vec::new();
+    for entry in fs::read_dir(folder).unwrap().map(Result::unwrap) {
+        let path = entry.path();
+        let matches = |pattern: &str| match pattern.strip_prefix('*') {
+            Some(suffix) => path.to_string_lossy().ends_with(suffix),
+            None => !pattern.is_empty() && path.ends_with(pattern),
+        };
+        if patterns.lines().any(|line| matches(line.trim_matches('/'))) {
+            continue;
+        } else if entry.file_type().unwrap().is_dir() {
+            found.extend(tracked(&path, &patterns));
+        } else {
+            found.push(path);
+        }
+    }
+    found
+}
+
+/// The project's files whose relative paths pass the filter.
+fn select(filter: impl Fn(&str) -> bool) -> Vec<PathBuf> {
+    let mut files = tracked(&root(), ".git");
+    files.retain(|file| filter(&relative(file)));
+    assert!(!files.is_empty(), "no file was found");
+    files
 }
 
 fn pages() -> Vec<PathBuf> {
-    tracked(&["*.md"])
+    select(|path| path.ends_with(".md"))
 }
 
 /// Counts as `wc -w` does.
 #[test]
 fn manual_is_short() {
-    for (pathspec, limit) in [("*.md", 90_000), ("docs/guide/*.md", 15_000), ("CHANGELOG.md", 2_000)] {
+    for (prefix, limit) in [("", 90_000), ("docs/guide/", 15_000), ("CHANGELOG", 2_000)] {
         let count = |page| fs::read_to_string(page).unwrap().split_whitespace().count();
-        let words: usize = tracked(&[pathspec]).into_iter().map(count).sum();
-        assert!(words <= limit, "{pathspec} has {words} words, and the limit is {limit}: cut repetition");
+        let pages = select(|path| path.starts_with(prefix) && path.ends_with(".md"));
+        let words: usize = pages.into_iter().map(count).sum();
+        assert!(words <= limit, "{prefix}*.md has {words} words, and the limit is {limit}: cut repetition");
     }
 }
 
 /// The commands that `tenure --help` lists.
 fn commands() -> BTreeSet<String> {
-    let help = Command::new(env!("CARGO_BIN_EXE_tenure")).arg("--help").output().unwrap();
-    let help = String::from_utf8(help.stdout).unwrap();
+    let help = support::done(support::tenure(&["--help"]));
     // A command is indented by two columns, and the continuation of its description by more.
     let is_command = |rest: &&str| rest.starts_with(|c: char| c.is_ascii_lowercase());
     let lines = help.lines().filter_map(|line| line.strip_prefix("  ").filter(is_command));
@@ -123,7 +143,8 @@ fn links_between_pages_resolve() {
 fn pages_named_in_code_exist() {
     let mut checked = 0;
     let mut broken = Vec::new();
-    for file in tracked(&[":!*.md", ":!tests/released/data", ":!tests/released/programs"]) {
+    let released = ["tests/released/data/", "tests/released/programs/"];
+    for file in select(|path| !path.ends_with(".md") && !released.iter().any(|it| path.starts_with(it))) {
         let Ok(text) = fs::read_to_string(&file) else { continue };
         let words = text.split(|c: char| !c.is_ascii_alphanumeric() && !"/.-_#*".contains(c));
         for link in words.map(|word| word.trim_matches(['.', '/'])).filter(|word| word.starts_with("docs/")) {

@@ -1,9 +1,7 @@
 //! The metrics, the overview and the queue, on real members and under real faults.
 
-use std::process::Command;
-
-use api::{ClusterStatus, Severity};
-use serde_json::{Value, json};
+use api::Severity;
+use serde_json::json;
 use support::guarded::Guarded;
 use support::{Node, ask, call, three_with, token, until};
 

@@ -1,9 +1,9 @@
 //! The etcd port of servers that share a database.
 
 use serde_json::json;
+use support::Database;
 use support::etcd::{Gateway, code};
 use support::folder::{Folder, Member, until};
-use support::{Database, serve};
 
 fn gateway(server: &Member) -> Gateway {
     let log = server.log();

@@ -1,7 +1,6 @@
 //! A server without its database cannot learn that a token was revoked.
 
 use std::fs;
-use std::process::Command;
 
 use serde_json::{Value, json};
 use support::folder::{Folder, Member, until};

@@ -1,13 +1,12 @@
 //! Which members accept each other's tickets.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use support::{Database, PATIENCE, Port, Server, init_three};
 use tempfile::TempDir;
 use tenure_client::{Claim, ClientCertFiles, Options, Session, Tls, TlsFiles};
-use tokio::net::TcpSocket;
 
 use super::openssl::{Outcome, Ticket, resumed_handshakes};
 use super::{operate, until};

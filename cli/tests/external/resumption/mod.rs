@@ -4,7 +4,6 @@ mod clusters;
 mod openssl;
 
 use std::fs;
-use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
 use openssl::{Outcome, Ticket};

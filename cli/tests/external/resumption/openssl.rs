@@ -1,7 +1,7 @@
 //! Requests through `openssl s_client`, which can present one ticket any number of times.
 
 use std::io::Write;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use support::{Server, program};
 use tempfile::NamedTempFile;

@@ -1,7 +1,6 @@
 //! Sends SIGKILL to the processes of `tenure run`. The command's descendants must not outlive them.
 
 use std::os::unix::process::CommandExt;
-use std::process::{Command, Stdio};
 
 use nix::errno::Errno;
 use nix::sys::signal::{Signal, kill, killpg};

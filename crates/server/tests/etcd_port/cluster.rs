@@ -1,8 +1,5 @@
 //! The etcd port at followers and in unhealthy members.
 
-use std::process::Command;
-
-use server::{Flags, Server};
 use support::three_with;
 
 use super::*;

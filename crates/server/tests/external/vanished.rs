@@ -5,7 +5,7 @@
 //! is skipped without the permission to create namespaces.
 
 use std::io::Write;
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::time::Duration;
 
 use serde_json::json;
