@@ -132,23 +132,6 @@ fn relay_without_queues(node: &Server, reply: Option<Value>) -> String {
 }
 
 #[test]
-fn get_and_list_work_if_queues_cannot_be_read() {
-    let node = busy_node();
-    let unknown_call = json!({"error": {"code": "bad_request", "message": "unknown variant"}});
-    let old = relay_without_queues(&node, Some(unknown_call));
-    for command in [&["queue"][..], &["queue", "db"], &["jobs"]] {
-        let stderr = node.fails(&[command, &["--endpoints", &old]].concat(), 1);
-        assert!(stderr.starts_with("error[version]: the server is too old"), "{stderr}");
-    }
-    for endpoint in [old, relay_without_queues(&node, None)] {
-        for command in [["get", "db"], ["list", "--prefix=db"]] {
-            let row = node.done(&[&command[..], &["--waiters", "--endpoints", &endpoint]].concat());
-            assert_eq!(columns(&row, &[2, 6]), ["alice -"]);
-        }
-    }
-}
-
-#[test]
 fn restricted_tokens_cause_no_denials() {
     let member = Guarded::start();
     assert_eq!(member.claim(&member.admin, "default", "gpu/0", "g0").status, 200);
@@ -165,4 +148,25 @@ fn restricted_tokens_cause_no_denials() {
     let mut status = tenure(&["status", "--json", "--endpoints", &member.server().address().to_string()]);
     let (status, _) = streams(status.env("TENURE_CREDENTIAL", &member.admin));
     assert!(status.contains("\"forbidden\":0,"), "{status}");
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn get_and_list_work_if_queues_cannot_be_read() {
+        let node = busy_node();
+        let unknown_call = json!({"error": {"code": "bad_request", "message": "unknown variant"}});
+        let old = relay_without_queues(&node, Some(unknown_call));
+        for command in [&["queue"][..], &["queue", "db"], &["jobs"]] {
+            let stderr = node.fails(&[command, &["--endpoints", &old]].concat(), 1);
+            assert!(stderr.starts_with("error[version]: the server is too old"), "{stderr}");
+        }
+        for endpoint in [old, relay_without_queues(&node, None)] {
+            for command in [["get", "db"], ["list", "--prefix=db"]] {
+                let row = node.done(&[&command[..], &["--waiters", "--endpoints", &endpoint]].concat());
+                assert_eq!(columns(&row, &[2, 6]), ["alice -"]);
+            }
+        }
+    }
 }

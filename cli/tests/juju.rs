@@ -179,108 +179,6 @@ fn juju_node() -> (Server, String) {
     (node, port)
 }
 
-#[test]
-fn leadershipclaimer_script_runs_unchanged() {
-    let (node, port) = juju_node();
-    let folder = tempfile::tempdir().unwrap();
-    // A wrapper supplies the program name and the port. The loop is from the article on Juju's load
-    // test, with two processes instead of 100.
-    let (tenure, go_on) = (binary(), "--duration 4s");
-    let script =
-        format!("#!/bin/sh\nexec {tenure} claimer --target juju --no-tls --port {port} {go_on} \"$@\"\n");
-    // If this process wrote the file, another test's child could keep it open, which prevents an exec.
-    let install = r#"printf %s "$0" > leadershipclaimer && chmod +x leadershipclaimer"#;
-    done(program("sh").args(["-c", install, &script]).current_dir(&folder));
-    let article = r#"
-for i in `seq -f%02g 0 1`; do
-    x="";
-    for j in `seq -f%02g 0 1`; do
-        for u in `seq 0 2 | shuf`; do
-            x="$x a$i$j/$u"
-        done
-    done
-    ./leadershipclaimer --quiet --host=$CONTROLLERS --uuid=$UUID \
-	--claimtime=5s --renewtime=4.5s \
-	--unit $UNIT --password $PASSWORD \
-	$x >> claims.log &
-done
-wait
-"#;
-    let mut shell = program("bash");
-    shell.args(["-c", article]).current_dir(folder.path());
-    shell.envs([
-        ("CONTROLLERS", "127.0.0.1,localhost"),
-        ("UUID", MODEL),
-        ("UNIT", "ul0/0"),
-        ("PASSWORD", "sesame"),
-    ]);
-    let (_, said) = said(&mut shell);
-    let log = fs::read_to_string(folder.path().join("claims.log")).unwrap();
-    for lease in ["a0000", "a0001", "a0100", "a0101"] {
-        assert!(log.contains(&format!("claimed  {lease}/")), "{log}{said}");
-    }
-    assert_eq!(said.matches("verdict   clean").count(), 2, "{said}");
-    let known = lease(&node, "a0101");
-    assert!(
-        known["held"].is_object() || known["last_end"].is_object(),
-        "the lease is visible to other protocols: {known}"
-    );
-}
-
-/// Juju's leadership tracker behaves like this.
-#[test]
-fn holder_renews_at_half_time_and_reclaims_after_loss() {
-    let (node, port) = juju_node();
-    let mut claimer =
-        tenure(&["claimer", "--target", "juju", "--no-tls", "--hosts", "127.0.0.1", "--port", &port])
-            .args(["--uuid", MODEL, "--claimtime", "6s", "--sleep", "0s", "--duration", "40s", "mysql/0"])
-            .stdout(Stdio::piped())
-            .stderr(Stdio::null())
-            .spawn()
-            .unwrap();
-    let mut lines = BufReader::new(claimer.stdout.take().unwrap()).lines();
-    // `--duration` ends the output, so this cannot hang.
-    let mut next = |wanted: &str| {
-        let line = lines.by_ref().map(Result::unwrap).find(|line| line.contains(wanted));
-        let line = line.unwrap_or_else(|| panic!("never: {wanted}"));
-        let since: f64 = line.trim_start().split("s ").next().unwrap().parse().unwrap();
-        (since, line)
-    };
-    let namespace = namespace();
-    let at = ["--namespace", &namespace];
-    let take_away = || {
-        let held = lease(&node, "mysql")["held"].clone();
-        let token = held["token"].as_str().map(str::to_owned);
-        token.map(|token| {
-            node.tenure(
-                &[&["revoke", "mysql", "--why", "moved", "--now", "--token", &token], &at[..]].concat(),
-            )
-        })
-    };
-
-    let (claimed, line) = next("claimed leadership of");
-    assert!(line.ends_with("renewing after 3s"), "{line}");
-    let (extended, line) = next("extended leadership of");
-    // The printed times are rounded to milliseconds.
-    assert!((2.99..6.0).contains(&(extended - claimed)), "must renew between half time and expiry: {line}");
-
-    // Give the lease to another holder. Retry, because the first may reclaim it in between.
-    let other = [&["claim", "mysql", "--holder", "mysql/9", "--ttl", "1h"], &at[..]].concat();
-    until("another has it", || {
-        take_away();
-        node.tenure(&other).status.success()
-    });
-    let (lost, _) = next("lost leadership of");
-    assert!(lost > extended);
-    assert!(next("denied in").1.ends_with("blocking until released"));
-    take_away();
-    assert!(next("blocking of").1.ends_with("attempting to claim"));
-    next("claimed leadership of");
-    assert_eq!(lease(&node, "mysql")["held"]["holder"], "mysql/0", "it leads again");
-    claimer.kill().unwrap();
-    claimer.wait().unwrap();
-}
-
 /// A child's stdout, once it has ended.
 trait ChildExt {
     fn wait_with_output_within(&mut self) -> Vec<u8>;
@@ -371,6 +269,111 @@ fn invalid_load_test_flags_fail_immediately() {
 
 mod slow {
     use super::*;
+
+    #[test]
+    fn leadershipclaimer_script_runs_unchanged() {
+        let (node, port) = juju_node();
+        let folder = tempfile::tempdir().unwrap();
+        // A wrapper supplies the program name and the port. The loop is from the article on Juju's load
+        // test, with two processes instead of 100.
+        let (tenure, go_on) = (binary(), "--duration 4s");
+        let script =
+            format!("#!/bin/sh\nexec {tenure} claimer --target juju --no-tls --port {port} {go_on} \"$@\"\n");
+        // If this process wrote the file, another test's child could keep it open, which prevents an exec.
+        let install = r#"printf %s "$0" > leadershipclaimer && chmod +x leadershipclaimer"#;
+        done(program("sh").args(["-c", install, &script]).current_dir(&folder));
+        let article = r#"
+for i in `seq -f%02g 0 1`; do
+    x="";
+    for j in `seq -f%02g 0 1`; do
+        for u in `seq 0 2 | shuf`; do
+            x="$x a$i$j/$u"
+        done
+    done
+    ./leadershipclaimer --quiet --host=$CONTROLLERS --uuid=$UUID \
+	--claimtime=5s --renewtime=4.5s \
+	--unit $UNIT --password $PASSWORD \
+	$x >> claims.log &
+done
+wait
+"#;
+        let mut shell = program("bash");
+        shell.args(["-c", article]).current_dir(folder.path());
+        shell.envs([
+            ("CONTROLLERS", "127.0.0.1,localhost"),
+            ("UUID", MODEL),
+            ("UNIT", "ul0/0"),
+            ("PASSWORD", "sesame"),
+        ]);
+        let (_, said) = said(&mut shell);
+        let log = fs::read_to_string(folder.path().join("claims.log")).unwrap();
+        for lease in ["a0000", "a0001", "a0100", "a0101"] {
+            assert!(log.contains(&format!("claimed  {lease}/")), "{log}{said}");
+        }
+        assert_eq!(said.matches("verdict   clean").count(), 2, "{said}");
+        let known = lease(&node, "a0101");
+        assert!(
+            known["held"].is_object() || known["last_end"].is_object(),
+            "the lease is visible to other protocols: {known}"
+        );
+    }
+
+    /// Juju's leadership tracker behaves like this.
+    #[test]
+    fn holder_renews_at_half_time_and_reclaims_after_loss() {
+        let (node, port) = juju_node();
+        let mut claimer =
+            tenure(&["claimer", "--target", "juju", "--no-tls", "--hosts", "127.0.0.1", "--port", &port])
+                .args(["--uuid", MODEL, "--claimtime", "6s", "--sleep", "0s", "--duration", "40s", "mysql/0"])
+                .stdout(Stdio::piped())
+                .stderr(Stdio::null())
+                .spawn()
+                .unwrap();
+        let mut lines = BufReader::new(claimer.stdout.take().unwrap()).lines();
+        // `--duration` ends the output, so this cannot hang.
+        let mut next = |wanted: &str| {
+            let line = lines.by_ref().map(Result::unwrap).find(|line| line.contains(wanted));
+            let line = line.unwrap_or_else(|| panic!("never: {wanted}"));
+            let since: f64 = line.trim_start().split("s ").next().unwrap().parse().unwrap();
+            (since, line)
+        };
+        let namespace = namespace();
+        let at = ["--namespace", &namespace];
+        let take_away = || {
+            let held = lease(&node, "mysql")["held"].clone();
+            let token = held["token"].as_str().map(str::to_owned);
+            token.map(|token| {
+                node.tenure(
+                    &[&["revoke", "mysql", "--why", "moved", "--now", "--token", &token], &at[..]].concat(),
+                )
+            })
+        };
+
+        let (claimed, line) = next("claimed leadership of");
+        assert!(line.ends_with("renewing after 3s"), "{line}");
+        let (extended, line) = next("extended leadership of");
+        // The printed times are rounded to milliseconds.
+        assert!(
+            (2.99..6.0).contains(&(extended - claimed)),
+            "must renew between half time and expiry: {line}"
+        );
+
+        // Give the lease to another holder. Retry, because the first may reclaim it in between.
+        let other = [&["claim", "mysql", "--holder", "mysql/9", "--ttl", "1h"], &at[..]].concat();
+        until("another has it", || {
+            take_away();
+            node.tenure(&other).status.success()
+        });
+        let (lost, _) = next("lost leadership of");
+        assert!(lost > extended);
+        assert!(next("denied in").1.ends_with("blocking until released"));
+        take_away();
+        assert!(next("blocking of").1.ends_with("attempting to claim"));
+        next("claimed leadership of");
+        assert_eq!(lease(&node, "mysql")["held"]["holder"], "mysql/0", "it leads again");
+        claimer.kill().unwrap();
+        claimer.wait().unwrap();
+    }
 
     #[test]
     fn a_unit_logs_in_by_tls_with_its_token_as_the_password() {

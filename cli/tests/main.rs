@@ -17,15 +17,12 @@ mod extends;
 mod guard;
 mod jobs;
 mod juju;
-mod outage;
-mod peers_tls;
 mod plot;
 mod process;
 mod queue;
 mod reload;
 mod run;
 mod rust_client;
-mod secrets;
 mod status;
 mod store_usage;
 mod test_server;
@@ -39,7 +36,10 @@ mod slow {
     mod claimer;
     mod killed;
     mod long_lists;
+    mod outage;
+    mod peers_tls;
     mod places;
     mod recover_tls;
+    mod secrets;
     mod ticket_deadlines;
 }

@@ -96,7 +96,7 @@ fn unit_token_covers_its_own_leases_until_revoked() {
         &["list"],
         &["members", "list"],
         &["token", "list"],
-        &["backup", "never"],
+        &["backup", &member.path("never")],
     ] {
         assert_eq!(
             refused(&mut by_token(&member, &unit, args)),

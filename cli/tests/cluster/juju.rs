@@ -8,7 +8,7 @@ use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 use tenure_client::{Acquire, Claim, Error};
 
-use super::{TTL, connect, is_extended};
+use crate::cluster::{TTL, connect, is_extended};
 use support::juju::{Juju, MODEL, model_path};
 use support::{Cluster, Member, PATIENCE, Server, http, post_request, until};
 

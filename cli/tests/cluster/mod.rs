@@ -1,13 +1,13 @@
 //! Clusters of real processes: a holder keeps its lease when any member dies.
 
 mod join;
-mod juju;
-mod members;
 mod recover;
 
 #[path = "."]
 mod slow {
+    mod juju;
     mod lost_data;
+    mod members;
     mod timeouts;
     mod upgrade;
 }

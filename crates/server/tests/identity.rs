@@ -256,74 +256,6 @@ fn code_of(reply: &Value) -> Option<&str> {
     reply["error"]["code"].as_str()
 }
 
-#[test]
-fn permissions_match_the_table_on_every_protocol() {
-    let guarded = Guarded::start();
-    // Hold some leases in both namespaces, so that a leak of their existence would show.
-    for namespace in ["mine", "theirs"] {
-        for name in ["redis", "mysql"] {
-            let claim =
-                json!({"namespace": namespace, "name": name, "holder": "someone", "ttl_ms": 3_600_000});
-            assert_eq!(guarded.post(Some(&guarded.admin), "/v1/claim", &claim).status, 200);
-        }
-    }
-    let mine = json!({"namespace": "mine"});
-    let everywhere = json!({});
-    let principals = [
-        ("app", true, &mine),
-        ("unit", true, &mine),
-        ("app-admin", true, &mine),
-        ("reader", true, &mine),
-        ("operator", true, &mine),
-        ("auditor", true, &mine),
-        ("reader", false, &everywhere),
-        ("operator", false, &everywhere),
-        ("auditor", false, &everywhere),
-    ];
-    let (mut asked, mut denied) = (0, 0);
-    for (role, scoped, scope) in principals {
-        let principal = if role.starts_with("app") { "mysql" } else { "mysql/0" };
-        let (_, token) = guarded.token(principal, role, scope);
-        let mut session = guarded.session(&token);
-        // The denial of a request must be the same for a held lease and for an unused name.
-        let mut said: BTreeMap<String, String> = BTreeMap::new();
-        for (id, ask) in (1..).zip(cases()) {
-            let should = may(role, scoped, &ask);
-            let (line, body) = &ask.http;
-            let what = format!("{role}, scoped {scoped}: {line} {body:?}");
-            let text = guarded.request(Some(&token), line, body.as_ref().map(Value::to_string).as_deref());
-            let is_denied = text.starts_with("HTTP/1.1 403");
-            assert_eq!(is_denied, !should, "{what}: {text}");
-            assert!(!text.starts_with("HTTP/1.1 401"), "{what}: {text}");
-            if is_denied {
-                let request =
-                    format!("{line} {body:?}").replace("=nothing", "=redis").replace("/nothing", "/redis");
-                let request = request.replace("\"nothing\"", "\"redis\"");
-                let told = answer(&text).text.replace("\"nothing\\", "\"redis\\");
-                assert_eq!(*said.entry(request).or_insert_with(|| told.clone()), told, "{what}");
-                denied += 1;
-            }
-            if let Some(call) = &ask.session {
-                session.send(&json!({"id": id, "call": call}).to_string());
-                let mut frame = session.next();
-                while frame["id"] != id {
-                    frame = session.next();
-                }
-                let is_denied = code_of(&frame["reply"]) == Some("forbidden");
-                assert_eq!(is_denied, !should, "{role}, scoped {scoped}: {call}: {frame}");
-                // Bulk steps take a separate code path.
-                if STEPS.iter().any(|step| call[step].is_object()) {
-                    let reply = support::ask(&mut session, id + BULK, "bulk", json!([call]));
-                    let is_denied = code_of(&reply["bulk"][0]) == Some("forbidden");
-                    assert_eq!(is_denied, !should, "{role}, scoped {scoped}: bulk {call}: {reply}");
-                }
-            }
-            asked += 1;
-        }
-    }
-    assert!(asked > 1_000 && denied > 500, "{asked} asked, {denied} denied");
-}
-
 /// The route of a request line, without its parameters.
 fn verb_of(line: &str) -> String {
     let path = line.split(['?']).next().unwrap();
@@ -461,4 +393,78 @@ fn app_admin_claims_for_its_units_and_manages_its_leases() {
     guarded.audited("its grant is in the audit log", |line| {
         line["who"] == "mysql" && line["outcome"] == "granted" && line["holder"] == "mysql/7"
     });
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn permissions_match_the_table_on_every_protocol() {
+        let guarded = Guarded::start();
+        // Hold some leases in both namespaces, so that a leak of their existence would show.
+        for namespace in ["mine", "theirs"] {
+            for name in ["redis", "mysql"] {
+                let claim =
+                    json!({"namespace": namespace, "name": name, "holder": "someone", "ttl_ms": 3_600_000});
+                assert_eq!(guarded.post(Some(&guarded.admin), "/v1/claim", &claim).status, 200);
+            }
+        }
+        let mine = json!({"namespace": "mine"});
+        let everywhere = json!({});
+        let principals = [
+            ("app", true, &mine),
+            ("unit", true, &mine),
+            ("app-admin", true, &mine),
+            ("reader", true, &mine),
+            ("operator", true, &mine),
+            ("auditor", true, &mine),
+            ("reader", false, &everywhere),
+            ("operator", false, &everywhere),
+            ("auditor", false, &everywhere),
+        ];
+        let (mut asked, mut denied) = (0, 0);
+        for (role, scoped, scope) in principals {
+            let principal = if role.starts_with("app") { "mysql" } else { "mysql/0" };
+            let (_, token) = guarded.token(principal, role, scope);
+            let mut session = guarded.session(&token);
+            // The denial of a request must be the same for a held lease and for an unused name.
+            let mut said: BTreeMap<String, String> = BTreeMap::new();
+            for (id, ask) in (1..).zip(cases()) {
+                let should = may(role, scoped, &ask);
+                let (line, body) = &ask.http;
+                let what = format!("{role}, scoped {scoped}: {line} {body:?}");
+                let text =
+                    guarded.request(Some(&token), line, body.as_ref().map(Value::to_string).as_deref());
+                let is_denied = text.starts_with("HTTP/1.1 403");
+                assert_eq!(is_denied, !should, "{what}: {text}");
+                assert!(!text.starts_with("HTTP/1.1 401"), "{what}: {text}");
+                if is_denied {
+                    let request = format!("{line} {body:?}")
+                        .replace("=nothing", "=redis")
+                        .replace("/nothing", "/redis");
+                    let request = request.replace("\"nothing\"", "\"redis\"");
+                    let told = answer(&text).text.replace("\"nothing\\", "\"redis\\");
+                    assert_eq!(*said.entry(request).or_insert_with(|| told.clone()), told, "{what}");
+                    denied += 1;
+                }
+                if let Some(call) = &ask.session {
+                    session.send(&json!({"id": id, "call": call}).to_string());
+                    let mut frame = session.next();
+                    while frame["id"] != id {
+                        frame = session.next();
+                    }
+                    let is_denied = code_of(&frame["reply"]) == Some("forbidden");
+                    assert_eq!(is_denied, !should, "{role}, scoped {scoped}: {call}: {frame}");
+                    // Bulk steps take a separate code path.
+                    if STEPS.iter().any(|step| call[step].is_object()) {
+                        let reply = support::ask(&mut session, id + BULK, "bulk", json!([call]));
+                        let is_denied = code_of(&reply["bulk"][0]) == Some("forbidden");
+                        assert_eq!(is_denied, !should, "{role}, scoped {scoped}: bulk {call}: {reply}");
+                    }
+                }
+                asked += 1;
+            }
+        }
+        assert!(asked > 1_000 && denied > 500, "{asked} asked, {denied} denied");
+    }
 }

@@ -114,30 +114,6 @@ fn concurrent_calls_are_each_answered_once() {
 }
 
 #[test]
-fn bulk_call_is_answered_in_order_up_to_its_limit() {
-    let node = Node::start();
-    let mut session = node.session();
-    let step = |number: u64| json!({"claim": {"name": format!("l{number}"), "holder": "h", "instance": "7", "seq": "1"}});
-    let bulk =
-        |steps: u64| json!({"id": 1, "call": {"bulk": (0..steps).map(step).collect::<Vec<_>>()}}).to_string();
-    let reply = session.ask(&bulk(10_000));
-    let outcomes = reply["reply"]["bulk"].as_array().unwrap();
-    assert_eq!(outcomes.len(), 10_000);
-    for (number, outcome) in outcomes.iter().enumerate() {
-        assert_eq!(outcome["granted"]["name"], format!("l{number}"));
-    }
-    let refused = session.ask(&bulk(10_001));
-    assert_eq!(refused["reply"]["error"]["code"], "too_large");
-    assert!(
-        refused["reply"]["error"]["message"]
-            .as_str()
-            .unwrap()
-            .contains("10001 steps, and the limit is 10000")
-    );
-    assert_eq!(node.get("/v1/count").json()["held"], 10_000);
-}
-
-#[test]
 fn wait_ends_on_release_cancel_or_timeout() {
     let node = Node::start();
     let (mut holder, mut waiter) = (node.session(), node.session());
@@ -322,6 +298,31 @@ fn shutdown_notifies_sessions_and_waits() {
 
 mod slow {
     use super::*;
+
+    #[test]
+    fn bulk_call_is_answered_in_order_up_to_its_limit() {
+        let node = Node::start();
+        let mut session = node.session();
+        let step = |number: u64| json!({"claim": {"name": format!("l{number}"), "holder": "h", "instance": "7", "seq": "1"}});
+        let bulk = |steps: u64| {
+            json!({"id": 1, "call": {"bulk": (0..steps).map(step).collect::<Vec<_>>()}}).to_string()
+        };
+        let reply = session.ask(&bulk(10_000));
+        let outcomes = reply["reply"]["bulk"].as_array().unwrap();
+        assert_eq!(outcomes.len(), 10_000);
+        for (number, outcome) in outcomes.iter().enumerate() {
+            assert_eq!(outcome["granted"]["name"], format!("l{number}"));
+        }
+        let refused = session.ask(&bulk(10_001));
+        assert_eq!(refused["reply"]["error"]["code"], "too_large");
+        assert!(
+            refused["reply"]["error"]["message"]
+                .as_str()
+                .unwrap()
+                .contains("10001 steps, and the limit is 10000")
+        );
+        assert_eq!(node.get("/v1/count").json()["held"], 10_000);
+    }
 
     #[test]
     fn stalled_reader_is_closed_without_affecting_others() {

@@ -56,17 +56,6 @@ fn day_is_local_and_remembered_ten_times() {
 }
 
 #[test]
-fn waiter_runs_the_occurrence_after_a_failure_an_interruption_or_a_crash() {
-    for signal in [Signal::SIGUSR2, Signal::SIGTERM, Signal::SIGKILL] {
-        let node = Server::start();
-        let first = holder(&node, "--once-for v1 --ttl 4s job");
-        let waiting = waiter(&node, V1, "true");
-        first.signal(signal);
-        waiting.ends_as("succeeded", 0);
-    }
-}
-
-#[test]
 fn failure_prints_shell_words_that_repeat_the_run() {
     let node = Server::start();
     let key = "--once-for=-it's $HOME";
@@ -194,4 +183,19 @@ fn nested_runs_have_no_occurrence_and_cannot_wait_for_the_outer_one() {
                   $T run $inner -- printenv TENURE_OCCURRENCE; printf $?; done";
     assert_eq!(start(&node, V1, script).ends_as("succeeded", 0).output(), "1122");
     start(&node, "job/for/v9", "$T run --once-for v9 job -- true").ends_as("failed", 2);
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn waiter_runs_the_occurrence_after_a_failure_an_interruption_or_a_crash() {
+        for signal in [Signal::SIGUSR2, Signal::SIGTERM, Signal::SIGKILL] {
+            let node = Server::start();
+            let first = holder(&node, "--once-for v1 --ttl 4s job");
+            let waiting = waiter(&node, V1, "true");
+            first.signal(signal);
+            waiting.ends_as("succeeded", 0);
+        }
+    }
 }

@@ -34,31 +34,6 @@ fn success_skips_waiters_and_later_runs_until_revoked() {
 }
 
 #[test]
-fn waiter_runs_the_job_after_a_failure_an_interruption_or_a_crash() {
-    for signal in [Signal::SIGUSR2, Signal::SIGTERM, Signal::SIGKILL] {
-        let node = Server::start();
-        let first = holder(&node, "--once-per 24h --ttl 4s nightly");
-        let waiting = waiter(&node, NIGHTLY, "true");
-        first.signal(signal);
-        waiting.ends_as("succeeded", 0);
-    }
-}
-
-/// The command's exit races with the signal to `tenure`, so one round is not enough.
-#[test]
-fn signal_to_the_process_group_starts_no_cooldown() {
-    let node = Server::start();
-    for _ in 0..30 {
-        let mut command = node.command(&["run", "--json", "--once-per", "24h", "nightly", "--", "sh", "-c"]);
-        let run = RunProcess::of(command.arg(JOB).process_group(0));
-        until("the job runs", || !run.stdout().is_empty());
-        killpg(run.pid(), Signal::SIGTERM).expect("it runs");
-        let report = run.end().report();
-        assert!(report["cooldown_ms"].is_null(), "{report}");
-    }
-}
-
-#[test]
 fn counted_failure_starts_the_cooldown() {
     let node = Server::start();
     start(&node, "--once-per 8784h --count-failures a", "exit 7").ends_as("failed", 7);
@@ -67,18 +42,6 @@ fn counted_failure_starts_the_cooldown() {
     start(&node, unhealthy, "sleep 1000").ends_as("terminated", 3);
     start(&node, &format!("{unhealthy} --count-failures"), "sleep 1000").ends_as("terminated", 3);
     start(&node, unhealthy, "true").ends_as("skipped", 0);
-}
-
-#[test]
-fn slightly_early_run_waits_for_the_end_of_the_cooldown() {
-    let node = Server::start();
-    json(&node, "claim nightly", 0);
-    json(&node, "release nightly --token 1 --cooldown 5s", 0);
-    // A run cannot tell a very recent release from one that happened during its wait.
-    until("the release has aged", || {
-        json(&node, "get nightly", 0)["last_end"]["ago_ms"].as_u64() > Some(3_000)
-    });
-    start(&node, NIGHTLY, "true").ends_as("succeeded", 0);
 }
 
 #[test]
@@ -144,5 +107,47 @@ fn unit_may_read_the_cooldown_limit() {
         let (code, stderr) =
             said(run.args(["--patience", "30s", "--", "true"]).env("TENURE_TOKEN_FILE", &token));
         assert!(code == Some(expected) && stderr.contains(message), "{code:?}: {stderr}");
+    }
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn waiter_runs_the_job_after_a_failure_an_interruption_or_a_crash() {
+        for signal in [Signal::SIGUSR2, Signal::SIGTERM, Signal::SIGKILL] {
+            let node = Server::start();
+            let first = holder(&node, "--once-per 24h --ttl 4s nightly");
+            let waiting = waiter(&node, NIGHTLY, "true");
+            first.signal(signal);
+            waiting.ends_as("succeeded", 0);
+        }
+    }
+
+    /// The command's exit races with the signal to `tenure`, so one round is not enough.
+    #[test]
+    fn signal_to_the_process_group_starts_no_cooldown() {
+        let node = Server::start();
+        for _ in 0..30 {
+            let mut command =
+                node.command(&["run", "--json", "--once-per", "24h", "nightly", "--", "sh", "-c"]);
+            let run = RunProcess::of(command.arg(JOB).process_group(0));
+            until("the job runs", || !run.stdout().is_empty());
+            killpg(run.pid(), Signal::SIGTERM).expect("it runs");
+            let report = run.end().report();
+            assert!(report["cooldown_ms"].is_null(), "{report}");
+        }
+    }
+
+    #[test]
+    fn slightly_early_run_waits_for_the_end_of_the_cooldown() {
+        let node = Server::start();
+        json(&node, "claim nightly", 0);
+        json(&node, "release nightly --token 1 --cooldown 5s", 0);
+        // A run cannot tell a very recent release from one that happened during its wait.
+        until("the release has aged", || {
+            json(&node, "get nightly", 0)["last_end"]["ago_ms"].as_u64() > Some(3_000)
+        });
+        start(&node, NIGHTLY, "true").ends_as("succeeded", 0);
     }
 }

@@ -391,11 +391,15 @@ fn won(call: &Call, reply: &Reply, at: usize) -> Option<u64> {
     }
 }
 
-proptest! {
-    #![proptest_config(ProptestConfig { cases: 256, ..ProptestConfig::default() })]
+mod slow {
+    use super::*;
 
-    #[test]
-    fn beliefs_and_definite_failures_match_the_model(seed: u64, endpoints in 1_usize..4) {
-        World::new(seed, endpoints).run();
+    proptest! {
+        #![proptest_config(ProptestConfig { cases: 256, ..ProptestConfig::default() })]
+
+        #[test]
+        fn beliefs_and_definite_failures_match_the_model(seed: u64, endpoints in 1_usize..4) {
+            World::new(seed, endpoints).run();
+        }
     }
 }
