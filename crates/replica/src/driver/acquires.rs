@@ -3,7 +3,6 @@
 
 use lease::{Outcome, Refusal};
 
-use super::role::Role;
 use super::{BarrierWaiter, Driver, claim_of_acquire};
 use crate::clock::Mono;
 use crate::engine::Engine;
@@ -20,7 +19,7 @@ impl<E: Engine> Driver<E> {
                 if self.admit_to_pool(id).is_err() {
                     self.awaiting_barrier.push(BarrierWaiter::PoolRefusal(id));
                 }
-            } else if self.role == Role::Leader {
+            } else if self.role.leads() {
                 self.claim_acquire(id, now);
             }
         }

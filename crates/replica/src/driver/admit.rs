@@ -59,17 +59,17 @@ impl<E: Engine> Driver<E> {
     /// Checks new commands against the applied table. Those that would be refused wait for a
     /// barrier, and the rest go to the batcher.
     pub(super) fn check_new(&mut self, now: Mono) {
-        let Some(clock) = &self.clock else { return };
-        if self.unchecked.is_empty() || self.is_initializing {
+        let Some(leader) = self.role.active_leader() else { return };
+        if self.unchecked.is_empty() || leader.is_initializing {
             return;
         }
         if self.engine.disk_full().is_some_and(|disk_full| disk_full.waiting) {
             return self.refuse_new(Unavailable::DiskFull);
         }
-        let in_grace = now < clock.grace_ends();
+        let in_grace = now < leader.clock.grace_ends();
         let (mut answers, mut joining) = (Vec::new(), Vec::new());
         let mut state = self.shared.state();
-        let (at, lease_now) = (state.reading(), clock.read(state.table.now(), now));
+        let (at, lease_now) = (state.reading(), leader.clock.read(state.table.now(), now));
         let mut unchecked = std::mem::take(&mut self.unchecked);
         state.table.warm(unchecked.iter().map(|pending| &pending.request.command));
         for mut pending in unchecked.drain(..) {
@@ -131,7 +131,7 @@ impl<E: Engine> Driver<E> {
             return self.refuse_reads(Unavailable::Behind);
         }
         let (of, passed): (_, Pin<Box<dyn Future<Output = Option<u64>> + Send>>) = match self.role {
-            Role::Leader if self.clock.is_some() && !self.is_initializing => {
+            Role::Leader(_) if self.role.is_serving_leader() => {
                 let passed = self.engine.read_barrier();
                 (None, Box::pin(async move { passed.await.then_some(0) }))
             }
@@ -146,7 +146,7 @@ impl<E: Engine> Driver<E> {
 
     pub(super) fn settle_barrier(&mut self, now: Mono) {
         // Abandon the barrier if its leader was replaced or is silent: the response may never come.
-        let is_abandoned = |of: u64| self.role != Role::Follower(of) || self.shared.is_silent(of);
+        let is_abandoned = |of: u64| !self.role.follows(of) || self.shared.is_silent(of);
         if let Some(barrier) =
             self.barrier.take_if(|barrier| barrier.done.is_none() && barrier.of.is_some_and(is_abandoned))
         {
@@ -227,7 +227,7 @@ impl<E: Engine> Driver<E> {
             return self.answer(pending.origin, refusal);
         }
         // A command without `not_after` began to wait before this member became the leader.
-        if self.clock.is_none() || (pending.is_own() && pending.request.not_after.is_none()) {
+        if !self.role.is_active_leader() || (pending.is_own() && pending.request.not_after.is_none()) {
             return self.unchecked.push(pending);
         }
         let mut state = self.shared.state();

@@ -4,7 +4,6 @@ use lease::{GrantInfo, Outcome, Refusal, Ttl};
 
 use super::{Driver, claim_of_acquire};
 use crate::batching::batch::{Origin, PendingCommand};
-use crate::clock::LeaseClock;
 use crate::engine::Engine;
 use crate::queue::{Absence, DueAnswer, is_transient};
 use crate::response::{Answer, Reading, Unavailable, send_all};
@@ -17,7 +16,7 @@ impl<E: Engine> Driver<E> {
             Origin::Follower(slot) => return slot.fill(answer),
             // Resend the acquire to the next leader. Its answer will show whether this claim took
             // effect.
-            Origin::Acquire(id) if !self.leadership.leads && is_undecided(&answer) => {
+            Origin::Acquire(id) if !self.role.leads() && is_undecided(&answer) => {
                 self.shared.state().queue.resend(id)
             }
             Origin::Acquire(id) => match &answer {
@@ -101,8 +100,8 @@ impl<E: Engine> Driver<E> {
     pub(super) fn join(&mut self, id: u64) {
         let mut state = self.shared.state();
         let at = state.reading();
-        let due = match self.clock.as_ref().map(LeaseClock::term) {
-            Some(term) => state.queue.join(id, term, at),
+        let due = match self.role.active_leader() {
+            Some(leader) => state.queue.join(id, leader.clock.term(), at),
             None => state.queue.resend(id),
         };
         // The key may have been released with a cooldown since the acquire found it held.
@@ -124,7 +123,7 @@ impl<E: Engine> Driver<E> {
         self.answer_all(grants, &retry);
         // Acquires reach the new leader through waiter sync. A forwarded claim would count as a
         // plain one there, and could win the full ttl for a caller that is gone.
-        if !self.leadership.leads {
+        if !self.role.leads() {
             others.retain(|pending| !matches!(pending.origin, Origin::Acquire(_)));
             // Commands are forwarded at most once, so `forward` rejects these.
             self.unchecked.extend(others.extract_if(.., |pending| pending.is_forwarded()));

@@ -13,17 +13,17 @@ impl<E: Engine> Driver<E> {
     /// Proposes the cluster version of a new cluster, until it is applied. Commands and barriers
     /// wait meanwhile, so that no client is refused because of version 0.
     pub(super) fn initialize_cluster(&mut self, now: Mono) {
-        if !self.is_initializing {
+        let Some(leader) = self.role.active_leader_mut() else { return };
+        if !leader.is_initializing {
             return;
         }
         let state = self.shared.state();
         let cluster_version = state.first_version;
         let command = Command::Initialize { cluster_version };
-        self.is_initializing = self.clock.is_some()
-            && state.table.settings().cluster_version < cluster_version
+        leader.is_initializing = state.table.settings().cluster_version < cluster_version
             && state.table.refusal(state.table.now(), &command).is_none();
         drop(state);
-        if self.is_initializing && self.batcher.len() == 0 && self.in_flight.is_empty() {
+        if leader.is_initializing && self.batcher.len() == 0 && self.in_flight.is_empty() {
             let deadline = DEADLINE_DEFAULT;
             let proposal = Proposal::new(command, deadline, Box::new(drop));
             self.enqueue(PendingCommand::new(proposal, now), now);

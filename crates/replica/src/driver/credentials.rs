@@ -94,7 +94,7 @@ impl<E: Engine> Driver<E> {
 
     /// Whether this leader's applied table has every revocation that it has proposed or inherited.
     pub(super) fn knows_all_revocations(&self) -> bool {
-        self.clock.is_some() && !self.has_revocation_in_flight()
+        self.role.is_active_leader() && !self.has_revocation_in_flight()
     }
 
     /// Answers all acquires with an invalid credential, once for each change of the settings.
@@ -103,7 +103,9 @@ impl<E: Engine> Driver<E> {
         let at = state.reading();
         let State { table, queue, .. } = &mut *state;
         let current = Some((self.leadership.term, table.settings().version));
-        if self.clock.is_none() || std::mem::replace(&mut self.waiters_checked_at, current) == current {
+        if !self.role.is_active_leader()
+            || std::mem::replace(&mut self.waiters_checked_at, current) == current
+        {
             return;
         }
         let due = queue.dismiss_by_credential(|id| is_revoked(table, Some(id)), at, self.shared.clock.now());
@@ -115,7 +117,7 @@ impl<E: Engine> Driver<E> {
     /// that arrive before the lease clock starts are left to [`Driver::dismiss_revoked_waiters`].
     pub(super) fn dismiss_if_revoked(&mut self, id: u64) {
         let mut state = self.shared.state();
-        if self.clock.is_some() && is_revoked(&state.table, state.queue.credential(id)) {
+        if self.role.is_active_leader() && is_revoked(&state.table, state.queue.credential(id)) {
             state.queue.keep_place(id, Absence::Skipped, self.shared.clock.now());
             let due = state.queue.take(id).map(|reply| (reply, Answer::Unauthenticated));
             drop(state);

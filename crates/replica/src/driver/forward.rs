@@ -186,7 +186,7 @@ impl Forwarding {
 impl<E: Engine> Driver<E> {
     /// Sends the waiting commands to the leader.
     pub(super) fn forward(&mut self, now: Mono) {
-        if self.role == Role::Leader {
+        if self.role.leads() {
             return;
         }
         self.reject_forwarded();
@@ -300,7 +300,7 @@ impl<E: Engine> Driver<E> {
             self.forwarding.not_before = now.after(RETRY_DELAY);
             self.forwarding.is_retry = true;
             self.batcher.put_back(again);
-            if self.role == Role::Leader {
+            if self.role.leads() {
                 self.unchecked.extend(self.batcher.drain());
             }
         }

@@ -9,8 +9,8 @@ use lease::Ttl;
 use super::role::Role;
 use super::{BarrierWaiter, Driver};
 use crate::batching::batch::{Origin, PendingCommand};
-use crate::clock::{LeaseClock, Mono, duration};
-use crate::engine::Engine;
+use crate::clock::{Mono, duration};
+use crate::engine::{Engine, Leadership};
 use crate::events::WatchError;
 use crate::response::{Answer, Unavailable, WaitOutcome, send_all};
 
@@ -50,50 +50,54 @@ impl<E: Engine> Driver<E> {
             tracing::error!("the consensus engine has ended");
             self.ended = true;
         }
-        let before = self.leadership;
         let leadership = self.engine.leadership();
-        if leadership != before {
-            let led_at = self.quorum_contact_at;
-            if leadership.leads {
-                // Winning the election counts as contact with a quorum.
-                self.quorum_contact_at = now;
-            }
-            let leader = leadership.leader.map_or("none".to_owned(), |leader| leader.to_string());
-            tracing::info!(term = leadership.term, %leader, leads = leadership.leads, "leadership");
-            self.leadership = leadership;
-            self.role = Role::of(leadership, self.me);
-            if let Some(leader) = leadership.leader {
-                let again = self.forwarding.take_extends_of_others(leader);
-                self.batcher.put_back(again);
-            }
-            if before.leads && (!leadership.leads || leadership.term != before.term) {
-                self.stop_leading(led_at);
-            }
-            // A follower can become the leader between two steps. Its sync requests must end then
-            // too, because only a follower handles their responses.
-            if !leadership.leads || matches!(Role::of(before, self.me), Role::Follower(_)) {
-                let due = self.waiters.register(leadership.term, &mut self.shared.state().queue);
-                send_all(due);
-            }
-            if leadership.leads && (!before.leads || leadership.term != before.term) {
-                self.begin_leading(now);
-            }
+        if leadership != self.leadership {
+            self.change_leadership(leadership, now);
         }
-        if leadership.leads && self.clock.is_none() {
+        if let Role::Leader(leader) = &mut self.role
+            && leader.active.is_none()
+        {
             let mut state = self.shared.state();
             if state.applied.is_some_and(|id| id.term == leadership.term) {
                 state.led = Some(leadership.term);
                 // The clock must be read after the entry was applied. Holding the state lock
                 // ensures that order.
-                let now = self.shared.clock.now();
-                self.clock = Some(LeaseClock::anchor(leadership.term, state.table.now(), now));
-                self.last_stamp = state.table.now();
-                self.last_sealed = now;
-                self.commit_time = now.since(self.elected_at);
-                self.is_initializing = true;
+                leader.activate(leadership.term, state.table.now(), self.shared.clock.now());
             }
         }
         self.check_quorum_contact(now);
+    }
+
+    fn change_leadership(&mut self, leadership: Leadership, now: Mono) {
+        let led_at = self.quorum_contact_at;
+        if leadership.leads {
+            // Winning the election counts as contact with a quorum.
+            self.quorum_contact_at = now;
+        }
+        let leader = leadership.leader.map_or("none".to_owned(), |leader| leader.to_string());
+        tracing::info!(term = leadership.term, %leader, leads = leadership.leads, "leadership");
+        let before = std::mem::replace(&mut self.leadership, leadership);
+        if let Some(leader) = leadership.leader {
+            let again = self.forwarding.take_extends_of_others(leader);
+            self.batcher.put_back(again);
+        }
+        if before.leads && leadership.leads && before.term == leadership.term {
+            return;
+        }
+        let former = std::mem::replace(&mut self.role, Role::of(leadership, self.me, now));
+        if former.leads() {
+            self.skipped_before = super::sum(self.skipped_before, former.skipped());
+            self.stop_leading(led_at);
+        }
+        // A follower can become the leader between two steps. Its sync requests must end then too,
+        // because only a follower handles their responses.
+        if !leadership.leads || matches!(former, Role::Follower(_)) {
+            let due = self.waiters.register(leadership.term, &mut self.shared.state().queue);
+            send_all(due);
+        }
+        if leadership.leads {
+            self.begin_leading(now);
+        }
     }
 
     fn begin_leading(&mut self, now: Mono) {
@@ -101,7 +105,6 @@ impl<E: Engine> Driver<E> {
         let acquires = state.queue.lead();
         state.queue.expect_handover(now);
         drop(state);
-        self.elected_at = now;
         self.unchecked.extend(self.batcher.drain());
         self.start_acquires(acquires, now);
     }
@@ -110,9 +113,6 @@ impl<E: Engine> Driver<E> {
     /// wait to be registered there, and forwarded requests are rejected. `led_at` is the last
     /// contact with a quorum as leader.
     fn stop_leading(&mut self, led_at: Mono) {
-        if let Some(clock) = self.clock.take() {
-            self.skipped_before = super::sum(self.skipped_before, clock.skipped());
-        }
         self.waiters.close_sessions();
         let due = self.shared.state().queue.follow(led_at);
         send_all(due);
@@ -210,7 +210,7 @@ impl<E: Engine> Driver<E> {
         let leader = match self.role {
             // Use the probes, because slow disks delay log acknowledgements without affecting
             // leadership.
-            Role::Leader => {
+            Role::Leader(_) => {
                 let is_followed = !self.shared.lacks_quorum() && !self.shared.is_cut_off();
                 return is_followed.then_some(self.me);
             }
@@ -277,14 +277,15 @@ impl<E: Engine> Driver<E> {
         if sync_time > self.shared.timing.stall_limit() * 2 && !lease::planted!(HungLeaderStays) {
             return true;
         }
+        let Some(leader) = self.role.active_leader() else { return false };
         let waited = self.in_flight.first().map_or(Ttl::ZERO, |batch| now.since(batch.sealed_at));
-        self.clock.is_some() && duration(self.commit_time.max(waited)) < sync_time / 4
+        duration(leader.commit_time.max(waited)) < sync_time / 4
     }
 
     /// Transfers leadership to an up-to-date voter if this leader is cut off, draining or stopping,
     /// if its disk is full or the slowest, or if its clocks disagree.
     pub(super) async fn transfer_leadership_if_unfit(&mut self, now: Mono) {
-        if !self.leadership.leads || now < self.transfer_not_before {
+        if !self.role.leads() || now < self.transfer_not_before {
             return;
         }
         let strays = self.shared.clock.strays();

@@ -86,14 +86,14 @@ impl<E: Engine> Driver<E> {
         }
         for pending in std::mem::take(&mut self.changes.waiting) {
             let done: ChangeFuture = match self.role {
-                Role::Leader if pending.credential.is_some() && !self.knows_all_revocations() => {
+                Role::Leader(_) if pending.credential.is_some() && !self.knows_all_revocations() => {
                     self.postpone_change(pending, now);
                     continue;
                 }
-                Role::Leader if is_revoked(&self.shared.state().table, pending.credential) => {
+                Role::Leader(_) if is_revoked(&self.shared.state().table, pending.credential) => {
                     Box::pin(std::future::ready(Err(MemberChangeError::Unauthenticated)))
                 }
-                Role::Leader => self.engine.change(pending.change.clone()),
+                Role::Leader(_) => self.engine.change(pending.change.clone()),
                 _ if pending.is_forwarded => {
                     (pending.reply)(Err(MemberChangeError::NoLeader));
                     continue;

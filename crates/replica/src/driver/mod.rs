@@ -52,7 +52,7 @@ mod waiters;
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use lease::{BATCH_COMMANDS_MAX, Command, DEADLINE_DEFAULT, Outcome, Refusal, Request, Time, Token, Ttl};
+use lease::{BATCH_COMMANDS_MAX, Command, DEADLINE_DEFAULT, Outcome, Refusal, Request, Token, Ttl};
 use openraft_rt::AsyncRuntime;
 
 use admit::{Barrier, BarrierWaiter};
@@ -68,7 +68,7 @@ pub(crate) use task::DriverTask;
 
 use crate::batching::batch::{Batcher, Origin, PendingCommand};
 use crate::batching::batch_delay::BatchDelay;
-use crate::clock::{LeaseClock, Mono, duration, ttl};
+use crate::clock::{Mono, duration, ttl};
 use crate::engine::{Engine, Leadership, ProposeResult};
 use crate::inbox::{InboundRequest, OutboundFrame, Stage};
 use crate::queue::Queue;
@@ -102,14 +102,8 @@ pub(crate) struct Driver<E: Engine> {
 
     /// The engine's view of leadership, as of the start of the step.
     leadership: Leadership,
-    /// Always `Role::of(leadership, me)`.
+    /// Follows from `leadership`. It owns the state that ends with a leader's term.
     role: Role,
-    /// `Some` only while this member leads and has applied an entry of its term. Then
-    /// `clock.term() == leadership.term`. Without it, no command is checked and no batch sealed.
-    clock: Option<LeaseClock>,
-    /// Set when `clock` is anchored, and cleared in the same step unless this member has yet to set
-    /// the version of a new cluster. No command is checked and no barrier starts while it is set.
-    is_initializing: bool,
     /// The lease time that the clocks of earlier terms skipped. It never decreases.
     skipped_before: Ttl,
     /// The last contact with the leader, or as leader with a quorum. It is initially the start
@@ -117,16 +111,12 @@ pub(crate) struct Driver<E: Engine> {
     quorum_contact_at: Mono,
     /// How long this process was paused since `quorum_contact_at`.
     paused_for: Ttl,
-    /// When this member last became the leader.
-    elected_at: Mono,
-    /// How long the last entry took to commit: a batch, or the first entry of the term.
-    commit_time: Ttl,
     /// `Some` while this member is cut off or `quorum_contact_at` is too old. No barrier starts
     /// then.
     behind_since: Option<Mono>,
 
     /// Commands that have yet to be checked or, on a follower, admitted. They accumulate only on a
-    /// leader without its `clock`.
+    /// leader that does not serve yet.
     unchecked: Vec<PendingCommand>,
     /// Admitted commands that wait for a batch or a frame. They return to `unchecked` when this
     /// member gains or loses leadership.
@@ -140,10 +130,6 @@ pub(crate) struct Driver<E: Engine> {
     completed: Vec<(Vec<Option<PendingCommand>>, ProposeResult, Mono)>,
     /// Answers for local clients. Empty between steps.
     answers: Answers,
-    /// When the last batch was sealed or the clock anchored. The tick interval counts from here.
-    last_sealed: Mono,
-    /// The stamp at `last_sealed`. Valid only while there is a `clock`.
-    last_stamp: Time,
     /// Delays the next log entry, but never a tick or a grant to a waiter.
     entry_delay: BatchDelay,
 
@@ -228,8 +214,6 @@ impl<E: Engine> Driver<E> {
             me: me.member,
             leadership: Leadership::default(),
             role: Role::Leaderless,
-            clock: None,
-            is_initializing: false,
             skipped_before: Ttl::ZERO,
             unchecked: Vec::new(),
             batcher: Batcher::new(capacity),
@@ -247,17 +231,13 @@ impl<E: Engine> Driver<E> {
             changes: Changes::default(),
             leader_version: LeaderVersion::default(),
             waiters_checked_at: None,
-            last_sealed: Mono(0),
             entry_delay: BatchDelay::new(E::ENTRY_DELAY),
-            last_stamp: Time::ZERO,
             append_not_before: Mono(0),
             barrier_not_before: Mono(0),
             next_scan: Mono(0),
             has_leader_since: None,
             quorum_contact_at,
             paused_for: Ttl::ZERO,
-            elected_at: Mono(0),
-            commit_time: Ttl::ZERO,
             behind_since: None,
             transfer_not_before: Mono(0),
             stop_by: None,
@@ -376,9 +356,12 @@ impl<E: Engine> Driver<E> {
         for (pending, proposed, sealed_at) in std::mem::take(&mut self.completed) {
             match proposed {
                 ProposeResult::Applied(done) => {
-                    self.commit_time = now.since(sealed_at);
-                    self.shared.metrics.on_committed(self.commit_time);
-                    self.entry_delay.record_round_trip(self.commit_time);
+                    let commit_time = now.since(sealed_at);
+                    if let Some(leader) = self.role.active_leader_mut() {
+                        leader.commit_time = commit_time;
+                    }
+                    self.shared.metrics.on_committed(commit_time);
+                    self.entry_delay.record_round_trip(commit_time);
                     self.answer_outcomes(pending, done.outcomes, done.reading);
                 }
                 ProposeResult::NotAppended => {
@@ -425,20 +408,20 @@ impl<E: Engine> Driver<E> {
         let others = waiters().count() - reads;
         self.shared.set_backlog(self.unchecked.len() + others, self.reads.len() + reads);
         self.shared.set_load(self.batcher.load(), self.batcher.retry_after());
-        let skipped = sum(self.skipped_before, self.clock.as_ref().map_or(Ttl::ZERO, LeaseClock::skipped));
+        let skipped = sum(self.skipped_before, self.role.skipped());
         let unsynced = self.engine.oldest_unsynced().unwrap_or_default();
         let leader = self.known_leader(now);
-        let trouble = match (self.stop_by, &self.clock) {
-            (Some(_), _) => Some(Unavailable::Stopping),
+        let trouble = match self.role {
+            _ if self.stop_by.is_some() => Some(Unavailable::Stopping),
             _ if self.engine.disk_full().is_some() || self.shared.snapshot_waits() => {
                 Some(Unavailable::DiskFull)
             }
             _ if unsynced > self.shared.timing.stall_limit() => Some(Unavailable::DiskStalled),
             _ if self.behind_since.is_some() => Some(Unavailable::Behind),
             _ if self.is_unanswered() => Some(Unavailable::Unanswered),
-            (None, None) if !matches!(self.role, Role::Follower(_)) => Some(Unavailable::NoLeader),
-            _ if leader.is_none() || self.is_initializing => Some(Unavailable::NoLeader),
-            (None, _) => None,
+            Role::Leader(_) if !self.role.is_serving_leader() => Some(Unavailable::NoLeader),
+            _ if leader.is_none() => Some(Unavailable::NoLeader),
+            _ => None,
         };
         let drains = self.engine.drains();
         let last = self.engine.last_index();
@@ -446,7 +429,7 @@ impl<E: Engine> Driver<E> {
             status.last = last.unwrap_or_default();
             status.term = self.leadership.term;
             status.leader = leader;
-            status.leads = self.clock.is_some() && !self.is_initializing && leader == Some(self.me);
+            status.leads = self.role.is_serving_leader() && leader == Some(self.me);
             status.serving = trouble.is_none();
             status.queued = (self.batcher.len() + self.unchecked.len()) as u64;
             status.lease_clock_skipped = skipped;

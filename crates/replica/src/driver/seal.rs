@@ -18,7 +18,7 @@ use lease::{
 use super::admit::first_claim_ttl;
 use super::{Driver, IN_FLIGHT_MAX, InFlight};
 use crate::batching::batch::{GrantPlacement, Origin, SealedBatch, size_of_grant_next};
-use crate::clock::{LeaseClock, Mono, TICK};
+use crate::clock::{Mono, TICK};
 use crate::engine::Engine;
 use crate::response::{Answer, send_all};
 use crate::shared::State;
@@ -62,8 +62,8 @@ impl<E: Engine> Driver<E> {
             if let Some(at) = self.delayed_until(&grants, tick_at).filter(|at| *at > now) {
                 return Some(at);
             }
-            let Some(sealed) = self.seal(grants) else { return tick_at };
-            self.propose(sealed).await;
+            let Some((sealed, sealed_at)) = self.seal(grants) else { return tick_at };
+            self.propose(sealed, sealed_at).await;
         }
         // No timer is needed, because a completed batch wakes the driver.
         None
@@ -86,7 +86,7 @@ impl<E: Engine> Driver<E> {
     /// The end of the grace. No waiter is granted a lease before it, because followers are still
     /// registering their waiters.
     pub(crate) fn grace_ends(&self) -> Option<Mono> {
-        self.clock.as_ref().map(LeaseClock::grace_ends)
+        self.role.active_leader().map(|leader| leader.clock.grace_ends())
     }
 
     fn grants(&self, now: Mono) -> WaiterGrants {
@@ -105,9 +105,10 @@ impl<E: Engine> Driver<E> {
         grants
     }
 
-    /// Seals a batch. No command joins it after the clock is read.
-    fn seal(&mut self, mut grants: WaiterGrants) -> Option<SealedBatch> {
-        let clock = self.clock.as_mut()?;
+    /// Seals a batch, and returns it with the time. No command joins it after the clock is read.
+    fn seal(&mut self, mut grants: WaiterGrants) -> Option<(SealedBatch, Mono)> {
+        let leader = self.role.active_leader_mut()?;
+        let clock = &mut leader.clock;
         let mut state = self.shared.state();
         let State { table, queue, .. } = &mut *state;
         let mono = self.shared.clock.now();
@@ -117,8 +118,8 @@ impl<E: Engine> Driver<E> {
         let mut read = mono;
         lease::planted!(StampBeforeLastCommand => read = self.opened);
         let stamp = clock.stamp(table.now(), read);
-        self.last_stamp = stamp;
-        self.last_sealed = mono;
+        leader.last_stamp = stamp;
+        leader.last_sealed = mono;
         let mut sweep = SWEEP_MAX;
         let serves_queue = queue.has_queues() && clock.grace_ends() <= mono;
         if serves_queue {
@@ -144,7 +145,8 @@ impl<E: Engine> Driver<E> {
                 freed.map_or(GrantPlacement::None, GrantPlacement::After)
             }
         };
-        Some(self.batcher.seal(clock.term(), stamp, sweep, mono, grants.grants, placement))
+        let sealed = self.batcher.seal(clock.term(), stamp, sweep, mono, grants.grants, placement);
+        Some((sealed, mono))
     }
 
     /// Reduces an acquire's claim to `first_claim_ttl` if the claim may create a new grant. The
@@ -169,19 +171,19 @@ impl<E: Engine> Driver<E> {
         }
     }
 
-    async fn propose(&mut self, mut sealed: SealedBatch) {
+    async fn propose(&mut self, mut sealed: SealedBatch, sealed_at: Mono) {
         let revokes = self.enforce_revocations(&mut sealed);
         let ending = sealed.batch.requests.iter().filter_map(|request| may_end(&request.command)).collect();
         self.shorten_new_grants(&mut sealed, &ending);
         self.drop_unsupported_seqs(&mut sealed.batch);
         let SealedBatch { batch, pending, later } = sealed;
-        self.entry_delay.record_batch(self.last_sealed, pending.len(), self.batcher.len());
+        self.entry_delay.record_batch(sealed_at, pending.len(), self.batcher.len());
         self.unchecked.extend(later);
         match self.engine.propose(Arc::new(batch)).await {
             Some(outcome) => {
                 self.sealed += 1;
                 let pending = pending.into_iter().map(Some).collect();
-                let (number, sealed_at) = (self.sealed, self.last_sealed);
+                let number = self.sealed;
                 self.in_flight.push(InFlight { number, sealed_at, outcome, pending, ending, revokes });
             }
             None => {
@@ -194,18 +196,18 @@ impl<E: Engine> Driver<E> {
     /// When the next tick is due, if anything can expire: 1 ns after the next deadline, and at
     /// least every 250 ms.
     pub(super) fn tick_at(&self) -> Option<Mono> {
-        let clock = self.clock.as_ref()?;
+        let leader = self.role.active_leader()?;
         let mut state = self.shared.state();
         if !state.table.needs_ticks() {
             return None;
         }
-        let at_least = self.last_sealed.after(TICK);
+        let at_least = leader.last_sealed.after(TICK);
         // A batch in flight may already have swept a deadline that the applied table still shows.
         let next = state
             .table
             .upcoming_deadline()
-            .filter(|deadline| self.in_flight.is_empty() || self.last_stamp <= *deadline);
-        Some(next.map_or(at_least, |deadline| clock.when_over(deadline).min(at_least)))
+            .filter(|deadline| self.in_flight.is_empty() || leader.last_stamp <= *deadline);
+        Some(next.map_or(at_least, |deadline| leader.clock.when_over(deadline).min(at_least)))
     }
 }
 

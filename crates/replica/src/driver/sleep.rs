@@ -71,7 +71,7 @@ impl<E: Engine> Driver<E> {
     pub(super) fn set_wake_thresholds(&self, wake_at: Mono) {
         let missing = |lane| match self.role {
             // A completed entry wakes the driver. So does the timeout scan, if the entry is slow.
-            Role::Leader if self.batcher.len() > 0 || !self.in_flight.is_empty() => {
+            Role::Leader(_) if self.batcher.len() > 0 || !self.in_flight.is_empty() => {
                 self.entry_delay.commands_missing(self.batcher.len())
             }
             Role::Follower(_) if self.batcher.len_of(lane) > 0 => {

@@ -23,14 +23,14 @@ impl<E: Engine> Driver<E> {
         }
         self.next_scan = now.after(OVERDUE_SCAN);
         let why = match self.role {
-            Role::Leader if self.clock.is_none() => Unavailable::NoLeader,
-            Role::Leader | Role::Follower(_) => {
+            Role::Leader(_) if !self.role.is_active_leader() => Unavailable::NoLeader,
+            Role::Leader(_) | Role::Follower(_) => {
                 Unavailable::Overloaded { retry_after: self.batcher.retry_after() }
             }
             Role::Leaderless => Unavailable::NoLeader,
         };
         let has_leader = match self.role {
-            Role::Leader => self.clock.is_some(),
+            Role::Leader(_) => self.role.is_active_leader(),
             Role::Follower(leader) => !self.shared.is_silent(leader),
             Role::Leaderless => false,
         };
@@ -93,7 +93,9 @@ impl<E: Engine> Driver<E> {
         watches.iter().for_each(|wake| wake());
         send_all(acquires);
         waits.into_iter().for_each(|reply| reply(WaitOutcome::Unavailable(Unavailable::Stopping)));
-        self.clock = None;
+        if let Role::Leader(leader) = &mut self.role {
+            leader.active = None;
+        }
         self.shared.publish(|status| {
             status.leads = false;
             status.serving = false;

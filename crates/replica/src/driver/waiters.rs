@@ -141,7 +141,7 @@ impl<E: Engine> Driver<E> {
             self.waiters.sessions.answered(via, registration, answer);
         }
         match self.role {
-            Role::Leader => {
+            Role::Leader(_) => {
                 self.waiters.sessions.slowdown = self.shared.timing.slowdown();
                 let commands = self.waiters.sessions.handle_timeouts(now);
                 self.run_queue_commands(commands, now);
@@ -159,8 +159,8 @@ impl<E: Engine> Driver<E> {
     fn end_given_up(&mut self) {
         // A leader that has not started its lease clock has made no claim yet, and may never make
         // one.
-        let leads = self.role == Role::Leader;
-        if matches!(self.role, Role::Follower(_)) || (leads && self.clock.is_some()) {
+        let leads = self.role.leads();
+        if matches!(self.role, Role::Follower(_)) || self.role.is_active_leader() {
             return;
         }
         let due = self.shared.state().queue.end_given_up(|_, is_begun| match is_begun {
@@ -175,14 +175,14 @@ impl<E: Engine> Driver<E> {
     /// When waiter sync next needs a step.
     pub(super) fn waiters_at(&self, now: Mono) -> Option<Mono> {
         match self.role {
-            Role::Leader => self.waiters.sessions.next_timeout(),
+            Role::Leader(_) => self.waiters.sessions.next_timeout(),
             _ => Some(self.waiters.not_before).filter(|at| now < *at),
         }
     }
 
     /// Handles a follower's sync request.
     pub(super) fn handle_sync(&mut self, request: SyncRequest, reply: ReplyFn<SyncResponse>, now: Mono) {
-        if request.term != self.leadership.term || self.role != Role::Leader {
+        if request.term != self.leadership.term || !self.role.leads() {
             return reply(SyncResponse::default());
         }
         let commands = self.waiters.sessions.take(request, now, || self.shared.new_id(), reply);
