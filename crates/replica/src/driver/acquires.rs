@@ -17,7 +17,7 @@ impl<E: Engine> Driver<E> {
             let is_pool = self.shared.state().queue.pool_request(id).is_some();
             if is_pool {
                 if self.admit_to_pool(id).is_err() {
-                    self.awaiting_barrier.push(BarrierWaiter::PoolRefusal(id));
+                    self.barriers.push(BarrierWaiter::PoolRefusal(id));
                 }
             } else if self.role.leads() {
                 self.claim_acquire(id, now);

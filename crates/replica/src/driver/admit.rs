@@ -1,59 +1,26 @@
 //! Checks commands against the applied table before they cost a log entry, and runs read barriers.
 //!
-//! A *barrier* is one round of ReadIndex (section 6.4 of [Ongaro's dissertation]). It serves all
-//! requests that arrived before it started. On a follower, it passes once the leader's read index
-//! is applied locally.
-//!
 //! A deposed leader must never refuse a command. A command that fails the check therefore waits for
 //! a barrier and is checked again. If it passes then, it is proposed.
-//!
-//! [Ongaro's dissertation]: https://github.com/ongardie/dissertation
 
-use std::future::Future;
-use std::pin::Pin;
 use std::sync::Arc;
 
 use lease::{
     Claim, Command, GrantOwner, Holder, Instance, Name, Outcome, Refusal, TTL_DEFAULT, Time, Token, Ttl,
 };
 
+use super::Driver;
+use super::barriers::{BarrierWaiter, IndexFuture};
 use super::credentials::is_revoked;
 use super::role::Role;
-use super::{Driver, RETRY_DELAY};
 use crate::batching::batch::{Origin, PendingCommand};
 use crate::clock::{CLAMP, Mono};
 use crate::engine::Engine;
 use crate::inbox::PendingWatch;
 use crate::queue::{confirm, is_transient};
-use crate::request::{GrantIdentity, Read, TransferPolicy};
-use crate::response::{Answer, ReplyFn, TokenMismatch, Unavailable, send_all};
+use crate::request::{GrantIdentity, TransferPolicy};
+use crate::response::{Answer, TokenMismatch, Unavailable, send_all};
 use crate::shared::State;
-
-/// A ReadIndex round in progress, and the requests that wait for it.
-pub(super) struct Barrier {
-    /// The leader that was asked; `None` if this member leads.
-    pub(super) of: Option<u64>,
-    /// The last batch sealed before the barrier started. The waiting requests must see its effects.
-    pub(super) sealed: u64,
-    /// Resolves to the index that this member must apply, or to `None` if the barrier failed.
-    pub(super) passed: Pin<Box<dyn Future<Output = Option<u64>> + Send>>,
-    /// The output of `passed`, once it has resolved.
-    pub(super) done: Option<Option<u64>>,
-    /// The requests that arrived before the barrier started.
-    pub(super) waiters: Vec<BarrierWaiter>,
-}
-
-/// A request that waits for a barrier.
-pub(super) enum BarrierWaiter {
-    Read(Read, Mono),
-    Refusal(PendingCommand),
-    /// The pool acquire with this id, which the applied table refuses.
-    PoolRefusal(u64),
-    Wait(u64),
-    Watch(PendingWatch),
-    /// A follower's ReadIndex request.
-    Index(ReplyFn<Option<u64>>, Mono),
-}
 
 impl<E: Engine> Driver<E> {
     /// Checks new commands against the applied table. Those that would be refused wait for a
@@ -93,7 +60,7 @@ impl<E: Engine> Driver<E> {
                 Check::Revoked => answers.push(pending.conclude(Answer::Unauthenticated)),
                 Check::Joins(id) => joining.push(id),
                 Check::Refused(_) | Check::Queued | Check::OneQueued(_) | Check::NotWaiting => {
-                    self.awaiting_barrier.push(BarrierWaiter::Refusal(pending));
+                    self.barriers.push(BarrierWaiter::Refusal(pending));
                 }
             }
         }
@@ -124,13 +91,13 @@ impl<E: Engine> Driver<E> {
     }
 
     pub(super) fn start_barrier(&mut self, now: Mono) {
-        if now < self.barrier_not_before || self.barrier.is_some() || self.awaiting_barrier.is_empty() {
+        if !self.barriers.is_due(now) {
             return;
         }
-        if self.behind_since.is_some() {
-            return self.refuse_reads(Unavailable::Behind);
+        if self.contact.is_behind() {
+            return self.barriers.refuse_reads(&self.shared, Unavailable::Behind);
         }
-        let (of, passed): (_, Pin<Box<dyn Future<Output = Option<u64>> + Send>>) = match self.role {
+        let (of, passed): (_, IndexFuture) = match self.role {
             Role::Leader(_) if self.role.is_serving_leader() => {
                 let passed = self.engine.read_barrier();
                 (None, Box::pin(async move { passed.await.then_some(0) }))
@@ -140,58 +107,26 @@ impl<E: Engine> Driver<E> {
             }
             _ => return,
         };
-        let waiters = std::mem::take(&mut self.awaiting_barrier);
-        self.barrier = Some(Barrier { of, sealed: self.sealed, passed, done: None, waiters });
+        self.barriers.start(of, self.proposed.last_number(), passed);
     }
 
     pub(super) fn settle_barrier(&mut self, now: Mono) {
         // Abandon the barrier if its leader was replaced or is silent: the response may never come.
-        let is_abandoned = |of: u64| !self.role.follows(of) || self.shared.is_silent(of);
-        if let Some(barrier) =
-            self.barrier.take_if(|barrier| barrier.done.is_none() && barrier.of.is_some_and(is_abandoned))
-        {
-            self.awaiting_barrier.extend(barrier.waiters);
-        }
-        // With a single voter, ReadIndex ignores entries that are appended but not yet synced. Wait
-        // for them too, or a read could report a lease as free that a claim in flight is about to
-        // take.
-        let oldest = self.in_flight.iter().map(|in_flight| in_flight.number).min();
+        self.barriers.give_up(|leader| !self.role.follows(leader) || self.shared.is_silent(leader));
         let state = self.shared.state();
-        let (applied, rewinds) = (state.applied.map_or(0, |id| id.index), state.rewinds);
+        let applied = state.applied.map_or(0, |id| id.index);
+        let rewinds = state.rewinds;
         drop(state);
-        if std::mem::replace(&mut self.rewinds, rewinds) != rewinds {
-            self.repeat_barriers();
+        self.barriers.repeat_after_rewind(rewinds, &mut self.reads);
+        for waiter in self.barriers.take_passed(applied, self.proposed.oldest_number(), now) {
+            self.pass(waiter);
         }
-        let is_over = |barrier: &mut Barrier| {
-            let reached = |index| index <= applied && oldest.is_none_or(|oldest| oldest > barrier.sealed);
-            barrier.done.is_some_and(|passed| passed.is_none_or(reached))
-        };
-        let Some(Barrier { done: Some(passed), waiters, .. }) = self.barrier.take_if(is_over) else {
-            return;
-        };
-        match passed {
-            Some(_) => waiters.into_iter().for_each(|waiter| self.pass(waiter)),
-            // Leadership could not be confirmed. Retry with the next barrier.
-            None => {
-                self.barrier_not_before = now.after(RETRY_DELAY);
-                self.awaiting_barrier.extend(waiters);
-            }
-        }
-    }
-
-    /// Makes requests wait for a new barrier after the log has lost entries. Their read index may
-    /// be among those, and the log could take minutes to reach it again.
-    fn repeat_barriers(&mut self) {
-        self.awaiting_barrier.extend(self.barrier.take().into_iter().flat_map(|barrier| barrier.waiters));
-        let (stale, passed) = self.reads.drain(..).partition(|(read, _)| read.stale);
-        self.reads = stale;
-        self.awaiting_barrier.extend(passed.into_iter().map(|(read, due)| BarrierWaiter::Read(read, due)));
     }
 
     /// Continues a request after its barrier has passed.
     fn pass(&mut self, waiter: BarrierWaiter) {
         match waiter {
-            BarrierWaiter::Read(read, due) => self.reads.push_back((read, due)),
+            BarrierWaiter::Read(read, due) => self.reads.push(read, due),
             BarrierWaiter::Wait(id) => {
                 let mut state = self.shared.state();
                 let reading = state.reading();

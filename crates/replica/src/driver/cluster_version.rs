@@ -23,7 +23,7 @@ impl<E: Engine> Driver<E> {
         leader.is_initializing = state.table.settings().cluster_version < cluster_version
             && state.table.refusal(state.table.now(), &command).is_none();
         drop(state);
-        if leader.is_initializing && self.batcher.len() == 0 && self.in_flight.is_empty() {
+        if leader.is_initializing && self.batcher.len() == 0 && self.proposed.is_idle() {
             let deadline = DEADLINE_DEFAULT;
             let proposal = Proposal::new(command, deadline, Box::new(drop));
             self.enqueue(PendingCommand::new(proposal, now), now);

@@ -87,14 +87,9 @@ impl<E: Engine> Driver<E> {
         known.version.map(|(version, _)| version >= SINCE).filter(|checks| *checks || is_fresh)
     }
 
-    /// Whether this leader has proposed a revocation that it has not applied yet.
-    pub(super) fn has_revocation_in_flight(&self) -> bool {
-        self.in_flight.iter().any(|batch| batch.revokes)
-    }
-
     /// Whether this leader's applied table has every revocation that it has proposed or inherited.
     pub(super) fn knows_all_revocations(&self) -> bool {
-        self.role.is_active_leader() && !self.has_revocation_in_flight()
+        self.role.is_active_leader() && !self.proposed.has_revocation()
     }
 
     /// Answers all acquires with an invalid credential, once for each change of the settings.

@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use lease::{BATCH_COMMANDS_MAX, CREDENTIALS_SINCE, Ttl};
 
-use super::admit::BarrierWaiter;
+use super::barriers::{BarrierWaiter, IndexFuture};
 use super::role::Role;
 use super::{Driver, RETRY_DELAY};
 use crate::batching::batch::{Lane, Origin, PendingCommand};
@@ -196,7 +196,7 @@ impl<E: Engine> Driver<E> {
             debug_assert!(pending.is_own(), "forwarded commands were already rejected");
             // This member may lag behind an upgrade, so only a barrier can confirm the refusal.
             if self.version_refusal(&pending.request.command).is_some() {
-                self.awaiting_barrier.push(BarrierWaiter::Refusal(pending));
+                self.barriers.push(BarrierWaiter::Refusal(pending));
                 continue;
             }
             if checks_holder && let Some(refusal) = self.check_holder_locally(&mut pending) {
@@ -342,7 +342,7 @@ impl<E: Engine> Driver<E> {
             }
             InboundRequest::ReadIndex(reply) => {
                 let due = now.after(ttl(self.shared.timing.request_timeout(self.index_timeout())));
-                self.awaiting_barrier.push(BarrierWaiter::Index(reply, due));
+                self.barriers.push(BarrierWaiter::Index(reply, due));
             }
             InboundRequest::Sync(request, reply) => self.handle_sync(request, reply, now),
             InboundRequest::Handover(_, _, reply) => {
@@ -366,7 +366,7 @@ impl<E: Engine> Driver<E> {
     }
 
     /// Requests the read index from the leader.
-    pub(super) fn ask_index(&self, leader: u64) -> Pin<Box<dyn Future<Output = Option<u64>> + Send>> {
+    pub(super) fn ask_index(&self, leader: u64) -> IndexFuture {
         let timeout = self.shared.timing.request_timeout(self.index_timeout()) + SLACK;
         let response = self.engine.ask(leader, encode_request(&PeerRequest::ReadIndex), timeout);
         Box::pin(async move {

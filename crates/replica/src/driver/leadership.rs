@@ -1,30 +1,17 @@
 //! Tracks leadership and contact with a quorum, and re-routes waiting requests when either changes.
-//!
-//! The timeouts for silence are floors, which the member's slowdown stretches (`timing`).
 
 use std::time::Duration;
 
 use lease::Ttl;
 
+use super::quorum_contact::stretched;
 use super::role::Role;
 use super::{BarrierWaiter, Driver};
 use crate::batching::batch::{Origin, PendingCommand};
 use crate::clock::{Mono, duration};
 use crate::engine::{Engine, Leadership};
-use crate::events::WatchError;
 use crate::response::{Answer, Unavailable, WaitOutcome, send_all};
 
-/// A member answers `behind` after this long without quorum contact. The delay allows for an
-/// election after a leader's death. A member that is cut off answers `behind` at once, because the
-/// others continue without it.
-const BEHIND_AFTER: Ttl = Ttl::from_millis(3_000);
-/// A follower reports no leader after this long without quorum contact. This is the earliest time
-/// after the last heartbeat at which the other voters can elect a new leader.
-const LEADER_FOR: Ttl = Ttl::from_millis(750);
-/// How long a member must be `behind` before it rejects commands. During this delay its sessions
-/// are closed, so clients resend unanswered commands to another member at once. A rejection would
-/// make them back off first.
-const REFUSE_AFTER: Ttl = Ttl::from_millis(400);
 /// A leader counts as heard for this long after a heartbeat. It sends one every 100 ms.
 ///
 /// A leader that receives nothing stops its heartbeats at least 200 ms before its followers find it
@@ -69,10 +56,9 @@ impl<E: Engine> Driver<E> {
     }
 
     fn change_leadership(&mut self, leadership: Leadership, now: Mono) {
-        let led_at = self.quorum_contact_at;
+        let led_at = self.contact.last_at();
         if leadership.leads {
-            // Winning the election counts as contact with a quorum.
-            self.quorum_contact_at = now;
+            self.contact.note_election(now);
         }
         let leader = leadership.leader.map_or("none".to_owned(), |leader| leader.to_string());
         tracing::info!(term = leadership.term, %leader, leads = leadership.leads, "leadership");
@@ -117,16 +103,14 @@ impl<E: Engine> Driver<E> {
         let due = self.shared.state().queue.follow(led_at);
         send_all(due);
         self.unchecked.extend(self.batcher.drain());
-        let waiters = std::mem::take(&mut self.awaiting_barrier);
-        let under_way = self.barrier.iter_mut().map(|barrier| std::mem::take(&mut barrier.waiters));
-        for waiter in under_way.collect::<Vec<_>>().into_iter().flatten().chain(waiters) {
+        for waiter in self.barriers.take_waiters() {
             match waiter {
                 BarrierWaiter::Refusal(pending) => self.unchecked.push(pending),
                 BarrierWaiter::Index(reply, _) => reply(None),
-                waiter => self.awaiting_barrier.push(waiter),
+                waiter => self.barriers.push(waiter),
             }
         }
-        self.barrier = None;
+        self.barriers.cancel();
         self.reject_forwarded();
     }
 
@@ -142,17 +126,10 @@ impl<E: Engine> Driver<E> {
     fn check_quorum_contact(&mut self, now: Mono) {
         if let Some(age) = self.engine.quorum_contact_age() {
             let at = Mono(now.0.saturating_sub(age.as_nanos() as u64));
-            // Two conversions of one contact differ a little.
-            if at.since(self.quorum_contact_at) > Ttl::from_millis(10) {
-                self.paused_for = Ttl::ZERO;
-            }
-            self.quorum_contact_at = self.quorum_contact_at.max(at);
+            self.contact.note_contact(at);
             self.shared.note_quorum_contact(at);
         }
-        if !self.is_behind(now) {
-            self.behind_since = None;
-        } else if self.behind_since.is_none() {
-            self.behind_since = Some(now);
+        if self.contact.update_behind(&self.shared, now) {
             tracing::warn!(
                 "no contact with the store (Raft quorum or database): sending waiting clients to other members"
             );
@@ -160,24 +137,10 @@ impl<E: Engine> Driver<E> {
         }
     }
 
-    /// Whether clients should wait at another member.
-    fn is_behind(&self, now: Mono) -> bool {
-        self.shared.is_cut_off() || self.behind_from() <= now
-    }
-
-    fn stretched(&self, floor: Ttl) -> Ttl {
-        self.shared.timing.slowdown().stretch_ttl(floor)
-    }
-
-    /// When the silence makes this member `behind`. A pause delays that, but does not undo it.
-    fn behind_from(&self) -> Mono {
-        let paused_for = if self.behind_since.is_some() { Ttl::ZERO } else { self.paused_for };
-        self.quorum_contact_at.after(self.stretched(BEHIND_AFTER)).after(paused_for)
-    }
-
     /// Whether this member hears the leader, but its own requests do not reach the leader.
     pub(super) fn is_unanswered(&self) -> bool {
-        let is_heard = || self.shared.leader_heard_ago().is_some_and(|ago| ago < self.stretched(HEARD_FOR));
+        let is_heard =
+            || self.shared.leader_heard_ago().is_some_and(|ago| ago < stretched(&self.shared, HEARD_FOR));
         matches!(self.role, Role::Follower(leader) if self.shared.is_silent(leader)) && is_heard()
     }
 
@@ -185,7 +148,7 @@ impl<E: Engine> Driver<E> {
     /// callers try another member sooner.
     pub(super) fn is_stranded(&self, now: Mono) -> bool {
         let can_forward = matches!(self.role, Role::Follower(leader) if !self.shared.is_silent(leader));
-        self.behind_since.is_some_and(|since| since.after(REFUSE_AFTER) <= now) && !can_forward
+        self.contact.refuses_commands(now) && !can_forward
     }
 
     /// Rejects all commands that are not in flight. Extends in flight are answered *unknown*, so
@@ -193,8 +156,7 @@ impl<E: Engine> Driver<E> {
     pub(super) fn refuse_stranded(&mut self) {
         let mut waiting = std::mem::take(&mut self.unchecked);
         waiting.extend(self.batcher.drain());
-        let proposed = self.in_flight.iter_mut().flat_map(|batch| &mut batch.pending);
-        waiting.extend(proposed.filter_map(|slot| slot.take_if(|pending| pending.may_repeat())));
+        waiting.extend(self.proposed.take_if(PendingCommand::may_repeat));
         let (forwarded, own): (Vec<_>, Vec<_>) = waiting.into_iter().partition(PendingCommand::is_forwarded);
         // The forwarding member will retry with another leader.
         self.answer_all(forwarded, &Answer::Unavailable(Unavailable::NoLeader));
@@ -217,13 +179,7 @@ impl<E: Engine> Driver<E> {
             Role::Follower(leader) => Some(leader),
             Role::Leaderless => None,
         };
-        leader.filter(|_| now < self.quorum_contact_at.after(self.stretched(LEADER_FOR)))
-    }
-
-    /// When a continued lack of quorum contact next changes the status.
-    pub(super) fn behind_at(&self, now: Mono) -> Option<Mono> {
-        let times = [self.quorum_contact_at.after(self.stretched(LEADER_FOR)), self.behind_from()];
-        times.into_iter().find(|at| now < *at)
+        leader.filter(|_| now < self.contact.leader_known_until(&self.shared))
     }
 
     /// Ends all waits, acquires, watches and reads, because this member may never see further
@@ -239,30 +195,7 @@ impl<E: Engine> Driver<E> {
         send_all(acquires);
         waits.into_iter().for_each(|reply| reply(WaitOutcome::Unavailable(Unavailable::Behind)));
         watches.iter().for_each(|wake| wake());
-        self.refuse_reads(Unavailable::Behind);
-    }
-
-    /// Rejects the requests that wait for a barrier, except commands and acquires.
-    pub(super) fn refuse_reads(&mut self, why: Unavailable) {
-        let under_way = self.barrier.iter_mut().flat_map(|barrier| std::mem::take(&mut barrier.waiters));
-        let waiters: Vec<BarrierWaiter> =
-            under_way.chain(std::mem::take(&mut self.awaiting_barrier)).collect();
-        for waiter in waiters {
-            match waiter {
-                BarrierWaiter::Read(read, _) => (read.reply)(Err(why)),
-                BarrierWaiter::Watch(watch) => (watch.reply)(Err(WatchError::Unavailable(why))),
-                BarrierWaiter::Index(reply, _) => reply(None),
-                BarrierWaiter::Wait(id) => {
-                    let reply = self.shared.state().waits.take(id);
-                    if let Some(reply) = reply {
-                        reply(WaitOutcome::Unavailable(why));
-                    }
-                }
-                BarrierWaiter::Refusal(_) | BarrierWaiter::PoolRefusal(_) => {
-                    self.awaiting_barrier.push(waiter)
-                }
-            }
-        }
+        self.barriers.refuse_reads(&self.shared, Unavailable::Behind);
     }
 
     /// Whether this leader's disk hangs, or is slow while the other voters commit its batches much
@@ -278,7 +211,7 @@ impl<E: Engine> Driver<E> {
             return true;
         }
         let Some(leader) = self.role.active_leader() else { return false };
-        let waited = self.in_flight.first().map_or(Ttl::ZERO, |batch| now.since(batch.sealed_at));
+        let waited = self.proposed.longest_wait(now);
         duration(leader.commit_time.max(waited)) < sync_time / 4
     }
 

@@ -60,6 +60,17 @@ impl Changes {
         self.take_overdue(Mono(u64::MAX))
     }
 
+    fn postpone(&mut self, pending: PendingChange, now: Mono) {
+        self.not_before = now.after(PAUSE);
+        self.waiting.push(pending);
+    }
+
+    /// When the membership changes next need a step.
+    pub(super) fn wake_at(&self, now: Mono) -> Option<Mono> {
+        let again = Some(self.not_before).filter(|at| now < *at && !self.waiting.is_empty());
+        again.into_iter().chain(self.next_due()).min()
+    }
+
     fn next_due(&self) -> Option<Mono> {
         let all = self.waiting.iter().chain(self.under_way.iter().map(|(pending, _)| pending));
         all.map(|pending| pending.due).min()
@@ -73,7 +84,7 @@ impl<E: Engine> Driver<E> {
             match result {
                 // Nothing was changed, so retry with the next leader.
                 Err(MemberChangeError::NoLeader) if !pending.is_forwarded => {
-                    self.postpone_change(pending, now)
+                    self.changes.postpone(pending, now)
                 }
                 result => (pending.reply)(result),
             }
@@ -87,7 +98,7 @@ impl<E: Engine> Driver<E> {
         for pending in std::mem::take(&mut self.changes.waiting) {
             let done: ChangeFuture = match self.role {
                 Role::Leader(_) if pending.credential.is_some() && !self.knows_all_revocations() => {
-                    self.postpone_change(pending, now);
+                    self.changes.postpone(pending, now);
                     continue;
                 }
                 Role::Leader(_) if is_revoked(&self.shared.state().table, pending.credential) => {
@@ -101,7 +112,7 @@ impl<E: Engine> Driver<E> {
                 Role::Follower(leader) => match self.leader_checks_credentials(leader, now) {
                     Some(checks) => self.ask_change(leader, &pending, checks, now),
                     None => {
-                        self.postpone_change(pending, now);
+                        self.changes.postpone(pending, now);
                         continue;
                     }
                 },
@@ -114,17 +125,6 @@ impl<E: Engine> Driver<E> {
             // The new future has not been polled yet.
             self.shared.poke();
         }
-    }
-
-    fn postpone_change(&mut self, pending: PendingChange, now: Mono) {
-        self.changes.not_before = now.after(PAUSE);
-        self.changes.waiting.push(pending);
-    }
-
-    /// When the membership changes next need a step.
-    pub(super) fn changes_at(&self, now: Mono) -> Option<Mono> {
-        let again = Some(self.changes.not_before).filter(|at| now < *at && !self.changes.waiting.is_empty());
-        again.into_iter().chain(self.changes.next_due()).min()
     }
 
     fn ask_change(

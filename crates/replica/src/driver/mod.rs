@@ -14,6 +14,18 @@
 //! the time of the next step. The driver only moves requests along: the table decides about leases,
 //! `clock` about time, and `batch` about batches.
 //!
+//! These types own parts of the state, and never call the driver:
+//!
+//! | type | state |
+//! |---|---|
+//! | [`Role`] | who leads; a leader's lease clock |
+//! | [`QuorumContact`] | how long this member has been without a quorum |
+//! | [`ProposedBatches`] | batches in flight, and their results |
+//! | [`Barriers`] | requests that wait for a read barrier |
+//! | [`ReadyReads`] | reads that can be served |
+//!
+//! These modules move requests between them:
+//!
 //! | module | job |
 //! |---|---|
 //! | [`admit`] | checks commands, so that a refusal costs no log entry; read barriers |
@@ -21,7 +33,6 @@
 //! | [`seal`] | seals and proposes batches, including ticks |
 //! | [`answer`] | delivers outcomes |
 //! | [`timeouts`] | ends requests at their deadline or at shutdown |
-//! | [`reads`] | serves reads |
 //! | [`leadership`] | reacts to leader changes and to loss of quorum |
 //! | [`forward`] | forwards commands to the leader |
 //! | [`waiters`] | syncs waiters between followers and the leader |
@@ -34,12 +45,15 @@
 mod acquires;
 mod admit;
 mod answer;
+mod barriers;
 mod cluster_version;
 mod credentials;
 mod forward;
 mod handover;
 mod leadership;
 mod members;
+mod proposed;
+mod quorum_contact;
 mod reads;
 mod role;
 mod seal;
@@ -49,17 +63,20 @@ mod task;
 mod timeouts;
 mod waiters;
 
-use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use lease::{BATCH_COMMANDS_MAX, Command, DEADLINE_DEFAULT, Outcome, Refusal, Request, Token, Ttl};
+use lease::{BATCH_COMMANDS_MAX, Command, DEADLINE_DEFAULT, Outcome, Refusal, Request, Ttl};
 use openraft_rt::AsyncRuntime;
 
-use admit::{Barrier, BarrierWaiter};
+use barriers::{BarrierWaiter, Barriers};
 use credentials::LeaderVersion;
 use forward::Forwarding;
 use handover::Handovers;
 use members::Changes;
+use proposed::{CompletedBatch, ProposedBatches};
+use quorum_contact::QuorumContact;
+use reads::ReadyReads;
+use timeouts::TimeoutScan;
 use waiters::Waiters;
 
 use role::Role;
@@ -67,19 +84,16 @@ pub(crate) use snapshot_trigger::SnapshotTrigger;
 pub(crate) use task::DriverTask;
 
 use crate::batching::batch::{Batcher, Origin, PendingCommand};
-use crate::batching::batch_delay::BatchDelay;
 use crate::clock::{Mono, duration, ttl};
 use crate::engine::{Engine, Leadership, ProposeResult};
 use crate::inbox::{InboundRequest, OutboundFrame, Stage};
 use crate::queue::Queue;
 use crate::relay::Answers;
-use crate::request::{Read, TransferPolicy};
+use crate::request::TransferPolicy;
 use crate::response::{Answer, Reading, Unavailable};
 use crate::shared::Shared;
 use crate::timing::Timing;
 
-/// The most batches in flight.
-const IN_FLIGHT_MAX: usize = 2;
 /// The pause after a rejected append or a failed barrier. A new leader's first attempts may fail
 /// until a quorum has responded.
 const RETRY_DELAY: Ttl = Ttl::from_millis(5);
@@ -88,8 +102,8 @@ const STOP_WITHIN: Ttl = Ttl::from_millis(2_000);
 
 /// The state of the driver task.
 ///
-/// Between steps, each unanswered command is in exactly one of `unchecked`, `awaiting_barrier`,
-/// `barrier`, `batcher`, `in_flight`, `completed` and `forwarding`. Answering it consumes it.
+/// Between steps, each unanswered command is in exactly one of `unchecked`, `barriers`, `batcher`,
+/// `proposed` and `forwarding`. Answering it consumes it.
 pub(crate) struct Driver<E: Engine> {
     /// The inbox and the applied state. None of their locks is held across an `await`.
     shared: Arc<Shared>,
@@ -106,14 +120,8 @@ pub(crate) struct Driver<E: Engine> {
     role: Role,
     /// The lease time that the clocks of earlier terms skipped. It never decreases.
     skipped_before: Ttl,
-    /// The last contact with the leader, or as leader with a quorum. It is initially the start
-    /// time, and never decreases.
-    quorum_contact_at: Mono,
-    /// How long this process was paused since `quorum_contact_at`.
-    paused_for: Ttl,
-    /// `Some` while this member is cut off or `quorum_contact_at` is too old. No barrier starts
-    /// then.
-    behind_since: Option<Mono>,
+    /// The last contact with the leader, or as leader with a quorum.
+    contact: QuorumContact,
 
     /// Commands that have yet to be checked or, on a follower, admitted. They accumulate only on a
     /// leader that does not serve yet.
@@ -121,27 +129,14 @@ pub(crate) struct Driver<E: Engine> {
     /// Admitted commands that wait for a batch or a frame. They return to `unchecked` when this
     /// member gains or loses leadership.
     batcher: Batcher,
-    /// The number of the last proposed batch. No batch in `in_flight` has a higher one.
-    sealed: u64,
-    /// Proposed batches without a result, oldest first. At most [`IN_FLIGHT_MAX`].
-    in_flight: Vec<InFlight<E::ProposeFuture>>,
-    /// Batches with a result, and when each was sealed. Polling moves them here, and the next step
-    /// answers them all.
-    completed: Vec<(Vec<Option<PendingCommand>>, ProposeResult, Mono)>,
+    /// Proposed batches. They outlive their term, because each still gets a result.
+    proposed: ProposedBatches<E::ProposeFuture>,
     /// Answers for local clients. Empty between steps.
     answers: Answers,
-    /// Delays the next log entry, but never a tick or a grant to a waiter.
-    entry_delay: BatchDelay,
-
-    /// The single barrier in progress. No request joins it after it has started.
-    barrier: Option<Barrier>,
-    /// Requests that wait for the next barrier, which takes all of them.
-    awaiting_barrier: Vec<BarrierWaiter>,
-    /// Reads that allow stale data or have passed their barrier, with their deadlines. The driver
-    /// does not sleep while there are any.
-    reads: VecDeque<(Read, Mono)>,
-    /// The state's `rewinds` when `barrier` and `reads` were last checked against it.
-    rewinds: u64,
+    /// Requests that wait for a read barrier.
+    barriers: Barriers,
+    /// Reads that can be served. The driver does not sleep while there are any.
+    reads: ReadyReads,
 
     /// Frames in flight to the leader or a former leader. They hold only local clients' commands.
     forwarding: Forwarding,
@@ -156,16 +151,10 @@ pub(crate) struct Driver<E: Engine> {
     /// The term and the settings' version for which the waiters' credentials were last checked.
     waiters_checked_at: Option<(u64, u64)>,
 
-    /// No batch is proposed before this time: [`RETRY_DELAY`] after a rejected append.
-    append_not_before: Mono,
-    /// No barrier starts before this time: [`RETRY_DELAY`] after a failed one.
-    barrier_not_before: Mono,
-    /// No automatic leadership transfer is attempted before this time.
+    /// No automatic leadership transfer is attempted before this time, even in a later term.
     transfer_not_before: Mono,
-    /// No scan for timeouts runs before this time. The driver wakes for it while commands wait.
-    next_scan: Mono,
-    /// When a scan first found a working leader. A scan that finds none resets it to `None`.
-    has_leader_since: Option<Mono>,
+    /// When to scan for timeouts.
+    scan: TimeoutScan,
 
     /// The deadline of the shutdown. Set once, when the driver sees the request to stop.
     stop_by: Option<Mono>,
@@ -173,21 +162,6 @@ pub(crate) struct Driver<E: Engine> {
     ended: bool,
     /// When the batcher was last empty. Only the planted bug `StampBeforeLastCommand` uses it.
     opened: Mono,
-}
-
-struct InFlight<P> {
-    /// Batches are numbered as they are sealed.
-    number: u64,
-    /// When it was sealed.
-    sealed_at: Mono,
-    /// Resolves to the engine's result.
-    outcome: P,
-    /// One slot for each command of the batch; `None` once it has timed out.
-    pending: Vec<Option<PendingCommand>>,
-    /// The grants that the batch's commands may end.
-    ending: BTreeSet<Token>,
-    /// Whether the batch revokes a credential.
-    revokes: bool,
 }
 
 /// Identifies one run of a member.
@@ -206,7 +180,8 @@ impl<E: Engine> Driver<E> {
         me: MemberIdentity,
         snapshots: SnapshotTrigger,
     ) -> Driver<E> {
-        let (quorum_contact_at, capacity) = (shared.clock.now(), shared.capacity());
+        let contact = QuorumContact::new(shared.clock.now());
+        let batcher = Batcher::new(shared.capacity());
         Driver {
             shared,
             engine,
@@ -215,30 +190,20 @@ impl<E: Engine> Driver<E> {
             leadership: Leadership::default(),
             role: Role::Leaderless,
             skipped_before: Ttl::ZERO,
+            contact,
             unchecked: Vec::new(),
-            batcher: Batcher::new(capacity),
-            sealed: 0,
-            in_flight: Vec::new(),
-            completed: Vec::new(),
+            batcher,
+            proposed: ProposedBatches::new(E::ENTRY_DELAY),
             answers: Vec::new(),
-            barrier: None,
-            awaiting_barrier: Vec::new(),
-            reads: VecDeque::new(),
-            rewinds: 0,
+            barriers: Barriers::default(),
+            reads: ReadyReads::default(),
             forwarding: Forwarding::default(),
             waiters: Waiters::new(me),
             handovers: Handovers::default(),
             changes: Changes::default(),
             leader_version: LeaderVersion::default(),
             waiters_checked_at: None,
-            entry_delay: BatchDelay::new(E::ENTRY_DELAY),
-            append_not_before: Mono(0),
-            barrier_not_before: Mono(0),
-            next_scan: Mono(0),
-            has_leader_since: None,
-            quorum_contact_at,
-            paused_for: Ttl::ZERO,
-            behind_since: None,
+            scan: TimeoutScan::default(),
             transfer_not_before: Mono(0),
             stop_by: None,
             ended: false,
@@ -284,7 +249,7 @@ impl<E: Engine> Driver<E> {
         self.start_barrier(now);
         let tick_at = self.propose_batches(now).await;
         self.shared.relay.deliver(&mut self.answers);
-        self.serve_reads();
+        self.reads.serve(&self.shared);
         self.transfer_leadership_if_unfit(now).await;
         if self.snapshots.take_due() {
             self.engine.snapshot().await;
@@ -337,13 +302,13 @@ impl<E: Engine> Driver<E> {
         }
         for (read, due) in reads {
             if read.stale {
-                self.reads.push_back((read, due))
+                self.reads.push(read, due)
             } else {
-                self.awaiting_barrier.push(BarrierWaiter::Read(read, due))
+                self.barriers.push(BarrierWaiter::Read(read, due))
             }
         }
-        self.awaiting_barrier.extend(waits.into_iter().map(BarrierWaiter::Wait));
-        self.awaiting_barrier.extend(watches.into_iter().map(BarrierWaiter::Watch));
+        self.barriers.extend(waits.into_iter().map(BarrierWaiter::Wait));
+        self.barriers.extend(watches.into_iter().map(BarrierWaiter::Watch));
         incoming.into_iter().for_each(|incoming| self.take_incoming(incoming, now));
         if stage == Stage::Stopping && self.stop_by.is_none() {
             self.stop_by = Some(now.after(STOP_WITHIN));
@@ -353,19 +318,19 @@ impl<E: Engine> Driver<E> {
     }
 
     fn settle_completed(&mut self, now: Mono) {
-        for (pending, proposed, sealed_at) in std::mem::take(&mut self.completed) {
-            match proposed {
+        for CompletedBatch { pending, result, sealed_at } in self.proposed.take_completed() {
+            match result {
                 ProposeResult::Applied(done) => {
                     let commit_time = now.since(sealed_at);
                     if let Some(leader) = self.role.active_leader_mut() {
                         leader.commit_time = commit_time;
                     }
                     self.shared.metrics.on_committed(commit_time);
-                    self.entry_delay.record_round_trip(commit_time);
+                    self.proposed.delay.record_round_trip(commit_time);
                     self.answer_outcomes(pending, done.outcomes, done.reading);
                 }
                 ProposeResult::NotAppended => {
-                    self.append_not_before = now.after(RETRY_DELAY);
+                    self.proposed.back_off(now);
                     self.retry(pending.into_iter().flatten().collect());
                 }
                 // This member was deposed. The new leader can execute the extends.
@@ -402,10 +367,9 @@ impl<E: Engine> Driver<E> {
     }
 
     fn publish(&self, now: Mono) {
-        let waiters =
-            || self.barrier.iter().flat_map(|barrier| &barrier.waiters).chain(&self.awaiting_barrier);
-        let reads = waiters().filter(|waiter| matches!(waiter, BarrierWaiter::Read(..))).count();
-        let others = waiters().count() - reads;
+        let reads =
+            self.barriers.waiters().filter(|waiter| matches!(waiter, BarrierWaiter::Read(..))).count();
+        let others = self.barriers.waiters().count() - reads;
         self.shared.set_backlog(self.unchecked.len() + others, self.reads.len() + reads);
         self.shared.set_load(self.batcher.load(), self.batcher.retry_after());
         let skipped = sum(self.skipped_before, self.role.skipped());
@@ -417,7 +381,7 @@ impl<E: Engine> Driver<E> {
                 Some(Unavailable::DiskFull)
             }
             _ if unsynced > self.shared.timing.stall_limit() => Some(Unavailable::DiskStalled),
-            _ if self.behind_since.is_some() => Some(Unavailable::Behind),
+            _ if self.contact.is_behind() => Some(Unavailable::Behind),
             _ if self.is_unanswered() => Some(Unavailable::Unanswered),
             Role::Leader(_) if !self.role.is_serving_leader() => Some(Unavailable::NoLeader),
             _ if leader.is_none() => Some(Unavailable::NoLeader),

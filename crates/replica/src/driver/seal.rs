@@ -15,8 +15,8 @@ use lease::{
     BATCH_BYTES_SEAL, BATCH_COMMANDS_MAX, Command, GrantNext, Key, RevokeWhen, SWEEP_MAX, Table, Token,
 };
 
+use super::Driver;
 use super::admit::first_claim_ttl;
-use super::{Driver, IN_FLIGHT_MAX, InFlight};
 use crate::batching::batch::{GrantPlacement, Origin, SealedBatch, size_of_grant_next};
 use crate::clock::{Mono, TICK};
 use crate::engine::Engine;
@@ -46,13 +46,8 @@ impl<E: Engine> Driver<E> {
     /// Seals and proposes all batches that are due, including ticks. Returns the time at which the
     /// next one is due.
     pub(super) async fn propose_batches(&mut self, now: Mono) -> Option<Mono> {
-        // Writes do not overlap. If they are slow, a second batch only makes later commands wait for
-        // one more write.
-        let in_flight_max = if self.shared.timing.has_slow_writes() { 1 } else { IN_FLIGHT_MAX };
-        while self.in_flight.len() < in_flight_max
-            && now >= self.append_not_before
-            && !self.has_revocation_in_flight()
-        {
+        let has_slow_writes = self.shared.timing.has_slow_writes();
+        while self.proposed.has_room(has_slow_writes, now) {
             self.dismiss_revoked_waiters();
             let tick_at = self.tick_at();
             let grants = self.grants(now);
@@ -75,10 +70,10 @@ impl<E: Engine> Driver<E> {
         if !grants.grants.is_empty() {
             return None;
         }
-        let at = if self.in_flight.is_empty() {
-            self.entry_delay.not_before(self.batcher.len())?
+        let at = if self.proposed.is_idle() {
+            self.proposed.delay.not_before(self.batcher.len())?
         } else {
-            self.entry_delay.overlap_not_before(self.batcher.len())?
+            self.proposed.delay.overlap_not_before(self.batcher.len())?
         };
         Some(tick_at.map_or(at, |tick_at| tick_at.min(at)))
     }
@@ -112,7 +107,7 @@ impl<E: Engine> Driver<E> {
         let mut state = self.shared.state();
         let State { table, queue, .. } = &mut *state;
         let mono = self.shared.clock.now();
-        if !table.needs_ticks() && self.in_flight.is_empty() {
+        if !table.needs_ticks() && self.proposed.is_idle() {
             clock.rest(table.now(), mono);
         }
         let mut read = mono;
@@ -163,7 +158,7 @@ impl<E: Engine> Driver<E> {
                 grant.holder == claim.holder
                     && stamp < grant.deadline
                     && !ending.contains(&grant.token)
-                    && !self.in_flight.iter().any(|earlier| earlier.ending.contains(&grant.token))
+                    && !self.proposed.may_end(grant.token)
             });
             if !extends {
                 claim.ttl = first_claim_ttl(&state, claim);
@@ -177,15 +172,10 @@ impl<E: Engine> Driver<E> {
         self.shorten_new_grants(&mut sealed, &ending);
         self.drop_unsupported_seqs(&mut sealed.batch);
         let SealedBatch { batch, pending, later } = sealed;
-        self.entry_delay.record_batch(sealed_at, pending.len(), self.batcher.len());
+        self.proposed.delay.record_batch(sealed_at, pending.len(), self.batcher.len());
         self.unchecked.extend(later);
         match self.engine.propose(Arc::new(batch)).await {
-            Some(outcome) => {
-                self.sealed += 1;
-                let pending = pending.into_iter().map(Some).collect();
-                let number = self.sealed;
-                self.in_flight.push(InFlight { number, sealed_at, outcome, pending, ending, revokes });
-            }
+            Some(outcome) => self.proposed.push(outcome, pending, sealed_at, ending, revokes),
             None => {
                 self.ended = true;
                 self.answer_all(pending, &Answer::Unknown);
@@ -206,7 +196,7 @@ impl<E: Engine> Driver<E> {
         let next = state
             .table
             .upcoming_deadline()
-            .filter(|deadline| self.in_flight.is_empty() || leader.last_stamp <= *deadline);
+            .filter(|deadline| self.proposed.is_idle() || leader.last_stamp <= *deadline);
         Some(next.map_or(at_least, |deadline| leader.clock.when_over(deadline).min(at_least)))
     }
 }

@@ -1,7 +1,6 @@
 //! Waits between the driver's steps: for a request, for a result, or for the earliest timer.
 
 use std::future::{Future, poll_fn};
-use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -23,24 +22,27 @@ impl<E: Engine> Driver<E> {
     pub(super) fn wake_at(&self, now: Mono, tick_at: Option<Mono>) -> Mono {
         let anyone = !self.unchecked.is_empty()
             || self.batcher.len() > 0
-            || !self.in_flight.is_empty()
-            || !self.awaiting_barrier.is_empty()
-            || self.forwarding.has_any()
-            || self.barrier.is_some();
-        if !self.reads.is_empty() {
+            || !self.proposed.is_idle()
+            || !self.barriers.is_idle()
+            || self.forwarding.has_any();
+        if self.reads.len() > 0 {
             return now;
         }
         let state = self.shared.state();
         let turn_at = self.grace_ends().filter(|at| now < *at && state.queue.has_ready());
         // Absent waiters are dropped only by the timeout scan.
-        let absent_at = state.queue.next_absent().map(|at| at.max(self.next_scan));
+        let absent_at = state.queue.next_absent().map(|at| at.max(self.scan.next_at));
         drop(state);
-        let scan_at = anyone.then_some(self.next_scan);
-        let [append_at, barrier_at] =
-            [self.append_not_before, self.barrier_not_before].map(|at| (now < at).then_some(at));
+        let scan_at = anyone.then_some(self.scan.next_at);
+        let append_at = self.proposed.retry_at(now);
+        let barrier_at = self.barriers.retry_at(now);
         let idle = now.after(Ttl::from_millis(1_000));
-        let timers =
-            [self.waiters_at(now), self.handovers.retry_at(now), self.behind_at(now), self.changes_at(now)];
+        let timers = [
+            self.waiters_at(now),
+            self.handovers.retry_at(now),
+            self.contact.next_change(&self.shared, now),
+            self.changes.wake_at(now),
+        ];
         let others = [turn_at, absent_at, tick_at, self.stop_by].into_iter().chain(timers);
         let forward_at = self.forward_at(now);
         let patient_at = self.shared.inbox().held_back_until();
@@ -62,7 +64,7 @@ impl<E: Engine> Driver<E> {
         .await;
         let late = self.shared.clock.now().since(slept_at.after(wait));
         if late > PAUSE_MIN {
-            self.paused_for = super::sum(self.paused_for, late);
+            self.contact.note_pause(late);
         }
     }
 
@@ -71,8 +73,8 @@ impl<E: Engine> Driver<E> {
     pub(super) fn set_wake_thresholds(&self, wake_at: Mono) {
         let missing = |lane| match self.role {
             // A completed entry wakes the driver. So does the timeout scan, if the entry is slow.
-            Role::Leader(_) if self.batcher.len() > 0 || !self.in_flight.is_empty() => {
-                self.entry_delay.commands_missing(self.batcher.len())
+            Role::Leader(_) if self.batcher.len() > 0 || !self.proposed.is_idle() => {
+                self.proposed.delay.commands_missing(self.batcher.len())
             }
             Role::Follower(_) if self.batcher.len_of(lane) > 0 => {
                 self.forwarding.delay(lane).commands_missing(self.batcher.len_of(lane))
@@ -96,37 +98,11 @@ impl<E: Engine> Driver<E> {
 
     /// Polls all operations in flight, and returns whether any has completed.
     pub(crate) fn poll_outcomes(&mut self, cx: &mut Context<'_>) -> bool {
-        let batches = self.poll_in_flight(cx);
+        let batches = self.proposed.poll(cx);
         let forwarded = self.forwarding.poll(cx);
         let syncs = self.waiters.poll(cx) | self.handovers.poll(cx);
         let changes = self.changes.poll(cx);
         let version = self.leader_version.poll(cx);
-        self.poll_barrier(cx) || batches || forwarded || syncs || changes || version
-    }
-
-    fn poll_in_flight(&mut self, cx: &mut Context<'_>) -> bool {
-        let before = self.completed.len();
-        let completed = &mut self.completed;
-        self.in_flight.retain_mut(|in_flight| match Pin::new(&mut in_flight.outcome).poll(cx) {
-            Poll::Pending => true,
-            Poll::Ready(outcome) => {
-                completed.push((std::mem::take(&mut in_flight.pending), outcome, in_flight.sealed_at));
-                false
-            }
-        });
-        self.completed.len() > before
-    }
-
-    fn poll_barrier(&mut self, cx: &mut Context<'_>) -> bool {
-        let Some(barrier) = self.barrier.as_mut().filter(|barrier| barrier.done.is_none()) else {
-            return false;
-        };
-        match barrier.passed.as_mut().poll(cx) {
-            Poll::Pending => false,
-            Poll::Ready(passed) => {
-                barrier.done = Some(passed);
-                true
-            }
-        }
+        self.barriers.poll(cx) || batches || forwarded || syncs || changes || version
     }
 }

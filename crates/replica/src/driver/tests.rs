@@ -23,7 +23,7 @@ use crate::membership::contact::Contact;
 use crate::membership::members::{MemberChange, MemberChangeError, MemberView};
 use crate::network::{ResponseFuture, SendError};
 use crate::peer::peer_messages::{PeerRequest, decode_request};
-use crate::request::Proposal;
+use crate::request::{Proposal, Read};
 
 /// An engine that records requests and never responds.
 #[derive(Default)]

@@ -9,19 +9,43 @@ use crate::engine::Engine;
 use crate::events::WatchError;
 use crate::inbox::Stage;
 use crate::response::{Answer, Unavailable, WaitOutcome, send_all};
-use crate::shared::State;
 
 /// The interval between scans for timeouts while any request waits.
 const OVERDUE_SCAN: Ttl = Ttl::from_millis(10);
+
+/// The schedule of the scans for timeouts.
+#[derive(Default)]
+pub(super) struct TimeoutScan {
+    /// No scan runs before this time. The driver wakes for it while commands wait.
+    pub(super) next_at: Mono,
+    /// When a scan first found a working leader. A scan that finds none resets it to `None`.
+    has_leader_since: Option<Mono>,
+}
+
+impl TimeoutScan {
+    /// Whether a scan is due; if so, the next is counted from here.
+    fn take_due(&mut self, now: Mono) -> bool {
+        let due = now >= self.next_at;
+        if due {
+            self.next_at = now.after(OVERDUE_SCAN);
+        }
+        due
+    }
+
+    /// Records whether there is a working leader, and returns since when.
+    fn note_leader(&mut self, has_leader: bool, now: Mono) -> Option<Mono> {
+        self.has_leader_since = has_leader.then(|| self.has_leader_since.unwrap_or(now));
+        self.has_leader_since
+    }
+}
 
 impl<E: Engine> Driver<E> {
     /// Answers requests that have timed out: *not done* if they were never sent, *unknown* if they
     /// are in flight. Also sheds claims that have waited too long.
     pub(super) fn settle_overdue(&mut self, now: Mono) {
-        if now < self.next_scan {
+        if !self.scan.take_due(now) {
             return;
         }
-        self.next_scan = now.after(OVERDUE_SCAN);
         let why = match self.role {
             Role::Leader(_) if !self.role.is_active_leader() => Unavailable::NoLeader,
             Role::Leader(_) | Role::Follower(_) => {
@@ -34,17 +58,13 @@ impl<E: Engine> Driver<E> {
             Role::Follower(leader) => !self.shared.is_silent(leader),
             Role::Leaderless => false,
         };
-        self.has_leader_since = has_leader.then(|| self.has_leader_since.unwrap_or(now));
+        let has_leader_since = self.scan.note_leader(has_leader, now);
         let mut late: Vec<PendingCommand> =
             self.unchecked.extract_if(.., |pending| pending.due <= now).collect();
-        late.extend(self.batcher.take_late(now, self.has_leader_since));
-        let barriers =
-            self.barrier.iter_mut().map(|barrier| &mut barrier.waiters).chain([&mut self.awaiting_barrier]);
+        late.extend(self.batcher.take_late(now, has_leader_since));
         let mut state = self.shared.state();
         state.queue.forget_absent(now);
-        let is_over = |waiter: &BarrierWaiter| waiter.is_overdue(now) || waiter.is_given_up(&state);
-        let over: Vec<BarrierWaiter> =
-            barriers.flat_map(|list| list.extract_if(.., |waiter| is_over(waiter))).collect();
+        let over = self.barriers.take_overdue(&state, now);
         drop(state);
         for waiter in over {
             match waiter {
@@ -56,15 +76,13 @@ impl<E: Engine> Driver<E> {
             }
         }
         self.answer_all(late, &Answer::Unavailable(why));
-        let in_flight = self.in_flight.iter_mut().flat_map(|in_flight| &mut in_flight.pending);
-        let mut unknown: Vec<PendingCommand> =
-            in_flight.filter_map(|slot| slot.take_if(|pending| pending.due <= now)).collect();
+        let mut unknown = self.proposed.take_if(|pending| pending.due <= now);
         unknown.extend(self.forwarding.take_overdue(now));
         self.answer_all(unknown, &Answer::Unknown);
     }
 
     pub(crate) fn is_finished(&self) -> bool {
-        let drained = self.in_flight.is_empty() && self.completed.is_empty() && !self.forwarding.has_any();
+        let drained = self.proposed.is_drained() && !self.forwarding.has_any();
         let late = self.stop_by.is_some_and(|by| self.shared.clock.now() >= by);
         self.ended || (self.stop_by.is_some() && drained && self.has_reported_waiters()) || late
     }
@@ -76,10 +94,7 @@ impl<E: Engine> Driver<E> {
         drop(inbox);
         self.take_inbox(Mono(u64::MAX));
         self.refuse_waiting(Unavailable::Stopping);
-        let in_flight =
-            std::mem::take(&mut self.in_flight).into_iter().flat_map(|in_flight| in_flight.pending);
-        let completed = std::mem::take(&mut self.completed).into_iter().flat_map(|(pending, ..)| pending);
-        let mut unknown: Vec<PendingCommand> = in_flight.chain(completed).flatten().collect();
+        let mut unknown = self.proposed.drain();
         unknown.extend(self.forwarding.drain());
         self.waiters.close_sessions();
         self.changes.drain().into_iter().for_each(|(pending, result)| (pending.reply)(result));
@@ -107,34 +122,14 @@ impl<E: Engine> Driver<E> {
     pub(super) fn refuse_waiting(&mut self, why: Unavailable) {
         let mut refused = std::mem::take(&mut self.unchecked);
         refused.extend(self.batcher.drain());
-        self.refuse_reads(why);
-        for waiter in std::mem::take(&mut self.awaiting_barrier) {
+        self.barriers.refuse_reads(&self.shared, why);
+        for waiter in self.barriers.take_waiters() {
             if let BarrierWaiter::Refusal(pending) = waiter {
                 refused.push(pending);
             }
         }
-        self.barrier = None;
-        self.reads.drain(..).for_each(|(read, _)| (read.reply)(Err(why)));
+        self.barriers.cancel();
+        self.reads.refuse(why);
         self.answer_all(refused, &Answer::Unavailable(why));
-    }
-}
-
-impl BarrierWaiter {
-    fn is_given_up(&self, state: &State) -> bool {
-        match self {
-            BarrierWaiter::Wait(id) => !state.waits.contains(*id),
-            BarrierWaiter::PoolRefusal(id) => state.queue.claim(*id).is_none(),
-            _ => false,
-        }
-    }
-
-    // A wait or an acquire has no deadline here: the front end cancels it.
-    fn is_overdue(&self, now: Mono) -> bool {
-        match self {
-            BarrierWaiter::Read(_, due) | BarrierWaiter::Index(_, due) => *due <= now,
-            BarrierWaiter::Refusal(pending) => pending.due <= now,
-            BarrierWaiter::Watch(watch) => watch.due <= now,
-            BarrierWaiter::Wait(_) | BarrierWaiter::PoolRefusal(_) => false,
-        }
     }
 }

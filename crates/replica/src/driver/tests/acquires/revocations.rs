@@ -1,6 +1,6 @@
 //! Tests that a leader orders nothing of a credential after its revocation.
 
-use lease::{Change, Credential, CredentialId, SecretHash};
+use lease::{Change, Credential, CredentialId, SecretHash, Time};
 
 use super::*;
 use crate::peer::peer_messages::{PeerResponse, encode_response};
