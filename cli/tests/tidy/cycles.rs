@@ -1,8 +1,9 @@
 //! Finds import cycles between sibling modules, at every depth of a crate.
 //!
-//! Module A imports its sibling B if any code under A names an item under B. Named re-exports are
-//! followed to the defining module. Imports between a module and its own ancestors do not count,
-//! because a type's `impl` blocks may be spread over child modules.
+//! Module A imports its sibling B if any code under A names an item under B. A named re-export
+//! counts for the module that re-exports the item, and for the module that defines it. Imports between
+//! a module and its own ancestors do not count, because a type's `impl` blocks may be spread over
+//! child modules.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -29,10 +30,11 @@ fn cycles(modules: &Modules) -> Vec<String> {
     let mut imports: BTreeMap<(String, String), BTreeSet<String>> = BTreeMap::new();
     for (from, code) in modules {
         for path in paths(code).iter().filter(|path| ["crate", "super"].contains(&path[0].as_str())) {
-            let to = resolve(modules, from, path);
-            if let Some(depth) = from.iter().zip(&to).position(|(a, b)| a != b) {
-                let siblings = (from[..=depth].join("::"), to[..=depth].join("::"));
-                imports.entry(siblings).or_default().insert(path.last().unwrap().clone());
+            for to in resolve(modules, from, path) {
+                if let Some(depth) = from.iter().zip(&to).position(|(a, b)| a != b) {
+                    let siblings = (from[..=depth].join("::"), to[..=depth].join("::"));
+                    imports.entry(siblings).or_default().insert(path.last().unwrap().clone());
+                }
             }
         }
     }
@@ -49,8 +51,8 @@ fn cycles(modules: &Modules) -> Vec<String> {
     cyclic.map(|((from, to), items)| format!("{from} -> {to}: {items:?}")).collect()
 }
 
-/// Resolves `path` from the module `from`, and returns the module that defines the item.
-fn resolve(modules: &Modules, from: &[String], path: &[String]) -> Segments {
+/// Resolves `path` from the module `from`, and returns the modules that re-export or define the item.
+fn resolve(modules: &Modules, from: &[String], path: &[String]) -> Vec<Segments> {
     let mut module = from.to_vec();
     for (index, segment) in path.iter().enumerate() {
         let child = [module.clone(), vec![segment.clone()]].concat();
@@ -64,11 +66,13 @@ fn resolve(modules: &Modules, from: &[String], path: &[String]) -> Segments {
             _ => {
                 let uses = modules[&module].split("use ").skip(1).filter_map(|rest| rest.split(';').next());
                 let import = uses.flat_map(paths).find(|import| import.last() == Some(segment));
-                return import.map_or(module.clone(), |import| resolve(modules, &module, &import));
+                let mut found = import.map_or(Vec::new(), |import| resolve(modules, &module, &import));
+                found.push(module);
+                return found;
             }
         }
     }
-    module
+    vec![module]
 }
 
 /// Every path of two or more segments in `code`. `a::{b, c}` gives `a::b` and `a::c`.
@@ -103,4 +107,11 @@ fn cycle_through_a_child_and_a_re_export_is_found() {
     };
     assert_eq!(with_b("fn f(a: super::A) {}"), [r#"a -> b: {"B"}"#, r#"b -> a: {"A"}"#]);
     assert!(with_b("use crate::c::C;").is_empty());
+}
+
+#[test]
+fn import_of_a_re_export_depends_on_the_re_exporting_module() {
+    let files = [("a", "use super::b::B; pub use crate::c::C;"), ("b", "use super::a::C;"), ("c", "")];
+    let modules = files.map(|(name, code)| (vec![name.to_owned()], code.to_owned()));
+    assert_eq!(cycles(&modules.into()), [r#"a -> b: {"B"}"#, r#"b -> a: {"C"}"#]);
 }

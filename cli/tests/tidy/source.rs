@@ -51,7 +51,7 @@ fn without_tests(text: &str) -> String {
     while let Some(line) = lines.next() {
         if line.trim() == "#[cfg(test)]" {
             lines.by_ref().find(|last| indent(last) == indent(line) && last.ends_with([';', ',', '}']));
-        } else if !line.trim_start().starts_with("//") {
+        } else if !["//", "#[doc ="].iter().any(|comment| line.trim_start().starts_with(comment)) {
             kept += line;
             kept.push('\n');
         }
@@ -61,7 +61,7 @@ fn without_tests(text: &str) -> String {
 
 #[test]
 fn only_tests_and_comments_are_removed() {
-    let text = "mod a;\n#[cfg(test)]\nmod tests;\nuse b;\n// c\nimpl D {\n    #[cfg(test)]\n    fn e() {\n        f();\n    }\n\n    \
+    let text = "mod a;\n#[cfg(test)]\nmod tests;\nuse b;\n// c\n#[doc = c]\nimpl D {\n    #[cfg(test)]\n    fn e() {\n        f();\n    }\n\n    \
                 fn g() {}\n}\n#[cfg(test)]\nmod tests {\n    use h;\n}\nfn i() {}\n";
     assert_eq!(without_tests(text), "mod a;\nuse b;\nimpl D {\n\n    fn g() {}\n}\nfn i() {}\n");
 }

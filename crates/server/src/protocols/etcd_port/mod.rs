@@ -26,10 +26,10 @@ use tokio::runtime::Runtime;
 
 use super::RouterState;
 use super::authentication::ConnectionInfo;
-use super::listener::listen::Permit;
 use super::listener::overflow;
 use super::origin::{self, AllowedHosts};
 use crate::config::Config;
+use crate::connection_limit::Permit;
 use client_urls::ClientUrls;
 use health::HealthNotices;
 use service::EtcdService;

@@ -32,9 +32,9 @@ use juju::apiserver::{Connection, Settings};
 use super::RouterState;
 use super::authentication::ConnectionInfo;
 use super::http::fallbacks::not_found;
-use super::listener::listen::Permit;
 use super::websocket::{self, Upgrade};
 use crate::config::{Juju, Throttle};
+use crate::connection_limit::Permit;
 use service::JujuService;
 use throttle::LoginLimiter;
 

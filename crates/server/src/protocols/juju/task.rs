@@ -11,7 +11,7 @@ use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use juju::apiserver::{Connection, MalformedFrame, PendingResponse, Response, respond};
 
 use super::service::JujuService;
-use crate::protocols::listener::listen::Permit;
+use crate::connection_limit::Permit;
 use crate::protocols::websocket::{Phase, Protocol, Socket};
 
 /// How long a new connection may send no request. After the first one, the ping timeout applies.

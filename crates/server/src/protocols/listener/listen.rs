@@ -14,7 +14,6 @@ use super::connection_admission::ConnectionAdmission;
 use super::handshake::{TlsConnection, send_and_close};
 use super::overflow::{OVERFLOW_MAX, full, log_rejection};
 use crate::connection_limit::ConcurrencyLimit;
-pub(crate) use crate::connection_limit::Permit;
 use crate::log::LogLimiter;
 use crate::protocols::authentication::{ClientCertificate, ConnectionInfo};
 use crate::protocols::reply::raw_problem;

@@ -24,7 +24,7 @@ use axum::middleware::Next;
 use axum::response::Response;
 use lease::{Role, Ttl};
 
-use super::listen::Permit;
+use crate::connection_limit::Permit;
 use crate::identity::Source;
 use crate::log::LogLimiter;
 use crate::protocols::RouterState;

@@ -40,9 +40,9 @@ pub(super) use registry::{Disconnect, SessionGuard};
 
 use super::RouterState;
 use super::authentication::RequestContext;
-use super::listener::listen::Permit;
 use super::reply::problem;
 use super::websocket::{self, Upgrade};
+use crate::connection_limit::Permit;
 
 /// How long a new session waits for a newly joined member to receive the cluster's state. This is
 /// shorter than a client's timeout for one endpoint.
