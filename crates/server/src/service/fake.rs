@@ -79,6 +79,15 @@ impl Fake {
         self.state().mute = true;
     }
 
+    /// Responds again, and first to the reads that arrived meanwhile.
+    pub(crate) fn resume(&self) {
+        self.state().mute = false;
+        let reads = std::mem::take(&mut self.state().reads);
+        for read in reads {
+            self.read(read);
+        }
+    }
+
     /// Overrides the response to the next proposal.
     pub(crate) fn answer_next(&self, answer: Answer) {
         self.state().next = Some(answer);

@@ -1,6 +1,7 @@
 //! The service on a fake replica. `tests/messages.txt` covers the wording of errors.
 
 mod messages;
+mod settings;
 mod version;
 
 use std::sync::{Arc, mpsc};

@@ -44,9 +44,8 @@ impl Service {
                 since: SINCE,
                 view,
                 deadline,
-                responder,
             }
-            .begin(),
+            .begin(responder),
             Err(problem) => responder.reject(problem),
         }
     }
@@ -67,9 +66,8 @@ impl Service {
                 since: SINCE,
                 view,
                 deadline: DEADLINE_DEFAULT,
-                responder: NoResponder,
             };
-            update.begin();
+            update.begin(NoResponder);
         }
     }
 }

@@ -77,9 +77,8 @@ impl Service {
             since,
             view,
             deadline,
-            responder,
         }
-        .begin();
+        .begin(responder);
     }
 }
 

@@ -68,9 +68,8 @@ impl Service {
                     CallResult::Reply(Reply::Upgraded(Upgraded { cluster_version: settings.cluster_version }))
                 },
                 deadline,
-                responder,
             }
-            .begin(),
+            .begin(responder),
             Err(problem) => responder.reject(problem),
         }
     }
