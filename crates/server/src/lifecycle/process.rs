@@ -33,8 +33,8 @@ pub fn serve(config: Config) -> Result<(), ServeError> {
     }
     welcome::announce(&config, server.address());
     notifier.send("READY=1");
-    let service = server.service();
-    runtime.spawn(async move { watchdog.reset_watchdog(|| service.ping_driver()).await });
+    let monitor = server.monitor();
+    runtime.spawn(async move { watchdog.reset_watchdog(|| monitor.ping_driver()).await });
     runtime.spawn(Greeting::of(&config, server.address()).when_ready(server.service()));
     runtime.block_on(until_stop(&mut stop, hangup, config, set_level, &server));
     notifier.send("STOPPING=1");

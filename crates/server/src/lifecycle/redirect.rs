@@ -27,6 +27,7 @@ pub(crate) async fn redirect_while_unhealthy(protocols: RouterState, replica: Ha
         }
         let status = protocols.service.status();
         protocols.service.run_upkeep(&status);
+        protocols.monitor.run_upkeep(&status);
         let going = match status.trouble {
             // New sessions may stay, because the member still serves stale reads.
             Some(replica::Unavailable::Behind) => {

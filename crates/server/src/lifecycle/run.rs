@@ -28,7 +28,7 @@ use crate::protocols::listener::connection_admission::ConnectionAdmission;
 use crate::protocols::listener::handshake::Handshakes;
 use crate::protocols::listener::listen::{accept, bind};
 use crate::protocols::{self, GoAway, Registry, RouterState, SessionTimeouts};
-use crate::service::{KeyExchange, Service};
+use crate::service::{KeyExchange, Monitor, Service};
 use crate::store::Store;
 use crate::store::replica_thread::ReplicaThread;
 use crate::tls::{self, HandshakeCounters, Reload, TicketKeys};
@@ -110,17 +110,17 @@ impl Server {
             certificates: certificates.clone(),
             handshakes: Arc::clone(&counters),
         };
+        let service = Arc::new(
+            Service::new(Arc::new(replica.handle()), identity.cluster, identity.member)
+                .joining(has_joined || config.peer_join)
+                .accepting_clients_of(config.former_clusters.clone())
+                .with_peer_ca(config.peer_tls.as_ref().and_then(|files| files.ca.clone()))
+                .with_extend_after_max(config.extend_after_max)
+                .with_access_control(access_control),
+        );
         let protocols = RouterState {
-            service: Arc::new(
-                Service::new(Arc::new(replica.handle()), identity.cluster, identity.member)
-                    .joining(has_joined || config.peer_join)
-                    .accepting_clients_of(config.former_clusters.clone())
-                    .with_peer_ca(config.peer_tls.as_ref().and_then(|files| files.ca.clone()))
-                    .with_extend_after_max(config.extend_after_max)
-                    .with_resources(resources)
-                    .with_database(database)
-                    .with_access_control(access_control),
-            ),
+            monitor: Arc::new(Monitor::new(Arc::clone(&service), resources, database)),
+            service,
             sessions: Arc::new(Registry::default()),
             times: times(config),
             juju: protocols::juju::JujuState::open(&config.juju),
@@ -198,6 +198,11 @@ impl Server {
     /// The service behind all protocols.
     pub(crate) fn service(&self) -> Arc<Service> {
         Arc::clone(&self.protocols.service)
+    }
+
+    /// The monitor of the service.
+    pub(crate) fn monitor(&self) -> Arc<Monitor> {
+        Arc::clone(&self.protocols.monitor)
     }
 
     /// How many client connections are open.

@@ -26,12 +26,13 @@ use axum::middleware::from_fn_with_state;
 pub use http::openapi::openapi_json;
 pub(crate) use session::{GoAway, Registry, SessionTimeouts};
 
-use crate::service::Service;
+use crate::service::{Monitor, Service};
 
 /// The state that all handlers share.
 #[derive(Clone)]
 pub(crate) struct RouterState {
     pub(crate) service: Arc<Service>,
+    pub(crate) monitor: Arc<Monitor>,
     pub(crate) sessions: Arc<Registry>,
     pub(crate) times: SessionTimeouts,
     /// `None` if Juju's API is disabled.

@@ -32,8 +32,11 @@ impl SilentServer {
         fake.fall_silent();
         let (stop, stopping) = tokio::sync::watch::channel(false);
         let second = Duration::from_secs(1);
+        let service =
+            Arc::new(Service::new(Arc::clone(&fake) as _, 7, 1).with_access_control(access_control));
         let protocols = RouterState {
-            service: Arc::new(Service::new(Arc::clone(&fake) as _, 7, 1).with_access_control(access_control)),
+            monitor: Arc::new(Monitor::new(Arc::clone(&service), Default::default(), None)),
+            service,
             sessions: Arc::new(Registry::default()),
             times: SessionTimeouts {
                 ping_every: 20 * second,

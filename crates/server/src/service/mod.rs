@@ -25,6 +25,7 @@ pub(crate) mod fake;
 mod legacy_spelling;
 mod monitoring;
 mod parse;
+mod peer_query;
 mod prepare;
 mod registration;
 mod replies;
@@ -54,9 +55,11 @@ pub(crate) use calls::tokens::CredentialChange;
 pub(crate) use calls::waits::PendingWait;
 pub(crate) use calls::watch::WatchHandle;
 use legacy_spelling::LegacySpelling;
+pub(crate) use monitoring::Monitor;
 pub(crate) use monitoring::key_exchange::KeyExchange;
-pub(crate) use monitoring::peer_query::PeerQuery;
 pub(crate) use parse::{REPORT_MS_MAX, bounds};
+use peer_query::PeerClient;
+pub(crate) use peer_query::PeerQuery;
 use prepare::Draft;
 pub(crate) use replies::time::retry_after_ms;
 pub(crate) use responder::Responder;
@@ -65,8 +68,7 @@ pub(crate) use rights::lookup_rate_exceeded;
 
 use crate::connection_limit::ConcurrencyLimit;
 use crate::identity::{AccessControl, CallPermit, Caller};
-use crate::metrics::{LeadershipTracker, RecentCounters, RequestMetrics, Resources};
-use crate::store::DatabaseProbe;
+use crate::metrics::RequestMetrics;
 
 /// How long after a call's deadline the protocol reports a timeout itself. This lets the replica's
 /// more precise response arrive first.
@@ -96,14 +98,7 @@ pub(crate) struct Service {
     /// The highest `extend_after_ms` in a reply, if it is limited.
     extend_after_ms_max: Option<u64>,
     backups: Arc<ConcurrencyLimit>,
-    overviews: Arc<ConcurrencyLimit>,
-    queue_reads: Arc<ConcurrencyLimit>,
-    leadership: LeadershipTracker,
-    recent: RecentCounters,
-    started: Instant,
-    resources: Resources,
-    /// `None` if the member has neither a store nor a mirror in PostgreSQL.
-    database: Option<DatabaseProbe>,
+    peers: PeerClient,
     pub(crate) requests: Arc<RequestMetrics>,
     pub(crate) access_control: Arc<AccessControl>,
 }
@@ -120,16 +115,13 @@ impl Service {
             cluster_version_max: Some(lease::CLUSTER_VERSION_KNOWN),
             ..Welcome::default()
         };
-        let backups = ConcurrencyLimit::new(calls::backup::BACKUPS_MAX);
-        let (stopping, access_control) = (AtomicBool::new(false), Arc::new(AccessControl::open(cluster)));
-        let first_token = AtomicBool::new(false);
-        let leadership = LeadershipTracker::new();
         Service {
             legacy: LegacySpelling::new(Arc::clone(&backend)),
+            peers: PeerClient::new(Arc::clone(&backend)),
             backend,
             welcome,
-            stopping,
-            first_token,
+            stopping: AtomicBool::new(false),
+            first_token: AtomicBool::new(false),
             held: AtomicU64::new(0),
             scans: search::ScanThread::default(),
             cluster,
@@ -137,16 +129,9 @@ impl Service {
             former: BTreeSet::new(),
             peer_ca: None,
             extend_after_ms_max: None,
-            backups,
-            overviews: ConcurrencyLimit::new(monitoring::peer_query::QUERIES_MAX),
-            queue_reads: ConcurrencyLimit::new(monitoring::peer_query::QUERIES_MAX),
-            leadership,
-            recent: RecentCounters::default(),
-            started: Instant::now(),
-            resources: Resources::default(),
-            database: None,
+            backups: ConcurrencyLimit::new(calls::backup::BACKUPS_MAX),
             requests: Arc::default(),
-            access_control,
+            access_control: Arc::new(AccessControl::open(cluster)),
         }
     }
 
@@ -189,11 +174,9 @@ impl Service {
         self.backend.is_under_pressure()
     }
 
-    /// Periodic upkeep: records leadership changes and counters, and tends to the legacy spellings.
+    /// Periodic upkeep: tends to the legacy spellings, and records the number of held leases.
     pub(crate) fn run_upkeep(&self, status: &Status) {
         self.maintain_legacy_spellings();
-        self.leadership.observe(status.leads);
-        self.recent.record(self.started.elapsed(), || self.counters());
         self.held.store(status.held, Ordering::Relaxed);
     }
 

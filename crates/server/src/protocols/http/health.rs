@@ -79,7 +79,7 @@ pub(super) async fn readyz(State(protocols): State<RouterState>, request: Reques
     let status = service.status();
     match (why_not(service.is_stopping(), &status), caller) {
         (Some(mut why), caller) => {
-            if let Some(error) = service.store_error() {
+            if let Some(error) = protocols.monitor.store_error() {
                 why.message = format!("{}. The last check of the database failed: {error}", why.message);
             }
             let retry_after = [(header::RETRY_AFTER, HeaderValue::from_static("1"))];

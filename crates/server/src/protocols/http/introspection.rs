@@ -43,7 +43,7 @@ pub(super) async fn depengine(State(protocols): State<RouterState>, context: Req
         return problem(error);
     }
     let api_server = protocols.juju.as_ref().map(|shared| shared.report()).unwrap_or_default();
-    let engine = Engine { api_server, ..context.service.engine() };
+    let engine = Engine { api_server, ..protocols.monitor.engine() };
     ([(header::CONTENT_TYPE, TEXT)], engine.to_string()).into_response()
 }
 
@@ -59,7 +59,7 @@ pub(super) async fn metrics(State(protocols): State<RouterState>, context: Reque
         return problem(error);
     }
     let logins = protocols.juju.as_ref().map(|shared| shared.logins());
-    let metrics = context.service.metrics(protocols.sessions.count(), logins).await;
+    let metrics = protocols.monitor.metrics(protocols.sessions.count(), logins).await;
     ([(header::CONTENT_TYPE, NUMBERS)], metrics).into_response()
 }
 
@@ -74,7 +74,11 @@ pub(super) async fn metrics(State(protocols): State<RouterState>, context: Reque
         (status = 200, description = "The leases", content_type = "text/plain"),
     )
 )]
-pub(super) async fn leases(context: RequestContext, uri: Uri) -> Response {
+pub(super) async fn leases(
+    State(protocols): State<RouterState>,
+    context: RequestContext,
+    uri: Uri,
+) -> Response {
     if let Err(error) = context.service.permit(&context.caller, Operation::List, Scope::Namespace(None)) {
         return problem(error);
     }
@@ -83,7 +87,8 @@ pub(super) async fn leases(context: RequestContext, uri: Uri) -> Response {
         Err(error) => return problem(error),
     };
     let mut page = LeasesPage::first(lease_filter);
-    let pages = std::iter::from_fn(move || (!page.is_done()).then(|| context.service.leases_page(&mut page)));
+    let pages =
+        std::iter::from_fn(move || (!page.is_done()).then(|| protocols.monitor.leases_page(&mut page)));
     ([(header::CONTENT_TYPE, TEXT)], paged_body(pages)).into_response()
 }
 

@@ -33,7 +33,7 @@ pub(super) async fn status(State(protocols): State<RouterState>, context: Reques
         return problem(error);
     }
     let (sample, report) = own_report(&protocols).await;
-    json_or_problem(context.service.overview(&sample, &report).await)
+    json_or_problem(protocols.monitor.overview(&sample, &report).await)
 }
 
 /// Get the counters of all members over the last five minutes.
@@ -45,9 +45,9 @@ pub(super) async fn status(State(protocols): State<RouterState>, context: Reques
         (status = 200, description = "The samples of each member", body = RecentStatus),
     )
 )]
-pub(super) async fn recent(context: RequestContext) -> Response {
+pub(super) async fn recent(State(protocols): State<RouterState>, context: RequestContext) -> Response {
     match context.service.permit(&context.caller, Operation::Members, Scope::Cluster) {
-        Ok(_) => json_or_problem(context.service.recent_status().await),
+        Ok(_) => json_or_problem(protocols.monitor.recent_status().await),
         Err(error) => problem(error),
     }
 }
@@ -62,9 +62,9 @@ pub(super) async fn recent(context: RequestContext) -> Response {
         (status = 200, description = "The measurements", body = Diagnostics),
     )
 )]
-pub(super) async fn diagnostics(context: RequestContext) -> Response {
+pub(super) async fn diagnostics(State(protocols): State<RouterState>, context: RequestContext) -> Response {
     match context.service.permit(&context.caller, Operation::Members, Scope::Cluster) {
-        Ok(_) => json_or_problem(context.service.diagnostics().await),
+        Ok(_) => json_or_problem(protocols.monitor.diagnostics().await),
         Err(error) => problem(error),
     }
 }
@@ -80,18 +80,18 @@ pub(crate) async fn answer_queries(
             Ok(PeerQuery::Clock) => serde_json::to_vec(&wall_seconds()),
             Ok(PeerQuery::CallBack(member)) => {
                 // This waits for the network, and must not delay the other queries.
-                let service = Arc::clone(&protocols.service);
+                let monitor = Arc::clone(&protocols.monitor);
                 tokio::spawn(async move {
                     query
                         .response
-                        .send(serde_json::to_vec(&service.call_back(member).await).unwrap_or_default())
+                        .send(serde_json::to_vec(&monitor.call_back(member).await).unwrap_or_default())
                 });
                 continue;
             }
             Ok(PeerQuery::Report) => serde_json::to_vec(&own_report(&protocols).await.1),
             Ok(PeerQuery::Queue(request)) => serde_json::to_vec(&protocols.service.local_queue(&request)),
             Ok(PeerQuery::Queues(query)) => serde_json::to_vec(&protocols.service.local_queues(query)),
-            Ok(PeerQuery::Samples) => serde_json::to_vec(&protocols.service.local_samples()),
+            Ok(PeerQuery::Samples) => serde_json::to_vec(&protocols.monitor.local_samples()),
             Ok(PeerQuery::TokenUsage) => {
                 serde_json::to_vec(&protocols.service.access_control.token_usage.report())
             }
@@ -106,7 +106,7 @@ pub(crate) async fn answer_queries(
 }
 
 async fn own_report(protocols: &RouterState) -> (Sample, SelfReport) {
-    let sample = protocols.service.sample(protocols.sessions.count()).await;
+    let sample = protocols.monitor.sample(protocols.sessions.count()).await;
     let report = SelfReport::new(&sample, why_not(protocols.service.is_stopping(), &sample.status));
     (sample, report)
 }

@@ -14,8 +14,8 @@ use crate::connection_limit::ConcurrencyLimit;
 use crate::protocols::listener::connection_admission::ConnectionAdmission;
 use crate::protocols::listener::listen;
 use crate::protocols::{GoAway, Registry, SessionTimeouts, origin, router};
-use crate::service::Service;
 use crate::service::fake::Fake;
+use crate::service::{Monitor, Service};
 
 const MODEL: &str = "a9b1c2d3-0000-4000-8000-00000000000a";
 const PATIENCE: Duration = Duration::from_secs(20);
@@ -41,8 +41,10 @@ impl Member {
         };
         let config = crate::Config::of_text("juju.enabled = true\njuju.agent_ratelimit_max = 0\n").unwrap();
         let sessions = Arc::new(Registry::default());
+        let service = Arc::new(Service::new(Arc::clone(&fake) as _, 7, 1));
         let protocols = RouterState {
-            service: Arc::new(Service::new(Arc::clone(&fake) as _, 7, 1)),
+            monitor: Arc::new(Monitor::new(Arc::clone(&service), Default::default(), None)),
+            service,
             sessions: Arc::clone(&sessions),
             times,
             juju: JujuState::open(&config.juju),

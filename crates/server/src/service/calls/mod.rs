@@ -16,6 +16,7 @@ pub(super) mod reads;
 mod search;
 pub(super) mod settings;
 pub(super) mod timeouts;
+mod token_usage;
 pub(super) mod tokens;
 mod usage;
 pub(super) mod version;

@@ -10,7 +10,7 @@ use serde::de::DeserializeOwned;
 
 use crate::identity::{Caller, Operation, Scope};
 use crate::metrics::QueryError;
-use crate::service::monitoring::peer_query::{PeerQuery, QueuesQuery, admit};
+use crate::service::peer_query::{PeerQuery, QueuesQuery, admit};
 use crate::service::replies::{page, unavailable};
 use crate::service::{Service, parse, rights};
 
@@ -51,8 +51,8 @@ impl Service {
         if leader == self.welcome.member {
             return local();
         }
-        let _query = admit(&self.queue_reads)?;
-        self.query(leader, query).await.unwrap_or_else(|error| {
+        let _query = admit(&self.peers.queue_reads)?;
+        self.peers.query(leader, query).await.unwrap_or_else(|error| {
             let code = if matches!(error, QueryError::Unsupported) { Code::NotFound } else { Code::NoLeader };
             Err(Problem::new(code, format!("the queue is at the leader, member {leader}, but {error}")))
         })

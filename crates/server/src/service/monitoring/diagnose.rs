@@ -16,22 +16,18 @@ use futures_util::future::{OptionFuture, join_all};
 use replica::MemberView;
 use replica::metrics::{BUCKET_BOUNDS, Distribution};
 
-use super::peer_query::{PeerQuery, admit};
+use super::Monitor;
 use crate::diagnostics::{CertificateState, Diagnostics, PeerState, Reachability, millis_rounded_up};
 use crate::metrics::{QueryError, Store};
 use crate::os::clock::wall_seconds;
 use crate::peers::QUERY_MARK;
-use crate::service::Service;
+use crate::service::peer_query::{PeerQuery, admit};
 use crate::store::DatabaseProbe;
 
 /// Shorter than the timeout of a query, so that the result of a `CallBack` query arrives in time.
 const CALL_BACK_WITHIN: Duration = Duration::from_millis(700);
 
-impl Service {
-    pub(crate) fn with_database(self, database: Option<DatabaseProbe>) -> Service {
-        Service { database, ..self }
-    }
-
+impl Monitor {
     /// Why this server's last check of its PostgreSQL store failed.
     pub(crate) fn store_error(&self) -> Option<database::Error> {
         self.database.as_ref()?.last_error()
@@ -42,7 +38,7 @@ impl Service {
     /// # Errors
     /// `overloaded`.
     pub(crate) async fn diagnostics(&self) -> Result<Diagnostics, Problem> {
-        let permit = admit(&self.overviews)?;
+        let permit = admit(&self.service.peers.overviews)?;
         let (connections, thread_permit) = (self.resources.connections_configured, Arc::clone(&permit));
         let process = tokio::task::spawn_blocking(move || {
             // The thread outlives a cancelled request, and must still count against the limit.
@@ -51,7 +47,7 @@ impl Service {
         });
         let sample = self.sample(0).await;
         let (me, uses_database) = (sample.status.member, sample.store == Store::Postgresql);
-        let members = self.backend.members();
+        let members = self.service.backend.members();
         let awaits_cluster = members.is_empty() && !uses_database;
         let others = members.into_iter().filter(|view| view.id != me);
         let syncs = if uses_database { &sample.replica.commit } else { &sample.replica.disk_sync };
@@ -74,12 +70,12 @@ impl Service {
     }
 
     async fn test_peer(&self, me: u64, view: MemberView) -> PeerState {
-        let clock = self.query::<i64>(view.id, &PeerQuery::Clock).await;
+        let clock = self.service.peers.query::<i64>(view.id, &PeerQuery::Clock).await;
         let offset = clock.as_ref().ok().map(|theirs| theirs.saturating_sub(wall_seconds()));
         let untested = |why: &str| Reachability::Untested(why.to_owned());
         let inbound = match &clock {
             Err(QueryError::Unreachable(_)) => untested("this test needs the connection to that member"),
-            _ => match self.query(view.id, &PeerQuery::CallBack(me)).await {
+            _ => match self.service.peers.query(view.id, &PeerQuery::CallBack(me)).await {
                 Ok(result) => result,
                 Err(_) => untested("it did not run the test"),
             },
@@ -95,10 +91,12 @@ impl Service {
 
     /// Tests whether this member reaches `member`, which has asked for the test.
     pub(crate) async fn call_back(&self, member: u64) -> Reachability {
-        let Ok(_permit) = admit(&self.overviews) else {
+        let Ok(_permit) = admit(&self.service.peers.overviews) else {
             return Reachability::Untested("it is too busy".to_owned());
         };
-        match tokio::time::timeout(CALL_BACK_WITHIN, self.query(member, &PeerQuery::Clock)).await {
+        match tokio::time::timeout(CALL_BACK_WITHIN, self.service.peers.query(member, &PeerQuery::Clock))
+            .await
+        {
             Ok(result) => reachability(result),
             Err(_) => Reachability::Unreachable(format!("timed out after {CALL_BACK_WITHIN:?}")),
         }
@@ -108,7 +106,7 @@ impl Service {
     pub(crate) async fn ping_driver(&self) {
         // No member has the id 0, so the driver rejects the frame without using the network. A read
         // would not test the driver, because admission control can answer it without the driver.
-        drop(self.backend.ask(0, vec![QUERY_MARK], Duration::ZERO).await);
+        drop(self.service.backend.ask(0, vec![QUERY_MARK], Duration::ZERO).await);
     }
 }
 

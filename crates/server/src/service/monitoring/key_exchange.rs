@@ -10,8 +10,8 @@ use std::sync::Arc;
 use futures_util::future::join_all;
 use rustls::pki_types::UnixTime;
 
-use super::peer_query::PeerQuery;
 use crate::service::Service;
+use crate::service::peer_query::PeerQuery;
 use crate::tls::{KeySet, TicketKeys};
 
 /// Maintains this member's ticket keys.
@@ -52,7 +52,7 @@ impl KeyExchange {
     /// Returns `peer` if the exchange succeeded.
     async fn exchange(&self, peer: u64, own: &KeySet) -> Option<u64> {
         let query = PeerQuery::TicketKeys(own.clone());
-        let theirs: Option<KeySet> = self.service.query(peer, &query).await.ok()?;
+        let theirs: Option<KeySet> = self.service.peers.query(peer, &query).await.ok()?;
         self.receive(peer, theirs?).map(|_| peer)
     }
 

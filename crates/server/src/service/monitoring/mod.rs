@@ -1,9 +1,51 @@
 //! What a member reports about itself and its peers: status, diagnostics and Juju's reports.
 
-pub(super) mod diagnose;
-pub(super) mod introspect;
+mod diagnose;
+mod introspect;
 pub(super) mod key_exchange;
-pub(super) mod peer_query;
-pub(super) mod recent;
+mod recent;
 mod status;
-mod token_usage;
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use replica::Status;
+
+use super::Service;
+use crate::metrics::{LeadershipTracker, RecentCounters, Resources};
+use crate::store::DatabaseProbe;
+
+/// Observes a service, which does not depend on it. The protocols authorize its callers.
+pub(crate) struct Monitor {
+    service: Arc<Service>,
+    leadership: LeadershipTracker,
+    recent: RecentCounters,
+    started: Instant,
+    /// The disk, connections and certificates that the metrics describe.
+    resources: Resources,
+    /// `None` if the member has neither a store nor a mirror in PostgreSQL.
+    database: Option<DatabaseProbe>,
+}
+
+impl Monitor {
+    pub(crate) fn new(
+        service: Arc<Service>,
+        resources: Resources,
+        database: Option<DatabaseProbe>,
+    ) -> Monitor {
+        Monitor {
+            service,
+            leadership: LeadershipTracker::new(),
+            recent: RecentCounters::default(),
+            started: Instant::now(),
+            resources,
+            database,
+        }
+    }
+
+    /// Periodic upkeep: records leadership changes and counters.
+    pub(crate) fn run_upkeep(&self, status: &Status) {
+        self.leadership.observe(status.leads);
+        self.recent.record(self.started.elapsed(), || self.counters());
+    }
+}

@@ -4,20 +4,20 @@ use api::wire::{CounterSample, MemberSamples, Problem, RecentStatus};
 use futures_util::future::join_all;
 use replica::metrics::END_REASONS;
 
-use super::peer_query::{PeerQuery, admit};
+use super::Monitor;
 use crate::metrics::histogram;
-use crate::service::Service;
+use crate::service::peer_query::{PeerQuery, admit};
 
-impl Service {
+impl Monitor {
     /// This member's counters now, without their times.
-    pub(in crate::service) fn counters(&self) -> CounterSample {
-        let replica = self.backend.metrics();
-        let rejections = self.requests.rejections().into_iter().filter(|(_, count)| *count > 0);
+    pub(super) fn counters(&self) -> CounterSample {
+        let replica = self.service.backend.metrics();
+        let rejections = self.service.requests.rejections().into_iter().filter(|(_, count)| *count > 0);
         CounterSample {
             grants: replica.grants,
             ends: END_REASONS.into_iter().map(str::to_owned).zip(replica.ends).collect(),
             rejections: rejections.map(|(code, count)| (code.to_string(), count)).collect(),
-            latency: [("extend".to_owned(), histogram(&self.requests.extend.read()))].into(),
+            latency: [("extend".to_owned(), histogram(&self.service.requests.extend.read()))].into(),
             ..CounterSample::default()
         }
     }
@@ -32,12 +32,13 @@ impl Service {
     /// # Errors
     /// `overloaded`.
     pub(crate) async fn recent_status(&self) -> Result<RecentStatus, Problem> {
-        let _permit = admit(&self.overviews)?;
-        let me = self.welcome.member;
-        let others = self.backend.members().into_iter().filter(|view| view.id != me).map(|view| async move {
-            let samples = self.query(view.id, &PeerQuery::Samples).await.ok()?;
-            Some(MemberSamples { id: view.id, samples })
-        });
+        let _permit = admit(&self.service.peers.overviews)?;
+        let me = self.service.welcome.member;
+        let others =
+            self.service.backend.members().into_iter().filter(|view| view.id != me).map(|view| async move {
+                let samples = self.service.peers.query(view.id, &PeerQuery::Samples).await.ok()?;
+                Some(MemberSamples { id: view.id, samples })
+            });
         let mut members: Vec<_> = join_all(others).await.into_iter().flatten().collect();
         members.push(MemberSamples { id: me, samples: self.local_samples() });
         members.sort_by_key(|member| member.id);

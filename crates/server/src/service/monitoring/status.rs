@@ -9,20 +9,15 @@ use lease::{Jobs, Ttl};
 use replica::{MemberChange, MemberView};
 use tokio::sync::oneshot;
 
-use super::peer_query::{PeerQuery, admit};
+use super::Monitor;
 use crate::metrics::{self, KeyspaceUsage, Process, Resources, Sample, SelfReport, Store};
 use crate::os::clock::wall_seconds;
-use crate::service::Service;
+use crate::service::peer_query::{PeerQuery, admit};
 
 /// How long to wait for the leader's list of members, besides the round trips.
 const LIST_WITHIN: Duration = Duration::from_millis(500);
 
-impl Service {
-    /// Sets the disk, connections and certificates that the metrics describe.
-    pub(crate) fn with_resources(self, resources: Resources) -> Service {
-        Service { resources, ..self }
-    }
-
+impl Monitor {
     /// Reads this member's figures. The protocols know the number of `sessions`.
     pub(crate) async fn sample(&self, sessions: usize) -> Sample {
         let Resources { disk, connections, certificates, .. } = &self.resources;
@@ -30,28 +25,28 @@ impl Service {
             Some(probe) => (Store::Raft, probe.read().await),
             None => (Store::Postgresql, None),
         };
-        let (status, now) = (self.status(), wall_seconds());
+        let (status, now) = (self.service.status(), wall_seconds());
         let (mut credentials, mut cluster_version, mut jobs) = (Arc::default(), 0, Jobs::default());
         let mut keyspaces = Vec::new();
-        self.backend.peek(&mut |table, _| {
+        self.service.backend.peek(&mut |table, _| {
             keyspaces = KeyspaceUsage::all(table);
             credentials = Arc::clone(&table.settings().credentials);
             cluster_version = table.settings().cluster_version;
             jobs = table.jobs().clone();
         });
         Sample {
-            cluster: self.cluster,
+            cluster: self.service.cluster,
             store,
             cluster_version,
             now,
             uptime: self.started.elapsed(),
             history: self.leadership.observe(status.leads),
             status,
-            heard_ago: self.backend.age().heard_ago,
-            replica: self.backend.metrics(),
-            extend: self.requests.extend.read(),
-            claim: self.requests.claim.read(),
-            rejections: self.requests.rejections(),
+            heard_ago: self.service.backend.age().heard_ago,
+            replica: self.service.backend.metrics(),
+            extend: self.service.requests.extend.read(),
+            claim: self.service.requests.claim.read(),
+            rejections: self.service.requests.rejections(),
             sessions: sessions as u64,
             connections: connections.inside() as u64,
             connections_limit: connections.limit() as u64,
@@ -61,9 +56,9 @@ impl Service {
             tokens: metrics::token_expiries(credentials.values(), now),
             jobs,
             keyspaces,
-            key_watches: self.backend.key_watches() as u64,
-            etcd_calls: self.requests.etcd_calls(),
-            audit_lines_lost: self.access_control.audit_lines_lost(),
+            key_watches: self.service.backend.key_watches() as u64,
+            etcd_calls: self.service.requests.etcd_calls(),
+            audit_lines_lost: self.service.access_control.audit_lines_lost(),
             process: Process::read(),
             open_files: None,
             logins: None,
@@ -86,13 +81,13 @@ impl Service {
     /// # Errors
     /// `overloaded`.
     pub(crate) async fn overview(&self, own: &Sample, report: &SelfReport) -> Result<Overview, Problem> {
-        let _permit = admit(&self.overviews)?;
+        let _permit = admit(&self.service.peers.overviews)?;
         let listed = if own.status.leader.is_some() { self.members_at_leader().await } else { None };
-        let mut members = listed.unwrap_or_else(|| self.backend.members());
+        let mut members = listed.unwrap_or_else(|| self.service.backend.members());
         let me = own.status.member;
         // A member that has applied no entry yet knows no members, not even itself.
         if members.iter().all(|view| view.id != me) {
-            let (address, is_voter) = (String::new(), !self.joins);
+            let (address, is_voter) = (String::new(), !self.service.joins);
             let (leads, drains, lacks, heard_ago) = (false, false, None, None);
             members.push(MemberView { id: me, address, is_voter, leads, drains, lacks, heard_ago });
         }
@@ -100,7 +95,7 @@ impl Service {
             let report = if view.id == me {
                 Ok(report.clone())
             } else {
-                self.query(view.id, &PeerQuery::Report).await
+                self.service.peers.query(view.id, &PeerQuery::Report).await
             };
             (view, report)
         });
@@ -110,10 +105,10 @@ impl Service {
     /// The members with their replication progress, if the leader responds in time.
     async fn members_at_leader(&self) -> Option<Vec<MemberView>> {
         let (sender, listed) = oneshot::channel();
-        self.backend.change_members(
+        self.service.backend.change_members(
             None,
             MemberChange::List,
-            Ttl::from_millis(self.with_round_trips(LIST_WITHIN).as_millis() as u64),
+            Ttl::from_millis(self.service.peers.with_round_trips(LIST_WITHIN).as_millis() as u64),
             Box::new(|list| drop(sender.send(list))),
         );
         listed.await.ok()?.ok()

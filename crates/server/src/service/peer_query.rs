@@ -7,17 +7,17 @@ use api::wire::{Code, GetQueue, Problem};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use super::Backend;
 use crate::connection_limit::{ConcurrencyLimit, Permit};
 use crate::metrics::QueryError;
 use crate::peers::QUERY_MARK;
-use crate::service::Service;
 use crate::tls::KeySet;
 
 /// How long a member has to answer.
 const QUERY_WITHIN: Duration = Duration::from_secs(1);
 /// The most client requests of one kind that query other members at a time. Queries share the
 /// replica's connections, and must not crowd out its traffic.
-pub(in crate::service) const QUERIES_MAX: usize = 16;
+const QUERIES_MAX: usize = 16;
 
 /// A query for another member.
 #[derive(Serialize, Deserialize)]
@@ -27,15 +27,15 @@ pub(crate) enum PeerQuery {
     Report,
     /// The response is the member's wall clock, in Unix seconds.
     Clock,
-    /// The response is the result of [`Service::call_back`] for the member with this id.
+    /// The response is the result of [`super::Monitor::call_back`] for the member with this id.
     CallBack(u64),
-    /// The response is the result of [`Service::local_queue`].
+    /// The response is the result of [`super::Service::local_queue`].
     Queue(GetQueue),
     /// The response is the result of [`crate::service::KeyExchange::receive`].
     TicketKeys(KeySet),
-    /// The response is the result of [`Service::local_queues`].
+    /// The response is the result of [`super::Service::local_queues`].
     Queues(QueuesQuery),
-    /// The response is the result of [`Service::local_samples`].
+    /// The response is the result of [`super::Monitor::local_samples`].
     Samples,
     /// The response is a [`crate::identity::UsageReport`].
     TokenUsage,
@@ -44,21 +44,38 @@ pub(crate) enum PeerQuery {
 /// A list of queues, limited to the leases that its caller may see.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct QueuesQuery {
-    pub(in crate::service) namespace: Option<String>,
-    pub(in crate::service) prefix: Option<String>,
+    pub(super) namespace: Option<String>,
+    pub(super) prefix: Option<String>,
     /// As [`lease::Filter::roots`].
-    pub(in crate::service) roots: Option<Vec<String>>,
-    pub(in crate::service) limit: usize,
+    pub(super) roots: Option<Vec<String>>,
+    pub(super) limit: usize,
 }
 
-impl Service {
+/// Sends queries to other members.
+pub(super) struct PeerClient {
+    backend: Arc<dyn Backend>,
+    /// Limits the requests for status, diagnostics and token usage.
+    pub(super) overviews: Arc<ConcurrencyLimit>,
+    /// Limits the reads of the leader's queues.
+    pub(super) queue_reads: Arc<ConcurrencyLimit>,
+}
+
+impl PeerClient {
+    pub(super) fn new(backend: Arc<dyn Backend>) -> PeerClient {
+        PeerClient {
+            backend,
+            overviews: ConcurrencyLimit::new(QUERIES_MAX),
+            queue_reads: ConcurrencyLimit::new(QUERIES_MAX),
+        }
+    }
+
     /// A timeout for a request that takes up to two round trips to the farthest member.
     pub(super) fn with_round_trips(&self, floor: Duration) -> Duration {
         let farthest = self.backend.metrics().timing.round_trips.into_values().max().unwrap_or_default();
         floor + Duration::from_millis(farthest.as_millis() as u64) * 2
     }
 
-    pub(in crate::service) async fn query<T: DeserializeOwned>(
+    pub(super) async fn query<T: DeserializeOwned>(
         &self,
         member: u64,
         query: &PeerQuery,
@@ -79,7 +96,7 @@ impl Service {
 }
 
 /// Admits a client request that queries other members.
-pub(in crate::service) fn admit(limit: &Arc<ConcurrencyLimit>) -> Result<Arc<Permit>, Problem> {
+pub(super) fn admit(limit: &Arc<ConcurrencyLimit>) -> Result<Arc<Permit>, Problem> {
     limit.enter().ok_or_else(|| {
         let message = format!("{QUERIES_MAX} requests of this kind are waiting (the limit); try again in 1s");
         Problem::new(Code::Overloaded, message).retry_after_ms(1_000)

@@ -6,8 +6,8 @@ use api::wire::{Call, ChangeTokens, Reply, Tokens};
 use futures_util::future::join_all;
 use tokio::time::{Instant, timeout_at};
 
-use super::peer_query::PeerQuery;
 use crate::identity::{Caller, UsageReport};
+use crate::service::peer_query::PeerQuery;
 use crate::service::{RESPONSE_SLACK, Service, response_timeout};
 
 impl Service {
@@ -31,9 +31,11 @@ impl Service {
     async fn usage_of_others(&self, deadline: Instant) -> Vec<(u64, Option<UsageReport>)> {
         let members = self.backend.members().into_iter().map(|view| view.id);
         let others = members.filter(|id| *id != self.welcome.member);
-        let Some(_permit) = self.overviews.enter() else { return others.map(|id| (id, None)).collect() };
+        let Some(_permit) = self.peers.overviews.enter() else {
+            return others.map(|id| (id, None)).collect();
+        };
         join_all(others.map(|id| async move {
-            let report = timeout_at(deadline, self.query(id, &PeerQuery::TokenUsage)).await;
+            let report = timeout_at(deadline, self.peers.query(id, &PeerQuery::TokenUsage)).await;
             (id, report.ok().and_then(Result::ok))
         }))
         .await
