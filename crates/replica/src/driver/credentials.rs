@@ -94,13 +94,12 @@ impl<E: Engine> Driver<E> {
 
     /// Answers all acquires with an invalid credential, once for each change of the settings.
     pub(super) fn dismiss_revoked_waiters(&mut self) {
+        let Some(leader) = self.role.active_leader_mut() else { return };
         let mut state = self.shared.state();
         let at = state.reading();
         let State { table, queue, .. } = &mut *state;
-        let current = Some((self.leadership.term, table.settings().version));
-        if !self.role.is_active_leader()
-            || std::mem::replace(&mut self.waiters_checked_at, current) == current
-        {
+        let version = table.settings().version;
+        if leader.waiters_checked_at.replace(version) == Some(version) {
             return;
         }
         let due = queue.dismiss_by_credential(|id| is_revoked(table, Some(id)), at, self.shared.clock.now());

@@ -148,8 +148,6 @@ pub(crate) struct Driver<E: Engine> {
     changes: Changes,
     /// Used only by a follower in a cluster that may have older members.
     leader_version: LeaderVersion,
-    /// The term and the settings' version for which the waiters' credentials were last checked.
-    waiters_checked_at: Option<(u64, u64)>,
 
     /// No automatic leadership transfer is attempted before this time, even in a later term.
     transfer_not_before: Mono,
@@ -202,7 +200,6 @@ impl<E: Engine> Driver<E> {
             handovers: Handovers::default(),
             changes: Changes::default(),
             leader_version: LeaderVersion::default(),
-            waiters_checked_at: None,
             scan: TimeoutScan::default(),
             transfer_not_before: Mono(0),
             stop_by: None,

@@ -40,6 +40,8 @@ pub(super) struct ActiveLeader {
     pub(super) last_stamp: Time,
     /// How long the last entry took to commit: a batch, or the first entry of the term.
     pub(super) commit_time: Ttl,
+    /// The settings' version for which the waiters' credentials were last checked.
+    pub(super) waiters_checked_at: Option<u64>,
 }
 
 impl Role {
@@ -96,6 +98,7 @@ impl Leader {
             last_sealed: now,
             last_stamp: applied,
             commit_time: now.since(self.elected_at),
+            waiters_checked_at: None,
         });
     }
 }
