@@ -67,6 +67,7 @@ impl<E: Engine> Driver<E> {
             let again = self.forwarding.take_extends_of_others(leader);
             self.batcher.put_back(again);
         }
+        // A new role would anchor the lease clock a second time within the term.
         if before.leads && leadership.leads && before.term == leadership.term {
             return;
         }

@@ -7,6 +7,7 @@ pub(super) mod by_name;
 pub(super) mod check;
 pub(super) mod claim_all;
 pub(super) mod hello;
+mod inline_task;
 pub(super) mod jobs;
 mod keys;
 pub(super) mod members;

@@ -10,11 +10,11 @@
 use std::sync::Arc;
 
 use api::wire::{Code, Problem};
-use futures_util::FutureExt;
 use lease::{Change, Command, CredentialId, Outcome, Refusal, Settings, Ttl};
 use replica::{Answer, MemberChange, MemberChangeError, Proposal, Read, ReplyFn, Unavailable};
 use tokio::sync::oneshot::{self, error::RecvError};
 
+use super::inline_task;
 use crate::service::backend::MembershipResult;
 use crate::service::replies::refusals::token_revoked;
 use crate::service::replies::unavailable;
@@ -50,15 +50,11 @@ impl SettingsUpdate {
     /// Applies the change and responds with the new settings. The change completes, and is audited,
     /// even if the caller goes away.
     pub(in crate::service) fn begin(self, responder: impl Responder) {
-        let mut update = Box::pin(async move {
+        inline_task::start(async move {
             if let Ok(result) = Arc::new(self).run().await {
                 responder.respond(result);
             }
         });
-        // The first read must reach the replica before the caller's next call does.
-        if update.as_mut().now_or_never().is_none() {
-            tokio::spawn(update);
-        }
     }
 
     /// Fails only if the replica drops a request. The call then remains unanswered.
