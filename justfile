@@ -7,7 +7,7 @@ verify:
 
 fix:
     cargo fmt --all
-    cargo clippy --workspace --all-targets --test external --fix --allow-dirty --allow-staged
+    cargo clippy --workspace --lib --bins --test '*' --examples --benches --fix --allow-dirty --allow-staged
     UPDATE_GOLDENFILES=1 cargo nextest run -E 'binary(main) & (test(/^scripts::/) + package(server) & test(/^(juju|openapi)::/)) + test(golden_file) + test(introspection::engine) + test(page_matches)'
     tests/monitoring/run fix
     clients/go/run fix

@@ -39,7 +39,7 @@ faults='build root:e2fsprogs root:faketime root:iproute2 root:nftables root:proc
 part quick '' 'cargo test --tests --no-fail-fast -- --quiet --skip slow::'
 part lints 'golang-github-lib-pq-dev npm python3-venv shellcheck' lints
 part book 'build mdbook' docs/build
-part clippy '' 'cargo clippy --workspace --all-targets --test external --quiet -- -D warnings'
+part clippy '' 'cargo clippy --workspace "${test_targets[@]}" --examples --benches --quiet -- -D warnings'
 part doctests '' 'cargo test "${workspace[@]}" --doc --quiet'
 part rust 'build ca-certificates curl etcd-server iproute2 openssl pgbouncer postgresql procps prometheus redis-server strace' \
   'rust_tests "(binary(external) + test(slow::) + package(torture)) - ($benchmarks)"'
@@ -103,12 +103,14 @@ part services "$clients" 'tests/pytest tests/system/services'
 # All stages use the binaries of the test build. Another build would compile the dependencies again, with other features.
 export TENURE_BIN=$PWD/target/debug/tenure
 workspace=(--workspace --exclude sim --exclude benches)
+# `--tests` and `--all-targets` leave out the targets `external`, even beside `--test external`.
+test_targets=(--lib --bins --test '*')
 benchmarks='binary(external) & test(/^bench::/)'
 
 build_tests() {
   # This includes the examples, which the suites run.
   cargo test "${workspace[@]}" --no-run --quiet
-  cargo nextest list "${workspace[@]}" --tests --test external --list-type binaries-only --message-format json >"$work/binaries.json"
+  cargo nextest list "${workspace[@]}" "${test_targets[@]}" --list-type binaries-only --message-format json >"$work/binaries.json"
   cargo metadata --format-version 1 --no-deps >"$work/packages.json"
 }
 
