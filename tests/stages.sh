@@ -21,10 +21,10 @@ stage rust --ci rust 'the Rust tests that are slow or need other programs'
 stage suites --ci 'suites go node dashboard' 'all clients, released programs and data, etcd, Juju, OpenAPI, a browser'
 stage torture --ci torture 'real processes under faults of the network, disks and clocks'
 stage simulations --ci simulations 'deterministic simulations with fixed seeds'
-stage slow --full 'rustdoc deny publish slow-suites consumers kubelock' 'packages, installation, services, recipes, Kubernetes'
+stage slow --full 'cargo-test rustdoc deny publish slow-suites consumers kubelock' 'packages, installation, services, recipes, Kubernetes'
 stage interop --full 'interop questions postgresql' 'programs for etcd, peers, Prometheus, PostgreSQL 14 and 18'
-stage builds --full 'builds source fuzz' 'optimized and earlier binaries, cargo install, fuzzing'
-stage seeds --full 'planted seeds' 'simulations with planted bugs, and with new seeds'
+stage binaries --full 'builds source fuzz' 'optimized and earlier binaries, cargo install, fuzzing'
+stage sweeps --full 'planted seeds' 'simulations with planted bugs, and with new seeds'
 stage exclusive --full 'upgrade guard exclusive-suites monitoring benches database scenarios cuts' 'upgrades, and tests that need a quiet machine'
 
 py='build python3-venv openssl procps'
@@ -50,6 +50,8 @@ part dashboard "$browser" 'tests/monitoring/run tour'
 part torture "$faults $clients" 'install_python; torture --each 4'
 part simulations cargo-nextest 'sim_tests run --no-fail-fast --status-level slow; simulate 0 1'
 
+# The slow tests run beside the others in one process only here.
+part cargo-test '' 'cargo test --quiet --no-fail-fast'
 # With the examples, the dependencies have the same features as for clippy, and are not checked again.
 part rustdoc '' 'RUSTDOCFLAGS="-D warnings" cargo doc --workspace --lib --bins --examples --no-deps --quiet'
 # `just deny` also checks advisories, which needs the internet.

@@ -140,6 +140,8 @@ mod slow {
         let server = node.server.take().unwrap();
         let said = pipes.path().join("said");
         let logs = tracing_subscriber::fmt().with_ansi(false).with_writer(fs::File::create(&said).unwrap());
+        // With only one subscriber, tracing caches what another test's thread finds disabled.
+        let _second = tracing::Dispatch::new(tracing_subscriber::registry());
         let (began, (told, stopped)) = (Instant::now(), mpsc::channel());
         std::thread::spawn(move || {
             tracing::subscriber::with_default(logs.finish(), || server.stop());

@@ -81,7 +81,8 @@ def overlapping(
             if inspect.iscoroutinefunction(item.obj):
                 await item.obj(**arguments[item])
             else:
-                await asyncio.to_thread(item.obj, **arguments[item])
+                result = await asyncio.to_thread(item.obj, **arguments[item])
+                assert result is None, "a test must not return a value or be a generator"
 
     async def start() -> dict[pytest.Function, asyncio.Task[None]]:
         return {item: asyncio.create_task(run(item)) for item in arguments}

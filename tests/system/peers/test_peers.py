@@ -82,12 +82,12 @@ def observe(job: str, fleet: Fleet, database: Counter | None) -> str:
     return "stops" if late_steps(fleet, step, resumed_at) <= 1 else "**continues**"
 
 
-def documented(library: str, job: str) -> set[str]:
+def documented(library: str, job: str) -> list[str]:
     """The cells of both tables for this program."""
     page = (ROOT / "docs/reference/comparison.md").read_text()
     assert page.count(f"| job | {' | '.join(LIBRARIES)} |") == 2
     rows = [row for row in page.splitlines() if row.startswith(f"| {JOBS[job][0]} |")]
-    return {row.split("|")[2 + list(LIBRARIES).index(library)].strip() for row in rows}
+    return [row.split("|")[2 + list(LIBRARIES).index(library)].strip() for row in rows]
 
 
 def install() -> None:
@@ -105,8 +105,8 @@ def test_page_has_length_and_outcome(stack: contextlib.ExitStack, library: str, 
         fleet = Fleet(stack, job, [f"{ENVIRONMENT}/bin/python", str(program)], environment)
         fleet.start(JOBS[job][1])
         fleet.wait_for_first_step()
-    assert {str(lines_of_code(program)), observe(job, fleet, database)} == documented(library, job)
+    assert [str(lines_of_code(program)), observe(job, fleet, database)] == documented(library, job)
 
 
 def test_page_has_no_result_for_the_absent_program() -> None:
-    assert documented(*ABSENT) == {"–"}
+    assert documented(*ABSENT) == ["–", "–"]
