@@ -105,7 +105,7 @@ def test_page_has_length_and_outcome(stack: contextlib.ExitStack, library: str, 
         fleet = Fleet(stack, job, [f"{ENVIRONMENT}/bin/python", str(program)], environment)
         fleet.start(JOBS[job][1])
         fleet.wait_for_first_step()
-    assert [str(lines_of_code(program)), observe(job, fleet, database)] == documented(library, job)
+    assert [observe(job, fleet, database), str(lines_of_code(program))] == documented(library, job)
 
 
 def test_page_has_no_result_for_the_absent_program() -> None:
