@@ -33,9 +33,15 @@ class ContainerImage(Case):
         self.addCleanup(container.kill)
         return container
 
+    def serve(self) -> Container:
+        """A command does not wait for a member that refuses connections."""
+        member = self.start()
+        until("the member listens", lambda: "listening on" in member.log.read_text())
+        return member
+
     def test_lease_survives_a_new_container(self) -> None:
         self.start("init").wait()
-        member = self.start()
+        member = self.serve()
         token = output(member.exec("tenure", "claim", "a", "--ttl=1h", *CONNECT)).split()[0]
         self.assertRegex(
             run("cat", f"/proc/{member.pid}/status"), r"(?s)Uid:\t65532.*NSpid:\t\d+\t1\n"
@@ -43,7 +49,7 @@ class ContainerImage(Case):
         os.kill(member.pid, signal.SIGHUP)
         until("it reloads", lambda: "configuration reloaded" in member.log.read_text())
         member.stop()
-        output(self.start().exec("tenure", "check", "a", token, *CONNECT))
+        output(self.serve().exec("tenure", "check", "a", token, *CONNECT))
 
     def test_process_one_reaps_orphans_and_passes_on_signals(self) -> None:
         self.start("claim").wait(2)
