@@ -51,7 +51,7 @@ part torture "$faults $clients" 'install_python; torture --each 4'
 part simulations cargo-nextest 'sim_tests run --no-fail-fast --status-level slow; simulate 0 1'
 
 # The slow tests run beside the others in one process only here.
-part cargo-test '' 'cargo test --quiet --no-fail-fast'
+part cargo-test '' 'PROPTEST_RNG_SEED=$RANDOM cargo test --quiet --no-fail-fast'
 # With the examples, the dependencies have the same features as for clippy, and are not checked again.
 part rustdoc '' 'RUSTDOCFLAGS="-D warnings" cargo doc --workspace --lib --bins --examples --no-deps --quiet'
 # `just deny` also checks advisories, which needs the internet.

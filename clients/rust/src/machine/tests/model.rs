@@ -391,6 +391,11 @@ fn won(call: &Call, reply: &Reply, at: usize) -> Option<u64> {
     }
 }
 
+#[test]
+fn grant_of_an_abandoned_acquire_is_released_after_the_next_one_fails() {
+    World::new(7_530_906_941_804_902_387, 3).run();
+}
+
 mod slow {
     use super::*;
 

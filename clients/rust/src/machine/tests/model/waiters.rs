@@ -61,8 +61,10 @@ impl World {
             Err(Error::Refused(problem)) if problem.by_you == Some(true) => {}
             Err(Error::Refused(_) | Error::Unavailable(_)) => {
                 let Some(token) = self.cluster.confirmed(self.now, name) else { return };
-                // An earlier unanswered call cleans up its own grant.
-                let older = token <= *before;
+                // An earlier unanswered call cleans up its own grant, even one that it wins later.
+                let won_earlier = self.applied.iter().any(|((of, _), won)| *of < op && *won == Some(token));
+                let won_itself = self.applied.get(&(op, 0)) == Some(&Some(token));
+                let older = token <= *before || (won_earlier && !won_itself);
                 let known = older || self.gone.contains(&token) || self.delivered.contains(&token);
                 assert!(known, "acquire {} ended as {result:?} and has token {token}", op.0);
             }
