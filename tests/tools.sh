@@ -57,7 +57,7 @@ provide() {
   done
   [ ${#programs[@]} = 0 ] || echo "missing tools, which ./test installs in target/tools: ${programs[*]}"
   if [ ${#packages[@]} != 0 ]; then
-    printf 'missing packages. On Debian:\n\n    sudo apt-get install --no-install-recommends %s\n\n' "${packages[*]}"
+    printf 'missing packages. On Debian:\n\n    sudo apt-get update && sudo apt-get install --no-install-recommends %s\n\n' "${packages[*]}"
     if [ $EUID != 0 ] || ! has_package apt-get; then can_install=false; fi
   fi
   if ! $can_install; then

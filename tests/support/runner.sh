@@ -10,6 +10,8 @@ case ${1%/*} in
     TENURE_* | PG* | NOTIFY_SOCKET) unset "$name" ;;
     esac
   done
+  # A background job ignores SIGINT, and nohup ignores SIGHUP. The tested programs would inherit that.
+  if env --default-signal true 2>/dev/null; then set -- env --default-signal "$@"; fi
   ;;
 esac
 exec "$@"
