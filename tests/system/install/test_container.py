@@ -33,7 +33,7 @@ class ContainerImage(Case):
         self.addCleanup(container.kill)
         return container
 
-    def serve(self) -> Container:
+    def start_member(self) -> Container:
         """A command does not wait for a member that refuses connections."""
         member = self.start()
         until("the member listens", lambda: "listening on" in member.log.read_text())
@@ -41,7 +41,7 @@ class ContainerImage(Case):
 
     def test_lease_survives_a_new_container(self) -> None:
         self.start("init").wait()
-        member = self.serve()
+        member = self.start_member()
         token = output(member.exec("tenure", "claim", "a", "--ttl=1h", *CONNECT)).split()[0]
         self.assertRegex(
             run("cat", f"/proc/{member.pid}/status"), r"(?s)Uid:\t65532.*NSpid:\t\d+\t1\n"
@@ -49,7 +49,7 @@ class ContainerImage(Case):
         os.kill(member.pid, signal.SIGHUP)
         until("it reloads", lambda: "configuration reloaded" in member.log.read_text())
         member.stop()
-        output(self.serve().exec("tenure", "check", "a", token, *CONNECT))
+        output(self.start_member().exec("tenure", "check", "a", token, *CONNECT))
 
     def test_process_one_reaps_orphans_and_passes_on_signals(self) -> None:
         self.start("claim").wait(2)
