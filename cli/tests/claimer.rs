@@ -44,7 +44,7 @@ fn embedded_run_is_clean() {
         "--units",
         "3",
         "--claimtime",
-        "2s",
+        "4s",
         "--renewtime",
         "1s",
         "--duration",
