@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use support::{Server, until, until_within};
+use support::{Server, folder_in_memory, until, until_within};
 use tempfile::TempDir;
 
 /// A `tenure run` in a process of its own.
@@ -37,7 +37,7 @@ impl RunProcess {
 
     /// Starts a command that is or execs `tenure run`.
     pub(crate) fn of(command: &mut Command) -> RunProcess {
-        let folder = TempDir::new().expect("a temporary folder");
+        let folder = folder_in_memory();
         let file = |name: &str| fs::File::create(folder.path().join(name)).expect("a file");
         let tenure = command.stderr(file("said")).stdout(file("printed")).spawn();
         RunProcess { tenure: tenure.expect("it starts"), folder }
@@ -151,7 +151,7 @@ pub(crate) struct Journal(TempDir);
 
 impl Journal {
     pub(crate) fn new() -> Journal {
-        Journal(TempDir::new().expect("a temporary folder"))
+        Journal(folder_in_memory())
     }
 
     fn path(&self) -> PathBuf {

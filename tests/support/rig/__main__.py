@@ -5,6 +5,7 @@ this collects once by itself, prepares, and then starts one pytest for each batc
 that declare the same namespaces and the same number of workers.
 """
 
+import atexit
 import contextlib
 import functools
 import io
@@ -18,7 +19,7 @@ from collections.abc import Callable
 
 import pytest
 
-from .environment import PROXIES, ROOT, SHELL
+from .environment import PROXIES, ROOT, SHELL, TENURE_BIN
 
 ARGUMENTS = [f"--config-file={ROOT}/tests/pytest.ini", f"--rootdir={ROOT}", *sys.argv[1:]]
 #: No process outlives these namespaces, nor does the shared memory of a killed one.
@@ -79,6 +80,9 @@ def run(prefix: tuple[str, ...], count: int, items: list[pytest.Item]) -> int:
 
 
 def main() -> int:
+    # The suites that build their own binary still run.
+    if not os.path.exists(TENURE_BIN):
+        atexit.register(print, f"{TENURE_BIN} is missing: run `cargo build`, or set TENURE_BIN")
     selection = Selection()
     with contextlib.redirect_stdout(io.StringIO()) as output:
         code = pytest.main([*ARGUMENTS, "--numprocesses=0"], plugins=[selection])

@@ -37,7 +37,7 @@ pub use port::Port;
 pub use process::Process;
 pub use relay::Relay;
 pub use request::{Answer, answer, connect, get, http, post_request, token};
-pub use serve::{Server, init, init_three, serve};
+pub use serve::{Server, folder_in_memory, init, init_three, serve};
 pub use session::{Session, ask, call};
 pub use skip::{skip, skip_without, test_name};
 pub use terminal::{Terminal, on_terminal};

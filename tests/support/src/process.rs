@@ -2,8 +2,10 @@
 
 use std::borrow::BorrowMut;
 use std::io::{BufRead, BufReader};
+use std::os::fd::AsFd;
 use std::process::{Child, ChildStdout, Command, ExitStatus, Stdio};
 
+use nix::poll::{PollFd, PollFlags, poll};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use tempfile::NamedTempFile;
@@ -33,8 +35,13 @@ impl Process {
 
     /// Waits for the next line of stdout. The line is empty at the end.
     pub fn line(&mut self) -> String {
+        let stdout = self.stdout.as_mut().unwrap();
+        until_within(6 * PATIENCE, "the process prints or exits", || {
+            let pipe = PollFd::new(stdout.get_ref().as_fd(), PollFlags::POLLIN);
+            !stdout.buffer().is_empty() || poll(&mut [pipe], 1000_u16) == Ok(1)
+        });
         let mut line = String::new();
-        self.stdout.as_mut().unwrap().read_line(&mut line).unwrap();
+        stdout.read_line(&mut line).unwrap();
         line
     }
 

@@ -6,6 +6,7 @@ use std::ops::{Deref, DerefMut};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
+use nix::sys::statvfs::{FsFlags, statvfs};
 use tempfile::TempDir;
 
 use crate::command::{binary, done, program, said, tenure};
@@ -52,6 +53,16 @@ pub fn serve(folder: &Path) -> Command {
     command
 }
 
+/// A temporary folder, in memory if there is room. On a busy disk, one sync can outlast the ttl of
+/// a test's lease.
+pub fn folder_in_memory() -> TempDir {
+    const MEMORY: &str = "/dev/shm";
+    let is_usable = statvfs(MEMORY).is_ok_and(|it| {
+        it.blocks_available() * it.fragment_size() >= 1 << 30 && !it.flags().contains(FsFlags::ST_NOEXEC)
+    });
+    if is_usable { TempDir::new_in(MEMORY) } else { TempDir::new() }.unwrap()
+}
+
 impl Server {
     /// Starts any command that serves. If it exits instead, returns its exit code and stderr.
     pub fn try_spawn(command: impl BorrowMut<Command>) -> Result<Server, (Option<i32>, String)> {
@@ -78,7 +89,7 @@ impl Server {
 
     /// Starts a development server in a temporary folder.
     pub fn start() -> Server {
-        Server::start_in(TempDir::new().unwrap())
+        Server::start_in(folder_in_memory())
     }
 
     /// Starts a development server on `data` in this folder.
@@ -89,7 +100,7 @@ impl Server {
 
     /// Like [`Server::start`], with flags and environment variables.
     pub fn start_with(flags: &[&str], settings: &[(&str, &str)]) -> Server {
-        let folder = TempDir::new().unwrap();
+        let folder = folder_in_memory();
         let server = Server::development(&folder.path().join("data"), flags, settings);
         Server { _temporary: Some(folder), ..server }
     }
@@ -119,7 +130,7 @@ impl Server {
 
     /// Like [`Server::secured`], with environment variables.
     pub fn secured_with(settings: &[(&str, &str)]) -> Server {
-        let parent = TempDir::new().unwrap();
+        let parent = folder_in_memory();
         let folder = init(&parent.path().join("tenure"), &["--listen", "127.0.0.1:0"]);
         Server { _temporary: Some(parent), ..Server::of_with(&folder, settings) }
     }
