@@ -190,6 +190,14 @@ impl openraft_rt::Instant for RaftInstant {
         let now = CURRENT.try_with(|clock| clock.as_ref().map(|clock| clock.now())).ok().flatten();
         now.unwrap_or(RaftInstant { reading: ORIGIN, real: Duration::ZERO })
     }
+
+    fn checked_add(&self, more: Duration) -> Option<RaftInstant> {
+        Some(RaftInstant { reading: self.reading.checked_add(more)?, ..*self })
+    }
+
+    fn checked_sub(&self, less: Duration) -> Option<RaftInstant> {
+        Some(RaftInstant { reading: self.reading.checked_sub(less)?, ..*self })
+    }
 }
 
 impl Add<Duration> for RaftInstant {

@@ -22,10 +22,11 @@ pub(crate) type LeaderId = openraft::impls::leader_id_std::LeaderId<u64, u64>;
 pub(crate) type CommittedLeaderId = <LeaderId as openraft::vote::RaftLeaderId>::Committed;
 pub(crate) type LogId = openraft::LogId<CommittedLeaderId>;
 pub(crate) type Vote = openraft::Vote<LeaderId>;
-pub(crate) type Payload = EntryPayload<Data, u64, Peer>;
+pub(crate) type Configuration = openraft::Membership<u64, Peer>;
+pub(crate) type Payload = EntryPayload<Data, Configuration>;
 pub(crate) type Entry = openraft::Entry<CommittedLeaderId, Payload>;
-pub(crate) type Membership = openraft::StoredMembership<CommittedLeaderId, u64, Peer>;
-pub(crate) type SnapshotMeta = openraft::SnapshotMeta<CommittedLeaderId, u64, Peer>;
+pub(crate) type Membership = openraft::StoredMembership<CommittedLeaderId, Configuration>;
+pub(crate) type SnapshotMeta = openraft::SnapshotMeta<CommittedLeaderId, Configuration>;
 
 impl<R: AsyncRuntime> RaftTypeConfig for Types<R> {
     type D = Data;
@@ -35,6 +36,8 @@ impl<R: AsyncRuntime> RaftTypeConfig for Types<R> {
     type Term = u64;
     type LeaderId = LeaderId;
     type Vote = Vote;
+    type Membership = Configuration;
+    type MembershipEdit = openraft::ChangeMembers<u64, Peer>;
     type Payload = Payload;
     type Entry = Entry;
     type AsyncRuntime = RaftRuntime<R>;

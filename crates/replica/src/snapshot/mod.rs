@@ -113,7 +113,8 @@ impl Head {
 }
 
 /// A snapshot file with its metadata, as openraft passes it around.
-pub(crate) type Snapshot = openraft::Snapshot<CommittedLeaderId, u64, Peer, SnapshotFile>;
+pub(crate) type Snapshot =
+    openraft::Snapshot<CommittedLeaderId, openraft::Membership<u64, Peer>, SnapshotFile>;
 
 /// A folder of snapshots.
 #[derive(Clone)]

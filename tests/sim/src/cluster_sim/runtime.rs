@@ -68,6 +68,14 @@ impl openraft_rt::Instant for SimInstant {
     fn now() -> SimInstant {
         SimInstant(BEGIN + executor::now())
     }
+
+    fn checked_add(&self, more: Duration) -> Option<SimInstant> {
+        self.0.checked_add(nanos(more)).map(SimInstant)
+    }
+
+    fn checked_sub(&self, less: Duration) -> Option<SimInstant> {
+        self.0.checked_sub(nanos(less)).map(SimInstant)
+    }
 }
 
 /// Resolves to a task's output.

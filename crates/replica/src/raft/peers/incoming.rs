@@ -196,7 +196,11 @@ impl<W: World> Connection<W> {
             Request::Vote(_) | Request::PreVote(_) | Request::Lead(_) if let Some(why) = peers.unfit() => {
                 answering(async move { not_now::<W::Runtime>(why) })
             }
-            Request::Vote(vote) => {
+            Request::Vote(mut vote) => {
+                // Only the leader of the term before the candidate's can have started a transfer.
+                let term = vote.vote.leader_id.term.checked_sub(1);
+                let leader = peers.store.vote().filter(|own| Some(own.leader_id.term) == term);
+                vote.leadership_transfer_from = vote.leadership_transfer_from.and(leader);
                 answering(async move { peers.group.vote(vote).await.map_or_else(not_now, Reply::Vote) })
             }
             Request::PreVote(vote) => answering(async move {
@@ -268,7 +272,7 @@ impl<W: World> Peers<W> {
             Err(_) if still_follows() => return Reply::Appended(Ok(matched)),
             Err(_) => answer.await,
         };
-        answer.map_or_else(not_now, |answer| Reply::Appended(answer.into_stream_result(matched, matched)))
+        answer.map_or_else(not_now, |answer| Reply::Appended(answer.map_err(Into::into)))
     }
 
     async fn take_chunk(&self, chunk: Chunk) -> Reply<W::Runtime> {
@@ -375,6 +379,7 @@ async fn serve<W: World>(group: Group<W>, queue: Arc<Queue<W::Runtime>>) {
         loop {
             match poll_fn(|cx| results.as_mut().poll_next(cx)).await {
                 Some(Ok(result)) => {
+                    let result: StreamAppendResult<Types<W::Runtime>> = result.map_err(Into::into);
                     let to = given.lock().unwrap_or_else(PoisonError::into_inner).pop_front();
                     let _: Option<Result<(), _>> = to.map(|to: ResultSender<W::Runtime>| to.send(result));
                 }

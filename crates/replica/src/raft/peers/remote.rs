@@ -16,7 +16,7 @@ use openraft::network::{
     Backoff, NetBackoff, NetSnapshot, NetStreamAppend, NetTransferLeader, NetVote, RPCOption,
 };
 use openraft::raft::{
-    AppendEntriesRequest, SnapshotResponse, StreamAppendError, StreamAppendResult, TransferLeaderRequest,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, StreamAppendError, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::type_config::alias::SnapshotOf;
@@ -178,7 +178,7 @@ impl<R: AsyncRuntime, L: Link> NetStreamAppend<Types<R>> for Remote<R, L> {
         _: RPCOption,
     ) -> BoxFuture<
         's,
-        Result<BoxStream<'s, Result<StreamAppendResult<Types<R>>, RPCError<Types<R>>>>, RPCError<Types<R>>>,
+        Result<BoxStream<'s, Result<AppendResult<Types<R>>, RPCError<Types<R>>>>, RPCError<Types<R>>>,
     >
     where
         S: Stream<Item = AppendEntriesRequest<Types<R>>> + OptionalSend + Unpin + 'static,
@@ -222,7 +222,7 @@ impl<R: AsyncRuntime, L: Link> Remote<R, L> {
         let timing = &self.shared.timing;
         match self.lane {
             Lane::Entries => timing.request_timeout(timing.write_timeout(APPEND_TIMEOUT)),
-            Lane::Heartbeats => CONTROL_TIMEOUT,
+            Lane::Heartbeats => timing.slowdown().stretch(Duration::from_millis(500)),
         }
     }
 
@@ -240,7 +240,7 @@ impl<R: AsyncRuntime, L: Link> Remote<R, L> {
         reply: Reply<R>,
         round: ReadRound,
         had: Option<u64>,
-    ) -> Result<StreamAppendResult<Types<R>>, RPCError<Types<R>>> {
+    ) -> Result<AppendResult<Types<R>>, RPCError<Types<R>>> {
         match (reply, had) {
             (Reply::Appended(Err(StreamAppendError::Conflict(at))), Some(had)) if at.index <= had => {
                 let target = self.target;
@@ -264,7 +264,7 @@ impl<R: AsyncRuntime, L: Link> Remote<R, L> {
                 if !matches!(result, Err(StreamAppendError::HigherVote(_))) {
                     self.read_rounds.record(self.target, round);
                 }
-                Ok(result)
+                Ok(result.map_err(Into::into))
             }
             (other, _) => Err(unexpected_reply(&other)),
         }

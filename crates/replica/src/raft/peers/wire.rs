@@ -246,12 +246,13 @@ fn put_vote_request<R: AsyncRuntime>(kind: u8, request: &VoteRequest<Types<R>>, 
     to.push(kind);
     put_vote(&request.vote, to);
     put_id(request.last_log_id.as_ref(), to);
-    to.push(u8::from(request.leadership_transfer));
+    to.push(u8::from(request.leadership_transfer_from.is_some()));
 }
 
 fn vote_request<R: AsyncRuntime>(from: &mut Reader<'_>) -> Result<VoteRequest<Types<R>>, WireError> {
     let (vote, last_log_id) = (vote(from)?, id(from)?);
-    Ok(VoteRequest { vote, last_log_id, leadership_transfer: from.flag()? })
+    // The frame does not name the old leader. The candidate's vote stands in until `incoming` does.
+    Ok(VoteRequest { vote, last_log_id, leadership_transfer_from: from.flag()?.then_some(vote) })
 }
 
 fn put_vote(vote: &Vote, to: &mut Vec<u8>) {

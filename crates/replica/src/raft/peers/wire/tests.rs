@@ -32,13 +32,13 @@ fn requests() -> Vec<Request<Runtime>> {
         leader_commit: None,
     };
     let heartbeat = AppendEntriesRequest { entries: Vec::new(), prev_log_id: None, ..append.clone() };
-    let vote = VoteRequest { vote: VOTE, last_log_id: Some(at(4)), leadership_transfer: true };
+    let vote = VoteRequest { vote: VOTE, last_log_id: Some(at(4)), leadership_transfer_from: Some(VOTE) };
     let chunk = Chunk { vote: VOTE, last: Some(at(3)), total: 10, offset: 4, bytes: vec![1, 2, 3] };
     vec![
         Request::Append(Lane::Entries, append),
         Request::Append(Lane::Heartbeats, heartbeat),
         Request::Vote(vote.clone()),
-        Request::PreVote(VoteRequest { last_log_id: None, leadership_transfer: false, ..vote }),
+        Request::PreVote(VoteRequest { last_log_id: None, leadership_transfer_from: None, ..vote }),
         Request::Lead(TransferLeaderRequest::new(VOTE, 2, Some(at(4)))),
         Request::Chunk(chunk),
     ]
