@@ -84,6 +84,16 @@ fn conditions_measure_each_system() {
 }
 
 #[test]
+fn slow_voter_causes_no_election() {
+    let (_, report) =
+        measured(&["conditions", "--seconds", "8", "--conditions", "slow-voter-900", "--systems", "raft"]);
+    let row = &report["rows"][0];
+    assert!(row["evidence"]["round_trip_s"].as_f64() >= Some(0.9), "{row}");
+    assert_eq!((&row["elections"], &row["lost"]), (&json!(0), &json!(0)), "{row}");
+    assert_eq!(row["failover"]["finished"], true, "{row}");
+}
+
+#[test]
 fn bench_leaves_no_lease_on_an_existing_server() {
     let node = Server::start();
     let json = node.done(&["bench", "handover", "--runs", "2", "--endpoints", &node.address, "--json", "-"]);

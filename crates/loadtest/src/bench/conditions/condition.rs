@@ -22,10 +22,6 @@ pub(super) enum System {
 }
 
 impl System {
-    pub(super) fn members(self) -> usize {
-        if self == System::Postgres1 { 1 } else { 3 }
-    }
-
     pub(super) fn has_database(self) -> bool {
         matches!(self, System::Postgres1 | System::Postgres3)
     }
@@ -51,6 +47,8 @@ pub(super) enum Fault {
     RoundTrip(Duration),
     /// The same, with a steady load of extends.
     LoadedRoundTrip(Duration),
+    /// This round trip on all links of one follower of five members, until the end of the trial.
+    SlowVoter(Duration),
     /// All members are stopped at once, and then run, in turns.
     Pauses { stopped: Duration, running: Duration },
     /// Each sync of every member, or of the database, takes this much longer.
@@ -63,7 +61,7 @@ const fn ms(millis: u64) -> Duration {
     Duration::from_millis(millis)
 }
 
-static ALL: [Condition; 16] = [
+static ALL: [Condition; 17] = [
     Condition { name: "rtt-0", fault: Fault::RoundTrip(ms(0)) },
     Condition { name: "rtt-60", fault: Fault::RoundTrip(ms(60)) },
     Condition { name: "rtt-200", fault: Fault::RoundTrip(ms(200)) },
@@ -72,6 +70,7 @@ static ALL: [Condition; 16] = [
     Condition { name: "rtt-60-loaded", fault: Fault::LoadedRoundTrip(ms(60)) },
     Condition { name: "rtt-200-loaded", fault: Fault::LoadedRoundTrip(ms(200)) },
     Condition { name: "rtt-400-loaded", fault: Fault::LoadedRoundTrip(ms(400)) },
+    Condition { name: "slow-voter-900", fault: Fault::SlowVoter(ms(900)) },
     Condition { name: "pause-700", fault: Fault::Pauses { stopped: ms(700), running: ms(2_300) } },
     Condition { name: "pause-2000", fault: Fault::Pauses { stopped: ms(2_000), running: ms(4_000) } },
     // A CPU quota of a cgroup has the same period by default.
@@ -85,13 +84,27 @@ static ALL: [Condition; 16] = [
 
 impl Condition {
     pub(super) fn applies_to(self, system: System) -> bool {
-        !(system.has_database() && matches!(self.fault, Fault::LeaderSyncs(_)))
+        match self.fault {
+            Fault::LeaderSyncs(_) => !system.has_database(),
+            Fault::SlowVoter(_) => system != System::Postgres1,
+            _ => true,
+        }
+    }
+
+    pub(super) fn members(self, system: System) -> usize {
+        match (system, self.fault) {
+            (System::Postgres1, _) => 1,
+            (_, Fault::SlowVoter(_)) => 5,
+            _ => 3,
+        }
     }
 
     pub(super) fn round_trip(self) -> Duration {
         match self.fault {
             Fault::RoundTrip(time) | Fault::LoadedRoundTrip(time) => time,
-            Fault::Pauses { .. } | Fault::Syncs(_) | Fault::LeaderSyncs(_) => Duration::ZERO,
+            Fault::SlowVoter(_) | Fault::Pauses { .. } | Fault::Syncs(_) | Fault::LeaderSyncs(_) => {
+                Duration::ZERO
+            }
         }
     }
 

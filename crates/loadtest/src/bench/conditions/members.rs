@@ -15,8 +15,9 @@ use tenure_client::Endpoint;
 use tokio::net::TcpSocket;
 use tokio::time::timeout;
 
-use super::condition::System;
+use super::condition::{Condition, System};
 use super::proxy::{Network, Proxy};
+use super::workload::CLIENTS;
 use crate::connector::Connector;
 use crate::etcd::client::Client;
 use crate::etcd::servers as etcd;
@@ -32,7 +33,7 @@ pub(super) struct Members {
     members: Vec<Member>,
     database: Option<(Server, Proxy)>,
     pub(super) network: Network,
-    /// Has the client address of each member, also for etcd.
+    /// Has the client addresses of the first [`CLIENTS`] members, also for etcd.
     pub(super) connector: Connector,
     /// Keeps a killed member's ports from another trial.
     _ports: Vec<(TcpSocket, u16)>,
@@ -58,7 +59,7 @@ impl Members {
     /// Starts the processes, and does not wait for the members. `tenure` is the servers' program.
     pub(super) fn start(
         system: System,
-        round_trip: Duration,
+        condition: Condition,
         tenure: &str,
         logs: Option<PathBuf>,
     ) -> Result<Members, RunError> {
@@ -67,7 +68,7 @@ impl Members {
         std::fs::create_dir_all(&logs).map_err(|error| {
             broken(format!("cannot create {}: {error}; use another folder for --logs", logs.display()))
         })?;
-        let network = Network::start(round_trip)?;
+        let network = Network::start(condition.round_trip())?;
         let database = if system.has_database() {
             let server = Server::start()?;
             let proxy = network.proxy(server.port())?;
@@ -75,8 +76,9 @@ impl Members {
         } else {
             None
         };
-        let ports = (0..2 * system.members()).map(|_| reserve_port()).collect::<io::Result<Vec<_>>>()?;
-        let (clients, peers) = ports.split_at(system.members());
+        let count = condition.members(system);
+        let ports = (0..2 * count).map(|_| reserve_port()).collect::<io::Result<Vec<_>>>()?;
+        let (clients, peers) = ports.split_at(count);
         let proxies = peers.iter().map(|(_, port)| network.proxy(*port)).collect::<io::Result<Vec<_>>>()?;
         let advertised: Vec<String> = proxies.iter().map(|proxy| address(proxy.port)).collect();
         let cluster = format!("{:032x}", clock::now().0);
@@ -104,7 +106,7 @@ impl Members {
             let process = ServerProcess::spawn(command, logs.join(format!("{}.log", at + 1)))?;
             members.push(Member { process, endpoint: client.parse().map_err(broken)?, _proxy: proxy });
         }
-        let endpoints = members.iter().map(|member| member.endpoint.clone()).collect();
+        let endpoints = members.iter().take(CLIENTS).map(|member| member.endpoint.clone()).collect();
         let connector = Connector::new(endpoints, None, None)?;
         Ok(Members { system, members, database, network, connector, _ports: ports, folder })
     }

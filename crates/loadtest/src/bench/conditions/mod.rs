@@ -16,6 +16,7 @@ mod pauses;
 mod proxy;
 mod results;
 mod slow_syncs;
+mod sockets;
 mod trial;
 mod workload;
 
@@ -93,7 +94,9 @@ pub fn measure(
     let pairs = options.pairs();
     if pairs.is_empty() {
         return Err(RunError::Invalid(
-            "a slow disk of the leader needs members with disks: use --systems raft or etcd".into(),
+            "a slow disk of the leader needs members with disks, and a slow voter needs several members: \
+             use --systems raft or etcd"
+                .into(),
         ));
     }
     let tenure = Binary::open("--tenure", &options.tenure.clone().map_or_else(std::env::current_exe, Ok)?)?;

@@ -3,6 +3,7 @@
 //! The delay does not limit the throughput. A connect succeeds at once, but its first bytes also
 //! wait for the round trip of a handshake.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::net::Ipv4Addr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -13,9 +14,10 @@ use tokio::net::TcpStream;
 use tokio::net::tcp::{ReadHalf, WriteHalf};
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::mpsc::channel;
-use tokio::task::JoinHandle;
+use tokio::task::{JoinHandle, spawn_blocking};
 use tokio::time::{Instant, sleep, sleep_until};
 
+use super::sockets::{self, Ports};
 use crate::installed::reserve_port;
 
 const CHUNK_BYTES: usize = 16 * 1024;
@@ -44,9 +46,22 @@ struct Link(Arc<Mutex<Delays>>);
 #[derive(Default)]
 struct Delays {
     round_trip: Duration,
-    /// The chunks that were passed on, and the sum of the times for which they were held.
+    /// The pid and the sockets of the only process that is delayed; `None` if all are.
+    only: Option<(u32, BTreeSet<Ports>)>,
+    /// The chunks that were delayed, and the sum of the times for which they were held.
     chunks: u32,
     held: Duration,
+}
+
+/// The sockets that a proxied connection joins: the caller's, and the target's listener.
+type Ends = [Ports; 2];
+
+impl Delays {
+    /// The round trip of a connection, unless it is exempt.
+    fn between(&self, ends: Ends) -> Option<Duration> {
+        let is_delayed = self.only.as_ref().is_none_or(|(_, own)| ends.iter().any(|end| own.contains(end)));
+        is_delayed.then_some(self.round_trip)
+    }
 }
 
 impl Link {
@@ -65,6 +80,13 @@ impl Network {
 
     pub(super) fn set_round_trip(&self, round_trip: Duration) {
         self.link.delays().round_trip = round_trip;
+    }
+
+    /// Delays only the connections from and to the process `pid`, including the open ones.
+    pub(super) fn slow_down(&self, pid: u32, round_trip: Duration) -> io::Result<()> {
+        let only = Some((pid, sockets::of_process(pid)?));
+        *self.link.delays() = Delays { round_trip, only, ..Delays::default() };
+        Ok(())
     }
 
     /// Twice the mean time for which a chunk was held. `None` if nothing has passed.
@@ -98,17 +120,27 @@ impl Drop for Proxy {
 }
 
 async fn connect(mut client: TcpStream, target: u16, link: Link) -> io::Result<()> {
-    let handshake = link.delays().round_trip;
+    let ends = [(client.peer_addr()?.port(), client.local_addr()?.port()), (target, 0)];
+    let slow = link.delays().only.as_ref().map(|(pid, _)| *pid);
+    if let Some(pid) = slow {
+        let found = spawn_blocking(move || sockets::of_process(pid)).await??;
+        link.delays().only.get_or_insert_default().1.extend(found);
+    }
+    let handshake = link.delays().between(ends).unwrap_or_default();
     wait_until(Instant::now() + handshake).await;
     let mut server = TcpStream::connect((Ipv4Addr::LOCALHOST, target)).await?;
     client.set_nodelay(true)?;
     server.set_nodelay(true)?;
     let ((from_client, to_client), (from_server, to_server)) = (client.split(), server.split());
-    tokio::try_join!(pass_on(from_client, to_server, &link), pass_on(from_server, to_client, &link)).map(drop)
+    tokio::try_join!(
+        pass_on(from_client, to_server, &link, ends),
+        pass_on(from_server, to_client, &link, ends)
+    )
+    .map(drop)
 }
 
 /// Copies one direction. The end of the stream travels as an empty chunk, so it is delayed too.
-async fn pass_on(mut from: ReadHalf<'_>, mut to: WriteHalf<'_>, link: &Link) -> io::Result<()> {
+async fn pass_on(mut from: ReadHalf<'_>, mut to: WriteHalf<'_>, link: &Link, ends: Ends) -> io::Result<()> {
     let (sender, mut chunks) = channel(CHUNKS_MAX);
     let read = async move {
         let mut buffer = vec![0; CHUNK_BYTES];
@@ -121,12 +153,14 @@ async fn pass_on(mut from: ReadHalf<'_>, mut to: WriteHalf<'_>, link: &Link) -> 
     };
     let write = async move {
         while let Some((arrived, chunk)) = chunks.recv().await {
-            let one_way = link.delays().round_trip / 2;
-            wait_until(arrived + one_way).await;
+            let round_trip = link.delays().between(ends);
+            wait_until(arrived + round_trip.unwrap_or_default() / 2).await;
             to.write_all(&chunk).await?;
-            let mut delays = link.delays();
-            delays.chunks += 1;
-            delays.held += arrived.elapsed();
+            if round_trip.is_some() {
+                let mut delays = link.delays();
+                delays.chunks += 1;
+                delays.held += arrived.elapsed();
+            }
         }
         to.shutdown().await
     };

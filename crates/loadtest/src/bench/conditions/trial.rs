@@ -7,7 +7,7 @@
 //! ```
 //!
 //! A round trip is in effect from the start. An idle round trip never ends and has no recovery, so
-//! its failover is measured with the delay.
+//! its failover is measured with the delay. The same holds for a slow voter, but it starts fast.
 
 use std::collections::BTreeSet;
 use std::future::pending;
@@ -23,7 +23,7 @@ use super::members::{Members, Status};
 use super::pauses::Pauses;
 use super::results::{Measurements, Outcome, Timing};
 use super::slow_syncs::SlowSyncs;
-use super::workload::{KEPT, LOAD, Lifetimes, Workload};
+use super::workload::{CLIENTS, KEPT, LOAD, Lifetimes, Workload};
 use crate::bench::{Figure, Figures};
 use crate::{RunError, broken, on_one_thread};
 
@@ -57,7 +57,7 @@ impl Trial {
         logs: Option<PathBuf>,
         stop: impl Fn() -> bool,
     ) -> Result<Outcome, RunError> {
-        let mut members = Members::start(self.system, self.condition.round_trip(), tenure, logs)?;
+        let mut members = Members::start(self.system, self.condition, tenure, logs)?;
         on_one_thread(async {
             let measured = async {
                 if self.system == System::Etcd {
@@ -92,8 +92,8 @@ impl Trial {
             let Some((mut figures, last)) = beside(condition, workload.load(load)).await? else {
                 return never_served(members, "did not grant all leases").await;
             };
-            let can_fail_over = self.system.members() > 1;
-            if can_fail_over && !matches!(self.condition.fault, Fault::RoundTrip(_)) {
+            let can_fail_over = self.condition.members(self.system) > 1;
+            if can_fail_over && !matches!(self.condition.fault, Fault::RoundTrip(_) | Fault::SlowVoter(_)) {
                 members.network.set_round_trip(Duration::ZERO);
                 figures.elections_after = Some(self.watch(members, last, self.recovery).await?.elections);
             }
@@ -120,6 +120,11 @@ impl Trial {
         let (mut pauses, mut syncs) = (None, None);
         match self.condition.fault {
             Fault::RoundTrip(_) | Fault::LoadedRoundTrip(_) => {}
+            Fault::SlowVoter(round_trip) => {
+                // No client uses this member, so the failover does not include its round trips.
+                let follower = if leader == CLIENTS { CLIENTS + 1 } else { CLIENTS };
+                members.network.slow_down(members.pids()[follower], round_trip)?;
+            }
             Fault::Pauses { stopped, running } => {
                 pauses = Some(Pauses::start(members.pids(), stopped, running))
             }

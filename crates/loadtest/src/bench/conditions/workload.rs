@@ -12,7 +12,7 @@ use crate::RunError;
 use crate::bench::requests::lateness;
 use crate::connector::Connector;
 
-const CLIENTS: usize = 3;
+pub(super) const CLIENTS: usize = 3;
 /// The leases that are kept alive.
 pub(super) const KEPT: usize = 30;
 /// The leases of the load. Each is extended once in `LOAD_INTERVAL`.
