@@ -1,14 +1,14 @@
 //! Adapts a member's timeouts to what it measures. docs/internals/adr/0025 gives the reasons.
 //!
 //! ```text
-//!   round trips to the voters, or to the database ──▶ slowdown ──▶ timeouts for silence
+//!   round trips to a quorum, or to the database ────▶ slowdown ──▶ timeouts for silence
 //!   the last sync, or commit in the database ───────▶ write time ─▶ timeouts for writes
 //! ```
 //!
 //! The timeout constants of this crate fit a local network, and are the floor. Safety depends on
 //! none of them. The lease clock and its `CLAMP` never use this module.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -27,6 +27,8 @@ const DATABASE_SAMPLES: usize = 6;
 /// A peer's round trip is forgotten after this many rounds without an answer, so that a slow member
 /// that has stopped does not keep the timeouts of the others long.
 const PEER_ROUNDS_MAX: u32 = 100;
+/// After this many rounds without an answer, a farther voter takes a peer's place in the quorum.
+const PEER_ABSENT_ROUNDS: u32 = 10;
 /// A longer round trip to a peer counts as this. Otherwise one congested link would slow a leader's
 /// heartbeats beyond the election timeout of the other followers.
 const PEER_ROUND_TRIP_MAX: Duration = Duration::from_millis(1_400);
@@ -119,6 +121,35 @@ pub struct TimingReport {
     pub stall_limit: Duration,
 }
 
+/// The members that this member's timeouts must allow for.
+#[derive(Debug, Default)]
+pub(crate) struct Quorum {
+    /// The leader, or the candidate that has this member's vote. It counts at any distance.
+    pub(crate) followed: Option<u64>,
+    /// The voters, without this member and the leader.
+    pub(crate) others: BTreeSet<u64>,
+    /// How many of `others` are needed. Only that many count, nearest first.
+    pub(crate) needed: usize,
+}
+
+impl Quorum {
+    /// The majority that would replace `leader`. The leader's loss therefore changes no timeout.
+    pub(crate) fn without_leader(me: u64, leader: Option<u64>, voters: &BTreeSet<u64>) -> Quorum {
+        let mut others = voters.clone();
+        others.retain(|id| Some(*id) != leader);
+        let own_votes = usize::from(others.remove(&me));
+        Quorum { followed: leader, others, needed: voters.len() / 2 + 1 - own_votes }
+    }
+
+    /// With PostgreSQL, an election needs no other server. All servers count while none leads,
+    /// because any of them may be the successor in a leadership transfer.
+    pub(crate) fn of_servers(me: u64, leader: Option<u64>, servers: impl Iterator<Item = u64>) -> Quorum {
+        let others: BTreeSet<u64> = servers.filter(|id| *id != me && Some(*id) != leader).collect();
+        let needed = if leader.is_some() { 0 } else { others.len() };
+        Quorum { followed: leader.filter(|id| *id != me), others, needed }
+    }
+}
+
 /// The latest samples of one round trip.
 #[derive(Debug, Default)]
 struct Samples {
@@ -150,12 +181,33 @@ struct Measurements {
     election_timeout_min: Duration,
 }
 
+impl Measurements {
+    /// The slowdown for the database, the followed member, and the nearest `count` other voters.
+    fn slowdown(&self, quorum: &Quorum, count: usize) -> Slowdown {
+        lease::planted!(TimeoutsIgnoreRoundTrips => return Slowdown::NONE);
+        let rank = |id: &u64| {
+            let samples = self.peers.get(id)?;
+            Some((samples.age >= PEER_ABSENT_ROUNDS, samples.lowest(PEER_SAMPLES)?))
+        };
+        let mut peers: Vec<_> = quorum.others.iter().filter_map(rank).collect();
+        peers.sort_unstable();
+        peers.truncate(count);
+        peers.extend(quorum.followed.as_ref().and_then(rank));
+        let round_trips = peers.into_iter().map(|(_, round_trip)| round_trip.min(PEER_ROUND_TRIP_MAX));
+        let longest = round_trips.chain(self.database.lowest(DATABASE_SAMPLES)).max();
+        let configured = Slowdown::between(self.election_timeout_floor, self.election_timeout_min);
+        Slowdown::NONE.with_delay(longest.unwrap_or_default()).max(configured)
+    }
+}
+
 /// One member's measurements. The driver reads the results at each step, without a lock.
 #[derive(Debug, Default)]
 pub(crate) struct Timing {
     measurements: Mutex<Measurements>,
     /// The slowdown in percent, or 0 before the first round.
     slowdown: AtomicU32,
+    /// The same for the farthest voter. It is at least `slowdown`.
+    farthest_slowdown: AtomicU32,
     write_nanos: AtomicU64,
     has_slow_writes: AtomicBool,
 }
@@ -174,23 +226,18 @@ impl Timing {
         self.measurements().election_timeout_min = min;
     }
 
-    /// Ends a probe round. `answers` has the fastest answer of each member that responded. The
-    /// slowdown follows the farthest of `voters`, because an election may need any of them.
-    pub(crate) fn end_round(&self, answers: &BTreeMap<u64, Duration>, voters: impl Fn(u64) -> bool) {
+    /// Ends a probe round. `answers` has the fastest answer of each member that responded.
+    pub(crate) fn end_round(&self, answers: &BTreeMap<u64, Duration>, quorum: &Quorum) {
         let mut measured = self.measurements();
         measured.peers.values_mut().for_each(|samples| samples.age += 1);
         measured.peers.retain(|_, samples| samples.age < PEER_ROUNDS_MAX);
         for (id, round_trip) in answers {
             measured.peers.entry(*id).or_default().push(*round_trip, PEER_SAMPLES);
         }
-        let peers = measured.peers.iter().filter(|(id, _)| voters(**id));
-        let round_trips =
-            peers.map(|(_, samples)| samples.lowest(PEER_SAMPLES).min(Some(PEER_ROUND_TRIP_MAX)));
-        let farthest = round_trips.chain([measured.database.lowest(DATABASE_SAMPLES)]).max().flatten();
-        let configured = Slowdown::between(measured.election_timeout_floor, measured.election_timeout_min);
-        let mut slowdown = Slowdown::NONE.with_delay(farthest.unwrap_or_default()).max(configured);
-        lease::planted!(TimeoutsIgnoreRoundTrips => slowdown = Slowdown::NONE);
-        self.slowdown.store(slowdown.max(self.slowdown().decayed()).0, Ordering::Relaxed);
+        let slowdown = measured.slowdown(quorum, quorum.needed).max(self.slowdown().decayed());
+        self.slowdown.store(slowdown.0, Ordering::Relaxed);
+        let farthest = measured.slowdown(quorum, usize::MAX).max(self.farthest_slowdown().decayed());
+        self.farthest_slowdown.store(farthest.0, Ordering::Relaxed);
     }
 
     /// Forgets the round trips of all other members.
@@ -211,8 +258,14 @@ impl Timing {
             .store(took > SLOW_WRITE && took > SLOW_WRITE + round_trip() * 2, Ordering::Relaxed);
     }
 
+    /// The slowdown for the [`Quorum`], which elections follow.
     pub(crate) fn slowdown(&self) -> Slowdown {
         Slowdown(self.slowdown.load(Ordering::Relaxed)).max(Slowdown::NONE)
+    }
+
+    /// The slowdown for a timeout that may wait for any one voter.
+    pub(crate) fn farthest_slowdown(&self) -> Slowdown {
+        Slowdown(self.farthest_slowdown.load(Ordering::Relaxed)).max(Slowdown::NONE)
     }
 
     pub(crate) fn round_trip(&self, member: u64) -> Duration {
@@ -230,7 +283,7 @@ impl Timing {
 
     /// The timeout of a request to another member or to the database: `floor` and two round trips.
     pub(crate) fn request_timeout(&self, floor: Duration) -> Duration {
-        floor + (self.slowdown().stretch(ROUND_TRIP_PER_STEP) - ROUND_TRIP_PER_STEP) * 2
+        floor + (self.farthest_slowdown().stretch(ROUND_TRIP_PER_STEP) - ROUND_TRIP_PER_STEP) * 2
     }
 
     /// The timeout of a request that needs a write. That write may wait for two earlier ones.
@@ -241,7 +294,7 @@ impl Timing {
     /// The timeout of a leadership transfer, which needs about five writes in turn.
     pub(crate) fn transfer_timeout(&self) -> Duration {
         lease::planted!(TransferTimeoutFixed => return TRANSFER_TIMEOUT_MIN);
-        self.slowdown().stretch(TRANSFER_TIMEOUT_MIN) + self.write_time() * 8
+        self.farthest_slowdown().stretch(TRANSFER_TIMEOUT_MIN) + self.write_time() * 8
     }
 
     /// A store counts as stalled, and its member as not ready, once a write has waited this long.

@@ -365,7 +365,8 @@ fn frames_of_claims_sent(round_trip: Duration) -> usize {
     let flood = Flood { handle: Handle { shared }, overloaded: Arc::default() };
     let timing = &flood.handle.shared.timing;
     timing.set_election_timeout_floor(Duration::from_millis(750));
-    (0..2).for_each(|_| timing.end_round(&[(2, round_trip)].into(), |_| true));
+    let quorum = crate::timing::Quorum::without_leader(1, Some(2), &[1, 2, 3].into());
+    (0..2).for_each(|_| timing.end_round(&[(2, round_trip)].into(), &quorum));
     let mut rejected_at = |millis| {
         *clock.0.lock().unwrap() = Mono(0).after(Ttl::from_millis(millis));
         step(&mut driver);

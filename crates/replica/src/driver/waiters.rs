@@ -142,7 +142,7 @@ impl<E: Engine> Driver<E> {
         }
         match self.role {
             Role::Leader(_) => {
-                self.waiters.sessions.slowdown = self.shared.timing.slowdown();
+                self.waiters.sessions.slowdown = self.shared.timing.farthest_slowdown();
                 let commands = self.waiters.sessions.handle_timeouts(now);
                 self.run_queue_commands(commands, now);
             }

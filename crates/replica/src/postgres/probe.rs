@@ -25,7 +25,7 @@ use super::wire::ServerStatus;
 use crate::World;
 use crate::clock::duration;
 use crate::membership::contact::{Contact, ROUND, SILENT_ROUNDS};
-use crate::timing::RoundMerger;
+use crate::timing::{Quorum, RoundMerger};
 
 /// A server is cut off from the database once it has missed new entries in this many rounds. A
 /// single round may only show the last entries before an outage, or the first after it.
@@ -62,7 +62,9 @@ pub(super) async fn probe_servers<W: World>(remotes: Arc<Remotes<W>>) {
                 std::future::pending::<()>().await;
             };
             _ = W::Runtime::timeout(ROUND, collect).await;
-            timing.end_round(&round_trips, |id| id != context.me.id);
+            let quorum =
+                Quorum::of_servers(context.me.id, context.leadership().leader, members.iter().copied());
+            timing.end_round(&round_trips, &quorum);
             timing.retain_members(|id| id != context.me.id && members.contains(&id));
             if merger.ends_round(timing.slowdown()) {
                 break;

@@ -407,7 +407,8 @@ impl<W: World> Raft<W> {
         heard_ago.saturating_sub(timing.round_trip(member) * 2 + added_interval)
     }
 
-    /// The most up-to-date voter among those that are responsive and not draining.
+    /// The most up-to-date voter among those that are responsive and not draining. Of equals,
+    /// it prefers one that is clearly nearer.
     fn fit_to_lead(&self) -> Option<u64> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
@@ -419,9 +420,11 @@ impl<W: World> Raft<W> {
             let at = heard.get(id).and_then(Option::as_ref);
             at.is_some_and(|at| self.silence(*id, self.clock.age(at.into_inner())) < HEARD_LATELY)
         };
-        voters
-            .filter(is_near)
-            .max_by_key(|id| replication.get(id).and_then(Option::as_ref).map(|id| id.index))
+        voters.filter(is_near).max_by_key(|id| {
+            let matched = replication.get(id).and_then(Option::as_ref).map(|id| id.index);
+            let distance = self.shared.timing.round_trip(*id).as_millis() / u128::from(HEARTBEAT_MS);
+            (matched, std::cmp::Reverse(distance))
+        })
     }
 }
 

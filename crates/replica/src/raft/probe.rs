@@ -19,7 +19,7 @@ use crate::clock::duration;
 use crate::engine::Engine as _;
 use crate::membership::contact::{Contacts, PROBE_TIMEOUT};
 use crate::peer::peer_messages::{PeerRequest, encode_request};
-use crate::timing::RoundMerger;
+use crate::timing::{Quorum, RoundMerger};
 
 /// An observer is probed in one of this many rounds. After regular probes, an observer of an older
 /// version would take their end for a partition.
@@ -55,7 +55,7 @@ impl<W: World> Raft<W> {
                 timer.as_mut().poll(cx)
             })
             .await;
-            timing.end_round(&round_trips, |id| voters.contains(&id));
+            timing.end_round(&round_trips, &self.quorum(&voters));
             timing.retain_members(|id| targets.contains_key(&id));
             timing.record_write(self.log.last_sync_time());
             answered.extend(round_trips.into_keys().filter(|id| voters.contains(id)));
@@ -74,6 +74,19 @@ impl<W: World> Raft<W> {
         // All versions answer this request at once, without their driver and without side effects.
         let answer = self.ask_at(id, address, encode_request(&PeerRequest::Version), PROBE_TIMEOUT);
         async move { answer.await.is_ok().then(|| (id, duration(clock.now().since(sent)))) }
+    }
+
+    fn quorum(&self, voters: &BTreeSet<u64>) -> Quorum {
+        let metrics = self.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        let mut quorum = Quorum::without_leader(metrics.id, metrics.current_leader, voters);
+        // A far candidate needs a round trip from this member's vote to its first heartbeat.
+        quorum.followed = Some(metrics.vote.leader_id.voted_for);
+        // A joint configuration needs two majorities, which may include any voter.
+        if metrics.membership_config.membership().get_joint_config().len() > 1 {
+            quorum.needed = voters.len();
+        }
+        quorum
     }
 
     /// The voters, and the addresses of the members to probe.
