@@ -5,6 +5,7 @@ mod recover;
 
 #[path = "."]
 mod slow {
+    mod clones;
     mod juju;
     mod lost_data;
     mod members;

@@ -221,7 +221,7 @@ impl Handle {
 
     /// This member's counters and latency histograms.
     pub fn metrics(&self) -> Metrics {
-        self.shared.metrics.read(self.shared.timing.report())
+        self.shared.metrics.read(self.shared.timing.report(), self.shared.clock.now())
     }
 
     /// How long ago the grant with `token` was made, if this member knows.

@@ -7,12 +7,14 @@
 mod grant_times;
 mod histogram;
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use lease::{EndReason, Event, EventKind, Table, Time, Token, Ttl};
 
+use crate::clock::Mono;
 use crate::timing::TimingReport;
 pub use grant_times::GrantAge;
 use grant_times::GrantTimes;
@@ -21,6 +23,9 @@ pub use histogram::{BUCKET_BOUNDS, Distribution, Histogram};
 /// The reasons why a grant ends, in the order of [`Metrics::ends`].
 pub const END_REASONS: [&str; 6] =
     ["expired", "unconfirmed", "released", "transferred", "revoked", "restored"];
+
+/// How long a duplicate is reported. A refused process calls again several times in this time.
+const DUPLICATE_FOR: Ttl = Ttl::from_millis(10_000);
 
 /// What a replica has measured since its start.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -37,6 +42,8 @@ pub struct Metrics {
     pub disk_sync: Distribution,
     /// The current round trips and timeouts.
     pub timing: TimingReport,
+    /// The member ids that two processes have lately used at once.
+    pub duplicates: Vec<u64>,
 }
 
 /// Collects the [`Metrics`] of one replica.
@@ -49,6 +56,7 @@ pub(crate) struct Recorder {
     /// Shared with the log's writer, if there is a local log.
     disk_sync: OnceLock<Arc<Histogram>>,
     grant_times: Mutex<GrantTimes>,
+    duplicates: Mutex<BTreeMap<u64, Mono>>,
 }
 
 impl Recorder {
@@ -100,8 +108,11 @@ impl Recorder {
         self.grant_times().age(token, now)
     }
 
-    pub(crate) fn read(&self, timing: TimingReport) -> Metrics {
+    pub(crate) fn read(&self, timing: TimingReport, now: Mono) -> Metrics {
+        let mut duplicates = self.duplicates();
+        duplicates.retain(|_, seen| now < seen.after(DUPLICATE_FOR));
         Metrics {
+            duplicates: duplicates.keys().copied().collect(),
             timing,
             grants: self.grants.load(Ordering::Relaxed),
             ends: self.ends.each_ref().map(|count| count.load(Ordering::Relaxed)),
@@ -109,6 +120,11 @@ impl Recorder {
             commit: self.commit.read(),
             disk_sync: self.disk_sync.get().map(|histogram| histogram.read()).unwrap_or_default(),
         }
+    }
+
+    /// When a second process last used each member id.
+    pub(crate) fn duplicates(&self) -> MutexGuard<'_, BTreeMap<u64, Mono>> {
+        self.duplicates.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn grant_times(&self) -> MutexGuard<'_, GrantTimes> {

@@ -69,6 +69,9 @@ pub struct Diagnostics {
     pub awaits_cluster: bool,
     /// The connections to and from each other member.
     pub peers: Vec<PeerState>,
+    /// The member ids that two processes use at once.
+    #[serde(default)]
+    pub duplicate_members: Vec<String>,
 }
 
 /// The validity of a certificate or CA.

@@ -57,6 +57,14 @@ pub(super) fn evaluate(machine: &Diagnostics, ttl_ms: u64) -> Vec<Finding> {
     findings.extend(machine.peers.iter().filter_map(clock_offset));
     findings.extend(machine.certificates.iter().map(certificate));
     findings.extend(machine.peers.iter().flat_map(connections));
+    for member in &machine.duplicate_members {
+        findings.push(Finding::new(
+            "duplicate_member",
+            Severity::Warning,
+            format!("two processes are member {member}"),
+            "stop the one that is not at its address in `tenure members list`, and delete its data folder",
+        ));
+    }
     if machine.awaits_cluster {
         findings.push(Finding::new(
             "membership",

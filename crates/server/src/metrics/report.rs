@@ -6,6 +6,7 @@ use replica::metrics::Distribution;
 use serde::{Deserialize, Serialize};
 
 use super::sample::{Sample, VERSION};
+use crate::peers::describe_duplicate;
 use crate::tls::Expiry;
 
 pub(super) const DAY_SECONDS: i64 = 24 * 60 * 60;
@@ -36,7 +37,14 @@ impl SelfReport {
                 if problem.code == Code::Draining { Severity::Warning } else { Severity::Critical };
             reason(severity, problem.code.as_str(), problem.message)
         });
-        let reasons = [readiness, disk(sample), connections(sample), certificate(sample), audit(sample)];
+        let reasons = [
+            readiness,
+            disk(sample),
+            connections(sample),
+            certificate(sample),
+            audit(sample),
+            duplicate(sample),
+        ];
         SelfReport {
             report: figures(sample),
             reasons: reasons.into_iter().flatten().collect(),
@@ -149,4 +157,10 @@ fn audit(sample: &Sample) -> Option<HealthReason> {
         let message = format!("audit lines were lost, {lost} since the start: check the disk of audit.file");
         reason(Severity::Warning, "audit_lines_lost", message)
     })
+}
+
+/// Prefers this member's own duplicate, so that the overview names each member that has one.
+fn duplicate(sample: &Sample) -> Option<HealthReason> {
+    let member = sample.replica.duplicates.iter().min_by_key(|id| **id != sample.status.member)?;
+    Some(reason(Severity::Warning, "duplicate_member", describe_duplicate(*member)))
 }

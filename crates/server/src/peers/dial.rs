@@ -20,6 +20,7 @@ use tokio::time::{interval, sleep, timeout};
 use super::frame::{self, FrameError};
 use super::hello::{self, HelloError};
 use super::log_dedup::LogDedup;
+use super::process_id::ProcessId;
 use super::query::{self, QUERY_MARK};
 use super::request::{QueuedRequest, ResponseSender};
 use super::secure::Proof;
@@ -42,6 +43,7 @@ const BUFFER_BYTES: usize = 64 * 1024;
 /// The task that sends requests to one member.
 pub(super) struct Dialer {
     me: PeerIdentity,
+    process: ProcessId,
     security: Security,
     member: u64,
     address: String,
@@ -54,6 +56,7 @@ pub(super) struct Dialer {
 impl Dialer {
     pub(super) fn new(
         me: PeerIdentity,
+        process: ProcessId,
         security: Security,
         member: u64,
         address: String,
@@ -61,6 +64,7 @@ impl Dialer {
     ) -> Dialer {
         Dialer {
             me,
+            process,
             security,
             member,
             address,
@@ -104,7 +108,7 @@ impl Dialer {
         if let Some(found) = proof.identity.filter(|found| *found != target) {
             return Err(HelloError::Certificate { found, wanted: target });
         }
-        let hello = timeout(HELLO_WITHIN, hello::call(&mut stream, self.me, self.member)).await;
+        let hello = timeout(HELLO_WITHIN, hello::call(&mut stream, self.me, self.process, self.member)).await;
         Ok((stream, hello.unwrap_or(Err(HelloError::Timeout))?, proof))
     }
 

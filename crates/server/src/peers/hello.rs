@@ -7,12 +7,13 @@ use std::io;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
+use super::process_id::{self, ProcessId};
 use super::stream::Stream;
 use super::{HELLO_WITHIN, INBOUND_MAX, PeerIdentity};
 use crate::tls;
 
 /// The protocol versions that this program supports.
-pub(super) const OURS: Versions = Versions { oldest: 1, newest: 2 };
+pub(super) const OURS: Versions = Versions { oldest: 1, newest: 3 };
 
 const MAGIC: [u8; 6] = *b"TENURE";
 const CALLS: u8 = 1;
@@ -139,13 +140,53 @@ fn describe(error: &io::Error) -> String {
 }
 
 /// Sends the caller's hello, and checks the listener's response. Returns the common version.
-pub(super) async fn call(stream: &mut Stream, caller: PeerIdentity, target: u64) -> Result<u8, HelloError> {
-    stream.write_all(&CallerHello { versions: OURS, caller, target }.encode()).await?;
+pub(super) async fn call(
+    stream: &mut Stream,
+    caller: PeerIdentity,
+    process: ProcessId,
+    target: u64,
+) -> Result<u8, HelloError> {
+    let hello = exchange(stream, CallerHello { versions: OURS, caller, target }).await?;
+    let version = check_listener(hello, caller, target)?;
+    if version >= process_id::SINCE_VERSION {
+        stream.read_u64_le().await?;
+        send_process(stream, process).await?;
+    }
+    Ok(version)
+}
+
+/// Returns the listener's process id. This does not replace the caller's regular connection: an
+/// older listener rejects the version, and a newer one still waits for the caller's process id.
+pub(super) async fn identify(
+    stream: &mut Stream,
+    caller: PeerIdentity,
+    target: u64,
+) -> Result<ProcessId, HelloError> {
+    let versions = Versions { oldest: process_id::SINCE_VERSION, ..OURS };
+    let hello = exchange(stream, CallerHello { versions, caller, target }).await?;
+    let is_target = hello.listener == PeerIdentity { member: target, ..caller };
+    if is_target && hello.versions.newest < process_id::SINCE_VERSION {
+        return Ok(ProcessId::OLD);
+    }
+    check_listener(hello, caller, target)?;
+    Ok(ProcessId(stream.read_u64_le().await?))
+}
+
+pub(super) async fn send_process(stream: &mut Stream, process: ProcessId) -> io::Result<()> {
+    stream.write_u64_le(process.0).await?;
+    stream.flush().await
+}
+
+async fn exchange(stream: &mut Stream, hello: CallerHello) -> Result<ListenerHello, HelloError> {
+    stream.write_all(&hello.encode()).await?;
     stream.flush().await?;
     let mut bytes = [0; ANSWER_BYTES];
     stream.read_exact(&mut bytes).await?;
-    let ListenerHello { versions, listener, verdict } = ListenerHello::decode(&bytes)
-        .ok_or(HelloError::Unrecognized("this is not the peer port of a member"))?;
+    ListenerHello::decode(&bytes).ok_or(HelloError::Unrecognized("this is not the peer port of a member"))
+}
+
+fn check_listener(hello: ListenerHello, caller: PeerIdentity, target: u64) -> Result<u8, HelloError> {
+    let ListenerHello { versions, listener, verdict } = hello;
     let member = HelloError::Member { listens: listener.member, target };
     match verdict {
         0 if listener.cluster != caller.cluster => {
@@ -180,12 +221,22 @@ pub(super) async fn answer(
     let verdict = result.as_ref().map_or_else(HelloError::verdict, |()| 0);
     stream.write_all(&ListenerHello { versions: OURS, listener, verdict }.encode()).await?;
     stream.flush().await?;
-    Ok(HelloOutcome { caller: call.caller.member, result })
+    Ok(HelloOutcome { caller: call.caller.member, version: call.versions.newest.min(OURS.newest), result })
 }
 
-/// The caller's id and the verdict.
+/// Sends this process's id to an accepted caller, and returns the caller's.
+pub(super) async fn exchange_processes(stream: &mut Stream, version: u8) -> io::Result<ProcessId> {
+    if version < process_id::SINCE_VERSION {
+        return Ok(ProcessId::OLD);
+    }
+    send_process(stream, ProcessId::own()).await?;
+    stream.read_u64_le().await.map(ProcessId)
+}
+
+/// The caller's id, the common version and the verdict.
 pub(super) struct HelloOutcome {
     pub(super) caller: u64,
+    pub(super) version: u8,
     pub(super) result: Result<(), HelloError>,
 }
 

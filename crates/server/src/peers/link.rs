@@ -11,6 +11,7 @@ use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::sync::oneshot;
 
 use super::dial::Dialer;
+use super::process_id::ProcessId;
 use super::request::{QueuedRequest, Reservation};
 use super::{PeerIdentity, QUEUED_BYTES_MAX, Security};
 
@@ -26,6 +27,7 @@ const LINKS_KEPT: usize = 256;
 #[derive(Debug)]
 pub(crate) struct TcpNetwork {
     me: PeerIdentity,
+    process: ProcessId,
     security: Security,
     links: Mutex<BTreeMap<u64, TcpLink>>,
 }
@@ -42,7 +44,12 @@ impl TcpNetwork {
     /// Creates a network without links. A link runs on the tokio runtime in which it is first
     /// requested.
     pub(crate) fn new(me: PeerIdentity, security: Security) -> TcpNetwork {
-        TcpNetwork { me, security, links: Mutex::default() }
+        TcpNetwork { me, process: ProcessId::own(), security, links: Mutex::default() }
+    }
+
+    /// The network of `tenure join`. Its connections do not compete with those of the member.
+    pub(crate) fn for_join(me: PeerIdentity, security: Security) -> TcpNetwork {
+        TcpNetwork { process: ProcessId::JOIN, ..TcpNetwork::new(me, security) }
     }
 }
 
@@ -59,7 +66,7 @@ impl Network for TcpNetwork {
                 if links.len() >= LINKS_KEPT {
                     links.retain(|_, link| link.requests.strong_count() > 1);
                 }
-                let link = TcpLink::start(self.me, &self.security, member, address);
+                let link = TcpLink::start(self, member, address);
                 links.insert(member, link.clone());
                 link
             }
@@ -68,9 +75,10 @@ impl Network for TcpNetwork {
 }
 
 impl TcpLink {
-    fn start(me: PeerIdentity, security: &Security, member: u64, address: &str) -> TcpLink {
+    fn start(network: &TcpNetwork, member: u64, address: &str) -> TcpLink {
         let (requests, requests_rx) = unbounded_channel();
-        let dialer = Dialer::new(me, security.clone(), member, address.to_owned(), requests_rx);
+        let TcpNetwork { me, process, security, .. } = network;
+        let dialer = Dialer::new(*me, *process, security.clone(), member, address.to_owned(), requests_rx);
         drop(tokio::spawn(dialer.run()));
         TcpLink { address: address.to_owned(), requests, queued: Arc::default() }
     }

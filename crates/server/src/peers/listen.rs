@@ -2,9 +2,8 @@
 //! order, and each response is sent as soon as it is ready.
 
 use std::collections::BTreeMap;
-use std::future::Future;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use futures_util::StreamExt as _;
@@ -16,9 +15,11 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::time::{sleep, timeout};
 
+use super::duplicates::{describe_duplicate, is_duplicate};
 use super::frame::{self, FrameError};
 use super::hello::{self, HelloError, HelloOutcome};
 use super::log_dedup::LogDedup;
+use super::process_id::ProcessId;
 use super::socket;
 use super::stream::{StallTimeout, Stream};
 use super::{HELLO_WITHIN, INBOUND_MAX, PeerIdentity, Security, UNANSWERED_MAX};
@@ -40,6 +41,15 @@ pub(crate) trait HandlerFactory: Send + Sync + 'static {
 
     /// Creates the handler for a connection from member `caller`.
     fn connection(&self, caller: u64) -> Self::Connection;
+
+    /// The registered address of a member. The PostgreSQL store needs none, because each of its
+    /// processes has its own member id.
+    fn address(&self, _member: u64) -> Option<String> {
+        None
+    }
+
+    /// Records that two processes are `member`.
+    fn note_duplicate(&self, _member: u64) {}
 }
 
 /// Handles the requests of one connection, in order.
@@ -56,6 +66,14 @@ impl<W: World> HandlerFactory for Peers<W> {
 
     fn connection(&self, caller: u64) -> Connection<W> {
         Peers::connection(self, caller)
+    }
+
+    fn address(&self, member: u64) -> Option<String> {
+        Peers::address(self, member)
+    }
+
+    fn note_duplicate(&self, member: u64) {
+        Peers::note_duplicate(self, member);
     }
 }
 
@@ -79,14 +97,20 @@ impl RequestHandler for postgres::Connection {
     }
 }
 
+/// A member's current connection.
+struct Inbound {
+    process: ProcessId,
+    /// Closes the connection when dropped.
+    close: oneshot::Sender<()>,
+}
+
 /// The state that all inbound connections share.
 struct ListenerState<A> {
     me: PeerIdentity,
     security: Security,
     answers: A,
     dedup: LogDedup,
-    /// For each caller, a sender that closes its current connection when dropped.
-    newest: Mutex<BTreeMap<u64, oneshot::Sender<()>>>,
+    callers: Mutex<BTreeMap<u64, Inbound>>,
     room: Arc<Semaphore>,
     rejections: Arc<Semaphore>,
 }
@@ -104,7 +128,7 @@ pub(crate) async fn accept<A: HandlerFactory>(
         security,
         answers,
         dedup: LogDedup::default(),
-        newest: Mutex::default(),
+        callers: Mutex::default(),
         room: Arc::new(Semaphore::new(INBOUND_MAX)),
         rejections: Arc::new(Semaphore::new(REJECTIONS_MAX)),
     });
@@ -145,7 +169,7 @@ impl<A: HandlerFactory> ListenerState<A> {
             Ok((stream, called, proof))
         };
         let greeted = timeout(HELLO_WITHIN, hello).await.unwrap_or(Err(HelloError::Timeout));
-        let (stream, HelloOutcome { caller, result }, proof) = match greeted {
+        let (mut stream, HelloOutcome { caller, version, result }, proof) = match greeted {
             Ok(greeted) => greeted,
             // The caller was stopped or gave up.
             Err(HelloError::Io(error)) if is_gone(&error) => {
@@ -156,12 +180,26 @@ impl<A: HandlerFactory> ListenerState<A> {
         if let Err(why) = result {
             return self.log_error(format!("member {caller}, calling from {from}, was refused: {why}"));
         }
+        let process = timeout(SILENT_MAX, hello::exchange_processes(&mut stream, version)).await;
+        // A caller that only asks for this process's id leaves here.
+        let Ok(Ok(process)) = process else { return };
+        if process == ProcessId::DUPLICATE_NOTICE {
+            return self.report_duplicate(self.me.member, &format!("Member {caller} has refused it"));
+        }
+        let (close, replaced) = oneshot::channel();
+        if process != ProcessId::JOIN {
+            if self.is_duplicate(caller, process).await {
+                return self.report_duplicate(caller, &format!("It calls from {from}, and is refused"));
+            }
+            // This drops the older connection's sender, which closes that connection.
+            self.callers().insert(caller, Inbound { process, close });
+        }
         tracing::debug!(member = caller, %from, "a member has connected");
         let why = tokio::select! {
             biased;
             why = proof.void() => Some(why),
             why = exchange(stream, self.answers.connection(caller)) => why,
-            () = self.newer(caller) => Some("it opened a newer connection".to_owned()),
+            _ = replaced => Some("it opened a newer connection".to_owned()),
         };
         tracing::debug!(member = caller, %from, why, "a member's connection has ended");
         if let Some(why) = why {
@@ -171,15 +209,23 @@ impl<A: HandlerFactory> ListenerState<A> {
         }
     }
 
-    /// Registers the caller's connection, and returns a future that resolves when a newer one
-    /// replaces it.
-    fn newer(&self, caller: u64) -> impl Future<Output = ()> + use<A> {
-        let (replaces, replaced) = oneshot::channel();
-        let mut newest = self.newest.lock().unwrap_or_else(PoisonError::into_inner);
-        newest.retain(|_, replaces| !replaces.is_closed());
-        // This drops the older connection's sender, which closes that connection.
-        newest.insert(caller, replaces);
-        async move { drop(replaced.await) }
+    /// The open connection of each member.
+    fn callers(&self) -> MutexGuard<'_, BTreeMap<u64, Inbound>> {
+        let mut callers = self.callers.lock().unwrap_or_else(PoisonError::into_inner);
+        callers.retain(|_, inbound| !inbound.close.is_closed());
+        callers
+    }
+
+    /// Whether another process is connected as `member`, and `newcomer` must not replace it.
+    async fn is_duplicate(&self, member: u64, newcomer: ProcessId) -> bool {
+        let has_rival = self.callers().get(&member).is_some_and(|inbound| inbound.process != newcomer);
+        let Some(address) = self.answers.address(member) else { return false };
+        has_rival && is_duplicate(self.me, &self.security, member, &address, newcomer).await
+    }
+
+    fn report_duplicate(&self, member: u64, evidence: &str) {
+        self.answers.note_duplicate(member);
+        self.log_error(format!("{}. {evidence}", describe_duplicate(member)));
     }
 
     fn log_error(&self, line: String) {

@@ -8,6 +8,8 @@
 //!
 //! caller    "TENURE" │ 1 u8 │ oldest u8 │ newest u8 │ cluster u128 │ caller u64 │ target u64
 //! listener  "TENURE" │ 2 u8 │ oldest u8 │ newest u8 │ cluster u128 │ member u64 │ verdict u8
+//! listener  process id u64      since version 3, if the caller is accepted
+//! caller    process id u64      likewise
 //! frames    length u32 │ request id u64 │ payload
 //!
 //! verdict   0 accepted   1 unknown version   2 wrong cluster   3 wrong member
@@ -20,7 +22,7 @@
 //! [queries](query).
 //!
 //! * A member has one outbound connection to each other member, which all its links to that member
-//!   share. A caller's new connection replaces its old one.
+//!   share. A caller's new connection replaces its old one, unless the two are [`duplicates`].
 //! * A failed connection fails all its pending requests, and the next request reconnects. Unless
 //!   the connection was stable, there is a backoff of at most 250 ms, during which requests fail at
 //!   once. A member that is down therefore causes no delay.
@@ -33,6 +35,7 @@
 //! * Each side ends a connection once it no longer trusts the CA of the other side's certificate.
 
 mod dial;
+mod duplicates;
 mod frame;
 mod hello;
 mod link;
@@ -41,6 +44,7 @@ mod log_dedup;
 #[cfg(any(test, feature = "parsers"))]
 pub(crate) mod parsers;
 mod pinning;
+mod process_id;
 mod query;
 mod request;
 mod secure;
@@ -51,6 +55,7 @@ mod tests;
 
 use std::time::Duration;
 
+pub(crate) use duplicates::describe_duplicate;
 pub(crate) use link::TcpNetwork;
 pub(crate) use listen::{HandlerFactory, accept};
 pub(crate) use pinning::Pinning;

@@ -65,6 +65,14 @@ impl<T: HandlerFactory> HandlerFactory for QueryFilter<T> {
     fn connection(&self, caller: u64) -> Self::Connection {
         FilteredConnection { caller, queries: self.queries.clone(), inner: self.inner.connection(caller) }
     }
+
+    fn address(&self, member: u64) -> Option<String> {
+        self.inner.address(member)
+    }
+
+    fn note_duplicate(&self, member: u64) {
+        self.inner.note_duplicate(member);
+    }
 }
 
 impl<T: RequestHandler> RequestHandler for FilteredConnection<T> {

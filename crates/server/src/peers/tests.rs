@@ -1,5 +1,7 @@
 //! Tests of the peer transport, over loopback sockets.
 
+mod duplicates;
+
 use std::net::SocketAddr;
 use std::time::Instant;
 
@@ -12,18 +14,22 @@ use tokio::task::JoinHandle;
 use super::hello::{CallerHello, ListenerHello, OURS, Versions};
 use super::link::TcpLink;
 use super::listen::{HandlerFactory, RequestHandler};
+use super::process_id::ProcessId;
 use super::*;
 
 const CLUSTER: u128 = 0xabc;
 const ME: PeerIdentity = PeerIdentity { cluster: CLUSTER, member: 1 };
 const OTHER: PeerIdentity = PeerIdentity { cluster: CLUSTER, member: 2 };
 const V1: Versions = Versions { oldest: 1, newest: 1 };
+const V2: Versions = Versions { oldest: 1, newest: 2 };
 /// The timeout for anything that a test expects to happen.
 pub(super) const PATIENCE: Duration = Duration::from_secs(20);
 
 /// Echoes each frame, followed by its connection's number. Responds to `wait` only once the gate is
 /// open, and never to `no`.
 struct Echo {
+    /// The registered address of every caller.
+    registered: Option<SocketAddr>,
     connections: watch::Sender<u8>,
     gate: watch::Receiver<bool>,
 }
@@ -39,6 +45,10 @@ impl HandlerFactory for Echo {
     fn connection(&self, _: u64) -> EchoHandler {
         self.connections.send_modify(|count| *count += 1);
         EchoHandler { number: *self.connections.borrow(), gate: self.gate.clone() }
+    }
+
+    fn address(&self, _: u64) -> Option<String> {
+        self.registered.map(|address| address.to_string())
     }
 }
 
@@ -73,19 +83,25 @@ impl Member {
     }
 
     fn start_at(address: SocketAddr) -> Member {
-        Member::start_of(OTHER, address, Security::Plain)
+        Member::start_of(OTHER, address, Security::Plain, None)
     }
 
     pub(super) fn start_as(me: PeerIdentity, security: Security) -> Member {
-        Member::start_of(me, "127.0.0.1:0".parse().unwrap(), security)
+        Member::start_of(me, "127.0.0.1:0".parse().unwrap(), security, None)
     }
 
-    fn start_of(me: PeerIdentity, address: SocketAddr, security: Security) -> Member {
+    fn start_of(
+        me: PeerIdentity,
+        address: SocketAddr,
+        security: Security,
+        registered: Option<SocketAddr>,
+    ) -> Member {
         let listener = TcpListener::from_std(bind(address).unwrap()).unwrap();
         let address = listener.local_addr().unwrap();
         let (open, gate) = watch::channel(false);
         let (counted, connections) = watch::channel(0);
-        let task = tokio::spawn(accept(listener, me, security, Echo { connections: counted, gate }));
+        let task =
+            tokio::spawn(accept(listener, me, security, Echo { registered, connections: counted, gate }));
         Member { address, open, connections, task }
     }
 
@@ -138,6 +154,10 @@ async fn false_member(answer: Vec<u8>) -> (TcpLink, TcpStream) {
 
 fn welcome() -> Vec<u8> {
     ListenerHello { versions: OURS, listener: OTHER, verdict: 0 }.encode()
+}
+
+fn welcome_of_version_2() -> Vec<u8> {
+    ListenerHello { versions: V2, listener: OTHER, verdict: 0 }.encode()
 }
 
 fn frame(ask: u64, bytes: &[u8]) -> Vec<u8> {
@@ -219,21 +239,24 @@ async fn incompatible_versions_are_reported_on_both_sides() {
     // A newer caller is served with the common version.
     let mut stream = member.raw().await;
     let call = CallerHello { versions: Versions { oldest: 1, newest: 9 }, caller: ME, target: 2 }.encode();
-    stream.write_all(&[call, frame(5, b"a")].concat()).await.unwrap();
-    let mut answer = [0; 34 + 12 + 2];
+    stream.write_all(&[call, vec![7; 8], frame(5, b"a")].concat()).await.unwrap();
+    let mut answer = [0; 34 + 8 + 12 + 2];
     stream.read_exact(&mut answer).await.unwrap();
-    assert_eq!(answer.as_slice(), [welcome(), frame(5, b"a\x01")].concat());
+    assert_eq!(
+        answer.as_slice(),
+        [welcome(), ProcessId::own().0.to_le_bytes().into(), frame(5, b"a\x01")].concat()
+    );
 
     let refused = ListenerHello { versions: newer, listener: OTHER, verdict: 1 }.encode();
     let (link, _stream) = false_member(refused).await;
     let why = ask(&link, b"a").await.unwrap_err();
-    let expected = "version 8 to 9 of the peer protocol, but this member speaks 1 to 2: upgrade";
+    let expected = "version 8 to 9 of the peer protocol, but this member speaks 1 to 3: upgrade";
     assert!(why.contains(expected), "{why}");
 }
 
 #[tokio::test]
 async fn broken_connection_fails_its_pending_requests() {
-    let (link, mut stream) = false_member(welcome()).await;
+    let (link, mut stream) = false_member(welcome_of_version_2()).await;
     let asked = link.ask(b"a".to_vec());
     let mut sent = [0; 12 + 1];
     stream.read_exact(&mut sent).await.unwrap();
@@ -276,7 +299,7 @@ async fn oversized_frame_is_rejected() {
     let link = member.link();
     let why = ask(&link, &vec![0; PEER_FRAME_BYTES_MAX + 1]).await.unwrap_err();
     assert!(why.contains("a frame of 67108865 bytes; the limit is 67108864"), "{why}");
-    let (link, mut stream) = false_member(welcome()).await;
+    let (link, mut stream) = false_member(welcome_of_version_2()).await;
     let asked = link.ask(b"a".to_vec());
     stream.write_all(&[&u32::MAX.to_le_bytes()[..], &[0; 8]].concat()).await.unwrap();
     let why = asked.await.unwrap_err().why;
@@ -343,13 +366,14 @@ async fn silent_caller_is_closed_unless_it_is_between_requests() {
     let idle = member.link();
     assert_eq!(ask(&idle, b"a").await.unwrap(), b"a\x01");
     let hello =
-        |member| CallerHello { versions: OURS, caller: PeerIdentity { member, ..ME }, target: 2 }.encode();
+        |member| CallerHello { versions: V2, caller: PeerIdentity { member, ..ME }, target: 2 }.encode();
     let mut request = Vec::new();
     frame::write(&mut request, 1, b"abc").await.unwrap();
     let mut silent = Vec::new();
     for bytes in [
         Vec::new(),
         hello(3).to_vec(),
+        CallerHello { versions: OURS, caller: ME, target: 2 }.encode(),
         [&hello(4)[..], &request[..5]].concat(),
         [&hello(5)[..], &request, &request[..13]].concat(),
     ] {
@@ -365,7 +389,7 @@ async fn silent_caller_is_closed_unless_it_is_between_requests() {
 
 #[tokio::test]
 async fn send_queue_is_bounded() {
-    let (link, stream) = false_member(welcome()).await;
+    let (link, stream) = false_member(welcome_of_version_2()).await;
     let part = PEER_FRAME_BYTES_MAX / 4;
     let asked: Vec<_> = (0..12).map(|_| link.ask(vec![0; part])).collect();
     let why = asked.into_iter().last().unwrap().await.unwrap_err().why;

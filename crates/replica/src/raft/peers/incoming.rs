@@ -119,6 +119,18 @@ impl<W: World> Peers<W> {
         is_only_one && state.removed.is_empty() && state.roster.entry == newest.log_id().map(record_id)
     }
 
+    /// The address of `member` in the newest membership in the log.
+    pub fn address(&self, member: u64) -> Option<String> {
+        let metrics = self.group.metrics();
+        let metrics = metrics.borrow_watched();
+        metrics.membership_config.membership().get_node(&member).map(|peer| peer.address.clone())
+    }
+
+    /// Records for the metrics that two processes are `member`.
+    pub fn note_duplicate(&self, member: u64) {
+        self.shared.metrics.duplicates().insert(member, self.shared.clock.now());
+    }
+
     /// Accepts a connection from the authenticated member `caller`.
     pub fn connection(&self, caller: u64) -> Connection<W> {
         self.shared.note_connected(caller);

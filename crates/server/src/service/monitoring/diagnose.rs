@@ -65,6 +65,7 @@ impl Monitor {
             certificates: sample.certificates.into_iter().map(CertificateState::of).collect(),
             awaits_cluster,
             peers,
+            duplicate_members: sample.replica.duplicates.iter().map(u64::to_string).collect(),
             ..process.await.unwrap_or_default()
         })
     }

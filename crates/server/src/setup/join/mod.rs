@@ -94,7 +94,7 @@ pub fn join(join: Join) -> Result<JoinOutcome, JoinError> {
         .enable_all()
         .build()
         .map_err(|error| ServeError::System { what: "creating a runtime", error })?;
-    let network = TcpNetwork::new(me, security);
+    let network = TcpNetwork::for_join(me, security);
     step("ask", &[&config.data]);
     let asked = runtime.block_on(ask(&network, &token, &address, folder.asks(), patience));
     step("asked", &[&config.data]);
