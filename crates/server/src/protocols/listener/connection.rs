@@ -86,6 +86,9 @@ pub(crate) fn http(limits: PortLimits) -> Builder<TokioExecutor> {
     http.http2()
         .timer(TokioTimer::new())
         .max_concurrent_streams(limits.streams_max)
+        // Calls that time out in a pause arrive together with their resets. By default, h2 closes the
+        // connection after 20 of them. They take no more memory than as many open streams.
+        .max_pending_accept_reset_streams(limits.streams_max as usize)
         .max_header_list_size(HTTP2_DECODED_BYTES_MAX)
         .keep_alive_interval(Duration::from_secs(20))
         .keep_alive_timeout(Duration::from_secs(20));
