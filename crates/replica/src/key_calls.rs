@@ -115,7 +115,7 @@ impl Handle {
             return Err(Unavailable::Overloaded { retry_after: RETRY_AFTER });
         }
         let (id, revision) = (self.shared.new_id(), state.table.keyspace(&namespace).revision());
-        state.key_watches.watch(id, namespace, keys, if start > 0 { start } else { revision + 1 }, wake);
+        state.key_watches.watch(id, namespace, keys, start, revision, wake);
         Ok((WaitId(id), revision))
     }
 

@@ -59,6 +59,8 @@ pub(crate) struct KeyWatches {
 struct Watch {
     namespace: Namespace,
     keys: KeyRange,
+    /// The newest revision that the client may have seen before the watch (`known <= next`).
+    known: i64,
     /// The watch wants no change below this revision.
     next: i64,
     /// Whether its keys have had no change from `next` on.
@@ -88,14 +90,25 @@ impl KeyWatches {
         keys.is_one() || self.ranges.len() < RANGE_WATCHES_MAX
     }
 
-    /// Starts a watch at revision `next`. It is not woken before its first pull.
-    pub(crate) fn watch(&mut self, id: u64, namespace: Namespace, keys: KeyRange, next: i64, wake: Wake) {
+    /// Starts a watch at revision `start`, or after the keyspace's `revision` if that is zero or less.
+    /// It is not woken before its first pull.
+    pub(crate) fn watch(
+        &mut self,
+        id: u64,
+        namespace: Namespace,
+        keys: KeyRange,
+        start: i64,
+        revision: i64,
+        wake: Wake,
+    ) {
+        let known = if start > 0 { start } else { revision };
+        let next = if start > 0 { start } else { revision + 1 };
         if keys.is_one() {
             self.by_key.insert((namespace.clone(), keys.key.clone(), id));
         } else {
             self.ranges.insert((namespace.clone(), id));
         }
-        self.watches.insert(id, Watch { namespace, keys, next, is_idle: false, wake, over: None });
+        self.watches.insert(id, Watch { namespace, keys, known, next, is_idle: false, wake, over: None });
     }
 
     pub(crate) fn unwatch(&mut self, id: u64) {
@@ -140,10 +153,11 @@ impl KeyWatches {
     /// Returns the watches to wake after a batch with these changes.
     pub(crate) fn on_applied(&mut self, changed: &[(Namespace, KeyChange)], table: &Table) -> Vec<Wake> {
         let mut wakes = Vec::new();
+        // Reclaiming a keyspace raises revisions without a change.
+        self.notify_arrivals(table);
         if changed.is_empty() {
             return wakes;
         }
-        self.notify_arrivals(table);
         if !self.by_key.is_empty() {
             changed.iter().for_each(|(namespace, change)| self.rouse_key(namespace, change, &mut wakes));
         }
@@ -188,6 +202,18 @@ impl KeyWatches {
         wakes
     }
 
+    /// Lets a watch of one key outlast the recovery of `table`, if it has seen exactly the history that
+    /// survives. Call it after [`KeyWatches::rouse_all`], and before a recovery that changes no key.
+    ///
+    /// A watch that is ahead of `table` must end even if its key is unchanged. Its client may have lost
+    /// its own key, and Go's `Campaign` does not check that before it leads.
+    pub(crate) fn carry_over_recovery(&mut self, table: &Table) {
+        for watch in self.watches.values_mut().filter(|watch| watch.keys.is_one()) {
+            let revision = table.keyspace(&watch.namespace).revision();
+            watch.is_idle = watch.known <= revision && watch.next == revision + 1;
+        }
+    }
+
     /// Ends the waits for the revisions that `table` has reached.
     pub(crate) fn notify_arrivals(&mut self, table: &Table) {
         self.arrivals.retain(|namespace, waits| {
@@ -197,10 +223,15 @@ impl KeyWatches {
         });
     }
 
-    /// Ends all waits, and makes the next pull of every watch fail. Returns the watches to wake.
-    pub(crate) fn end_all(&mut self, why: Unavailable) -> Vec<Wake> {
+    /// Ends all waits for a revision.
+    pub(crate) fn end_arrivals(&mut self, why: Unavailable) {
         let waits = std::mem::take(&mut self.arrivals).into_values().flat_map(BTreeMap::into_values);
         waits.flatten().for_each(|it| _ = it.send(Err(why)));
+    }
+
+    /// Ends all waits, and makes the next pull of every watch fail. Returns the watches to wake.
+    pub(crate) fn end_all(&mut self, why: Unavailable) -> Vec<Wake> {
+        self.end_arrivals(why);
         let end = |watch: &mut Watch| {
             watch.over = Some(why);
             Arc::clone(&watch.wake)

@@ -2,7 +2,7 @@
 
 use super::entry::{Bytes, KeyChange, KeyRange};
 use super::keyspace::Keyspace;
-use crate::Token;
+use crate::{REVISION_BITS_PER_EPOCH, Token};
 
 /// A page ends with the revision in which it has scanned this many changes.
 const PAGE_SCANS_MAX: usize = 4_096;
@@ -79,11 +79,20 @@ impl<'a> KeyspaceView<'a> {
     /// Whether `keys` is one key that existed without a change from `start` until the history
     /// begins. A client that has waited long for a lock can then resume its watch.
     fn is_unchanged(self, keys: &KeyRange, start: i64) -> bool {
-        // A recovery may have lost changes below the floor.
-        keys.is_one() && start > self.floor && {
+        keys.is_one() && self.has_survived(start) && {
             let oldest = self.space.history.iter().find(|change| change.key == keys.key);
             let entry = oldest.map_or_else(|| self.space.entries.get(&keys.key), |it| it.before.as_ref());
             entry.is_some_and(|entry| entry.mod_revision < start)
+        }
+    }
+
+    /// Whether `revision` provably was not lost in a recovery. A recovery loses only the end of an
+    /// epoch, so a key that was written at or after `revision` in the same epoch is a proof.
+    fn has_survived(self, revision: i64) -> bool {
+        revision > self.floor || {
+            let next_epoch = ((revision >> REVISION_BITS_PER_EPOCH) + 1) << REVISION_BITS_PER_EPOCH;
+            let proofs = revision..next_epoch.min(self.floor);
+            self.space.entries.values().any(|entry| proofs.contains(&entry.mod_revision))
         }
     }
 }

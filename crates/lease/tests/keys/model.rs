@@ -202,11 +202,14 @@ impl Run {
         let view = self.table.keyspace(namespace);
         self.twin.with_keyspace(namespace, |twin| {
             let is_unchanged = || {
-                let entry = twin.at(view.first() - 1).get(&keys.key);
+                let entry = twin.at(twin.floor.max(view.first() - 1)).get(&keys.key);
                 keys.end.is_empty() && entry.is_some_and(|entry| entry.mod_revision < start)
             };
             if start < view.first() {
-                let is_kept = start > twin.floor && is_unchanged();
+                let mut written = twin.newest().values().map(|entry| entry.mod_revision);
+                let has_survived =
+                    written.any(|at| start <= at && at < twin.floor && at >> 22 == start >> 22);
+                let is_kept = (start > twin.floor || has_survived) && is_unchanged();
                 self.cases
                     .insert(if is_kept { "watch of an unchanged key" } else { "watch compacted" }.to_owned());
                 if !is_kept {

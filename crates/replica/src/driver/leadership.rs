@@ -189,9 +189,10 @@ impl<E: Engine> Driver<E> {
         let mut state = self.shared.state();
         self.waiters.mark_announced(&mut state.queue);
         state.queue.keep_all_places(now);
-        let (waits, acquires, mut watches) =
+        let (waits, acquires, watches) =
             (state.waits.drain(), state.queue.drain(Unavailable::Behind), state.events.fall_behind());
-        watches.extend(state.key_watches.end_all(Unavailable::Behind));
+        // Watches of keys stay open, as in etcd.
+        state.key_watches.end_arrivals(Unavailable::Behind);
         drop(state);
         send_all(acquires);
         waits.into_iter().for_each(|reply| reply(WaitOutcome::Unavailable(Unavailable::Behind)));

@@ -45,7 +45,7 @@ impl Rig {
     fn watch(&mut self, id: u64, keys: KeyRange, start: i64) {
         let woken = Arc::clone(&self.woken);
         let wake = Arc::new(move || _ = woken.fetch_add(1, Ordering::Relaxed));
-        self.watches.watch(id, namespace(), keys, start, wake);
+        self.watches.watch(id, namespace(), keys, start, self.table.keyspace(&namespace()).revision(), wake);
     }
 
     /// Pulls until the watch is idle, and returns the revisions of its changes.
@@ -58,6 +58,13 @@ impl Rig {
                 return Ok(revisions);
             }
         }
+    }
+
+    /// Applies the first entry after a promotion of the database.
+    fn promote(&mut self, term: u32) {
+        self.watches.rouse_all(&self.table);
+        self.watches.carry_over_recovery(&self.table);
+        self.table.begin_term(term, true);
     }
 
     fn wakes(&self) -> usize {
@@ -138,6 +145,58 @@ fn recovery_ends_an_idle_watch_as_compacted() {
 }
 
 #[test]
+fn open_watch_of_one_key_outlasts_lossless_promotions() {
+    let mut rig = Rig::new();
+    rig.put("lock/1", 0);
+    for (id, keys) in (1..).zip(both()) {
+        rig.watch(id, keys, 0);
+        assert_eq!(rig.drain(id), Ok(vec![]));
+    }
+    rig.promote(5);
+    rig.promote(6);
+    let changed = rig.put("lock/1", 0);
+    assert_eq!((rig.wakes(), rig.drain(1)), (1, Ok(vec![changed])));
+    assert!(matches!(rig.drain(2), Err(KeyWatchError::Compacted { .. })));
+}
+
+#[test]
+fn promotion_ends_a_watch_that_knows_a_lost_revision() {
+    for lost_key in ["lock/1", "lock/2"] {
+        let (mut rig, mut standby) = (Rig::new(), Rig::new());
+        let key = || KeyRange::one(*b"lock/1");
+        assert_eq!(rig.put("lock/1", 0), standby.put("lock/1", 0));
+        rig.watch(1, key(), 0);
+        let lost = rig.put(lost_key, 0);
+        rig.drain(1).unwrap();
+        rig.watches.rouse_all(&rig.table);
+        rig.table = standby.table;
+        rig.watch(2, key(), lost);
+        assert_eq!((rig.drain(1), rig.drain(2)), (Ok(vec![]), Ok(vec![])));
+        rig.promote(5);
+        // A key of a later epoch proves nothing about the lost revision.
+        rig.put("later", 0);
+        rig.promote(6);
+        rig.watch(3, key(), lost);
+        for id in 1..=3 {
+            assert!(matches!(rig.drain(id), Err(KeyWatchError::Compacted { .. })), "{lost_key}: {id}");
+        }
+    }
+}
+
+#[test]
+fn watch_resumes_after_a_promotion_only_if_its_key_is_unchanged() {
+    let mut rig = Rig::new();
+    rig.put("lock/1", 0);
+    let joined = rig.put("lock/2", 0);
+    rig.watch(2, KeyRange::one(*b"lock/2"), joined);
+    rig.promote(5);
+    let changed = rig.put("lock/1", 0);
+    rig.watch(1, KeyRange::one(*b"lock/1"), joined);
+    assert_eq!(rig.drain(1), Ok(vec![changed]));
+    assert!(matches!(rig.drain(2), Err(KeyWatchError::Compacted { .. })));
+}
+
+#[test]
 fn wait_for_a_revision_ends_when_it_is_applied_or_the_member_is_behind() {
     let mut rig = Rig::new();
     let [mut second, mut third] = [2, 3].map(|revision| {
@@ -147,7 +206,7 @@ fn wait_for_a_revision_ends_when_it_is_applied_or_the_member_is_behind() {
     });
     rig.put("a", 0);
     assert_eq!((second.try_recv(), third.try_recv()), (Ok(Some(Ok(()))), Ok(None)));
-    rig.watches.end_all(Unavailable::Behind);
+    rig.watches.end_arrivals(Unavailable::Behind);
     assert_eq!(third.try_recv(), Ok(Some(Err(Unavailable::Behind))));
 }
 

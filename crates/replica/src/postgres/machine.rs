@@ -53,6 +53,9 @@ impl<W: World> Machine<W> {
         let begin = |state: &mut State| {
             state.applied = Some(id.into());
             state.rewinds += u64::from(lost);
+            if lost {
+                state.key_watches.carry_over_recovery(&state.table);
+            }
             // No candidate uses a term of more than 31 bits.
             state.table.begin_term(id.term as u32, lost);
             W::term_begun(self.context.me.id, id.into(), lost, &state.table);

@@ -94,7 +94,14 @@ impl Changes {
 
     pub(super) fn check_watches(&self) -> RuleResult {
         for Page { keys, revisions, changes } in self.pages.iter().filter(|page| !page.revisions.is_empty()) {
+            // A watch of one key may outlast a recovery if it has seen none of the lost revisions.
+            let skips = |lost: &Range<i64>| {
+                keys.is_one() && revisions.contains(&lost.start) && revisions.contains(&lost.end)
+            };
             for (revision, known) in self.known.range(revisions.clone()) {
+                if self.lost.iter().any(|lost| lost.contains(revision) && skips(lost)) {
+                    continue;
+                }
                 let is_missed =
                     |key: &&Bytes| keys.contains(key) && !changes.contains(&(*revision, (*key).clone()));
                 if let Some(key) = known.keys().find(is_missed) {
