@@ -90,7 +90,7 @@ part packages python3-venv 'package_crates --no-verify; tests/pytest tests/relea
 part etcd "$etcd" 'tests/pytest tests/system/etcd -m "not slow"'
 part differential "$etcd" 'tests/pytest tests/system/etcd/{differential,limits}'
 part programs "$programs" 'tests/pytest tests/system/etcd/programs'
-part patroni "$etcd" 'tests/pytest tests/system/etcd/patroni'
+part patroni "$etcd strace" 'tests/pytest tests/system/etcd/patroni'
 part install "$packaging" 'tests/pytest tests/system/install -m "not exclusive"'
 part release "$packaging lintian" 'tests/pytest tests/system/install -m exclusive'
 part helm "$packaging etcd-server postgresql" 'tests/pytest tests/system/kubernetes'

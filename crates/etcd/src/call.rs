@@ -18,7 +18,7 @@ use tokio::time::{Instant, sleep};
 use crate::budget::Budget;
 use crate::error::Error;
 use crate::scans::Scans;
-use crate::service::{AccessError, Caller, Right, Service, Write};
+use crate::service::{AccessError, Caller, Contact, Right, Service, Write};
 use crate::transport::charge::{Charge, RequestPool};
 use crate::transport::format::Format;
 use crate::transport::responses::Responses;
@@ -195,30 +195,39 @@ impl<S: Service> Call<S> {
         }
     }
 
-    /// Completes when the caller's streams and waits must end.
-    pub(crate) fn interrupted(&self) -> impl Future<Output = Error> + Send + use<S> {
-        let interrupted = self.port.service.interrupted(&self.caller);
+    /// The worst contact at which a watch or a wait stays open. Several clients never resume one.
+    pub(crate) fn tolerated_contact(&self) -> Contact {
+        if self.requires_leader { Contact::Stalled } else { Contact::Lost }
+    }
+
+    /// Completes when the caller's stream or wait must end.
+    pub(crate) fn interrupted(&self, tolerated: Contact) -> impl Future<Output = Error> + Send + use<S> {
+        let interrupted = self.port.service.interrupted(&self.caller, tolerated);
         async move { interrupted.await.into() }
     }
 
     /// Ends `responses` at their first error, or when the caller is interrupted.
     pub(crate) fn stream(
         &self,
+        tolerated: Contact,
         responses: impl Stream<Item = Result<Bytes, Error>> + Send + 'static,
     ) -> Responses {
         let requires_leader = self.requires_leader;
-        let start = Some((Box::pin(responses), Box::pin(self.interrupted())));
+        let service = Arc::clone(&self.port.service);
+        let start = Some((Box::pin(responses), Box::pin(self.interrupted(tolerated)), service));
         Box::pin(stream::unfold(start, move |state| async move {
-            let (mut responses, mut interrupted) = state?;
+            let (mut responses, mut interrupted, service) = state?;
             let response = tokio::select! {
                 biased;
                 error = &mut interrupted => Err(error),
                 response = responses.next() => response?,
             };
             Some(match response {
-                Ok(response) => (Ok(response), Some((responses, interrupted))),
-                // Go's client closes its watches for good on "no leader", and resumes them otherwise.
-                Err(Error::NoLeader) if !requires_leader => (Err(Error::Stopped), None),
+                Ok(response) => (Ok(response), Some((responses, interrupted, service))),
+                // Go's client closes its channels for good on "no leader", and resumes them otherwise.
+                Err(Error::NoLeader) if !requires_leader || service.contact() != Contact::Lost => {
+                    (Err(Error::Stopped), None)
+                }
                 Err(error) => (Err(error), None),
             })
         }))

@@ -1,4 +1,4 @@
-//! The calls about the member itself: versions, health, status, members and login.
+//! The calls about the member itself: versions, status, members and login.
 
 use axum::body::Body;
 use axum::http::StatusCode;
@@ -20,17 +20,6 @@ const CLUSTER_VERSION: &str = "3.5.0";
 pub(crate) fn version() -> Response {
     let versions = json!({ "etcdserver": SERVER_VERSION, "etcdcluster": CLUSTER_VERSION });
     json_response(StatusCode::OK, Body::from(versions.to_string()))
-}
-
-pub(crate) fn health(is_ready: bool) -> Response {
-    if is_ready {
-        json_response(StatusCode::OK, Body::from(r#"{"health":"true","reason":""}"#))
-    } else {
-        json_response(
-            StatusCode::SERVICE_UNAVAILABLE,
-            Body::from(r#"{"health":"false","reason":"NOT READY"}"#),
-        )
-    }
 }
 
 pub(crate) fn status<S: Service>(call: &Call<S>) -> Result<Bytes, Error> {

@@ -62,6 +62,8 @@ pub(crate) enum Error {
     NobodyElected,
     #[error("\"leader\" field must be provided")]
     NoLeaderKey,
+    #[error("unknown service")]
+    UnknownService,
     #[error("tenure: the request visits more than {KEY_VISITS_MAX} keys: use fewer or narrower ranges")]
     TooManyVisits,
     #[error(
@@ -84,7 +86,7 @@ impl Error {
         match self {
             // etcd has code 8 for too many requests, which Patroni does not retry.
             Error::Timeout | Error::NoLeader | Error::Stopped | Error::TooManyRequests => Code::Unavailable,
-            Error::LeaseNotFound => Code::NotFound,
+            Error::LeaseNotFound | Error::UnknownService => Code::NotFound,
             Error::LeaseExists | Error::AuthenticationOff | Error::NeedsUpgrade(_) => {
                 Code::FailedPrecondition
             }

@@ -15,6 +15,7 @@
 //! | `budget` | bounds the memory of large responses, and encodes them on other threads |
 //! | `scans` | keeps the ranges in writes from delaying extends |
 //! | `kv`, `leases`, `watch`, `locks`, `cluster` | etcd's services |
+//! | `probes` | the health checks, over HTTP and gRPC |
 //! | `error` | etcd's codes and texts |
 //!
 //! The server owns the socket, the credentials and the audit log. It implements [`Service`].
@@ -34,6 +35,7 @@ mod method;
 #[cfg(any(test, feature = "parsers"))]
 #[doc(hidden)]
 pub mod parsers;
+mod probes;
 mod router;
 mod scans;
 mod service;
@@ -42,4 +44,4 @@ mod watch;
 pub mod wire;
 
 pub use router::router;
-pub use service::{AccessError, Caller, Member, Right, Service, Write};
+pub use service::{AccessError, Caller, Contact, Member, Right, Service, Write};

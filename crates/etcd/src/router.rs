@@ -1,7 +1,6 @@
 //! Takes a request from its path to the function that serves it, and counts the call.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use axum::Router;
 use axum::extract::{Request, State};
@@ -18,24 +17,19 @@ use tonic::Code;
 use crate::call::{Call, Port};
 use crate::error::Error;
 use crate::method::{self, Method};
-use crate::service::Service;
+use crate::service::{Contact, Service};
 use crate::transport::charge::Charge;
 use crate::transport::format::Format;
 use crate::transport::metadata;
-use crate::transport::requests::Requests;
+use crate::transport::requests::{ANONYMOUS_BODY_TIMEOUT, Requests};
 use crate::transport::responses::{self, Responses};
 use crate::wire::Empty;
-use crate::{cluster, kv, leases, locks, login, watch};
+use crate::{cluster, kv, leases, locks, login, probes, watch};
 
-/// How long a call without a credential may take to send its request.
-const ANONYMOUS_BODY_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// All routes of the etcd port: gRPC, the JSON gateway, `/version` and `/health`.
+/// All routes of the etcd port: gRPC, the JSON gateway, `/version` and the probes.
 pub fn router<S: Service>(service: Arc<S>) -> Router {
-    let health = |State(port): State<Arc<Port<S>>>| async move { cluster::health(port.service.is_ready()) };
-    Router::new()
+    probes::routes::<S>()
         .route("/version", get(|| async { cluster::version() }))
-        .route("/health", get(health))
         .fallback(serve::<S>)
         .with_state(Arc::new(Port::new(service)))
 }
@@ -122,6 +116,13 @@ async fn dispatch<S: Service>(
         _ => {
             let caller = login::caller(&port, parts).await?;
             let requires_leader = metadata::requires_leader(&parts.headers);
+            // A keep-alive stream that a short stall has ended must not fail for good when it returns.
+            if requires_leader
+                && method != Method::LeaseKeepAlive
+                && port.service.contact() != Contact::Normal
+            {
+                return Err(Error::NoLeader);
+            }
             let charge = Charge::new(&port.requests);
             let call = Call { port, caller, format, charge, deadline, requires_leader };
             return if method.streams() {

@@ -51,11 +51,19 @@ pub trait Service: Send + Sync + 'static {
 
     /// Completes when the caller's streams and waiting calls must end: with
     /// [`AccessError::Invalid`] if its credential is revoked or has expired, and with
-    /// [`AccessError::Unavailable`] if the member is behind, draining or stopping.
+    /// [`AccessError::Unavailable`] if the member is draining or stopping, or if its contact is worse
+    /// than `tolerated`.
     fn interrupted(
         &self,
         caller: &Self::Caller,
+        tolerated: Contact,
     ) -> impl Future<Output = AccessError> + Send + 'static + use<Self>;
+
+    /// Completes when the member begins to stop.
+    fn stopping(&self) -> impl Future<Output = ()> + Send + 'static + use<Self>;
+
+    /// The member's contact with a leader.
+    fn contact(&self) -> Contact;
 
     /// The low 64 bits of the cluster id, and the member id.
     fn identity(&self) -> (u64, u64);
@@ -77,6 +85,17 @@ pub trait Caller: Clone + Send + Sync + 'static {
 
     /// The holder of the leases that it is granted.
     fn holder(&self) -> &Holder;
+}
+
+/// A member's contact with a leader, from best to worst.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Contact {
+    /// The member has a leader, or waits for an ordinary election.
+    Normal,
+    /// The member is cut off or behind. That may be brief.
+    Stalled,
+    /// The stall has lasted so long that etcd would end the streams that require a leader.
+    Lost,
 }
 
 /// A right on the caller's keyspace.

@@ -69,12 +69,23 @@ class Postgres(Database):
             os.chown(file, USER or -1, -1)
         #: Each line starts with the name of its database.
         self.log = folder / "postgres.log"
-        process = Process(stack, self.log, USER)
+        self._process = Process(stack, self.log, USER)
         # SIGKILL would leave the server's children and its shared memory behind.
-        stack.callback(process.stop, signal.SIGQUIT)
+        stack.callback(self._process.stop, signal.SIGQUIT)
         command = [f"{programs()}/postgres", "-D", "data", "-F", "-k", "", "--log_line_prefix=%d "]
-        process.spawn([*command, "-h", "127.0.0.1", "-p", str(self.port), *flags])
-        process.wait_until(lambda output: "ready to" in output)
+        self._command = [*command, "-h", "127.0.0.1", "-p", str(self.port), *flags]
+        self._start()
+
+    def switch_over(self) -> None:
+        """Restarts as a standby, and promotes that. The new timeline lacks no commit."""
+        self._process.stop(signal.SIGINT)
+        (self._process.folder / "data/standby.signal").touch()
+        self._start()
+        assert self.query("SELECT pg_promote()") == "t"
+
+    def _start(self) -> None:
+        self._process.spawn(self._command)
+        self._process.wait_until(lambda output: "ready to" in output)
 
     def new_database(self) -> Database:
         database = Database(self, f"test{next(self._numbers)}")

@@ -3,7 +3,8 @@
 import contextlib
 import os
 import shutil
-from collections.abc import Callable
+import signal
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -29,6 +30,18 @@ def post(member: Member, path: str, body: Any) -> Any:
     """Makes one call to the JSON gateway. Returns None if it fails."""
     status, response = member.etcd(path, body)
     return response if status == 200 else None
+
+
+@contextlib.contextmanager
+def paused(*members: Member) -> Iterator[None]:
+    """Suspends the processes. Their connections stay open."""
+    for member in members:
+        os.kill(member.pid, signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        for member in members:
+            os.kill(member.pid, signal.SIGCONT)
 
 
 class EtcdMember(Member):

@@ -57,7 +57,12 @@ class Transport(Protocol):
 
 class Grpc:
     def __init__(
-        self, stack: contextlib.ExitStack, address: str, login: Login | None = None
+        self,
+        stack: contextlib.ExitStack,
+        address: str,
+        login: Login | None = None,
+        *,
+        requires_leader: bool = False,
     ) -> None:
         options = [
             ("grpc.enable_http_proxy", 0),
@@ -67,13 +72,15 @@ class Grpc:
         ]
         if login:
             trust = grpc.ssl_channel_credentials(login.ca.read_bytes())
-            self._channel = stack.enter_context(grpc.secure_channel(address, trust, options))
+            self.channel = stack.enter_context(grpc.secure_channel(address, trust, options))
         else:
-            self._channel = stack.enter_context(grpc.insecure_channel(address, options))
-        self._metadata = (("token", login.token),) if login else ()
+            self.channel = stack.enter_context(grpc.insecure_channel(address, options))
+        self._metadata: tuple[tuple[str, str], ...] = (("token", login.token),) if login else ()
+        if requires_leader:
+            self._metadata += (("hasleader", "true"),)
 
     def call(self, method: str, request: Json | bytes) -> Json:
-        call: Any = self._channel.unary_unary(METHODS[method].path)
+        call: Any = self.channel.unary_unary(METHODS[method].path)
         body = request if isinstance(request, bytes) else to_protobuf(method, request)
         try:
             return _from_protobuf(method, call(body, PATIENCE, self._metadata))
@@ -88,7 +95,7 @@ class Grpc:
         if method == "Observe":
             # It takes one request, and the server may wait for the end of the requests.
             outgoing.put(None)
-        start: Any = self._channel.stream_stream(METHODS[method].path)
+        start: Any = self.channel.stream_stream(METHODS[method].path)
         call = start(iter(outgoing.get, None), metadata=self._metadata)
 
         def read() -> None:

@@ -37,8 +37,16 @@ impl Service for Scripted {
         std::future::ready(Ok(answer.unwrap()))
     }
 
-    fn interrupted(&self, _: &Client) -> impl Future<Output = AccessError> + use<> {
+    fn interrupted(&self, _: &Client, _: Contact) -> impl Future<Output = AccessError> + use<> {
         std::future::ready(AccessError::Unavailable(Unavailable::Behind))
+    }
+
+    fn stopping(&self) -> impl Future<Output = ()> + use<> {
+        std::future::pending()
+    }
+
+    fn contact(&self) -> Contact {
+        Contact::Lost
     }
 
     fn handle(&self) -> &Handle {
@@ -134,7 +142,8 @@ async fn later_failure_does_not_hide_an_unknown_outcome() {
 #[tokio::test]
 async fn stream_says_no_leader_only_if_the_client_requires_one() {
     for (requires_leader, error) in [(true, Error::NoLeader), (false, Error::Stopped)] {
-        let responses = Call { requires_leader, ..call(&[]) }.stream(stream::iter([Ok(Bytes::new())]));
+        let responses =
+            Call { requires_leader, ..call(&[]) }.stream(Contact::Normal, stream::iter([Ok(Bytes::new())]));
         assert_eq!(responses.collect::<Vec<_>>().await, [Err(error)]);
     }
 }

@@ -10,7 +10,7 @@ use futures_util::stream::{self, FuturesOrdered, StreamExt};
 use super::grants::{self, Renewal};
 use crate::call::Call;
 use crate::error::Error;
-use crate::service::{Right, Service};
+use crate::service::{Contact, Right, Service};
 use crate::transport::requests::Requests;
 use crate::transport::responses::Responses;
 use crate::wire::{LeaseKeepAliveRequest, LeaseKeepAliveResponse};
@@ -30,9 +30,11 @@ pub(crate) fn serve<S: Service>(call: &Call<S>, requests: &mut Requests) -> Resu
         is_first: true,
         extends: FuturesOrdered::new(),
     };
-    Ok(call.stream(stream::unfold(state, |mut state| async move {
-        Some((state.next().await.transpose()?, state))
-    })))
+    // The client must move to another member before its leases expire.
+    Ok(call.stream(
+        Contact::Normal,
+        stream::unfold(state, |mut state| async move { Some((state.next().await.transpose()?, state)) }),
+    ))
 }
 
 struct KeepAlives<S: Service> {

@@ -20,9 +20,10 @@ pub(crate) fn serve<S: Service>(call: &Call<S>, request: &LeaderRequest) -> Resu
     call.authorize(Right::ReadKeys)?;
     let queue = queue::keys_of(&request.name);
     let observer = Observer { call: call.next_step(), queue, leader: None, changes: VecDeque::new() };
-    Ok(call.stream(stream::unfold(observer, |mut observer| async move {
-        Some((observer.next().await, observer))
-    })))
+    Ok(call.stream(
+        call.tolerated_contact(),
+        stream::unfold(observer, |mut observer| async move { Some((observer.next().await, observer)) }),
+    ))
 }
 
 /// Encodes a leader's key as of `revision`.

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use lease::keys::{Branch, Bytes, Compare, Entry, KeyRange, Operation, Relation, Response, Target};
 use tokio::sync::oneshot;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 use crate::call::Call;
 use crate::error::Error;
@@ -25,6 +25,8 @@ const DEFAULT_LEASE_SECONDS: i64 = 60;
 const PAUSE: Duration = Duration::from_millis(100);
 /// How long a contender that has given up tries to delete its key.
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long that may delay the response of a stopping member.
+const STOP_DELAY_MAX: Duration = Duration::from_secs(2);
 
 /// A contender's key in a queue.
 #[derive(Clone)]
@@ -108,12 +110,16 @@ pub(super) async fn acquire<S: Service>(
             biased;
             () = sender.closed() => Err(Error::Timeout),
             result = wait(&call, &place, contenders) => result,
-            error = call.interrupted() => Err(error),
+            error = call.interrupted(call.tolerated_contact()) => Err(error),
         };
+        let mut leaving = Box::pin(leave_patiently(&call, &place));
+        // A stopping member waits for pending responses, but not for this task.
+        let has_left = result == Err(Error::Stopped) && timeout(STOP_DELAY_MAX, &mut leaving).await.is_ok();
         let is_first = result.is_ok();
         let is_delivered = sender.send(result.map(|revision| (place.clone(), revision))).is_ok();
-        if !(is_first && is_delivered) {
-            leave_patiently(&call, &place).await;
+        let holds_lock = is_first && is_delivered;
+        if !holds_lock && !has_left {
+            leaving.await;
         }
     });
     receiver.await.unwrap_or(Err(Error::Timeout))

@@ -16,7 +16,7 @@ pub(crate) fn token(headers: &HeaderMap) -> Option<&str> {
     Some(bearer.map_or(text, |(_, token)| token).trim()).filter(|token| !token.is_empty())
 }
 
-/// Whether the client wants its stream to fail for good if the member has no leader.
+/// Whether the client wants its call to fail if the member has no leader.
 pub(crate) fn requires_leader(headers: &HeaderMap) -> bool {
     ["hasleader", "grpc-metadata-hasleader"]
         .into_iter()

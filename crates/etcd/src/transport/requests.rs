@@ -14,6 +14,8 @@ use super::format::Format;
 use super::framing::{REQUEST_BYTES_MAX, Splitter};
 use crate::error::Error;
 
+/// How long a call without a credential may take to send its request.
+pub(crate) const ANONYMOUS_BODY_TIMEOUT: Duration = Duration::from_secs(10);
 /// Bytes of a message that is not charged: one of a stream, or of a call without a credential.
 pub(super) const SMALL_REQUEST_BYTES_MAX: usize = 8 * 1024;
 /// A request's bytes are in its message, its command, a log entry and a frame to another member.

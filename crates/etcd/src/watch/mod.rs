@@ -45,9 +45,10 @@ pub(crate) fn serve<S: Service>(call: &Call<S>, requests: &mut Requests) -> Resu
         periods,
         progress_requests: 0,
     };
-    Ok(call.stream(stream::unfold(state, |mut state| async move {
-        Some((state.next().await.transpose()?, state))
-    })))
+    Ok(call.stream(
+        call.tolerated_contact(),
+        stream::unfold(state, |mut state| async move { Some((state.next().await.transpose()?, state)) }),
+    ))
 }
 
 struct WatchStream<S: Service> {

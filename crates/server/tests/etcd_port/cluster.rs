@@ -10,8 +10,8 @@ fn client_urls(gateway: &Gateway) -> Vec<Value> {
 }
 
 #[test]
-fn every_member_serves_until_it_drains_or_is_cut_off() {
-    let (_reserved, mut nodes) = three_with(with_port);
+fn every_member_serves_until_it_drains() {
+    let (_reserved, nodes) = three_with(with_port);
     let gateways: Vec<Gateway> = nodes.iter().map(|node| Gateway::of(node.server())).collect();
     for (id, writer) in (1..).zip(&gateways) {
         // A loaded machine may change the leader, and a call then fails as unavailable.
@@ -27,10 +27,6 @@ fn every_member_serves_until_it_drains_or_is_cut_off() {
     until("member 2 drains", || nodes[0].post("/v1/members", &drain.to_string()).status == 200);
     assert_eq!(watch.end(), UNAVAILABLE);
     until("it still serves", || code(&gateways[1].range("k")) == 0);
-
-    let watch = gateways[2].watch("k");
-    nodes.drain(..2).for_each(Node::stop);
-    assert_eq!(watch.end(), UNAVAILABLE);
 }
 
 #[test]

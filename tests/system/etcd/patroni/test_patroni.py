@@ -9,7 +9,7 @@ import json
 import shutil
 
 import pytest
-from rig import Cluster, Tenure, new_folder, until
+from rig import Cluster, Process, Tenure, new_folder, until
 
 from ..clusters import Etcd, install_etcd
 from . import page
@@ -88,6 +88,46 @@ def test_outage(stack: contextlib.ExitStack, store: Cluster) -> None:
     with pytest.raises(Demoted):
         check_no_demotion(writer, period)
     print("the check finds the demotion without a quorum, and the cluster recovers")
+
+
+def test_cut_off_member(stack: contextlib.ExitStack, store: Cluster) -> None:
+    """Patroni repeats a failed watch without a pause, so a member must accept it without a leader."""
+    pair = Pair(stack, store)
+    for member in store.members[1:]:
+        member.kill()
+    until("a demotion", lambda: pair.primary.status().get("role") == "replica")
+    failures = sum(node.log.read_text().count("watchprefix failed") for node in pair.nodes)
+    print(f"{failures} failed watches")
+    # Patroni also ends its watch whenever it tries another member.
+    assert failures < 100
+
+
+@pytest.mark.root
+def test_slow_syncs(stack: contextlib.ExitStack) -> None:
+    """With the page's settings, the primary outlasts syncs of 4 s on all members."""
+    store = SecureTenure(stack)
+    pair = Pair(stack, store)
+    [settings] = page.blocks("Patroni on slow disks")
+    pair.shell(settings)
+    until("the failsafe key", lambda: all(n.name in pair.value("failsafe") for n in pair.nodes))
+    pair.wait_for_keep_alive()
+    writer = pair.writers[pair.primary]
+    period = writer.wait_for_write()
+
+    tracers = [Process(stack, member.log.with_suffix(".strace")) for member in store.members]
+    delay = ["--trace=fsync,fdatasync", "--inject=fsync,fdatasync:delay_enter=4s"]
+    for member, tracer in zip(store.members, tracers, strict=True):
+        tracer.spawn(["strace", "--follow-forks", *delay, f"--attach={member.pid}"])
+    for tracer in tracers:
+        tracer.wait_until(lambda output: "DELAYED" in output)
+    for _ in range(4):
+        writer.wait_for_write(after_seconds=TTL_SECONDS)
+        check_no_demotion(writer, period)
+    for tracer in tracers:
+        tracer.stop()
+    pair.wait_for_keep_alive()
+    check_no_demotion(writer, period)
+    pair.check_one_primary()
 
 
 def test_move(stack: contextlib.ExitStack, store: Cluster) -> None:

@@ -3,7 +3,8 @@
 //!
 //! | the member | open streams | new streams |
 //! |---|---|---|
-//! | is behind, or stops | end | end at once |
+//! | stops | end | end at once |
+//! | has a worse [`Contact`] than a stream tolerates | end | end at once |
 //! | is draining | end | end within 5 s |
 //!
 //! A draining member serves new streams for a while, so that a client with no other endpoint keeps
@@ -11,6 +12,7 @@
 
 use std::time::{Duration, Instant};
 
+use etcd::Contact;
 use replica::{Handle, Unavailable};
 use tokio::runtime::Runtime;
 use tokio::sync::watch;
@@ -20,13 +22,16 @@ use crate::protocols::listener::listen::stopped;
 
 /// How often a draining member ends its streams.
 const DRAIN_EVERY: Duration = Duration::from_secs(5);
+/// How long a stalled member must have been out of service for its contact to count as lost. etcd
+/// waits for three election timeouts of 1 s.
+const LOST_AFTER: Duration = Duration::from_secs(3);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Notice {
-    Healthy,
+    Running(Contact),
     /// Sent again for each round of a drain.
     Draining,
-    Unavailable(Unavailable),
+    Stopping,
 }
 
 /// The source of the notices.
@@ -35,30 +40,42 @@ pub(super) struct HealthNotices(watch::Receiver<Notice>);
 impl HealthNotices {
     /// Starts the task that follows the member's health until `stop` is true.
     pub(super) fn start(runtime: &Runtime, handle: Handle, mut stop: watch::Receiver<bool>) -> HealthNotices {
-        let (sender, receiver) = watch::channel(Notice::Healthy);
+        let (sender, receiver) = watch::channel(Notice::Running(Contact::Normal));
         runtime.spawn(async move {
             tokio::select! {
                 () = follow(&handle, &sender) => {}
                 () = stopped(&mut stop) => {}
             }
-            sender.send_replace(Notice::Unavailable(Unavailable::Stopping));
+            sender.send_replace(Notice::Stopping);
         });
         HealthNotices(receiver)
     }
 
-    /// Completes when a stream that opens now must end.
-    pub(super) fn next(&self) -> impl Future<Output = Unavailable> + use<> {
+    pub(super) fn contact(&self) -> Contact {
+        match *self.0.borrow() {
+            Notice::Running(contact) => contact,
+            Notice::Draining | Notice::Stopping => Contact::Normal,
+        }
+    }
+
+    /// Completes when the member begins to stop.
+    pub(super) fn stopping(&self) -> impl Future<Output = ()> + use<> {
         let mut notices = self.0.clone();
-        let first = *notices.borrow_and_update();
+        async move { drop(notices.wait_for(|notice| *notice == Notice::Stopping).await) }
+    }
+
+    /// Completes when a stream that opens now must end.
+    pub(super) fn next(&self, tolerated: Contact) -> impl Future<Output = Unavailable> + use<> {
+        let mut notices = self.0.clone();
+        if *notices.borrow_and_update() != Notice::Draining {
+            notices.mark_changed();
+        }
         async move {
-            if let Notice::Unavailable(why) = first {
-                return why;
-            }
             while notices.changed().await.is_ok() {
                 match *notices.borrow_and_update() {
-                    Notice::Healthy => {}
-                    Notice::Draining => break,
-                    Notice::Unavailable(why) => return why,
+                    Notice::Running(contact) if contact <= tolerated => {}
+                    Notice::Running(_) => return Unavailable::Behind,
+                    Notice::Draining | Notice::Stopping => break,
                 }
             }
             Unavailable::Stopping
@@ -67,14 +84,21 @@ impl HealthNotices {
 }
 
 async fn follow(handle: &Handle, sender: &watch::Sender<Notice>) {
-    let (mut sent, mut sent_at) = (Notice::Healthy, Instant::now());
+    let (mut sent, mut sent_at) = (Notice::Running(Contact::Normal), Instant::now());
+    let mut served_at = Instant::now();
     loop {
         upkeep::due().await;
         let status = handle.status();
+        if status.serving {
+            served_at = Instant::now();
+        }
         let notice = match status.trouble {
-            Some(why @ (Unavailable::Behind | Unavailable::Unanswered)) => Notice::Unavailable(why),
+            Some(Unavailable::Behind | Unavailable::Unanswered) => {
+                let is_brief = served_at.elapsed() < LOST_AFTER;
+                Notice::Running(if is_brief { Contact::Stalled } else { Contact::Lost })
+            }
             _ if status.drains => Notice::Draining,
-            _ => Notice::Healthy,
+            _ => Notice::Running(Contact::Normal),
         };
         if notice != sent || (notice == Notice::Draining && sent_at.elapsed() >= DRAIN_EVERY) {
             sender.send_replace(notice);

@@ -20,6 +20,7 @@ use axum::extract::{Request, State};
 use axum::http::{StatusCode, Version};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
+use axum::routing::any_service;
 use axum::{Json, Router};
 use replica::Handle;
 use tokio::runtime::Runtime;
@@ -34,8 +35,8 @@ use client_urls::ClientUrls;
 use health::HealthNotices;
 use service::EtcdService;
 
-/// The paths that are served beyond the connection limit.
-const PROBES: [&str; 2] = ["/health", "/version"];
+/// The prefixes of the paths that are served beyond the connection limit.
+const PROBES: [&str; 5] = ["/health", "/livez", "/readyz", "/grpc.health.v1.Health/Check", "/version"];
 /// gRPC's status codes.
 const PERMISSION_DENIED: u8 = 7;
 const UNAVAILABLE: u8 = 14;
@@ -52,7 +53,11 @@ pub(crate) fn router(
     let notices = HealthNotices::start(runtime, handle.clone(), protocols.stop.clone());
     let urls = ClientUrls { configured: config.etcd_client_urls.clone(), address, has_tls };
     let service = EtcdService::new(Arc::clone(&protocols.service), handle, notices, urls);
-    etcd::router(Arc::new(service)).layer(from_fn_with_state(AllowedHosts::of(address, has_tls), guard))
+    let names = AllowedHosts::of(address, has_tls);
+    etcd::router(Arc::new(service))
+        .layer(from_fn_with_state(names, guard))
+        // The client port's router serves this path, so that both ports have the same access rules.
+        .route("/metrics", any_service(super::router(protocols.clone(), names)))
 }
 
 /// Middleware that rejects cross-site requests, and requests beyond the connection limit.
@@ -64,7 +69,7 @@ async fn guard(State(names): State<AllowedHosts>, request: Request, next: Next) 
         return rejection(StatusCode::FORBIDDEN, PERMISSION_DENIED, &message);
     }
     if let Some(limit) = request.extensions().get::<Arc<Permit>>().and_then(|permit| permit.beyond())
-        && !PROBES.contains(&request.uri().path())
+        && !PROBES.iter().any(|probe| request.uri().path().starts_with(probe))
     {
         overflow::log_rejection(request.extensions().get::<ConnectionInfo>().map(|it| it.peer), limit);
         return rejection(StatusCode::SERVICE_UNAVAILABLE, UNAVAILABLE, &overflow::full(limit).message);

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use axum::http::request::Parts;
-use etcd::{AccessError, Member, Right, Write};
+use etcd::{AccessError, Contact, Member, Right, Write};
 use lease::{DEADLINE_DEFAULT, Holder, KEYS_SINCE, Namespace, Quoted, RETRY_AFTER_MIN, Table};
 use replica::{Answer, Handle, Unavailable};
 use tokio::sync::oneshot;
@@ -170,15 +170,27 @@ impl etcd::Service for EtcdService {
         }
     }
 
-    fn interrupted(&self, caller: &EtcdCaller) -> impl Future<Output = AccessError> + Send + 'static + use<> {
+    fn interrupted(
+        &self,
+        caller: &EtcdCaller,
+        tolerated: Contact,
+    ) -> impl Future<Output = AccessError> + Send + 'static + use<> {
         let (access, caller) = (Arc::clone(&self.service.access_control), Arc::clone(&caller.caller));
-        let notice = self.notices.next();
+        let notice = self.notices.next(tolerated);
         async move {
             tokio::select! {
                 () = access.credential_ended(&caller) => AccessError::Invalid,
                 why = notice => AccessError::Unavailable(why),
             }
         }
+    }
+
+    fn stopping(&self) -> impl Future<Output = ()> + Send + 'static + use<> {
+        self.notices.stopping()
+    }
+
+    fn contact(&self) -> Contact {
+        self.notices.contact()
     }
 
     fn identity(&self) -> (u64, u64) {

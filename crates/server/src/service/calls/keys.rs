@@ -39,7 +39,9 @@ impl Service {
         write: Write,
         sender: oneshot::Sender<Answer>,
     ) -> Result<(), AccessDenied> {
-        if self.is_stopping() {
+        // The stop ends waiting locks, which must still delete their keys.
+        let only_deletes = matches!(&write.command, Command::Txn(txn) if !txn.puts());
+        if self.is_stopping() && !only_deletes {
             drop(sender.send(Answer::Unavailable(Unavailable::Stopping)));
             return Ok(());
         }
