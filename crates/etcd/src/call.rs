@@ -11,6 +11,7 @@ use bytes::Bytes;
 use futures_util::{Stream, StreamExt, stream};
 use lease::{Command, DEADLINE_DEFAULT, Namespace, Outcome, Refusal, Table, Ttl};
 use prost::Message;
+use replica::shares::{Resource, Slot};
 use replica::{Answer, GrantIdentity, Handle, Patience, Reading, Unavailable};
 use serde::Serialize;
 use tokio::time::{Instant, sleep};
@@ -97,6 +98,12 @@ impl<S: Service> Call<S> {
         Ok(self.port.service.authorize(&self.caller, right)?)
     }
 
+    /// Takes a slot of a resource that the member's applications share.
+    pub(crate) fn take(&self, resource: Resource) -> Result<Option<Slot>, Error> {
+        let slot = self.caller.account().map(|account| account.take(resource));
+        slot.transpose().map_err(|_| Error::TooManyRequests)
+    }
+
     /// The revision of the keyspace at this member.
     pub(crate) fn revision(&self) -> i64 {
         self.handle().peek(|table, _| table.keyspace(self.namespace()).revision())
@@ -144,6 +151,7 @@ impl<S: Service> Call<S> {
         &self,
         look: impl Fn(&Table, &Namespace, Reading) -> T + Clone + Send + Sync + 'static,
     ) -> Result<T, Error> {
+        let _slot = self.take(Resource::Reads)?;
         self.read(|remaining| {
             let (look, namespace) = (look.clone(), self.namespace().clone());
             self.handle().ask_table(false, remaining, move |table, at| look(table, &namespace, at))

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use lease::keys::{KeyChange, KeyRange};
+use replica::shares::{Resource, Slot};
 use replica::{Handle, KeyPage, KeyWatchError, WaitId, Wake};
 use tokio::sync::Notify;
 
@@ -17,6 +18,7 @@ const PAGE_CHANGES: usize = 256;
 pub(crate) struct KeyWatch {
     handle: Handle,
     id: WaitId,
+    _slots: [Option<Slot>; 2],
 }
 
 impl KeyWatch {
@@ -28,8 +30,10 @@ impl KeyWatch {
         start: i64,
         wake: Wake,
     ) -> Result<(KeyWatch, i64), Error> {
+        let range_slot = if keys.is_one() { None } else { call.take(Resource::RangeWatches)? };
+        let slots = [call.take(Resource::Watches)?, range_slot];
         let (id, revision) = call.handle().watch_keys(call.namespace().clone(), keys, start, wake)?;
-        Ok((KeyWatch { handle: call.handle().clone(), id }, revision))
+        Ok((KeyWatch { handle: call.handle().clone(), id, _slots: slots }, revision))
     }
 
     pub(crate) fn pull(&self) -> Result<KeyPage, KeyWatchError> {

@@ -5,9 +5,11 @@
 //! log.
 
 use std::future::Future;
+use std::sync::Arc;
 
 use axum::http::request::Parts;
 use lease::{Command, Holder, Namespace, Ttl};
+use replica::shares::Account;
 use replica::{Answer, GrantIdentity, Handle, Patience, Unavailable};
 
 /// The member behind the etcd port.
@@ -85,6 +87,11 @@ pub trait Caller: Clone + Send + Sync + 'static {
 
     /// The holder of the leases that it is granted.
     fn holder(&self) -> &Holder;
+
+    /// The account that its reads and watches count against, if any.
+    fn account(&self) -> Option<&Arc<Account>> {
+        None
+    }
 }
 
 /// A member's contact with a leader, from best to worst.

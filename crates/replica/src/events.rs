@@ -24,6 +24,7 @@ use std::sync::Arc;
 use lease::{Event, Key, Name, Namespace, Revision, Ttl, WATCHES_MAX};
 
 use crate::clock::Mono;
+use crate::shares::with_reserve;
 use ledger::Ledger;
 pub use ledger::LedgerPage;
 use ring::Ring;
@@ -114,7 +115,7 @@ impl Events {
     pub(crate) fn new(window: Window) -> Events {
         Events {
             window,
-            capacity: WATCHES_MAX,
+            capacity: with_reserve(WATCHES_MAX),
             ring: Ring::default(),
             newest: Revision(0),
             reserved: BTreeSet::new(),

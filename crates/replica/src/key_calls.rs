@@ -10,6 +10,7 @@ use crate::key_watches::{KeyPage, KeyWatchError};
 use crate::request::{Read, WaitId};
 use crate::response::{Reading, Unavailable};
 use crate::shared::{RETRY_AFTER, State};
+use crate::shares::with_reserve;
 
 impl Handle {
     /// [`Handle::read`] as a future. `look` runs under the table's lock and must be quick.
@@ -109,7 +110,7 @@ impl Handle {
         if self.shared.is_stopping() {
             return Err(Unavailable::Stopping);
         }
-        if state.events.watches() + state.key_watches.len() >= WATCHES_MAX
+        if state.events.watches() + state.key_watches.len() >= with_reserve(WATCHES_MAX)
             || !state.key_watches.has_room(&keys)
         {
             return Err(Unavailable::Overloaded { retry_after: RETRY_AFTER });

@@ -15,6 +15,7 @@ use lease::{Namespace, RANGE_WATCHES_MAX, Table};
 
 use crate::events::Wake;
 use crate::response::Unavailable;
+use crate::shares::with_reserve;
 
 /// The result of one pull.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -87,7 +88,7 @@ impl KeyWatches {
 
     /// Whether the limit of range watches allows a watch of `keys`.
     pub(crate) fn has_room(&self, keys: &KeyRange) -> bool {
-        keys.is_one() || self.ranges.len() < RANGE_WATCHES_MAX
+        keys.is_one() || self.ranges.len() < with_reserve(RANGE_WATCHES_MAX)
     }
 
     /// Starts a watch at revision `start`, or after the keyspace's `revision` if that is zero or less.

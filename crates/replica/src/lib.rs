@@ -58,6 +58,7 @@ mod relay;
 mod request;
 mod response;
 mod shared;
+pub mod shares;
 #[doc(hidden)]
 pub mod simulation;
 mod snapshot;

@@ -18,6 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use lease::{Key, Revision, WAITS_MAX};
 
 use crate::response::{Reading, ReplyFn, WaitOutcome};
+use crate::shares::with_reserve;
 
 /// All waits of one member. The caller supplies the table lookups.
 pub(crate) struct Waits {
@@ -31,7 +32,7 @@ pub(crate) struct Waits {
 impl Default for Waits {
     fn default() -> Waits {
         Waits {
-            capacity: WAITS_MAX,
+            capacity: with_reserve(WAITS_MAX),
             waits: BTreeMap::new(),
             by_key: BTreeMap::new(),
             by_revision: BTreeSet::new(),

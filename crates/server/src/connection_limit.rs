@@ -1,13 +1,16 @@
 //! The connection limit. Each connection holds a permit while its socket is open.
 //!
-//! The default limit follows the process's memory and its limit on open files.
+//! The default limit follows the process's memory and its limit on open files. From its first
+//! authenticated request on, a connection also counts against its application ([`replica::shares`]).
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use nix::sys::resource::{Resource, getrlimit, setrlimit};
+use nix::sys::resource::{Resource::RLIMIT_NOFILE, getrlimit, setrlimit};
+use replica::shares::{Exhausted, Resource, Slot, with_reserve};
 use tokio::sync::Notify;
 
+use crate::identity::Caller;
 use crate::os::memory;
 
 /// File descriptors reserved for the log, snapshots, peers and the process itself.
@@ -18,6 +21,8 @@ const MEMORY_PER_CONNECTION: u64 = 24 * 1024;
 /// A limit on open files does not lower the default below this number. Such a limit is probably an
 /// oversight, so the member and `tenure doctor` warn of it.
 const CONNECTIONS_EXPECTED: usize = 10_000;
+/// The most connections that the reserve takes from the limit, if it cannot lie above it.
+const INNER_RESERVE_MAX: usize = 1_024;
 
 /// Counts permits up to a limit.
 pub(crate) struct ConcurrencyLimit {
@@ -31,6 +36,10 @@ pub(crate) struct Permit {
     gate: Arc<ConcurrencyLimit>,
     /// Whether this is an overflow permit, issued beyond the limit.
     is_overflow: bool,
+    /// The slot of the first application that has authenticated on the connection.
+    slot: OnceLock<Slot>,
+    /// Notified if the application gets no slot. The connection must close, or it would fill the reserve.
+    pub(crate) refused: Notify,
 }
 
 impl ConcurrencyLimit {
@@ -52,7 +61,12 @@ impl ConcurrencyLimit {
     fn enter_below(self: &Arc<Self>, limit: usize, is_overflow: bool) -> Option<Arc<Permit>> {
         let room = |inside| (inside < limit).then_some(inside + 1);
         self.inside.fetch_update(Ordering::AcqRel, Ordering::Acquire, room).ok()?;
-        Some(Arc::new(Permit { gate: Arc::clone(self), is_overflow }))
+        Some(Arc::new(Permit {
+            gate: Arc::clone(self),
+            is_overflow,
+            slot: OnceLock::new(),
+            refused: Notify::new(),
+        }))
     }
 
     /// The maximum number of regular permits.
@@ -84,6 +98,32 @@ impl Permit {
         self.is_overflow.then_some(self.gate.limit)
     }
 
+    /// Counts the connection against the caller's application, unless it is counted already.
+    ///
+    /// # Errors
+    /// The application may have no more connections.
+    pub(crate) fn assign(&self, caller: &Caller) -> Result<(), Exhausted> {
+        if self.slot.get().is_some() || self.is_overflow {
+            return Ok(());
+        }
+        match caller.take(Resource::Connections) {
+            Ok(Some(slot)) => drop(self.slot.set(slot)),
+            Ok(None) => {}
+            // An operator must be able to end a leak, even one under the operator's own name.
+            Err(_) if caller.principal.is_privileged() && !caller.principal.is_restricted() => {}
+            Err(why) => {
+                self.refused.notify_one();
+                return Err(why);
+            }
+        }
+        Ok(())
+    }
+
+    /// A slot that lets the connection stay idle while connections are scarce.
+    pub(crate) fn idle_slot(&self) -> Option<Slot> {
+        self.slot.get()?.account().take(Resource::IdleConnections).ok()
+    }
+
     /// Whether more than half of the regular permits are in use.
     pub(crate) fn is_scarce(&self) -> bool {
         self.gate.inside() > self.gate.limit / 2
@@ -92,6 +132,8 @@ impl Permit {
 
 impl Drop for Permit {
     fn drop(&mut self) {
+        // The connection that gets this permit next must find the slot free.
+        self.slot.take();
         if self.gate.inside.fetch_sub(1, Ordering::AcqRel) == 1 {
             self.gate.emptied.notify_waiters();
         }
@@ -101,7 +143,7 @@ impl Drop for Permit {
 /// The default of `limits.connections`. It is computed once, so that a reload sees no change.
 pub(crate) fn connections_default() -> usize {
     static DEFAULT: OnceLock<usize> = OnceLock::new();
-    let files = || getrlimit(Resource::RLIMIT_NOFILE).ok().map(|(_, hard)| hard);
+    let files = || getrlimit(RLIMIT_NOFILE).ok().map(|(_, hard)| hard);
     *DEFAULT.get_or_init(|| default_for(files(), memory::limit()))
 }
 
@@ -117,7 +159,8 @@ fn fitting_files(files: u64) -> usize {
     usize::try_from(files).unwrap_or(usize::MAX).saturating_sub(RESERVED_FILES).max(1)
 }
 
-/// Raises the open-file limit to its maximum. Returns how many connections fit, at most `wanted`.
+/// Raises the open-file limit to its maximum. Returns how many connections fit, and warns if that is
+/// below `wanted`.
 pub(crate) fn connections_max(wanted: usize) -> usize {
     let fits = match raise_files() {
         Ok(files) => fitting_files(files),
@@ -133,13 +176,20 @@ pub(crate) fn connections_max(wanted: usize) -> usize {
             "the limit on open files (nofile) is too low for limits.connections: raise that file limit"
         );
     }
-    wanted.min(fits)
+    fits
+}
+
+/// Where the reserve of connections begins and ends. It lies above `limit` as far as `ceiling` allows.
+pub(crate) fn reserve(limit: usize, ceiling: usize) -> (usize, usize) {
+    let size = with_reserve(limit) - limit;
+    let capacity = ceiling.min(limit + size);
+    (limit.min(capacity - size.min(INNER_RESERVE_MAX)), capacity)
 }
 
 fn raise_files() -> nix::Result<u64> {
-    let (soft, hard) = getrlimit(Resource::RLIMIT_NOFILE)?;
+    let (soft, hard) = getrlimit(RLIMIT_NOFILE)?;
     if soft < hard {
-        setrlimit(Resource::RLIMIT_NOFILE, hard, hard)?;
+        setrlimit(RLIMIT_NOFILE, hard, hard)?;
     }
     Ok(hard)
 }
@@ -158,6 +208,15 @@ mod tests {
         assert_eq!(default_for(Some(u64::MAX), None), 1_000_000);
         assert_eq!(default_for(Some(1_024), Some(GIB)), CONNECTIONS_EXPECTED, "the member warns");
         assert_eq!(default_for(None, Some(0)), 1);
+    }
+
+    #[test]
+    fn reserve_lies_above_the_limit_if_it_can() {
+        assert_eq!(reserve(80_000, 1 << 20), (80_000, 88_000));
+        assert_eq!(reserve(80_000, 82_000), (80_000, 82_000));
+        assert_eq!(reserve(80_000, 80_000), (78_976, 80_000));
+        assert_eq!(reserve(200, 200), (180, 200));
+        assert_eq!(reserve(1, 1), (1, 1));
     }
 
     #[test]

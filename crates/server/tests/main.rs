@@ -26,6 +26,7 @@ mod openapi;
 mod overload;
 mod port;
 mod queue;
+mod reserves;
 mod search;
 mod session;
 mod token_rotation;

@@ -62,6 +62,7 @@ pub(crate) async fn execute<S: Service>(
 
 async fn read<S: Service>(call: &Call<S>, txn: Txn, stale: bool) -> Result<Executed, Error> {
     call.authorize(Right::ReadKeys)?;
+    let _slot = call.take(replica::shares::Resource::Reads)?;
     let response = call.read(|remaining| call.handle().read_keys(txn.clone(), stale, remaining)).await??;
     Ok(Executed { revision: response.revision, branch: response.branch, has_written: false })
 }

@@ -213,7 +213,7 @@ fn wait_for_a_revision_ends_when_it_is_applied_or_the_member_is_behind() {
 #[test]
 fn range_watches_are_limited() {
     let (mut rig, [one, range]) = (Rig::new(), both());
-    (0..RANGE_WATCHES_MAX as u64).for_each(|id| rig.watch(id, range.clone(), 1));
+    (0..with_reserve(RANGE_WATCHES_MAX) as u64).for_each(|id| rig.watch(id, range.clone(), 1));
     assert!(rig.watches.has_room(&one) && !rig.watches.has_room(&range));
     rig.watches.unwatch(0);
     assert!(rig.watches.has_room(&range));

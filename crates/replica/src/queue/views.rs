@@ -5,9 +5,12 @@ use lease::{Filter, Holder, Instance, Key};
 use super::Queue;
 use super::lease_queue::{Arrival, Ticket, Waiter};
 use super::queues::QueueId;
+use crate::shares::with_reserve;
 
 /// The most queues that one read examines. That takes about a millisecond.
 const QUEUE_VISITS_MAX: usize = 16_384;
+/// An application with this many waiters gets no more from the reserve.
+const RESERVE_WAITERS_MAX: usize = 256;
 
 /// A waiter in the leader's queue.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -75,6 +78,24 @@ pub struct Contention {
 }
 
 impl Queue {
+    /// Whether an acquire of `key` fits into `limit` or its reserve.
+    ///
+    /// One application can fill the leader's queue through several members, within the limit of each.
+    /// The leader does not know their callers, so it identifies an application by the start of the
+    /// name: through the first slash, or else up to the first digit.
+    pub(crate) fn has_room(&self, key: &Key, limit: usize) -> bool {
+        if self.len() < limit {
+            return true;
+        }
+        let name = key.name.as_str();
+        let end = name.find('/').map(|slash| slash + 1).or_else(|| name.find(|c: char| c.is_ascii_digit()));
+        let prefix = Some(name[..end.unwrap_or(name.len())].to_owned());
+        let filter = Filter { namespace: Some(key.namespace.clone()), prefix, ..Filter::default() };
+        let queues = self.queues.range(&filter).take(RESERVE_WAITERS_MAX);
+        let waiters: usize = queues.map(|(.., queue)| queue.waiters.len().max(1)).sum();
+        waiters < RESERVE_WAITERS_MAX && self.len() < with_reserve(limit)
+    }
+
     /// The number of waiters that may get the lease `key`.
     pub(crate) fn waiter_count(&self, key: &Key) -> usize {
         let count = |(id, slot)| match id {

@@ -37,8 +37,9 @@ impl Shared {
         Ttl::from_nanos(self.load.retry_after.load(Ordering::Relaxed)).max(RETRY_AFTER_MIN)
     }
 
-    /// How many reads may wait.
+    /// How many reads may wait. [`crate::shares`] applies the limit for clients. This bound leaves
+    /// room for its reserve, and for answered reads that count until the driver's step ends.
     pub(super) fn room_for_reads(&self) -> usize {
-        if self.is_under_pressure() { READS_PRESSED_MAX } else { READS_MAX }
+        if self.is_under_pressure() { READS_PRESSED_MAX } else { 2 * READS_MAX }
     }
 }

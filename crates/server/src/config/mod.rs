@@ -133,6 +133,8 @@ pub struct Config {
     pub log_format: LogFormat,
     /// The maximum number of client connections.
     pub connections: usize,
+    /// Whether the operator has set `connections`. Only the default has a reserve above it.
+    pub has_connections_set: bool,
     /// The capacity of each request queue.
     pub commands: usize,
     /// A session is pinged after its client has been silent for this long.
@@ -306,6 +308,7 @@ impl Config {
         let peer_join = raws.get("peer.join", value::yes_or_no).unwrap_or(false);
         let peer_default = || (peer_join || !peer_voters.is_empty()).then_some(PEER_LISTEN_DEFAULT);
         let is_single = peer_voters.len() <= 1 && !peer_join;
+        let connections = raws.get("limits.connections", value::connections);
         Config {
             dev,
             permit: store.as_ref().and_then(|_| store::permit(raws)),
@@ -342,9 +345,8 @@ impl Config {
             member: raws.get("member", value::member),
             log_level: raws.get("log.level", value::level).unwrap_or(LogLevel::Info),
             log_format: raws.get("log.format", value::format).unwrap_or(LogFormat::Text),
-            connections: raws
-                .get("limits.connections", value::connections)
-                .unwrap_or_else(connections_default),
+            connections: connections.unwrap_or_else(connections_default),
+            has_connections_set: connections.is_some(),
             commands: raws.get("limits.commands", value::commands).unwrap_or(lease::QUEUE_MAX),
             ping_every: raws.get("session.ping_every", value::duration).unwrap_or(Duration::from_secs(20)),
             dead_after: raws.get("session.dead_after", value::duration).unwrap_or(Duration::from_secs(40)),

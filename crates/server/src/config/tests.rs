@@ -135,6 +135,7 @@ fn every_setting_can_be_set_in_the_file() {
         log_level: LogLevel::Debug,
         log_format: LogFormat::Json,
         connections: 7,
+        has_connections_set: true,
         commands: 9,
         ping_every: Duration::from_millis(500),
         dead_after: Duration::from_secs(1),

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use api::wire::{Code, Problem};
 use lease::Token;
+use replica::shares::{Shares, Slot};
 
 use super::audit::{Audit, Entry};
 use super::audit_sampler::{AuditSampler, RefusalSummary};
@@ -24,6 +25,7 @@ pub(crate) struct AccessControl {
     /// The credentials that tokens are checked against.
     pub(crate) cache: CredentialCache,
     pub(crate) token_usage: TokenUsage,
+    pub(crate) shares: Arc<Shares>,
     audit: Option<Audit>,
     quotas: Quotas,
     inflight_quotas: InflightQuotas,
@@ -53,6 +55,7 @@ impl AccessControl {
             open: true,
             cache: CredentialCache::new(cluster),
             token_usage: TokenUsage::default(),
+            shares: Shares::new(lease::CONNECTIONS_MAX, lease::CONNECTIONS_MAX),
             audit: None,
             quotas: Quotas::default(),
             inflight_quotas: InflightQuotas::new(lease::QUEUE_MAX),
@@ -94,10 +97,12 @@ impl AccessControl {
         self.audit.as_ref().map_or(0, |audit| audit.lost())
     }
 
-    /// Creates the caller for an authenticated principal, with the principal's in-flight quota.
+    /// Creates the caller for an authenticated principal, with its in-flight quota and its account.
     pub(crate) fn admit(&self, principal: Arc<Principal>, peer: Option<SocketAddr>) -> Caller {
         let inflight_quota = self.inflight_quotas.of(&principal);
-        let caller = Caller::new(principal, peer).with_inflight_quota(inflight_quota);
+        let account = self.shares.account(principal.namespace.clone(), principal.application());
+        let mut caller = Caller::new(principal, peer).with_inflight_quota(inflight_quota);
+        caller.account = Some(account);
         let token_use =
             caller.credential().map(|id| self.token_usage.begin(id, |id| self.cache.contains(id)));
         caller.with_token_use(token_use)
@@ -379,6 +384,8 @@ pub(crate) struct CallPermit {
     pub(crate) audit_entry: Option<PendingAuditEntry>,
     /// The slot of the caller's in-flight quota; `None` if the call is not counted.
     pub(crate) slot: Option<InflightSlot>,
+    /// The slot of a read, a wait, an acquire or a watch in the member's limits.
+    pub(crate) share: Option<Slot>,
 }
 
 impl CallPermit {

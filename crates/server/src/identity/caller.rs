@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use lease::{CredentialId, Holder, Role};
+use replica::shares::{Account, Exhausted, Resource, Slot};
 
 use super::inflight_quota::InflightQuota;
 use super::token_usage::TokenUse;
@@ -20,6 +21,8 @@ pub(crate) struct Caller {
     /// The in-flight quota that all connections of this principal share; `None` if its requests are
     /// not counted.
     pub(super) inflight_quota: Option<Arc<InflightQuota>>,
+    /// Its application's use of the member's limits; `None` if that is not counted.
+    pub(crate) account: Option<Arc<Account>>,
     /// Counts the caller's token as in use until the caller is dropped.
     _token_use: Option<TokenUse>,
     /// The generation of the credential cache in which the credential was last verified.
@@ -32,7 +35,14 @@ const NEVER: u64 = u64::MAX;
 impl Caller {
     /// Creates a caller without an in-flight quota.
     pub(crate) fn new(principal: Arc<Principal>, peer: Option<SocketAddr>) -> Caller {
-        Caller { principal, peer, inflight_quota: None, _token_use: None, seen: AtomicU64::new(NEVER) }
+        Caller {
+            principal,
+            peer,
+            inflight_quota: None,
+            account: None,
+            _token_use: None,
+            seen: AtomicU64::new(NEVER),
+        }
     }
 
     /// Counts the requests of this caller against a quota.
@@ -49,6 +59,11 @@ impl Caller {
     #[cfg(test)]
     pub(crate) fn anyone() -> Arc<Caller> {
         Arc::new(Caller::new(Principal::anyone(), None))
+    }
+
+    /// Takes a slot of a resource that the member's applications share.
+    pub(crate) fn take(&self, resource: Resource) -> Result<Option<Slot>, Exhausted> {
+        self.account.as_ref().map(|account| account.take(resource)).transpose()
     }
 
     /// The only holder that this caller may act for; `None` if it is not restricted to one.

@@ -81,6 +81,16 @@ impl Principal {
         })
     }
 
+    /// The name under which the principal uses a member's limits. An application's units share one.
+    pub(super) fn application(&self) -> Arc<str> {
+        if self.role == Role::Unit { application(&self.name).into() } else { Arc::clone(&self.name) }
+    }
+
+    /// Whether a full member still serves this principal.
+    pub(crate) fn is_privileged(&self) -> bool {
+        self.source != Source::Unasked && matches!(self.role, Role::Operator | Role::Auditor)
+    }
+
     /// Whether some leases are hidden from this principal, and must not appear in its errors.
     pub(crate) fn is_restricted(&self) -> bool {
         self.namespace.is_some()

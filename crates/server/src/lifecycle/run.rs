@@ -96,10 +96,12 @@ impl Server {
             LeaseLog::open(path, BOUNDS, replica.handle()).map_err(unopened("audit.lease_log", path))
         });
         let lease_log = lease_log.transpose()?;
-        let access_control =
+        let mut access_control =
             AccessControl::new(identity.cluster, !config.authenticates(), audit.transpose()?)
                 .with_queue_capacity(config.commands);
-        let gate = ConcurrencyLimit::new(admission::connections_max(config.connections));
+        let (limit, capacity) = connection_limits(config);
+        access_control.shares = replica::shares::Shares::new(limit, capacity);
+        let gate = ConcurrencyLimit::new(capacity);
         let ports = [tls.clone().map(|cert| cert as Arc<dyn Reload>), peer_tls.map(|cert| cert as _)];
         let certificates: Vec<_> = ports.into_iter().flatten().collect();
         let counters = Arc::new(HandshakeCounters::default());
@@ -313,6 +315,16 @@ async fn reread_every_minute(certificates: Vec<Arc<dyn Reload>>) {
             drop(tokio::task::spawn_blocking(reload).await);
         }
     }
+}
+
+/// The most connections without and with the reserve.
+fn connection_limits(config: &Config) -> (usize, usize) {
+    let fits = admission::connections_max(config.connections);
+    let limit = config.connections.min(fits);
+    if !config.authenticates() {
+        return (limit, limit);
+    }
+    admission::reserve(limit, if config.has_connections_set { limit } else { fits })
 }
 
 fn times(config: &Config) -> SessionTimeouts {

@@ -18,16 +18,19 @@ use std::time::{Duration, Instant};
 use api::wire::{Code, Problem};
 use axum::extract::{FromRequestParts, Request, State};
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
+use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, Version, header};
 use axum::middleware::Next;
 use axum::response::Response;
+use lease::Ttl;
+use replica::shares::Exhausted;
 
 use super::RouterState;
 use super::activity::Activity;
 use super::reply::{problem, problem_as};
+use crate::connection_limit::Permit;
 use crate::identity::{AuthFailure, Caller, LookupRateExceeded, Principal};
 use crate::os::clock::wall_seconds;
-use crate::service::{Service, lookup_rate_exceeded, unauthenticated};
+use crate::service::{Service, lookup_rate_exceeded, retry_after_ms, unauthenticated};
 use crate::tls::{Name, Role};
 
 /// Paths that need no authentication. `/readyz` shows its details only to authenticated callers.
@@ -104,6 +107,9 @@ pub(super) async fn authenticate(
             // This second check registers the credential's expiry with the cache.
             if !protocols.service.access_control.is_authenticated(&caller) {
                 return refused();
+            }
+            if let Some(Err(why)) = request.extensions().get::<Arc<Permit>>().map(|it| it.assign(&caller)) {
+                return too_many_connections(why, request.version());
             }
             if let Some(activity) = request.extensions().get::<Arc<Activity>>() {
                 activity.record_authentication();
@@ -235,6 +241,18 @@ fn bearer(headers: &HeaderMap) -> Option<String> {
     let text = String::from_utf8_lossy(value.as_bytes()).into_owned();
     let is_bearer = text.get(..SCHEME.len()).is_some_and(|scheme| scheme.eq_ignore_ascii_case(SCHEME));
     Some(if is_bearer { text[SCHEME.len()..].to_owned() } else { String::new() })
+}
+
+fn too_many_connections(why: Exhausted, version: Version) -> Response {
+    let message = format!(
+        "{why}. Nothing was done; close unused clients, use another member, or raise limits.connections"
+    );
+    let millis = retry_after_ms(Ttl::from_millis(2_000), rand::random());
+    let mut response = problem(Problem::new(Code::Overloaded, message).retry_after_ms(millis));
+    if version != Version::HTTP_2 {
+        response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
+    }
+    response
 }
 
 fn refused() -> Response {

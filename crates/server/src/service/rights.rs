@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use api::wire::{Call, ClaimAll, Code, ListJobs, NAMESPACE_DEFAULT, Problem, Release, Step, Watch};
 use lease::{Filter, RETRY_AFTER_MIN, Ttl};
+use replica::shares::{Exhausted, Resource};
 
 use super::{Service, retry_after_ms, unauthenticated};
 use crate::identity::{
@@ -125,7 +126,7 @@ pub(super) fn visible(caller: &Caller, filter: Filter) -> Filter {
 }
 
 impl Service {
-    /// Authorizes a call. The result holds its audit entry and its slot of the in-flight quota.
+    /// Authorizes a call. The result holds its audit entry and its slots.
     ///
     /// # Errors
     /// The call is not permitted, or a quota is used up. No lease was read, so the error reveals
@@ -138,7 +139,8 @@ impl Service {
     ) -> Result<CallPermit, Problem> {
         self.access_control.check(caller, operation, scope).map_err(denial)?;
         let slot = self.access_control.acquire_slot(caller, operation, scope).map_err(denial)?;
-        Ok(CallPermit { audit_entry: self.access_control.audit_entry(caller, operation, scope), slot })
+        let share = resource_of(operation).map_or(Ok(None), |it| caller.take(it)).map_err(exhausted)?;
+        Ok(CallPermit { audit_entry: self.access_control.audit_entry(caller, operation, scope), slot, share })
     }
 
     /// Audits a change that a connection rejected as overloaded. Each step of a bulk call gets its
@@ -160,6 +162,23 @@ impl Service {
             self.access_control.audit_overload(caller, operation, scope);
         }
     }
+}
+
+fn resource_of(operation: Operation) -> Option<Resource> {
+    use Operation::{Check, Count, Get, History, List};
+    match operation {
+        Operation::Wait => Some(Resource::Waits),
+        Operation::Watch => Some(Resource::Watches),
+        Get | Check | List | Count | History => Some(Resource::Reads),
+        _ => None,
+    }
+}
+
+pub(super) fn exhausted(why: Exhausted) -> Problem {
+    let message = format!(
+        "{why}. Nothing was done; end some of them, or use another member. `tenure status` shows who has the most"
+    );
+    Problem::new(Code::Overloaded, message).retry_after_ms(retry_after_ms(RETRY_AFTER_MIN, rand::random()))
 }
 
 pub(super) fn denial(why: AccessDenied) -> Problem {

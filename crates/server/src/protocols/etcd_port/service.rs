@@ -6,11 +6,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use axum::http::request::Parts;
 use etcd::{AccessError, Contact, Member, Right, Write};
 use lease::{DEADLINE_DEFAULT, Holder, KEYS_SINCE, Namespace, Quoted, RETRY_AFTER_MIN, Table};
+use replica::shares::Account;
 use replica::{Answer, Handle, Unavailable};
 use tokio::sync::oneshot;
 
 use super::client_urls::ClientUrls;
 use super::health::HealthNotices;
+use crate::connection_limit::Permit;
 use crate::identity::{AccessDenied, AuthFailure, Caller, Operation, Scope, Source};
 use crate::protocols::authentication::{AuthError, ConnectionInfo, principal_of};
 use crate::protocols::http::health::why_not;
@@ -47,6 +49,10 @@ impl etcd::Caller for EtcdCaller {
 
     fn holder(&self) -> &Holder {
         &self.holder
+    }
+
+    fn account(&self) -> Option<&Arc<Account>> {
+        self.caller.account.as_ref()
     }
 }
 
@@ -124,6 +130,9 @@ impl etcd::Service for EtcdService {
         // This second check registers the credential's expiry with the cache.
         if !access.is_authenticated(&caller) {
             return Err(AccessError::Invalid);
+        }
+        if let Some(permit) = request.extensions.get::<Arc<Permit>>() {
+            permit.assign(&caller).map_err(|_| OVERLOADED)?;
         }
         self.check_version().await?;
         EtcdCaller::new(caller).ok_or(AccessError::Denied)

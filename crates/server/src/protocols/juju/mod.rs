@@ -95,7 +95,8 @@ async fn open(
     }
     websocket::serve(upgrade, protocols.times.stall_after, move |socket| {
         let peer = connection.map(|Extension(connection)| connection.peer);
-        let service = JujuService::new(&protocols, Arc::clone(&shared.limiter), peer);
+        let permit = permit.map(|Extension(permit)| permit);
+        let service = JujuService::new(&protocols, Arc::clone(&shared.limiter), peer, permit);
         let host = headers.get(header::HOST).and_then(|host| host.to_str().ok());
         let (cluster, _) = protocols.service.identity();
         let model = model.map(|Path(model)| model);
@@ -106,7 +107,6 @@ async fn open(
             calls: Default::default(),
             drain_for: protocols.times.going_for,
             first_request_by: Some(Instant::now() + task::FIRST_REQUEST_WITHIN),
-            _permit: permit.map(|Extension(permit)| permit),
         }
     })
 }

@@ -13,6 +13,7 @@ use lease::Role;
 use tokio::sync::{Notify, oneshot};
 
 use super::throttle::{LoginLimiter, LoginPermit};
+use crate::connection_limit::Permit;
 use crate::identity::{AuthFailure, Caller, Operation, Principal, Scope, Source, authorize};
 use crate::protocols::authentication::{AuthError, by_token};
 use crate::protocols::http::respond::CancelGuard;
@@ -29,6 +30,7 @@ pub(super) struct JujuService {
     sessions: Arc<Registry>,
     limiter: Arc<LoginLimiter>,
     peer: Option<SocketAddr>,
+    permit: Option<Arc<Permit>>,
     pub(super) close_signal: Arc<CloseSignal>,
     /// The connection's entry in `sessions`. It is replaced at login, so that revoking the token
     /// closes the connection.
@@ -36,27 +38,37 @@ pub(super) struct JujuService {
 }
 
 impl JujuService {
-    pub(super) fn new(state: &RouterState, limiter: Arc<LoginLimiter>, peer: Option<SocketAddr>) -> Self {
+    pub(super) fn new(
+        state: &RouterState,
+        limiter: Arc<LoginLimiter>,
+        peer: Option<SocketAddr>,
+        permit: Option<Arc<Permit>>,
+    ) -> Self {
         let (service, sessions) = (Arc::clone(&state.service), Arc::clone(&state.sessions));
         let close_signal = Arc::new(CloseSignal::default());
         // A placeholder until login, used only to register the connection. No operation is executed
         // for this caller.
         let anonymous = Arc::new(Caller::new(Principal::anyone(), peer));
         let registration = Mutex::new(sessions.join(Arc::clone(&close_signal) as _, &anonymous));
-        JujuService { service, sessions, limiter, peer, close_signal, registration }
+        JujuService { service, sessions, limiter, peer, permit, close_signal, registration }
     }
 
     /// Registers the connection under the principal that logged in.
-    fn register(&self, principal: Arc<Principal>) -> (Arc<Caller>, Role) {
+    fn register(&self, principal: Arc<Principal>) -> Result<(Arc<Caller>, Role), LoginError> {
         let role = principal.role;
         let caller = Arc::new(self.service.access_control.admit(principal, self.peer));
+        if self.permit.as_ref().is_some_and(|permit| permit.assign(&caller).is_err()) {
+            self.service.requests.count_rejection(Code::Overloaded);
+            self.close_signal.drain(&GoAway::Now("too many connections".into()));
+            return Err(LoginError::Unavailable);
+        }
         let registration = self.sessions.join(Arc::clone(&self.close_signal) as _, &caller);
         *self.registration.lock().unwrap_or_else(PoisonError::into_inner) = registration;
         // The token may have been revoked between authentication and registration.
         if !self.service.access_control.is_authenticated(&caller) {
             self.close_signal.drain(&GoAway::Unauthenticated);
         }
-        (caller, role)
+        Ok((caller, role))
     }
 }
 
@@ -79,13 +91,13 @@ impl apiserver::Service for JujuService {
         accepts: impl Fn(apiserver::Principal<'_>) -> bool + Send,
     ) -> Result<(Arc<Caller>, Role), LoginError> {
         if self.service.access_control.is_open() {
-            return Ok(self.register(Principal::anyone()));
+            return self.register(Principal::anyone());
         }
         let cause = match by_token(&self.service, token, self.peer).await {
             Ok(principal) => {
                 let Principal { name, role, namespace, .. } = &*principal;
                 if accepts(apiserver::Principal { name, role: *role, namespace: namespace.as_deref() }) {
-                    return Ok(self.register(principal));
+                    return self.register(principal);
                 }
                 match principal.source {
                     Source::Token(id) => AuthFailure::AnotherTag(id),

@@ -11,7 +11,6 @@ use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use juju::apiserver::{Connection, MalformedFrame, PendingResponse, Response, respond};
 
 use super::service::JujuService;
-use crate::connection_limit::Permit;
 use crate::protocols::websocket::{Phase, Protocol, Socket};
 
 /// How long a new connection may send no request. After the first one, the ping timeout applies.
@@ -27,7 +26,6 @@ pub(super) struct Task {
     pub(super) drain_for: Duration,
     /// The deadline for the first request; `None` once that has arrived.
     pub(super) first_request_by: Option<Instant>,
-    pub(super) _permit: Option<Arc<Permit>>,
 }
 
 impl Protocol for Task {

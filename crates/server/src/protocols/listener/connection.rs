@@ -134,6 +134,7 @@ impl Connection {
             biased;
             ended = connection.as_mut() => Some(ended),
             () = tokio::time::sleep(overflow::WITHIN), if is_overflow => None,
+            () = permit.refused.notified() => None,
             () = idle_too_long(&activity, &permit, limits) => None,
             _ = stop.wait_for(|stop| *stop) => None,
         };
@@ -155,15 +156,18 @@ impl Connection {
     }
 }
 
-/// Completes when an idle connection must close. Above half of the connection limit,
-/// connections get no extra time. They would keep other clients out, and could exhaust the memory:
-/// an idle one takes 25 KB with TLS, and the default limit is made for sessions of 7 KB.
+/// Completes when an idle connection must close. Above half of the connection limit, only a
+/// connection with an idle slot gets extra time. More would keep other clients out, and could exhaust
+/// the memory: an idle one takes 25 KB with TLS, and the default limit is made for sessions of 7 KB.
 async fn idle_too_long(activity: &Activity, permit: &Permit, limits: PortLimits) {
+    let mut slot = None;
     loop {
         activity.idle_for(IDLE_MAX).await;
         let has_extra_time = activity.is_active_within(limits.idle_max)
             || activity.is_authenticated_within(AUTHENTICATED_IDLE_MAX);
-        if permit.is_scarce() || !has_extra_time {
+        let is_scarce = permit.is_scarce();
+        slot = if is_scarce { slot.or_else(|| permit.idle_slot()) } else { None };
+        if !has_extra_time || (is_scarce && slot.is_none()) {
             return;
         }
     }
@@ -230,6 +234,7 @@ impl hyper::body::Body for GuardedBody {
 mod tests {
     use super::*;
     use crate::connection_limit::ConcurrencyLimit;
+    use crate::identity::{AccessControl, Principal};
 
     #[tokio::test(start_paused = true)]
     async fn authenticated_connection_is_closed_after_five_minutes() {
@@ -238,6 +243,27 @@ mod tests {
         let mut closed = std::pin::pin!(idle_too_long(&activity, &permit, PortLimits::CLIENT));
         assert!(tokio::time::timeout(Duration::from_secs(299), &mut closed).await.is_err());
         assert!(tokio::time::timeout(IDLE_MAX, closed).await.is_ok());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn full_member_keeps_some_idle_connections_of_each_application() {
+        let gate = ConcurrencyLimit::new(100);
+        let mut access = AccessControl::new(7, false, None);
+        access.shares = replica::shares::Shares::new(100, 100);
+        let open = |unit: String| {
+            let principal = Principal::certified(lease::Role::Unit, Some("prod"), &unit, 0);
+            let permit = gate.enter().unwrap();
+            permit.assign(&access.admit(Arc::new(principal), None)).unwrap();
+            permit
+        };
+        let leaked: Vec<_> = (0..99).map(|number| open(format!("faulty/{number}"))).collect();
+        let idle: Vec<_> = leaked.iter().filter_map(|permit| permit.idle_slot()).collect();
+        assert_eq!(idle.len(), 20);
+        for (permit, seconds) in [(&leaked[98], 10), (&open("billing/0".to_owned()), 120)] {
+            let began = tokio::time::Instant::now();
+            idle_too_long(&Activity::new(), permit, PortLimits::ETCD).await;
+            assert_eq!(began.elapsed().as_secs(), seconds);
+        }
     }
 
     #[tokio::test(start_paused = true)]

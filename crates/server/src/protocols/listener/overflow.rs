@@ -22,10 +22,9 @@ use api::wire::{Code, Problem, Span};
 use axum::extract::{Request, State};
 use axum::middleware::Next;
 use axum::response::Response;
-use lease::{Role, Ttl};
+use lease::Ttl;
 
 use crate::connection_limit::Permit;
-use crate::identity::Source;
 use crate::log::LogLimiter;
 use crate::protocols::RouterState;
 use crate::protocols::authentication::{ConnectionInfo, authenticate_locally, is_public};
@@ -61,9 +60,7 @@ fn refusal(protocols: &RouterState, request: &Request) -> Option<Problem> {
     let limit = request.extensions().get::<Arc<Permit>>()?.beyond()?;
     let is_operators = || {
         let principal = authenticate_locally(&protocols.service, request);
-        principal.is_some_and(|principal| {
-            principal.source != Source::Unasked && matches!(principal.role, Role::Operator | Role::Auditor)
-        })
+        principal.is_some_and(|principal| principal.is_privileged())
     };
     if is_public(request.uri().path()) || is_operators() {
         return None;

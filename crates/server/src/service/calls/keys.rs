@@ -91,7 +91,7 @@ impl Service {
             access.count_claims(caller, verb, &[scope])?;
         }
         let slot = access.acquire_slot(caller, quota, scope)?;
-        let permit = CallPermit { audit_entry: access.audit_entry(caller, verb, scope), slot };
+        let permit = CallPermit { audit_entry: access.audit_entry(caller, verb, scope), slot, share: None };
         Ok(if let Command::Txn(txn) = &write.command { permit.about(WriteSummary(txn)) } else { permit })
     }
 }

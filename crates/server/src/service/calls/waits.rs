@@ -5,13 +5,14 @@ use std::time::Duration;
 
 use api::wire::Problem;
 use lease::{Claim, DEADLINE_DEFAULT, Key, Revision};
+use replica::shares::Resource;
 use replica::{Absence, Answer, PoolRequest};
 
 use super::timeouts;
 use crate::identity::{self, Caller, Scope};
 use crate::service::registration::{EndReason, Registration};
 use crate::service::responder::AuditedResponder;
-use crate::service::{CallResult, LeaseRequest, Responder, Service, parse, prepare, stopping};
+use crate::service::{CallResult, LeaseRequest, Responder, Service, parse, prepare, rights, stopping};
 
 /// A handle to a pending wait or acquire.
 pub(crate) struct PendingWait {
@@ -68,10 +69,13 @@ impl Service {
             return Err(stopping());
         }
         let scope = Scope::Lease { namespace: &wait.namespace, name: &wait.name, holder: None };
-        self.permit(caller, identity::Operation::Wait, scope)?;
+        let slot = self.permit(caller, identity::Operation::Wait, scope)?.share;
         let key = parse::key(&wait.namespace, &wait.name)?;
         let timeout = parse::timeout(wait.timeout_ms)?;
-        let reply = Box::new(move |waited| responder.respond(CallResult::Waited(waited)));
+        let reply = Box::new(move |waited| {
+            drop(slot);
+            responder.respond(CallResult::Waited(waited));
+        });
         let after = wait.after.map(Revision);
         let registration = if self.legacy.may_affect_key(&key) {
             self.legacy.wait(key.clone(), after, reply)
@@ -99,9 +103,13 @@ impl Service {
         }
         let api::wire::Acquire { namespace, name, holder, .. } = &acquire;
         let scope = Scope::Lease { namespace, name, holder: Some(holder) };
-        let permit = self.permit(caller, identity::Operation::Claim, scope)?;
+        let mut permit = self.permit(caller, identity::Operation::Claim, scope)?;
         let what = WaitKind::Acquire { can_return: acquire.instance.is_some() };
-        let PreparedAcquire { request, claim, pool, timeout } = match PreparedAcquire::of(acquire) {
+        let prepared = caller.take(Resource::Acquires).map_err(rights::exhausted).and_then(|slot| {
+            permit.share = slot;
+            PreparedAcquire::of(acquire)
+        });
+        let PreparedAcquire { request, claim, pool, timeout } = match prepared {
             Ok(prepared) => prepared,
             Err(problem) => {
                 permit.finish(identity::AuditOutcome::of(&problem), None);

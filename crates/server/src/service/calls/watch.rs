@@ -5,6 +5,7 @@ use std::sync::Arc;
 use api::wire::Problem;
 use lease::{Event, Key, Revision};
 use replica::WatchTarget;
+use replica::shares::Slot;
 
 use crate::identity::{self, Caller};
 use crate::service::replies::{convert, responses};
@@ -19,6 +20,7 @@ pub(crate) struct WatchHandle {
     id: WaitId,
     /// Filters the events if the replica watches a wider prefix than the caller requested.
     only: Option<WatchTarget>,
+    _slot: Option<Slot>,
 }
 
 impl Service {
@@ -37,11 +39,11 @@ impl Service {
         if self.is_stopping() {
             return Err(stopping());
         }
-        self.permit(caller, identity::Operation::Watch, rights::scope_of_watch(watch))?;
+        let slot = self.permit(caller, identity::Operation::Watch, rights::scope_of_watch(watch))?.share;
         let (watched, only) = self.widened(prepare::watched(watch)?);
         let reply = Box::new(move |begun| responder.respond(CallResult::Watching(begun)));
         let id = self.backend.watch(watched, watch.after.map(Revision), wake, reply);
-        Ok(WatchHandle { service: Arc::clone(self), caller: Arc::clone(caller), id, only })
+        Ok(WatchHandle { service: Arc::clone(self), caller: Arc::clone(caller), id, only, _slot: slot })
     }
 
     /// Widens a watch to the common prefix of all stored spellings, so that it covers legacy keys.

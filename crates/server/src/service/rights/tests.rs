@@ -320,3 +320,17 @@ fn authentication_failures_are_sampled() {
         "{written} written, {left_out} omitted: each failure is written or counted"
     );
 }
+
+#[test]
+fn pending_reads_of_one_application_leave_a_reserve() {
+    let bench = Bench::new(8);
+    let read = |unit: &str| {
+        let scope = crate::identity::Scope::Lease { namespace: "mine", name: unit, holder: None };
+        bench.service().permit(&bench.unit(unit), crate::identity::Operation::Get, scope)
+    };
+    let mut pending: Vec<_> = (0..lease::READS_MAX).map(|_| read("a/0").unwrap()).collect();
+    assert_eq!(read("a/1").err().unwrap().code, Code::Overloaded);
+    assert!(read("b/0").is_ok());
+    pending.pop();
+    assert!(read("a/1").is_ok());
+}

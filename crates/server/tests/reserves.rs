@@ -1,0 +1,53 @@
+//! The reserve of connections, in each protocol.
+
+use serde_json::json;
+use support::etcd::{Gateway, code};
+use support::guarded::Guarded;
+use support::juju::{Juju, MODEL, model_path};
+use support::{http, until};
+
+const CONFIG: &str = "[limits]\nconnections = 20\n[etcd]\nlisten = '127.0.0.1:0'\n\
+                      [juju]\nenabled = true\nagent_ratelimit_max = 0\n";
+
+#[test]
+fn leaked_connections_leave_a_reserve_within_the_configured_limit() {
+    let member = Guarded::start_with(CONFIG);
+    let address = member.server().address();
+    let gateway = Gateway::of(member.server());
+    let model = json!({"namespace": format!("application-leadership:{MODEL}")});
+    let [faulty, billing] = ["faulty", "billing"].map(|name| member.token(name, "app-admin", &model).1);
+    let unit = member.token("faulty/0", "unit", &model).1;
+    let settle = |count| until("other connections close", || member.server().connections() == count);
+    let log_in = || {
+        let mut juju = Juju::open_at(address, &model_path(MODEL));
+        (juju.try_login("unit-faulty-0", &unit)["error"].is_null(), juju)
+    };
+    settle(0);
+    let leak = |_| (member.session(&faulty), gateway.with_token(&faulty).watch("k"), log_in());
+    let leaked: Vec<_> = (0..6).map(leak).collect();
+
+    let request =
+        format!("GET /v1/count HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer {faulty}\r\n\r\n");
+    let refused = http(address, &request);
+    assert_eq!(refused.problem().1, "overloaded");
+    assert!(refused.problem().2.contains("18 connections") && refused.head.contains("connection: close"));
+    settle(18);
+    assert_eq!(code(&gateway.with_token(&faulty).range("k")), 14);
+    settle(18);
+    let (is_logged_in, juju) = log_in();
+    assert!(!is_logged_in && juju.rest().1.is_some());
+    settle(18);
+
+    let _reserve = (member.session(&billing), gateway.with_token(&billing).watch("k"));
+    assert_eq!(member.get(Some(&billing), "/v1/count").problem().1, "overloaded", "the limit is hard");
+    drop(leaked);
+    settle(2);
+    assert!(log_in().0);
+}
+
+#[test]
+fn operator_is_served_despite_its_own_leak() {
+    let member = Guarded::start_with(CONFIG);
+    let _leaked: Vec<_> = (0..18).map(|_| member.session(&member.admin)).collect();
+    assert_eq!(member.get(Some(&member.admin), "/v1/tokens").status, 200);
+}
