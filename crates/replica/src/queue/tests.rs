@@ -466,7 +466,7 @@ fn leader_forgets_cancelled_acquires_once_answered() {
 fn full_queue_has_a_reserve_for_applications_with_few_waiters() {
     let (mut rig, _) = Rig::held();
     for id in 0..300 {
-        rig.acquire(id, Claim { key: key(&format!("app/{}", id % 7)), ..claim("h", id + 1, 1) });
+        rig.join(id, Claim { key: key(&format!("app/{}", id % 7)), ..claim("h", id + 1, 1) });
     }
     let has_room = |limit| ["app/new", "app2/new"].map(|name| rig.queue.has_room(&key(name), limit));
     assert_eq!([301, 300, 273].map(has_room), [[true, true], [false, true], [false, false]]);
