@@ -73,8 +73,7 @@ class Tenure(Cluster):
         variables: Mapping[str, str] = {},
         program: Sequence[str] = (TENURE_BIN,),
     ) -> None:
-        assert not (secure and on_postgres), "the rig has no secure setup for PostgreSQL"
-        store = Postgres(stack).url if on_postgres else None
+        self.database = Postgres(stack) if on_postgres else None
         super().__init__(stack)
         self.members = [
             Member(
@@ -94,8 +93,8 @@ class Tenure(Cluster):
             member.flags.append(f"--peer-listen={member.peer_address}")
             if secure:
                 self._initialize(member, hosts, voters)
-            elif store:
-                member.flags += ["--dev", f"--store={store}"]
+            elif self.database:
+                member.flags += ["--dev", f"--store={self.database.url}"]
             else:
                 member.flags += ["--dev", f"--data={member.number}", f"--member={member.number}"]
                 member.flags += [f"--cluster={identity}", f"--peer-voters={voters}"]
@@ -126,7 +125,8 @@ class Tenure(Cluster):
 
     def _initialize(self, member: Member, hosts: str, voters: str) -> None:
         number = member.number
-        place = [f"--voters={voters}"] if number == 1 else [f"--node={number}", "--from=1"]
+        store = f"--store={self.database.url}" if self.database else f"--voters={voters}"
+        place = [store] if number == 1 else [f"--node={number}", "--from=1"]
         place += [f"--host={hosts}", f"--listen={member.address}"]
         run_tenure("init", str(number), *place, cwd=self.folder)
         member.flags.append(f"--config={number}/tenure.toml")
