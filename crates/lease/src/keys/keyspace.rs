@@ -14,8 +14,9 @@ pub(crate) struct Keyspace {
     /// The history has every change from this revision on (`floor <= first <= revision`).
     pub(crate) first: i64,
     pub(crate) entries: BTreeMap<Bytes, Arc<Entry>>,
-    /// The newest changes, oldest first.
-    pub(crate) history: VecDeque<KeyChange>,
+    /// The newest changes, oldest first. A write during a snapshot copies this buffer. With the
+    /// changes inline, it would have 10 MiB, and its copies would fragment the heap for hours.
+    pub(crate) history: VecDeque<Arc<KeyChange>>,
     /// The keys that have a lease, by its grant.
     by_token: BTreeSet<(Token, Bytes)>,
     /// The size of `entries`.
@@ -45,8 +46,9 @@ impl Keyspace {
     }
 
     /// The changes from `revision` on, oldest first.
-    pub(crate) fn changes_from(&self, revision: i64) -> std::collections::vec_deque::Iter<'_, KeyChange> {
-        self.history.range(self.history.partition_point(|change| change.revision < revision)..)
+    pub(crate) fn changes_from(&self, revision: i64) -> impl ExactSizeIterator<Item = &KeyChange> {
+        let start = self.history.partition_point(|change| change.revision < revision);
+        self.history.range(start..).map(Arc::as_ref)
     }
 
     /// Whether the keyspace stays within its limits after `changes`.
@@ -78,7 +80,7 @@ impl Keyspace {
                 self.insert(Arc::clone(entry));
             }
             self.history_bytes += change.size();
-            self.history.push_back(change.clone());
+            self.history.push_back(Arc::new(change.clone()));
         }
         while self.is_history_too_long() {
             self.drop_oldest_revision();
@@ -97,7 +99,7 @@ impl Keyspace {
     /// Adds a change that is older than all others.
     pub(crate) fn prepend(&mut self, change: KeyChange) {
         self.history_bytes += change.size();
-        self.history.push_front(change);
+        self.history.push_front(Arc::new(change));
     }
 
     /// The newest revision is kept, however large it is.
@@ -138,7 +140,7 @@ impl Keyspace {
             next = change.revision + 1;
         }
         require(next == self.revision + 1, "has a history that ends early")?;
-        let size: usize = self.history.iter().map(KeyChange::size).sum();
+        let size: usize = self.history.iter().map(|change| change.size()).sum();
         require(size == self.history_bytes, "has a wrong size of its history")
     }
 }
