@@ -41,6 +41,7 @@ from rig import (
 
 from .keys import fill_keys, has_keys, read_keys
 from .member import attempt_command, start_member
+from .reclaim import reclaim_keyspaces, reclaim_namespaces, reclaims
 
 CLUSTER = "5f3a0c1d2e4b69788796a5b4c3d2e1f0"
 # The data contains the peer addresses. Dedicated loopback addresses keep their ports free on any
@@ -129,6 +130,8 @@ def fill(member: Member) -> None:
         token = claim("nightly", "b")
         call("report", **attempt, token=token)
         call("release", name="nightly", token=token)
+    if reclaims(member) and member.token:
+        reclaim_keyspaces(member)
     if has_keys(member):
         fill_keys(member)
     if member.http("GET", "/v1/hello")[1]["cluster_version"] >= 8:
@@ -235,6 +238,8 @@ def lone(out: pathlib.Path, name: str, snapshot: str) -> dict[str, Any]:
         member = start_member(stack, folder, ["--config", str(folder / "tenure.toml")], token)
         create_tokens(member, folder)
         fill(member)
+        if name == "single" and reclaims(member):
+            reclaim_namespaces(member)
         if name == "snapshot":
             fill_until_snapshot(member, lambda: snapshot_taken(folder / "data"))
             backup = attempt_command(member, "backup", str(out / "backup"))

@@ -59,7 +59,7 @@ impl Table {
                 return Err(named(Refusal::Late));
             }
             if !lease.as_ref().is_some_and(|lease| lease.counts()) {
-                self.validate_one_more(namespace, used).map_err(named)?;
+                self.validate_one_more(&claim.key, used).map_err(named)?;
                 used += 1;
             }
         }

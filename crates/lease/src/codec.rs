@@ -31,6 +31,8 @@
 //!     16  forget job  key
 //!     17  txn         namespace text, branch
 //!     18  end cooldown           token u64
+//!     19  reclaim namespace      namespace text, token of its last end u64
+//!     20  reclaim keyspace       namespace text, revision i64
 //!
 //! key        namespace text, name text
 //! successor  holder text, instance u64, ttl u64 ns, confirm u64 ns
@@ -59,8 +61,9 @@
 //!
 //! Kinds 10 to 12 need cluster version 3. Kind 14 and change 4 need cluster version 4, role 6
 //! needs 5, kinds 15 and 16 need 6, and kind 17 needs 7. Kind 18, change 5 and a dated credential
-//! need 8. A batch that sets the cluster version to N, from 3 on, has version N - 1. All other
-//! batches have version 1. Older programs therefore stop at exactly that batch.
+//! need 8, and kinds 19 and 20 need 9. A batch that sets the cluster version to N, from 3 on, has
+//! version N - 1. All other batches have version 1. Older programs therefore stop at exactly that
+//! batch.
 //!
 //! The decoder never panics, and checks every length against the remaining bytes before it
 //! allocates. Its errors name the structure and the byte offset. It rejects:

@@ -3,8 +3,8 @@
 use crate::keys::Txn;
 use crate::{
     CLAIM_NAMES_MAX, Credential, CredentialId, END_COOLDOWN_SINCE, Entity, Holder, Instance, JOBS_SINCE,
-    KEYS_SINCE, Key, LATE_CLAIMS_SINCE, LOCKS_SINCE, Namespace, NamespaceSettings, Reason, Report, Seq, Time,
-    Token, Ttl, Value,
+    KEYS_SINCE, Key, LATE_CLAIMS_SINCE, LOCKS_SINCE, Namespace, NamespaceSettings, RECLAIM_SINCE, Reason,
+    Report, Seq, Time, Token, Ttl, Value,
 };
 
 /// The payload of one log entry, and the input of [`crate::Table::apply`].
@@ -135,6 +135,8 @@ pub enum Command {
     },
     /// Compares and changes [keys](crate::keys), atomically.
     Txn(Txn),
+    /// Removes a namespace or keyspace, unless it was used again. Idempotent.
+    Reclaim(Unused),
 }
 
 impl Command {
@@ -156,6 +158,7 @@ impl Command {
             | Command::Unpin { .. }
             | Command::ForgetJob { .. }
             | Command::Txn(_)
+            | Command::Reclaim(_)
             | Command::Set { .. }
             | Command::Initialize { .. } => None,
         }
@@ -180,9 +183,29 @@ impl Command {
             Command::Report { .. } | Command::ForgetJob { .. } => JOBS_SINCE,
             Command::Txn(_) => KEYS_SINCE,
             Command::EndCooldown { .. } => END_COOLDOWN_SINCE,
+            Command::Reclaim(_) => RECLAIM_SINCE,
             _ => 0,
         }
     }
+}
+
+/// A namespace or keyspace of which only a history remains, with its last use.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Unused {
+    /// A namespace without leases, pins, cooldowns and settings.
+    Namespace {
+        /// Its name.
+        namespace: Namespace,
+        /// The token of the grant that ended last.
+        last: Token,
+    },
+    /// A keyspace without keys.
+    Keyspace {
+        /// Its name.
+        namespace: Namespace,
+        /// Its newest revision.
+        revision: i64,
+    },
 }
 
 /// A holder's request for a key.

@@ -7,7 +7,8 @@
 //!
 //! * The first reported end of an attempt stays, so reports may repeat or arrive out of order.
 //! * A job keeps its newest [`JOB_ATTEMPTS_MAX`] attempts, and its last success.
-//! * A namespace has at most [`JOBS_MAX`] jobs. A job stays until an operator forgets it.
+//! * A namespace has at most [`JOBS_MAX`] jobs, and a reserve. A job stays until an operator
+//!   forgets it, because a retired job looks like an overdue one.
 
 use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Included, Unbounded};
@@ -16,8 +17,8 @@ use std::sync::Arc;
 use crate::error::broken;
 use crate::record::{Lease, Slot};
 use crate::{
-    Filter, Holder, JOB_ATTEMPTS_MAX, JOBS_MAX, Key, NAMESPACES_MAX, Name, Namespace, Outcome, Refusal,
-    Resource, Table, Token,
+    Filter, Holder, JOB_ATTEMPTS_MAX, JOBS_MAX, JOBS_RESERVE, Key, NAMESPACES_MAX, Name, Namespace, Outcome,
+    Refusal, Resource, Table, Token,
 };
 
 /// What separates a job's name from an occurrence's key in the name of a marker.
@@ -159,11 +160,32 @@ impl Jobs {
         })
     }
 
+    /// The number of jobs in each namespace that has any.
+    pub(crate) fn counts(&self) -> impl ExactSizeIterator<Item = (&Namespace, usize)> {
+        self.0.iter().map(|(namespace, jobs)| (namespace, jobs.len()))
+    }
+
+    /// The names of the jobs that start with `prefix`, in order.
+    pub(crate) fn names<'a>(
+        &'a self,
+        namespace: &Namespace,
+        prefix: &'a str,
+    ) -> impl Iterator<Item = &'a str> {
+        let jobs = self.0.get(namespace).map(|jobs| jobs.range::<str, _>((Included(prefix), Unbounded)));
+        jobs.unwrap_or_default().map(|(name, _)| name.as_str()).take_while(move |it| it.starts_with(prefix))
+    }
+
     /// Checks that the job exists, or that there is room for it.
-    pub(crate) fn validate_capacity(&self, namespace: &Namespace, name: &str) -> Result<(), Refusal> {
+    pub(crate) fn validate_capacity(
+        &self,
+        namespace: &Namespace,
+        name: &str,
+        may_use_reserve: impl Fn() -> bool,
+    ) -> Result<(), Refusal> {
+        let has_room = |jobs| jobs < JOBS_MAX || (jobs < JOBS_MAX + JOBS_RESERVE.size && may_use_reserve());
         let (what, limit) = match self.0.get(namespace) {
             None if self.0.len() >= NAMESPACES_MAX => (Resource::Namespaces, NAMESPACES_MAX),
-            Some(jobs) if jobs.len() >= JOBS_MAX && !jobs.contains_key(name) => (Resource::Jobs, JOBS_MAX),
+            Some(jobs) if !jobs.contains_key(name) && !has_room(jobs.len()) => (Resource::Jobs, JOBS_MAX),
             _ => return Ok(()),
         };
         Err(Refusal::Full { what, limit: limit as u64 })
@@ -195,7 +217,9 @@ impl Table {
         let Some(lease) = lease.filter(|lease| self.holder_of(lease, token).is_some()) else {
             return Err(self.unknown_token(token));
         };
-        self.jobs.validate_capacity(&self.spaces.get(lease.space).namespace, lease.name())
+        let namespace = &self.spaces.get(lease.space).namespace;
+        let may_use_reserve = || self.has_reserves() && self.has_few_jobs(namespace, lease.name());
+        self.jobs.validate_capacity(namespace, lease.name(), may_use_reserve)
     }
 
     pub(crate) fn report(&mut self, slot: Slot, token: Token, report: &Report) -> Outcome {

@@ -4,7 +4,7 @@ use crate::keys::{KeyChange, KeyError, Txn, evaluate};
 use crate::record::{Lease, Slot};
 use crate::table::BatchState;
 use crate::tokens::TokenState;
-use crate::{KEYS_SINCE, KEYSPACES_MAX, Namespace, Outcome, Refusal, Table, Time, Token};
+use crate::{KEYS_SINCE, KEYSPACES_MAX, Namespace, Outcome, RECLAIM_SINCE, Refusal, Table, Time, Token};
 
 impl Table {
     /// Ends the overdue grants that `txn` names, and then evaluates it.
@@ -42,7 +42,7 @@ impl Table {
         let changes = evaluate::changes(space, txn.branch(), &takes_keys).map_err(Refusal::Keys)?;
         if changes.is_empty() {
             Err(Refusal::Unchanged { revision: space.revision })
-        } else if self.keys.has_room(namespace, &changes) {
+        } else if self.keys.has_room_for(namespace) && self.has_room_for_keys(space, &changes) {
             Ok(changes)
         } else {
             Err(Refusal::Keys(KeyError::Full))
@@ -80,8 +80,14 @@ impl Table {
         if is_enabled != (floor > 0) || count > if is_enabled { KEYSPACES_MAX } else { 0 } {
             return Err(format!("{count} keyspaces and the floor {floor} do not fit the cluster version"));
         }
+        let start = self.keys.start();
+        if start != floor && self.settings.cluster_version < RECLAIM_SINCE {
+            return Err(format!("new keyspaces start at {start}, although none can have been reclaimed"));
+        }
         for (namespace, space) in &self.keys.spaces {
-            space.check(floor).map_err(|fault| format!("the keyspace {namespace} {fault}"))?;
+            space
+                .check(floor, start, self.has_reserves())
+                .map_err(|fault| format!("the keyspace {namespace} {fault}"))?;
             let mut leases = space.entries.values().filter_map(|entry| entry.lease);
             if let Some(lease) = leases.find(|lease| self.live_in(namespace, lease.token).is_none()) {
                 return Err(format!("a key in {namespace} has outlived the grant {}", lease.token));

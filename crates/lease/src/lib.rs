@@ -27,6 +27,7 @@
 //! | `table`, `claim_all` | apply a batch |
 //! | `rules`, `overtaken` | decide which commands are refused |
 //! | `expiry` | ends grants and cooldowns |
+//! | `application`, `reserve`, `reclaim`, `usage` | keep room in the shared limits |
 //! | `record`, `namespace`, `history`, `settings`, `access`, `jobs` | the state |
 //! | [`keys`], `key_writes`, `key_reads` | the keys of etcd's API |
 //! | `slab`, `span`, `names`, `tokens`, `deadline`, `ended_claims`, `retention` | storage and indexes |
@@ -36,6 +37,7 @@
 //! | `check`, [`mutants`] | invariants, and planted bugs that test the simulations |
 
 mod access;
+mod application;
 mod check;
 mod claim_all;
 mod codec;
@@ -60,8 +62,10 @@ mod non_ascii;
 mod outcome;
 mod overtaken;
 mod pool;
+mod reclaim;
 mod record;
 mod recover;
+mod reserve;
 mod retention;
 mod rules;
 mod scan;
@@ -74,6 +78,7 @@ mod text;
 mod time;
 mod tokens;
 mod types;
+mod usage;
 mod versions;
 mod views;
 
@@ -95,5 +100,6 @@ pub use table::Table;
 pub use text::*;
 pub use time::*;
 pub use types::*;
+pub use usage::{SharedLimit, Usage};
 pub use versions::*;
 pub use views::*;

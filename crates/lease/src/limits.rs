@@ -177,11 +177,36 @@ pub const RANGE_WATCHES_MAX: usize = 10_000;
 /// revision still fits into the 53 bits of a JSON number.
 pub(crate) const REVISION_BITS_PER_EPOCH: u32 = 22;
 
+/// Room above a limit, for applications that use little.
+pub(crate) struct Reserve {
+    /// How far all of them together may exceed the limit.
+    pub(crate) size: usize,
+    /// The most that one of them may have.
+    pub(crate) share: usize,
+}
+
+/// Above [`LEASES_MAX_DEFAULT`]. The share includes the names in the history.
+pub(crate) const LEASES_RESERVE: Reserve = Reserve { size: 400_000, share: 2 * HISTORY_MAX };
+/// Above [`JOBS_MAX`].
+pub(crate) const JOBS_RESERVE: Reserve = Reserve { size: 2_000, share: 100 };
+/// Above [`KEYSPACE_KEYS_MAX`].
+pub(crate) const KEYS_RESERVE: Reserve = Reserve { size: 10_000, share: 1_000 };
+/// Above [`KEYSPACE_BYTES_MAX`].
+pub(crate) const KEY_BYTES_RESERVE: Reserve = Reserve { size: 3_200 * 1024, share: 320 * 1024 };
+
+const _: () = assert!(
+    LEASES_RESERVE.size > APP_LEASES_MAX * LEASES_RESERVE.share
+        && JOBS_RESERVE.size > APP_LEASES_MAX * JOBS_RESERVE.share,
+    "the roots of one credential must not fill a reserve"
+);
 const _: () = assert!(TXN_BYTES_MAX < BATCH_BYTES_SEAL, "a batch must stay below twice the sealing size");
 const _: () = assert!(TXN_BYTES_MAX <= u16::MAX as usize, "lengths are stored in 16 bits");
-const _: () = assert!(KEY_HISTORY_MAX > KEYSPACE_KEYS_MAX, "the history must hold the expiry of every key");
 const _: () = assert!(
-    KEY_VISITS_MAX >= KEYSPACE_KEYS_MAX + KEY_HISTORY_MAX,
+    KEY_HISTORY_MAX > KEYSPACE_KEYS_MAX + KEYS_RESERVE.size,
+    "the history must hold the expiry of every key"
+);
+const _: () = assert!(
+    KEY_VISITS_MAX >= KEYSPACE_KEYS_MAX + KEYS_RESERVE.size + KEY_HISTORY_MAX,
     "a full keyspace must be readable at its oldest revision"
 );
 const _: () = assert!(TTL_MIN_DEFAULT.as_nanos() <= TTL_DEFAULT.as_nanos());

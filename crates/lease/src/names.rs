@@ -132,6 +132,20 @@ impl Names {
         chunks.flat_map(|(_, chunk)| chunk.slots()).skip_while(is_before)
     }
 
+    /// Whether fewer than `limit` names start with `prefix`. It reads the records of two chunks.
+    pub(crate) fn has_fewer(&self, prefix: &str, limit: usize, slab: &Slab) -> bool {
+        let matching = |chunk: &Chunk| chunk.slots().filter(|it| name(slab, *it).starts_with(prefix)).count();
+        let home = self.chunks.range::<str, _>(upto(prefix)).next_back();
+        let mut count = home.map_or(0, |(_, chunk)| matching(chunk));
+        let later = self.chunks.range::<str, _>((Bound::Excluded(prefix), Bound::Unbounded));
+        let mut later = later.take_while(|(bound, _)| bound.starts_with(prefix)).peekable();
+        while let Some((_, chunk)) = later.next_if(|_| count < limit) {
+            // Every name between two bounds with the prefix has it too.
+            count += if later.peek().is_some() { chunk.len() } else { matching(chunk) };
+        }
+        count < limit
+    }
+
     /// All slots, by name.
     pub(crate) fn slots(&self) -> impl Iterator<Item = Slot> + '_ {
         self.chunks.values().flat_map(Chunk::slots)
@@ -177,6 +191,10 @@ mod tests {
             for (name, slot) in &self.twin {
                 assert_eq!(names.get(name, slab), Some(*slot));
                 assert_eq!(names.get(&format!("{name}~"), slab), None);
+            }
+            for prefix in ["", "a", "aä", "n", "n01", "n0128", "n04", "z", "zz"] {
+                let count = self.twin.keys().filter(|name| name.starts_with(prefix)).count();
+                assert!(names.has_fewer(prefix, count + 1, slab) && !names.has_fewer(prefix, count, slab));
             }
             for start in ["", "a", "n0400", "n0400+", "zz"] {
                 let starts = [Bound::Included(start), Bound::Excluded(start), Bound::Unbounded];

@@ -24,7 +24,7 @@ pub enum Outcome {
         /// When it ends at the latest.
         deadline: Time,
     },
-    /// A pin, an unpin, a change of a job's reports or the initialization succeeded.
+    /// A pin, an unpin, a change of a job's reports, a reclaim or the initialization succeeded.
     Done,
     /// The settings were changed.
     Set {

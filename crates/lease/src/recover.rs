@@ -135,6 +135,7 @@ impl Table {
     /// that were revoked after the backup would become valid again. Only a first operator's token
     /// that is valid in the backup may be installed again.
     pub fn readdress(&mut self, audience: u128, how: Recovery) {
+        self.applications.take();
         let credentials = std::sync::Arc::make_mut(&mut self.settings.credentials);
         match how {
             Recovery::SoleSurvivor => credentials.values_mut().for_each(|it| it.audience = audience),

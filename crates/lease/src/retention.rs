@@ -107,12 +107,16 @@ impl Table {
     /// Drops the oldest ended grants beyond the history limit. Removes the namespace if it is then
     /// unused.
     pub(crate) fn trim(&mut self, id: NamespaceId) {
-        if !self.spaces.contains(id) {
-            return;
+        if self.spaces.contains(id) {
+            self.trim_to(id, self.spaces.get(id).settings.history_max as usize);
         }
+    }
+
+    /// Like [`Table::trim`], but keeps at most `kept` ends.
+    pub(crate) fn trim_to(&mut self, id: NamespaceId, kept: usize) {
         loop {
             let space = self.spaces.get_mut(id);
-            if space.history.len() <= space.settings.history_max as usize {
+            if space.history.len() <= kept {
                 break;
             }
             let Some(item) = space.pop_end() else { break };

@@ -119,6 +119,7 @@ impl Table {
             Command::Pin { key, entity, .. } => self.validate_pin(lease, key, entity),
             Command::Unpin { .. } | Command::ForgetJob { .. } => Ok(()),
             Command::Report { token, .. } => self.validate_report(lease, *token),
+            Command::Reclaim(unused) => self.validate_reclaim(unused),
             Command::Set { version, changes } => self.validate_set(*version, changes).map(|_| ()),
             Command::Initialize { .. } if self.revision.0 == 0 => Ok(()),
             Command::Initialize { .. } => {
@@ -265,7 +266,7 @@ impl Table {
         }
         // A key without a record is not counted, so it needs no second search.
         let stored = lease.map(|_| key);
-        self.validate_one_more(&key.namespace, self.leases_except(&key.namespace, stored))
+        self.validate_one_more(key, self.leases_except(&key.namespace, stored))
     }
 
     /// The number of leases in `namespace` other than `keys`. In a dry run, the stored records of
@@ -280,13 +281,15 @@ impl Table {
         space.leases - records.filter(|slot| self.lease(*slot).counts()).count() as u64
     }
 
-    /// Checks that `namespace` can have another lease if it has `used` leases.
-    pub(crate) fn validate_one_more(&self, namespace: &Namespace, used: u64) -> Result<(), Refusal> {
+    /// Checks that `key` can become a lease if its namespace has `used` leases.
+    pub(crate) fn validate_one_more(&self, key: &Key, used: u64) -> Result<(), Refusal> {
+        let namespace = &key.namespace;
         if self.spaces.len() >= NAMESPACES_MAX && self.spaces.find(namespace).is_none() {
             return Err(Refusal::Full { what: Resource::Namespaces, limit: NAMESPACES_MAX as u64 });
         }
         let limit = self.settings_of(namespace).leases_max;
-        if used >= limit { Err(Refusal::Full { what: Resource::Leases, limit }) } else { Ok(()) }
+        let has_room = used < limit || (used - limit < self.lease_reserve(limit) && self.has_few_leases(key));
+        if has_room { Ok(()) } else { Err(Refusal::Full { what: Resource::Leases, limit }) }
     }
 
     /// Returns the lease if `token` is its live grant. Otherwise the refusal says how that grant

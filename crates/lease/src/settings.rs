@@ -201,7 +201,8 @@ impl Settings {
         }
         if credentials.len() > CREDENTIALS_MAX {
             Err(Refusal::Settings(format!(
-                "the limit of {} credentials is reached: forget some that are revoked or expired",
+                "the limit of {} credentials is reached: forget some that are revoked or expired, \
+                 with `tenure token forget ID`",
                 CREDENTIALS_MAX
             )))
         } else {

@@ -22,7 +22,8 @@
 //!     3  namespaces  count u32, count x text: those with records, sorted, numbered from 0
 //!     4* leases      count u32, count x lease, sorted by slot
 //!     5* ends        count u32, count x history item, by namespace, oldest first
-//!     9  keys        floor i64, number of keyspaces u32. Present from cluster version 7 on, and
+//!     9  keys        floor i64, number of keyspaces u32, and only if it is above the floor: the
+//!                    revision of a new keyspace i64. Present from cluster version 7 on, and
 //!                    followed by sections 10 to 12 for each keyspace, sorted by namespace
 //!    10  keyspace    namespace text, revision i64, first revision of the history i64,
 //!                    number of entries u32, number of changes u32

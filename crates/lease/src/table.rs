@@ -30,7 +30,9 @@
 //! * When a key passes to a successor, the event for the end precedes the event for the new grant.
 
 use std::hint::black_box;
+use std::sync::OnceLock;
 
+use crate::application::Applications;
 use crate::deadline::Deadlines;
 use crate::error::broken;
 use crate::keys::Keys;
@@ -59,6 +61,8 @@ pub struct Table {
     pub(crate) next_token: Token,
     /// Limits and credentials. Each entry of `spaces` has a copy of its own limits.
     pub(crate) settings: Settings,
+    /// An index of the credentials, built on first use. Each change of them resets it.
+    pub(crate) applications: OnceLock<Applications>,
     /// The records. All indexes refer to them by slot.
     pub(crate) slab: Slab,
     /// Each namespace's name index, counters and history.
@@ -220,6 +224,7 @@ impl Table {
                 self.jobs.forget(key);
                 Outcome::Done
             }
+            Command::Reclaim(unused) => self.reclaim(unused),
             Command::Set { version, changes } => self.set(*version, changes, step),
             Command::Initialize { cluster_version } => {
                 self.settings.cluster_version = self.settings.cluster_version.max(*cluster_version);
@@ -398,6 +403,7 @@ impl Table {
             broken("a validated settings change failed")
         };
         self.settings = next;
+        self.applications.take();
         self.enable_keys();
         for namespace in changes.iter().filter_map(Change::namespace) {
             let settings = self.settings.of(namespace);

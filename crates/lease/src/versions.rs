@@ -27,8 +27,12 @@ pub const OWN_TTL_SINCE: u32 = 8;
 /// The first `cluster_version` that records the first operator's token, and when each credential
 /// was created.
 pub const CREDENTIAL_HISTORY_SINCE: u32 = 8;
+/// The first `cluster_version` that supports [`Command::Reclaim`](crate::Command::Reclaim).
+pub const RECLAIM_SINCE: u32 = 9;
+/// The first `cluster_version` with reserves above the limits of leases, jobs and keys.
+pub const RESERVE_SINCE: u32 = 9;
 /// The newest `cluster_version` that this program supports.
-pub const CLUSTER_VERSION_KNOWN: u32 = END_COOLDOWN_SINCE;
+pub const CLUSTER_VERSION_KNOWN: u32 = RECLAIM_SINCE;
 
 /// The format version of a batch or snapshot section that sets `cluster_version`.
 ///
@@ -36,6 +40,7 @@ pub const CLUSTER_VERSION_KNOWN: u32 = END_COOLDOWN_SINCE;
 /// The higher format version makes them stop instead.
 pub(crate) const fn format_for(cluster_version: u32) -> u8 {
     match cluster_version {
+        RECLAIM_SINCE.. => 8,
         END_COOLDOWN_SINCE.. => 7,
         KEYS_SINCE.. => 6,
         JOBS_SINCE.. => 5,

@@ -139,6 +139,10 @@ fn command() -> BoxedStrategy<Command> {
         (token(), ttl()).prop_map(|(token, cooldown)| Command::ReleaseWithCooldown { token, cooldown }),
         (token(), report()).prop_map(|(token, report)| Command::Report { token, report }),
         key().prop_map(|key| Command::ForgetJob { key }),
+        (text(Namespace::parse), token())
+            .prop_map(|(namespace, last)| Command::Reclaim(Unused::Namespace { namespace, last })),
+        (text(Namespace::parse), any::<i64>())
+            .prop_map(|(namespace, revision)| Command::Reclaim(Unused::Keyspace { namespace, revision })),
         token().prop_map(|token| Command::EndCooldown { token }),
         (any::<u64>(), text(Namespace::parse), any::<bool>())
             .prop_map(|(seed, namespace, writes)| Command::Txn(Random::new(seed).txn(&namespace, writes))),
@@ -308,7 +312,7 @@ fn unknown_version_or_command_is_rejected_with_its_offset() {
     assert_eq!(refused(0, 2), 0, "version 2 without a new cluster version");
     assert_eq!(refused(0, 3), 0, "version 3");
     assert_eq!(refused(0, 0), 0, "version 0");
-    assert_eq!(refused(25, 19), 25, "an unknown command");
+    assert_eq!(refused(25, 21), 25, "an unknown command");
     assert_eq!(refused(24, 0xff), 21, "four billion requests");
 }
 

@@ -2,7 +2,7 @@
 
 use lease::*;
 
-fn credential(role: Role, namespace: Option<&str>) -> Credential {
+pub(crate) fn credential(role: Role, namespace: Option<&str>) -> Credential {
     Credential {
         hash: SecretHash([7; 32]),
         principal: Holder::parse("mysql/0").unwrap(),
@@ -18,14 +18,14 @@ fn credential(role: Role, namespace: Option<&str>) -> Credential {
     }
 }
 
-fn set(table: &mut Table, changes: Vec<Change>) -> Outcome {
+pub(crate) fn set(table: &mut Table, changes: Vec<Change>) -> Outcome {
     let command = Command::Set { version: table.settings().version, changes };
     let requests = vec![Request { not_after: None, command }];
     let batch = Batch { term: 1, stamp: Time::ZERO, sweep: 0, requests };
     table.apply(1, &batch).outcomes.remove(0)
 }
 
-fn put(id: u64, credential: Credential) -> Change {
+pub(crate) fn put(id: u64, credential: Credential) -> Change {
     Change::Credential(CredentialId(id), Some(credential))
 }
 

@@ -3,6 +3,7 @@
 use lease::AttemptOutcome::{Failed, Succeeded};
 use lease::*;
 
+use crate::credentials::{credential, put, set};
 use crate::snapshot_bytes::{apply, claimed, name, sections, thaw, upgrade};
 
 fn table() -> Table {
@@ -71,4 +72,37 @@ fn reports_outlast_the_history_and_a_restore() {
     table.recover(7, Recovery::Restore);
     assert_eq!(table.get(&name("a")), None);
     assert_eq!(job(&table, "a").unwrap().recent().len(), 1);
+}
+
+/// Runs `count` jobs under `prefix`, and returns how many have a report.
+fn reported(table: &mut Table, prefix: &str, count: usize) -> usize {
+    let names: Vec<_> = (0..count).map(|number| format!("{prefix}{number}")).collect();
+    for name in &names {
+        attempt(table, name, None);
+    }
+    names.iter().filter(|name| job(table, name).is_some()).count()
+}
+
+#[test]
+fn small_applications_report_in_the_reserve() {
+    let mut table = table();
+    apply(&mut table, 0, vec![upgrade(1, RESERVE_SINCE)]);
+    assert_eq!(reported(&mut table, "locks/a/", JOBS_MAX + 1), JOBS_MAX);
+    assert_eq!(reported(&mut table, "locks/b/", 1), 0, "without tokens, locks/ is one application");
+    for (id, root) in (0..).zip(["locks", "locks/a", "locks/b"]) {
+        let leases = vec![Name::parse(root).unwrap()];
+        set(&mut table, vec![put(id, Credential { leases, ..credential(Role::App, Some("l")) })]);
+    }
+    let loaded = thaw(&sections(&table)).unwrap();
+    for mut table in [table, loaded] {
+        assert_eq!(reported(&mut table, "locks/a/more/", 1), 0);
+        assert_eq!(reported(&mut table, "locks/b/", 101), 100);
+        let others: usize = (0..20).map(|number| reported(&mut table, &format!("l{number}/"), 100)).sum();
+        assert_eq!(others, 1_900);
+        let usage = table.usage().into_iter().find(|usage| usage.limit == SharedLimit::Jobs).unwrap();
+        assert_eq!(usage.used, usage.max + usage.reserve);
+        let (application, jobs) = table.largest_application(&usage).unwrap();
+        assert!(application == "locks/a/" && jobs.abs_diff(usage.max) < 50, "{application} has {jobs}");
+        assert_eq!(thaw(&sections(&table)).unwrap().jobs(), table.jobs());
+    }
 }

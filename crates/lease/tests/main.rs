@@ -13,6 +13,7 @@ mod keys;
 mod lineage;
 mod model;
 mod outcome_bytes;
+mod reclaim;
 mod recovery;
 mod scripts;
 mod snapshot_bytes;

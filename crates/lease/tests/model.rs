@@ -104,6 +104,8 @@ fn command(twin: &Twin) -> BoxedStrategy<Command> {
         1 => limit.prop_map(move |limit| Command::Set { version, changes: vec![limit] }),
         5 => (token.clone(), ttl()).prop_map(|(token, ttl)| Command::Extend { token, ttl }),
         3 => (token.clone(), report()).prop_map(|(token, report)| Command::Report { token, report }),
+        3 => (key(), token.clone())
+            .prop_map(|(key, last)| Command::Reclaim(Unused::Namespace { namespace: key.namespace, last })),
         1 => key().prop_map(|key| Command::ForgetJob { key }),
         2 => token.clone().prop_map(|token| Command::Release { token }),
         2 => token.clone().prop_map(|token| Command::EndCooldown { token }),

@@ -3,14 +3,13 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
-use std::time::Instant;
 
 use crate::common::*;
 use lease::{Command, Outcome, Token, Ttl};
 use replica::log::{DiskOperation, UnsyncedChange};
-use replica::{Answer, Clock, Mono, Options, Unavailable};
+use replica::{Answer, Clock, Options, Unavailable};
 
 const SEGMENT: u64 = 16 * 1024;
 
@@ -20,30 +19,6 @@ fn small() -> Options {
 
 fn begun() -> Options {
     Options { begun: true, ..small() }
-}
-
-/// This process's monotonic clock, which a test can advance.
-struct JumpingClock {
-    process: ProcessClock,
-    ahead: AtomicU64,
-}
-
-impl Default for JumpingClock {
-    fn default() -> JumpingClock {
-        JumpingClock { process: ProcessClock(Instant::now()), ahead: AtomicU64::new(0) }
-    }
-}
-
-impl JumpingClock {
-    fn jump(&self, ahead: Ttl) {
-        self.ahead.fetch_add(ahead.as_nanos(), Ordering::SeqCst);
-    }
-}
-
-impl Clock for JumpingClock {
-    fn now(&self) -> Mono {
-        self.process.now().after(Ttl::from_nanos(self.ahead.load(Ordering::SeqCst)))
-    }
 }
 
 /// The seeded random generator SplitMix64 (Steele, Lea and Flood, 2014).

@@ -1,11 +1,13 @@
 //! Tests transactions on keys: which of them cost a log entry, and their responses at a follower.
 
+use std::sync::Arc;
+
 use lease::keys::{Branch, Decided, KeyRange, Operation, PutLease, Response, Txn};
-use lease::{Command, KEYS_SINCE, Namespace, Outcome, Refusal};
-use replica::{Answer, Handle};
+use lease::{Command, KEYS_SINCE, Namespace, Outcome, Refusal, Ttl};
+use replica::{Answer, Handle, Parts};
 
 use crate::common::cluster::{Cluster, FIRST_VERSION};
-use crate::common::{ask, read};
+use crate::common::{Disks, JumpingClock, ask, options, read};
 
 fn txn(operation: Operation) -> Txn {
     let branch = Branch { success: vec![operation], ..Branch::default() };
@@ -59,4 +61,33 @@ async fn follower_responds_from_the_state_that_the_write_saw() {
         panic!("no earlier value: {response:?}");
     };
     assert_eq!((response.revision, &*before.value), (3, &[2][..]));
+}
+
+#[tokio::test]
+async fn leader_reclaims_keyspaces_that_stay_empty() {
+    let clock = Arc::new(JumpingClock::default());
+    let parts = Disks::default().parts(Box::new(|fatal| panic!("{fatal}")));
+    let member = replica::start(options(), Parts { clock: clock.clone(), ..parts }).await.unwrap();
+    let handle = member.handle();
+    let use_once = async |number: usize| {
+        let put = Operation::Put { key: (*b"a").into(), value: Some((*b"1").into()), lease: PutLease::None };
+        for operation in [put, Operation::Delete(KeyRange::one(*b"a"))] {
+            let namespace = Namespace::parse(&format!("n{number}")).unwrap();
+            let txn = Txn::new(namespace, Branch { success: vec![operation], ..Branch::default() }).unwrap();
+            assert!(matches!(outcome(&handle, &txn).await, Outcome::Written { .. }));
+        }
+    };
+    for number in 0..49 {
+        use_once(number).await;
+    }
+    let mut seconds = 0;
+    while read(&handle, |table, _| table.keyspaces().count()).await > 33 {
+        clock.jump(Ttl::from_millis(1_000));
+        seconds += 1;
+        if seconds == 6 {
+            use_once(0).await;
+        }
+        assert!(seconds < 1_000, "too few keyspaces were reclaimed");
+    }
+    assert!(read(&handle, |table, _| table.keyspaces().any(|(name, _)| name.as_str() == "n0")).await);
 }

@@ -1,9 +1,10 @@
 //! Builds an operator's pins, unpins and revokes. A revoke's token may be stale by the time it
 //! arrives.
 
+use lease::keys::{Branch, KeyRange, Operation, PutLease, Txn};
 use lease::{
-    Change, Command, Entity, Instance, Key, LOCKS_SINCE, Reason, RevokeWhen, Successor, Table, Token, Ttl,
-    Value,
+    Change, Claim, Command, END_COOLDOWN_SINCE, Entity, Instance, Key, LOCKS_SINCE, Name, Namespace,
+    RECLAIM_SINCE, Reason, RevokeWhen, Seq, Successor, TTL_MIN_DEFAULT, Table, Token, Ttl, Unused, Value,
 };
 use replica::GrantIdentity;
 
@@ -32,7 +33,8 @@ pub(crate) fn revoke<H: AsRef<str>>(rng: &mut Rng, token: Token, holders: &[H]) 
 }
 
 /// Sometimes picks a command of the locks or jobs workload: the upgrade, the deletion of a job's
-/// reports, a revoke of one of the last two grants that ended, or a new value.
+/// reports, a step towards a reclaim, a revoke of one of the last two grants that ended or the end of
+/// its cooldown, or a new value.
 pub(crate) fn for_locks<H: AsRef<str>>(
     rng: &mut Rng,
     table: &Table,
@@ -47,9 +49,15 @@ pub(crate) fn for_locks<H: AsRef<str>>(
     if table.jobs().get(&key.namespace, key.name.as_str()).is_some() && rng.one_in(8) {
         return Some(Command::ForgetJob { key: key.clone() });
     }
+    if settings.cluster_version >= RECLAIM_SINCE && rng.one_in(3) {
+        return use_or_reclaim(rng, table);
+    }
     let lease = table.get(key)?;
     if lease.cooldown.is_some() {
         let (_, end) = table.history(&key.namespace, Some(&key.name), 1 + rng.index(2)).pop()?;
+        if settings.cluster_version >= END_COOLDOWN_SINCE && rng.one_in(2) {
+            return Some(Command::EndCooldown { token: end.token });
+        }
         return Some(revoke(rng, end.token, holders));
     }
     let grant = lease.grant.filter(|grant| grant.confirmed && rng.one_in(4))?;
@@ -58,6 +66,34 @@ pub(crate) fn for_locks<H: AsRef<str>>(
         ttl: Ttl::ZERO,
         value: front_end::parsed(Value::parse("op")),
     })
+}
+
+/// Uses or reclaims a namespace and a keyspace that no client knows.
+fn use_or_reclaim(rng: &mut Rng, table: &Table) -> Option<Command> {
+    let namespace = front_end::parsed(Namespace::parse("spare"));
+    let mut unused = table.unused_namespaces().into_iter().chain(table.unused_keyspaces());
+    let is_spare =
+        |(Unused::Namespace { namespace: it, .. } | Unused::Keyspace { namespace: it, .. }): &Unused| {
+            *it == namespace
+        };
+    if let Some(unused) = unused.find(is_spare).filter(|_| !rng.one_in(4)) {
+        return Some(Command::Reclaim(unused));
+    }
+    let operation = if !table.keyspace(&namespace).is_empty() {
+        Operation::Delete(KeyRange::one(*b"k"))
+    } else if rng.one_in(2) {
+        Operation::Put { key: (*b"k").into(), value: Some((*b"v").into()), lease: PutLease::None }
+    } else {
+        return Some(Command::Claim(Claim {
+            key: Key { namespace, name: front_end::parsed(Name::parse("spare")) },
+            holder: front_end::holder("op"),
+            instance: Instance(u64::MAX),
+            seq: Seq(table.next_token().as_u64()),
+            ttl: TTL_MIN_DEFAULT,
+            value: None,
+        }));
+    };
+    Txn::new(namespace, Branch { success: vec![operation], ..Branch::default() }).ok().map(Command::Txn)
 }
 
 /// The lease name that accompanies a revoke.

@@ -36,8 +36,8 @@ pub(crate) enum Workload {
     Keys,
 }
 
-/// The newest cluster version of the locks and jobs workloads. A newer one has other snapshots, and
-/// would change the random draws of their regression seeds.
+/// The newest cluster version of the locks workload. A newer one has other snapshots, and
+/// would change the random draws of its regression seeds.
 pub(crate) const NATIVE_VERSION: u32 = lease::JOBS_SINCE;
 
 /// The namespace of etcd's clients.
@@ -81,9 +81,10 @@ pub(crate) fn pick_version(rng: &mut Rng) -> u32 {
     if rng.one_in(4) { 0 } else { NATIVE_VERSION }
 }
 
-/// Picks the first cluster version of a jobs run. Jobs need version 3.
+/// Picks the first cluster version of a jobs run. Jobs need version 3. Only this workload covers
+/// the newest version.
 pub(crate) fn pick_jobs_version(rng: &mut Rng) -> u32 {
-    pick_version(rng).max(lease::LOCKS_SINCE)
+    if rng.one_in(4) { lease::LOCKS_SINCE } else { lease::CLUSTER_VERSION_KNOWN }
 }
 
 /// Picks the first cluster version of a keys run. An older cluster is upgraded later.

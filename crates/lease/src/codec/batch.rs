@@ -4,7 +4,7 @@ use crate::codec::{Reader, Writer};
 use crate::versions::format_for;
 use crate::{
     Batch, CLUSTER_VERSION_KNOWN, Change, Claim, ClaimAll, Command, CredentialId, DecodeError, Entity,
-    GrantNext, Holder, Instance, Namespace, Reason, Request, RevokeWhen, Seq, Token, Value,
+    GrantNext, Holder, Instance, Namespace, Reason, Request, RevokeWhen, Seq, Token, Unused, Value,
 };
 
 /// The size of the smallest request: an `Initialize` without `not_after`.
@@ -32,6 +32,8 @@ const REPORT: u8 = 15;
 const FORGET_JOB: u8 = 16;
 const TXN: u8 = 17;
 const END_COOLDOWN: u8 = 18;
+const RECLAIM_NAMESPACE: u8 = 19;
+const RECLAIM_KEYSPACE: u8 = 20;
 
 const CLUSTER_VERSION: u8 = 1;
 const NAMESPACE: u8 = 2;
@@ -161,6 +163,14 @@ impl Writer<'_> {
             }
             Command::ForgetJob { key } => self.key(key),
             Command::Txn(txn) => self.txn(txn),
+            Command::Reclaim(Unused::Namespace { namespace, last }) => {
+                self.text(namespace.as_str());
+                self.u64(last.as_u64());
+            }
+            Command::Reclaim(Unused::Keyspace { namespace, revision }) => {
+                self.text(namespace.as_str());
+                self.i64(*revision);
+            }
         }
     }
 
@@ -222,6 +232,8 @@ fn kind_of(command: &Command) -> u8 {
         Command::ForgetJob { .. } => FORGET_JOB,
         Command::Txn(_) => TXN,
         Command::EndCooldown { .. } => END_COOLDOWN,
+        Command::Reclaim(Unused::Namespace { .. }) => RECLAIM_NAMESPACE,
+        Command::Reclaim(Unused::Keyspace { .. }) => RECLAIM_KEYSPACE,
     }
 }
 
@@ -229,7 +241,7 @@ impl Reader<'_> {
     fn request(&mut self) -> Result<Request, DecodeError> {
         let kind = self.u8()?;
         // Check the kind now, so that the error points at the first invalid byte.
-        if !(CLAIM..=END_COOLDOWN).contains(&kind) {
+        if !(CLAIM..=RECLAIM_KEYSPACE).contains(&kind) {
             return self.damaged_before(1);
         }
         let not_after = self.option(Reader::time)?;
@@ -274,6 +286,14 @@ impl Reader<'_> {
             FORGET_JOB => Command::ForgetJob { key: self.key()? },
             TXN => Command::Txn(self.txn()?),
             END_COOLDOWN => Command::EndCooldown { token: self.token()? },
+            RECLAIM_NAMESPACE => Command::Reclaim(Unused::Namespace {
+                namespace: self.text(Namespace::stored)?,
+                last: self.token()?,
+            }),
+            RECLAIM_KEYSPACE => Command::Reclaim(Unused::Keyspace {
+                namespace: self.text(Namespace::stored)?,
+                revision: self.i64()?,
+            }),
             _ => return self.damaged(),
         })
     }

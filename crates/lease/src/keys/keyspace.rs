@@ -4,7 +4,10 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use super::entry::{Bytes, Entry, KeyChange};
-use crate::{KEY_HISTORY_BYTES_MAX, KEY_HISTORY_MAX, KEYSPACE_BYTES_MAX, KEYSPACE_KEYS_MAX, Token};
+use crate::{
+    KEY_BYTES_RESERVE, KEY_HISTORY_BYTES_MAX, KEY_HISTORY_MAX, KEYS_RESERVE, KEYSPACE_BYTES_MAX,
+    KEYSPACE_KEYS_MAX, Token,
+};
 
 /// The keys of one namespace.
 #[derive(Clone, Debug)]
@@ -51,8 +54,8 @@ impl Keyspace {
         self.history.range(start..).map(Arc::as_ref)
     }
 
-    /// Whether the keyspace stays within its limits after `changes`.
-    pub(crate) fn has_room(&self, changes: &[KeyChange]) -> bool {
+    /// Whether `changes` grow neither the keys nor their bytes beyond the limits.
+    pub(crate) fn has_room(&self, changes: &[KeyChange], with_reserve: bool) -> bool {
         let (mut keys, mut bytes) = (self.entries.len(), self.bytes);
         for change in changes {
             if let Some(entry) = &change.after {
@@ -62,7 +65,8 @@ impl Keyspace {
                 (keys, bytes) = (keys - 1, bytes - entry.size());
             }
         }
-        keys <= KEYSPACE_KEYS_MAX && bytes <= KEYSPACE_BYTES_MAX
+        let (keys_max, bytes_max) = limits(with_reserve);
+        keys <= keys_max.max(self.entries.len()) && bytes <= bytes_max.max(self.bytes)
     }
 
     /// Applies the changes of the next revision.
@@ -123,17 +127,21 @@ impl Keyspace {
     }
 
     /// Checks the invariants that need no grant. The error names the first that is violated.
-    pub(crate) fn check(&self, floor: i64) -> Result<(), &'static str> {
+    pub(crate) fn check(&self, floor: i64, start: i64, with_reserve: bool) -> Result<(), &'static str> {
         let require = |holds: bool, fault| if holds { Ok(()) } else { Err(fault) };
         require(floor <= self.first && self.first <= self.revision, "has revisions out of order")?;
-        require(self.has_room(&[]) && !self.is_history_too_long(), "exceeds a limit")?;
+        let (keys_max, bytes_max) = limits(with_reserve);
+        let fits = self.entries.len() <= keys_max && self.bytes <= bytes_max;
+        require(fits && !self.is_history_too_long(), "exceeds a limit")?;
         let entries = || self.entries.values();
         require(entries().all(|entry| is_as_of(entry, self.revision)), "has an entry with wrong revisions")?;
         require(entries().map(|entry| entry.size()).sum::<usize>() == self.bytes, "has a wrong size")?;
         let leased = entries().filter_map(|entry| Some((entry.lease?.token, entry.key.clone())));
         require(leased.collect::<BTreeSet<_>>() == self.by_token, "has a stale index of leases")?;
-        // The floor itself has no change, and every later revision has one.
-        let mut next = self.first.max(floor + 1);
+        // The revision at which the keyspace began has no change, and every later one has.
+        let skips_first = self.history.front().is_some_and(|oldest| oldest.revision > self.first);
+        let began_at_first = self.first == floor || (self.first <= start && skips_first);
+        let mut next = self.first + i64::from(began_at_first);
         for (at, change) in self.history.iter().enumerate() {
             let continues = at > 0 && change.revision == next - 1;
             require((continues || change.revision == next) && is_valid(change), "has an invalid change")?;
@@ -142,6 +150,15 @@ impl Keyspace {
         require(next == self.revision + 1, "has a history that ends early")?;
         let size: usize = self.history.iter().map(|change| change.size()).sum();
         require(size == self.history_bytes, "has a wrong size of its history")
+    }
+}
+
+/// The most keys and bytes of a keyspace.
+fn limits(with_reserve: bool) -> (usize, usize) {
+    if with_reserve {
+        (KEYSPACE_KEYS_MAX + KEYS_RESERVE.size, KEYSPACE_BYTES_MAX + KEY_BYTES_RESERVE.size)
+    } else {
+        (KEYSPACE_KEYS_MAX, KEYSPACE_BYTES_MAX)
     }
 }
 

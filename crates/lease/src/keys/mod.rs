@@ -7,14 +7,16 @@
 //!                        end of a grant ┘
 //! ```
 //!
-//! * A **keyspace** holds the keys of one namespace. Its first write creates it, and it is never
-//!   removed. A missing keyspace reads as empty.
+//! * A **keyspace** holds the keys of one namespace. Its first write creates it, and it can be
+//!   reclaimed once it is empty. A missing keyspace reads as empty.
 //! * Its **revision** rises by one for each [`Txn`] that changes something, and for each ended grant
 //!   that has keys. It is unrelated to [`Revision`](crate::Revision), and signed as in etcd's API.
 //! * Its **history** has every change from revision `first` on. Watches and reads of past revisions
 //!   use it.
-//! * The **floor** is the revision of a new keyspace. A recovery raises it above every revision
+//! * The **floor** is the lowest revision of any keyspace. A recovery raises it above every revision
 //!   that may have been issued, so that none repeats.
+//! * The **start** is the revision of a missing keyspace: the floor, or a revision above those of all
+//!   reclaimed keyspaces.
 //!
 //! Keys and values are bytes, and are not normalized. The keys of an overdue grant stay until the
 //! sweep or a command ends that grant.

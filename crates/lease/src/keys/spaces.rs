@@ -10,24 +10,29 @@ use crate::{KEYSPACES_MAX, Namespace, REVISION_BITS_PER_EPOCH, Token};
 /// The keyspaces. A clone shares them until the next write.
 #[derive(Clone, Debug)]
 pub(crate) struct Keys {
-    /// Stands for every keyspace that has had no write. Its revision is the floor, which is zero
-    /// below [`KEYS_SINCE`](crate::KEYS_SINCE).
+    /// Zero below [`KEYS_SINCE`](crate::KEYS_SINCE).
+    floor: i64,
+    /// Stands for every missing keyspace. Its revision is the start (`floor <= start`).
     empty: Keyspace,
     pub(crate) spaces: BTreeMap<Namespace, Arc<Keyspace>>,
 }
 
 impl Default for Keys {
     fn default() -> Keys {
-        Keys::new(0)
+        Keys::new(0, 0)
     }
 }
 
 impl Keys {
-    pub(crate) fn new(floor: i64) -> Keys {
-        Keys { empty: Keyspace::new(floor), spaces: BTreeMap::new() }
+    pub(crate) fn new(floor: i64, start: i64) -> Keys {
+        Keys { floor, empty: Keyspace::new(start), spaces: BTreeMap::new() }
     }
 
     pub(crate) fn floor(&self) -> i64 {
+        self.floor
+    }
+
+    pub(crate) fn start(&self) -> i64 {
         self.empty.revision
     }
 
@@ -35,10 +40,17 @@ impl Keys {
         self.spaces.get(namespace).map_or(&self.empty, |space| space)
     }
 
-    /// Whether `changes` keep the keyspace and the number of keyspaces within their limits.
-    pub(crate) fn has_room(&self, namespace: &Namespace, changes: &[KeyChange]) -> bool {
-        (self.spaces.len() < KEYSPACES_MAX || self.spaces.contains_key(namespace))
-            && self.get(namespace).has_room(changes)
+    /// Whether the keyspace exists, or may be created.
+    pub(crate) fn has_room_for(&self, namespace: &Namespace) -> bool {
+        self.spaces.len() < KEYSPACES_MAX || self.spaces.contains_key(namespace)
+    }
+
+    /// Removes a keyspace. The start moves above its revisions, so that none repeats, and a watch
+    /// that has missed its last change fails as compacted.
+    pub(crate) fn remove(&mut self, namespace: &Namespace) {
+        if let Some(space) = self.spaces.remove(namespace) {
+            self.empty.restart_at(self.start().max(space.revision + 1));
+        }
     }
 
     /// Applies the changes of the keyspace's next revision, and appends them to `changed`.
@@ -84,10 +96,11 @@ impl Keys {
 
     /// Continues every keyspace at the first revision of `epoch`, or above all its revisions.
     pub(crate) fn raise_floor(&mut self, epoch: u32) {
-        let newest = self.spaces.values().map(|space| space.revision).fold(self.floor(), i64::max);
+        let newest = self.spaces.values().map(|space| space.revision).fold(self.start(), i64::max);
         // The gap makes a watch fail as compacted, even if it has seen the newest revision.
         let above = if newest == 0 { 1 } else { newest + 2 };
         let floor = (i64::from(epoch) << REVISION_BITS_PER_EPOCH).max(above);
+        self.floor = floor;
         self.empty.restart_at(floor);
         self.spaces.values_mut().for_each(|space| Arc::make_mut(space).restart_at(floor));
     }

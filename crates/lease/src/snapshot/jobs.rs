@@ -33,7 +33,10 @@ pub(super) fn decode(
             |table: &Table| Some(table.jobs.get(&key.namespace, key.name.as_str())?.attempts.last()?.token);
         let fits = match oldest(table) {
             Some(newer) => token < newer,
-            None => table.jobs.validate_capacity(&key.namespace, key.name.as_str()).is_ok(),
+            None => table
+                .jobs
+                .validate_capacity(&key.namespace, key.name.as_str(), || table.has_reserves())
+                .is_ok(),
         };
         if !fits || token >= table.next_token || last.as_ref() > Some(&key) {
             return reader.damaged();

@@ -24,6 +24,9 @@ pub(super) fn sections(keys: &Keys) -> impl Iterator<Item = Vec<u8>> + '_ {
         section(KEYS, |writer| {
             writer.i64(keys.floor());
             writer.u32(keys.spaces.len() as u32);
+            if keys.start() > keys.floor() {
+                writer.i64(keys.start());
+            }
         })
     });
     head.into_iter().chain(keys.spaces.iter().flat_map(|(namespace, space)| keyspace(namespace, space)))
@@ -94,8 +97,14 @@ pub(super) struct KeysDecoder {
 
 impl KeysDecoder {
     pub(super) fn head(&mut self, reader: &mut Reader<'_>) -> Result<(), DecodeError> {
-        self.keys = Keys::new(reader.revision()?);
+        let floor = reader.revision()?;
         self.keyspaces = reader.u32()? as usize;
+        let has_start = reader.left() > 0;
+        let start = if has_start { reader.revision()? } else { floor };
+        if has_start && start <= floor {
+            return reader.damaged_before(8);
+        }
+        self.keys = Keys::new(floor, start);
         Ok(())
     }
 

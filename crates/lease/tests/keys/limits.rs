@@ -248,3 +248,51 @@ fn only_a_write_creates_one_of_the_limited_keyspaces() {
     assert_eq!(table.keyspaces().count(), KEYSPACES_MAX);
     check_snapshot(&table);
 }
+
+#[test]
+fn reclaimed_keyspace_makes_room_and_repeats_no_revision() {
+    let mut table = new_table();
+    execute(&mut table, upgrade(1, RECLAIM_SINCE));
+    for number in 0..KEYSPACES_MAX {
+        write(&mut table, &format!("n{number}"), vec![put_of(0, 0)]).unwrap();
+    }
+    let deleted = write(&mut table, "n0", vec![delete(0)]).unwrap();
+    assert_eq!(write(&mut table, "other", vec![put_of(0, 0)]), FULL);
+    let [unused] = table.reclaim_candidates().try_into().unwrap();
+    assert_eq!(execute(&mut table, Command::Reclaim(unused.clone())), Outcome::Done);
+
+    let mut table = thaw(&sections(&table)).unwrap();
+    assert_eq!(table.keyspaces().count(), KEYSPACES_MAX - 1);
+    assert!(write(&mut table, "n0", vec![put_of(0, 0)]).unwrap() > deleted);
+    let watch = |start| table.keyspace(&namespace("n0")).changes(&everything(), start, 9);
+    assert_eq!(watch(deleted), None, "this watch has missed the deletion");
+    assert_eq!(watch(deleted + 1).unwrap().changes.len(), 1);
+    assert_eq!(execute(&mut table, Command::Reclaim(unused)), Outcome::Refused(Refusal::Late));
+    check_snapshot(&table);
+}
+
+/// Puts keys under `prefix` until one is refused, and returns their number.
+fn put_until_full(table: &mut Table, prefix: &str, value_bytes: usize) -> usize {
+    let put = |number: &usize| put(format!("{prefix}{number}"), vec![0; value_bytes], PutLease::None);
+    (0..=KEYSPACE_KEYS_MAX).take_while(|number| write(table, "a", vec![put(number)]).is_ok()).count()
+}
+
+#[test]
+fn small_applications_put_keys_in_the_reserve() {
+    for (limit, value_bytes, share) in [(SharedLimit::Keys, 0, 1_000), (SharedLimit::KeyBytes, 32_700, 10)] {
+        let mut table = new_table();
+        put_until_full(&mut table, "/large/", value_bytes);
+        assert_eq!(put_until_full(&mut table, "/small/", value_bytes), 0);
+        execute(&mut table, upgrade(1, RESERVE_SINCE));
+        assert_eq!(put_until_full(&mut table, "/large/more", value_bytes), 0);
+        assert_eq!(put_until_full(&mut table, "/small/", value_bytes), share);
+        write(&mut table, "a", vec![put("/large/0", vec![1; value_bytes], PutLease::None)]).unwrap();
+        let put = |number: &usize| put(format!("/{number}/"), vec![0; value_bytes], PutLease::None);
+        let others = (0..10 * share).take_while(|it| write(&mut table, "a", vec![put(it)]).is_ok()).count();
+        assert_eq!(others / share, 9, "the reserve has ten shares");
+        let usage = table.usage().into_iter().find(|usage| usage.limit == limit).unwrap();
+        assert_eq!(table.largest_application(&usage).unwrap().0, "/large/");
+        check_snapshot(&table);
+        write(&mut table, "a", vec![Operation::Delete(KeyRange::one(*b"/large/0"))]).unwrap();
+    }
+}

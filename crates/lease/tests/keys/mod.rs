@@ -31,7 +31,7 @@ fn txn(space: &str, operations: Vec<Operation>) -> Txn {
 }
 
 /// Applies one command at the table's time, and checks that the dry run predicts its refusal.
-fn execute(table: &mut Table, command: Command) -> Outcome {
+pub(crate) fn execute(table: &mut Table, command: Command) -> Outcome {
     let predicted = table.refusal(table.now(), &command);
     let requests = vec![Request { not_after: None, command }];
     let outcome =
@@ -59,7 +59,7 @@ fn grant(table: &mut Table, name: &str) -> LeaseRef {
 }
 
 /// Adds three keyspaces: one with every kind of entry and change, one with only a history, and one
-/// with only an entry.
+/// with only an entry. A fourth is reclaimed.
 pub(crate) fn with_keys(mut table: Table) -> Table {
     write(&mut table, "c", vec![put("old", *b"0", PutLease::None)]).unwrap();
     table.recover(0, Recovery::SoleSurvivor);
@@ -74,6 +74,9 @@ pub(crate) fn with_keys(mut table: Table) -> Table {
     ] {
         write(&mut table, space, operations).unwrap();
     }
+    write(&mut table, "d", vec![put("x", *b"", PutLease::None)]).unwrap();
+    let revision = write(&mut table, "d", vec![delete()]).unwrap();
+    execute(&mut table, Command::Reclaim(Unused::Keyspace { namespace: namespace("d"), revision }));
     table
 }
 

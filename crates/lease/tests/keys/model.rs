@@ -49,7 +49,9 @@ impl Run {
         let to = Successor { holder: holder.clone(), instance, ttl, confirm: CONFIRM_MIN };
         let (entity, why) = (Entity::parse("e").unwrap(), Reason::parse("why").unwrap());
         match random.below(30) {
-            _ if self.twin.floor == 0 && random.one_in(3) => upgrade(self.twin.settings.version, KEYS_SINCE),
+            _ if self.twin.floor == 0 && random.one_in(3) => {
+                upgrade(self.twin.settings.version, random.pick(&[KEYS_SINCE, RECLAIM_SINCE]))
+            }
             0..6 => {
                 let seq = Seq(self.twin.revision + 1);
                 Command::Claim(Claim { key, holder, instance, seq, ttl, value: None })
@@ -63,6 +65,10 @@ impl Run {
             }
             11 => Command::Pin { key, entity, why },
             12 | 13 => Command::Unpin { key, entity },
+            28 | 29 if self.twin.settings.cluster_version >= RECLAIM_SINCE => {
+                let revision = random.revision - random.pick(&[0, 0, 1]);
+                Command::Reclaim(Unused::Keyspace { namespace: namespace(space), revision })
+            }
             case => Command::Txn(random.txn(&namespace(space), case > 14)),
         }
     }
@@ -77,7 +83,11 @@ impl Run {
         let requests = commands.into_iter().map(|command| Request { not_after: None, command }).collect();
         let batch = Batch { term: 1, stamp, sweep: self.random.pick(&[0, 0, 1, SWEEP_MAX]), requests };
         let prediction = self.predict(&batch);
+        let keyspaces = self.table.keyspaces().count();
         let applied = self.table.apply(1, &batch);
+        if self.table.keyspaces().count() < keyspaces {
+            self.cases.insert("keyspace reclaimed".to_owned());
+        }
         self.twin.apply(1, &batch);
         assert_eq!(applied, self.twin.last, "{batch:?}");
         if let Some(predicted) = prediction {
@@ -259,7 +269,10 @@ fn keys_match_the_reference_model() {
         &["Refused(Keys(LeaseNotFound))", "Refused(Keys(KeyNotFound))", "overdue grant named"],
     );
     require_cases(&seen, &["Refused(ClusterVersion { needed: 7, current: 0 })"]);
-    require_cases(&seen, &["read: Compacted", "read: FutureRevision", "watch compacted"]);
+    require_cases(
+        &seen,
+        &["read: Compacted", "read: FutureRevision", "watch compacted", "keyspace reclaimed"],
+    );
 }
 
 #[test]

@@ -456,6 +456,8 @@ fn size_of_command(command: &Command) -> usize {
         Command::Unpin { key, entity } => size_of_key(key) + entity.as_str().len(),
         Command::Report { report, .. } => report.occurrence.as_str().len(),
         Command::ForgetJob { key } => size_of_key(key),
+        Command::Reclaim(_) => lease::NAMESPACE_BYTES_MAX,
+        Command::Set { changes, .. } => FIXED * changes.len(),
         // A scan can take milliseconds, and extends wait for the whole batch.
         Command::Txn(txn) if txn.scans() => txn.size().max(BATCH_BYTES_SEAL / SCANS_MAX),
         Command::Txn(txn) => txn.size(),
@@ -463,7 +465,6 @@ fn size_of_command(command: &Command) -> usize {
         | Command::Release { .. }
         | Command::ReleaseWithCooldown { .. }
         | Command::EndCooldown { .. }
-        | Command::Set { .. }
         | Command::Initialize { .. } => 0,
     };
     FIXED + strings

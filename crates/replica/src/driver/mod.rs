@@ -23,6 +23,7 @@
 //! | [`ProposedBatches`] | batches in flight, and their results |
 //! | [`Barriers`] | requests that wait for a read barrier |
 //! | [`ReadyReads`] | reads that can be served |
+//! | [`reclaim::Reclaimer`] | unused namespaces and keyspaces |
 //!
 //! These modules move requests between them:
 //!
@@ -55,6 +56,7 @@ mod members;
 mod proposed;
 mod quorum_contact;
 mod reads;
+mod reclaim;
 mod role;
 mod seal;
 mod sleep;
@@ -241,6 +243,7 @@ impl<E: Engine> Driver<E> {
         }
         // Scan first: a late command that is sent would end as unknown, instead of as not done.
         self.settle_overdue(now);
+        self.reclaim_unused(now);
         self.check_new(now);
         self.forward(now);
         self.start_barrier(now);
@@ -253,6 +256,14 @@ impl<E: Engine> Driver<E> {
         }
         self.publish(now);
         self.wake_at(now, tick_at)
+    }
+
+    fn reclaim_unused(&mut self, now: Mono) {
+        let Some(leader) = self.role.active_leader_mut().filter(|_| self.stop_by.is_none()) else { return };
+        let busy_since = (self.batcher.len() > 0).then(|| self.proposed.last_number());
+        if let Some(proposal) = leader.reclaimer.take_due(&self.shared, busy_since, now) {
+            self.unchecked.push(PendingCommand::new(proposal, now));
+        }
     }
 
     /// Takes the proposals from the inbox, unless all are patient and no entry is due anyway.

@@ -6,6 +6,7 @@
 
 use lease::{Time, Ttl};
 
+use super::reclaim::Reclaimer;
 use crate::clock::{LeaseClock, Mono};
 use crate::engine::Leadership;
 
@@ -42,6 +43,8 @@ pub(super) struct ActiveLeader {
     pub(super) commit_time: Ttl,
     /// The settings' version for which the waiters' credentials were last checked.
     pub(super) waiters_checked_at: Option<u64>,
+    /// The namespaces and keyspaces that this leader is about to reclaim.
+    pub(super) reclaimer: Reclaimer,
 }
 
 impl Role {
@@ -99,6 +102,7 @@ impl Leader {
             last_stamp: applied,
             commit_time: now.since(self.elected_at),
             waiters_checked_at: None,
+            reclaimer: Reclaimer::default(),
         });
     }
 }

@@ -5,6 +5,7 @@ pub mod cluster;
 
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 
 use lease::{Claim, Command, GrantInfo, Holder, Instance, Key, Name, Namespace, Outcome, Seq, Token, Ttl};
@@ -29,6 +30,30 @@ pub struct ProcessClock(pub Instant);
 impl Clock for ProcessClock {
     fn now(&self) -> Mono {
         Mono(self.0.elapsed().as_nanos() as u64)
+    }
+}
+
+/// This process's monotonic clock, which a test can advance.
+pub struct JumpingClock {
+    process: ProcessClock,
+    ahead: AtomicU64,
+}
+
+impl Default for JumpingClock {
+    fn default() -> JumpingClock {
+        JumpingClock { process: ProcessClock(Instant::now()), ahead: AtomicU64::new(0) }
+    }
+}
+
+impl JumpingClock {
+    pub fn jump(&self, ahead: Ttl) {
+        self.ahead.fetch_add(ahead.as_nanos(), Ordering::SeqCst);
+    }
+}
+
+impl Clock for JumpingClock {
+    fn now(&self) -> Mono {
+        self.process.now().after(Ttl::from_nanos(self.ahead.load(Ordering::SeqCst)))
     }
 }
 

@@ -1,5 +1,5 @@
 //! A release with a cooldown keeps every client out, unless a revoke has named a successor. The
-//! cooldown ends early only through an immediate revoke of its own token.
+//! cooldown ends early only through an immediate revoke or `EndCooldown` of its own token.
 //!
 //! As a result, no run of a job starts within 0.9 periods of the start of a successful run. That is
 //! checked in true time, because a holder measures its run on its own clock.
@@ -42,7 +42,7 @@ impl Cooldowns {
                     self.released(entry, *token, *cooldown)?
                 }
                 Command::Revoke { token, heir: Some(_), .. } => _ = self.with_successor.insert(*token),
-                Command::Revoke { token, when: RevokeWhen::Now, .. } => {
+                Command::Revoke { token, when: RevokeWhen::Now, .. } | Command::EndCooldown { token } => {
                     self.cooldowns.retain(|_, (_, released)| released != token)
                 }
                 Command::GrantNext(grant) => self.granted(entry, &grant.key)?,

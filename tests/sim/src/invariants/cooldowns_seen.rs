@@ -32,7 +32,7 @@ impl CooldownsSeen {
 
     pub(super) fn committed(&mut self, entry: &CommittedEntry<'_>) {
         for (request, outcome) in entry.outcomes() {
-            if let Command::Revoke { token, .. } = request.command
+            if let Command::Revoke { token, .. } | Command::EndCooldown { token } = request.command
                 && !matches!(outcome, Outcome::Refused(_))
             {
                 self.revoked.insert(token.as_u64());

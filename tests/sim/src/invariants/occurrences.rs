@@ -124,8 +124,9 @@ impl Occurrences {
 
     /// Observes a command that the operator sends.
     pub(crate) fn operator_sent(&mut self, command: &Command) {
-        if let Command::Revoke { token, when, heir, .. } = command
-            && (*when == RevokeWhen::Now || heir.is_some())
+        if let Command::Revoke { token, when: RevokeWhen::Now, .. }
+        | Command::Revoke { token, heir: Some(_), .. }
+        | Command::EndCooldown { token } = command
         {
             self.revoked.insert(token.as_u64());
         }

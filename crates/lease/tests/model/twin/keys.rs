@@ -10,7 +10,7 @@ use super::keyspace::{Keyspace, Map};
 impl Twin {
     /// Calls `look` on the keyspace of `namespace`, which may have had no write.
     pub(crate) fn with_keyspace<T>(&self, namespace: &Namespace, look: impl FnOnce(&Keyspace) -> T) -> T {
-        look(self.keyspaces.get(namespace).unwrap_or(&Keyspace::new(self.floor, Map::new())))
+        look(self.keyspaces.get(namespace).unwrap_or(&Keyspace::new(self.start(), Map::new())))
     }
 
     /// The keys that end with the grant.
@@ -69,7 +69,8 @@ impl Twin {
     }
 
     fn commit(&mut self, namespace: &Namespace, changes: Vec<KeyChange>) {
-        let space = self.keyspaces.entry(namespace.clone()).or_insert(Keyspace::new(self.floor, Map::new()));
+        let empty = Keyspace::new(self.start(), Map::new());
+        let space = self.keyspaces.entry(namespace.clone()).or_insert(empty);
         let mut state = space.newest().clone();
         for change in changes {
             state.remove(&change.key);
@@ -92,7 +93,7 @@ impl Twin {
         if self.floor == 0 {
             return;
         }
-        let newest = self.keyspaces.values().map(Keyspace::revision).max().unwrap_or(self.floor);
+        let newest = self.keyspaces.values().map(Keyspace::revision).fold(self.start(), i64::max);
         self.floor = self.floor_of_epoch().max(newest + 2);
         let restarted = |(namespace, space): (&Namespace, &Keyspace)| {
             (namespace.clone(), Keyspace::new(self.floor, space.newest().clone()))

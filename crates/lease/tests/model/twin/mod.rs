@@ -6,6 +6,7 @@ pub(crate) mod keys;
 pub(crate) mod keyspace;
 mod locks;
 mod lookup;
+mod reclaim;
 
 use std::collections::BTreeMap;
 
@@ -25,8 +26,10 @@ pub(crate) struct Twin {
     pub(crate) history: Vec<(Key, End)>,
     /// Every attempt of each job. The model's runs are too short to reach a limit.
     pub(crate) jobs: BTreeMap<Key, BTreeMap<Token, Attempt>>,
-    /// The revision of a new keyspace. Zero until the cluster version supports keys.
+    /// The lowest revision of any keyspace. Zero until the cluster version supports keys.
     pub(crate) floor: i64,
+    /// Above the revisions of all reclaimed keyspaces.
+    above_reclaimed: i64,
     pub(crate) keyspaces: BTreeMap<Namespace, Keyspace>,
     pub(crate) last: BatchResult,
     /// The responses to the last batch's transactions that were written or unchanged.
@@ -280,6 +283,7 @@ impl Twin {
             Command::Report { token, report } => self.report(*token, report),
             Command::ForgetJob { key } => self.forget_job(key),
             Command::EndCooldown { token } => self.end_cooldown(*token),
+            Command::Reclaim(unused) => self.reclaim(unused),
             Command::Txn(txn) => self.txn(txn),
             Command::Initialize { cluster_version } => self.initialize(*cluster_version),
         }

@@ -145,6 +145,7 @@ fn respell(known: &LegacyKeys, table: &Table, proposal: &mut Proposal) -> bool {
         Command::GrantNext(_)
         | Command::ForgetJob { .. }
         | Command::Txn(_)
+        | Command::Reclaim(_)
         | Command::Set { .. }
         | Command::Initialize { .. } => return true,
     };
