@@ -4,7 +4,7 @@ use std::io::{BufRead, BufReader};
 use std::process::Stdio;
 
 use serde_json::Value;
-use support::{Server, columns, until};
+use support::{Port, Server, columns, init_three, until};
 
 #[test]
 fn status_has_one_line_for_a_member() {
@@ -59,4 +59,22 @@ fn watch_outlasts_an_outage_and_ends_with_its_reader() {
     until("the claim", || next()["held"] == 1);
     drop(lines);
     assert!(watch.wait().unwrap().success());
+}
+
+#[test]
+fn members_that_wait_for_the_last_voter_are_not_unreachable() {
+    let parent = tempfile::tempdir().unwrap();
+    let (_peers, voters) = Port::of_voters();
+    let _clients = init_three(parent.path(), ["--voters", &voters]);
+    let [first, _second] = ["1", "2"].map(|id| Server::of(&parent.path().join(id)));
+    let token = first.path("operator/admin.token");
+    std::thread::scope(|scope| {
+        for name in ["status", "doctor"] {
+            let mut command = first.command(&[name, "--token-file", &token, "--patience", "4500ms"]);
+            scope.spawn(move || {
+                let (code, stderr) = support::said(&mut command);
+                assert!(code == Some(3) && stderr.starts_with("error[no_leader]"), "{stderr}");
+            });
+        }
+    });
 }

@@ -52,7 +52,7 @@ pub struct DownloadError {
 /// TLS.
 ///
 /// # Errors
-/// A member's refusal, or the failures of the last round through the endpoints.
+/// A member's last error response, or else the failures of the last round through the endpoints.
 pub async fn fetch(
     endpoints: &[Endpoint],
     (tls, token): (Option<&Tls>, Option<&Bearer>),
@@ -71,9 +71,10 @@ pub(crate) async fn download(
 ) -> Result<Download, Error> {
     isolation::check(endpoints)?;
     let until = Instant::now() + timeout;
+    // The timeout may cut the last round short. A member that answered before is not unreachable.
+    let mut answered = None;
     loop {
         let (mut tries, mut rejected) = (Vec::new(), Vec::new());
-        let mut answered = None;
         let (mut untried, mut requests) = (endpoints.iter(), FuturesUnordered::new());
         loop {
             if let Some(endpoint) = untried.next() {

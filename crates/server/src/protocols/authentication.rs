@@ -38,7 +38,7 @@ const PUBLIC_PATHS: [&str; 3] = ["/healthz", "/readyz", "/v1/openapi.json"];
 /// The header with the id of the cluster that a request is meant for.
 static CLUSTER_HEADER: HeaderName = HeaderName::from_static("tenure-cluster");
 const SCHEME: &str = "bearer ";
-/// How long a request with an unknown token waits for the cluster's first token to be installed.
+/// How long a request with an unknown token waits for a leader, and for the cluster's first token.
 /// This is shorter than a client's timeout for one endpoint.
 const FIRST_TOKEN_WITHIN: Duration = Duration::from_millis(1_500);
 const FIRST_TOKEN_POLL: Duration = Duration::from_millis(20);
@@ -124,7 +124,7 @@ pub(super) async fn authenticate(
         Err(AuthError::TooMany(why)) => return problem(lookup_rate_exceeded(&why)),
         Err(AuthError::NotYet) => {
             let message = "this member cannot authenticate requests yet: it has no leader, or the first token is \
-                 being installed; try again";
+                 being installed. A new cluster needs all its voters; try again, or use a client certificate";
             return problem(Problem::new(Code::NoLeader, message).retry_after_ms(500));
         }
     }
@@ -206,11 +206,13 @@ pub(super) async fn by_token(
         }
         // Read the flag before the barrier. If the flag says that the first token is installed, the
         // barrier then makes that token visible here.
-        let waits = service.waits_for_first_token();
-        if service.barrier().await.is_ok() && !waits {
+        // Without a leader, the barrier would outlast the client's timeout, and this member would
+        // seem unreachable.
+        if !service.waits_for_first_token() && service.status().leader.is_some() {
+            service.barrier().await.map_err(|_| AuthError::NotYet)?;
             return service.authenticate(token).map_err(AuthError::Unknown);
         }
-        if Instant::now() > until || !waits {
+        if Instant::now() > until {
             return Err(AuthError::NotYet);
         }
         tokio::time::sleep(FIRST_TOKEN_POLL).await;
