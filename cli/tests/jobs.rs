@@ -121,3 +121,15 @@ fn forget_deletes_only_that_job() {
     node.fails(&["jobs", "old"], 1);
     assert!(node.done(&["jobs"]).starts_with("older\t"));
 }
+
+#[test]
+fn forget_with_a_prefix_deletes_only_those_jobs() {
+    let node = Server::start();
+    for name in ["old/1", "old/2", "older"] {
+        attempt(&node, name, "a", LEAP_DAY_MS, "succeeded");
+    }
+    node.fails(&["jobs", "--forget", "--all-namespaces"], 2);
+    assert_eq!(node.done(&["jobs", "--forget", "--prefix", "old/", "--namespace", "other"]), "0\n");
+    assert_eq!(node.done(&["jobs", "--forget", "--prefix", "old/"]), "2\n");
+    assert!(node.done(&["jobs"]).starts_with("older\t"));
+}

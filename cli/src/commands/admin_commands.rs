@@ -1,5 +1,7 @@
 //! `tenure transfer`, `revoke`, `pin` and `unpin`.
 
+mod cooldowns;
+
 use std::time::Duration;
 
 use api::wire::{Call, Reply};
@@ -51,8 +53,15 @@ pub(crate) struct Transfer {
 #[derive(Debug, Args)]
 pub(crate) struct Revoke {
     /// The lease's name.
-    #[arg(value_parser = parse::name())]
-    name: String,
+    #[arg(value_parser = parse::name(), required_unless_present = "cooldowns")]
+    name: Option<String>,
+    /// End all cooldowns that releases started under --prefix, so that those jobs can run again.
+    /// Without --now, only count them. Grants and other cooldowns stay.
+    #[arg(long, requires = "prefix", conflicts_with_all = ["name", "token", "heir"])]
+    cooldowns: bool,
+    /// The prefix of the names, for --cooldowns.
+    #[arg(long, requires = "cooldowns", conflicts_with = "name", value_parser = parse::any_text())]
+    prefix: Option<String>,
     /// The token of the grant to revoke [default: the latest grant].
     #[arg(long, allow_hyphen_values = true, value_parser = parse::token())]
     token: Option<u64>,
@@ -121,13 +130,14 @@ pub(crate) fn transfer(args: &Transfer) -> Result<Exit, Failure> {
 }
 
 pub(crate) fn revoke(args: &Revoke) -> Result<Exit, Failure> {
+    let Some(name) = args.name.as_deref() else { return cooldowns::end_all(args) };
     let token = match args.token {
         Some(token) => token,
-        None => current_token(args)?,
+        None => current_token(args, name)?,
     };
     let reply = args.cluster.call(Call::Revoke(api::wire::Revoke {
         namespace: args.cluster.namespace.clone(),
-        name: args.name.clone(),
+        name: name.to_owned(),
         token,
         why: args.why.clone(),
         now: args.now,
@@ -138,18 +148,18 @@ pub(crate) fn revoke(args: &Revoke) -> Result<Exit, Failure> {
     match reply {
         Reply::Released(released) => {
             let revoked = RevokeOutput { ending: false, reply: &released };
-            print_end((&args.cluster.namespace, &args.name), released.token, &revoked, args.json, "revoked")
+            print_end((&args.cluster.namespace, name), released.token, &revoked, args.json, "revoked")
         }
         Reply::Ending(ending) => {
             let row = vec![
                 ending.token.to_string(),
-                args.name.clone(),
+                name.to_owned(),
                 "ending".to_owned(),
                 format_millis(ending.remaining_ms),
             ];
-            let summary = format!("lease {} was revoked, token {}", args.name, ending.token);
+            let summary = format!("lease {name} was revoked, token {}", ending.token);
             let revoked = RevokeOutput { ending: true, reply: &ending };
-            let output = LeaseReply { namespace: &args.cluster.namespace, name: &args.name, reply: &revoked };
+            let output = LeaseReply { namespace: &args.cluster.namespace, name, reply: &revoked };
             print_done(
                 args.json.format(),
                 &["TOKEN", "NAME", "STATE", "REMAINING"],
@@ -175,11 +185,11 @@ struct RevokeOutput<'a, T> {
 
 /// Reads the token of the current grant, or of the grant before a cooldown. Revoking by token
 /// ensures that a later grant is not hit by accident.
-fn current_token(args: &Revoke) -> Result<u64, Failure> {
+fn current_token(args: &Revoke, name: &str) -> Result<u64, Failure> {
     let get =
-        api::wire::Get { namespace: args.cluster.namespace.clone(), name: args.name.clone(), stale: false };
+        api::wire::Get { namespace: args.cluster.namespace.clone(), name: name.to_owned(), stale: false };
     let Reply::Lease(lease) = args.cluster.call(Call::Get(get))? else { return Err(unexpected_reply()) };
-    let name = quoted(&args.name);
+    let name = quoted(name);
     let refuse = |message: String| Err(Failure::new(Exit::Refused, "lost", message));
     match (lease.held, lease.cooldown, lease.last_end) {
         (Some(held), ..) => {

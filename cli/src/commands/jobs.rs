@@ -6,7 +6,8 @@ mod view;
 use std::time::Duration;
 
 use api::wire::{Call, ForgetJob, JobPage, JobView, ListJobs, Reply};
-use clap::Args;
+use clap::{ArgGroup, Args};
+use futures_util::future::try_join_all;
 use serde_json::json;
 use tenure_client::Session;
 
@@ -19,6 +20,9 @@ use view::View;
 
 /// Says which runs are reported, for a user who finds none.
 const ORIGIN: &str = "only runs with --once-each or --once-for are reported";
+
+/// The most jobs that are forgotten concurrently.
+const FORGETS_MAX: usize = 256;
 
 /// Show what scheduled jobs ran, or check that one has succeeded.
 ///
@@ -35,6 +39,7 @@ const ORIGIN: &str = "only runs with --once-each or --once-for are reported";
 /// jobs has ages instead. A dash means no value.
 /// Piped output is tab-separated, without a header.
 #[derive(Debug, Args)]
+#[command(group(ArgGroup::new("subject").args(["name", "prefix"])))]
 pub(crate) struct Jobs {
     /// The job's name. If it has no reports, the exit code is 1.
     #[arg(value_parser = parse::name(), conflicts_with_all = ["prefix", "all_namespaces"])]
@@ -45,8 +50,9 @@ pub(crate) struct Jobs {
     #[arg(long, value_name = "TIME", requires = "name", value_parser = parse::max_age())]
     #[arg(conflicts_with_all = ["prefix", "all_namespaces"])]
     max_age: Option<Duration>,
-    /// Delete the reports and metrics of a retired job. Its occurrences stay done.
-    #[arg(long, requires = "name", conflicts_with_all = ["max_age", "prefix", "all_namespaces"])]
+    /// Delete the reports and metrics of a retired job, or of all jobs with --prefix. Their
+    /// occurrences stay done.
+    #[arg(long, requires = "subject", conflicts_with = "max_age")]
     forget: bool,
     #[command(flatten)]
     cluster: NamespaceArgs,
@@ -66,6 +72,7 @@ pub(crate) fn jobs(args: &Jobs) -> Result<Exit, Failure> {
         let session = args.cluster.connect().await?;
         let page = read(&session, call, args.cluster.patience).await?;
         match &args.name {
+            None if args.forget => forget_all(args, &session, &page.jobs).await,
             None => show_jobs(args, &page),
             Some(name) if args.forget => forget(args, &session, name, page.jobs.first()).await,
             Some(name) => show_job(args, name, &page),
@@ -120,10 +127,8 @@ fn show_job(args: &Jobs, name: &str, page: &JobPage) -> Result<(), Failure> {
 /// A job without reports is no error, so that the command can be repeated.
 async fn forget(args: &Jobs, session: &Session, name: &str, job: Option<&JobView>) -> Result<(), Failure> {
     let (namespace, subject) = (&args.cluster.namespace, subject(args, name));
-    if job.is_some() {
-        let call = ForgetJob { namespace: namespace.clone(), name: name.to_owned(), deadline_ms: None };
-        let reply = session.call(Call::ForgetJob(call), args.cluster.patience).await;
-        reply.map_err(|error| Failure::of_call(error, ". Retry it, or check with `tenure jobs`"))?;
+    if let Some(job) = job {
+        delete(args, session, job).await?;
     } else {
         say(format!("{subject} has no reports; nothing was done"));
     }
@@ -131,6 +136,22 @@ async fn forget(args: &Jobs, session: &Session, name: &str, job: Option<&JobView
     let json = json!({"namespace": namespace, "name": name, "forgotten": job.is_some()});
     let rows = [vec![name.to_owned(), result.to_owned()]];
     print_done(args.json.format(), &["NAME", "RESULT"], &rows, &json, &format!("{subject} is {result}"))
+}
+
+async fn forget_all(args: &Jobs, session: &Session, jobs: &[JobView]) -> Result<(), Failure> {
+    for part in jobs.chunks(FORGETS_MAX) {
+        try_join_all(part.iter().map(|job| delete(args, session, job))).await?;
+    }
+    let count = jobs.len();
+    let json = json!({"prefix": args.selection.prefix, "forgotten_jobs": count});
+    let summary = format!("{count} jobs are forgotten");
+    print_done(args.json.format(), &["FORGOTTEN"], &[vec![count.to_string()]], &json, &summary)
+}
+
+async fn delete(args: &Jobs, session: &Session, job: &JobView) -> Result<Reply, Failure> {
+    let call = ForgetJob { namespace: job.namespace.clone(), name: job.name.clone(), deadline_ms: None };
+    let reply = session.call(Call::ForgetJob(call), args.cluster.patience).await;
+    reply.map_err(|error| Failure::of_call(error, ". Retry it, or check with `tenure jobs`"))
 }
 
 fn subject(args: &Jobs, name: &str) -> String {

@@ -1,8 +1,9 @@
 //! `tenure get`, `list` and `count`.
 
-use api::wire::{Call, Count as CountCall, Counted, Get as GetCall, Lease, List as ListCall, Reply};
+use api::wire::{Call, Count as CountCall, Counted, Get as GetCall, Lease, List as ListCall, Reply, Search};
 use clap::Args;
 use serde::Serialize;
+use tenure_client::Session;
 
 use crate::connect::{NamespaceArgs, runtime, unexpected_reply};
 use crate::contention::{LeaseContention, Pool, Reader};
@@ -134,6 +135,9 @@ pub(crate) struct List {
 }
 
 /// Count the leases that are held.
+///
+/// Leases in a cooldown also count towards the namespace's limit. Their number is on stderr, or with
+/// --json in `cooldowns`.
 #[derive(Debug, Args)]
 pub(crate) struct Count {
     #[command(flatten)]
@@ -220,13 +224,40 @@ pub(crate) fn count(args: &Count) -> Result<Exit, Failure> {
         holder: args.filter.holder.clone(),
         stale: args.consistency.stale,
     };
-    let Reply::Counted(counted) = args.cluster.call(Call::Count(call))? else {
-        return Err(unexpected_reply());
-    };
-    report_stale(counted.stale);
-    let Counted { held, .. } = &counted;
+    let output = runtime()?.block_on(async {
+        let session = args.cluster.connect().await?;
+        let counted = session.count(call.clone()).await?;
+        Ok::<_, Failure>(CountJson { counted, cooldowns: count_cooldowns(&session, call, args).await })
+    })?;
+    report_stale(output.counted.stale);
+    if let Some(cooldowns @ 1..) = output.cooldowns
+        && !args.json.json
+    {
+        say(format!("{cooldowns} more in cooldown; cooldowns count towards the namespace's limit"));
+    }
     // A single number needs no header, even on a terminal.
     let format = if args.json.json { Format::Json } else { Format::Plain };
-    print(format, &["HELD"], &[vec![held.to_string()]], &counted)?;
+    print(format, &["HELD"], &[vec![output.counted.held.to_string()]], &output)?;
     Ok(Exit::Done)
+}
+
+/// The output of `count --json`.
+#[derive(Serialize)]
+struct CountJson {
+    #[serde(flatten)]
+    counted: Counted,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cooldowns: Option<u64>,
+}
+
+/// `None` if the server is too old or too busy to search, or if `count` selects a holder.
+async fn count_cooldowns(session: &Session, count: CountCall, args: &Count) -> Option<u64> {
+    let CountCall { namespace, prefix, holder: None, stale } = count else { return None };
+    let state = Some("cooldown".to_owned());
+    let search =
+        Search { namespace, prefix, state, stale, markers: true, limit: Some(1), ..Search::default() };
+    match session.call(Call::Search(search), args.cluster.patience).await {
+        Ok(Reply::Rows(page)) => Some(page.matches),
+        _ => None,
+    }
 }
