@@ -106,7 +106,11 @@ impl CredentialChange {
                     None => return Ok(None),
                     Some(what) => return Err(conflict(*id, what)),
                 },
-                None => creation(settings, *id, credential),
+                None => {
+                    let mut changes = settings.credentials_to_reclaim(wall_millis() / 1_000);
+                    changes.push(creation(settings, *id, credential));
+                    return Ok(Some(changes));
+                }
             },
             CredentialChange::Revoked(id) => match present.get(id).ok_or_else(|| missing(id))? {
                 there if there.revoked => return Ok(None),
