@@ -17,6 +17,7 @@ mod extends;
 mod guard;
 mod jobs;
 mod juju;
+mod limits;
 mod plot;
 mod process;
 mod queue;

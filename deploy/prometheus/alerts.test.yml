@@ -451,3 +451,28 @@ tests:
             exp_annotations:
               summary: Keyspace large of cluster tenure is more than 80 % full.
               runbook_url: docs/reference/monitoring.md#keyspace-filling-up
+
+  - name: one application fills a namespace, and two take turns in filling a member
+    interval: 1m
+    input_series:
+      - series: tenure_limit_usage_ratio{job="tenure",instance="a",limit="leases",limit_namespace="prod",application="orders/"}
+        values: 0.8 0.9x9
+      - series: tenure_limit_usage_ratio{job="tenure",instance="a",limit="waits"}
+        values: 0.8x10
+      - series: tenure_limit_usage_ratio{job="tenure",instance="b",limit="waits",application="prod/mail"}
+        values: _ 1 1 stale
+      - series: tenure_limit_usage_ratio{job="tenure",instance="b",limit="waits",application="prod/web"}
+        values: _ _ _ 1x7
+    alert_rule_test:
+      - { alertname: TenureLimitFillingUp, eval_time: 5m, exp_alerts: [] }
+      - alertname: TenureLimitFillingUp
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: tenure, limit: leases, limit_namespace: prod }
+            exp_annotations:
+              summary: The limit on leases in namespace prod of cluster tenure is 90% full. Its largest user is orders/.
+              runbook_url: docs/reference/monitoring.md#limit-filling-up
+          - exp_labels: { severity: warning, job: tenure, limit: waits }
+            exp_annotations:
+              summary: The limit on waits of cluster tenure is 100% full. Its largest user is prod/web.
+              runbook_url: docs/reference/monitoring.md#limit-filling-up

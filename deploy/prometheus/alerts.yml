@@ -137,6 +137,20 @@ groups:
           summary: The disk of {{ $labels.instance }} is nearly full, or will be within 4 hours.
           runbook_url: docs/reference/monitoring.md#disk-filling-up
 
+      # The application is no label of the alert, because each change of it would restart `for`.
+      - alert: TenureLimitFillingUp
+        expr: max by (job, limit, limit_namespace) (tenure_limit_usage_ratio) > 0.8
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            The limit on {{ $labels.limit }}{{ with $labels.limit_namespace }} in namespace {{ . }}{{ end }}
+            of cluster {{ $labels.job }} is {{ $value | humanizePercentage }} full.
+            {{ range printf "topk(1, tenure_limit_usage_ratio{job=%q,limit=%q,limit_namespace=%q})" $labels.job $labels.limit $labels.limit_namespace | query -}}
+            Its largest user is {{ .Labels.application }}.{{ end }}
+          runbook_url: docs/reference/monitoring.md#limit-filling-up
+
       - alert: TenureKeyspaceFillingUp
         expr: |
           max by (job, keyspace) (

@@ -10,7 +10,7 @@ use clap::Args;
 
 use crate::connect::{AdminArgs, ClusterArgs, runtime};
 use crate::exit::{Exit, Failure};
-use crate::output::{self, Format, PipeState, say, write_out, write_stream};
+use crate::output::{self, Format, PipeState, Table, say, write_out, write_stream};
 use crate::parse;
 use activity::Activity;
 
@@ -23,6 +23,8 @@ const CLEAR_SCREEN: &str = "\x1b[H\x1b[J";
 /// columns are: member, address, version, role, lag in log entries, free disk space, connections and
 /// their limit, memory, time until a certificate expires, and health. In a pipe, stdout has only
 /// these lines, and the problems go to stderr.
+///
+/// A terminal and --json also show how full the shared limits are, and the largest user of each.
 ///
 /// The count of errors leaves out the refusals of a lease that is taken: held, queued, cooldown and
 /// still_held.
@@ -98,6 +100,11 @@ fn show(format: Format, overview: &Overview, previous: Option<&Overview>) -> std
             let (summary, timing) =
                 (view::summary(status), view::timing(&overview.timing).unwrap_or_default());
             text = format!("{summary}\n{}\n{timing}\n{text}", Activity::new(status, previous));
+            let limits: Vec<_> =
+                overview.limits.iter().filter(|it| it.used > 0).map(view::limit_row).collect();
+            if !limits.is_empty() {
+                text += &format!("\n{}", Table::new(&view::LIMIT_TITLES).format(&limits));
+            }
             if !problems.is_empty() {
                 text += &format!("\n{}\n", problems.join("\n"));
             }

@@ -38,6 +38,7 @@ mod frame;
 mod inspect;
 mod jobs;
 mod juju;
+mod limit_usage;
 mod members;
 mod namespaces;
 mod problem;

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::decimal;
+use crate::limit_usage::LimitUsage;
 use crate::status::ClusterStatus;
 
 /// The response of `GET /v1/status`.
@@ -15,6 +16,10 @@ pub struct Overview {
     /// The timing of each member that reports it, ordered by id.
     #[serde(default)]
     pub timing: Vec<MemberTiming>,
+    /// The shared limits, fullest first. For each name, the list has the fullest namespace or member,
+    /// and others that are nearly full, up to five in all.
+    #[serde(default)]
+    pub limits: Vec<LimitUsage>,
 }
 
 /// One member's measurements, and its timeouts.

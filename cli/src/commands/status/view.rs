@@ -1,6 +1,6 @@
 //! Formats the overview for a terminal.
 
-use api::wire::{ClusterStatus, HealthReason, MemberReport, MemberStatus, MemberTiming, Span};
+use api::wire::{ClusterStatus, HealthReason, LimitUsage, MemberReport, MemberStatus, MemberTiming, Span};
 
 use crate::exit::escaped;
 use crate::output::cell;
@@ -17,6 +17,8 @@ pub(super) const TITLES: [&str; 10] = [
     "CERTIFICATE",
     "HEALTH",
 ];
+
+pub(super) const LIMIT_TITLES: [&str; 4] = ["LIMIT", "FULLEST", "USED", "LARGEST USER"];
 
 const HOUR_MS: i64 = 60 * 60 * 1_000;
 
@@ -61,6 +63,17 @@ pub(super) fn row(member: &MemberStatus) -> Vec<String> {
         reported(|it| it.memory_bytes.map(size)),
         reported(|it| it.certificate_expires_in_ms.map(time_left)),
         if codes.is_empty() { member.health.as_str().to_owned() } else { codes.join(",") },
+    ]
+}
+
+/// The cells of one limit, as in [`LIMIT_TITLES`].
+pub(super) fn limit_row(usage: &LimitUsage) -> Vec<String> {
+    let namespace = usage.namespace.as_ref().map(|namespace| format!("namespace {namespace}"));
+    vec![
+        usage.name.clone(),
+        cell(namespace.or(usage.member.map(|member| format!("member {member}")))),
+        format!("{}/{}", usage.used, usage.limit),
+        cell(usage.largest.as_ref().map(|it| format!("{} ({})", it.application, it.used))),
     ]
 }
 

@@ -3,8 +3,10 @@
 //! Names follow [Prometheus' conventions](https://prometheus.io/docs/practices/naming/), except for
 //! six counters that were released without `_total`. Metrics that Juju also has use Juju's names.
 
+use api::wire::LimitUsage;
 use lease::Job;
 
+use super::limits::{is_nearly_full, ratio};
 use super::metric::Kind::{Counter, Gauge, Histogram};
 use super::metric::{Metric, Series, Value, by, one, optional};
 use super::sample::{Sample, VERSION};
@@ -88,6 +90,12 @@ const CLIENTS: &[Metric] = &[
     Counter.of("tenure_rejections_total", "Error responses of this member.", |it| {
         by("code", it.rejections.iter().copied())
     }),
+    Gauge.of(
+        "tenure_limit_usage_ratio",
+        "How full a shared limit is, in its fullest namespaces. Above 0.8, `application` names its \
+         largest user.",
+        |it| it.limits.iter().map(limit).collect(),
+    ),
     Gauge.of("tenure_connections", "Open client connections.", |it| one(it.connections)),
     Gauge.of(
         "tenure_connections_limit",
@@ -258,6 +266,15 @@ const RAFT_AND_JUJU: &[Metric] = &[
         optional(it.logins.map(u64::from))
     }),
 ];
+
+/// The largest user of a nearly empty limit changes often, and each change would start a series.
+fn limit(usage: &LimitUsage) -> Series {
+    let largest = usage.largest.as_ref().filter(|_| is_nearly_full(usage));
+    Series::new(Value::Float(ratio(usage)))
+        .label("limit", &usage.name)
+        .label("limit_namespace", usage.namespace.as_deref().unwrap_or_default())
+        .label("application", largest.map_or("", |largest| &largest.application))
+}
 
 fn certificate(expiry: &Expiry) -> Series {
     Series::new(Value::timestamp(expiry.until)).label("port", expiry.port).label("kind", expiry.kind)

@@ -55,9 +55,9 @@ fn descriptor(metric: &Metric) -> (&'static str, MetricType) {
 fn encode_value(kind: Kind, value: &Value, mut encoder: MetricEncoder<'_>) -> fmt::Result {
     match (value, kind) {
         (Value::Integer(number), Kind::Counter) => encoder.encode_counter::<NoLabelSet, _, u64>(number, None),
-        (Value::Seconds(number), Kind::Counter) => encoder.encode_counter::<NoLabelSet, _, u64>(number, None),
+        (Value::Float(number), Kind::Counter) => encoder.encode_counter::<NoLabelSet, _, u64>(number, None),
         (Value::Integer(number), _) => encoder.encode_gauge(number),
-        (Value::Seconds(number), _) => encoder.encode_gauge(number),
+        (Value::Float(number), _) => encoder.encode_gauge(number),
         (Value::Histogram(histogram), _) => {
             let bounds = BUCKET_BOUNDS.iter().map(Duration::as_secs_f64).chain([f64::INFINITY]);
             let buckets: Vec<_> = bounds.zip(histogram.buckets).collect();

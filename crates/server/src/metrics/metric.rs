@@ -33,7 +33,7 @@ pub(super) struct Series {
 
 pub(super) enum Value {
     Integer(u64),
-    Seconds(f64),
+    Float(f64),
     Histogram(Box<Distribution>),
 }
 
@@ -98,7 +98,7 @@ impl From<bool> for Value {
 
 impl From<Duration> for Value {
     fn from(duration: Duration) -> Value {
-        Value::Seconds(duration.as_secs_f64())
+        Value::Float(duration.as_secs_f64())
     }
 }
 

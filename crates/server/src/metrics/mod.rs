@@ -7,11 +7,13 @@
 //! ```
 //!
 //! Requests only add to counters. Everything else is read on demand, in a time that does not depend
-//! on the number of leases. Only the metrics of jobs and keyspaces have names in their labels.
+//! on the number of leases. Only the metrics of jobs, keyspaces and limits have names in their
+//! labels.
 
 mod catalog;
 mod encode;
 mod leadership;
+mod limits;
 mod metric;
 mod overview;
 mod process;
@@ -26,6 +28,7 @@ mod versions;
 
 pub(crate) use encode::encode;
 pub(crate) use leadership::LeadershipTracker;
+pub(crate) use limits::{keep_fullest, limit_remedy};
 pub(crate) use overview::{QueryError, overview};
 pub(crate) use process::{Process, open_files};
 pub(crate) use recent::RecentCounters;

@@ -5,6 +5,7 @@ use lease::Ttl;
 use replica::MemberView;
 use replica::metrics::BUCKET_BOUNDS;
 
+use super::limits::{is_nearly_full, keep_fullest, warning};
 use super::report::{DAY_SECONDS, SelfReport, first_token_expiry, reason, time_left};
 use super::sample::Sample;
 use super::versions::{Program, unfinished_upgrade};
@@ -43,10 +44,16 @@ pub(crate) fn overview(own: &Sample, mut entries: Vec<Entry>) -> Overview {
     let programs: Vec<_> = entries.iter().map(|(view, result)| (view.id, program(result))).collect();
     let upgrade = unfinished_upgrade(&programs, own.status.serving.then_some(own.cluster_version));
     let timing = entries.iter().filter_map(|(_, result)| result.as_ref().ok()?.timing.clone()).collect();
+    let mut limits = own.limits.clone();
+    for (_, result) in entries.iter().filter(|(view, _)| view.id != own.status.member) {
+        limits.extend(result.iter().flat_map(|report| &report.limits).cloned());
+    }
+    keep_fullest(&mut limits, |usage| usage);
     let members: Vec<_> =
         entries.into_iter().map(|entry| member(entry, leader, leader_report.as_ref())).collect();
-    let reasons: Vec<_> =
+    let mut reasons: Vec<_> =
         [no_leader(own, leader), unhealthy(&members), token(own), upgrade].into_iter().flatten().collect();
+    reasons.extend(limits.iter().filter(|usage| is_nearly_full(usage)).map(warning));
     let status = ClusterStatus {
         cluster: format!("{:032x}", own.cluster),
         store: own.store.as_str().to_owned(),
@@ -59,7 +66,7 @@ pub(crate) fn overview(own: &Sample, mut entries: Vec<Entry>) -> Overview {
         latency_bounds_ms: BUCKET_BOUNDS.iter().map(|bound| bound.as_micros() as f64 / 1e3).collect(),
         members,
     };
-    Overview { status, timing }
+    Overview { status, timing, limits }
 }
 
 fn member((view, result): Entry, leader: Option<u64>, leader_report: Option<&MemberReport>) -> MemberStatus {

@@ -1,6 +1,8 @@
 //! A member's report about itself: its figures, and the problems that it sees in them.
 
-use api::wire::{Code, HealthReason, LatencyHistogram, MemberReport, MemberTiming, Problem, Severity};
+use api::wire::{
+    Code, HealthReason, LatencyHistogram, LimitUsage, MemberReport, MemberTiming, Problem, Severity,
+};
 use lease::Role;
 use replica::metrics::Distribution;
 use serde::{Deserialize, Serialize};
@@ -27,6 +29,9 @@ pub(crate) struct SelfReport {
     pub(super) supports: Option<u32>,
     /// Absent from versions with fixed timeouts.
     pub(super) timing: Option<MemberTiming>,
+    /// The member's own shared limits. Empty in versions without reserves.
+    #[serde(default)]
+    pub(super) limits: Vec<LimitUsage>,
 }
 
 impl SelfReport {
@@ -50,6 +55,7 @@ impl SelfReport {
             reasons: reasons.into_iter().flatten().collect(),
             supports: Some(lease::CLUSTER_VERSION_KNOWN),
             timing: Some(sample.timing()),
+            limits: sample.limits.clone(),
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use api::wire::{Code, DiskUsage, MemberTiming, RoundTrip};
+use api::wire::{Code, DiskUsage, LimitUsage, MemberTiming, RoundTrip};
 use juju::introspection::History;
 use lease::{Credential, Jobs, Namespace, Role, Table, Ttl};
 use replica::metrics::{Distribution, END_REASONS, Metrics};
@@ -43,6 +43,9 @@ pub(crate) struct Sample {
     pub(crate) handshakes: [(&'static str, u64); 2],
     /// As [`token_expiries`].
     pub(crate) tokens: Vec<(Role, i64)>,
+    /// This member's shared limits. A scrape and an overview add those of the table.
+    pub(crate) limits: Vec<LimitUsage>,
+    /// Only in a scrape, because the table must copy the jobs to change them while they are shared.
     pub(crate) jobs: Jobs,
     pub(crate) keyspaces: Vec<KeyspaceUsage>,
     pub(crate) key_watches: u64,

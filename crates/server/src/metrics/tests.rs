@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use api::wire::{DiskUsage, Severity};
+use api::wire::{DiskUsage, LimitUsage, Severity};
 use lease::{Role, Ttl};
 use replica::{MemberView, Status};
 
@@ -93,6 +93,7 @@ fn sample() -> Sample {
         certificates: vec![Expiry { port: "client", kind: "leaf", until: 30 * DAY_SECONDS }],
         handshakes: [("full", 0), ("resumed", 0)],
         tokens: vec![(Role::Operator, 7 * DAY_SECONDS), (Role::Unit, 1)],
+        limits: vec![LimitUsage { name: "waits".to_owned(), used: 80, limit: 100, ..LimitUsage::default() }],
         jobs: one_job(),
         keyspaces: vec![KeyspaceUsage {
             namespace: lease::Namespace::parse("n").unwrap(),
@@ -161,6 +162,19 @@ fn each_threshold_has_its_reason() {
     assert_eq!(codes(|it| it.audit_lines_lost = 1), ["audit_lines_lost"]);
     assert_eq!(overview(&sample(), Vec::new()).status.reasons, []);
     assert_eq!(overview(&Sample { now: 1, ..sample() }, Vec::new()).status.reasons[0].code, "token_expiring");
+}
+
+#[test]
+fn overview_has_the_fullest_limits_of_all_members() {
+    let shown = |used: &[u64]| {
+        let entries =
+            (2..).zip(used).map(|(id, used)| (view(id), Ok(report(|it| it.limits[0].used = *used))));
+        let overview = overview(&sample(), entries.collect());
+        (overview.limits.iter().map(|usage| usage.used).collect::<Vec<_>>(), overview.status.health)
+    };
+    assert_eq!(shown(&[1, 79]), (vec![80], Severity::Ok));
+    assert_eq!(shown(&[1, 81]), (vec![81], Severity::Warning));
+    assert_eq!(shown(&[81, 82, 110, 83, 84, 85]).0, [110, 85, 84, 83, 82]);
 }
 
 #[test]

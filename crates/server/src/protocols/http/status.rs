@@ -33,7 +33,7 @@ pub(super) async fn status(State(protocols): State<RouterState>, context: Reques
         return problem(error);
     }
     let (sample, report) = own_report(&protocols).await;
-    json_or_problem(protocols.monitor.overview(&sample, &report).await)
+    json_or_problem(protocols.monitor.overview(sample, &report).await)
 }
 
 /// Get the counters of all members over the last five minutes.

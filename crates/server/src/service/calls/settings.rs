@@ -15,6 +15,7 @@ use replica::{Answer, MemberChange, MemberChangeError, Proposal, Read, ReplyFn, 
 use tokio::sync::oneshot::{self, error::RecvError};
 
 use super::inline_task;
+use crate::metrics::limit_remedy;
 use crate::service::backend::MembershipResult;
 use crate::service::replies::refusals::token_revoked;
 use crate::service::replies::unavailable;
@@ -150,7 +151,8 @@ fn failure(answer: Answer) -> CallResult {
             Problem::new(Code::BadRequest, why)
         }
         Answer::Decided { outcome: Outcome::Refused(Refusal::Full { limit, .. }), .. } => {
-            let message = format!("the limit of {limit} namespaces is reached: reset the settings of some");
+            let message =
+                format!("the limit of {limit} namespaces is reached: {}", limit_remedy("namespaces"));
             Problem::new(Code::Full, message)
         }
         Answer::Unavailable(why) | Answer::NotBegun(why) => return CallResult::Unavailable(why),

@@ -3,6 +3,7 @@
 mod diagnose;
 mod introspect;
 pub(super) mod key_exchange;
+mod limits;
 mod recent;
 mod status;
 
@@ -10,6 +11,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use replica::Status;
+use tokio::sync::Mutex;
 
 use super::Service;
 use crate::metrics::{LeadershipTracker, RecentCounters, Resources};
@@ -21,6 +23,8 @@ pub(crate) struct Monitor {
     leadership: LeadershipTracker,
     recent: RecentCounters,
     started: Instant,
+    /// Held while a scrape is encoded, so that concurrent scrapes use only one processor.
+    scrape: Arc<Mutex<()>>,
     /// The disk, connections and certificates that the metrics describe.
     resources: Resources,
     /// `None` if the member has neither a store nor a mirror in PostgreSQL.
@@ -38,6 +42,7 @@ impl Monitor {
             leadership: LeadershipTracker::new(),
             recent: RecentCounters::default(),
             started: Instant::now(),
+            scrape: Arc::default(),
             resources,
             database,
         }

@@ -8,8 +8,9 @@ use futures_util::future::join_all;
 use lease::{Jobs, Ttl};
 use replica::{MemberChange, MemberView};
 use tokio::sync::oneshot;
+use tokio::task::spawn_blocking;
 
-use super::Monitor;
+use super::{Monitor, limits};
 use crate::metrics::{self, KeyspaceUsage, Process, Resources, Sample, SelfReport, Store};
 use crate::os::clock::wall_seconds;
 use crate::service::peer_query::{PeerQuery, admit};
@@ -26,13 +27,13 @@ impl Monitor {
             None => (Store::Postgresql, None),
         };
         let (status, now) = (self.service.status(), wall_seconds());
-        let (mut credentials, mut cluster_version, mut jobs) = (Arc::default(), 0, Jobs::default());
+        let mut credentials = Arc::default();
+        let mut cluster_version = 0;
         let mut keyspaces = Vec::new();
         self.service.backend.peek(&mut |table, _| {
             keyspaces = KeyspaceUsage::all(table);
             credentials = Arc::clone(&table.settings().credentials);
             cluster_version = table.settings().cluster_version;
-            jobs = table.jobs().clone();
         });
         Sample {
             cluster: self.service.cluster,
@@ -54,7 +55,8 @@ impl Monitor {
             certificates: certificates.iter().flat_map(|port| port.expiries()).collect(),
             handshakes: self.resources.handshakes.read(),
             tokens: metrics::token_expiries(credentials.values(), now),
-            jobs,
+            limits: limits::of_member(&self.service),
+            jobs: Jobs::default(),
             keyspaces,
             key_watches: self.service.backend.key_watches() as u64,
             etcd_calls: self.service.requests.etcd_calls(),
@@ -72,7 +74,17 @@ impl Monitor {
         if sample.status.leads && sample.store == Store::Raft {
             sample.replication = self.members_at_leader().await.unwrap_or_default();
         }
-        metrics::encode(Sample { logins, open_files: metrics::open_files().await, ..sample })
+        sample.open_files = metrics::open_files().await;
+        let service = Arc::clone(&self.service);
+        let turn = Arc::clone(&self.scrape).lock_owned().await;
+        // Each job has two series. On a client thread, encoding many of them would delay extends.
+        let text = spawn_blocking(move || {
+            let _turn = turn;
+            sample.limits.extend(limits::of_table(&service));
+            service.backend.peek(&mut |table, _| sample.jobs = table.jobs().clone());
+            metrics::encode(Sample { logins, ..sample })
+        });
+        text.await.unwrap_or_default()
     }
 
     /// The overview of the cluster. It needs no leader: a member that does not respond is reported
@@ -80,8 +92,16 @@ impl Monitor {
     ///
     /// # Errors
     /// `overloaded`.
-    pub(crate) async fn overview(&self, own: &Sample, report: &SelfReport) -> Result<Overview, Problem> {
-        let _permit = admit(&self.service.peers.overviews)?;
+    pub(crate) async fn overview(&self, mut own: Sample, report: &SelfReport) -> Result<Overview, Problem> {
+        let permit = admit(&self.service.peers.overviews)?;
+        let service = Arc::clone(&self.service);
+        let thread_permit = Arc::clone(&permit);
+        let table_limits = spawn_blocking(move || {
+            // The thread outlives a cancelled request, and must still count against the limit.
+            let _permit = thread_permit;
+            limits::of_table(&service)
+        });
+        own.limits.extend(table_limits.await.unwrap_or_default());
         let listed = if own.status.leader.is_some() { self.members_at_leader().await } else { None };
         let mut members = listed.unwrap_or_else(|| self.service.backend.members());
         let me = own.status.member;
@@ -99,7 +119,7 @@ impl Monitor {
             };
             (view, report)
         });
-        Ok(metrics::overview(own, join_all(entries).await))
+        Ok(metrics::overview(&own, join_all(entries).await))
     }
 
     /// The members with their replication progress, if the leader responds in time.

@@ -7,6 +7,7 @@ use replica::{Reading, TokenMismatch};
 use super::convert::end_of;
 use super::time::retry_after_ms;
 use super::unavailable::{late, overloaded};
+use crate::metrics::limit_remedy;
 use crate::service::{LeaseAction, LeaseRequest};
 
 pub(in crate::service) fn refused(
@@ -114,21 +115,7 @@ pub(in crate::service) fn refused(
             );
             Problem::new(Code::BadTtl, message).in_field("ttl_ms")
         }
-        Refusal::Full { what, limit } => {
-            let what = match what {
-                Resource::Leases => format!("leases in namespace {}", Quoted(&request.namespace)),
-                Resource::Pins => format!("pins on {lease}"),
-                Resource::Namespaces => "namespaces".to_owned(),
-                Resource::Jobs => format!("jobs in namespace {}", Quoted(&request.namespace)),
-            };
-            let remedy = if matches!(request.action, LeaseAction::Report(_)) {
-                "delete the reports of retired jobs with `tenure jobs NAME --forget`"
-            } else {
-                "remove some, or raise the limit"
-            };
-            let message = format!("the limit of {limit} {what} is reached: {remedy}");
-            Problem::new(Code::Full, message)
-        }
+        Refusal::Full { what, limit } => full(request, what, limit),
         Refusal::Version { current } => Problem::new(
             Code::Version,
             format!("the settings have changed to version {current}: read them again"),
@@ -138,6 +125,23 @@ pub(in crate::service) fn refused(
             Problem::new(Code::Unknown, "a call on leases got the answer to a transaction: report this bug")
         }
     }
+}
+
+/// The caller may not see other applications, so this error does not say who fills the limit.
+fn full(request: &LeaseRequest, what: Resource, limit: u64) -> Problem {
+    let namespace = Quoted(&request.namespace);
+    let (what, remedy) = match what {
+        Resource::Leases => {
+            (format!("leases and cooldowns in namespace {namespace}"), limit_remedy("leases"))
+        }
+        Resource::Pins => (format!("pins on {}", lease_label(request)), "remove one with `tenure unpin`"),
+        Resource::Jobs => (format!("jobs in namespace {namespace}"), limit_remedy("jobs")),
+        Resource::Namespaces if matches!(request.action, LeaseAction::Report(_)) => {
+            ("namespaces with jobs".to_owned(), limit_remedy("job_namespaces"))
+        }
+        Resource::Namespaces => ("namespaces".to_owned(), limit_remedy("namespaces")),
+    };
+    Problem::new(Code::Full, format!("the limit of {limit} {what} is reached: {remedy}"))
 }
 
 fn cooldown_too_long(request: &LeaseRequest, cooldown: Ttl, max: Ttl) -> Problem {
