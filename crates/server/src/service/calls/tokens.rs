@@ -271,3 +271,27 @@ fn hash(text: &str) -> Result<SecretHash, Problem> {
     };
     crate::identity::hash_of_hex(text).ok_or_else(wrong)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn new_token_makes_room_among_expired_ones() {
+        let create = CreateToken {
+            id: "f".repeat(16),
+            hash: "f".repeat(64),
+            principal: "new".to_owned(),
+            role: "reader".to_owned(),
+            ..CreateToken::default()
+        };
+        let put = wanted(TokenChange::Create(create), 7).unwrap();
+        let CredentialChange::Put(id, new) = &put else { panic!("{put:?}") };
+        let expired = |at| (CredentialId(at), Credential { expires: Some(at), ..Credential::clone(new) });
+        let credentials = Arc::new((0..lease::CREDENTIALS_MAX as u64).map(expired).collect());
+        let settings = Settings { credentials, ..Settings::default() };
+        let changes = put.changes(&settings).unwrap().unwrap();
+        assert_eq!(changes.first(), Some(&Change::Credential(CredentialId(0), None)));
+        assert_eq!(changes.last(), Some(&creation(&settings, *id, new)));
+    }
+}
