@@ -8,8 +8,8 @@
 //! | runs slower by the [`Slowdown`] | always | far members have time to answer |
 //! | runs slower still | an election is undecided | voters have time to sync their votes |
 //!
-//! openraft also checks its timers every 10 ms, which would be most of an idle member's work. Its
-//! sleeps therefore end only at a [`Beat`], together with the probes, unless an election is near.
+//! openraft's sleeps end only at a [`Beat`], together with the probes, unless an election is near.
+//! An idle member therefore wakes once in each round.
 //! This also rounds up its request timeouts and its backoff.
 //!
 //! This is safe only because no read relies on openraft's leader lease. The lease clock is another
@@ -113,6 +113,12 @@ impl RaftClock {
     /// Makes this the clock of `future`, and of all tasks that openraft spawns from it.
     pub(crate) fn scope<F: Future>(self: Arc<Self>, future: F) -> impl Future<Output = F::Output> {
         CURRENT.scope(Some(self), future)
+    }
+
+    /// Must be called at each beat. openraft may have no timer running, and a longer gap between two
+    /// readings counts as a pause.
+    pub(crate) fn advance(&self) {
+        drop(self.advanced());
     }
 
     /// Advances the clock. Also returns the real time.

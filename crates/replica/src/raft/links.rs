@@ -6,8 +6,8 @@
 //!                             └── a new address replaces the link, from the next frame on
 //! ```
 //!
-//! The indirection is needed because openraft creates a member's streams once and keeps them when
-//! its address changes.
+//! All requests to a member share one link, because two lasting connections from one caller would
+//! keep closing each other.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -65,18 +65,7 @@ impl<N: Network> Links<N> {
         Arc::clone(route)
     }
 
-    /// Points the existing routes at the members' current addresses.
-    pub(super) fn follow<'a>(&self, members: impl Iterator<Item = (u64, &'a str)>) {
-        for (member, address) in members {
-            let target = self.routes().contains_key(&member);
-            if target {
-                self.route(member, address);
-            }
-        }
-    }
-
-    /// A temporary link for testing a new address. The route is left unchanged, because two lasting
-    /// connections from one caller would keep closing each other.
+    /// A temporary link for testing a new address. The route is left unchanged.
     pub(super) fn temporary_link(&self, member: u64, address: &str) -> N::Link {
         self.network.link(member, address)
     }
@@ -115,15 +104,12 @@ mod tests {
         }
     }
 
-    /// Regression test from the cluster simulation: a moved member got no heartbeats until the
-    /// leader changed.
     #[test]
     fn route_in_use_follows_an_address_change() {
         let links = Links::new(Signposts);
         let route = links.route(2, "old:1");
         assert_eq!(leads_to(&route), "2 at old:1");
-        links.follow([(1, "one:1"), (2, "new:1")].into_iter());
+        links.route(2, "new:1");
         assert_eq!(leads_to(&route), "2 at new:1");
-        assert!(links.routes().keys().eq([&2]), "routes are created on first use");
     }
 }

@@ -349,6 +349,10 @@ type WriteError<W> = RaftError<Types<<W as World>::Runtime>, ClientWriteError<Ty
 fn unchanged<W: World>(error: &WriteError<W>) -> MemberChangeError {
     match error {
         RaftError::APIError(ClientWriteError::ForwardToLeader(_)) => MemberChangeError::NoLeader,
+        // The leader is not established yet. The driver retries.
+        RaftError::APIError(ClientWriteError::ChangeMembershipError(
+            ChangeMembershipError::UncommittedLeaderLog(_),
+        )) => MemberChangeError::NoLeader,
         RaftError::APIError(ClientWriteError::LogEntryDiscarded(_)) => MemberChangeError::Unknown,
         RaftError::APIError(ClientWriteError::ChangeMembershipError(ChangeMembershipError::InProgress(
             _,

@@ -9,18 +9,17 @@
 //! | [`members`], [`address_check`] | membership changes, and the check of a new address |
 //! | [`removal`] | detects this member's removal |
 //! | [`probe`] | probes the voters for the failure detector |
-//! | [`read_rounds`] | verifies read barriers |
 //!
 //! openraft's serde layout is used neither on disk nor on the wire: see `codec`.
 //!
 //! Settings:
-//! * `enable_leader_restore` is off, or a restarted leader would claim to lead a term that may be
-//!   over.
+//! * `enable_leader_restore` is off, or a restarted leader would start an election without a
+//!   pre-vote.
 //! * `enable_pre_vote` is on, so that a member returning from a partition does not disrupt the
 //!   cluster.
 //! * `leader_id_std` allows one leader per term, so that terms can fence.
 //! * The timeouts count on a [`RaftClock`], which follows the environment.
-//! * Reads always use ReadIndex, because lease reads are unsafe across a voter's restart.
+//! * Reads always use ReadIndex, because a leader lease on that clock would be unsafe.
 
 mod address_check;
 pub(crate) mod bootstrap;
@@ -31,7 +30,6 @@ pub(crate) mod machine;
 mod members;
 pub(crate) mod peers;
 mod probe;
-mod read_rounds;
 pub(crate) mod removal;
 
 pub use peers::{Connection, Peers, asks_for_vote};
@@ -47,6 +45,7 @@ use std::time::Duration;
 use lease::Batch;
 use openraft::async_runtime::AsyncRuntime;
 use openraft::errors::ClientWriteError;
+use openraft::metrics::RaftServerMetrics;
 use openraft::raft::ClientWriteResult;
 use openraft::type_config::async_runtime::oneshot::Oneshot;
 use openraft::{Config, ReadPolicy, ServerState, SnapshotPolicy};
@@ -66,7 +65,6 @@ use crate::{StartError, World};
 use links::Links;
 use machine::Machine;
 use peers::TieBreak;
-use read_rounds::ReadRounds;
 use removal::RemovalHandler;
 
 /// openraft's handle of one group.
@@ -82,7 +80,6 @@ pub(crate) struct Raft<W: World> {
     shared: Arc<Shared>,
     links: Arc<Links<W::Network>>,
     removal: RemovalHandler,
-    read_rounds: Arc<ReadRounds>,
     /// Whether this member is executing a membership change.
     changing: Arc<AtomicBool>,
 }
@@ -98,7 +95,6 @@ impl<W: World> Clone for Raft<W> {
             shared: Arc::clone(&self.shared),
             links: Arc::clone(&self.links),
             removal: self.removal.clone(),
-            read_rounds: Arc::clone(&self.read_rounds),
             changing: Arc::clone(&self.changing),
         }
     }
@@ -165,13 +161,13 @@ impl<W: World> Raft<W> {
         let removal = RemovalHandler::new(Arc::clone(&shared), cluster, member);
         shared.timing.set_election_timeout_floor(Duration::from_millis(ELECTION_MAX_MS + ELECTION_MIN_MS));
         let clock = RaftClock::new::<W::Runtime>(Arc::clone(&shared.timing));
-        let (read_rounds, tie_break) = (Arc::default(), Arc::default());
-        let remotes = peers::Remotes::new(&links, &shared, &removal, &read_rounds, &tie_break);
+        let tie_break = Arc::default();
+        let remotes = peers::Remotes::new(&links, &shared, &removal, &tie_break);
         let raft = openraft::Raft::new(member, config::<W>(cluster)?, remotes, store.clone(), machine);
         let raft = Arc::clone(&clock).scope(raft).await;
         let raft = raft.map_err(|error| StartError::Engine(error.to_string()))?;
         let changing = Arc::default();
-        Ok(Raft { raft, log, store, clock, tie_break, shared, links, removal, read_rounds, changing })
+        Ok(Raft { raft, log, store, clock, tie_break, shared, links, removal, changing })
     }
 
     /// Initializes a new cluster on a member without a log. Every initial voter may call this, with
@@ -189,27 +185,34 @@ impl<W: World> Raft<W> {
     /// Wakes the driver whenever leadership may have changed, and when the engine ends.
     pub(crate) async fn watch(self) {
         let mut metrics = self.raft.server_metrics();
-        // The timeout retries an incomplete membership change. openraft rejects it until the first
-        // entry of the term is committed, and does not signal that moment.
-        while !matches!(W::Runtime::timeout(POLL_INTERVAL, metrics.changed()).await, Ok(Err(_))) {
+        let mut seen = None;
+        loop {
+            let changed = async {
+                while metrics.changed().await.is_ok() {
+                    // Each append changes the time of the last contact, which is no news.
+                    let current = metrics.borrow_watched().clone();
+                    let current = Some(RaftServerMetrics { last_leader_contact: None, ..current });
+                    if seen != current {
+                        seen = current;
+                        return true;
+                    }
+                }
+                false
+            };
+            // The timeout retries an incomplete membership change. openraft rejects it until the
+            // first entry of the term is committed, and does not signal that moment.
+            if matches!(W::Runtime::timeout(POLL_INTERVAL, changed).await, Ok(false)) {
+                break;
+            }
             self.shared.poke();
-            self.follow_members();
             let raft = self.clone();
             drop(W::Runtime::spawn(async move { raft.finish_change().await }));
         }
         self.shared.end_engine();
     }
 
-    /// Updates the routes to the members' current addresses.
-    fn follow_members(&self) {
-        let metrics = self.raft.server_metrics();
-        let metrics = metrics.borrow_watched();
-        let members = metrics.membership_config.membership().nodes();
-        self.links.follow(members.map(|(id, peer)| (*id, peer.address.as_str())));
-    }
-
     pub(crate) async fn shutdown(&self) {
-        if let Err(error) = self.raft.shutdown().await {
+        if let Err(error) = self.raft.try_shutdown().await {
             tracing::warn!(%error, "the engine did not shut down cleanly");
         }
     }
@@ -237,7 +240,8 @@ impl<W: World> Engine for Raft<W> {
 
     fn read_barrier(&self) -> Pin<Box<dyn Future<Output = bool> + Send>> {
         lease::planted!(ReadWithoutIndex => return Box::pin(std::future::ready(true)));
-        Box::pin(self.clone().confirm_leadership())
+        let raft = self.raft.clone();
+        Box::pin(async move { raft.ensure_linearizable(ReadPolicy::ReadIndex).await.is_ok() })
     }
 
     async fn snapshot(&self) {
@@ -314,27 +318,8 @@ impl<W: World> Engine for Raft<W> {
 
 /// The most entries that the target of a draining leader's transfer may lag.
 const NEARLY_ALL: u64 = 64;
-/// The most ReadIndex rounds for one barrier. Each of two entries in flight can end one too early.
-const READ_ATTEMPTS_MAX: usize = 3;
 
 impl<W: World> Raft<W> {
-    /// Runs ReadIndex until [`read_rounds`] agrees with its result.
-    async fn confirm_leadership(self) -> bool {
-        let round = self.read_rounds.start(self.leadership().term);
-        for _ in 0..READ_ATTEMPTS_MAX {
-            if self.raft.ensure_linearizable(ReadPolicy::ReadIndex).await.is_err() {
-                return false;
-            }
-            let metrics = self.raft.metrics();
-            let metrics = metrics.borrow_watched();
-            let voters = metrics.membership_config.membership().get_joint_config();
-            if self.read_rounds.is_confirmed(round, metrics.id, voters) {
-                return true;
-            }
-        }
-        false
-    }
-
     /// Looks a member up in the newest membership in the log.
     fn peer(&self, member: u64) -> Option<Peer> {
         let metrics = self.raft.metrics();

@@ -45,6 +45,7 @@ impl<W: World> Raft<W> {
                     W::Runtime::sleep(ALONE).await;
                 }
                 self.clock.beat.round::<W::Runtime>(leader, &*self.shared.clock).await;
+                self.clock.advance();
             });
             let mut round_trips = BTreeMap::new();
             poll_fn(|cx| {
@@ -62,7 +63,10 @@ impl<W: World> Raft<W> {
             if merger.ends_round(timing.slowdown()) {
                 let round = self.shared.end_round(std::mem::take(&mut answered));
                 let contact = contacts.take(me, &voters, &round);
-                self.raft.runtime_config().heartbeat(!contact.hears_no_quorum);
+                // Each change of the setting wakes openraft.
+                if self.raft.runtime_config().is_heartbeat_enabled() == contact.hears_no_quorum {
+                    self.raft.runtime_config().heartbeat(!contact.hears_no_quorum);
+                }
                 self.shared.set_contact(contact);
             }
         }

@@ -11,12 +11,6 @@ use openraft_rt::{AsyncRuntime, BoxFuture, Instant as _, OptionalSend};
 use super::beat::AWAITED_FOR;
 use super::{CURRENT, Check, RaftClock, RaftInstant};
 
-/// openraft gives up on a heartbeat after one heartbeat interval, and on a vote after the shortest
-/// election timeout. A late answer is still an answer, so its requests get this many times longer.
-/// A lost heartbeat is then repeated within 700 ms of the last good one, before any follower starts
-/// an election.
-const REQUEST_TIMEOUT_FACTOR: u32 = 10;
-
 /// Runs openraft on `R`.
 #[derive(Debug)]
 pub struct RaftRuntime<R>(PhantomData<fn() -> R>);
@@ -79,9 +73,7 @@ impl<R: AsyncRuntime> AsyncRuntime for RaftRuntime<R> {
     }
 
     fn timeout<O, F: Future<Output = O> + OptionalSend>(duration: Duration, future: F) -> Timeout<F> {
-        let mut factor = REQUEST_TIMEOUT_FACTOR;
-        lease::planted!(LateAnswerIgnored => factor = 1);
-        Self::timeout_at(RaftInstant::now() + duration.saturating_mul(factor), future)
+        Self::timeout_at(RaftInstant::now() + duration, future)
     }
 
     fn timeout_at<O, F: Future<Output = O> + OptionalSend>(deadline: RaftInstant, future: F) -> Timeout<F> {

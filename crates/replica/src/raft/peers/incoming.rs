@@ -269,9 +269,10 @@ fn not_now<R: AsyncRuntime>(why: impl ToString) -> Reply<R> {
 impl<W: World> Peers<W> {
     /// Answers a heartbeat without waiting for the disk.
     ///
-    /// openraft answers only once all earlier entries are synced, so slow disks would cost a leader
-    /// its quorum. But the reply acknowledges no new entry. It says that this member has not voted
-    /// for a later leader, and the store knows that: openraft stores each vote before it sends one.
+    /// openraft answers nothing while it waits for the sync of a vote or a truncation, so slow disks
+    /// would cost a new leader its quorum. But the reply acknowledges no new entry. It says that
+    /// this member has not voted for a later leader, and the store knows that: openraft stores each
+    /// vote before it sends one.
     async fn take_heartbeat(&self, heartbeat: Rpc<W::Runtime>) -> Reply<W::Runtime> {
         let (vote, matched) = (heartbeat.vote, heartbeat.prev_log_id);
         let mut answer = std::pin::pin!(self.group.append_entries(heartbeat));

@@ -16,8 +16,8 @@ use openraft::network::{
     Backoff, NetBackoff, NetSnapshot, NetStreamAppend, NetTransferLeader, NetVote, RPCOption,
 };
 use openraft::raft::{
-    AppendEntriesRequest, AppendResult, SnapshotResponse, StreamAppendError, TransferLeaderRequest,
-    TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendError, AppendResult, ConflictHint, SnapshotResponse, StreamAppendError,
+    TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::type_config::alias::SnapshotOf;
 use openraft::{OptionalSend, RaftNetworkFactory};
@@ -28,13 +28,14 @@ use super::commit_notices::defer_notices;
 use super::pacing::pace;
 use super::tie_break::TieBreak;
 use super::wire::{Chunk, Lane, Reply, Request};
+use crate::log::LogId;
 use crate::network::{Link, Network};
 use crate::peer::peer_messages::{PeerRequest, PeerResponse, encode_request};
 use crate::raft::ENTRIES_MAX;
 use crate::raft::links::{Links, Route};
-use crate::raft::read_rounds::{ReadRound, ReadRounds};
 use crate::raft::removal::RemovalHandler;
-use crate::raft_types::{Peer, Types, Vote, record_id};
+use crate::raft_clock::runtime::RaftRuntime;
+use crate::raft_types::{Peer, Types, Vote, log_id, record_id};
 use crate::shared::Shared;
 use crate::snapshot::SnapshotFile;
 
@@ -42,9 +43,11 @@ use crate::snapshot::SnapshotFile;
 const APPENDS_MAX: usize = 32;
 /// The floor of the timeout of an append. It allows for a short disk stall.
 const APPEND_TIMEOUT: Duration = Duration::from_secs(3);
-/// The timeout of a heartbeat, a vote or a transfer. openraft gives up sooner, by its own clock,
-/// unless that clock runs very slowly.
-const CONTROL_TIMEOUT: Duration = Duration::from_secs(60);
+/// The timeout of a heartbeat, on openraft's clock. openraft sends one at a time, so a lost one is
+/// repeated within 700 ms of the last good one, before any follower starts an election.
+const HEARTBEAT_TIMEOUT: Duration = Duration::from_millis(500);
+/// The timeout of a vote or a transfer, on openraft's clock.
+const ELECTION_REQUEST_TIMEOUT: Duration = Duration::from_millis(2_500);
 /// The timeout for notifying a member that it has lost entries. The next append repeats the notice.
 const NOTICE_TIMEOUT: Duration = Duration::from_millis(500);
 /// Bytes of a snapshot in one frame.
@@ -59,7 +62,6 @@ const SNAPSHOT_BYTES_A_SECOND: u64 = 64 * 1024 * 1024;
 pub(crate) struct Remotes<N: Network> {
     links: Arc<Links<N>>,
     removal: RemovalHandler,
-    read_rounds: Arc<ReadRounds>,
     shared: Arc<Shared>,
     tie_break: Arc<TieBreak>,
     acknowledged: BTreeMap<u64, Arc<Acknowledgements>>,
@@ -82,13 +84,11 @@ impl<N: Network> Remotes<N> {
         links: &Arc<Links<N>>,
         shared: &Arc<Shared>,
         removal: &RemovalHandler,
-        read_rounds: &Arc<ReadRounds>,
         tie_break: &Arc<TieBreak>,
     ) -> Remotes<N> {
         Remotes {
             links: Arc::clone(links),
             removal: removal.clone(),
-            read_rounds: Arc::clone(read_rounds),
             shared: Arc::clone(shared),
             tie_break: Arc::clone(tie_break),
             acknowledged: BTreeMap::new(),
@@ -101,7 +101,6 @@ impl<N: Network> Remotes<N> {
             target,
             route: self.links.route(target, &node.address),
             removal: self.removal.clone(),
-            read_rounds: Arc::clone(&self.read_rounds),
             shared: Arc::clone(&self.shared),
             tie_break: Arc::clone(&self.tie_break),
             lane,
@@ -117,7 +116,6 @@ pub(crate) struct Remote<R, L> {
     target: u64,
     route: Arc<Route<L>>,
     removal: RemovalHandler,
-    read_rounds: Arc<ReadRounds>,
     shared: Arc<Shared>,
     tie_break: Arc<TieBreak>,
     lane: Lane,
@@ -128,17 +126,23 @@ pub(crate) struct Remote<R, L> {
 }
 
 impl<R: AsyncRuntime, L: Link> Remote<R, L> {
-    /// Sends a request at once, after all earlier ones. Fails if no reply arrives within
-    /// `timeout`.
+    /// Sends a request at once, after all earlier ones. Fails if no reply arrives in time.
     fn ask(
         &self,
         request: &Request<R>,
-        timeout: Duration,
     ) -> impl Future<Output = Result<Reply<R>, RPCError<Types<R>>>> + Send + use<R, L> {
         let (asked, removal) = (self.route.ask(request.encode()), self.removal.clone());
+        let timeout = self.timeout(request);
+        let is_real_time = matches!(request, Request::Append(Lane::Entries, _) | Request::Chunk(_));
         async move {
-            let answer = R::timeout(timeout, asked).await;
-            let answer = answer.map_err(|_| not_reached(format!("no answer within {timeout:?}")))?;
+            let answer = if is_real_time {
+                R::timeout(timeout, asked).await.ok()
+            } else {
+                let mut timeout = timeout;
+                lease::planted!(LateAnswerIgnored => timeout /= 10);
+                RaftRuntime::<R>::timeout(timeout, asked).await.ok()
+            };
+            let answer = answer.ok_or_else(|| not_reached(format!("no answer within {timeout:?}")))?;
             let bytes = answer.map_err(|error| not_reached(error.why))?;
             match Reply::decode(&bytes) {
                 Ok(Reply::NotNow(why)) => Err(failed(why)),
@@ -190,21 +194,17 @@ impl<R: AsyncRuntime, L: Link> NetStreamAppend<Types<R>> for Remote<R, L> {
         let answers =
             pace(defer_notices(input, remote.target, demand), remote.target, demand, &remote.is_surplus)
                 .map(move |append| {
-                    let round = remote.read_rounds.current(append.vote.leader_id.term);
-                    let had = remote.acknowledged.in_term(round.term);
-                    // A new leader searches for the end of each member's log, with a round trip for
-                    // each step. The member's vote has already answered most of those steps.
+                    let term = append.vote.leader_id.term;
+                    let had = remote.acknowledged.in_term(term);
                     let last = append.entries.last().map(|entry| entry.log_id);
-                    let is_known = last.is_some_and(|last| Some(last.index) <= had);
-                    let send = || remote.ask(&Request::Append(remote.lane, append), remote.append_timeout());
-                    let asked = (!is_known).then(send);
+                    // Even an append of known entries is sent, because each reply confirms reads.
+                    let asked = remote.ask(&Request::Append(remote.lane, append));
                     async move {
-                        let Some(asked) = asked else { return Ok(Ok(last)) };
                         let reply = asked.await?;
                         if let Some(last) = last {
                             remote.note_acknowledgement(last.index);
                         }
-                        remote.appended(reply, round, had).await
+                        remote.appended(reply, term, had).await
                     }
                 })
                 .buffered(APPENDS_MAX);
@@ -218,11 +218,15 @@ impl<R: AsyncRuntime, L: Link> NetStreamAppend<Types<R>> for Remote<R, L> {
 }
 
 impl<R: AsyncRuntime, L: Link> Remote<R, L> {
-    fn append_timeout(&self) -> Duration {
+    fn timeout(&self, request: &Request<R>) -> Duration {
         let timing = &self.shared.timing;
-        match self.lane {
-            Lane::Entries => timing.request_timeout(timing.write_timeout(APPEND_TIMEOUT)),
-            Lane::Heartbeats => timing.slowdown().stretch(Duration::from_millis(500)),
+        match request {
+            Request::Append(Lane::Entries, _) => timing.request_timeout(timing.write_timeout(APPEND_TIMEOUT)),
+            Request::Append(Lane::Heartbeats, _) => {
+                HEARTBEAT_TIMEOUT + timing.slowdown().shrink(timing.round_trip(self.target) * 2)
+            }
+            Request::Chunk(_) => CHUNK_TIMEOUT,
+            _ => ELECTION_REQUEST_TIMEOUT,
         }
     }
 
@@ -238,31 +242,36 @@ impl<R: AsyncRuntime, L: Link> Remote<R, L> {
     async fn appended(
         &self,
         reply: Reply<R>,
-        round: ReadRound,
-        had: Option<u64>,
+        term: u64,
+        had: Option<LogId>,
     ) -> Result<AppendResult<Types<R>>, RPCError<Types<R>>> {
         match (reply, had) {
-            (Reply::Appended(Err(StreamAppendError::Conflict(at))), Some(had)) if at.index <= had => {
+            (Reply::Appended(Err(StreamAppendError::Conflict(at))), Some(had)) if at.index <= had.index => {
                 let target = self.target;
                 tracing::error!(
                     member = target,
-                    acknowledged = had,
+                    acknowledged = had.index,
                     lacks = at.index,
                     "A MEMBER HAS LOST ACKNOWLEDGED ENTRIES and is being stopped: its data folder is \
                      an older copy, or was empty"
                 );
-                let told =
-                    R::timeout(NOTICE_TIMEOUT, self.route.ask(encode_request(&PeerRequest::DataLost(had))))
-                        .await;
+                let told = R::timeout(
+                    NOTICE_TIMEOUT,
+                    self.route.ask(encode_request(&PeerRequest::DataLost(had.index))),
+                )
+                .await;
                 drop(told);
                 Err(failed(format!("member {target} has lost entry {} of the log", at.index)))
             }
+            // Without the hint, a new leader would search for the end of the member's log, with a
+            // round trip for each step. The member's vote has already named it.
+            (Reply::Appended(Err(StreamAppendError::Conflict(at))), Some(had)) => {
+                let hint = Some(ConflictHint::new(vec![log_id(had)]));
+                Ok(Err(AppendError::Conflict { log_id: at, hint }))
+            }
             (Reply::Appended(result), _) => {
                 if let Ok(Some(last)) = &result {
-                    self.acknowledged.add(round.term, last.index);
-                }
-                if !matches!(result, Err(StreamAppendError::HigherVote(_))) {
-                    self.read_rounds.record(self.target, round);
+                    self.acknowledged.add(term, record_id(*last));
                 }
                 Ok(result.map_err(Into::into))
             }
@@ -271,7 +280,7 @@ impl<R: AsyncRuntime, L: Link> Remote<R, L> {
     }
 
     async fn ask_vote(&self, request: &Request<R>) -> Result<VoteResponse<Types<R>>, RPCError<Types<R>>> {
-        match self.ask(request, CONTROL_TIMEOUT).await? {
+        match self.ask(request).await? {
             Reply::Vote(answer) => Ok(answer),
             other => Err(unexpected_reply(&other)),
         }
@@ -312,7 +321,7 @@ impl<R: AsyncRuntime, L: Link> NetTransferLeader<Types<R>> for Remote<R, L> {
         lead: TransferLeaderRequest<Types<R>>,
         _: RPCOption,
     ) -> Result<TransferLeaderResponse<Types<R>>, RPCError<Types<R>>> {
-        match self.ask(&Request::Lead(lead), CONTROL_TIMEOUT).await? {
+        match self.ask(&Request::Lead(lead)).await? {
             Reply::Lead(Ok(())) => Ok(Ok(())),
             Reply::Lead(Err(why)) => Err(failed(why)),
             other => Err(unexpected_reply(&other)),
@@ -353,7 +362,7 @@ impl<R: AsyncRuntime, L: Link> Remote<R, L> {
             let (total, bytes) = read.and_then(|read| read).map_err(|error| failed(error.to_string()))?;
             let pace = Duration::from_micros(bytes.len() as u64 * 1_000_000 / SNAPSHOT_BYTES_A_SECOND);
             let chunk = Chunk { vote, last, total, offset, bytes };
-            match self.ask(&Request::Chunk(chunk), CHUNK_TIMEOUT).await? {
+            match self.ask(&Request::Chunk(chunk)).await? {
                 Reply::Have(have) => offset = have,
                 Reply::Installed(answer) => return Ok(answer),
                 other => return Err(unexpected_reply(&other)),
