@@ -33,6 +33,7 @@ mod tokens;
 
 #[path = "."]
 mod slow {
+    mod aged;
     mod ca_change;
     mod claimer;
     mod killed;

@@ -50,9 +50,17 @@ fn append(log: &Log, callers: u64, first: u64, count: u64) {
 /// Reopens the log, and checks that it has exactly the entries `first..next`.
 fn verify(folder: &TempDir, first: u64, next: u64) {
     let recovered = reopen(folder.path()).0;
-    assert_eq!((recovered.entries.len() as u64, recovered.cut), (next - first, None), "every entry is there");
-    let right = |(index, entry): (u64, &replica::log::Entry)| entry.payload[..8] == index.to_le_bytes();
-    assert!((first..).zip(&recovered.entries).all(right), "every payload is intact");
+    assert_eq!(
+        (recovered.entries.len() as u64, &recovered.cut),
+        (next - first, &None),
+        "every entry is there"
+    );
+    let mut indexes = first..next;
+    let read = recovered.read_payloads(|_, payload| -> std::io::Result<()> {
+        assert_eq!(payload[..8], indexes.next().unwrap().to_le_bytes(), "every payload is intact");
+        Ok(())
+    });
+    read.unwrap();
 }
 
 fn appends(criterion: &mut Criterion) {

@@ -21,18 +21,32 @@ const BLANK: u8 = 0;
 const BATCH: u8 = 1;
 const MEMBERSHIP: u8 = 2;
 
+/// What the log had at the start, plus what has been written since.
+#[derive(Default)]
+pub(crate) struct LogGrowth {
+    /// The bytes of the payloads.
+    pub(crate) bytes: AtomicU64,
+    pub(crate) entries: AtomicU64,
+}
+
+impl LogGrowth {
+    pub(crate) fn count_entry(&self, bytes: usize) {
+        self.bytes.fetch_add(bytes as u64, Ordering::Relaxed);
+        self.entries.fetch_add(1, Ordering::Relaxed);
+    }
+}
+
 /// A payload that the log's writer thread will encode.
 pub(crate) struct LogPayload {
     pub(crate) payload: Payload,
-    /// Counts the bytes that have been written to the log.
-    pub(crate) written: Arc<AtomicU64>,
+    pub(crate) written: Arc<LogGrowth>,
 }
 
 impl crate::log::Payload for LogPayload {
     fn encode(&self, into: &mut Vec<u8>) {
         let before = into.len();
         encode_payload(&self.payload, into);
-        self.written.fetch_add((into.len() - before) as u64, Ordering::Relaxed);
+        self.written.count_entry(into.len() - before);
     }
 }
 

@@ -2,7 +2,6 @@
 
 use std::marker::PhantomData;
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
 
 use openraft::async_runtime::AsyncRuntime;
 
@@ -40,10 +39,9 @@ pub async fn start<W: World>(options: Options, parts: Parts<W>) -> Result<Member
     let head = newest.as_ref().map(|(head, _)| head);
     check_gap(&snapshots, head, recovered.purged.map(|id| id.index))?;
     let cut = recovered.cut.clone();
-    let reader = writer.entry_reader();
     let log = W::start_log(writer, parts.on_fatal)?;
-    let written = Arc::new(AtomicU64::new(0));
-    let mut store = Store::new(log.clone(), reader, recovered, Arc::clone(&written))?;
+    let written = Arc::default();
+    let mut store = Store::new(log.clone(), recovered, Arc::clone(&written))?;
     if let Some(snapshot) = head.and_then(|head| head.meta.last_log_id) {
         store.discard_conflicts(snapshot).await.map_err(|error| StartError::Engine(error.to_string()))?;
     }

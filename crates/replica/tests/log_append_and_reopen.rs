@@ -52,10 +52,10 @@ fn tour(disk: Arc<dyn Disk>) {
     assert_eq!(recovered.committed, Some(LogId { term: 1, index: 249 }));
     assert_eq!(recovered.purged, Some(LogId { term: 1, index: 200 }));
     assert_eq!(recovered.entries.len(), 451 - 200);
-    for (entry, index) in recovered.entries.iter().zip(201..) {
+    for ((found, bytes), index) in crate::log_support::payloads(&recovered).into_iter().zip(201..) {
         let term = if index < 450 { 1 } else { 2 };
-        assert_eq!(entry.id, LogId { term, index });
-        assert_eq!(entry.payload, format!("entry {index} of term {term}"));
+        assert_eq!(found, LogId { term, index });
+        assert_eq!(bytes, format!("entry {index} of term {term}").as_bytes());
     }
     append(&log, vec![entry(2, 452)]);
     log.stop();

@@ -3,7 +3,7 @@
 use std::io::ErrorKind;
 use std::sync::{Arc, mpsc};
 
-use crate::log_support::{Harness, entry, id, model_of, open_memory, small, vote};
+use crate::log_support::{Harness, entry, id, model_of, open_memory, payloads, small, vote};
 use replica::log::{Log, MemoryDisk, Payload, Record, Vote};
 
 fn refused(before: Vec<Record>, bad: Vec<Record>) {
@@ -68,12 +68,10 @@ fn an_entry_larger_than_a_segment_gets_a_segment_of_its_own() {
     harness.write(vec![large(1, 100_000)]);
     harness.write(vec![large(2, 10), large(3, 4096), large(4, 3500)]);
     harness.write(vec![large(5, 5000)]);
-    let entries = open_memory(&disk, small()).unwrap().0.entries;
-    let found: Vec<_> = entries.iter().map(|entry| (entry.id.index, entry.payload.len())).collect();
+    let entries = payloads(&open_memory(&disk, small()).unwrap().0);
+    let found: Vec<_> = entries.iter().map(|(id, bytes)| (id.index, bytes.len())).collect();
     assert_eq!(found, [(0, 10), (1, 100_000), (2, 10), (3, 4096), (4, 3500), (5, 5000)]);
-    assert!(
-        entries.iter().all(|entry| entry.payload.iter().all(|byte| u64::from(*byte) == entry.id.index + 1))
-    );
+    assert!(entries.iter().all(|(id, bytes)| bytes.iter().all(|byte| u64::from(*byte) == id.index + 1)));
 }
 
 /// More bytes than any entry may have.

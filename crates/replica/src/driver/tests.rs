@@ -5,7 +5,7 @@ mod acquires;
 use std::future::{Pending as Never, pending, ready};
 use std::pin::Pin;
 use std::sync::Mutex;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::Ordering;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -299,11 +299,11 @@ fn snapshots_of_members_are_staggered() {
     const EVERY: u64 = 64 << 20;
     let mut due_at = Vec::new();
     for member in 1..=3 {
-        let written = Arc::new(AtomicU64::new(0));
+        let written = Arc::<crate::codec::LogGrowth>::default();
         let mut trigger = SnapshotTrigger::new(Arc::clone(&written), EVERY, member);
         let mut last = 0;
         for at in (0..=3 * EVERY).step_by(EVERY as usize / 64) {
-            written.store(at, Ordering::Relaxed);
+            written.bytes.store(at, Ordering::Relaxed);
             if trigger.take_due() {
                 assert!(at - last <= EVERY, "member {member}: at {last}, and then at {at}");
                 (due_at, last) = ([due_at, vec![at]].concat(), at);

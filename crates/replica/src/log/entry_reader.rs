@@ -3,18 +3,22 @@
 //! Synced bytes never change, so a [`Location`] is valid until its entry is purged. Reads need no
 //! coordination with the writer.
 
+use std::fmt;
 use std::io;
 use std::ops::Range;
 use std::sync::Arc;
 
 use nix::errno::Errno;
 
-use super::disk::{Disk, LogFile};
+use super::disk::Disk;
 use super::entry::{ParseResult, StoredRecord, parse};
 use super::error::OpenError;
 use super::format::RECORD_HEADER_BYTES;
 use super::preallocate::segment_name;
-use super::record::{Location, LogId};
+use super::record::{Entry, LogId};
+
+/// Entries that begin in the same block of this size share one read.
+const BLOCK_BYTES: u32 = 64 * 1024;
 
 /// Reads entries by their location.
 #[derive(Clone)]
@@ -27,62 +31,71 @@ impl EntryReader {
     /// Reads and verifies the entries, and converts each payload with `decode`. This call blocks.
     ///
     /// # Errors
-    /// A segment is unreadable or damaged, or `decode` failed. The kind `ResourceBusy` means that
-    /// the process or the system has no free descriptor, so a later attempt can succeed.
-    pub(crate) fn read<T>(
+    /// A segment is unreadable or damaged, or `decode` failed.
+    pub(crate) fn read<T, E: From<OpenError>>(
         &self,
-        entries: &[(LogId, Location)],
-        decode: impl Fn(LogId, &[u8]) -> io::Result<T>,
-    ) -> io::Result<Vec<T>> {
+        entries: &[Entry],
+        mut decode: impl FnMut(LogId, &[u8]) -> Result<T, E>,
+    ) -> Result<Vec<T>, E> {
         let (mut decoded, mut buffer) = (Vec::with_capacity(entries.len()), Vec::new());
-        for run in entries.chunk_by(|(_, a), (_, b)| a.segment == b.segment) {
-            let segment = run[0].1.segment;
-            let file = self.open(segment)?;
-            for (id, location) in run {
-                let payload = self.read_record(&*file, *id, *location, &mut buffer)?;
-                decoded.push(decode(*id, &buffer[payload])?);
+        for run in entries.chunk_by(|a, b| a.location.segment == b.location.segment) {
+            let name = segment_name(run[0].location.segment);
+            let unreadable = |error| OpenError::io(&self.disk, "reading an entry", &name, error);
+            let file = self.disk.open_read_only(&name).map_err(unreadable)?;
+            for block in
+                run.chunk_by(|a, b| a.location.offset / BLOCK_BYTES == b.location.offset / BLOCK_BYTES)
+            {
+                let start = record_range(&block[0]).start;
+                buffer.resize(record_range(&block[block.len() - 1]).end - start, 0);
+                file.read_at(start as u64, &mut buffer).map_err(unreadable)?;
+                for entry in block {
+                    let range = record_range(entry);
+                    let record = &buffer[range.start - start..range.end - start];
+                    decoded.push(decode(entry.id, self.payload(entry, record)?)?);
+                }
             }
         }
         Ok(decoded)
     }
 
-    fn open(&self, segment: u64) -> io::Result<Box<dyn LogFile>> {
-        self.disk.open_read_only(&segment_name(segment)).map_err(|error| {
-            let is_temporary =
-                matches!(error.raw_os_error().map(Errno::from_raw), Some(Errno::EMFILE | Errno::ENFILE));
-            let error = self.unreadable(segment, error);
-            if is_temporary { io::Error::new(io::ErrorKind::ResourceBusy, error) } else { error }
-        })
-    }
-
-    /// Reads the record of entry `wanted` into `buffer`, and returns the range of its payload.
-    fn read_record(
-        &self,
-        file: &dyn LogFile,
-        wanted: LogId,
-        location: Location,
-        buffer: &mut Vec<u8>,
-    ) -> io::Result<Range<usize>> {
-        // The header precedes the payload, and the end mark follows it.
-        let offset = u64::from(location.offset) - RECORD_HEADER_BYTES as u64;
-        buffer.resize(RECORD_HEADER_BYTES + location.bytes() + 1, 0);
-        file.read_at(offset, buffer).map_err(|error| self.unreadable(location.segment, error))?;
-        let what = match parse(buffer, 0, buffer.len(), self.group) {
-            ParseResult::Complete(StoredRecord::Entry { id, payload }, _) if id == wanted => {
-                return Ok(payload);
+    /// Verifies the record of `entry`, and returns its payload.
+    fn payload<'a>(&self, entry: &Entry, record: &'a [u8]) -> Result<&'a [u8], OpenError> {
+        let what = match parse(record, 0, record.len(), self.group) {
+            ParseResult::Complete(StoredRecord::Entry { id, payload }, _) if id == entry.id => {
+                return Ok(&record[payload]);
             }
             ParseResult::Complete(..) | ParseResult::Incomplete => "another record has replaced the entry",
             ParseResult::Corrupt(what) => what,
         };
-        let file = self.disk.path(&segment_name(location.segment));
-        let damaged = OpenError::Damaged { file, offset, index: wanted.index, what: what.to_owned() };
-        Err(io::Error::new(io::ErrorKind::InvalidData, damaged))
+        let file = self.disk.path(&segment_name(entry.location.segment));
+        let offset = record_range(entry).start as u64;
+        Err(OpenError::Damaged { file, offset, index: entry.id.index, what: what.to_owned() })
     }
+}
 
-    fn unreadable(&self, segment: u64, error: io::Error) -> io::Error {
-        io::Error::new(
-            error.kind(),
-            OpenError::io(&self.disk, "reading an entry", &segment_name(segment), error),
-        )
+/// Where an entry's header, payload and end mark are in its segment.
+fn record_range(entry: &Entry) -> Range<usize> {
+    let payload = entry.location.offset as usize;
+    payload - RECORD_HEADER_BYTES..payload + entry.location.bytes() + 1
+}
+
+/// The kind `ResourceBusy` means that the process or the system has no free descriptor, so a later
+/// attempt can succeed.
+impl From<OpenError> for io::Error {
+    fn from(error: OpenError) -> io::Error {
+        let kind = match &error {
+            OpenError::Io { error, .. } => match error.raw_os_error().map(Errno::from_raw) {
+                Some(Errno::EMFILE | Errno::ENFILE) => io::ErrorKind::ResourceBusy,
+                _ => error.kind(),
+            },
+            _ => io::ErrorKind::InvalidData,
+        };
+        io::Error::new(kind, error)
+    }
+}
+
+impl fmt::Debug for EntryReader {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.disk.path(""))
     }
 }

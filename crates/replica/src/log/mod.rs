@@ -50,6 +50,7 @@ mod record;
 mod repair;
 mod replay;
 mod scan;
+mod segment_reader;
 #[cfg(test)]
 mod tests;
 mod writer;
@@ -70,6 +71,6 @@ pub use open::{open, read};
 pub use options::{
     ExpectedContents, Options, SEGMENT_BYTES_DEFAULT, SEGMENT_BYTES_MAX, SEGMENT_BYTES_MIN, UnprovableTail,
 };
-pub use record::{AppendCallback, Job, Location, LogId, Payload, Record, Vote};
-pub use replay::{Entry, LogContents};
+pub use record::{AppendCallback, Entry, Job, Location, LogId, Payload, Record, Vote};
+pub use replay::LogContents;
 pub use writer::{WriteOutcome, Writer};

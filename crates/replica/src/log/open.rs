@@ -31,5 +31,6 @@ pub fn open(
 pub fn read(disk: Arc<dyn Disk>, identity: Identity, options: Options) -> Result<LogContents, OpenError> {
     let reader = LogReader::new(disk, identity, options)?.read()?;
     let cut = reader.validate()?;
-    Ok(reader.replay.finish(cut))
+    let entry_reader = reader.entry_reader();
+    Ok(reader.replay.finish(cut, entry_reader))
 }

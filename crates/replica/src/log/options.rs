@@ -12,6 +12,8 @@ const FIRST_SEGMENT_BYTES: u64 = 2 * 1024 * 1024;
 pub const SEGMENT_BYTES_MIN: u64 = 4096;
 /// The maximum segment size.
 pub const SEGMENT_BYTES_MAX: u64 = 1024 * 1024 * 1024;
+/// The most bytes of a segment that a start reads at once, unless a batch is larger.
+const WINDOW_BYTES_MAX: u64 = 1024 * 1024;
 /// Once a batch has this many bytes, the remaining jobs wait for the next batch.
 pub(super) const BATCH_BYTES_TARGET: u64 = 8 * 1024 * 1024;
 
@@ -86,6 +88,11 @@ impl Options {
     pub(super) fn segment_size(&self, number: u64) -> u64 {
         let doublings = number.saturating_sub(1).min(SEGMENT_BYTES_MAX.ilog2().into());
         (FIRST_SEGMENT_BYTES << doublings).min(self.segment_bytes)
+    }
+
+    /// How many bytes of a segment a start reads at once. Even a test's segment has several windows.
+    pub(super) fn window_bytes(&self) -> u64 {
+        (self.segment_bytes / 8).next_multiple_of(BATCH_ALIGN).min(WINDOW_BYTES_MAX)
     }
 
     /// The size at which a batch accepts no more jobs.

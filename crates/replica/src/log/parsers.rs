@@ -2,8 +2,6 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
-
 use super::entry::{
     ParseResult, RecordHeader, StoredRecord, encode, encode_checkpoint, encode_closed, parse, put,
 };
@@ -54,16 +52,16 @@ pub fn segment(bytes: &[u8]) -> bool {
         header.is_none_or(|header| header.encode() == bytes[..SEGMENT_HEADER_BYTES]),
         "a header was accepted as {header:?}"
     );
-    let bytes = Bytes::copy_from_slice(bytes);
-    let sound = [Some(Chain::START), None].map(|chain| scanned(&bytes, chain));
+    let batches = bytes.get(FIRST_BATCH as usize..).unwrap_or_default();
+    let sound = [Some(Chain::START), None].map(|chain| scanned(batches, chain));
     header.is_some() && sound == [true, true]
 }
 
 /// Replays the segment's batches. Returns false if they are provably damaged.
-fn scanned(bytes: &Bytes, mut chain: Option<Chain>) -> bool {
-    let segment = Segment { bytes, number: 1, group: 0 };
+fn scanned(bytes: &[u8], mut chain: Option<Chain>) -> bool {
+    let segment = Segment { bytes, start: FIRST_BATCH, number: 1, group: 0 };
     let mut replay = Replay::default();
-    let scan = segment.scan(&mut chain, |offset, found| replay.add(bytes, offset, found));
+    let scan = segment.scan(&mut chain, |offset, found| replay.add(offset, found));
     let indexes = replay.entries.iter().map(|entry| entry.id.index);
     assert!(indexes.clone().is_sorted_by(|a, b| a.checked_add(1) == Some(*b)), "the entries have gaps");
     assert!(indexes.last().is_none_or(|last| last < replay.state.next), "the next index is already used");

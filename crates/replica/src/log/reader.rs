@@ -8,16 +8,16 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use bytes::Bytes;
-
 use super::batch::space_for;
-use super::disk::{Disk, LogFile};
+use super::disk::Disk;
+use super::entry_reader::EntryReader;
 use super::error::{Cut, CutKind, OpenError};
 use super::format::{BATCH_ALIGN, FIRST_BATCH, FORMAT_VERSION, Identity, SegmentHeader};
-use super::options::{ExpectedContents, Options, SEGMENT_BYTES_MAX, UnprovableTail};
+use super::options::{ExpectedContents, Options, UnprovableTail};
 use super::preallocate::{SegmentFile, segment_name, segment_number};
 use super::replay::Replay;
-use super::scan::{Chain, Scan, Segment, SegmentEnd};
+use super::scan::{Chain, Scan, SegmentEnd};
+use super::segment_reader::SegmentReader;
 use super::writer::ClosedSegment;
 
 /// The state of reading a log's segments in order.
@@ -41,9 +41,7 @@ pub(super) struct LogReader {
 
 /// The newest segment that has been written to.
 pub(super) struct Tail {
-    pub(super) file: Box<dyn LogFile>,
-    pub(super) number: u64,
-    pub(super) bytes: Bytes,
+    pub(super) segment: SegmentFile,
     pub(super) scan: Scan,
     pub(super) index_max: Option<u64>,
 }
@@ -68,16 +66,16 @@ impl LogReader {
 
     pub(super) fn read(mut self) -> Result<LogReader, OpenError> {
         for number in self.run.clone() {
-            let (file, bytes) = read_whole(&self.disk, &segment_name(number))?;
-            let header = self.check_header(number, &bytes);
-            let blank = SegmentFile { file, number, bytes: bytes.len() as u64 };
+            let file = SegmentReader::open(&self.disk, number, self.identity.group, &self.options)?;
+            let is_blank = file.is_blank_from(FIRST_BATCH)?;
+            let header = self.check_header(&file, is_blank);
             match &self.tail {
                 Some(tail) if !matches!(tail.scan.end, SegmentEnd::Closed { .. }) => {
-                    self.read_spare(header, blank, &bytes)?
+                    self.read_spare(header, file, is_blank)?
                 }
                 _ => {
                     header?;
-                    self.read_next(blank, bytes)?;
+                    self.read_next(file, is_blank)?;
                 }
             }
         }
@@ -85,31 +83,32 @@ impl LogReader {
     }
 
     /// Reads the first segment, or a segment that follows a closed one.
-    fn read_next(&mut self, blank: SegmentFile, bytes: Bytes) -> Result<(), OpenError> {
+    fn read_next(&mut self, file: SegmentReader, is_blank: bool) -> Result<(), OpenError> {
         if let Some(empty) = &self.spare {
             // A spare is created only after the previous segment has been written to.
-            let what = format!("it is empty, but segment {} follows it", blank.number);
+            let what = format!("it is empty, but segment {} follows it", file.segment.number);
             return Err(self.damaged(empty.number, FIRST_BATCH, what));
         }
-        if self.tail.is_some() && self.segment(blank.number, &bytes).is_blank() {
-            self.spare = Some(blank);
+        if self.tail.is_some() && is_blank {
+            self.spare = Some(file.segment);
             return Ok(());
         }
-        self.read_segment(blank.number, blank.file, bytes)
+        self.read_segment(file)
     }
 
-    fn read_segment(&mut self, number: u64, file: Box<dyn LogFile>, bytes: Bytes) -> Result<(), OpenError> {
-        let segment = Segment { bytes: &bytes, number, group: self.identity.group };
+    fn read_segment(&mut self, file: SegmentReader) -> Result<(), OpenError> {
+        let number = file.segment.number;
         let replay = &mut self.replay;
         (replay.segment, replay.index_max) = (number, None);
-        let scan = segment.scan(&mut self.chain, |offset, found| replay.add(&bytes, offset, found));
+        let scan = file.scan(&mut self.chain, |offset, found| replay.add(offset, found))?;
         let index_max = replay.index_max;
         if let SegmentEnd::Damaged { offset, what } = &scan.end {
             return Err(self.damaged(number, *offset, what.clone()));
         }
-        let tail = Tail { file, number, bytes, scan, index_max };
+        let tail = Tail { segment: file.segment, scan, index_max };
         if let Some(before) = self.tail.replace(tail) {
-            self.retired.push_back(ClosedSegment { number: before.number, index_max: before.index_max });
+            self.retired
+                .push_back(ClosedSegment { number: before.segment.number, index_max: before.index_max });
         }
         Ok(())
     }
@@ -119,30 +118,31 @@ impl LogReader {
     fn read_spare(
         &mut self,
         header: Result<(), OpenError>,
-        blank: SegmentFile,
-        bytes: &Bytes,
+        file: SegmentReader,
+        is_blank: bool,
     ) -> Result<(), OpenError> {
-        let segment = self.segment(blank.number, bytes);
-        if let (Some(batch), Some(tail)) = (segment.batch_from(FIRST_BATCH as usize), &self.tail) {
-            let what = format!("its end is lost: batch {} follows in segment {}", batch.number, blank.number);
-            return Err(self.damaged(tail.number, tail.scan.offset, what));
+        if !is_blank && let (Some(batch), Some(tail)) = (file.first_batch()?, &self.tail) {
+            let what =
+                format!("its end is lost: batch {} follows in segment {}", batch.number, file.segment.number);
+            return Err(self.damaged(tail.segment.number, tail.scan.offset, what));
         }
         let usable = match header {
-            Ok(()) => segment.is_blank() && self.spare.is_none() && self.unusable.is_empty(),
+            Ok(()) => is_blank && self.spare.is_none() && self.unusable.is_empty(),
             Err(OpenError::Damaged { .. } | OpenError::WrongLength { .. }) => false,
             Err(error) => return Err(error),
         };
         if usable {
-            self.spare = Some(blank);
+            self.spare = Some(file.segment);
         } else {
-            self.unusable.push(blank.number);
+            self.unusable.push(file.segment.number);
         }
         Ok(())
     }
 
-    fn check_header(&self, number: u64, bytes: &Bytes) -> Result<(), OpenError> {
+    fn check_header(&self, reader: &SegmentReader, is_blank: bool) -> Result<(), OpenError> {
+        let number = reader.segment.number;
         let file = self.disk.path(&segment_name(number));
-        let Some(header) = SegmentHeader::decode(bytes) else {
+        let Some(header) = SegmentHeader::decode(&reader.read(0, FIRST_BATCH)?) else {
             return Err(self.damaged(
                 number,
                 0,
@@ -159,13 +159,13 @@ impl LogReader {
             let what = format!("the header says that this is segment {}", header.number);
             return Err(self.damaged(number, 0, what));
         }
-        let (found, wanted) = (bytes.len() as u64, header.bytes);
+        let (found, wanted) = (reader.segment.bytes, header.bytes);
         // Version 0.1.0 could write a seal and the `closed` record beyond the end of a full
         // segment. The scan verifies these bytes like all others.
         let is_overfilled = || {
             (wanted..=wanted.saturating_add(space_for(0))).contains(&found)
                 && found.is_multiple_of(BATCH_ALIGN)
-                && !self.segment(number, bytes).is_blank()
+                && !is_blank
         };
         if found != wanted && !is_overfilled() {
             return Err(OpenError::WrongLength { file, found, wanted, index: self.replay.state.next });
@@ -181,11 +181,11 @@ impl LogReader {
         };
         let nothing = !self.replay.began;
         let Some(tail) = &self.tail else { return self.expect_none().map(|()| None) };
-        if nothing && tail.number > 1 {
-            return missing(tail.number - 1);
+        if nothing && tail.segment.number > 1 {
+            return missing(tail.segment.number - 1);
         }
         if let SegmentEnd::Closed { next } = tail.scan.end
-            && self.run.last() == Some(&tail.number)
+            && self.run.last() == Some(&tail.segment.number)
         {
             return Err(OpenError::MissingSegment {
                 file: self.disk.path(&segment_name(next)),
@@ -218,7 +218,7 @@ impl LogReader {
     fn cut(&self, tail: &Tail) -> Option<Cut> {
         let SegmentEnd::Cut { kind, what, bytes, seen } = tail.scan.end else { return None };
         Some(Cut {
-            file: self.disk.path(&segment_name(tail.number)),
+            file: self.disk.path(&segment_name(tail.segment.number)),
             offset: tail.scan.offset,
             bytes,
             from_index: self.replay.state.next,
@@ -228,26 +228,12 @@ impl LogReader {
         })
     }
 
-    fn segment<'a>(&self, number: u64, bytes: &'a Bytes) -> Segment<'a> {
-        Segment { bytes, number, group: self.identity.group }
+    pub(super) fn entry_reader(&self) -> EntryReader {
+        EntryReader { disk: Arc::clone(&self.disk), group: self.identity.group }
     }
 
     fn damaged(&self, number: u64, offset: u64, what: String) -> OpenError {
         let file = self.disk.path(&segment_name(number));
         OpenError::Damaged { file, offset, index: self.replay.state.next, what }
     }
-}
-
-fn read_whole(disk: &Arc<dyn Disk>, name: &str) -> Result<(Box<dyn LogFile>, Bytes), OpenError> {
-    let failed = |error| OpenError::io(disk, "reading it", name, error);
-    let file = disk.open(name).map_err(failed)?;
-    let found = file.len().map_err(failed)?;
-    // Reject an oversized file before allocating memory for it.
-    let wanted = 2 * SEGMENT_BYTES_MAX;
-    if found > wanted {
-        return Err(OpenError::WrongLength { file: disk.path(name), found, wanted, index: 0 });
-    }
-    let mut bytes = vec![0; found as usize];
-    file.read_at(0, &mut bytes).map_err(failed)?;
-    Ok((file, Bytes::from(bytes)))
 }

@@ -40,10 +40,13 @@ impl Payload for Vec<u8> {
     }
 }
 
-impl Payload for bytes::Bytes {
-    fn encode(&self, into: &mut Vec<u8>) {
-        into.extend_from_slice(self);
-    }
+/// An entry on disk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Entry {
+    /// The entry's id.
+    pub id: LogId,
+    /// Where its payload is stored.
+    pub location: Location,
 }
 
 /// Identifies a log entry.

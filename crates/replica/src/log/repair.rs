@@ -10,7 +10,7 @@ use std::io;
 use super::batch::ActiveSegment;
 use super::error::{Cut, OpenError};
 use super::failure::WriteError;
-use super::preallocate::{SPARE_NAME, SegmentFile, Spare, segment_name};
+use super::preallocate::{SPARE_NAME, Spare, segment_name};
 use super::reader::{LogReader, Tail};
 use super::replay::LogContents;
 use super::scan::{Chain, SegmentEnd};
@@ -22,7 +22,7 @@ pub(super) fn repair(mut reader: LogReader, cut: Option<Cut>) -> Result<(LogCont
         let disk = disk.clone();
         move |error| OpenError::io(&disk, what, &segment_name(number), error)
     };
-    let number = reader.tail.as_ref().map_or(1, |tail| tail.number);
+    let number = reader.tail.as_ref().map_or(1, |tail| tail.segment.number);
     if let Some(tail) = &reader.tail {
         repair_tail(tail, cut.as_ref()).map_err(failed("repairing the log's tail", number))?;
     }
@@ -33,7 +33,8 @@ pub(super) fn repair(mut reader: LogReader, cut: Option<Cut>) -> Result<(LogCont
         None => begin(&mut reader, &mut spare).map_err(failed("starting a segment", number))?,
     };
     let (state, chain) = (reader.replay.state, reader.chain.unwrap_or(Chain::START));
-    let recovered = reader.replay.finish(cut);
+    let entry_reader = reader.entry_reader();
+    let recovered = reader.replay.finish(cut, entry_reader);
     let writer = Writer {
         disk: reader.disk,
         identity: reader.identity,
@@ -54,13 +55,13 @@ fn repair_tail(tail: &Tail, cut: Option<&Cut>) -> io::Result<()> {
     if let Some(cut) = cut {
         // Zero the whole discarded range, because a shorter new batch would leave part of it
         // behind.
-        tail.file.write_at(cut.offset, &vec![0; cut.bytes as usize])?;
-        tail.file.sync_data()?;
+        tail.segment.file.write_at(cut.offset, &vec![0; cut.bytes as usize])?;
+        tail.segment.file.sync_data()?;
     }
-    if let Some((from, to)) = tail.scan.last {
-        tail.file.write_at(from, &tail.bytes[from as usize..to as usize])?;
+    if let Some((offset, bytes)) = &tail.scan.last {
+        tail.segment.file.write_at(*offset, bytes)?;
     }
-    tail.file.sync_data()
+    tail.segment.file.sync_data()
 }
 
 fn remove_leftovers(reader: &LogReader, tail: u64) -> io::Result<()> {
@@ -80,7 +81,7 @@ fn remove_leftovers(reader: &LogReader, tail: u64) -> io::Result<()> {
 /// Returns the tail segment if it can take more batches.
 fn resume_tail(reader: &mut LogReader, spare: &mut Spare) -> Option<ActiveSegment> {
     let tail = reader.tail.take()?;
-    let blank = SegmentFile { file: tail.file, number: tail.number, bytes: tail.bytes.len() as u64 };
+    let blank = tail.segment;
     if tail.scan.last.is_none() {
         // The segment's checkpoint was never completed, so the segment is blank again after the
         // cut.
@@ -88,7 +89,7 @@ fn resume_tail(reader: &mut LogReader, spare: &mut Spare) -> Option<ActiveSegmen
         return None;
     }
     if let SegmentEnd::Closed { .. } = tail.scan.end {
-        reader.retired.push_back(ClosedSegment { number: tail.number, index_max: tail.index_max });
+        reader.retired.push_back(ClosedSegment { number: blank.number, index_max: tail.index_max });
         return None;
     }
     Some(ActiveSegment { offset: tail.scan.offset, index_max: tail.index_max, ..ActiveSegment::new(blank) })

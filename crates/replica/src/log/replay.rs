@@ -2,12 +2,11 @@
 
 use std::collections::VecDeque;
 
-use bytes::Bytes;
-
 use super::entry::StoredRecord;
-use super::error::Cut;
+use super::entry_reader::EntryReader;
+use super::error::{Cut, OpenError};
 use super::format::{Checkpoint, FIRST_BATCH};
-use super::record::{Location, LogId, Vote};
+use super::record::{Entry, Location, LogId, Vote};
 
 /// The contents of a log when it was opened.
 #[derive(Debug)]
@@ -23,17 +22,21 @@ pub struct LogContents {
     /// The tail that was cut off. The caller must log it. An unprovable cut may have removed
     /// acknowledged entries, which the caller must consider before voting.
     pub cut: Option<Cut>,
+    /// Reads these entries, and those that are written later.
+    pub(crate) reader: EntryReader,
 }
 
-/// An entry read from the log.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Entry {
-    /// The entry's id.
-    pub id: LogId,
-    /// The payload. It is a slice of the segment's buffer, and keeps that whole buffer alive.
-    pub payload: Bytes,
-    /// Where the payload is stored.
-    pub location: Location,
+impl LogContents {
+    /// Reads the payload of each entry from disk, and passes it to `visit`.
+    ///
+    /// # Errors
+    /// A segment is unreadable or damaged, or `visit` failed.
+    pub fn read_payloads<E: From<OpenError>>(
+        &self,
+        visit: impl FnMut(LogId, &[u8]) -> Result<(), E>,
+    ) -> Result<(), E> {
+        self.reader.read(&self.entries, visit).map(drop)
+    }
 }
 
 /// The result of the records replayed so far.
@@ -51,7 +54,7 @@ pub(super) struct Replay {
 
 impl Replay {
     /// Replays one record of the batch at `offset`. An error describes the inconsistency.
-    pub(super) fn add(&mut self, bytes: &Bytes, offset: u64, found: StoredRecord) -> Result<(), String> {
+    pub(super) fn add(&mut self, offset: u64, found: StoredRecord) -> Result<(), String> {
         if (offset == FIRST_BATCH) != matches!(found, StoredRecord::Checkpoint(_)) {
             return Err("a segment must have exactly one checkpoint, at its start".to_string());
         }
@@ -60,8 +63,8 @@ impl Replay {
             StoredRecord::Entry { id, payload } => {
                 self.state.apply_entry(id).map_err(|error| error.to_string())?;
                 self.index_max = self.index_max.max(Some(id.index));
-                let location = Location::new(self.segment, payload.clone());
-                self.entries.push_back(Entry { id, payload: bytes.slice(payload), location });
+                let location = Location::new(self.segment, payload);
+                self.entries.push_back(Entry { id, location });
             }
             StoredRecord::Vote(vote) => self.state.apply_vote(vote).map_err(|error| error.to_string())?,
             StoredRecord::Committed(id) => self.state.committed = Some(id),
@@ -109,8 +112,8 @@ impl Replay {
         Ok(())
     }
 
-    pub(super) fn finish(self, cut: Option<Cut>) -> LogContents {
+    pub(super) fn finish(self, cut: Option<Cut>, reader: EntryReader) -> LogContents {
         let Checkpoint { vote, committed, purged, .. } = self.state;
-        LogContents { vote, committed, purged, entries: self.entries.into(), cut }
+        LogContents { vote, committed, purged, entries: self.entries.into(), cut, reader }
     }
 }

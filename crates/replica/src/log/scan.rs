@@ -46,8 +46,8 @@ pub(super) enum SegmentEnd {
 pub(super) struct Scan {
     /// The offset of the next batch.
     pub(super) offset: u64,
-    /// The start and end of the last valid batch.
-    pub(super) last: Option<(u64, u64)>,
+    /// The offset and the bytes of the last valid batch.
+    pub(super) last: Option<(u64, Vec<u8>)>,
     pub(super) end: SegmentEnd,
 }
 
@@ -67,9 +67,12 @@ enum FaultKind {
     Foreign,
 }
 
-/// A segment's bytes, with its expected number and group.
+/// A part of a segment, with the segment's expected number and group. Offsets of type `usize` count
+/// within `bytes`, and those of type `u64` within the file.
 pub(super) struct Segment<'a> {
     pub(super) bytes: &'a [u8],
+    /// The offset of `bytes` in the file. It is aligned, and not before the first batch.
+    pub(super) start: u64,
     pub(super) number: u64,
     pub(super) group: u16,
 }
@@ -82,44 +85,55 @@ impl Segment<'_> {
         chain: &mut Option<Chain>,
         mut visit: impl FnMut(u64, StoredRecord) -> Result<(), String>,
     ) -> Scan {
-        let mut offset = FIRST_BATCH;
+        let mut at = 0;
         let mut last = None;
         let mut records = Vec::new();
-        loop {
-            let header = match self.batch(offset as usize, chain, &mut records) {
+        let end = 'batches: loop {
+            let header = match self.batch(at, chain, &mut records) {
                 Ok(header) => header,
-                Err(fault) => return Scan { offset, last, end: self.end(offset, &fault, &records) },
+                Err(fault) => break self.end(at, &fault, &records),
             };
+            let offset = header.position.offset;
             let mut closed = None;
-            for found in records.drain(..) {
-                if let StoredRecord::Closed { next } = found {
-                    closed = Some(next);
+            for mut found in records.drain(..) {
+                match &mut found {
+                    StoredRecord::Closed { next } => closed = Some(*next),
+                    StoredRecord::Entry { payload, .. } => {
+                        *payload = self.start as usize + payload.start..self.start as usize + payload.end;
+                    }
+                    _ => {}
                 }
                 if let Err(what) = visit(offset, found) {
-                    return Scan { offset, last, end: SegmentEnd::Damaged { offset, what } };
+                    break 'batches SegmentEnd::Damaged { offset, what };
                 }
             }
-            let after = offset + header.bytes();
+            let after = at + header.bytes() as usize;
             *chain = Some(Chain {
                 number: header.number.saturating_add(1),
-                before: crc_word(&self.bytes[offset as usize..]),
-                synced: Position { segment: self.number, offset: after },
+                before: crc_word(&self.bytes[at..]),
+                synced: self.position(after),
             });
-            last = Some((offset, after));
-            offset = after;
+            last = Some((offset, &self.bytes[at..after]));
+            at = after;
             if let Some(next) = closed {
-                return Scan { offset, last, end: SegmentEnd::Closed { next } };
+                break SegmentEnd::Closed { next };
             }
-        }
+        };
+        let last = last.map(|(offset, bytes)| (offset, bytes.to_vec()));
+        Scan { offset: self.position(at).offset, last, end }
+    }
+
+    fn position(&self, at: usize) -> Position {
+        Position { segment: self.number, offset: self.start + at as u64 }
     }
 
     /// The first valid batch header at or after `from`. It proves that everything before it was
     /// synced.
     pub(super) fn batch_from(&self, from: usize) -> Option<BatchHeader> {
-        let mut at = from.max(FIRST_BATCH as usize).next_multiple_of(BATCH_ALIGN as usize);
+        let mut at = from.next_multiple_of(BATCH_ALIGN as usize);
         while at + BATCH_HEADER_BYTES <= self.bytes.len() {
             if let Some(header) = BatchHeader::decode(&self.bytes[at..])
-                && header.position == (Position { segment: self.number, offset: at as u64 })
+                && header.position == self.position(at)
             {
                 return Some(header);
             }
@@ -128,9 +142,9 @@ impl Segment<'_> {
         None
     }
 
-    /// Whether the segment has only zeros after its header.
+    /// Whether all bytes are zero.
     pub(super) fn is_blank(&self) -> bool {
-        self.extent(FIRST_BATCH as usize) == FIRST_BATCH as usize
+        self.extent(0) == 0
     }
 
     /// The offset after the last non-zero byte, but at least `from`.
@@ -158,7 +172,7 @@ impl Segment<'_> {
         let Some(header) = self.bytes.get(at..).and_then(BatchHeader::decode) else {
             return wrong(at, "the batch's header does not match its checksum", beyond);
         };
-        if header.position != (Position { segment: self.number, offset: at as u64 }) {
+        if header.position != self.position(at) {
             return foreign("the batch belongs at another position");
         }
         if chain.is_some_and(|chain| {
@@ -196,16 +210,15 @@ impl Segment<'_> {
     }
 
     fn extent_within(&self, from: usize, to: usize) -> usize {
-        Segment { bytes: &self.bytes[..to], number: self.number, group: self.group }.extent(from)
+        Segment { bytes: &self.bytes[..to], ..*self }.extent(from)
     }
 
-    fn end(&self, offset: u64, fault: &Fault, whole: &[StoredRecord]) -> SegmentEnd {
-        let start = offset as usize;
+    fn end(&self, start: usize, fault: &Fault, whole: &[StoredRecord]) -> SegmentEnd {
         let written = self.extent(start);
         if written <= start {
             return SegmentEnd::Clean;
         }
-        let damaged = |what| SegmentEnd::Damaged { offset: fault.offset as u64, what };
+        let damaged = |what| SegmentEnd::Damaged { offset: self.position(fault.offset).offset, what };
         let beyond = match fault.kind {
             FaultKind::Foreign => return damaged(fault.what.to_string()),
             FaultKind::Incomplete => written,
@@ -234,7 +247,7 @@ impl Segment<'_> {
     /// nothing, because it only repeats the state of the earlier segments. Those segments are kept
     /// until another batch follows.
     fn only_checkpoint(&self, start: usize, written: usize) -> bool {
-        start == FIRST_BATCH as usize && written <= start + CHECKPOINT_BATCH_BYTES as usize
+        self.position(start).offset == FIRST_BATCH && written <= start + CHECKPOINT_BATCH_BYTES as usize
     }
 
     /// The newest entry that can still be read in a damaged batch.

@@ -26,7 +26,6 @@ use std::sync::Arc;
 use super::batch::{ActiveSegment, clear, space_for};
 use super::disk::Disk;
 use super::entry::{bodies, encode};
-use super::entry_reader::EntryReader;
 use super::failure::{DiskFull, FatalError, WriteError};
 use super::format::{BATCH_HEADER_BYTES, CHECKPOINT_BATCH_BYTES, Checkpoint, FIRST_BATCH, Identity, padded};
 use super::log_state::InvalidRecord;
@@ -159,11 +158,6 @@ impl Writer {
             Ok(()) | Err(Halt::NoSpace) => Ok(()),
             Err(Halt::Fatal(fatal)) => Err(fatal),
         }
-    }
-
-    /// A reader for the synced entries of this log.
-    pub(crate) fn entry_reader(&self) -> EntryReader {
-        EntryReader { disk: Arc::clone(&self.disk), group: self.identity.group }
     }
 
     fn alive(&self) -> Result<(), FatalError> {

@@ -8,7 +8,6 @@ use std::fmt::Debug;
 use std::io;
 use std::marker::PhantomData;
 use std::ops::{Bound, Range, RangeBounds};
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -18,7 +17,8 @@ use openraft::type_config::async_runtime::oneshot::{Oneshot, OneshotSender};
 use openraft::{LogState, OptionalSend, RaftLogReader};
 
 use super::log_cache::{LogCache, Selection};
-use crate::codec::{LogPayload, decode_payload};
+use crate::StartError;
+use crate::codec::{LogGrowth, LogPayload, decode_payload};
 use crate::log::{EntryReader, Log, LogContents, Record};
 use crate::raft_clock::RaftClock;
 use crate::raft_types::{Entry, LeaderId, LogId, Types, Vote, log_id, record_id};
@@ -38,7 +38,7 @@ struct Inner {
     log: Log,
     reader: EntryReader,
     memory: Mutex<Memory>,
-    written: Arc<AtomicU64>,
+    written: Arc<LogGrowth>,
 }
 
 #[derive(Default)]
@@ -73,13 +73,16 @@ impl<R> Store<R> {
     /// Creates the store from the recovered log.
     ///
     /// # Errors
-    /// An entry has a valid checksum but cannot be decoded, because a newer version wrote it.
+    /// An entry cannot be read, or cannot be decoded because a newer version wrote it.
     pub(crate) fn new(
         log: Log,
-        reader: EntryReader,
         recovered: LogContents,
-        written: Arc<AtomicU64>,
-    ) -> Result<Store<R>, lease::DecodeError> {
+        written: Arc<LogGrowth>,
+    ) -> Result<Store<R>, StartError> {
+        recovered.read_payloads(|_, payload| {
+            written.count_entry(payload.len());
+            decode_payload(payload).map(drop).map_err(StartError::from)
+        })?;
         let memory = Memory {
             vote: recovered.vote.map(|vote| Vote {
                 leader_id: LeaderId { term: vote.term, voted_for: vote.node },
@@ -89,15 +92,9 @@ impl<R> Store<R> {
             committed_unwritten: false,
             is_starting: true,
             purged: recovered.purged.map(log_id),
-            entries: LogCache::new(
-                recovered.entries.iter().map(|entry| (entry.id, entry.location)).collect(),
-            ),
+            entries: LogCache::new(recovered.entries.into()),
         };
-        for entry in recovered.entries {
-            written.fetch_add(entry.payload.len() as u64, Ordering::Relaxed);
-            decode_payload(&entry.payload)?;
-        }
-        let inner = Inner { log, reader, memory: Mutex::new(memory), written };
+        let inner = Inner { log, reader: recovered.reader, memory: Mutex::new(memory), written };
         Ok(Store { inner: Arc::new(inner), runtime: PhantomData })
     }
 
@@ -141,9 +138,9 @@ impl<R: AsyncRuntime> Store<R> {
     async fn read(&self, indexes: Range<u64>, bytes_max: usize) -> io::Result<Vec<Entry>> {
         loop {
             let Selection { stored, recent } = self.memory().select(&indexes, bytes_max);
-            let Some(&(oldest, _)) = stored.first() else { return Ok(recent) };
+            let Some(&oldest) = stored.first() else { return Ok(recent) };
             let reader = self.inner.reader.clone();
-            let decode = |id, bytes: &[u8]| {
+            let decode = |id, bytes: &[u8]| -> io::Result<Entry> {
                 Ok(Entry { log_id: log_id(id), payload: decode_payload(bytes).map_err(io::Error::other)? })
             };
             let read = move || reader.read(&stored, decode);
@@ -154,7 +151,7 @@ impl<R: AsyncRuntime> Store<R> {
             match result {
                 Ok(entries) => return Ok(entries.into_iter().chain(recent).collect()),
                 // A purge may have deleted the segment meanwhile.
-                Err(_) if oldest.index < self.memory().first() => {}
+                Err(_) if oldest.id.index < self.memory().first() => {}
                 // openraft treats every error as fatal, although the data is intact.
                 Err(error) if error.kind() == io::ErrorKind::ResourceBusy && !is_starting => {
                     tracing::warn!(%error, "the log could not be read, retrying: raise the limit on open files");

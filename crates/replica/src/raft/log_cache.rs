@@ -17,7 +17,7 @@ use std::sync::{Arc, OnceLock};
 use openraft::EntryPayload;
 
 use crate::codec::LogPayload;
-use crate::log::{Location, LogId, Payload};
+use crate::log::{self, Location, LogId, Payload};
 use crate::raft_types::{Data, Entry, log_id};
 
 /// The number of entries kept in memory. It exceeds the number in flight to an up-to-date member.
@@ -60,7 +60,7 @@ impl Payload for RecentEntry {
 #[derive(Default)]
 pub(super) struct LogCache {
     /// The entries that are only on disk.
-    stored: VecDeque<(LogId, Location)>,
+    stored: VecDeque<log::Entry>,
     /// The entries after `stored`.
     recent: VecDeque<Arc<RecentEntry>>,
     /// The number of commands in `recent`.
@@ -69,12 +69,12 @@ pub(super) struct LogCache {
 
 /// Consecutive entries: first those that must be read from disk, then those from memory.
 pub(super) struct Selection {
-    pub(super) stored: Vec<(LogId, Location)>,
+    pub(super) stored: Vec<log::Entry>,
     pub(super) recent: Vec<Entry>,
 }
 
 impl LogCache {
-    pub(super) fn new(stored: VecDeque<(LogId, Location)>) -> LogCache {
+    pub(super) fn new(stored: VecDeque<log::Entry>) -> LogCache {
         LogCache { stored, ..LogCache::default() }
     }
 
@@ -84,7 +84,7 @@ impl LogCache {
 
     pub(super) fn id(&self, position: usize) -> Option<LogId> {
         match self.stored.get(position) {
-            Some((id, _)) => Some(*id),
+            Some(entry) => Some(entry.id),
             None => self.recent.get(position - self.stored.len()).map(|entry| entry.id),
         }
     }
@@ -102,7 +102,7 @@ impl LogCache {
             && let Some(oldest) = self.recent.front()
             && let Some(location) = oldest.location.get()
         {
-            self.stored.push_back((oldest.id, *location));
+            self.stored.push_back(log::Entry { id: oldest.id, location: *location });
             self.drop_recent(0..1);
         }
         entry
@@ -118,18 +118,20 @@ impl LogCache {
     pub(super) fn forget(&mut self, count: usize) {
         self.drop_recent(self.recent_part(0..count));
         self.stored.drain(..count.min(self.stored.len()));
+        // The log of an older version can have millions of entries.
+        self.stored.shrink_to_fit();
     }
 
     /// Selects the entries at `positions`. Stops before the entries on disk exceed `bytes_max`, but
     /// never before the first entry.
     pub(super) fn select(&self, positions: Range<usize>, bytes_max: usize) -> Selection {
         let (mut stored, mut bytes) = (Vec::new(), 0);
-        for (id, location) in positions.clone().map_while(|position| self.stored.get(position)) {
-            bytes += location.bytes();
+        for entry in positions.clone().map_while(|position| self.stored.get(position)) {
+            bytes += entry.location.bytes();
             if bytes > bytes_max && !stored.is_empty() {
                 return Selection { stored, recent: Vec::new() };
             }
-            stored.push((*id, *location));
+            stored.push(*entry);
         }
         Selection { stored, recent: self.recent_part(positions).map(|at| self.recent[at].entry()).collect() }
     }

@@ -13,7 +13,7 @@ use super::backup::{Backup, MemberStorage, RestoreOptions};
 use super::{Head, Owner, Snapshots};
 use crate::codec::decode_payload;
 use crate::log::{self, Identity};
-use crate::raft_types::{CommittedLeaderId, Data, LogId, Membership, SnapshotMeta};
+use crate::raft_types::{Data, Membership, SnapshotMeta, log_id};
 use crate::{StartError, check_gap};
 
 impl Backup {
@@ -31,15 +31,16 @@ impl Backup {
         };
         let identity = Identity { cluster: home.cluster, node: home.member, group: 0 };
         let options = log::Options { expect: log::ExpectedContents::Log, ..log::Options::default() };
-        let found = log::read(Arc::clone(&home.log_disk), identity, options)?;
+        let mut found = log::read(Arc::clone(&home.log_disk), identity, options)?;
         check_gap(&snapshots, newest.as_ref().map(|(head, _)| head), found.purged.map(|id| id.index))?;
         let (Head { meta, .. }, mut table) =
             newest.unwrap_or_else(|| (Head::default(), lease::Table::new(0)));
         let covered = meta.last_log_id.map(|id| id.index);
         let SnapshotMeta { mut last_log_id, mut last_membership, .. } = meta;
-        for entry in found.entries.iter().filter(|entry| Some(entry.id.index) > covered) {
-            let id = LogId::new(CommittedLeaderId::new(entry.id.term), entry.id.index);
-            match decode_payload(&entry.payload)? {
+        found.entries.retain(|entry| Some(entry.id.index) > covered);
+        found.read_payloads::<StartError>(|id, payload| {
+            let id = log_id(id);
+            match decode_payload(payload)? {
                 EntryPayload::Blank => {}
                 EntryPayload::Membership(membership) => {
                     last_membership = Membership::new(Some(id), membership)
@@ -47,7 +48,8 @@ impl Backup {
                 EntryPayload::Normal(Data(batch)) => drop(table.apply(id.leader_id.term, &batch)),
             }
             last_log_id = Some(id);
-        }
+            Ok(())
+        })?;
         let meta = SnapshotMeta { last_log_id, last_membership };
         Ok(Backup { owner, meta, table, bytes: 0, options: RestoreOptions::default() })
     }

@@ -21,6 +21,17 @@ pub fn cutting() -> Options {
     Options { unprovable_tail: UnprovableTail::Cut, ..small() }
 }
 
+/// Reads all entries from disk.
+pub fn payloads(contents: &LogContents) -> Vec<(LogId, Vec<u8>)> {
+    let mut payloads = Vec::new();
+    let read = contents.read_payloads::<OpenError>(|id, bytes| {
+        payloads.push((id, bytes.to_vec()));
+        Ok(())
+    });
+    read.unwrap();
+    payloads
+}
+
 pub fn segment(number: u64) -> String {
     format!("segment-{number:016}.log")
 }
@@ -83,8 +94,8 @@ impl Model {
 
 /// Converts recovered contents to a model, and verifies every payload.
 pub fn model_of(recovered: &LogContents) -> Model {
-    for entry in &recovered.entries {
-        assert_eq!(entry.payload, payload(entry.id), "entry {} has the wrong payload", entry.id);
+    for (id, bytes) in payloads(recovered) {
+        assert_eq!(bytes, payload(id), "entry {id} has the wrong payload");
     }
     Model {
         vote: recovered.vote,

@@ -9,6 +9,7 @@ use replica::log::{self, CutKind, Disk, ExpectedContents, Folder, Identity, LogC
 use replica::{Backup, MemberStorage, Options, SnapshotError, StartError};
 
 use crate::common::*;
+use crate::log_support::payloads;
 
 /// Runs one incarnation of a member in its own runtime. Dropping the runtime waits for a snapshot
 /// in progress, so that it cannot interfere with the next incarnation.
@@ -109,6 +110,7 @@ pub(crate) fn is_written(name: &str, bytes: &[u8]) -> bool {
 pub(crate) struct ExpectedState {
     held: Vec<(String, Token)>,
     log: LogContents,
+    payloads: Vec<(log::LogId, Vec<u8>)>,
     index: u64,
     revision: u64,
 }
@@ -121,7 +123,13 @@ impl ExpectedState {
             (None, held.len() as u64),
             "a stopped member's log is whole"
         );
-        ExpectedState { held, index: state.index(), revision: state.revision().0, log }
+        ExpectedState {
+            held,
+            index: state.index(),
+            revision: state.revision().0,
+            payloads: payloads(&log),
+            log,
+        }
     }
 
     /// Whether a log holds all that was written to it.
@@ -132,6 +140,7 @@ impl ExpectedState {
         cut_of_nothing
             && marks == (self.log.vote, self.log.committed, self.log.purged)
             && found.entries == self.log.entries
+            && payloads(found) == self.payloads
     }
 
     /// Whether `found` is a strict prefix of the expected log. It may also have entries that were
@@ -142,6 +151,7 @@ impl ExpectedState {
         let kept = found.entries.iter().filter(|entry| entry.id.index >= first);
         found.entries.last().map(|entry| entry.id) < ours.last().map(|entry| entry.id)
             && kept.zip(ours).all(|(found, ours)| found == ours)
+            && payloads(found).iter().all(|entry| entry.0.index < first || self.payloads.contains(entry))
     }
 
     pub(crate) fn is_state(&self, found: &Backup) -> bool {

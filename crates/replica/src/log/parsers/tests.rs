@@ -95,7 +95,8 @@ proptest! {
 
 fn entries(segment: &[u8]) -> Vec<(StoredRecord, Vec<u8>)> {
     let mut found = Vec::new();
-    let read = Segment { bytes: segment, number: 1, group: 0 };
+    let bytes = segment.get(FIRST_BATCH as usize..).unwrap_or_default();
+    let read = Segment { bytes, start: FIRST_BATCH, number: 1, group: 0 };
     drop(read.scan(&mut Some(Chain::START), |_, record| {
         let bytes = again(&record, segment);
         found.push((record, bytes));

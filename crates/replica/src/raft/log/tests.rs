@@ -1,3 +1,5 @@
+use std::sync::atomic::{AtomicU64, Ordering};
+
 use futures_util::FutureExt as _;
 use lease::{Batch, Command, Request, Time, Token};
 use openraft::EntryPayload;
@@ -14,9 +16,8 @@ const IDENTITY: Identity = Identity { cluster: 1, node: 4, group: 0 };
 fn begin(disk: &MemoryDisk) -> (Store<TokioRuntime>, Log) {
     let options = Options { segment_bytes: SEGMENT_BYTES_MIN, ..Options::default() };
     let (recovered, writer) = open(Arc::new(disk.clone()), IDENTITY, options).unwrap();
-    let reader = writer.entry_reader();
     let log = Log::start(writer, Box::new(|fatal| panic!("{fatal:?}"))).unwrap();
-    (Store::new(log.clone(), reader, recovered, Arc::default()).unwrap(), log)
+    (Store::new(log.clone(), recovered, Arc::default()).unwrap(), log)
 }
 
 fn id(term: u64, index: u64) -> LogId {
@@ -140,7 +141,7 @@ async fn reads_follow_purge_truncation_and_restart() {
 #[tokio::test]
 async fn limited_read_is_bounded_and_never_empty() {
     let (store, log, all) = filled(&MemoryDisk::new()).await;
-    let size = store.memory().select(&(0..1), 0).stored[0].1.bytes();
+    let size = store.memory().select(&(0..1), 0).stored[0].location.bytes();
     // Entries from 136 on are in memory, and do not count.
     for (indexes, bytes_max, expected) in [
         (3..200, 0, 3..4),
