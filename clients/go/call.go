@@ -7,9 +7,14 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"time"
 
 	"tenure/internal/clock"
 )
+
+// headStart is how long the retry of an extend may connect before the next member is tried too. A
+// lost region silences several members, and their timeouts in turn could outlast the lease.
+const headStart = 500 * time.Millisecond
 
 // call repeats a request until it has an outcome. A slow attempt stays open while the next one
 // goes to another member, and the first success counts.
@@ -22,6 +27,7 @@ type call struct {
 	inFlight   []*attempt
 	newest     *attempt      // the last attempt, while it is in flight
 	nextAt     clock.Instant // when to start another attempt
+	connectBy  clock.Instant // when the head start of newest ends; 0 if it has none
 	failures   int           // consecutive failures, for the backoff
 	timeouts   int           // attempts that had no response in time
 	placeUntil clock.Instant // until when the cluster keeps the place of an acquire in the queue
@@ -51,12 +57,12 @@ func (c *cluster) send(ctx context.Context, r request) (_ *attempt, doubtUntil c
 
 func (c *call) run(ctx context.Context) *attempt {
 	for ctx.Err() == nil && clock.Now() < c.deadline {
-		if clock.Now() >= c.nextAt {
+		if clock.Now() >= c.startAt() {
 			c.start(deadlineOf(ctx))
 		}
 		select {
 		case <-ctx.Done():
-		case <-clock.Wake(min(c.nextAt, c.deadline)):
+		case <-clock.Wake(min(c.startAt(), c.deadline)):
 		case a := <-c.finished:
 			c.inFlight = slices.DeleteFunc(c.inFlight, func(other *attempt) bool { return other == a })
 			if a.err == nil {
@@ -99,11 +105,24 @@ func (c *call) abandonAttempts() {
 	}
 }
 
+// startAt returns when the next attempt is due.
+func (c *call) startAt() clock.Instant {
+	if c.connectBy == 0 || c.refusal != nil || c.newest == nil || c.newest.sent.Load() {
+		return c.nextAt
+	}
+	return min(c.nextAt, c.connectBy)
+}
+
 func (c *call) start(callerDeadline clock.Instant) {
 	if c.newest != nil {
 		c.faults[c.newest.member] = errors.New("no response in time")
 		c.cluster.avoid(c.newest.member, c.newest.remote.Address())
-		c.timeouts++
+		if clock.Now() >= c.nextAt {
+			c.timeouts++
+		}
+	}
+	if c.path == pathExtend && c.timeouts+c.failures > 0 && len(c.cluster.members) > 1 {
+		c.connectBy = clock.Now() + headStart
 	}
 	c.nextAt = clock.Now() + c.timeout(c.cluster.responses.usual(), c.timeouts/len(c.cluster.members))
 	c.nextAt += c.allowedDelay(clock.Now())

@@ -17,6 +17,12 @@ import { isConclusive, judgeRetry } from "./outcome.js";
 import { Scope } from "./scope.js";
 import type { Problem } from "./wire.js";
 
+/**
+ * How long the retry of an extend may connect before the next member is tried too. A lost region
+ * silences several members, and their timeouts in turn could outlast the lease.
+ */
+const HEAD_START = 500;
+
 export interface Success<T> {
   response: T;
   /** When the successful attempt was sent. */
@@ -36,6 +42,8 @@ export class Call {
   /** Closed attempts that may have had an effect. */
   #unanswered: Attempt[] = [];
   #nextAt = -Infinity;
+  /** When the head start of the newest attempt ends. */
+  #connectBy = Infinity;
   #deadline: number;
   /** Consecutive failures, for the backoff. */
   #failures = 0;
@@ -80,9 +88,9 @@ export class Call {
 
   async #repeat(signal: AbortSignal): Promise<Attempt | undefined> {
     while (!signal.aborted && now() < this.#deadline && !this.#isDecided()) {
-      if (now() >= this.#nextAt) this.#start();
+      if (now() >= this.#startAt()) this.#start();
       using wake = (this.#wake = new Scope(signal));
-      await sleepUntil(Math.min(this.#nextAt, this.#deadline), wake.signal);
+      await sleepUntil(Math.min(this.#startAt(), this.#deadline), wake.signal);
       for (const attempt of this.open) {
         if (attempt.endedAt === undefined) continue;
         this.open.delete(attempt);
@@ -101,12 +109,21 @@ export class Call {
     return this.open.size === 0 || isConclusive(command, this.#refusal);
   }
 
+  /** When the next attempt is due. */
+  #startAt(): number {
+    const isConnecting = !this.#refusal && this.#newest?.wasSent === false;
+    return isConnecting ? Math.min(this.#nextAt, this.#connectBy) : this.#nextAt;
+  }
+
   #start(): void {
     if (this.#newest) {
       this.#faults.set(this.#newest.member, "no response in time");
       this.cluster.avoid(this.#newest.member, this.#newest.remote);
-      this.#timeouts += 1;
+      if (now() >= this.#nextAt) this.#timeouts += 1;
     }
+    const isFailover = this.#timeouts + this.#failures > 0 && this.cluster.members.length > 1;
+    if (isFailover && this.request.command?.path === "/v1/extend")
+      this.#connectBy = now() + HEAD_START;
     const rounds = Math.floor(this.#timeouts / this.cluster.members.length);
     this.#nextAt = now() + this.cluster.responses.timeout(this.request, rounds);
     this.#nextAt += allowedDelay(this.request, now());

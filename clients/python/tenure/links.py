@@ -25,6 +25,8 @@ from .patience import ResponseTimes
 from .refresh import Refreshed
 
 CONNECT_SECONDS_MAX = 2.0
+#: While a grant could expire, an endpoint connects this long before the next one starts too.
+HEAD_START_SECONDS = 0.5
 #: Sessions that lose a member at the same time reconnect over this period, in seconds.
 SPREAD_SECONDS = 0.25
 #: How long the cluster keeps the place of a waiter whose acquire was cut, in seconds.
@@ -272,23 +274,40 @@ class Links:
             self._outage_logged_at = now
             _log.warning("waiting for the cluster: %s", self.unreachable())
 
-    # Tries each endpoint once, starting after the last one.
+    # Tries each endpoint once, starting after the last one. A lost region silences several
+    # endpoints, and their timeouts in turn could outlast a lease.
     async def _round(self) -> bool:
-        for _ in self.endpoints:
-            address, self._next = self.endpoints[self._next], (self._next + 1) % len(self.endpoints)
-            try:
-                link, followed = await self._open(address, self._connect_seconds())
-            except Exception as error:  # After any failure, try the next endpoint.
-                self._note_failure(address, error)
-                continue
-            if self._current is not None and not followed:
-                await link.close()  # A concurrent round was faster.
-                return True
-            self._use(link, address, followed)
-            self.causes.clear()
-            self._rejections.clear()
+        untried = len(self.endpoints)
+        running: set[asyncio.Task[bool]] = set()
+        try:
+            while untried or running:
+                if untried:
+                    untried -= 1
+                    running.add(asyncio.create_task(self._try_next()))
+                head_start = HEAD_START_SECONDS if untried and self._at_stake() else None
+                await timers.wait(running, head_start, asyncio.FIRST_COMPLETED)
+                if any(attempt.done() and attempt.result() for attempt in running):
+                    return True
+                running = {attempt for attempt in running if not attempt.done()}
+            return False
+        finally:
+            if losers := [attempt for attempt in running if attempt.cancel()]:
+                await asyncio.wait(losers)
+
+    async def _try_next(self) -> bool:
+        address, self._next = self.endpoints[self._next], (self._next + 1) % len(self.endpoints)
+        try:
+            link, followed = await self._open(address, self._connect_seconds())
+        except Exception as error:  # After any failure, try the next endpoint.
+            self._note_failure(address, error)
+            return False
+        if self._current is not None and not followed:
+            link.lose("another connection was faster")
             return True
-        return False
+        self._use(link, address, followed)
+        self.causes.clear()
+        self._rejections.clear()
+        return True
 
     def _connect_seconds(self) -> float:
         stake = self._at_stake()

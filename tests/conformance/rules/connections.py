@@ -6,7 +6,7 @@ import time
 from rig import eventually
 
 from ..client import success
-from ..fake.cluster import Call, Cluster, disconnect, fail, proxy_timeout
+from ..fake.cluster import Call, Cluster, disconnect, fail, proxy_timeout, stall
 from ..fake.table import Json
 from .rig import Rig, rule, sleep_after
 
@@ -24,6 +24,24 @@ async def lease_survives_the_loss_of_a_member(rig: Rig) -> None:
     rig.members[dead].join(outage)
     await eventually(lambda: rig.cluster.calls("extend")[-1].member != dead)
     assert await rig.client.is_held(guard)
+
+
+@rule(14, members=5, needs="race")
+async def silent_endpoints_are_tried_in_parallel(rig: Rig) -> None:
+    # A client that tries the endpoints in turn has given up each one before it answers.
+    async def after_two_more(call: Call) -> Json:
+        await rig.call("hello", len(rig.cluster.calls("hello")) + 2)
+        return await rig.cluster.answer(call)
+
+    async def start_outage(call: Call) -> Json:
+        rig.cluster.on("hello", after_two_more)
+        return await stall(call)
+
+    rig.cluster.grant_fields = {"extend_after_ms": 200}
+    rig.cluster.on("extend", start_outage)
+    await rig.client.take()
+    silent = (await rig.call("extend")).member
+    await eventually(lambda: any(call.member != silent for call in rig.cluster.calls("extend")))
 
 
 @rule(14)

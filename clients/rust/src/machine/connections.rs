@@ -1,7 +1,7 @@
 //! Chooses the endpoint, and manages the session's connections (*links*).
 //!
-//! A session sends on its *current* connection. While it switches, it also has a *candidate*, and
-//! afterwards *draining* connections that still deliver responses (see `draining`).
+//! A session sends on its *current* connection. While it switches, it also has *candidates* (see
+//! `race`), and afterwards *draining* connections that still deliver responses (see `draining`).
 //!
 //! ```text
 //!  connect ──▶ candidate ──welcomed──▶ current ──replaced──▶ draining ──answered, or 10 s──▶ closed
@@ -17,6 +17,7 @@
 //! asks the session to leave, the session stays away twice as long.
 
 mod draining;
+mod race;
 mod renewal;
 
 use std::time::Duration;
@@ -42,12 +43,14 @@ const WELCOME_TIMEOUT: Duration = Duration::from_secs(2);
 #[derive(Debug)]
 pub(super) struct Connections {
     current: Option<Connection>,
-    candidate: Option<Connection>,
+    candidates: Vec<Connection>,
+    /// How many more endpoints may join the race of the candidates.
+    untried: usize,
     /// The oldest comes first.
     draining: Vec<Draining>,
     /// The index of the next endpoint to try.
     cursor: usize,
-    /// Whether the candidate is an attempt to return home.
+    /// Whether a candidate is an attempt to return home.
     homing: bool,
     /// When the session connected to home. `None` if it is elsewhere, or was asked to leave.
     home_since: Option<Instant>,
@@ -78,7 +81,8 @@ impl Connections {
     pub(super) fn new(endpoints: usize) -> Connections {
         Connections {
             current: None,
-            candidate: None,
+            candidates: Vec::new(),
+            untried: 0,
             draining: Vec::new(),
             cursor: 0,
             homing: false,
@@ -125,7 +129,7 @@ impl Connections {
         self.link_last += 1;
         let id = LinkId(self.link_last);
         self.cursor = (endpoint + 1) % self.causes.len();
-        self.candidate = Some(Connection {
+        self.candidates.push(Connection {
             id,
             endpoint,
             heard_at: now,
@@ -144,12 +148,20 @@ impl Connections {
 
     /// Whether the link is open or about to be, and not in use yet.
     pub(super) fn is_candidate(&self, id: LinkId) -> bool {
-        self.candidate.as_ref().is_some_and(|link| link.id == id)
+        self.candidates.iter().any(|link| link.id == id)
+    }
+
+    fn candidate(&mut self, id: LinkId) -> Option<&mut Connection> {
+        self.candidates.iter_mut().find(|link| link.id == id)
+    }
+
+    fn take_candidate(&mut self, id: LinkId) -> Option<Connection> {
+        self.candidates.extract_if(.., |link| link.id == id).next()
     }
 
     /// If `frame` is the connection's hello, marks it as answered and returns the endpoint's index.
     pub(super) fn take_hello(&mut self, id: LinkId, frame: u64) -> Option<usize> {
-        let link = if self.is_candidate(id) { self.candidate.as_mut() } else { self.link(id) }?;
+        let link = if self.is_candidate(id) { self.candidate(id) } else { self.link(id) }?;
         link.hello.take_if(|hello| *hello == frame).map(|_| link.endpoint)
     }
 
@@ -161,7 +173,7 @@ impl Connections {
 impl Machine {
     /// Schedules a new connection. Backs off after each round in which all endpoints have failed.
     pub(super) fn schedule_connect(&mut self, now: Instant) {
-        if self.connections.candidate.is_some() || self.timers.is_set(&Timer::Connect) {
+        if !self.connections.candidates.is_empty() || self.timers.is_set(&Timer::Connect) {
             return;
         }
         let round = u32::try_from(self.endpoints()).unwrap_or(u32::MAX);
@@ -191,13 +203,6 @@ impl Machine {
         self.timers.set(Timer::Connect, Some(now));
     }
 
-    pub(super) fn connect_due(&mut self, now: Instant) {
-        if self.connections.candidate.is_none() {
-            let (link, endpoint) = self.connections.open(now);
-            self.out.push(Effect::Open { link, endpoint });
-        }
-    }
-
     /// When to try home again. The time has jitter, because many sessions may have left together.
     fn home_at(&mut self, now: Instant) -> Instant {
         // Back off from a member that keeps asking sessions to leave, as a draining member does.
@@ -208,7 +213,7 @@ impl Machine {
 
     pub(super) fn home_due(&mut self, now: Instant) {
         if self.connections.current.is_none()
-            || self.connections.candidate.is_some()
+            || !self.connections.candidates.is_empty()
             || !self.connections.draining.is_empty()
         {
             let home_at = self.home_at(now);
@@ -227,7 +232,7 @@ impl Machine {
     /// Reports that the handshake of this link had [`wire::PATIENCE_OFFER_HEADER`]. Keep-alives on
     /// it may then wait for others. Call this before [`Input::Opened`](super::Input::Opened).
     pub fn allow_patience(&mut self, link: LinkId) {
-        if let Some(candidate) = self.connections.candidate.as_mut().filter(|it| it.id == link) {
+        if let Some(candidate) = self.connections.candidate(link) {
             candidate.accepts_patience = true;
         }
     }
@@ -242,7 +247,7 @@ impl Machine {
             return;
         }
         let hello = self.greet(id);
-        if let Some(link) = &mut self.connections.candidate {
+        if let Some(link) = self.connections.candidate(id) {
             link.hello = hello;
         }
         if hello.is_none() || !self.clusters.is_known() {
@@ -252,9 +257,11 @@ impl Machine {
         self.timers.set(Timer::Connection(id), Some(now.after(within)));
     }
 
-    /// Makes the candidate the current connection.
+    /// Makes a candidate the current connection.
     pub(super) fn accept(&mut self, now: Instant, id: LinkId) {
-        let Some(mut link) = self.connections.candidate.take_if(|link| link.id == id) else { return };
+        let Some(mut link) = self.connections.take_candidate(id) else { return };
+        self.end_race();
+        self.connections.cursor = (link.endpoint + 1) % self.endpoints();
         link.heard_at = now;
         let at_home = link.endpoint == 0;
         self.connections.homing = false;
@@ -278,7 +285,7 @@ impl Machine {
 
     pub(super) fn lost(&mut self, now: Instant, id: LinkId, cause: &str) {
         self.timers.set(Timer::Connection(id), None);
-        if let Some(link) = self.connections.candidate.take_if(|link| link.id == id) {
+        if let Some(link) = self.connections.take_candidate(id) {
             self.connections.causes[link.endpoint] = Some(cause.to_owned());
             // A failed reconnect to the first endpoint does not count as a failure while another
             // connection works.
@@ -304,25 +311,11 @@ impl Machine {
     // wait for the delay of a go-away notice.
     fn schedule_reconnect(&mut self, now: Instant) {
         let needs_timer = !self.timers.is_set(&Timer::Connect) || self.has_acquire();
-        if needs_timer && self.connections.candidate.is_none() {
+        if needs_timer && self.connections.candidates.is_empty() {
             let most = self.ttl_at_stake().map_or(RECONNECT_JITTER, |ttl| RECONNECT_JITTER.min(ttl / 8));
             let after = self.rng.up_to(most);
             self.timers.set(Timer::Connect, Some(now.after(after)));
         }
-    }
-
-    // Handles a failed attempt to connect. Calls that were avoiding the current connection now use
-    // it anyway, because a slow member is better than none.
-    fn candidate_lost(&mut self, now: Instant) {
-        if self.connections.current.is_some() {
-            self.ops.values_mut().for_each(|op| op.avoid = None);
-            self.dispatch_all(now);
-            return;
-        }
-        if self.connections.failures as usize >= self.endpoints() {
-            self.fail_ready();
-        }
-        self.schedule_connect(now);
     }
 
     pub(super) fn link_due(&mut self, now: Instant, id: LinkId) {
@@ -382,7 +375,7 @@ impl Machine {
     pub(super) fn going(&mut self, now: Instant, id: LinkId, going: &wire::Going) {
         // With only one endpoint, the session stays until the member closes the connection.
         let nowhere = self.endpoints() == 1;
-        if nowhere || self.connections.current() != Some(id) || self.connections.candidate.is_some() {
+        if nowhere || self.connections.current() != Some(id) || !self.connections.candidates.is_empty() {
             return;
         }
         if !self.timers.is_set(&Timer::Connect)

@@ -236,6 +236,7 @@ impl Machine {
                 }
                 Timer::Connection(link) => self.link_due(now, link),
                 Timer::Connect => self.connect_due(now),
+                Timer::HeadStart => self.head_start_due(now),
                 Timer::Home => self.home_due(now),
                 Timer::HoldAll(id) => self.hold_all_due(now, id),
             }

@@ -16,6 +16,7 @@ pub(super) enum Timer {
     Lease(LeaseName),
     Connection(LinkId),
     Connect,
+    HeadStart,
     Home,
     HoldAll(OpId),
 }

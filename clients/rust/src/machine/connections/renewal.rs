@@ -8,7 +8,7 @@ impl Machine {
     /// works. Returns `None` if the session is connecting already.
     pub(crate) fn renew_link(&mut self, now: Instant) -> Option<Effect> {
         let connections = &mut self.connections;
-        let endpoint = connections.current.as_ref().filter(|_| connections.candidate.is_none())?.endpoint;
+        let endpoint = connections.current.as_ref().filter(|_| connections.candidates.is_empty())?.endpoint;
         Some(Effect::Open { link: connections.open_at(now, endpoint), endpoint })
     }
 

@@ -118,6 +118,37 @@ fn call_stays_if_no_other_endpoint_is_reachable() {
     assert_eq!(rig.sent_one().0, on);
 }
 
+/// A session with five endpoints, whose extend has had no response at the first for 2 s.
+fn unanswered() -> Rig {
+    let mut rig = Rig::connected(5);
+    rig.won(5);
+    rig.ask(extend(5), 10_000);
+    rig.sent_one();
+    assert_eq!(rig.at(2_000).opens(), [(LinkId(2), 1)]);
+    rig
+}
+
+#[test]
+fn silent_endpoints_are_raced_and_the_losers_closed() {
+    let mut rig = unanswered();
+    assert_eq!(rig.at(2_499).opens(), []);
+    assert_eq!(rig.at(3_000).opens(), [(LinkId(3), 2), (LinkId(4), 3)]);
+    rig.input(Input::Opened { link: LinkId(3) });
+    assert_eq!(rig.sent_one().0, 3);
+    assert!([2, 4].iter().all(|link| rig.saw(&Effect::Close { link: LinkId(*link) })));
+    assert_eq!(rig.at(4_900).opens(), []);
+}
+
+#[test]
+fn call_returns_to_a_silent_link_only_after_all_other_endpoints() {
+    let mut rig = unanswered();
+    for link in 2..=5 {
+        assert!(rig.sent().is_empty());
+        rig.lose(link);
+    }
+    assert_eq!(rig.sent_one().0, 1);
+}
+
 #[test]
 fn mismatched_reply_closes_the_connection() {
     let mut rig = Rig::connected(1);
