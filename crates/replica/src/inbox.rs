@@ -36,6 +36,8 @@ pub(crate) struct Inbox {
     pub(crate) changes: Vec<PendingChange>,
     pub(crate) outgoing: Vec<OutboundFrame>,
     pub(crate) stage: Stage,
+    /// Set by each local request that needs the leader. The PostgreSQL engine reads and clears it.
+    pub(crate) has_client_request: bool,
 }
 
 /// How many proposals must be in the inbox before an extend or a claim wakes the driver. A

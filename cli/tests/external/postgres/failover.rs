@@ -1,7 +1,9 @@
 //! Failures of a server and of the database.
 
+use std::net::TcpListener;
+
 use database::temporary::Replication;
-use support::folder::{Folder, exits, token, until};
+use support::folder::{Folder, Member, exits, token, until};
 use support::{Database, Process, done};
 
 use super::{leader_and_follower, url_of_both};
@@ -27,6 +29,42 @@ fn killed_leader_loses_no_lease_and_no_waiter() {
     drop(follower);
     assert_eq!(folder.serve_store(&primary.url()).held("db/primary"), Some(granted));
     assert_eq!(folder.path("").read_dir().unwrap().count(), 0, "a server writes no file");
+}
+
+/// Starts a server that no other server reaches, because it advertises the port of `silent`.
+fn serve_unreachable(folder: &Folder, database: &Database, silent: &TcpListener) -> Member {
+    folder.serve(&format!(
+        "--dev --store {} --peer-advertise {}",
+        database.url(),
+        silent.local_addr().unwrap()
+    ))
+}
+
+#[test]
+fn idle_leader_that_no_server_reaches_hands_over() {
+    let (folder, database) = (Folder::new(), Database::start().unwrap());
+    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+    let first = serve_unreachable(&folder, &database, &silent);
+    let held = first.claim("a");
+    let second = folder.serve_store(&database.url());
+    until("the reachable server leads", || second.leads());
+    assert_eq!(second.held("a"), Some(held));
+}
+
+/// A load balancer sends the first request only to a server that is ready.
+#[test]
+fn idle_follower_without_peers_is_ready_and_leads_on_request() {
+    let (folder, database) = (Folder::new(), Database::start().unwrap());
+    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+    let first = serve_unreachable(&folder, &database, &silent);
+    let second = serve_unreachable(&folder, &database, &silent);
+    until("both servers are isolated and ready", || {
+        database.psql("SELECT count(*) FROM tenure.servers WHERE drains").unwrap() == "2"
+            && [&first, &second].iter().all(|it| it.readiness()["ready"] == true)
+    });
+    let follower = if first.leads() { &second } else { &first };
+    follower.claim("a");
+    assert!(follower.leads());
 }
 
 #[test]

@@ -18,6 +18,7 @@ use super::database::{
     About, Database, DatabaseError, DatabaseErrorKind, DatabaseFuture, DatabaseStatus, SCHEMA_VERSION, Server,
 };
 use super::error::StoreError;
+use super::isolation::Isolation;
 use crate::clock::Mono;
 use crate::engine::{Leadership, ProposeResult};
 use crate::shared::Shared;
@@ -52,6 +53,12 @@ pub(super) struct Control {
     pub(super) checked_at: Option<Mono>,
     /// The other server that has lately answered a probe as the leader.
     pub(super) live_leader: Option<u64>,
+    /// Whether another server has sent a frame in the current round of probes.
+    pub(super) has_peer_frame: bool,
+    /// Whether the leader or all peers are silent. Probes and registrations are then more frequent.
+    pub(super) misses_peers: bool,
+    /// Whether peers or clients reach this server.
+    pub(super) isolation: Isolation,
     /// When the leader first sent its oldest unconfirmed entry.
     pub(super) unconfirmed_since: Option<Mono>,
     /// The database's disk-full error. Set when an append fails, and cleared by the next new entry.

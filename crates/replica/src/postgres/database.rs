@@ -200,7 +200,7 @@ pub struct Server {
     pub certificate: Option<Vec<u8>>,
     /// The program's version, for operators.
     pub version: String,
-    /// Whether it leads only if no other server can: it is draining, or its clocks disagree.
+    /// Whether no leader should hand over to it: it is draining or isolated, or its clocks disagree.
     pub drains: bool,
 }
 

@@ -19,6 +19,7 @@
 //! | `candidate` | waits for the commit of a term's first entry |
 //! | `pipeline`, `unsettled` | decide what to append, and what may be acknowledged |
 //! | `patience` | decides how long a leader waits for a commit |
+//! | `isolation` | decides when a leader that nothing reaches hands over |
 //! | `machine` | applies entries and snapshots |
 //! | `snapshots`, `restore` | snapshots, clean-up, and a new cluster from a backup |
 //! | `registry`, `members` | the table `servers`, and an operator's requests |
@@ -32,6 +33,7 @@ mod election;
 mod engine;
 mod error;
 mod follower;
+mod isolation;
 mod leader;
 mod machine;
 mod members;

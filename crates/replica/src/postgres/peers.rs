@@ -35,6 +35,7 @@ impl Connection {
     /// # Errors
     /// [`WireError`]: the connection must be closed.
     pub fn take(&mut self, frame: &[u8]) -> Result<ReplyFuture, WireError> {
+        self.context.control().has_peer_frame = true;
         serve(&self.context, frame)
     }
 }

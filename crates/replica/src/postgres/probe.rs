@@ -1,12 +1,13 @@
 //! Failure detector: finds out whether this server's clients would be better off at another server.
 //!
-//! A follower probes the leader in every round. A server that sees no new entries probes all
-//! members.
+//! A follower probes the leader in every round. A server that sees no new entries, or misses its
+//! peers, probes all members.
 //!
 //! | observation | conclusion |
 //! |---|---|
 //! | the leader answers no probes | it is *silent*: nothing is forwarded to it |
 //! | a silent leader keeps appending | this server is *cut off* from the leader |
+//! | that leader registers as draining | this server is ready again: a request would make it the leader (`isolation`) |
 //! | no new entries arrive, but a leader has applied some | this server is *cut off* from the database |
 //!
 //! If the database is down, no server is cut off. Waiters then keep their positions through a short
@@ -19,6 +20,7 @@ use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
 use openraft_rt::AsyncRuntime;
 
+use super::context::Context;
 use super::registry;
 use super::remotes::Remotes;
 use super::wire::ServerStatus;
@@ -35,6 +37,9 @@ const MISSED_ROUNDS: u32 = 3;
 const MEASURE_ROUNDS: u64 = 10;
 /// A leader counts as alive until it has missed this many rounds.
 const LIVE_ROUNDS: u32 = 3;
+/// A follower of a silent leader is cut off for at least this many rounds with new entries. That
+/// sends its waiting clients away, and only their return shows that they still reach it.
+const CUT_OFF_ROUNDS: u32 = 5;
 
 /// Probes until the engine ends.
 pub(super) async fn probe_servers<W: World>(remotes: Arc<Remotes<W>>) {
@@ -47,7 +52,9 @@ pub(super) async fn probe_servers<W: World>(remotes: Arc<Remotes<W>>) {
         loop {
             let members = remotes.member_ids();
             // Each round trip is measured now and then, because any server may lead next.
-            let probes_all = detector.is_stale() || detector.rounds.is_multiple_of(MEASURE_ROUNDS);
+            let probes_all = context.control().misses_peers
+                || detector.is_stale()
+                || detector.rounds.is_multiple_of(MEASURE_ROUNDS);
             let sent = context.now();
             for id in members.iter().copied().filter(|id| probes_all || Some(*id) == leader) {
                 probes.push(remotes.probe(id).map(move |status| Some((id, status?, sent))));
@@ -73,7 +80,10 @@ pub(super) async fn probe_servers<W: World>(remotes: Arc<Remotes<W>>) {
         let applied = context.shared.state().applied.map_or(0, |id| id.index);
         // The new entries of a round in which the leader changed say nothing about the old leader.
         let leader = leader.filter(|_| leader == context.leadership().leader);
+        let drains = |id| context.shared.state().roster.peers.get(&id).is_some_and(|peer| peer.drains);
+        detector.may_succeed = leader.is_some_and(drains) && !context.is_reluctant();
         let contact = detector.end_round(leader, applied, &responses);
+        update_isolation(context, &remotes.member_ids(), &detector, &responses);
         context.control().live_leader = detector.live_leader();
         if let Some(leader) =
             contact.silent.first().filter(|_| contact.is_cut_off && !context.shared.is_cut_off())
@@ -90,6 +100,25 @@ pub(super) async fn probe_servers<W: World>(remotes: Arc<Remotes<W>>) {
     }
 }
 
+/// Records whether peers or clients have reached this server in the round that has just ended.
+fn update_isolation(
+    context: &Context,
+    members: &[u64],
+    detector: &Detector,
+    responses: &BTreeMap<u64, ServerStatus>,
+) {
+    let has_request = std::mem::take(&mut context.shared.inbox().has_client_request);
+    let reaches_leader = detector.leader.is_some_and(|leader| responses.contains_key(&leader));
+    let mut control = context.control();
+    let has_contact = std::mem::take(&mut control.has_peer_frame) || reaches_leader || members.len() == 1;
+    control.isolation.end_round(has_contact, has_request);
+    control.misses_peers = control.isolation.lacks_peers() || detector.unanswered >= LIVE_ROUNDS;
+    let outdated =
+        responses.iter().filter(|(_, status)| status.cluster_version < lease::CLUSTER_VERSION_KNOWN);
+    control.isolation.outdated.extend(outdated.map(|(id, _)| *id));
+    control.isolation.outdated.retain(|id| members.contains(id));
+}
+
 /// The history of the rounds. It counts rounds instead of time, so a pause of this server is
 /// harmless.
 #[derive(Debug, Default)]
@@ -99,6 +128,8 @@ struct Detector {
     leads: bool,
     /// The other server that led in the last round.
     leader: Option<u64>,
+    /// Whether `leader` wants to hand over, and this server is willing to lead.
+    may_succeed: bool,
     /// The consecutive rounds without a response from `leader`.
     unanswered: u32,
     /// The rounds with new entries since `leader` became silent.
@@ -149,11 +180,13 @@ impl Detector {
         if has_grown || !is_silent {
             self.silent_appends = count(self.silent_appends, is_silent);
         }
+        let awaits_request = self.may_succeed && self.silent_appends > 1 + CUT_OFF_ROUNDS;
         Contact {
             silent: leader.filter(|_| is_silent).into_iter().collect(),
             // One round with new entries is not enough: a slow poll may have returned the last
             // entries of a dead leader.
-            is_cut_off: self.silent_appends > 1 || (self.is_stale() && self.missed >= MISSED_ROUNDS),
+            is_cut_off: (self.silent_appends > 1 && !awaits_request)
+                || (self.is_stale() && self.missed >= MISSED_ROUNDS),
             ..Contact::default()
         }
     }

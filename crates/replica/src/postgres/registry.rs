@@ -1,7 +1,8 @@
 //! Keeps this server's row in the table `servers`, and reads the other rows into the state's
 //! roster.
 //!
-//! The table only tells servers where to find each other. No guarantee depends on it.
+//! The table tells servers where to find each other, and which may lead next. Safety does not
+//! depend on it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,6 +18,8 @@ use crate::membership::roster::{Peer, Roster};
 
 /// The interval between two registrations of a server.
 const INTERVAL: Duration = Duration::from_secs(1);
+/// The same while peers are silent, because the table is then the only way to arrange a handover.
+const INTERVAL_WITHOUT_PEERS: Duration = Duration::from_millis(250);
 /// A server counts as a member for this long after its last registration.
 const MEMBER_FOR: Duration = Duration::from_secs(5);
 /// The leader deletes a row of this age. A server that is still running inserts it again.
@@ -25,7 +28,8 @@ const DELETE_AFTER: Duration = Duration::from_secs(60);
 /// Renews the registration until the server stops.
 pub(super) async fn keep_registered<R: AsyncRuntime>(context: Arc<Context>) {
     loop {
-        R::sleep(INTERVAL).await;
+        let interval = if context.control().misses_peers { INTERVAL_WITHOUT_PEERS } else { INTERVAL };
+        R::sleep(interval).await;
         if context.shared.is_stopping() {
             return;
         }
@@ -38,8 +42,17 @@ pub(super) async fn keep_registered<R: AsyncRuntime>(context: Arc<Context>) {
 async fn renew<R: AsyncRuntime>(context: &Context) -> Result<(), StoreError> {
     timed(context, context.check_schema::<R>(context.statement_timeout())).await?;
     timed(context, register::<R>(context, context.statement_timeout())).await?;
-    for row in timed(context, read::<R>(context)).await? {
-        if row.seen_ago >= DELETE_AFTER && context.leadership().leads {
+    let read_at = context.now();
+    let mut others = timed(context, read::<R>(context)).await?;
+    others.retain(|row| row.server.id != context.me.id);
+    let leads = context.leadership().leads;
+    let slowdown = context.shared.timing.slowdown();
+    let successor = context.control().isolation.successor(leads, &others, read_at, slowdown);
+    if successor.is_some() && context.request_transfer(successor) {
+        tracing::warn!(successor, "no server or client reaches this leader: handing over; check the network");
+    }
+    for row in others {
+        if row.seen_ago >= DELETE_AFTER && leads {
             within::<R, _>(context.statement_timeout(), context.database.unregister(row.server.id)).await?;
         }
     }
@@ -58,9 +71,11 @@ pub(super) async fn register<R: AsyncRuntime>(
     context: &Context,
     timeout: Duration,
 ) -> Result<(), DatabaseError> {
+    let leads = context.leadership().leads;
+    let is_isolated = context.control().isolation.is_isolated(leads);
     // A server with disagreeing clocks is no successor either. Otherwise a draining leader would
     // offer it the leadership again and again, and each offer costs two seconds without a leader.
-    let server = Server { drains: context.is_reluctant(), ..context.me.clone() };
+    let server = Server { drains: is_isolated || context.is_reluctant(), ..context.me.clone() };
     within::<R, _>(timeout, context.database.register(server)).await
 }
 

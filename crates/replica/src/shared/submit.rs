@@ -50,6 +50,7 @@ impl Shared {
                 refused.push(proposal)
             }
         }
+        inbox.has_client_request = true;
         let must_wake = inbox.must_wake(first);
         drop(inbox);
         if must_wake && !self.relay.defer_poke() {
@@ -68,6 +69,7 @@ impl Shared {
             drop(inbox);
             return (read.reply)(Err(why));
         }
+        inbox.has_client_request |= !read.stale;
         inbox.reads.push((read, due));
         drop(inbox);
         self.poke();
@@ -95,6 +97,7 @@ impl Shared {
             notify_free(due, reading);
         } else {
             drop(state);
+            inbox.has_client_request = true;
             inbox.waits.push(id);
             drop(inbox);
             self.poke();
@@ -124,6 +127,7 @@ impl Shared {
         state.queue.add(id, claim, pool, None, None, reply);
         state.queue.set_credential(id, credential);
         drop(state);
+        inbox.has_client_request = true;
         inbox.acquires.push(id);
         drop(inbox);
         self.poke();
@@ -169,6 +173,7 @@ impl Shared {
         }
         state.events.reserve(id);
         drop(state);
+        inbox.has_client_request = true;
         inbox.watches.push(PendingWatch { id, watched, after, wake, due, reply });
         drop(inbox);
         self.poke();

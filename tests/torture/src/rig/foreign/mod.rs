@@ -10,6 +10,7 @@
 //! The contenders are threads of the rig, and read its clock. A nemesis suspends or kills only the
 //! client processes, so the contenders see what a client believes when it resumes.
 
+mod commands;
 mod contender;
 mod driver;
 mod lock;
@@ -33,6 +34,7 @@ use driver::Driver;
 use processes::Processes;
 use run::Runner;
 
+pub(super) use commands::Commands;
 pub(super) use driver::{build, missing};
 
 /// All foreign clients of a run.

@@ -15,6 +15,7 @@ mod catch_up;
 mod cut;
 mod histories;
 mod postgres;
+mod region;
 mod slow;
 mod stage;
 mod stall;
@@ -43,6 +44,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Scenario {
     QuorumCut,
+    LostRegion,
     Back(catch_up::Fault),
     FsyncStuck,
     DiskStall,
@@ -52,7 +54,7 @@ pub(crate) enum Scenario {
 
 impl Scenario {
     /// All scenarios, with their command-line names and descriptions.
-    pub(crate) const ALL: [(Scenario, &str, &str); 16] = [
+    pub(crate) const ALL: [(Scenario, &str, &str); 17] = [
         (
             Scenario::Back(catch_up::Fault::Kill),
             "back-kill",
@@ -78,6 +80,11 @@ impl Scenario {
             Scenario::QuorumCut,
             "quorum-cut",
             "the leader is cut off from the quorum for 5 s, ten times: leases with a ttl of 3 s survive",
+        ),
+        (
+            Scenario::LostRegion,
+            "lost-region",
+            "two of five far voters go dark, ten times: 42 commands with a ttl of 15 s survive",
         ),
         (
             Scenario::FsyncStuck,
@@ -168,14 +175,19 @@ fn in_folder(
         }
         Scenario::Calm => ClientMix { holders: 2, keepers: 100, waiters: 2, ..mixed },
         Scenario::Slow(_) => slow::CLIENTS,
+        Scenario::LostRegion => ClientMix { holders: 2, extenders: 0, ..slow::CLIENTS },
     };
     let (world, delay) = match scenario {
         Scenario::Slow(condition) => condition.start(run, folder)?,
+        Scenario::LostRegion => {
+            region::DISTANCE.start(&Run { members: region::VOTERS, ..run.clone() }, folder)?
+        }
         _ => (make_world(run, folder)?, None),
     };
     let mut stage = Stage::start(world, mix, POLL_INTERVAL, run.seed)?;
     let check = match scenario {
         Scenario::QuorumCut => cut::play(&mut stage)?,
+        Scenario::LostRegion => region::play(&mut stage, delay.as_ref())?,
         Scenario::Back(fault) => catch_up::play(&mut stage, fault)?,
         Scenario::FsyncStuck => stuck::play(&mut stage)?,
         Scenario::DiskStall => stall::play(&mut stage)?,

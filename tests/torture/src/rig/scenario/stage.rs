@@ -7,6 +7,7 @@ use torture::history::{self, Fact, Nanos};
 use crate::clock;
 use crate::rig::clients::ClientMix;
 use crate::rig::command::run;
+use crate::rig::foreign::Commands;
 use crate::rig::net::{CLIENTS, NodeId, endpoints};
 use crate::rig::readiness::ReadinessPoller;
 use crate::rig::world::World;
@@ -51,6 +52,18 @@ impl Stage {
     pub(super) fn fail(&mut self, text: String) {
         self.say(&format!("FAILED: {text}"));
         self.failures.push(text);
+    }
+
+    /// Ends the commands, and fails if one had been terminated.
+    pub(super) fn expect_survival(&mut self, commands: Commands) -> Result<(), RunError> {
+        let terminated = commands.finish(&self.world.foreign)?;
+        let text = format!("{terminated} of {} commands were terminated", Commands::COUNT);
+        if terminated == 0 {
+            self.say(&text);
+        } else {
+            self.fail(text);
+        }
+        Ok(())
     }
 
     /// Records the start of a fault. Call this before injecting it.

@@ -15,6 +15,7 @@
 mod cluster;
 mod connections;
 mod failover;
+mod isolation;
 mod leader;
 mod leaseholders;
 mod outage;
@@ -79,6 +80,10 @@ enum Fault {
     StopLeader,
     /// The leader is cut off from the database, but not from its clients.
     CutLeader,
+    /// The leader reaches only the database.
+    IsolateLeader,
+    /// No server reaches another, and clients reach all.
+    CutPeers,
     /// The leader's connection is killed before or during a commit.
     Connection,
     /// The leader's wait for the standby is cancelled.
@@ -103,7 +108,7 @@ impl Fault {
             (Fault::Crash, true) => 50,
             (Fault::CutLeader | Fault::SyncFailover | Fault::AsyncFailover, true) => 3,
             (Fault::Connection, false) => 4,
-            (Fault::Crash, false) => 2,
+            (Fault::Crash, false) | (Fault::IsolateLeader, _) => 2,
             _ => 1,
         }
     }
@@ -115,6 +120,10 @@ impl Fault {
             Fault::KillLeader => leader::kill(cluster),
             Fault::StopLeader => leader::stop(cluster),
             Fault::CutLeader => leader::cut(cluster, variant),
+            Fault::IsolateLeader => {
+                isolation::isolate_leader(cluster, variant).and_then(|()| cluster.until_caught_up())
+            }
+            Fault::CutPeers => isolation::cut_peers(cluster).and_then(|()| cluster.until_caught_up()),
             Fault::Connection => connections::kill(cluster, variant),
             Fault::CancelWait => connections::cancel_wait(cluster),
             Fault::Crash => outage::crash(cluster, variant),
