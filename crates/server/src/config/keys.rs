@@ -123,8 +123,8 @@ keys! {
          million leases take only seconds. Default 5m.";
     "stop.within" = Fixed(r#""2s""#): "How long a graceful shutdown keeps delivering responses before it closes the remaining \
          connections. Default 2s.";
-    "snapshot.log_bytes" = Fixed(r#""64MiB""#): "The amount of log after which a snapshot is taken. The first snapshot after a start comes \
-         earlier, at a different point on each member. 1MiB to 64GiB. Default 64MiB.";
+    "snapshot.log_bytes" = Fixed(r#""64MiB""#): "The amount of log after which a snapshot is taken, or 65,536 entries if that is less. The \
+         first snapshot after a start comes earlier, at a different point on each member. 1MiB to 64GiB. Default 64MiB.";
     "etcd.listen" = Varies(r#""127.0.0.1:2379""#): "The address for clients of etcd's v3 API, as ADDRESS:PORT. Port 0 picks a free port. The port \
          has the TLS and the authentication of listen, and shares limits.connections with it. Default: none, \
          so the API is off.";
