@@ -26,12 +26,14 @@ fn append_ticks(folder: &Path, count: u64) {
     let (contents, mut writer) = log::open(disk, identity, log::Options::default()).unwrap();
     let mut newest = Vec::new();
     let read = contents.read_payloads::<log::OpenError>(|_, payload| {
-        newest = payload.to_vec();
+        if let [BATCH, batch @ ..] = payload {
+            newest = batch.to_vec();
+        }
         Ok(())
     });
     read.unwrap();
-    let mut tick = Batch { requests: Vec::new(), ..Batch::decode(&newest[1..]).unwrap() };
     let last = contents.entries.last().unwrap().id;
+    let mut tick = Batch { term: last.term, requests: Vec::new(), ..Batch::decode(&newest).unwrap() };
     for index in last.index..last.index + count {
         // The clock hardly moves, so the lease needs no extends.
         tick.stamp = Time::from_nanos(tick.stamp.as_nanos() + 1);
