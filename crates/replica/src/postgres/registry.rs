@@ -46,7 +46,7 @@ async fn renew<R: AsyncRuntime>(context: &Context) -> Result<(), StoreError> {
     let mut others = timed(context, read::<R>(context)).await?;
     others.retain(|row| row.server.id != context.me.id);
     let leads = context.leadership().leads;
-    let slowdown = context.shared.timing.slowdown();
+    let slowdown = context.shared.timing.farthest_slowdown();
     let successor = context.control().isolation.successor(leads, &others, read_at, slowdown);
     if successor.is_some() && context.request_transfer(successor) {
         tracing::warn!(successor, "no server or client reaches this leader: handing over; check the network");
