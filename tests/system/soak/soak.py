@@ -49,13 +49,15 @@ class Soak:
                 await client.connect(stack)
             start = time.monotonic()
             for number in range(rounds):
-                await asyncio.sleep(start + seconds * number / rounds - time.monotonic())
+                # Catching up after a stall would be a burst, which raises the memory by itself.
+                end = time.monotonic() + seconds / rounds
                 if number % SAMPLE_ROUNDS == 0:
                     await asyncio.to_thread(self._record, number, time.monotonic() - start)
                 if number == rounds // 2:
                     for client in self.clients:
                         self.unfilled.update(await client.unfilled())
                 await self.clients[number % len(self.clients)].play(number)
+                await asyncio.sleep(end - time.monotonic())
 
     def _record(self, number: int, seconds: float) -> None:
         sample = measure(self.cluster)

@@ -15,7 +15,7 @@ from .soak import SAMPLE_ROUNDS, STORES, Soak
 ROUNDS_A_MINUTE = 30
 ROUNDS_MIN = 120 * ROUNDS_A_MINUTE
 #: In a shorter soak, keyspaces would come faster than the leader reclaims them.
-MINUTES_MIN = 30
+MINUTES_MIN = 40
 
 
 @pytest.mark.slow
