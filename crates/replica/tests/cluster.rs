@@ -175,7 +175,7 @@ async fn timed_out_change_does_not_block_the_next() {
     for id in &others {
         cluster.switch.cut(*id);
     }
-    let given_up = change_within(&handle, MemberChange::Remove([4].into()), Ttl::from_millis(100)).await;
+    let given_up = change_within(&handle, MemberChange::Remove([4].into()), Ttl::from_millis(1_000)).await;
     assert_eq!(given_up, Err(MemberChangeError::Unknown));
     cluster.switch.mend();
     let new = cluster.leader().await;
