@@ -13,6 +13,7 @@ fn printed(cluster: &Cluster, id: u64, command: &str) -> String {
 fn clones_are_reported_and_cause_no_election() {
     let folder = folder_in_memory();
     let mut cluster = Cluster::start(folder.path(), &[]);
+    until("all are ready", || (1..=3).all(|id| cluster.is_ready(id)));
     let copy = |id: u64| folder.path().join(format!("clone-{id}"));
     for id in 1..=3 {
         cluster.stop(id);
