@@ -3,7 +3,6 @@
 //! The delay does not limit the throughput. A connect succeeds at once, but its first bytes also
 //! wait for the round trip of a handshake.
 
-use std::collections::BTreeSet;
 use std::io;
 use std::net::Ipv4Addr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -14,10 +13,10 @@ use tokio::net::TcpStream;
 use tokio::net::tcp::{ReadHalf, WriteHalf};
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::mpsc::channel;
-use tokio::task::{JoinHandle, spawn_blocking};
+use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use super::sockets::{self, Ports};
+use super::sockets::{Ports, Sockets};
 use crate::installed::reserve_port;
 
 const CHUNK_BYTES: usize = 16 * 1024;
@@ -46,8 +45,8 @@ struct Link(Arc<Mutex<Delays>>);
 #[derive(Default)]
 struct Delays {
     round_trip: Duration,
-    /// The pid and the sockets of the only process that is delayed; `None` if all are.
-    only: Option<(u32, BTreeSet<Ports>)>,
+    /// The sockets of the only process that is delayed; `None` if all are.
+    only: Option<Sockets>,
     /// The chunks that were delayed, and the sum of the times for which they were held.
     chunks: u32,
     held: Duration,
@@ -59,7 +58,7 @@ type Ends = [Ports; 2];
 impl Delays {
     /// The round trip of a connection, unless it is exempt.
     fn between(&self, ends: Ends) -> Option<Duration> {
-        let is_delayed = self.only.as_ref().is_none_or(|(_, own)| ends.iter().any(|end| own.contains(end)));
+        let is_delayed = self.only.as_ref().is_none_or(|own| ends.iter().any(|end| own.contains(*end)));
         is_delayed.then_some(self.round_trip)
     }
 }
@@ -84,7 +83,7 @@ impl Network {
 
     /// Delays only the connections from and to the process `pid`, including the open ones.
     pub(super) fn slow_down(&self, pid: u32, round_trip: Duration) -> io::Result<()> {
-        let only = Some((pid, sockets::of_process(pid)?));
+        let only = Some(Sockets::of_process(pid)?);
         *self.link.delays() = Delays { round_trip, only, ..Delays::default() };
         Ok(())
     }
@@ -121,10 +120,8 @@ impl Drop for Proxy {
 
 async fn connect(mut client: TcpStream, target: u16, link: Link) -> io::Result<()> {
     let ends = [(client.peer_addr()?.port(), client.local_addr()?.port()), (target, 0)];
-    let slow = link.delays().only.as_ref().map(|(pid, _)| *pid);
-    if let Some(pid) = slow {
-        let found = spawn_blocking(move || sockets::of_process(pid)).await??;
-        link.delays().only.get_or_insert_default().1.extend(found);
+    if let Some(sockets) = &mut link.delays().only {
+        sockets.refresh()?;
     }
     let handshake = link.delays().between(ends).unwrap_or_default();
     wait_until(Instant::now() + handshake).await;
