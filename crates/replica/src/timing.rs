@@ -240,6 +240,13 @@ impl Timing {
         self.farthest_slowdown.store(farthest.0, Ordering::Relaxed);
     }
 
+    /// Allows at once for the target of a leadership transfer. Otherwise the near members would elect
+    /// one of their own before a far target's request for votes arrives.
+    pub(crate) fn expect_leader(&self, target: u64) {
+        let quorum = Quorum { followed: Some(target), ..Quorum::default() };
+        self.slowdown.fetch_max(self.measurements().slowdown(&quorum, 0).0, Ordering::Relaxed);
+    }
+
     /// Forgets the round trips of all other members.
     pub(crate) fn retain_members(&self, is_member: impl Fn(u64) -> bool) {
         self.measurements().peers.retain(|id, _| is_member(*id));

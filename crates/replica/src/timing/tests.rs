@@ -42,6 +42,15 @@ fn timeouts_grow_with_a_lasting_round_trip() {
 }
 
 #[test]
+fn transfer_to_a_slow_voter_delays_other_elections() {
+    let timing = timing();
+    let quorum = of_five(1, Some(2));
+    assert_eq!(with_slow_voter(&timing, &quorum, &[2, 3, 4, 5]), MS(750));
+    timing.expect_leader(5);
+    assert!(with_slow_voter(&timing, &quorum, &[2, 3, 4, 5]) > MS(1_800));
+}
+
+#[test]
 fn slow_voter_of_five_delays_no_failover() {
     let timing = timing();
     assert_eq!(with_slow_voter(&timing, &of_five(1, Some(1)), &[2, 3, 4, 5]), MS(750), "as leader");
