@@ -52,8 +52,9 @@ async fn removed_observer_stops() {
     let handle = cluster.handle(leader);
     cluster.add(4).await;
     change(&handle, MemberChange::Add { id: 4, address: "m4:7401".into() }).await;
-    cluster.until_alike().await;
-    while cluster.status(4).leader != Some(leader) {
+    // The observer can only ask the members that its log names.
+    let added = cluster.status(leader).applied;
+    while cluster.status(4).applied < added {
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
     change(&handle, MemberChange::Remove([4].into())).await;
