@@ -121,7 +121,8 @@ func (c *call) start(callerDeadline clock.Instant) {
 			c.timeouts++
 		}
 	}
-	if c.path == pathExtend && c.timeouts+c.failures > 0 && len(c.cluster.members) > 1 {
+	c.connectBy = 0
+	if c.path == pathExtend && c.timeouts+c.failures > 0 && len(c.inFlight)+1 < len(c.cluster.members) {
 		c.connectBy = clock.Now() + headStart
 	}
 	c.nextAt = clock.Now() + c.timeout(c.cluster.responses.usual(), c.timeouts/len(c.cluster.members))

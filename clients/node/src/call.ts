@@ -121,7 +121,9 @@ export class Call {
       this.cluster.avoid(this.#newest.member, this.#newest.remote);
       if (now() >= this.#nextAt) this.#timeouts += 1;
     }
-    const isFailover = this.#timeouts + this.#failures > 0 && this.cluster.members.length > 1;
+    this.#connectBy = Infinity;
+    const hasOtherMember = this.open.size + 1 < this.cluster.members.length;
+    const isFailover = this.#timeouts + this.#failures > 0 && hasOtherMember;
     if (isFailover && this.request.command?.path === "/v1/extend")
       this.#connectBy = now() + HEAD_START;
     const rounds = Math.floor(this.#timeouts / this.cluster.members.length);
