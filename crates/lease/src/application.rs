@@ -7,6 +7,7 @@
 //! | the longest root of a stored credential that covers the name | `locks/a/7` | `locks/a/` |
 //! | the name through its first slash, except a leading one | `orders/for/7` | `orders/` |
 //! | the name before its first digit | `order-7` | `order-` |
+//! | the name and a slash | `mysql` | `mysql/` |
 //!
 //! It depends only on the name and the settings, so no record stores an owner.
 
@@ -38,6 +39,8 @@ impl Applications {
         let mut covering = std::iter::once(name).chain(parents);
         match self.0.get(namespace).and_then(|roots| covering.find(|root| roots.contains(*root))) {
             Some(root) => format!("{root}/"),
+            // Without the slash, `mysql` would be charged for the names of `mysql-router`.
+            None if !name.contains(|c: char| c == '/' || c.is_ascii_digit()) => format!("{name}/"),
             None => name[..stem(name.as_bytes()).len()].to_owned(),
         }
     }

@@ -79,7 +79,7 @@ impl<'a> KeyspaceView<'a> {
     /// Whether `keys` is one key that existed without a change from `start` until the history
     /// begins. A client that has waited long for a lock can then resume its watch.
     fn is_unchanged(self, keys: &KeyRange, start: i64) -> bool {
-        keys.is_one() && self.has_survived(start) && {
+        keys.is_one() && self.has_survived(keys, start) && {
             let oldest = self.space.history.iter().find(|change| change.key == keys.key);
             let entry = oldest.map_or_else(|| self.space.entries.get(&keys.key), |it| it.before.as_ref());
             entry.is_some_and(|entry| entry.mod_revision < start)
@@ -88,11 +88,14 @@ impl<'a> KeyspaceView<'a> {
 
     /// Whether `revision` provably was not lost in a recovery. A recovery loses only the end of an
     /// epoch, so a key that was written at or after `revision` in the same epoch is a proof.
-    fn has_survived(self, revision: i64) -> bool {
+    fn has_survived(self, keys: &KeyRange, revision: i64) -> bool {
         revision > self.floor || {
             let next_epoch = ((revision >> REVISION_BITS_PER_EPOCH) + 1) << REVISION_BITS_PER_EPOCH;
             let proofs = revision..next_epoch.min(self.floor);
-            self.space.entries.values().any(|entry| proofs.contains(&entry.mod_revision))
+            // This runs under the table's lock. The waiters of a lock are next to the watched key.
+            let before = self.space.entries.range(..keys.key.clone()).rev().take(PAGE_SCANS_MAX);
+            let after = self.space.entries.range(keys.key.clone()..).take(PAGE_SCANS_MAX);
+            before.chain(after).any(|(_, entry)| proofs.contains(&entry.mod_revision))
         }
     }
 }

@@ -73,7 +73,7 @@ fn operators_limit_has_no_reserve() {
 fn name_without_a_credential_belongs_to_its_stem() {
     let table = Table::new(0);
     for (name, application) in
-        [("app2/for/7", "app2/"), ("/pg/leader", "/pg/"), ("é7", "é"), ("leader", "leader"), ("7a", "")]
+        [("app2/for/7", "app2/"), ("/pg/leader", "/pg/"), ("é7", "é"), ("leader", "leader/"), ("7a", "")]
     {
         assert_eq!(table.applications().of(&namespace(), name), application);
     }
