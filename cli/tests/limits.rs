@@ -57,6 +57,7 @@ fn count_reports_cooldowns() {
     let node = Server::start();
     finish_jobs(&node, "orders/for/", 3);
     assert_eq!(node.done(&["count"]), "0\n");
+    node.fails(&["jobs", "--forget", "--prefix", ""], 2);
     assert!(said(&mut node.command(&["count"])).1.starts_with("3 more"));
     assert_eq!(json_of(&node, &["count"])["cooldowns"], 3);
     assert_eq!(json_of(&node, &["count", "--prefix", "mail/"])["cooldowns"], 0);

@@ -61,6 +61,9 @@ pub(crate) struct Jobs {
 }
 
 pub(crate) fn jobs(args: &Jobs) -> Result<Exit, Failure> {
+    if args.forget && args.selection.prefix.as_deref() == Some("") {
+        return Err(Failure::usage("--prefix is empty, so --forget would delete all reports: give a prefix"));
+    }
     let call = ListJobs {
         namespace: args.selection.namespace(&args.cluster)?,
         name: args.name.clone(),

@@ -1,5 +1,7 @@
 //! `tenure get`, `list` and `count`.
 
+use std::time::Duration;
+
 use api::wire::{Call, Count as CountCall, Counted, Get as GetCall, Lease, List as ListCall, Reply, Search};
 use clap::Args;
 use serde::Serialize;
@@ -256,7 +258,7 @@ async fn count_cooldowns(session: &Session, count: CountCall, args: &Count) -> O
     let state = Some("cooldown".to_owned());
     let search =
         Search { namespace, prefix, state, stale, markers: true, limit: Some(1), ..Search::default() };
-    match session.call(Call::Search(search), args.cluster.patience).await {
+    match session.call(Call::Search(search), args.cluster.patience.min(Duration::from_secs(1))).await {
         Ok(Reply::Rows(page)) => Some(page.matches),
         _ => None,
     }
