@@ -40,7 +40,6 @@ def large(name: str, fault: str, **options: Any) -> Any:
 #: Each limit, with the fault that exhausts it and the options of its cluster.
 FAULTS = [
     small("files", "sessions", program=["prlimit", "--nofile=656", TENURE_BIN]),
-    small("connections", "sessions", variables={"TENURE_LIMITS_CONNECTIONS": "400"}),
     small("jobs", "jobs"),
     *(large(name, name) for name in ("reads", "waits", "watches", "acquires", "cooldowns")),
     large("queue", "acquires", size=3),

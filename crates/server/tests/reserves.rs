@@ -6,12 +6,26 @@ use support::guarded::Guarded;
 use support::juju::{Juju, MODEL, model_path};
 use support::{http, until};
 
-const CONFIG: &str = "[limits]\nconnections = 20\n[etcd]\nlisten = '127.0.0.1:0'\n\
+const CONFIG: &str = "[limits]\nconnections = 21\n[etcd]\nlisten = '127.0.0.1:0'\n\
                       [juju]\nenabled = true\nagent_ratelimit_max = 0\n";
 
+fn with_small_default() -> Guarded {
+    Guarded::start_changed(CONFIG, |config| config.has_connections_set = false)
+}
+
 #[test]
-fn leaked_connections_leave_a_reserve_within_the_configured_limit() {
+fn one_app_may_use_all_of_a_configured_limit() {
     let member = Guarded::start_with(CONFIG);
+    let [large, small] =
+        ["large", "small"].map(|name| member.token(name, "app-admin", &json!({"namespace": "default"})).1);
+    until("other connections close", || member.server().connections() == 0);
+    let _sessions: Vec<_> = (0..21).map(|_| member.session(&large)).collect();
+    assert_eq!(member.get(Some(&small), "/v1/count").problem().1, "overloaded", "the limit is hard");
+}
+
+#[test]
+fn leaked_connections_leave_a_reserve() {
+    let member = with_small_default();
     let address = member.server().address();
     let gateway = Gateway::of(member.server());
     let model = json!({"namespace": format!("application-leadership:{MODEL}")});
@@ -24,22 +38,22 @@ fn leaked_connections_leave_a_reserve_within_the_configured_limit() {
     };
     settle(0);
     let leak = |_| (member.session(&faulty), gateway.with_token(&faulty).watch("k"), log_in());
-    let leaked: Vec<_> = (0..6).map(leak).collect();
+    let leaked: Vec<_> = (0..7).map(leak).collect();
 
     let request =
         format!("GET /v1/count HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer {faulty}\r\n\r\n");
     let refused = http(address, &request);
     assert_eq!(refused.problem().1, "overloaded");
-    assert!(refused.problem().2.contains("18 connections") && refused.head.contains("connection: close"));
-    settle(18);
+    assert!(refused.problem().2.contains("21 connections") && refused.head.contains("connection: close"));
+    settle(21);
     assert_eq!(code(&gateway.with_token(&faulty).range("k")), 14);
-    settle(18);
+    settle(21);
     let (is_logged_in, juju) = log_in();
     assert!(!is_logged_in && juju.rest().1.is_some());
-    settle(18);
+    settle(21);
 
     let _reserve = (member.session(&billing), gateway.with_token(&billing).watch("k"));
-    assert_eq!(member.get(Some(&billing), "/v1/count").problem().1, "overloaded", "the limit is hard");
+    assert_eq!(member.get(Some(&billing), "/v1/count").problem().1, "overloaded", "the reserve is full");
     drop(leaked);
     settle(2);
     assert!(log_in().0);
@@ -47,7 +61,7 @@ fn leaked_connections_leave_a_reserve_within_the_configured_limit() {
 
 #[test]
 fn operator_is_served_despite_its_own_leak() {
-    let member = Guarded::start_with(CONFIG);
-    let _leaked: Vec<_> = (0..18).map(|_| member.session(&member.admin)).collect();
+    let member = with_small_default();
+    let _leaked: Vec<_> = (0..21).map(|_| member.session(&member.admin)).collect();
     assert_eq!(member.get(Some(&member.admin), "/v1/tokens").status, 200);
 }

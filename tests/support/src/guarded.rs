@@ -23,6 +23,11 @@ impl Guarded {
 
     /// Starts the member with `more` appended to its configuration.
     pub fn start_with(more: &str) -> Guarded {
+        Guarded::start_changed(more, |_| {})
+    }
+
+    /// Like [`Guarded::start_with`], with a change that no setting can express.
+    pub fn start_changed(more: &str, change: impl FnOnce(&mut Config)) -> Guarded {
         let folder = tempfile::tempdir().unwrap();
         let secret = Secret::draw();
         let first = format!("{}-{}-admin", secret.id(), secret.hash_hex());
@@ -32,7 +37,8 @@ impl Guarded {
              [auth]\nfirst_token = \"{first}\"\n[audit]\nfile = \"audit.jsonl\"\n{more}"
         );
         fs::write(&file, text).unwrap();
-        let config = Config::load(&Flags { config: Some(file), ..Flags::default() }).unwrap();
+        let mut config = Config::load(&Flags { config: Some(file), ..Flags::default() }).unwrap();
+        change(&mut config);
         let server = Some(Server::start(&config).unwrap());
         let guarded = Guarded { server, folder, admin: secret.reveal() };
         until("the first token is accepted", || {

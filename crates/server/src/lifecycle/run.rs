@@ -321,10 +321,10 @@ async fn reread_every_minute(certificates: Vec<Arc<dyn Reload>>) {
 fn connection_limits(config: &Config) -> (usize, usize) {
     let fits = admission::connections_max(config.connections);
     let limit = config.connections.min(fits);
-    if !config.authenticates() {
+    if !config.authenticates() || config.has_connections_set {
         return (limit, limit);
     }
-    admission::reserve(limit, if config.has_connections_set { limit } else { fits })
+    admission::reserve(limit, fits)
 }
 
 fn times(config: &Config) -> SessionTimeouts {

@@ -325,8 +325,8 @@ fn authentication_failures_are_sampled() {
 fn pending_reads_of_one_application_leave_a_reserve() {
     let bench = Bench::new(8);
     let read = |unit: &str| {
-        let scope = crate::identity::Scope::Lease { namespace: "mine", name: unit, holder: None };
-        bench.service().permit(&bench.unit(unit), crate::identity::Operation::Get, scope)
+        let scope = Scope::Lease { namespace: "mine", name: unit, holder: None };
+        bench.service().permit(&bench.unit(unit), Operation::Get, scope)
     };
     let mut pending: Vec<_> = (0..lease::READS_MAX).map(|_| read("a/0").unwrap()).collect();
     assert_eq!(read("a/1").err().unwrap().code, Code::Overloaded);
