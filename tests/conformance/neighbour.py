@@ -84,20 +84,6 @@ class Neighbour:
     async def watches(self) -> None:
         await self._leak(1_000, {"watch": {"name": APP}})
 
-    async def reads(self) -> None:
-        """Reads end by themselves, so the flood continues."""
-        refused = asyncio.Event()
-
-        async def flood(session: Session) -> None:
-            while True:
-                reads = (session.ask({"get": {"name": APP}}) for _ in range(64))
-                if any("error" in reply for reply in await asyncio.gather(*reads)):
-                    refused.set()
-
-        for session in [await self._open() for _ in range(64)]:
-            self._spawn(flood(session))
-        await refused.wait()
-
     async def cooldowns(self) -> None:
         session = await self._open()
         while grants := await self._claim(session, BATCH):

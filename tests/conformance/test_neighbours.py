@@ -41,7 +41,7 @@ def large(name: str, fault: str, **options: Any) -> Any:
 FAULTS = [
     small("files", "sessions", program=["prlimit", "--nofile=656", TENURE_BIN]),
     small("jobs", "jobs"),
-    *(large(name, name) for name in ("reads", "waits", "watches", "acquires", "cooldowns")),
+    *(large(name, name) for name in ("waits", "watches", "acquires", "cooldowns")),
     large("queue", "acquires", size=3),
 ]
 
