@@ -3,6 +3,7 @@
 //! The delay does not limit the throughput. A connect succeeds at once, but its first bytes also
 //! wait for the round trip of a handshake.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::net::Ipv4Addr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -13,10 +14,10 @@ use tokio::net::TcpStream;
 use tokio::net::tcp::{ReadHalf, WriteHalf};
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::mpsc::channel;
-use tokio::task::JoinHandle;
+use tokio::task::{JoinHandle, spawn_blocking};
 use tokio::time::{Instant, sleep, sleep_until};
 
-use super::sockets::{Ports, Sockets};
+use super::sockets::{self, Ports};
 use crate::installed::reserve_port;
 
 const CHUNK_BYTES: usize = 16 * 1024;
@@ -25,6 +26,9 @@ const CHUNKS_MAX: usize = 4_096;
 const BACKLOG: u32 = 1_024;
 /// The pause after a failed accept, which would otherwise repeat at once.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(10);
+/// A new connection from the slow process has no delay for up to this long. A scan for each
+/// connection would slow all links of etcd, which opens many.
+const SCAN_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The proxies of one cluster. They have their own thread, so that the clients do not delay them.
 /// Do not drop this in async code.
@@ -46,7 +50,7 @@ struct Link(Arc<Mutex<Delays>>);
 struct Delays {
     round_trip: Duration,
     /// The sockets of the only process that is delayed; `None` if all are.
-    only: Option<Sockets>,
+    only: Option<BTreeSet<Ports>>,
     /// The chunks that were delayed, and the sum of the times for which they were held.
     chunks: u32,
     held: Duration,
@@ -58,7 +62,7 @@ type Ends = [Ports; 2];
 impl Delays {
     /// The round trip of a connection, unless it is exempt.
     fn between(&self, ends: Ends) -> Option<Duration> {
-        let is_delayed = self.only.as_ref().is_none_or(|own| ends.iter().any(|end| own.contains(*end)));
+        let is_delayed = self.only.as_ref().is_none_or(|own| ends.iter().any(|end| own.contains(end)));
         is_delayed.then_some(self.round_trip)
     }
 }
@@ -83,8 +87,9 @@ impl Network {
 
     /// Delays only the connections from and to the process `pid`, including the open ones.
     pub(super) fn slow_down(&self, pid: u32, round_trip: Duration) -> io::Result<()> {
-        let only = Some(Sockets::of_process(pid)?);
+        let only = Some(sockets::of_process(pid)?);
         *self.link.delays() = Delays { round_trip, only, ..Delays::default() };
+        self.runtime.spawn(follow_sockets(pid, self.link.clone()));
         Ok(())
     }
 
@@ -118,11 +123,16 @@ impl Drop for Proxy {
     }
 }
 
+/// Adds the new sockets of the slow process, until it ends.
+async fn follow_sockets(pid: u32, link: Link) {
+    while let Ok(Ok(found)) = spawn_blocking(move || sockets::of_process(pid)).await {
+        link.delays().only.get_or_insert_default().extend(found);
+        sleep(SCAN_INTERVAL).await;
+    }
+}
+
 async fn connect(mut client: TcpStream, target: u16, link: Link) -> io::Result<()> {
     let ends = [(client.peer_addr()?.port(), client.local_addr()?.port()), (target, 0)];
-    if let Some(sockets) = &mut link.delays().only {
-        sockets.refresh()?;
-    }
     let handshake = link.delays().between(ends).unwrap_or_default();
     wait_until(Instant::now() + handshake).await;
     let mut server = TcpStream::connect((Ipv4Addr::LOCALHOST, target)).await?;
