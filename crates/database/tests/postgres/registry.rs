@@ -7,9 +7,10 @@ use crate::support::{admin, url, wait_for};
 
 #[tokio::test]
 async fn server_with_disagreeing_clocks_is_no_successor() {
-    let server = Server::start().unwrap();
-    let url = url(server.url());
-    let _healthy = start_stored(&url, 1).await;
-    let _disagreeing = start_with_disagreeing_clocks(&url, 2).await;
-    wait_for(&admin(&server).await, "SELECT id, drains FROM tenure.servers ORDER BY id", "1|f\n2|t").await;
+    // These servers have no network. In one cluster, both would be isolated, and therefore drain.
+    let [first, second] = [Server::start().unwrap(), Server::start().unwrap()];
+    let _healthy = start_stored(&url(first.url()), 1).await;
+    let _disagreeing = start_with_disagreeing_clocks(&url(second.url()), 2).await;
+    wait_for(&admin(&second).await, "SELECT id, drains FROM tenure.servers", "2|t").await;
+    wait_for(&admin(&first).await, "SELECT id, drains FROM tenure.servers", "1|f").await;
 }
