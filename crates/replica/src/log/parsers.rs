@@ -62,9 +62,12 @@ fn scanned(bytes: &[u8], mut chain: Option<Chain>) -> bool {
     let segment = Segment { bytes, start: FIRST_BATCH, number: 1, group: 0 };
     let mut replay = Replay::default();
     let scan = segment.scan(&mut chain, |offset, found| replay.add(offset, found));
-    let indexes = replay.entries.iter().map(|entry| entry.id.index);
+    let mut indexes = replay.entries.iter().map(|entry| entry.id.index);
     assert!(indexes.clone().is_sorted_by(|a, b| a.checked_add(1) == Some(*b)), "the entries have gaps");
-    assert!(indexes.last().is_none_or(|last| last < replay.state.next), "the next index is already used");
+    assert!(
+        indexes.next_back().is_none_or(|last| last < replay.state.next),
+        "the next index is already used"
+    );
     !matches!(scan.end, SegmentEnd::Damaged { .. })
 }
 
