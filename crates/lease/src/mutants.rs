@@ -196,8 +196,6 @@ bugs! {
     TimeoutsIgnoreRoundTrips = "timeouts fixed for a local network" in 100,
     /// A heartbeat or a vote is given up after openraft's own timeout.
     LateAnswerIgnored = "late answer to a heartbeat ignored" in 100,
-    /// A heartbeat is answered only after the sync of all earlier entries.
-    HeartbeatWaitsForSync = "heartbeat answered after the sync" in 100,
     /// The time in which a member was paused counts as the silence of the others.
     PauseCountsAsSilence = "own pause taken for the others' silence" in 100,
     /// A leader resigns after a slow write, although all others write as slowly.

@@ -93,6 +93,11 @@ fn far_members_fail_over_in_time() {
 }
 
 #[test]
+fn sudden_long_round_trip_causes_no_election() {
+    assert_eq!(sim::cluster_sim::run_slow(74, Trace::Off).1, Ok(()));
+}
+
+#[test]
 fn candidate_does_not_wait_long_for_a_hung_commit() {
     for seed in 0..5 {
         assert_eq!(sim::cluster_sim::run_hung_commits(seed, Trace::Off).1, Ok(()));

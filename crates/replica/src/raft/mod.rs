@@ -17,6 +17,8 @@
 //!   pre-vote.
 //! * `enable_pre_vote` is on, so that a member returning from a partition does not disrupt the
 //!   cluster.
+//! * `quorum_loss_probe_interval` is off, or one late reply could silence the leader until it is
+//!   replaced. [`probe`] stops the heartbeats instead, and only while no quorum answers.
 //! * `leader_id_std` allows one leader per term, so that terms can fence.
 //! * The timeouts count on a [`RaftClock`], which follows the environment.
 //! * Reads always use ReadIndex, because a leader lease on that clock would be unsafe.
@@ -137,7 +139,6 @@ fn config<W: World>(cluster: u128) -> Result<Arc<Config>, StartError> {
         enable_leader_restore: Some(false),
         enable_pre_vote: Some(true),
         enable_elect: false,
-        quorum_loss_probe_interval: Some(1_000),
         ..Config::default()
     };
     config.validate().map(Arc::new).map_err(|error| StartError::Engine(error.to_string()))
