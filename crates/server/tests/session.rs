@@ -261,6 +261,7 @@ fn silent_client_is_pinged_and_then_closed() {
     // This client is a raw socket and never answers pings.
     let mut silent = node.session().raw();
     silent.set_read_timeout(Some(PATIENCE)).unwrap();
+    until("both sessions are registered", || node.server().sessions() == 2);
     until("the silent session is closed", || {
         let _ = live.0.read();
         node.server().sessions() == 1
