@@ -124,19 +124,22 @@ pub(crate) struct Snapshots {
 }
 
 impl Snapshots {
-    /// Loads and validates the newest snapshot. Deletes older and unfinished ones.
+    /// Loads and validates the newest snapshot.
     pub(crate) fn newest(&self) -> Result<Option<(Head, Table)>, SnapshotError> {
-        let Some((_, file)) = self.newest_file()? else { return Ok(None) };
-        let (head, table) = file.read(self.owner)?;
+        self.newest_file()?.map(|(_, file)| file.read(self.owner)).transpose()
+    }
+
+    /// Deletes unfinished snapshots, and those before `newest`. A start that is refused must not call
+    /// this, because its error says that nothing was changed.
+    pub(crate) fn clean_up(&self, newest: &Head) -> Result<(), SnapshotError> {
         // Sync the folder first. If the last run was killed right after the rename, a power cut
         // could otherwise lose this snapshot after the older one is deleted.
         let removed = self
             .disk
             .sync_folder()
             .and_then(|()| self.remove_unfinished())
-            .and_then(|()| self.remove_older(&file.name));
-        removed.map_err(|error| SnapshotError::Io { path: self.disk.path(""), error })?;
-        Ok(Some((head, table)))
+            .and_then(|()| self.remove_older(&name_of(&newest.meta)));
+        removed.map_err(|error| SnapshotError::Io { path: self.disk.path(""), error })
     }
 
     /// Finds the newest snapshot, and reads only its header.

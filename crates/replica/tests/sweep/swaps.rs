@@ -68,6 +68,8 @@ fn missing_file_is_reported_or_harmless() {
     for (number, (name, _)) in files.iter().enumerate() {
         let copy = data.copy(&parent.path().join(format!("without-{number}")));
         copy.remove(name);
+        // A stop can interrupt a snapshot.
+        copy.put("snapshots/incoming.tmp", b"unfinished");
         match verify(&copy, &expected, name, name) {
             None => harmless.push(name.as_str()),
             // The error cannot know the name of a missing snapshot.
