@@ -22,6 +22,11 @@ impl Table {
         self.applications.get_or_init(|| Applications::new(&self.settings))
     }
 
+    /// The prefix of the names that share a reserve with `key`.
+    pub fn application(&self, key: &Key) -> String {
+        self.applications().of(&key.namespace, key.name.as_str())
+    }
+
     /// The reserve above `leases_max`. A limit that an operator has set has none.
     pub(crate) fn lease_reserve(&self, leases_max: u64) -> u64 {
         if self.has_reserves() && leases_max == LEASES_MAX_DEFAULT { LEASES_RESERVE.size as u64 } else { 0 }
@@ -30,7 +35,7 @@ impl Table {
     /// Whether the application of `key` is below its share. Names in the history count too, because
     /// the index can then count without visiting each record.
     pub(crate) fn has_few_leases(&self, key: &Key) -> bool {
-        let prefix = self.applications().of(&key.namespace, key.name.as_str());
+        let prefix = self.application(key);
         let space = self.spaces.find(&key.namespace);
         space.is_none_or(|space| space.names.has_fewer(&prefix, LEASES_RESERVE.share, &self.slab))
     }

@@ -194,7 +194,7 @@ impl<E: Engine> Driver<E> {
             let mut state = self.shared.state();
             match command {
                 QueueCommand::Acquire { id, via, registration, claim, pool, ticket, credential } => {
-                    if !state.queue.has_room(&claim.key, ACQUIRES_MAX) {
+                    if !state.queue.has_room(&state.table, &claim.key, ACQUIRES_MAX) {
                         drop(state);
                         let full = Unavailable::Overloaded { retry_after: RETRY_AFTER };
                         self.shared.post(via, registration, Answer::Unavailable(full));

@@ -468,6 +468,12 @@ fn full_queue_has_a_reserve_for_applications_with_few_waiters() {
     for id in 0..300 {
         rig.join(id, Claim { key: key(&format!("app/{}", id % 7)), ..claim("h", id + 1, 1) });
     }
-    let has_room = |limit| ["app/new", "app2/new"].map(|name| rig.queue.has_room(&key(name), limit));
+    let has_room =
+        |limit| ["app/new", "app2/new"].map(|name| rig.queue.has_room(&rig.table, &key(name), limit));
     assert_eq!([301, 300, 273].map(has_room), [[true, true], [false, true], [false, false]]);
+    for id in 300..600 {
+        rig.join(id, Claim { key: key("mysql-router"), ..claim("h", id + 1, 1) });
+    }
+    let has_room = |name| rig.queue.has_room(&rig.table, &key(name), 600);
+    assert_eq!(["mysql-router", "mysql"].map(has_room), [false, true]);
 }

@@ -1,6 +1,6 @@
 //! Reads of the leader's queues. They run under the state's lock, so each has a bounded cost.
 
-use lease::{Filter, Holder, Instance, Key};
+use lease::{Filter, Holder, Instance, Key, Table};
 
 use super::Queue;
 use super::lease_queue::{Arrival, Ticket, Waiter};
@@ -81,19 +81,19 @@ impl Queue {
     /// Whether an acquire of `key` fits into `limit` or its reserve.
     ///
     /// One application can fill the leader's queue through several members, within the limit of each.
-    /// The leader does not know their callers, so it identifies an application by the start of the
-    /// name: through the first slash, or else up to the first digit.
-    pub(crate) fn has_room(&self, key: &Key, limit: usize) -> bool {
+    /// The leader does not know their callers, so it identifies an application by the name.
+    pub(crate) fn has_room(&self, table: &Table, key: &Key, limit: usize) -> bool {
         if self.len() < limit {
             return true;
         }
-        let name = key.name.as_str();
-        let end = name.find('/').map(|slash| slash + 1).or_else(|| name.find(|c: char| c.is_ascii_digit()));
-        let prefix = Some(name[..end.unwrap_or(name.len())].to_owned());
+        let prefix = Some(table.application(key));
         let filter = Filter { namespace: Some(key.namespace.clone()), prefix, ..Filter::default() };
         let queues = self.queues.range(&filter).take(RESERVE_WAITERS_MAX);
         let waiters: usize = queues.map(|(.., queue)| queue.waiters.len().max(1)).sum();
-        waiters < RESERVE_WAITERS_MAX && self.len() < with_reserve(limit)
+        // The prefix `app/` does not cover the lease `app` itself.
+        let own = self.queues.get(&QueueId::Lease(key.clone())).map_or(0, |queue| queue.waiters.len());
+        let pool = self.queues.pool(key).map_or(0, |(_, queue)| queue.waiters.len());
+        waiters.max(own + pool) < RESERVE_WAITERS_MAX && self.len() < with_reserve(limit)
     }
 
     /// The number of waiters that may get the lease `key`.

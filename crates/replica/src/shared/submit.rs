@@ -119,7 +119,9 @@ impl Shared {
         let id = self.new_id();
         let mut state = self.state();
         let mut inbox = self.inbox();
-        if let Some(why) = rejection(inbox.stage, !state.queue.has_room(&claim.key, lease::ACQUIRES_MAX)) {
+        if let Some(why) =
+            rejection(inbox.stage, !state.queue.has_room(&state.table, &claim.key, lease::ACQUIRES_MAX))
+        {
             drop((state, inbox));
             reply(Answer::NotBegun(why));
             return WaitId(id);
