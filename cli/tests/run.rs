@@ -234,9 +234,9 @@ fn orphan_that_missed_sigterm_gets_it_later() {
 #[test]
 fn failed_health_check_terminates_and_releases() {
     let node = Server::start();
-    for (script, how) in [("exit 9", "failed"), ("sleep 1000", "--health-every")] {
-        let run =
-            RunProcess::start(&node, &["--health", script, "--health-every", "300ms"], &sh("sleep 1000"));
+    // The interval is also the check's timeout, and a busy machine starts a process slowly.
+    for (script, every, how) in [("exit 9", "2s", "failed"), ("sleep 1000", "300ms", "--health-every")] {
+        let run = RunProcess::start(&node, &["--health", script, "--health-every", every], &sh("sleep 1000"));
         let ended = run.end();
         assert_eq!(ended.code, Some(3), "{}", ended.stderr);
         for part in ["error[unwell]: ", "\"job\"", script, how] {
@@ -244,8 +244,8 @@ fn failed_health_check_terminates_and_releases() {
         }
         assert!(node.done(&["get", "job"]).contains("\tfree\t"));
     }
-    let healthy = ["--health", "test -n \"$TENURE_TOKEN\"", "--health-every", "500ms"];
-    let ended = RunProcess::start(&node, &healthy, &sh("sleep 1.5; exit 6")).end();
+    let healthy = ["--health", "test -n \"$TENURE_TOKEN\"", "--health-every", "2s"];
+    let ended = RunProcess::start(&node, &healthy, &sh("sleep 4.5; exit 6")).end();
     assert_eq!(ended.code, Some(6), "{}", ended.stderr);
 }
 
