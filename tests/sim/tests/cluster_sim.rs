@@ -98,6 +98,20 @@ fn sudden_long_round_trip_causes_no_election() {
 }
 
 #[test]
+fn reads_at_a_leader_without_a_quorum_delay_no_election() {
+    for seed in 0..10 {
+        assert_eq!(sim::cluster_sim::run_partial_cut(seed, Trace::Off).1, Ok(()));
+    }
+}
+
+#[test]
+fn new_leader_keeps_its_quorum_on_slow_disks() {
+    for seed in 0..10 {
+        assert_eq!(sim::cluster_sim::run_slow_votes(seed, Trace::Off).1, Ok(()));
+    }
+}
+
+#[test]
 fn candidate_does_not_wait_long_for_a_hung_commit() {
     for seed in 0..5 {
         assert_eq!(sim::cluster_sim::run_hung_commits(seed, Trace::Off).1, Ok(()));

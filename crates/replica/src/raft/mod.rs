@@ -242,7 +242,9 @@ impl<W: World> Engine for Raft<W> {
     fn read_barrier(&self) -> Pin<Box<dyn Future<Output = bool> + Send>> {
         lease::planted!(ReadWithoutIndex => return Box::pin(std::future::ready(true)));
         let raft = self.raft.clone();
-        Box::pin(async move { raft.ensure_linearizable(ReadPolicy::ReadIndex).await.is_ok() })
+        // A barrier sends heartbeats. Without a quorum, they only keep the others from an election.
+        let may_send = raft.runtime_config().is_heartbeat_enabled();
+        Box::pin(async move { may_send && raft.ensure_linearizable(ReadPolicy::ReadIndex).await.is_ok() })
     }
 
     async fn snapshot(&self) {

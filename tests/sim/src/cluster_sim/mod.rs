@@ -16,8 +16,8 @@
 //! * Environment: `executor`, its adapter for openraft in `runtime`, `network` and `disk`.
 //! * Members: `cluster` and `restarts`.
 //! * Load: `clients`, `jobs`, `keys`, `requests`, `sessions`, `operator`, `membership_operator`,
-//!   `faults` and `catch_up`. `stops`, `outage`, `conditions`, `hung_commits` and `early_handover`
-//!   are scenarios of their own.
+//!   `faults` and `catch_up`. `stops`, `outage`, `conditions`, `failovers`, `hung_commits` and
+//!   `early_handover` are scenarios of their own.
 //! * Checks: `monitor` polls the members, and `checker` evaluates the invariants.
 //!
 //! With the PostgreSQL store, `servers` run the real engine over a simulated `database`.
@@ -34,6 +34,7 @@ mod database_faults;
 mod disk;
 mod early_handover;
 mod executor;
+mod failovers;
 mod faults;
 mod hung_commits;
 mod jobs;
@@ -193,6 +194,16 @@ pub fn run_postgres_slow(seed: u64, trace: Trace) -> (RunSummary, Result<(), Vio
 /// Runs one seed in which the only fault is a complete partition of three members for 75 s.
 pub fn run_outage(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) {
     on_a_thread(seed, || run_here(seed, trace, outage::END, outage::run()))
+}
+
+/// Runs one seed with Raft, in which the leader reaches only a minority.
+pub fn run_partial_cut(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) {
+    on_a_thread(seed, || run_here(seed, trace, failovers::END, failovers::run_partial_cut()))
+}
+
+/// Runs one seed with Raft, in which the leader dies while all disks are slow.
+pub fn run_slow_votes(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) {
+    on_a_thread(seed, || run_here(seed, trace, failovers::END, failovers::run_slow_votes()))
 }
 
 /// Runs one seed with the PostgreSQL store, in which servers are paused and commits hang.

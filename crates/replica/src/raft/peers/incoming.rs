@@ -5,6 +5,7 @@ use std::future::{Future, poll_fn};
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker};
+use std::time::Duration;
 
 use futures_util::Stream;
 use openraft::async_runtime::AsyncRuntime;
@@ -30,6 +31,9 @@ use crate::raft_clock::RaftClock;
 use crate::raft_types::{Types, record_id};
 use crate::shared::Shared;
 use crate::snapshot::Snapshots;
+
+/// How long the reply to a heartbeat waits for openraft.
+const HEARTBEAT_WAIT: Duration = Duration::from_millis(10);
 
 /// Accepts connections from other members.
 pub struct Peers<W: World> {
@@ -191,10 +195,7 @@ impl<W: World> Connection<W> {
                 peers.shared.hear_leader(append.vote.leader_id.term);
                 peers.clock.hear_leader();
                 if lane == Lane::Heartbeats && append.entries.is_empty() {
-                    return Ok(answering(async move {
-                        let answer = peers.group.append_entries(append).await;
-                        answer.map_or_else(not_now, |answer| Reply::Appended(answer.map_err(Into::into)))
-                    }));
+                    return Ok(answering(async move { peers.take_heartbeat(append).await }));
                 }
                 let answer = self.entries.push(append);
                 answering(async move {
@@ -267,6 +268,24 @@ fn not_now<R: AsyncRuntime>(why: impl ToString) -> Reply<R> {
 }
 
 impl<W: World> Peers<W> {
+    /// Answers a heartbeat without waiting for the disk.
+    ///
+    /// openraft answers nothing while it waits for the sync of a vote or a truncation, so slow disks
+    /// would cost a new leader its quorum. But the reply acknowledges no new entry. It says that
+    /// this member has not voted for a later leader, and the store knows that: openraft stores each
+    /// vote before it sends one.
+    async fn take_heartbeat(&self, heartbeat: Rpc<W::Runtime>) -> Reply<W::Runtime> {
+        let (vote, matched) = (heartbeat.vote, heartbeat.prev_log_id);
+        let mut answer = std::pin::pin!(self.group.append_entries(heartbeat));
+        let still_follows = || self.store.vote() == Some(vote) && self.unfit().is_none();
+        let answer = match W::Runtime::timeout(HEARTBEAT_WAIT, answer.as_mut()).await {
+            Ok(answer) => answer,
+            Err(_) if still_follows() => return Reply::Appended(Ok(matched)),
+            Err(_) => answer.await,
+        };
+        answer.map_or_else(not_now, |answer| Reply::Appended(answer.map_err(Into::into)))
+    }
+
     async fn take_chunk(&self, chunk: Chunk) -> Reply<W::Runtime> {
         let (vote, receiver) = (chunk.vote, Arc::clone(&self.receiver));
         let taken = <W::Runtime as AsyncRuntime>::spawn_blocking(move || receiver.take(&chunk)).await;
