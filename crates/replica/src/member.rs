@@ -38,13 +38,13 @@ pub async fn start<W: World>(options: Options, parts: Parts<W>) -> Result<Member
     let (recovered, writer) = log::open(parts.log_disk, identity, log_options(&options, newest.is_some()))?;
     let head = newest.as_ref().map(|(head, _)| head);
     check_gap(&snapshots, head, recovered.purged.map(|id| id.index))?;
-    if let Some(head) = head {
-        snapshots.clean_up(head)?;
-    }
     let cut = recovered.cut.clone();
     let log = W::start_log(writer, parts.on_fatal)?;
     let written = Arc::default();
     let mut store = Store::new(log.clone(), recovered, Arc::clone(&written))?;
+    if let Some(head) = head {
+        snapshots.clean_up(head)?;
+    }
     if let Some(snapshot) = head.and_then(|head| head.meta.last_log_id) {
         store.discard_conflicts(snapshot).await.map_err(|error| StartError::Engine(error.to_string()))?;
     }
