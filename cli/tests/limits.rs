@@ -75,6 +75,9 @@ fn only_the_cooldowns_of_releases_under_the_prefix_end() {
     until("the grant expires", || node.done(&["count"]) == "1\n");
 
     node.fails(&["revoke", "--cooldowns", "--now"], 2);
+    node.fails(&["revoke", "--cooldowns", "--prefix", "", "--now"], 2);
+    let none = node.tenure(&["revoke", "--cooldowns", "--prefix", "other/", "--now"]);
+    assert!(none.stdout == b"0\n" && none.stderr.is_empty(), "{none:?}");
     node.fails(&["revoke", "--prefix", "orders/", "--now"], 2);
     node.fails(&["revoke", "orders/leader", "--prefix", "orders/", "--now"], 2);
     assert!(node.fails(&["revoke", "--cooldowns", "--prefix", "orders/"], 2).contains(" 1001 "));

@@ -56,7 +56,7 @@ pub(crate) struct Revoke {
     #[arg(value_parser = parse::name(), required_unless_present = "cooldowns")]
     name: Option<String>,
     /// End all cooldowns that releases started under --prefix, so that those jobs can run again.
-    /// Without --now, only count them. Grants and other cooldowns stay.
+    /// Without --now, it fails with their number. Grants and other cooldowns stay.
     #[arg(long, requires = "prefix", conflicts_with_all = ["name", "token", "heir"])]
     cooldowns: bool,
     /// The prefix of the names, for --cooldowns.

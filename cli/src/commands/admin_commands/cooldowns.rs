@@ -16,22 +16,27 @@ use crate::pages::for_each_page;
 pub(super) fn end_all(args: &Revoke) -> Result<Exit, Failure> {
     let namespace = &args.cluster.namespace;
     let prefix = args.prefix.as_deref().unwrap_or_default();
-    let scope = format!("under {} in namespace {}", quoted(prefix), quoted(namespace));
-    if args.now {
-        say(format!("warning: the finished jobs {scope} can run again"));
+    if prefix.is_empty() && args.now {
+        return Err(Failure::usage(
+            "--prefix is empty, so every finished job could run again: give a prefix",
+        ));
     }
+    let scope = format!("under {} in namespace {}", quoted(prefix), quoted(namespace));
     let list = List { namespace: Some(namespace.clone()), prefix: args.prefix.clone(), ..List::default() };
     let mut count = 0;
     let walked = for_each_page(&args.cluster, list, async |session, leases| {
         let revokes: Vec<_> = leases.iter().filter_map(|lease| revoke_of(lease, args)).collect();
         let found = revokes.len();
-        if args.now {
+        if args.now && found > 0 {
+            if count == 0 {
+                say(format!("warning: ending the cooldowns {scope} lets those jobs run again"));
+            }
             try_join_all(revokes.into_iter().map(|revoke| end(session, revoke, args))).await?;
         }
         count += found;
         Ok(PipeState::Open)
     });
-    if walked.is_err() && args.now {
+    if walked.is_err() && args.now && count > 0 {
         say(format!("at least {count} cooldowns were ended; repeat the command to end the rest"));
     }
     walked?;
