@@ -65,3 +65,9 @@ fn operator_is_served_despite_its_own_leak() {
     let _leaked: Vec<_> = (0..21).map(|_| member.session(&member.admin)).collect();
     assert_eq!(member.get(Some(&member.admin), "/v1/tokens").status, 200);
 }
+
+#[test]
+fn reported_limit_excludes_the_reserve_above_it() {
+    let member = with_small_default();
+    assert!(member.get(Some(&member.admin), "/metrics").text.contains("\ntenure_connections_limit 21\n"));
+}

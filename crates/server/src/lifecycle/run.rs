@@ -161,7 +161,7 @@ impl Server {
             member = identity.member,
             data = data.is_some().then(|| tracing::field::display(config.data.display())),
             store = config.store.as_ref().map(tracing::field::display),
-            connections = gate.limit(),
+            connections = gate.limit().min(config.connections),
             tls = tls.is_some(),
             authenticates = config.authenticates(),
             "serving"

@@ -50,7 +50,7 @@ impl Monitor {
             rejections: self.service.requests.rejections(),
             sessions: sessions as u64,
             connections: connections.inside() as u64,
-            connections_limit: connections.limit() as u64,
+            connections_limit: connections.limit().min(self.resources.connections_configured) as u64,
             disk,
             certificates: certificates.iter().flat_map(|port| port.expiries()).collect(),
             handshakes: self.resources.handshakes.read(),
