@@ -62,7 +62,7 @@ pub(super) fn evaluate(machine: &Diagnostics, ttl_ms: u64) -> Vec<Finding> {
             "duplicate_member",
             Severity::Warning,
             format!("two processes are member {member}"),
-            "stop the one that is not at its address in `tenure members list`, and delete its data folder",
+            "keep the process at the address in `tenure members list`, and stop its clone",
         ));
     }
     if machine.awaits_cluster {

@@ -46,6 +46,12 @@ impl Reclaimer {
         if state.table.settings().cluster_version >= RECLAIM_SINCE {
             self.candidates = state.table.reclaim_candidates().into_iter();
         }
+        if let count @ 1.. = self.candidates.len() {
+            tracing::info!(
+                count,
+                "namespaces or keyspaces will be reclaimed if they stay unused for a minute"
+            );
+        }
         self.next_at = now.after(if self.candidates.len() > 0 { UNUSED_FOR } else { LIST_EVERY });
         None
     }

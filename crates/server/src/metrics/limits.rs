@@ -51,11 +51,11 @@ pub(super) fn warning(usage: &LimitUsage) -> HealthReason {
 pub(crate) fn limit_remedy(name: &str) -> &'static str {
     match name {
         "leases" => {
-            "end the cooldowns of finished jobs with `tenure revoke --cooldowns --prefix PREFIX`, or raise \
-             the limit with `tenure namespace set NAMESPACE --leases-max N`"
+            "end the cooldowns of finished jobs with `tenure revoke --cooldowns --prefix PREFIX -n NAMESPACE`, \
+             or set a higher limit, which has no reserve, with `tenure namespace set NAMESPACE --leases-max N`"
         }
         "jobs" | "job_namespaces" => {
-            "delete the reports of retired jobs with `tenure jobs --forget --prefix PREFIX`"
+            "delete the reports of retired jobs with `tenure jobs --forget --prefix PREFIX -n NAMESPACE`"
         }
         "namespaces" => {
             "reset unneeded settings with `tenure namespace set NAMESPACE --defaults`. From cluster \
@@ -63,8 +63,8 @@ pub(crate) fn limit_remedy(name: &str) -> &'static str {
              after a minute"
         }
         "keyspaces" => {
-            "delete unused keys with `etcdctl del --prefix PREFIX`. From cluster version 9 on \
-             (`tenure members upgrade`), empty keyspaces are reclaimed after a minute"
+            "empty keyspaces are reclaimed after a minute, from cluster version 9 on \
+             (`tenure members upgrade`). To empty one, use `etcdctl del --prefix PREFIX`"
         }
         "keys" | "key_bytes" => "delete unused keys with `etcdctl del --prefix PREFIX`",
         "tokens" => "remove revoked and expired tokens with `tenure token forget ID`",

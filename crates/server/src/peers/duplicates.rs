@@ -12,8 +12,8 @@ use super::{HELLO_WITHIN, PeerIdentity, Security, hello, socket};
 /// Describes a duplicate, for the log and the status.
 pub(crate) fn describe_duplicate(member: u64) -> String {
     format!(
-        "two processes are member {member}: stop the one that is not at its address in `tenure members \
-         list`, and delete its data folder"
+        "two processes are member {member}: keep the process at the address in `tenure members list`, \
+         and stop its clone"
     )
 }
 

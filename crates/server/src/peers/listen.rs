@@ -184,12 +184,15 @@ impl<A: HandlerFactory> ListenerState<A> {
         // A caller that only asks for this process's id leaves here.
         let Ok(Ok(process)) = process else { return };
         if process == ProcessId::DUPLICATE_NOTICE {
-            return self.report_duplicate(self.me.member, &format!("Member {caller} has refused it"));
+            let evidence =
+                format!("This process is at that address, and member {caller} has refused the clone");
+            return self.report_duplicate(self.me.member, &evidence);
         }
         let (close, replaced) = oneshot::channel();
         if process != ProcessId::JOIN {
             if self.is_duplicate(caller, process).await {
-                return self.report_duplicate(caller, &format!("It calls from {from}, and is refused"));
+                return self
+                    .report_duplicate(caller, &format!("The clone calls from {from}, and is refused"));
             }
             // This drops the older connection's sender, which closes that connection.
             self.callers().insert(caller, Inbound { process, close });
