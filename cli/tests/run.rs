@@ -236,7 +236,11 @@ fn failed_health_check_terminates_and_releases() {
     let node = Server::start();
     // The interval is also the check's timeout, and a busy machine starts a process slowly.
     for (script, every, how) in [("exit 9", "2s", "failed"), ("sleep 1000", "300ms", "--health-every")] {
-        let run = RunProcess::start(&node, &["--health", script, "--health-every", every], &sh("sleep 1000"));
+        let run = RunProcess::start(
+            &node,
+            &["--ttl=10s", "--health", script, "--health-every", every],
+            &sh("sleep 1000"),
+        );
         let ended = run.end();
         assert_eq!(ended.code, Some(3), "{}", ended.stderr);
         for part in ["error[unwell]: ", "\"job\"", script, how] {
@@ -244,7 +248,7 @@ fn failed_health_check_terminates_and_releases() {
         }
         assert!(node.done(&["get", "job"]).contains("\tfree\t"));
     }
-    let healthy = ["--health", "test -n \"$TENURE_TOKEN\"", "--health-every", "2s"];
+    let healthy = ["--ttl=10s", "--health", "test -n \"$TENURE_TOKEN\"", "--health-every", "2s"];
     let ended = RunProcess::start(&node, &healthy, &sh("sleep 4.5; exit 6")).end();
     assert_eq!(ended.code, Some(6), "{}", ended.stderr);
 }
