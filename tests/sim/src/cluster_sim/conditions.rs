@@ -3,6 +3,7 @@
 //!
 //! | phase | checks |
 //! |---|---|
+//! | the round trip grows at once | a read at the leader takes at most two round trips |
 //! | the condition lasts a minute | no needless election, no lost lease, and the rate of the lease clock |
 //! | the leader is killed, if the members are far apart | another leads within the stated time |
 //! | the leadership is transferred, if the writes are slow | it has moved when the call returns |
@@ -14,7 +15,7 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 
 use lease::Ttl;
-use replica::MemberChange;
+use replica::{Handle, MemberChange, MemberChangeError};
 
 use super::checker::{self, POLL_INTERVAL};
 use super::cluster::{Cluster, Parameters};
@@ -111,6 +112,11 @@ pub(super) async fn run(store: Store) {
     sleep(with_rng(|it| it.millis(1_000, 6_000))).await;
     if !is_initial {
         condition.begin(&cluster);
+        if let (Store::Raft, Condition::RoundTrip(time)) = (store, condition)
+            && time <= 200 * MILLI
+        {
+            spawn_in(0, check_read(cluster.clone(), time));
+        }
     }
     check_steadiness(&cluster, condition).await;
     let has_rivals = cluster.ids().len() > 1;
@@ -227,13 +233,26 @@ async fn check_failover(cluster: &Cluster, limit: u64) {
     cluster.restart_later(leader);
 }
 
-async fn check_transfer(cluster: &Cluster) {
-    let Some(leader) = required_leader(cluster) else { return };
-    let Some((_, handle)) = cluster.handle_of(leader) else { return };
+/// The read's heartbeat may wait for the reply to an earlier one.
+async fn check_read(cluster: Cluster, round_trip: u64) {
+    let Some((_, handle)) = required_leader(&cluster).and_then(|id| cluster.handle_of(id)) else { return };
+    let result = change_members(&handle, MemberChange::List);
+    let is_done = || matches!(result.get(), Some(Ok(())));
+    expect("a late reply confirms a read", 2 * round_trip + 100 * MILLI, is_done).await;
+}
+
+fn change_members(handle: &Handle, change: MemberChange) -> Arc<OnceLock<Result<(), MemberChangeError>>> {
     let result = Arc::new(OnceLock::new());
     let sender = Arc::clone(&result);
     let reply = Box::new(move |result: Result<_, _>| _ = sender.set(result.map(drop)));
-    handle.change_members(MemberChange::Lead(None), Ttl::from_nanos(MINUTE), reply);
+    handle.change_members(change, Ttl::from_nanos(MINUTE), reply);
+    result
+}
+
+async fn check_transfer(cluster: &Cluster) {
+    let Some(leader) = required_leader(cluster) else { return };
+    let Some((_, handle)) = cluster.handle_of(leader) else { return };
+    let result = change_members(&handle, MemberChange::Lead(None));
     expect("a transfer is answered", MINUTE, || result.get().is_some()).await;
     // Another voter than the named one may have won.
     let has_moved = matches!(result.get(), Some(Ok(()))) || cluster.leader().is_some_and(|id| id != leader);
