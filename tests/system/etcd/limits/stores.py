@@ -43,31 +43,38 @@ def keyspace_bytes(server: Server) -> None:
     count, rest = divmod(32 << 20, len(_key(0) + LARGE_VALUE))
     for number in range(count):
         server.call("Put", {"key": _key(number), "value": LARGE_VALUE})
-    server.call("Put", {"key": b"a", "value": bytes(rest - 1)})
-    server.refuses("Put", {"key": b"b"}, NO_SPACE)
-    server.refuses("Put", {"key": b"a", "value": bytes(rest)}, NO_SPACE)
+    server.call("Put", {"key": b"key/a", "value": bytes(rest - 5)})
+    server.refuses("Put", {"key": b"key/b"}, NO_SPACE)
+    server.refuses("Put", {"key": b"key/a", "value": bytes(rest - 4)}, NO_SPACE)
     server.accepts("Put", {"key": _key(0), "value": LARGE_VALUE})
     server.accepts("Txn", {"success": [{"request_range": EVERYTHING}]})
     server.refuses("Txn", {"success": [{"request_range": EVERYTHING}] * 3}, Error(8, 64 << 20))
     _check_compacted(server, start)
-    server.call("DeleteRange", {"key": b"a"})
-    server.accepts("Put", {"key": b"b"})
+    _check_reserve(server)
+    server.call("DeleteRange", {"key": b"key/a"})
+    server.accepts("Put", {"key": b"key/b"})
 
 
 def keyspace_keys(server: Server) -> None:
     """Also the changes of the history."""
     start = server.revision() + 1
     _put_keys(server, range(100_000))
-    server.refuses("Put", {"key": b"a"}, NO_SPACE)
+    server.refuses("Put", {"key": b"key/a"}, NO_SPACE)
     lease = int(server.call("LeaseGrant", {"TTL": 3_600})["ID"])
-    server.refuses("Lock", {"name": b"a", "lease": lease}, NO_SPACE)
-    swap = [{"request_put": {"key": b"a"}}, {"request_delete_range": {"key": _key(0)}}]
+    server.refuses("Lock", {"name": b"key/a", "lease": lease}, NO_SPACE)
+    swap = [{"request_put": {"key": b"key/a"}}, {"request_delete_range": {"key": _key(0)}}]
     server.accepts("Txn", {"success": swap})
     server.refuses("Txn", {"success": [COUNT] * 3}, Error(8, 250_000))
     _put_keys(server, range(1, 31_000))
     server.accepts("Range", EVERYTHING | {"revision": start, "limit": 1})
     _put_keys(server, range(1, 200))
     _check_compacted(server, start)
+    _check_reserve(server)
+
+
+def _check_reserve(server: Server) -> None:
+    server.accepts("Put", {"key": b"small/a"})
+    server.call("DeleteRange", {"key": b"small/a"})
 
 
 def keyspaces(server: Server) -> None:
