@@ -5,6 +5,7 @@
 //! |---|---|---|
 //! | stands still | the process is paused | silence counts only while this member could have listened |
 //! | stands still | openraft waits for a write, such as a vote | it can send and receive nothing then |
+//! | stands still | the target of a leadership transfer syncs its vote | no other voter competes with it |
 //! | runs slower by the [`Slowdown`] | always | far members have time to answer |
 //! | runs slower still | an election is undecided | voters have time to sync their votes |
 //!
@@ -69,8 +70,16 @@ struct State {
     alert_from: Duration,
     /// The number of [`Standstill`]s.
     standstills: u32,
+    /// The real time until which the target of a leadership transfer probably syncs its vote.
+    transfer_until: Duration,
     /// `Some` while this member's vote names no established leader.
     election: Option<Election>,
+}
+
+impl State {
+    fn stands_still(&self, real: Duration) -> bool {
+        self.standstills > 0 || real < self.transfer_until
+    }
 }
 
 #[derive(Clone, Copy)]
@@ -100,6 +109,7 @@ impl RaftClock {
             reading: ORIGIN,
             alert_from: ORIGIN,
             standstills: 0,
+            transfer_until: Duration::ZERO,
             election: None,
         });
         Arc::new(RaftClock { timing, real: Box::new(move || start.elapsed()), state, beat: Beat::default() })
@@ -127,7 +137,7 @@ impl RaftClock {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let real = (self.real)();
         let running = state.stopwatch.lap(real);
-        if state.standstills == 0 {
+        if !state.stands_still(real) {
             let step = self.slowdown(&state).shrink(running);
             state.reading += step;
         }
@@ -148,13 +158,14 @@ impl RaftClock {
 
     /// When `deadline` is checked again; `None` once it has passed.
     fn next_check(&self, deadline: RaftInstant) -> Option<Check> {
-        let (state, _) = self.advanced();
+        let (state, real) = self.advanced();
         let left = deadline.reading.checked_sub(state.reading).filter(|left| !left.is_zero())?;
         let is_alert = (state.alert_from..state.alert_from + ALERT_FOR).contains(&state.reading);
         if state.election.is_none() && !is_alert {
             return Some(Check::AtBeat);
         }
-        let least = if state.standstills > 0 { Duration::from_millis(10) } else { Duration::from_micros(1) };
+        let least =
+            if state.stands_still(real) { Duration::from_millis(10) } else { Duration::from_micros(1) };
         Some(Check::After(self.slowdown(&state).stretch(left).clamp(least, Stopwatch::INTERVAL)))
     }
 
@@ -174,9 +185,17 @@ impl RaftClock {
         state.alert_from = state.reading + ALERT_AFTER;
     }
 
+    /// Records the start of a leadership transfer. `sync_time` is this member's usual one.
+    pub(crate) fn expect_leader(&self, target: u64, sync_time: Duration) {
+        self.timing.expect_leader(target);
+        let (mut state, real) = self.advanced();
+        state.transfer_until = real + sync_time;
+    }
+
     /// Records this member's new vote. `sync_time` is the usual duration of its syncs.
     pub(crate) fn record_vote(&self, term: u64, has_leader: bool, sync_time: Duration) {
         let (mut state, _) = self.advanced();
+        state.transfer_until = Duration::ZERO;
         let failed_terms = state.election.map_or(0, |last| last.failed_terms + u32::from(last.term < term));
         state.election = (!has_leader).then_some(Election { term, failed_terms, sync_time });
     }

@@ -98,6 +98,11 @@ fn sudden_long_round_trip_causes_no_election() {
 }
 
 #[test]
+fn old_leader_does_not_compete_with_a_slow_successor() {
+    assert_eq!(sim::cluster_sim::run_slow(179_867_135_400_023, Trace::Off).1, Ok(()));
+}
+
+#[test]
 fn reads_at_a_leader_without_a_quorum_delay_no_election() {
     for seed in 0..10 {
         assert_eq!(sim::cluster_sim::run_partial_cut(seed, Trace::Off).1, Ok(()));

@@ -260,7 +260,7 @@ impl<W: World> Raft<W> {
             return Err(MemberChangeError::Refused(why.to_owned()));
         };
         self.until_caught_up(to).await?;
-        self.shared.timing.expect_leader(to);
+        self.clock.expect_leader(to, self.log.usual_sync_time());
         self.raft.trigger().transfer_leader(to).await.map_err(|_| MemberChangeError::NoLeader)?;
         let has_moved = || self.members().0.get(&to).is_some_and(|member| member.leads);
         let Err(timeout) = self.await_transfer_step(has_moved).await else { return Ok(()) };

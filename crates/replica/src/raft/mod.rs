@@ -312,7 +312,7 @@ impl<W: World> Engine for Raft<W> {
             return false;
         }
         tracing::info!(to, "transferring leadership");
-        self.shared.timing.expect_leader(to);
+        self.clock.expect_leader(to, self.log.usual_sync_time());
         if let Err(error) = self.raft.trigger().transfer_leader(to).await {
             tracing::warn!(%error, "the leadership transfer failed");
         }

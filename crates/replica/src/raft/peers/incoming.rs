@@ -224,7 +224,7 @@ impl<W: World> Connection<W> {
                 answer.map_or_else(not_now, Reply::Vote)
             }),
             Request::Lead(lead) => answering(async move {
-                peers.shared.timing.expect_leader(*lead.to_node_id());
+                peers.clock.expect_leader(*lead.to_node_id(), peers.log.usual_sync_time());
                 match peers.clock.scope(peers.group.handle_transfer_leader(lead)).await {
                     Ok(answer) => Reply::<W::Runtime>::Lead(answer.map_err(|error| error.to_string())),
                     Err(fatal) => not_now(fatal),
