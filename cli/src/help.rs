@@ -8,7 +8,7 @@ use clap::Command;
 const GROUPS: [(&str, &[&str]); 8] = [
     ("Hold leases", &["run", "claim", "acquire", "extend", "release", "transfer", "wait"]),
     ("Read leases", &["get", "list", "count", "queue", "jobs", "watch", "history", "check"]),
-    ("Manage leases and clients", &["revoke", "pin", "unpin", "namespace", "token"]),
+    ("Manage leases and clients", &["revoke", "pin", "unpin", "namespace", "token", "whoami"]),
     ("Set up a cluster", &["serve", "dev-cluster", "test-server", "init", "join", "config", "sql"]),
     ("Operate a cluster", &["status", "doctor", "members", "ca", "backup", "restore", "recover"]),
     ("Juju", &["juju", "report"]),

@@ -54,7 +54,7 @@ use input::variables;
 use crate::commands::{
     acquire, admin_commands, backup, ca, config, dev_cluster, docs, doctor, init, jobs, join, juju,
     lease_commands, load, members, namespace, queue, read_commands, recover, report, restore, run, serve,
-    sql, status, test_server, token, wait, watch_commands,
+    sql, status, test_server, token, wait, watch_commands, whoami,
 };
 use crate::exit::{Exit, Failure};
 use crate::output::{say, write_out};
@@ -103,6 +103,7 @@ enum Command {
     Doctor(doctor::Doctor),
     Members(members::Members),
     Token(token::Token),
+    Whoami(whoami::Whoami),
     Namespace(namespace::Namespace),
     Run(Box<run::Run>),
     Watch(watch_commands::Watch),
@@ -194,6 +195,7 @@ impl Command {
             Command::Doctor(args) => doctor::doctor(args),
             Command::Members(args) => members::members(args),
             Command::Token(args) => token::token(args),
+            Command::Whoami(args) => whoami::whoami(args),
             Command::Namespace(args) => namespace::namespace(args),
             Command::Run(args) => run::run(args),
             Command::Watch(args) => watch_commands::watch(args),

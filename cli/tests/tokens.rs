@@ -24,6 +24,20 @@ fn refused(command: &mut Command) -> (Option<i32>, String) {
 }
 
 #[test]
+fn whoami_shows_the_credential_in_use() {
+    let member = Server::secured();
+    let file = member.path("billing.token");
+    let create = ["token", "create", "billing", "--role=app", "-n", "prod", "--patience=20s", "--out", &file];
+    done(member.operator(&create));
+    assert_eq!(done(member.operator(&["whoami"])), "admin\toperator\t-\t-\tcertificate\n");
+    assert_eq!(
+        done(member.operator(&["whoami", "--token-file", &file])),
+        "billing\tapp\tprod\tbilling\ttoken\n"
+    );
+    assert!(member.fails(&["whoami"], 1).contains("error[unauthenticated]"));
+}
+
+#[test]
 fn from_an_empty_folder_to_the_first_lease_over_tls_with_a_token() {
     let begun = Instant::now();
     let member = Server::secured();

@@ -44,3 +44,4 @@ pub(crate) mod token;
 pub(crate) mod upgrade;
 pub(crate) mod wait;
 pub(crate) mod watch_commands;
+pub(crate) mod whoami;
