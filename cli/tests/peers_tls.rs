@@ -3,10 +3,12 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
+use nix::sys::signal::Signal;
 use rcgen::string::Ia5String;
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, SanType};
-use support::{Port, Server, init, init_three, said, serve, tenure};
+use support::{Port, Server, init, init_three, said, serve, tenure, until};
 use tempfile::TempDir;
 
 /// The folders and reserved ports of three voters.
@@ -162,4 +164,39 @@ fn forged_peer_certificate_is_rejected_and_logged() {
     one.logged(&refused, 1);
     one.logged("no CA in peer.tls.ca", 1);
     three.logged("does not trust the CA", 1);
+}
+
+#[test]
+fn certificate_is_judged_by_its_lifetime_and_its_expiry_ends_the_readiness() {
+    let parent = TempDir::new().unwrap();
+    let folder = init(&parent.path().join("1"), &[]);
+    let read = |name: &str| fs::read_to_string(folder.join(name)).unwrap();
+    let cluster = read("tenure.toml").split("cluster = \"").nth(1).unwrap()[..32].to_owned();
+    let issue = |seconds| {
+        let [key, ca_key] = ["node/peer.key", "ca/peer.key"].map(|it| KeyPair::from_pem(&read(it)).unwrap());
+        let issuer = Issuer::from_ca_cert_pem(&read("ca/peer.crt"), ca_key).unwrap();
+        let mut params = CertificateParams::default();
+        params.subject_alt_names =
+            vec![SanType::URI(format!("tenure://{cluster}/member/1").try_into().unwrap())];
+        params.not_before = rcgen::date_time_ymd(1970, 1, 1) + Duration::from_secs(server::wall_seconds());
+        params.not_after = params.not_before + Duration::from_secs(seconds);
+        fs::write(folder.join("node/peer.crt"), params.signed_by(&key, &issuer).unwrap().pem()).unwrap();
+    };
+    issue(7 * 86_400);
+    // Without TLS on the client port, the probe needs no CA.
+    let files = "cert = 'node/peer.crt', key = 'node/peer.key', ca = 'ca/peer.crt'";
+    let config = format!("data = 'data'\nlisten = '127.0.0.1:0'\npeer.tls = {{ {files} }}");
+    fs::write(folder.join("tenure.toml"), config).unwrap();
+    let member = Server::spawn(serve(&folder));
+    let probe = || support::get(member.clients(), "/readyz");
+    until("the member is ready", || probe().status == 200);
+    assert!(!support::get(member.clients(), "/v1/status").text.contains("certificate_expiring"));
+
+    issue(5);
+    member.signal(Signal::SIGHUP);
+    until("the member is not ready", || probe().status == 503);
+    assert!(probe().text.contains("peer port's certificate"));
+    issue(3_600);
+    member.signal(Signal::SIGHUP);
+    until("the member is ready again", || probe().status == 200);
 }

@@ -253,6 +253,10 @@ tests:
         values: 1209900x10
       - series: tenure_certificate_expiry_timestamp_seconds{job="tenure-healthy",instance="b",port="peer",kind="leaf"}
         values: 9000000x10
+      - series: tenure_certificate_expiry_timestamp_seconds{job="tenure-healthy",instance="c",port="peer",kind="leaf"}
+        values: 200000x10
+      - series: tenure_certificate_lifetime_seconds{job="tenure-healthy",instance="c",port="peer",kind="leaf"}
+        values: 604800x10
     alert_rule_test:
       - { alertname: TenureCertificateExpiring, eval_time: 4m, exp_alerts: [] }
       - alertname: TenureCertificateExpiring

@@ -108,7 +108,9 @@ groups:
           runbook_url: docs/reference/monitoring.md#member-left-draining
 
       - alert: TenureCertificateExpiring
-        expr: tenure_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        expr: |
+          tenure_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+          unless tenure_certificate_expiry_timestamp_seconds - time() >= tenure_certificate_lifetime_seconds / 4
         labels:
           severity: warning
         annotations:

@@ -84,6 +84,9 @@ pub struct CertificateState {
     /// The time until it expires; negative afterwards.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub expires_in_ms: Option<i64>,
+    /// How long before its expiry the member warns. Members that omit it warn 30 days before.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub notice_ms: Option<i64>,
     /// Why its files cannot be loaded.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
@@ -161,9 +164,17 @@ impl Diagnostics {
 }
 
 impl CertificateState {
-    pub(crate) fn of(Expiry { port, kind, until }: Expiry) -> CertificateState {
+    pub(crate) fn of(expiry: Expiry) -> CertificateState {
+        let Expiry { port, kind, until, .. } = expiry;
+        let notice_ms = Some(expiry.notice() * 1_000);
         let expires_in_ms = Some(until.saturating_sub(wall_seconds()).saturating_mul(1_000));
-        CertificateState { port: port.to_owned(), kind: kind.to_owned(), expires_in_ms, error: None }
+        CertificateState {
+            port: port.to_owned(),
+            kind: kind.to_owned(),
+            expires_in_ms,
+            notice_ms,
+            error: None,
+        }
     }
 }
 
@@ -189,6 +200,7 @@ fn certificates_in(config: &Config) -> Vec<CertificateState> {
                 port: port.to_owned(),
                 kind: "leaf".to_owned(),
                 expires_in_ms: None,
+                notice_ms: None,
                 error: Some(input::secret::hidden(&error.to_string()).to_string()),
             }),
             None => {}

@@ -234,9 +234,10 @@ fn certificate(state: &CertificateState) -> Finding {
     } else {
         ("certificate", "create a new one with `tenure init --renew --node N --from DIR`")
     };
-    let (severity, condition) = match state.expires_in_ms.map(|millis| millis.div_euclid(DAY_MS)) {
+    let notice = state.notice_ms.unwrap_or(CERTIFICATE_DAYS_MIN * DAY_MS);
+    let (severity, condition) = match state.expires_in_ms {
         Some(..0) => (Severity::Critical, "has expired".to_owned()),
-        Some(days) => (warning_if(days < CERTIFICATE_DAYS_MIN), format!("expires in {days}d")),
+        Some(left) => (warning_if(left < notice), format!("expires in {}d", left / DAY_MS)),
         None => {
             (Severity::Critical, format!("cannot be used ({})", state.error.as_deref().unwrap_or_default()))
         }

@@ -21,7 +21,8 @@ fn problems(change: impl FnOnce(&mut Diagnostics)) -> Vec<(&'static str, Severit
         certificates: vec![CertificateState {
             port: "peer".into(),
             kind: "leaf".into(),
-            expires_in_ms: Some(30 * 86_400_000),
+            expires_in_ms: Some(86_400_000),
+            notice_ms: Some(86_400_000),
             error: None,
         }],
         peers: vec![PeerState {
@@ -51,6 +52,7 @@ fn each_threshold_has_its_finding() {
     assert_eq!(problems(|it| it.timing.as_mut().unwrap().election_timeout_ms += 1), [("timeouts", Warning)]);
     assert_eq!(problems(|it| it.clock_slew_ppm = Some(10_001)), [("clock_rate", Warning)]);
     assert_eq!(problems(|it| it.peers[0].clock_offset_ms = Some(-6_000)), [("clock_offset", Warning)]);
+    assert_eq!(problems(|it| it.certificates[0].notice_ms = None), [("certificate", Warning)]);
     assert_eq!(problems(|it| it.certificates[0].expires_in_ms = Some(0)), [("certificate", Warning)]);
     assert_eq!(problems(|it| it.certificates[0].expires_in_ms = Some(-1)), [("certificate", Critical)]);
 }

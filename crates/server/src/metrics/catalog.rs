@@ -210,7 +210,12 @@ const SECURITY: &[Metric] = &[
     Gauge.of(
         "tenure_certificate_expiry_timestamp_seconds",
         "When a port's certificate, or the last of its CAs, expires.",
-        |it| it.certificates.iter().map(certificate).collect(),
+        |it| it.certificates.iter().map(|it| certificate(it, Value::timestamp(it.until))).collect(),
+    ),
+    Gauge.of(
+        "tenure_certificate_lifetime_seconds",
+        "The whole period of validity of that certificate or CA.",
+        |it| it.certificates.iter().map(|it| certificate(it, it.lifetime.unsigned_abs().into())).collect(),
     ),
     Gauge.of(
         "tenure_token_expiry_timestamp_seconds",
@@ -276,8 +281,8 @@ fn limit(usage: &LimitUsage) -> Series {
         .label("application", largest.map_or("", |largest| &largest.application))
 }
 
-fn certificate(expiry: &Expiry) -> Series {
-    Series::new(Value::timestamp(expiry.until)).label("port", expiry.port).label("kind", expiry.kind)
+fn certificate(expiry: &Expiry, value: Value) -> Series {
+    Series::new(value).label("port", expiry.port).label("kind", expiry.kind)
 }
 
 /// One timestamp for each job. The label `namespace` would collide with that of Kubernetes.

@@ -12,8 +12,6 @@ use crate::peers::describe_duplicate;
 use crate::tls::Expiry;
 
 pub(super) const DAY_SECONDS: i64 = 24 * 60 * 60;
-/// A certificate is reported this many days before it expires.
-const CERTIFICATE_DAYS_MIN: i64 = 30;
 /// The disk is reported if less than this share is free.
 const DISK_FREE_PERCENT_MIN: u64 = 10;
 /// A warning is reported once the connections reach this share of their limit.
@@ -144,17 +142,16 @@ fn connections(sample: &Sample) -> Option<HealthReason> {
 }
 
 fn certificate(sample: &Sample) -> Option<HealthReason> {
-    let Expiry { port, kind, until } = first_certificate_expiry(sample)?;
+    let near = sample.certificates.iter().filter(|it| it.until - sample.now < it.notice());
+    let Expiry { port, kind, until, .. } = *near.min_by_key(|it| it.until)?;
     let what = if kind == "ca" { "CA" } else { "certificate" };
     let left = until.saturating_sub(sample.now);
     if left < 0 {
         let message = format!("the {port} port's {what} has expired, so new connections fail: replace it");
         return Some(reason(Severity::Critical, "certificate_expired", message));
     }
-    (left < CERTIFICATE_DAYS_MIN * DAY_SECONDS).then(|| {
-        let message = format!("the {port} port's {what} expires {}: replace it", time_left(left));
-        reason(Severity::Warning, "certificate_expiring", message)
-    })
+    let message = format!("the {port} port's {what} expires {}: replace it", time_left(left));
+    Some(reason(Severity::Warning, "certificate_expiring", message))
 }
 
 fn audit(sample: &Sample) -> Option<HealthReason> {

@@ -90,7 +90,12 @@ fn sample() -> Sample {
         connections: 89,
         connections_limit: 100,
         disk: Some(DiskUsage { free_bytes: 100, size_bytes: 1_000, ..DiskUsage::default() }),
-        certificates: vec![Expiry { port: "client", kind: "leaf", until: 30 * DAY_SECONDS }],
+        certificates: vec![Expiry {
+            port: "client",
+            kind: "leaf",
+            until: 30 * DAY_SECONDS,
+            lifetime: 365 * DAY_SECONDS,
+        }],
         handshakes: [("full", 0), ("resumed", 0)],
         tokens: vec![(Role::Operator, 7 * DAY_SECONDS), (Role::Unit, 1)],
         limits: vec![LimitUsage { name: "waits".to_owned(), used: 80, limit: 100, ..LimitUsage::default() }],

@@ -54,16 +54,14 @@ impl PemFiles {
         Ok(CertifiedKey { chain, key: key(&files.key, &self.key)? })
     }
 
-    /// The certificate's expiry, in Unix seconds.
-    pub(super) fn until(&self, files: &TlsFiles) -> Option<i64> {
-        let chain = certificates(&files.cert, &self.cert).ok()?;
-        Some(Leaf::read(chain.first()?).ok()?.until)
+    /// The fields of the port's certificate.
+    pub(super) fn leaf(&self) -> Option<Leaf> {
+        Leaf::read_all(&self.cert).into_iter().next()
     }
 
-    /// The latest expiry among the CAs, in Unix seconds.
-    pub(super) fn ca_until(&self, files: &TlsFiles) -> Option<i64> {
-        let all = certificates(files.ca.as_deref()?, self.ca.as_deref()?).ok()?;
-        all.iter().filter_map(|ca| Some(Leaf::read(ca).ok()?.until)).max()
+    /// The fields of each CA.
+    pub(super) fn authorities(&self) -> Vec<Leaf> {
+        Leaf::read_all(self.ca.as_deref().unwrap_or_default())
     }
 
     /// One fingerprint of all CAs. It does not depend on their order, or on the file's formatting.

@@ -48,6 +48,11 @@ impl Leaf {
         })
     }
 
+    /// Parses a PEM text, and skips malformed certificates.
+    pub(crate) fn read_all(text: &[u8]) -> Vec<Leaf> {
+        input::pem::certificates(text).iter().flatten().filter_map(|der| Leaf::read(der).ok()).collect()
+    }
+
     /// The first alternative name that is a valid `tenure://` URI.
     pub(crate) fn name(&self) -> Option<Name> {
         self.names.iter().find_map(|name| name.parse().ok())

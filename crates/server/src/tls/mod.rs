@@ -20,6 +20,7 @@
 
 mod counters;
 mod error;
+mod expiry;
 mod files;
 mod fingerprint;
 mod issuer;
@@ -45,6 +46,7 @@ use rustls::crypto::CryptoProvider;
 pub(crate) use counters::HandshakeCounters;
 pub use error::TlsError;
 pub(crate) use error::instant_now;
+pub(crate) use expiry::Expiry;
 pub(crate) use files::fingerprints;
 pub(crate) use fingerprint::Fingerprint;
 pub(crate) use issuer::Issuer;
@@ -53,7 +55,7 @@ pub(crate) use name::{Name, Role, operator};
 pub(crate) use peers::{PeerConfigs, member_of, peer_port};
 pub(crate) use port::{ClientPort, client_port};
 pub(crate) use rejection::{PEER_CA, describe_handshake_error};
-pub(crate) use reloading_cert::{Expiry, Reload, ReloadingCert};
+pub(crate) use reloading_cert::{Reload, ReloadingCert};
 pub(crate) use resumption::resumable;
 pub(crate) use self_signed::self_signed;
 pub(crate) use stream::Stream;

@@ -3,14 +3,9 @@
 
 use std::sync::{Mutex, Once, PoisonError};
 
-use super::error::Date;
 use super::files::{PemFiles, mode_of};
-use super::{TlsError, TlsFiles};
+use super::{Expiry, Leaf, TlsError, TlsFiles};
 use crate::os::clock::wall_seconds;
-
-const DAY: i64 = 24 * 60 * 60;
-/// Warnings start this many days before a certificate expires.
-const WARN_DAYS: i64 = 30;
 
 /// The current configuration `T`, built from one port's files.
 pub(crate) struct ReloadingCert<T> {
@@ -28,8 +23,17 @@ type Builder<T> = Box<dyn Fn(&TlsFiles, &PemFiles) -> Result<T, TlsError> + Send
 struct State<T> {
     texts: PemFiles,
     config: T,
+    /// Parsed from `texts` once, because each readiness probe reads their dates.
+    leaf: Option<Leaf>,
+    authorities: Vec<Leaf>,
     /// The error of the last reload, so that it is logged once and not every minute.
     last_error: Option<TlsError>,
+}
+
+impl<T> State<T> {
+    fn new(texts: PemFiles, config: T) -> State<T> {
+        State { leaf: texts.leaf(), authorities: texts.authorities(), texts, config, last_error: None }
+    }
 }
 
 /// The outcome of a reload.
@@ -61,7 +65,7 @@ impl<T: Clone> ReloadingCert<T> {
             port,
             files,
             build: Box::new(build),
-            state: Mutex::new(State { texts, config, last_error: None }),
+            state: Mutex::new(State::new(texts, config)),
             mode_warning: Once::new(),
         };
         cert.warn_of_readable_key();
@@ -102,7 +106,7 @@ impl<T: Clone> ReloadingCert<T> {
         };
         match config {
             Ok((texts, config)) => {
-                *state = State { texts, config, last_error: None };
+                *state = State::new(texts, config);
                 ReloadOutcome::Reloaded
             }
             Err(error) => {
@@ -115,17 +119,6 @@ impl<T: Clone> ReloadingCert<T> {
             }
         }
     }
-}
-
-/// When a certificate expires.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Expiry {
-    /// `client` or `peer`.
-    pub(crate) port: &'static str,
-    /// `leaf` or `ca`.
-    pub(crate) kind: &'static str,
-    /// In Unix seconds.
-    pub(crate) until: i64,
 }
 
 /// Reloading, independent of the configuration's type.
@@ -165,47 +158,27 @@ impl<T: Clone + Send> Reload for ReloadingCert<T> {
 
     fn expiries(&self) -> Vec<Expiry> {
         let state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
-        let both = [("leaf", state.texts.until(&self.files)), ("ca", state.texts.ca_until(&self.files))];
-        both.into_iter()
-            .filter_map(|(kind, until)| Some(Expiry { port: self.port, kind, until: until? }))
-            .collect()
+        let ca = state.authorities.iter().max_by_key(|ca| ca.until);
+        let expiry = |kind, cert: &Leaf| Expiry {
+            port: self.port,
+            kind,
+            until: cert.until,
+            lifetime: cert.until - cert.from,
+        };
+        state.leaf.iter().map(|leaf| expiry("leaf", leaf)).chain(ca.map(|ca| expiry("ca", ca))).collect()
     }
 
     fn warn_of_expiry(&self) {
-        let state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
-        let (port, now) = (self.port, wall_seconds());
-        let ends = |until: Option<i64>| until.and_then(|until| ends_soon(until, now));
-        if let Some(ends) = ends(state.texts.until(&self.files)) {
-            let path = self.files.cert.display();
-            tracing::warn!(port, %path, "the certificate {ends}: replace it");
+        let port = self.port;
+        for expiry in self.expiries() {
+            let Some(ends) = expiry.warning(wall_seconds()) else { continue };
+            if let ("ca", Some(ca)) = (expiry.kind, &self.files.ca) {
+                let path = ca.display();
+                tracing::warn!(port, %path, "the CA {ends}: create a new one with `tenure ca add`, in the folder with the current CA's key");
+            } else {
+                let path = self.files.cert.display();
+                tracing::warn!(port, %path, "the certificate {ends}: replace it");
+            }
         }
-        if let (Some(ends), Some(ca)) = (ends(state.texts.ca_until(&self.files)), &self.files.ca) {
-            let path = ca.display();
-            tracing::warn!(port, %path, "the CA {ends}: create a new one with `tenure ca add`, in the folder with the current CA's key");
-        }
-    }
-}
-
-/// Describes the expiry, if it is near enough for a warning.
-fn ends_soon(until: i64, now: i64) -> Option<String> {
-    match (until - now).div_euclid(DAY) {
-        ..0 => Some(format!("expired at {}", Date(until))),
-        0 => Some(format!("expires within a day, at {}", Date(until))),
-        days if days < WARN_DAYS => Some(format!("expires in {days} days, at {}", Date(until))),
-        _ => None,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn expiry_warning_starts_in_the_last_month() {
-        let said = |days: i64, seconds: i64| ends_soon(days * DAY + seconds, 0);
-        assert_eq!(said(WARN_DAYS, 0), None);
-        assert_eq!(said(WARN_DAYS, -1).unwrap(), "expires in 29 days, at 1970-01-30 23:59 UTC");
-        assert_eq!(said(0, 60).unwrap(), "expires within a day, at 1970-01-01 00:01 UTC");
-        assert_eq!(ends_soon(60, 61).unwrap(), "expired at 1970-01-01 00:01 UTC");
     }
 }

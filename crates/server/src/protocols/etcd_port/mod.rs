@@ -52,7 +52,13 @@ pub(crate) fn router(
     let has_tls = config.tls.is_some();
     let notices = HealthNotices::start(runtime, handle.clone(), protocols.stop.clone());
     let urls = ClientUrls { configured: config.etcd_client_urls.clone(), address, has_tls };
-    let service = EtcdService::new(Arc::clone(&protocols.service), handle, notices, urls);
+    let service = EtcdService::new(
+        Arc::clone(&protocols.service),
+        Arc::clone(&protocols.monitor),
+        handle,
+        notices,
+        urls,
+    );
     let names = AllowedHosts::of(address, has_tls);
     etcd::router(Arc::new(service))
         .layer(from_fn_with_state(names, guard))

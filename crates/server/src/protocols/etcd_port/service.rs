@@ -16,7 +16,7 @@ use crate::connection_limit::Permit;
 use crate::identity::{AccessDenied, AuthFailure, Caller, Operation, Scope, Source};
 use crate::protocols::authentication::{AuthError, ConnectionInfo, principal_of};
 use crate::protocols::http::health::why_not;
-use crate::service::Service;
+use crate::service::{Monitor, Service};
 use crate::spelling::composed;
 
 /// The namespace of a caller that has none in its credential, and states none.
@@ -27,6 +27,7 @@ const OVERLOADED: AccessError =
 /// The member, as etcd's API sees it.
 pub(super) struct EtcdService {
     service: Arc<Service>,
+    monitor: Arc<Monitor>,
     handle: Handle,
     notices: HealthNotices,
     urls: ClientUrls,
@@ -72,11 +73,12 @@ impl EtcdCaller {
 impl EtcdService {
     pub(super) fn new(
         service: Arc<Service>,
+        monitor: Arc<Monitor>,
         handle: Handle,
         notices: HealthNotices,
         urls: ClientUrls,
     ) -> EtcdService {
-        EtcdService { service, handle, notices, urls, has_keys: AtomicBool::new(false) }
+        EtcdService { service, monitor, handle, notices, urls, has_keys: AtomicBool::new(false) }
     }
 
     /// Checks the cluster version. This member may lag behind an upgrade, so it refuses only after a
@@ -213,6 +215,7 @@ impl etcd::Service for EtcdService {
 
     fn is_ready(&self) -> bool {
         why_not(self.service.is_stopping(), &self.service.status()).is_none()
+            && self.monitor.expired_port().is_none()
     }
 
     fn count_call(&self, method: &'static str, code: i32) {

@@ -77,7 +77,14 @@ pub(super) async fn healthz() -> Response {
 pub(super) async fn readyz(State(protocols): State<RouterState>, request: Request) -> Response {
     let (service, caller) = (&protocols.service, authenticate_locally(&protocols.service, &request));
     let status = service.status();
-    match (why_not(service.is_stopping(), &status), caller) {
+    // As in a drain, open connections are still served. Released clients would reject a new code.
+    let expired = protocols.monitor.expired_port().map(|port| {
+        Problem::new(
+            Code::Draining,
+            format!("not ready: the {port} port's certificate has expired; renew it"),
+        )
+    });
+    match (expired.or_else(|| why_not(service.is_stopping(), &status)), caller) {
         (Some(mut why), caller) => {
             if let Some(error) = protocols.monitor.store_error() {
                 why.message = format!("{}. The last check of the database failed: {error}", why.message);

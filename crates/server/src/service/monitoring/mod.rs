@@ -15,6 +15,7 @@ use tokio::sync::Mutex;
 
 use super::Service;
 use crate::metrics::{LeadershipTracker, RecentCounters, Resources};
+use crate::os::clock::wall_seconds;
 use crate::store::DatabaseProbe;
 
 /// Observes a service, which does not depend on it. The protocols authorize its callers.
@@ -46,6 +47,12 @@ impl Monitor {
             resources,
             database,
         }
+    }
+
+    /// A port that refuses new connections, because its certificate has expired.
+    pub(crate) fn expired_port(&self) -> Option<&'static str> {
+        let mut expiries = self.resources.certificates.iter().flat_map(|port| port.expiries());
+        expiries.find(|it| it.kind == "leaf" && it.until < wall_seconds()).map(|it| it.port)
     }
 
     /// Periodic upkeep: records leadership changes and counters.

@@ -1,0 +1,55 @@
+//! Decides when the expiry of a certificate is near.
+
+use super::error::Date;
+
+const DAY: i64 = 24 * 60 * 60;
+/// Warnings start at most this long before a certificate expires.
+const NOTICE_MAX: i64 = 30 * DAY;
+
+/// When a certificate expires.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Expiry {
+    /// `client` or `peer`.
+    pub(crate) port: &'static str,
+    /// `leaf` or `ca`.
+    pub(crate) kind: &'static str,
+    /// In Unix seconds.
+    pub(crate) until: i64,
+    /// The whole period of validity, in seconds.
+    pub(crate) lifetime: i64,
+}
+
+impl Expiry {
+    /// How many seconds before the expiry the warnings start. Tools such as cert-manager renew with a
+    /// third of the lifetime left, so a quarter shows that they have failed.
+    pub(crate) fn notice(&self) -> i64 {
+        NOTICE_MAX.min(self.lifetime / 4)
+    }
+
+    /// Describes the expiry, if it is near enough for a warning.
+    pub(super) fn warning(&self, now: i64) -> Option<String> {
+        let date = Date(self.until);
+        let left = self.until - now;
+        (left < self.notice()).then(|| match left.div_euclid(DAY) {
+            ..0 => format!("expired at {date}"),
+            0 => format!("expires within a day, at {date}"),
+            days => format!("expires in {days} days, at {date}"),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn warning_starts_in_the_last_quarter_or_month() {
+        let warning =
+            |days, until| Expiry { port: "peer", kind: "leaf", until, lifetime: days * DAY }.warning(0);
+        assert_eq!(warning(365, 30 * DAY), None);
+        assert_eq!(warning(365, 30 * DAY - 1).unwrap(), "expires in 29 days, at 1970-01-30 23:59 UTC");
+        assert_eq!(warning(4, DAY), None);
+        assert_eq!(warning(4, DAY - 1).unwrap(), "expires within a day, at 1970-01-01 23:59 UTC");
+        assert_eq!(warning(4, -1).unwrap(), "expired at 1969-12-31 23:59 UTC");
+    }
+}
