@@ -1,6 +1,7 @@
 //! The flags that locate a cluster, and the session that a command opens to it.
 
 use std::ops::Deref;
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::Duration;
@@ -78,6 +79,22 @@ impl Deref for NamespaceArgs {
 }
 
 impl ClusterArgs {
+    /// Takes the missing endpoints and credentials from a folder from `tenure init`.
+    pub(crate) fn or_of_folder(mut self, folder: &Path) -> ClusterArgs {
+        if self.endpoints() == ENDPOINTS_DEFAULT
+            && let Some(listed) = server::operator_endpoints(folder)
+            && let Ok(endpoints) = listed.trim_matches(['\'', '"']).split(',').map(str::parse).collect()
+        {
+            self.endpoints = Endpoints(endpoints);
+        }
+        if self.credentials.ca().is_none()
+            && let Some(credentials) = CredentialArgs::of_folder(folder)
+        {
+            self.credentials = credentials;
+        }
+        self
+    }
+
     /// The endpoints in the syntax of `--endpoints`.
     pub(crate) fn endpoints(&self) -> String {
         let endpoints = self.endpoints.0.iter().map(ToString::to_string);

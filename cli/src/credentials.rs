@@ -43,6 +43,19 @@ enum TokenSource {
 }
 
 impl CredentialArgs {
+    /// The CA and the operator's certificate in a folder from `tenure init`.
+    pub(crate) fn of_folder(folder: &Path) -> Option<CredentialArgs> {
+        let mut paths = std::fs::read_dir(folder.join("operator")).ok()?.flatten().map(|file| file.path());
+        let cert = paths.find(|path| path.extension().is_some_and(|end| end == "crt"))?;
+        let key = Some(cert.with_extension("key"));
+        Some(CredentialArgs {
+            ca: Some(folder.join("ca/client.crt")),
+            cert: Some(cert),
+            key,
+            token_file: None,
+        })
+    }
+
     /// The TLS files, if any endpoint uses TLS.
     pub(crate) fn files(&self, endpoints: &[Endpoint]) -> Result<Option<TlsFiles>, Failure> {
         for (flag, path) in [("--ca", &self.ca), ("--cert", &self.cert), ("--key", &self.key)] {

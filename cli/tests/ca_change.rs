@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use crate::extends::wait_for_extends;
 use nix::sys::signal::Signal;
-use support::{PATIENCE, Port, Server, init, init_three, said, tenure};
+use support::{PATIENCE, Port, Server, init, init_three, said, serve, tenure, until};
 use tempfile::TempDir;
 use tenure_client::{Acquire, ClientCertFiles, Endpoint, Guard, Options, Session, Tls, TlsFiles};
 
@@ -170,4 +170,38 @@ async fn ca_rotation_loses_no_lease() {
     get.env("TENURE_CERT", old.join("own.crt")).env("TENURE_KEY", old.join("own.key"));
     let (code, stderr) = said(&mut get);
     assert_eq!(code, Some(3), "a certificate of the old CA is refused: {stderr}");
+}
+
+#[test]
+fn early_retirement_is_refused_by_the_command_and_by_a_member() {
+    let mut cluster = Cluster::start();
+    let [first, third] = [1, 3].map(|id| cluster.folder(id));
+    let ca = |words: &[&str]| said(tenure(&["ca"]).args(words).arg(&first));
+    let copy_pair = |from: &str, to: &str| {
+        for end in ["crt", "key"] {
+            put(&third.join(from).with_extension(end), &third.join(to).with_extension(end));
+        }
+    };
+    copy_pair("node/peer", "old");
+    cluster.step("add");
+    assert_eq!(ca(&["switch"]).0, Some(0));
+    cluster.renew();
+    copy_pair("old", "node/peer");
+    cluster.restart(3);
+    until("status names member 3", || {
+        let status = cluster.members[0].as_ref().unwrap().operator(&["status"]).output().unwrap();
+        let lines = String::from_utf8(status.stdout).unwrap();
+        lines.lines().map(|line| line.contains("old_ca")).eq([false, false, true])
+    });
+
+    let (code, stderr) = ca(&["retire"]);
+    assert!(code == Some(1) && stderr.contains("old CA: 3."), "{stderr}");
+    assert_eq!(ca(&["retire", "--force"]).0, Some(0));
+    put(&first.join("ca/peer.crt"), &third.join("ca/peer.crt"));
+    let member = cluster.members[2].take().unwrap();
+    member.signal(Signal::SIGHUP);
+    member.logged("the old ones stay in use", 1);
+    drop(member);
+    let (code, stderr) = Server::try_spawn(serve(&third)).err().unwrap();
+    assert!(code == Some(2) && stderr.contains("no CA in"), "{stderr}");
 }

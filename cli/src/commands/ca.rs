@@ -4,8 +4,12 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
-use server::{FOLDER_DEFAULT, add_authorities, retire_authorities, switch_authorities};
+use server::{
+    FOLDER_DEFAULT, Retirement, add_authorities, plan_retirement, retire_authorities, switch_authorities,
+};
 
+use super::status;
+use crate::connect::{ClusterArgs, runtime};
 use crate::exit::{Exit, Failure};
 use crate::output::{say, write_out};
 use crate::shell::quoted_path;
@@ -28,7 +32,18 @@ enum Command {
     /// Step 2: sign new certificates with the new CAs.
     Switch(Folder),
     /// Step 3: stop trusting the old CAs.
-    Retire(Folder),
+    ///
+    /// It fails while a member that it can reach uses a certificate from an old CA. By default, it
+    /// connects with the endpoints and the operator's certificate in DIR.
+    Retire {
+        #[command(flatten)]
+        folder: Folder,
+        /// Do not check the members.
+        #[arg(long)]
+        force: bool,
+        #[command(flatten)]
+        cluster: ClusterArgs,
+    },
 }
 
 #[derive(Debug, Args)]
@@ -64,7 +79,10 @@ pub(crate) fn ca(args: &Ca) -> Result<Exit, Failure> {
                 .as_bytes(),
             )?;
         }
-        Command::Retire(Folder { folder }) => {
+        Command::Retire { folder: Folder { folder }, force, cluster } => {
+            if !force {
+                check_members(&cluster.clone().or_of_folder(folder), &plan_retirement(folder)?)?;
+            }
             retire_authorities(folder)?;
             let dir = quoted_path(folder);
             say(format!(
@@ -75,4 +93,35 @@ pub(crate) fn ca(args: &Ca) -> Result<Exit, Failure> {
         }
     }
     Ok(Exit::Done)
+}
+
+/// Fails if a member uses an old CA. An unreachable member only causes a warning, because the
+/// folder with the CA keys may be on a machine without a network.
+fn check_members(cluster: &ClusterArgs, plan: &Retirement) -> Result<(), Failure> {
+    const ADVICE: &str = "Before you copy the CA files, check that each member has new certificates";
+    let overview = match runtime()?.block_on(status::fetch(cluster)) {
+        Ok(overview) => overview,
+        Err(failure) => {
+            say(format!("warning: no member was checked ({failure}). {ADVICE}"));
+            return Ok(());
+        }
+    };
+    let mut old = Vec::new();
+    for id in overview.status.members.iter().map(|member| member.id.to_string()) {
+        let issuers = || overview.issuers.get(&id).into_iter().flatten();
+        if issuers().any(|key| plan.old_key_ids.contains(key)) {
+            old.push(id);
+        } else if !issuers().any(|key| plan.new_key_ids.contains(key)) {
+            say(format!("warning: member {id} did not report a certificate from the new CAs. {ADVICE}"));
+        }
+    }
+    if old.is_empty() {
+        return Ok(());
+    }
+    let message = format!(
+        "these members still use a certificate from an old CA: {}. Nothing was changed; renew their \
+         certificates with `tenure init --renew`, or add --force to lock them out",
+        old.join(", ")
+    );
+    Err(Failure::new(Exit::Refused, "members", message))
 }

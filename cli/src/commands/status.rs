@@ -71,7 +71,7 @@ async fn watch(args: &Status) -> Result<Exit, Failure> {
     }
 }
 
-async fn fetch(cluster: &ClusterArgs) -> Result<Overview, Failure> {
+pub(super) async fn fetch(cluster: &ClusterArgs) -> Result<Overview, Failure> {
     let body = cluster.download("/v1/status").await.map_err(|failure| {
         if failure.code == api::wire::Code::NotFound.as_str() {
             failure.with_message(

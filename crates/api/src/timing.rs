@@ -1,5 +1,7 @@
 //! What the members measure about their environment, and the timeouts that follow from it.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 use crate::decimal;
@@ -20,6 +22,9 @@ pub struct Overview {
     /// and others that are nearly full, up to five in all.
     #[serde(default)]
     pub limits: Vec<LimitUsage>,
+    /// By member id, the hexadecimal key identifiers of the CAs that issued the member's certificates.
+    #[serde(default)]
+    pub issuers: BTreeMap<String, Vec<String>>,
 }
 
 /// One member's measurements, and its timeouts.

@@ -79,8 +79,9 @@ pub use protocols::listener::listen::LISTEN_BACKLOG;
 pub use protocols::openapi_json;
 pub use replica::{Backup, BackupError, RestoreSummary};
 pub use setup::init::{
-    FOLDER_DEFAULT, Host, Init, InitError, InvalidHost, MemberFolder, MemberKind, Renew, SYSTEM_FOLDER,
-    SystemInstaller, add_authorities, init_operator, retire_authorities, shell_quoted, switch_authorities,
+    FOLDER_DEFAULT, Host, Init, InitError, InvalidHost, MemberFolder, MemberKind, Renew, Retirement,
+    SYSTEM_FOLDER, SystemInstaller, add_authorities, init_operator, operator_endpoints, plan_retirement,
+    retire_authorities, shell_quoted, switch_authorities,
 };
 pub use setup::join::{InvalidToken, Join, JoinError, JoinOutcome, JoinToken, join, wall_seconds};
 pub use setup::restore::{

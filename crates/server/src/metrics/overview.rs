@@ -43,7 +43,9 @@ pub(crate) fn overview(own: &Sample, mut entries: Vec<Entry>) -> Overview {
     };
     let programs: Vec<_> = entries.iter().map(|(view, result)| (view.id, program(result))).collect();
     let upgrade = unfinished_upgrade(&programs, own.status.serving.then_some(own.cluster_version));
-    let timing = entries.iter().filter_map(|(_, result)| result.as_ref().ok()?.timing.clone()).collect();
+    let own_reports = || entries.iter().filter_map(|(view, result)| Some((view.id, result.as_ref().ok()?)));
+    let timing = own_reports().filter_map(|(_, it)| it.timing.clone()).collect();
+    let issuers = own_reports().map(|(id, it)| (id.to_string(), it.issuers.clone())).collect();
     let mut limits = own.limits.clone();
     for (_, result) in entries.iter().filter(|(view, _)| view.id != own.status.member) {
         limits.extend(result.iter().flat_map(|report| &report.limits).cloned());
@@ -66,7 +68,7 @@ pub(crate) fn overview(own: &Sample, mut entries: Vec<Entry>) -> Overview {
         latency_bounds_ms: BUCKET_BOUNDS.iter().map(|bound| bound.as_micros() as f64 / 1e3).collect(),
         members,
     };
-    Overview { status, timing, limits }
+    Overview { status, timing, limits, issuers }
 }
 
 fn member((view, result): Entry, leader: Option<u64>, leader_report: Option<&MemberReport>) -> MemberStatus {

@@ -30,6 +30,9 @@ pub(crate) struct SelfReport {
     /// The member's own shared limits. Empty in versions without reserves.
     #[serde(default)]
     pub(super) limits: Vec<LimitUsage>,
+    /// The key identifiers of the CAs that issued its certificates.
+    #[serde(default)]
+    pub(super) issuers: Vec<String>,
 }
 
 impl SelfReport {
@@ -45,6 +48,7 @@ impl SelfReport {
             disk(sample),
             connections(sample),
             certificate(sample),
+            old_ca(sample),
             audit(sample),
             duplicate(sample),
         ];
@@ -54,6 +58,7 @@ impl SelfReport {
             supports: Some(lease::CLUSTER_VERSION_KNOWN),
             timing: Some(sample.timing()),
             limits: sample.limits.clone(),
+            issuers: sample.own_cas.iter().map(|ca| ca.key_id.clone()).collect(),
         }
     }
 }
@@ -152,6 +157,13 @@ fn certificate(sample: &Sample) -> Option<HealthReason> {
     }
     let message = format!("the {port} port's {what} expires {}: replace it", time_left(left));
     Some(reason(Severity::Warning, "certificate_expiring", message))
+}
+
+fn old_ca(sample: &Sample) -> Option<HealthReason> {
+    let port = sample.own_cas.iter().find(|ca| ca.is_old)?.port;
+    let message =
+        format!("the {port} port's certificate is from the old CA: renew it after `tenure ca switch`");
+    Some(reason(Severity::Warning, "old_ca", message))
 }
 
 fn audit(sample: &Sample) -> Option<HealthReason> {

@@ -10,7 +10,7 @@ use replica::{MemberView, Status};
 
 use super::process::Process;
 use super::requests::EtcdCalls;
-use crate::tls::Expiry;
+use crate::tls::{Expiry, OwnCa};
 
 /// The program's version.
 pub(super) const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -39,6 +39,7 @@ pub(crate) struct Sample {
     pub(crate) connections_limit: u64,
     pub(crate) disk: Option<DiskUsage>,
     pub(crate) certificates: Vec<Expiry>,
+    pub(crate) own_cas: Vec<OwnCa>,
     /// The completed TLS handshakes of clients, by kind.
     pub(crate) handshakes: [(&'static str, u64); 2],
     /// As [`token_expiries`].

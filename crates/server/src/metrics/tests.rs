@@ -96,6 +96,7 @@ fn sample() -> Sample {
             until: 30 * DAY_SECONDS,
             lifetime: 365 * DAY_SECONDS,
         }],
+        own_cas: Vec::new(),
         handshakes: [("full", 0), ("resumed", 0)],
         tokens: vec![(Role::Operator, 7 * DAY_SECONDS), (Role::Unit, 1)],
         limits: vec![LimitUsage { name: "waits".to_owned(), used: 80, limit: 100, ..LimitUsage::default() }],

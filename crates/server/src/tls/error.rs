@@ -57,6 +57,17 @@ pub enum TlsError {
         /// The reason.
         cause: String,
     },
+    /// The CAs for members exclude this member's own certificate.
+    #[error(
+        "no CA in {ca} issued this member's certificate {cert}, so members with that file would refuse \
+         it: keep the certificate's CA in the file, or renew the certificate first"
+    )]
+    OwnCaMissing {
+        /// The certificate.
+        cert: PathBuf,
+        /// The file with the CAs.
+        ca: PathBuf,
+    },
     /// A key does not match the certificate.
     #[error("the key {key} does not match the certificate {cert}: use a matching pair")]
     Mismatch {
@@ -121,6 +132,7 @@ impl TlsError {
             | TlsError::Encrypted { path }
             | TlsError::Malformed { path, .. }
             | TlsError::Mismatch { key: path, .. }
+            | TlsError::OwnCaMissing { ca: path, .. }
             | TlsError::Expired { path, .. }
             | TlsError::NotYetValid { path, .. }
             | TlsError::WrongIdentity { path, .. } => path,

@@ -79,7 +79,7 @@ fn is_named_in(chain: &[CertificateDer<'_>], anchor: &TrustAnchor<'_>) -> bool {
     name.is_empty() || chain.iter().any(|der| der.windows(name.len()).any(|bytes| bytes == name))
 }
 
-fn has_signed(anchor: &TrustAnchor<'static>, chain: &[CertificateDer<'_>]) -> bool {
+pub(super) fn has_signed(anchor: &TrustAnchor<'static>, chain: &[CertificateDer<'_>]) -> bool {
     let Some((leaf, issuers)) = chain.split_first() else { return false };
     // A client with a token may present an expired certificate.
     let seconds = UnixTime::now().as_secs().min(first_expiry(std::slice::from_ref(leaf)));

@@ -4,9 +4,10 @@ use std::fmt;
 use std::net::IpAddr;
 use std::path::Path;
 
+use data_encoding::HEXLOWER;
 use lease::Quoted;
 use rustls::pki_types::CertificateDer;
-use x509_parser::prelude::{FromDer, GeneralName, X509Certificate};
+use x509_parser::prelude::{FromDer, GeneralName, ParsedExtension, X509Certificate};
 
 use super::{Name, TlsError};
 
@@ -20,6 +21,12 @@ pub(crate) struct Leaf {
     pub(crate) names: Vec<String>,
     /// The issuer's distinguished name.
     pub(crate) issuer: String,
+    /// Its own distinguished name.
+    pub(crate) subject: String,
+    /// Its subject key identifier, in hexadecimal (RFC 5280, 4.2.1.2).
+    pub(crate) key_id: Option<String>,
+    /// That of its issuer. The CAs before and after a rotation differ in this, but not in name.
+    pub(crate) issuer_key_id: Option<String>,
     /// The start of its validity, in Unix seconds.
     pub(crate) from: i64,
     /// The end of its validity, in Unix seconds.
@@ -39,10 +46,22 @@ impl Leaf {
             Ok(None) => Vec::new(),
             Err(error) => return Err(format!("invalid alternative names: {error}")),
         };
+        let extensions = || certificate.extensions().iter().map(|it| it.parsed_extension());
+        let key_id = extensions().find_map(|extension| match extension {
+            ParsedExtension::SubjectKeyIdentifier(id) => Some(id),
+            _ => None,
+        });
+        let issuer_key_id = extensions().find_map(|extension| match extension {
+            ParsedExtension::AuthorityKeyIdentifier(issuer) => issuer.key_identifier.as_ref(),
+            _ => None,
+        });
         let validity = certificate.validity();
         Ok(Leaf {
             names,
             issuer: certificate.issuer().to_string(),
+            subject: certificate.subject().to_string(),
+            key_id: key_id.map(|id| HEXLOWER.encode(id.0)),
+            issuer_key_id: issuer_key_id.map(|id| HEXLOWER.encode(id.0)),
             from: validity.not_before.timestamp(),
             until: validity.not_after.timestamp(),
         })
@@ -56,6 +75,13 @@ impl Leaf {
     /// The first alternative name that is a valid `tenure://` URI.
     pub(crate) fn name(&self) -> Option<Name> {
         self.names.iter().find_map(|name| name.parse().ok())
+    }
+
+    /// Whether the newest CA with the issuer's name has another key than the issuer.
+    pub(super) fn has_replaced_issuer(&self, authorities: &[Leaf]) -> bool {
+        let newest = authorities.iter().filter(|ca| ca.subject == self.issuer).max_by_key(|ca| ca.from);
+        let ids = newest.and_then(|ca| ca.key_id.as_ref()).zip(self.issuer_key_id.as_ref());
+        ids.is_some_and(|(newest, issuer)| newest != issuer)
     }
 
     /// Checks that the certificate is valid at `now`.

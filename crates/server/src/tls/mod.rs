@@ -55,7 +55,7 @@ pub(crate) use name::{Name, Role, operator};
 pub(crate) use peers::{PeerConfigs, member_of, peer_port};
 pub(crate) use port::{ClientPort, client_port};
 pub(crate) use rejection::{PEER_CA, describe_handshake_error};
-pub(crate) use reloading_cert::{Reload, ReloadingCert};
+pub(crate) use reloading_cert::{OwnCa, Reload, ReloadingCert};
 pub(crate) use resumption::resumable;
 pub(crate) use self_signed::self_signed;
 pub(crate) use stream::Stream;

@@ -8,6 +8,7 @@
 //! Host names and addresses are not verified, because they do not identify a member.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use rustls::client::Resumption;
 use rustls::client::danger::{ServerCertVerified, ServerCertVerifier};
@@ -17,7 +18,7 @@ use rustls::server::ParsedCertificate;
 use rustls::{ClientConfig, Error, RootCertStore, ServerConfig, version};
 
 use super::files::PemFiles;
-use super::issuer::{Authorities, TrustedIds};
+use super::issuer::{Authorities, TrustedIds, has_signed};
 use super::logging_verifier::ClientAuth;
 use super::port::{client_verifier, mismatch, server_config, unusable};
 use super::{Leaf, Name, PEER_CA, ReloadingCert, Role, TlsError, TlsFiles, provider, rejection};
@@ -61,8 +62,10 @@ pub(crate) fn peer_port(
     member: Option<u64>,
 ) -> Result<ReloadingCert<PeerConfigs>, TlsError> {
     let trusted = TrustedIds::default();
+    let had_own_ca = AtomicBool::new(false);
     ReloadingCert::read("peer", files, move |files, texts| {
         let identity = own_identity(files, texts, cluster, member)?;
+        check_own_ca(files, texts, &had_own_ca)?;
         Ok(PeerConfigs {
             inbound: Arc::new(server_config(
                 files,
@@ -114,6 +117,22 @@ fn own_identity(
         (None, None) => "tenure://CLUSTER/member/N".to_owned(),
     };
     Err(TlsError::WrongIdentity { path: files.cert.clone(), found: leaf.to_string(), wanted })
+}
+
+/// Refuses CAs that have dropped or replaced the issuer of this member's certificate. A file that
+/// never had that issuer stays valid, because each member may have a CA of its own.
+fn check_own_ca(files: &TlsFiles, texts: &PemFiles, had_own_ca: &AtomicBool) -> Result<(), TlsError> {
+    let (Some(store), Some(ca)) = (texts.roots(files)?, &files.ca) else { return Ok(()) };
+    let chain = texts.pair(files)?.chain;
+    if store.roots.iter().any(|anchor| has_signed(anchor, &chain)) {
+        had_own_ca.store(true, Ordering::Relaxed);
+        return Ok(());
+    }
+    let is_replaced = texts.leaf().is_some_and(|leaf| leaf.has_replaced_issuer(&texts.authorities()));
+    if is_replaced || had_own_ca.load(Ordering::Relaxed) {
+        return Err(TlsError::OwnCaMissing { cert: files.cert.clone(), ca: ca.clone() });
+    }
+    Ok(())
 }
 
 fn client_config(files: &TlsFiles, texts: &PemFiles) -> Result<ClientConfig, TlsError> {

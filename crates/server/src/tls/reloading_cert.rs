@@ -121,6 +121,15 @@ impl<T: Clone> ReloadingCert<T> {
     }
 }
 
+/// The CA that issued a port's certificate.
+#[derive(Clone, Debug)]
+pub(crate) struct OwnCa {
+    pub(crate) port: &'static str,
+    pub(crate) key_id: String,
+    /// Whether the port's CA file has a successor of this CA.
+    pub(crate) is_old: bool,
+}
+
 /// Reloading, independent of the configuration's type.
 pub(crate) trait Reload: Send + Sync {
     /// Reloads the files and logs any change. If an operator `asked` for the reload, always logs
@@ -133,6 +142,9 @@ pub(crate) trait Reload: Send + Sync {
 
     /// When the certificate and the CA in use expire.
     fn expiries(&self) -> Vec<Expiry>;
+
+    /// `None` if the certificate in use has no authority key identifier.
+    fn own_ca(&self) -> Option<OwnCa>;
 }
 
 impl<T: Clone + Send> Reload for ReloadingCert<T> {
@@ -166,6 +178,13 @@ impl<T: Clone + Send> Reload for ReloadingCert<T> {
             lifetime: cert.until - cert.from,
         };
         state.leaf.iter().map(|leaf| expiry("leaf", leaf)).chain(ca.map(|ca| expiry("ca", ca))).collect()
+    }
+
+    fn own_ca(&self) -> Option<OwnCa> {
+        let state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let leaf = state.leaf.as_ref()?;
+        let is_old = leaf.has_replaced_issuer(&state.authorities);
+        Some(OwnCa { port: self.port, key_id: leaf.issuer_key_id.clone()?, is_old })
     }
 
     fn warn_of_expiry(&self) {

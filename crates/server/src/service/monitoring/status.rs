@@ -53,6 +53,7 @@ impl Monitor {
             connections_limit: connections.limit().min(self.resources.connections_configured) as u64,
             disk,
             certificates: certificates.iter().flat_map(|port| port.expiries()).collect(),
+            own_cas: certificates.iter().filter_map(|port| port.own_ca()).collect(),
             handshakes: self.resources.handshakes.read(),
             tokens: metrics::token_expiries(credentials.values(), now),
             limits: limits::of_member(&self.service),

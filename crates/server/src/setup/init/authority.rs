@@ -9,7 +9,7 @@ use rcgen::{
     KeyUsagePurpose, PublicKeyData, SanType, SerialNumber,
 };
 use time::{Duration, OffsetDateTime};
-use x509_parser::prelude::{FromDer, ParsedExtension, X509Certificate};
+use x509_parser::prelude::{FromDer, X509Certificate};
 
 use super::{Host, InitError};
 use crate::os::clock::wall_seconds;
@@ -136,37 +136,6 @@ pub(super) fn owner(path: &Path) -> Option<Name> {
 /// The Tenure name in the first certificate of a PEM text, if any.
 pub(super) fn name_in(text: &[u8]) -> Option<Name> {
     Leaf::read(pem::certificates(text).ok()?.first()?).ok()?.name()
-}
-
-/// Whether a certificate file names one of `authorities` as its issuer. Compares key identifiers,
-/// because the CAs before and after a rotation have the same name.
-pub(super) fn is_issued_by(path: &Path, authorities: &[String]) -> bool {
-    let read = |text: &[u8]| key_identifiers(pem::certificates(text).ok()?.first()?);
-    let issuer = input::file::read(path).ok().and_then(|text| read(&text)?.issuer);
-    let keys = authorities.iter().filter_map(|cert| read(cert.as_bytes())?.own);
-    issuer.is_some_and(|issuer| keys.into_iter().any(|key| key == issuer))
-}
-
-/// A certificate's subject and authority key identifiers (RFC 5280, 4.2.1.1 and 4.2.1.2).
-#[derive(Default)]
-struct KeyIdentifiers {
-    own: Option<Vec<u8>>,
-    issuer: Option<Vec<u8>>,
-}
-
-fn key_identifiers(der: &[u8]) -> Option<KeyIdentifiers> {
-    let (_, certificate) = X509Certificate::from_der(der).ok()?;
-    let mut found = KeyIdentifiers::default();
-    for extension in certificate.extensions() {
-        match extension.parsed_extension() {
-            ParsedExtension::SubjectKeyIdentifier(key) => found.own = Some(key.0.to_vec()),
-            ParsedExtension::AuthorityKeyIdentifier(issuer) => {
-                found.issuer = issuer.key_identifier.as_ref().map(|key| key.0.to_vec());
-            }
-            _ => {}
-        }
-    }
-    Some(found)
 }
 
 /// How much to shorten a certificate's [`ISSUED_DAYS`], so that a forgotten renewal stops one

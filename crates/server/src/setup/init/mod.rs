@@ -46,7 +46,7 @@ pub use error::InitError;
 pub(crate) use folder::StagedFolder;
 pub use host::{Host, InvalidHost};
 pub use renew::Renew;
-pub use rotation::{add_authorities, retire_authorities, switch_authorities};
+pub use rotation::{Retirement, add_authorities, plan_retirement, retire_authorities, switch_authorities};
 pub use system::{SYSTEM_FOLDER, SystemInstaller};
 pub use templates::shell_quoted;
 
@@ -244,12 +244,16 @@ impl Init {
 pub fn init_operator(operator: &str, target: &Path, from: &Path) -> Result<(), InitError> {
     let operator = operator_name(operator)?;
     let clients = open_clients(from)?;
-    let env = fs::read_to_string(from.join("operator.env")).unwrap_or_default();
-    let endpoints = templates::endpoints_in(&env).unwrap_or("https://localhost:7400");
+    let endpoints = operator_endpoints(from).unwrap_or_else(|| "https://localhost:7400".to_owned());
     let folder = StagedFolder::begin(target)?;
     folder.write("ca/client.crt", clients.trusted())?;
-    write_operator(&folder, target, &clients, (&operator, None), endpoints)?;
+    write_operator(&folder, target, &clients, (&operator, None), &endpoints)?;
     folder.commit()
+}
+
+/// The endpoints in a folder's `operator.env`, still quoted for the shell.
+pub fn operator_endpoints(folder: &Path) -> Option<String> {
+    templates::endpoints_in(&fs::read_to_string(folder.join("operator.env")).ok()?).map(str::to_owned)
 }
 
 fn write_operator(

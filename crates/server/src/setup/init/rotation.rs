@@ -18,10 +18,10 @@ use std::path::{Path, PathBuf};
 
 use input::pem;
 
-use super::authority::{Authority, is_issued_by, name_in};
+use super::authority::{Authority, name_in};
 use super::{InitError, StagedFolder};
 use crate::os::files;
-use crate::tls::Role;
+use crate::tls::{Leaf, Role};
 
 /// The file stem and role of each CA.
 const AUTHORITIES: [(&str, Role); 2] = [("client", Role::ClientCa), ("peer", Role::PeerCa)];
@@ -82,27 +82,53 @@ pub fn switch_authorities(folder: &Path) -> Result<(), InitError> {
     fs::remove_dir_all(&next).map_err(|error| InitError::Io { path: next, error })
 }
 
+/// The last step of a rotation, before it changes a file.
+#[derive(Debug)]
+pub struct Retirement {
+    /// The key identifiers of the CAs that go.
+    pub old_key_ids: Vec<String>,
+    /// Those of the CAs that stay.
+    pub new_key_ids: Vec<String>,
+    /// Each CA file, and its new text.
+    files: Vec<(PathBuf, String)>,
+}
+
 /// Removes the old CAs from `ca/*.crt`.
 ///
 /// # Errors
-/// The new CAs do not sign yet, or `folder` still has a certificate from an old CA.
+/// As [`plan_retirement`], or the file system failed.
 pub fn retire_authorities(folder: &Path) -> Result<(), InitError> {
+    plan_retirement(folder)?.files.iter().try_for_each(|(path, text)| replace(path, text))
+}
+
+/// Checks that `folder` no longer needs the old CAs.
+///
+/// # Errors
+/// The new CAs do not sign yet, or `folder` still has a certificate from an old CA.
+pub fn plan_retirement(folder: &Path) -> Result<Retirement, InitError> {
     if folder.join(NEXT).exists() {
         return Err(InitError::NotSwitched { folder: folder.to_owned() });
     }
     if !is_rotating(folder)? {
         return Err(InitError::NoRotation { folder: folder.to_owned() });
     }
-    let open = |(name, role): &(&str, Role)| Authority::open(folder, &format!("ca/{name}"), role);
-    let authorities = AUTHORITIES.iter().map(open).collect::<Result<Vec<_>, _>>()?;
-    let new: Vec<String> = authorities.iter().map(|authority| authority.issued().cert).collect();
-    if let Some(path) = issued_in(folder).into_iter().find(|path| !is_issued_by(path, &new)) {
-        return Err(InitError::StillOld { path, folder: folder.to_owned() });
+    let mut plan = Retirement { old_key_ids: Vec::new(), new_key_ids: Vec::new(), files: Vec::new() };
+    let key_ids = |text: &str| Leaf::read_all(text.as_bytes()).into_iter().filter_map(|ca| ca.key_id);
+    for (name, role) in &AUTHORITIES {
+        let authority = Authority::open(folder, &format!("ca/{name}"), role)?;
+        let cert = authority.issued().cert;
+        plan.new_key_ids.extend(key_ids(&cert));
+        plan.old_key_ids.extend(key_ids(authority.trusted()).filter(|id| !plan.new_key_ids.contains(id)));
+        plan.files.push((folder.join(format!("ca/{name}.crt")), cert));
     }
-    for ((name, _), cert) in AUTHORITIES.iter().zip(&new) {
-        replace(&folder.join(format!("ca/{name}.crt")), cert)?;
+    for path in issued_in(folder) {
+        let chain = Leaf::read_all(&input::file::read(&path).unwrap_or_default());
+        let issuer = chain.first().and_then(|leaf| leaf.issuer_key_id.as_ref());
+        if issuer.is_none_or(|id| !plan.new_key_ids.contains(id)) {
+            return Err(InitError::StillOld { path, folder: folder.to_owned() });
+        }
     }
-    Ok(())
+    Ok(plan)
 }
 
 /// Whether a rotation is in progress: a CA file has more than one certificate.

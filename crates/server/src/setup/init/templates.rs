@@ -123,9 +123,10 @@ pub(super) fn operator_env(folder: &Path, operator: &str, endpoints: &str, has_t
     )
 }
 
-/// The endpoints in an existing `operator.env`, still quoted for the shell.
+/// The endpoints in an existing `operator.env`, still quoted for the shell. As in a shell, the last
+/// line counts.
 pub(super) fn endpoints_in(env: &str) -> Option<&str> {
-    env.lines().find_map(|line| line.strip_prefix(ENDPOINTS))
+    env.lines().rev().find_map(|line| line.strip_prefix(ENDPOINTS))
 }
 
 /// Quotes a word for a POSIX shell, if necessary.
