@@ -38,8 +38,8 @@ pub(crate) struct Init {
     #[arg(value_name = "DIR")]
     folder: Option<PathBuf>,
     /// A host name or address that clients use for this member. Repeat the flag or use commas for
-    /// several; the first is the one shown to clients [default: localhost, 127.0.0.1, ::1 and this
-    /// machine's name].
+    /// several; the first is the one shown to clients [default: the member's host in --voters,
+    /// localhost, 127.0.0.1, ::1 and this machine's name].
     #[arg(long = "host", value_name = "HOST", value_delimiter = ',', value_parser = parse::host())]
     hosts: Vec<Host>,
     /// The listen address for clients [default: 127.0.0.1:7400, or 0.0.0.0:7400 with a non-local
@@ -90,10 +90,17 @@ pub(crate) fn init(args: &Init) -> Result<Exit, Failure> {
         (Some(from), Some(node), _) if args.renew => renewed(args, node, from),
         (Some(from), Some(node), _) => {
             let further = if args.join { MemberKind::Joiner } else { MemberKind::New };
-            member(&args.params(Some(node.to_string())).member(node, from, further)?, further)
+            // `member` reports an invalid configuration.
+            let voters = server::voters_in(from).unwrap_or_default();
+            let params = args.params(args.folder(Some(node.to_string())), voters.get(&node));
+            let made = params.member(node, from, further)?;
+            if params.listen != args.listen {
+                say(format!("Without --host, this member serves only its own machine, at {LOOPBACK}."));
+            }
+            member(&made, further)
         }
         (Some(from), None, Some(name)) => {
-            let folder = args.params(Some(name.clone())).folder;
+            let folder = args.folder(Some(name.clone()));
             server::init_operator(name, &folder, from)?;
             operator(&folder, name)
         }
@@ -125,12 +132,13 @@ fn system(args: &Init) -> Result<Exit, Failure> {
 
 impl Init {
     fn create_cluster(&self, folder: PathBuf) -> Result<MemberFolder, Failure> {
-        let params = InitParams { folder, ..self.params(None) };
+        let voters = self.voters.clone().map_or_else(BTreeMap::new, |voters| voters.0);
+        let params = self.params(folder, voters.get(&1));
         let operator = self.operator.as_deref().unwrap_or(OPERATOR_DEFAULT);
         if let Some(store) = &self.store {
             return Ok(params.cluster_in_database(operator, &store_url(store)?)?);
         }
-        Ok(params.cluster(operator, self.voters.clone().map_or_else(BTreeMap::new, |voters| voters.0))?)
+        Ok(params.cluster(operator, voters)?)
     }
 
     fn folder(&self, of: Option<String>) -> PathBuf {
@@ -141,15 +149,28 @@ impl Init {
         self.folder.clone().unwrap_or_else(default)
     }
 
-    fn params(&self, of: Option<String>) -> InitParams {
-        InitParams {
-            folder: self.folder(of),
-            hosts: if self.hosts.is_empty() { hosts_default() } else { self.hosts.clone() },
-            // Listen on loopback by default, even though the default hosts include this machine's
-            // name.
-            listen: self.listen.or_else(|| self.hosts.is_empty().then_some(LOOPBACK)),
+    /// `peer_address` is the member's address among the initial voters.
+    fn params(&self, folder: PathBuf, peer_address: Option<&String>) -> InitParams {
+        if !self.hosts.is_empty() {
+            return InitParams { folder, hosts: self.hosts.clone(), listen: self.listen };
         }
+        let mut hosts = hosts_default();
+        if let Some(host) = peer_address.and_then(|address| remote_host(address))
+            && self.listen.is_none_or(|listen| !listen.ip().is_loopback())
+        {
+            hosts.retain(|other| *other != host);
+            hosts.insert(0, host);
+            return InitParams { folder, hosts, listen: self.listen };
+        }
+        // Listen on loopback by default, even though the default hosts include this machine's name.
+        InitParams { folder, hosts, listen: self.listen.or(Some(LOOPBACK)) }
     }
+}
+
+/// The host of `HOST:PORT`, unless it is loopback.
+fn remote_host(address: &str) -> Option<Host> {
+    let host: Host = address.rsplit_once(':')?.0.trim_matches(['[', ']']).parse().ok()?;
+    (!host.is_this_machine()).then_some(host)
 }
 
 /// The loopback names and this machine's host name.

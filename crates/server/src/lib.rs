@@ -81,7 +81,7 @@ pub use replica::{Backup, BackupError, RestoreSummary};
 pub use setup::init::{
     FOLDER_DEFAULT, Host, Init, InitError, InvalidHost, MemberFolder, MemberKind, Renew, Retirement,
     SYSTEM_FOLDER, SystemInstaller, add_authorities, init_operator, operator_endpoints, plan_retirement,
-    retire_authorities, shell_quoted, switch_authorities,
+    retire_authorities, shell_quoted, switch_authorities, voters_in,
 };
 pub use setup::join::{InvalidToken, Join, JoinError, JoinOutcome, JoinToken, join, wall_seconds};
 pub use setup::restore::{

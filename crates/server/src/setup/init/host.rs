@@ -34,7 +34,7 @@ impl Host {
     }
 
     /// Whether this is `localhost` or a loopback address.
-    pub(super) fn is_this_machine(&self) -> bool {
+    pub fn is_this_machine(&self) -> bool {
         match self {
             Host::Name(name) => name == "localhost",
             Host::Address(address) => address.is_loopback(),

@@ -311,7 +311,10 @@ fn check_voter(member: u64, voters: &BTreeMap<u64, String>) -> Result<(), InitEr
 }
 
 /// `peer.voters` from a folder's configuration, or empty.
-fn voters_in(folder: &Path) -> Result<BTreeMap<u64, String>, InitError> {
+///
+/// # Errors
+/// The configuration is unreadable or invalid.
+pub fn voters_in(folder: &Path) -> Result<BTreeMap<u64, String>, InitError> {
     let wrong = |cause| InitError::Voters { path: folder.join("tenure.toml"), cause };
     match config_in(folder)?.get("peer").and_then(|peer| peer.get("voters")) {
         None => Ok(BTreeMap::new()),
