@@ -275,3 +275,17 @@ fn cluster_of(file: &str) -> String {
     let held: Value = serde_json::from_slice(&output.stdout).expect("a document");
     held["cluster"].as_str().expect("an id").to_owned()
 }
+
+#[test]
+fn new_peer_listener_has_the_port_of_the_address() {
+    let folder = TempDir::new().unwrap();
+    let (file, _) = create_backup(&folder, "1m");
+    for (name, store) in [("raft", &[][..]), ("postgres", &["--store", "postgres://localhost/db"])] {
+        let [old, new] = ["old", "new"].map(|age| path(&folder, &format!("{age}-{name}")));
+        support::init(Path::new(&old), &[&["--host", "a.example"], store].concat());
+        let mut restore = support::tenure(&["restore", &file, "--from", &old, "--folder", &new]);
+        support::done(restore.args(["--store=raft", "--address=a.example:7555", "--allow-volatile-data"]));
+        let config = fs::read_to_string(format!("{new}/tenure.toml")).unwrap();
+        assert!(config.contains("0.0.0.0:7555"), "{config}");
+    }
+}

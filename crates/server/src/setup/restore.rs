@@ -277,6 +277,7 @@ impl PreparedTarget {
         // machines are gone.
         let is_survivor = how == Recovery::SoleSurvivor && backup.member() == member;
         let known = || backup.address_of(member).filter(|_| is_survivor);
+        let port = address.as_ref().and_then(|address| address.rsplit_once(':')?.1.parse().ok());
         let address = address.or_else(known).or(voter_address);
         if let Some(folder) = &mut folder {
             folder.drop_ended_first_token(&backup);
@@ -288,7 +289,7 @@ impl PreparedTarget {
         }
         data.finish(cluster, member)?;
         let has_ca = folder.map_or(Ok(CaKeyPresence::NotNeeded), |folder| {
-            folder.finish(old, cluster, NewStore::Raft { member, listen })
+            folder.finish(old, cluster, NewStore::Raft { member, listen, port })
         })?;
         Ok(NewCluster { cluster, member, data: final_path, address, has_ca, restored })
     }

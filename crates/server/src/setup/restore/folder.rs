@@ -35,8 +35,9 @@ pub struct Replacement {
 
 /// The new cluster's store, which may differ from the old one's.
 pub(super) enum NewStore<'a> {
-    /// Raft, with the first member's id and the peer address that the survivor listened on.
-    Raft { member: u64, listen: Option<SocketAddr> },
+    /// Raft, with the first member's id, the peer address that the survivor listened on, and the
+    /// port of `--address`.
+    Raft { member: u64, listen: Option<SocketAddr>, port: Option<u16> },
     /// PostgreSQL.
     Database(&'a Url),
 }
@@ -104,7 +105,9 @@ impl NewFolder {
         self.keep_operator()?;
         self.settings.insert("cluster".to_owned(), Value::from(format!("{cluster:032x}")));
         match store {
-            NewStore::Raft { member, listen } => self.use_raft(cluster, member, listen)?,
+            NewStore::Raft { member, listen, port } => {
+                self.use_raft(cluster, member, self.peer_listen(listen, port))?
+            }
             NewStore::Database(url) => self.use_database(cluster, url)?,
         }
         let text = toml::to_string(&self.settings)
@@ -116,15 +119,16 @@ impl NewFolder {
         Ok(has_ca)
     }
 
-    fn use_raft(
-        &mut self,
-        cluster: u128,
-        member: u64,
-        listen: Option<SocketAddr>,
-    ) -> Result<(), RestoreError> {
+    fn peer_listen(&self, remembered: Option<SocketAddr>, port: Option<u16>) -> SocketAddr {
+        let old = self.config.peer_listen.or(remembered);
+        let listen = old.unwrap_or(SocketAddr::new(self.config.listen.ip(), PEER_LISTEN_DEFAULT.port()));
+        // A Raft member keeps its listener, because a port mapping may lead to it.
+        let port = port.filter(|_| old.is_none() || self.config.store.is_some());
+        SocketAddr::new(listen.ip(), port.unwrap_or(listen.port()))
+    }
+
+    fn use_raft(&mut self, cluster: u128, member: u64, listen: SocketAddr) -> Result<(), RestoreError> {
         self.settings.remove("store");
-        let default = SocketAddr::new(self.config.listen.ip(), PEER_LISTEN_DEFAULT.port());
-        let listen = self.config.peer_listen.or(listen).unwrap_or(default);
         let mut peer = Table::from_iter([("listen".to_owned(), Value::from(listen.to_string()))]);
         if self.has_peer_tls() {
             let (authority, own) = peer_authority(cluster, member)?;
