@@ -133,6 +133,9 @@ impl DatabaseError {
                 | ErrorKind::Statement
                 | ErrorKind::NoSchema
                 | ErrorKind::IncompleteSchema => ExitKind::Unavailable,
+                // A rotating password may be stale only for now, and the unit does not restart after
+                // a usage error. Scripts rely on that exit code elsewhere.
+                ErrorKind::Authentication if crate::os::systemd::is_supervised() => ExitKind::Unavailable,
                 ErrorKind::Authentication
                 | ErrorKind::NoDatabase
                 | ErrorKind::Permission

@@ -25,6 +25,9 @@ fn role_needs_its_password_and_a_schema() {
     database.psql("CREATE ROLE app LOGIN PASSWORD 'hunter2'").unwrap();
     assert!(!refuses(&database.url_for("app:hunter3"), 2, "PGPASSWORD").contains("hunter"));
     refuses(&database.url_for("app"), 2, "PGPASSWORD");
+    let mut service = folder.serve_command(&format!("--dev --store {}", database.url_for("app:stale")));
+    service.env("NOTIFY_SOCKET", folder.path("notify"));
+    assert!(exits(3, service).contains("PGPASSWORD"));
     let url = database.url_for("app:hunter2");
     refuses(&url, 2, "GRANT");
 
