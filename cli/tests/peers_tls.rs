@@ -8,7 +8,7 @@ use std::time::Duration;
 use nix::sys::signal::Signal;
 use rcgen::string::Ia5String;
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, SanType};
-use support::{Port, Server, init, init_three, said, serve, tenure, until};
+use support::{Port, Server, columns, done, init, init_three, said, serve, tenure, until};
 use tempfile::TempDir;
 
 /// The folders and reserved ports of three voters.
@@ -199,4 +199,47 @@ fn certificate_is_judged_by_its_lifetime_and_its_expiry_ends_the_readiness() {
     issue(3_600);
     member.signal(Signal::SIGHUP);
     until("the member is ready again", || probe().status == 200);
+}
+
+#[test]
+fn cluster_returns_after_all_members_have_moved() {
+    let folders = Folders::make();
+    let members = [1, 2, 3].map(|id| Server::of(&folders.folder(id)));
+    let operate = |members: &[Server; 3], line: &str| {
+        let mut command = members[0].operator(&Vec::from_iter(line.split(' ')));
+        command.arg("--patience=20s");
+        command
+    };
+    let grant = done(operate(&members, "claim a --ttl 1h"));
+    drop(members);
+    let (ports, addresses) = Port::of_voters();
+    let address = |id: u64| ports[id as usize - 1].address.to_string();
+    let start_with = |setting| {
+        [1, 2, 3].map(|id| {
+            Server::of_with(
+                &folders.folder(id),
+                &[("TENURE_PEER_LISTEN", &address(id)), (setting, &addresses)],
+            )
+        })
+    };
+
+    let members = start_with("TENURE_PEER_VOTERS");
+    until("status names the remedy", || {
+        said(&mut operate(&members, "status")).1.contains("set peer.addresses")
+    });
+    drop(members);
+
+    let members = start_with("TENURE_PEER_ADDRESSES");
+    for id in 1..=3 {
+        let transfer = format!("members transfer-leadership {}", id % 3 + 1);
+        until("another member leads", || said(&mut operate(&members, &transfer)).0 == Some(0));
+        let mistyped = format!("members set-address {id} {}", members[0].clients());
+        assert_eq!(said(&mut operate(&members, &mistyped)).0, Some(1));
+        done(operate(&members, &format!("members set-address {id} {}", address(id))));
+    }
+    assert!(done(operate(&members, "status")).contains("addresses_overridden"));
+    drop(members);
+
+    let members = start_with("TENURE_PEER_VOTERS");
+    done(operate(&members, &format!("check a {}", columns(&grant)[0])));
 }

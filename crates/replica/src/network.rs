@@ -13,6 +13,12 @@ pub trait Network: Send + Sync + 'static {
     /// Returns a link to `member`, which listens at `address`. It connects on first use and
     /// reconnects after a failure. Links to one member share a connection.
     fn link(&self, member: u64, address: &str) -> Self::Link;
+
+    /// An address of `member` that overrides the registered one. Only a leader can register an
+    /// address, so voters that have all moved could not find each other otherwise.
+    fn address_override(&self, _member: u64) -> Option<&str> {
+        None
+    }
 }
 
 /// A connection to one member.

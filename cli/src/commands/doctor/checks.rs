@@ -264,7 +264,8 @@ fn connections(peer: &PeerState) -> [Finding; 2] {
             "peer_outbound",
             format!("to {other}"),
             &peer.outbound,
-            "start that member, open its peer port in the firewall, or use `tenure members set-address`",
+            "start that member, and open its peer port in the firewall. If it has moved, use `tenure members \
+             set-address`, or without a leader the setting peer.addresses",
         ),
         finding(
             "peer_inbound",

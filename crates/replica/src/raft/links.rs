@@ -49,8 +49,9 @@ impl<N: Network> Links<N> {
         self.routes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns the route to `member`, pointed at `address`.
+    /// Returns the route to `member`, pointed at `address` unless the network overrides it.
     pub(crate) fn route(&self, member: u64, address: &str) -> Arc<Route<N::Link>> {
+        let address = self.network.address_override(member).unwrap_or(address);
         let new = || {
             let (address, link) = (address.to_owned(), Arc::new(self.network.link(member, address)));
             Target { address, link }

@@ -52,6 +52,8 @@ keys! {
          at most 7, such as \"1=a:7401,2=b:7401,3=c:7401\". Must be the same on every voter. Requires \
          cluster and member. The cluster bootstraps once all of them are up. Ignored once the member has a \
          log. Default: this member alone.";
+    "peer.addresses" = Varies(r#""1=127.0.0.1:7401""#): "Addresses that this member uses instead of the registered ones, as a comma-separated list of \
+         ID=HOST:PORT. It restores the quorum after most voters have moved. Default: none.";
     "peer.join" = Fixed(r#"false"#): "If true, a new member waits until an operator adds it to a cluster with `tenure members add`. \
          Requires cluster and member; the member id must never have been used. Ignored once the member has \
          a log. Default false.";

@@ -111,6 +111,8 @@ pub struct Config {
     pub peer_tls: Option<TlsFiles>,
     /// The ids and peer addresses of a new cluster's initial voters. Empty for a single member.
     pub peer_voters: BTreeMap<u64, String>,
+    /// Peer addresses that override the registered ones.
+    pub peer_addresses: BTreeMap<u64, String>,
     /// A new member waits until it is added to a cluster.
     pub peer_join: bool,
     /// This is the member's first start, so it may bootstrap the configured cluster.
@@ -338,6 +340,7 @@ impl Config {
             allow_volatile_data: raws.get("allow_volatile_data", value::yes_or_no).unwrap_or(dev),
             accept_torn_tail: raws.get("accept_torn_tail", value::yes_or_no).unwrap_or(dev && is_single),
             peer_voters,
+            peer_addresses: raws.get("peer.addresses", voters::addresses).unwrap_or_default(),
             peer_join,
             first_start: flags.first_start,
             first_start_until: flags.first_start_until,

@@ -72,6 +72,7 @@ fn reject_raft_settings(config: &Config, raws: &RawSettings) {
         (set("data"), "a server that uses PostgreSQL has no data folder: remove one of the two"),
         (set("member"), "a server that uses PostgreSQL gets a new id at each start: remove `member`"),
         (set("peer.voters"), NO_BOOTSTRAP),
+        (set("peer.addresses"), "servers that use PostgreSQL register at each start: remove peer.addresses"),
         (("peer.join", set("peer.join").1.filter(|_| config.peer_join)), NO_BOOTSTRAP),
         (set(PEER_TLS[0]), "servers that use PostgreSQL make their own peer certificates: remove peer.tls"),
         (

@@ -67,6 +67,7 @@ fn every_setting_can_be_set_in_the_file() {
             accept_torn_tail = true
             peer.listen = "127.0.0.1:0"
             peer.voters = "1=a:7401,2=b:7401,3=c:7401"
+            peer.addresses = "2=d:7401"
             cluster = "000102030405060708090a0b0c0d0e0f"
             member = 3
             log = { level = "debug", format = "json" }
@@ -125,6 +126,7 @@ fn every_setting_can_be_set_in_the_file() {
         allow_volatile_data: true,
         accept_torn_tail: true,
         peer_listen: Some("127.0.0.1:0".parse().unwrap()),
+        peer_addresses: [(2, "d:7401".to_owned())].into(),
         peer_join: false,
         first_start: false,
         first_start_until: None,

@@ -10,7 +10,7 @@ use super::value::RawValue;
 const FORM: &str = "a comma-separated list of ID=HOST:PORT, such as \"1=a:7401,2=b:7401,3=c:7401\"";
 
 /// Parses the list into peer addresses by member id.
-pub(super) fn voters(raw: &RawValue) -> Result<BTreeMap<u64, String>, String> {
+pub(super) fn addresses(raw: &RawValue) -> Result<BTreeMap<u64, String>, String> {
     let words = raw.words().filter(|words| !words.is_empty()).ok_or_else(|| FORM.to_owned())?;
     let mut voters = BTreeMap::new();
     let mut addresses = BTreeSet::new();
@@ -29,6 +29,12 @@ pub(super) fn voters(raw: &RawValue) -> Result<BTreeMap<u64, String>, String> {
             return Err(format!("each voter once: {id} appears twice"));
         }
     }
+    Ok(voters)
+}
+
+/// Also checks the number of voters.
+pub(super) fn voters(raw: &RawValue) -> Result<BTreeMap<u64, String>, String> {
+    let voters = addresses(raw)?;
     match voters.len() {
         count if count > VOTERS_MAX => Err(format!(
             "at most {VOTERS_MAX} voters, not {count}: every write waits for a majority, so more \

@@ -110,6 +110,8 @@ impl Server {
             connections: Arc::clone(&gate),
             connections_configured: config.connections,
             certificates: certificates.clone(),
+            initial_voters: config.peer_voters.clone(),
+            overrides_addresses: !config.peer_addresses.is_empty(),
             handshakes: Arc::clone(&counters),
         };
         let service = Arc::new(

@@ -49,6 +49,7 @@ impl SelfReport {
             connections(sample),
             certificate(sample),
             old_ca(sample),
+            addresses(sample),
             audit(sample),
             duplicate(sample),
         ];
@@ -164,6 +165,21 @@ fn old_ca(sample: &Sample) -> Option<HealthReason> {
     let message =
         format!("the {port} port's certificate is from the old CA: renew it after `tenure ca switch`");
     Some(reason(Severity::Warning, "old_ca", message))
+}
+
+fn addresses(sample: &Sample) -> Option<HealthReason> {
+    if sample.overrides_addresses {
+        let message = "peer.addresses is set: register those addresses with `tenure members set-address`, \
+             then remove the setting and restart";
+        return Some(reason(Severity::Warning, "addresses_overridden", message));
+    }
+    // In a healthy cluster, `peer.voters` is merely outdated.
+    let member = sample.moved_voter.filter(|_| !sample.status.serving || sample.status.trouble.is_some())?;
+    let message = format!(
+        "peer.voters has another address for member {member} than the registered one, and is ignored after \
+         the first start: if the members have moved, set peer.addresses"
+    );
+    Some(reason(Severity::Warning, "voters_ignored", message))
 }
 
 fn audit(sample: &Sample) -> Option<HealthReason> {

@@ -1,5 +1,6 @@
 //! The resources of a member that can run out: disk space, connections and certificates.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -20,6 +21,10 @@ pub(crate) struct Resources {
     /// `limits.connections`. The limit in effect is lower if too few files can be opened.
     pub(crate) connections_configured: usize,
     pub(crate) certificates: Vec<Arc<dyn Reload>>,
+    /// The setting `peer.voters`.
+    pub(crate) initial_voters: BTreeMap<u64, String>,
+    /// Whether `peer.addresses` is set.
+    pub(crate) overrides_addresses: bool,
     pub(crate) handshakes: Arc<HandshakeCounters>,
 }
 
@@ -30,6 +35,8 @@ impl Default for Resources {
             connections: ConcurrencyLimit::new(0),
             connections_configured: 0,
             certificates: Vec::new(),
+            initial_voters: BTreeMap::new(),
+            overrides_addresses: false,
             handshakes: Arc::default(),
         }
     }

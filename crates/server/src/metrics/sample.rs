@@ -40,6 +40,10 @@ pub(crate) struct Sample {
     pub(crate) disk: Option<DiskUsage>,
     pub(crate) certificates: Vec<Expiry>,
     pub(crate) own_cas: Vec<OwnCa>,
+    /// A member with another address in `peer.voters` than its registered one.
+    pub(crate) moved_voter: Option<u64>,
+    /// Whether `peer.addresses` is set.
+    pub(crate) overrides_addresses: bool,
     /// The completed TLS handshakes of clients, by kind.
     pub(crate) handshakes: [(&'static str, u64); 2],
     /// As [`token_expiries`].

@@ -97,6 +97,8 @@ fn sample() -> Sample {
             lifetime: 365 * DAY_SECONDS,
         }],
         own_cas: Vec::new(),
+        moved_voter: None,
+        overrides_addresses: false,
         handshakes: [("full", 0), ("resumed", 0)],
         tokens: vec![(Role::Operator, 7 * DAY_SECONDS), (Role::Unit, 1)],
         limits: vec![LimitUsage { name: "waits".to_owned(), used: 80, limit: 100, ..LimitUsage::default() }],

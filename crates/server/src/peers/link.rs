@@ -30,6 +30,8 @@ pub(crate) struct TcpNetwork {
     process: ProcessId,
     security: Security,
     links: Mutex<BTreeMap<u64, TcpLink>>,
+    /// The setting `peer.addresses`.
+    overrides: BTreeMap<u64, String>,
 }
 
 /// A handle to the request queue of one member.
@@ -44,7 +46,17 @@ impl TcpNetwork {
     /// Creates a network without links. A link runs on the tokio runtime in which it is first
     /// requested.
     pub(crate) fn new(me: PeerIdentity, security: Security) -> TcpNetwork {
-        TcpNetwork { me, process: ProcessId::own(), security, links: Mutex::default() }
+        TcpNetwork {
+            me,
+            process: ProcessId::own(),
+            security,
+            links: Mutex::default(),
+            overrides: BTreeMap::new(),
+        }
+    }
+
+    pub(crate) fn with_overrides(self, overrides: BTreeMap<u64, String>) -> TcpNetwork {
+        TcpNetwork { overrides, ..self }
     }
 
     /// The network of `tenure join`. Its connections do not compete with those of the member.
@@ -55,6 +67,10 @@ impl TcpNetwork {
 
 impl Network for TcpNetwork {
     type Link = TcpLink;
+
+    fn address_override(&self, member: u64) -> Option<&str> {
+        self.overrides.get(&member).map(String::as_str)
+    }
 
     fn link(&self, member: u64, address: &str) -> TcpLink {
         let mut links = self.links.lock().unwrap_or_else(PoisonError::into_inner);

@@ -36,7 +36,8 @@ pub(super) fn open(
         cert.get().check(files, identity.cluster, identity.member)?;
     }
     let security = peer_tls.map_or(Security::Plain, Security::Mutual);
-    let parts = parts(&data, security.clone())?;
+    let mut parts = parts(&data, security.clone())?;
+    parts.network = parts.network.with_overrides(config.peer_addresses.clone());
     let replica =
         run(options(config, &data), parts, data.on_data_lost(), listener, security, config.start_within)?;
     Ok(Store { replica, data: Some(data), peer_address })

@@ -21,7 +21,7 @@ const LIST_WITHIN: Duration = Duration::from_millis(500);
 impl Monitor {
     /// Reads this member's figures. The protocols know the number of `sessions`.
     pub(crate) async fn sample(&self, sessions: usize) -> Sample {
-        let Resources { disk, connections, certificates, .. } = &self.resources;
+        let Resources { disk, connections, certificates, initial_voters, .. } = &self.resources;
         let (store, disk) = match disk {
             Some(probe) => (Store::Raft, probe.read().await),
             None => (Store::Postgresql, None),
@@ -35,6 +35,8 @@ impl Monitor {
             credentials = Arc::clone(&table.settings().credentials);
             cluster_version = table.settings().cluster_version;
         });
+        let has_moved =
+            |view: &MemberView| initial_voters.get(&view.id).is_some_and(|it| *it != view.address);
         Sample {
             cluster: self.service.cluster,
             store,
@@ -54,6 +56,8 @@ impl Monitor {
             disk,
             certificates: certificates.iter().flat_map(|port| port.expiries()).collect(),
             own_cas: certificates.iter().filter_map(|port| port.own_ca()).collect(),
+            moved_voter: self.service.backend.members().into_iter().find(has_moved).map(|view| view.id),
+            overrides_addresses: self.resources.overrides_addresses,
             handshakes: self.resources.handshakes.read(),
             tokens: metrics::token_expiries(credentials.values(), now),
             limits: limits::of_member(&self.service),
