@@ -289,3 +289,64 @@ fn new_peer_listener_has_the_port_of_the_address() {
         assert!(config.contains("0.0.0.0:7555"), "{config}");
     }
 }
+
+fn files_in(folder: &str) -> Vec<String> {
+    let files = fs::read_dir(folder).into_iter().flatten();
+    let mut paths: Vec<_> = files.map(|file| file.unwrap().path().display().to_string()).collect();
+    paths.sort();
+    paths
+}
+
+#[test]
+fn member_keeps_its_newest_backups_and_reports_a_failure() {
+    let parent = support::folder_in_memory();
+    let folder = path(&parent, "backups");
+    fs::write(&folder, "not a folder").unwrap();
+    let settings =
+        [("TENURE_BACKUP_FOLDER", &*folder), ("TENURE_BACKUP_EVERY", "1s"), ("TENURE_BACKUP_KEEP", "2")];
+    let mut node = Server::start_with(&[], &settings);
+    claimed(&node, &["a", "--ttl", "1h"]);
+    until("the failure is reported", || node.done(&["status"]).contains("backup_failed"));
+    fs::remove_file(&folder).unwrap();
+    until("the failure is over", || !node.done(&["status"]).contains("backup_failed"));
+    assert!(node.on_terminal("status").iter().any(|line| line.starts_with("Last backup: ")));
+
+    let first = files_in(&folder).remove(0);
+    let prefix = first.rsplit_once('-').unwrap().0;
+    let abandoned = format!("{prefix}-1.7tmp");
+    let kept = [
+        format!("{prefix}-99999999999.backup"),
+        format!("{prefix}-1.backup.gz"),
+        format!("{folder}/tenure-{:032x}-1.backup", 7),
+    ];
+    for file in kept.iter().chain([&abandoned]) {
+        fs::write(file, "").unwrap();
+    }
+    until("old files are deleted", || !files_in(&folder).iter().any(|it| [&first, &abandoned].contains(&it)));
+    node.kill();
+    assert!(kept.iter().all(|file| fs::remove_file(file).is_ok()));
+    let backups: Vec<_> = files_in(&folder).into_iter().filter(|file| file.ends_with(".backup")).collect();
+    // The kill may fall between a write and its deletions.
+    assert!((2..=3).contains(&backups.len()), "{backups:?}");
+    assert_eq!(fs::metadata(&backups[1]).unwrap().permissions().mode() & 0o777, 0o600);
+    assert_eq!(columns(&node.done(&["backup", "--check", &backups[1]]))[3], "1");
+    restored(&backups[1], &path(&parent, "data"), &[]);
+}
+
+#[test]
+fn restart_keeps_the_schedule_of_backups() {
+    let parent = support::folder_in_memory();
+    let folder = path(&parent, "backups");
+    let mut node = Server::start_with(&[], &[("TENURE_BACKUP_FOLDER", &folder)]);
+    node.logged("wrote a backup", 1);
+    node.kill();
+    let written = files_in(&folder).remove(0);
+    let time = server::wall_seconds() - 3_600;
+    let aged = format!("{}-{time}.backup", written.rsplit_once('-').unwrap().0);
+    fs::rename(written, &aged).unwrap();
+    node.start_again();
+    claimed(&node, &["a"]);
+    let series = format!("tenure_backup_timestamp_seconds {time}");
+    until("the backup is found", || support::get(node.clients(), "/metrics").text.contains(&series));
+    assert_eq!(files_in(&folder), [aged]);
+}

@@ -267,6 +267,23 @@ tests:
               summary: The leaf certificate of the peer port of a has less than 14 days left.
               runbook_url: docs/reference/monitoring.md#expiring-certificate
 
+  - name: backups stop
+    interval: 1m
+    input_series:
+      - series: tenure_backup_timestamp_seconds{job="tenure",instance="a"}
+        values: 0+60x20 1200x30
+      - series: tenure_backup_interval_seconds{job="tenure",instance="a"}
+        values: 60x50
+    alert_rule_test:
+      - { alertname: TenureBackupOverdue, eval_time: 31m, exp_alerts: [] }
+      - alertname: TenureBackupOverdue
+        eval_time: 34m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: tenure, instance: a }
+            exp_annotations:
+              summary: Member a has no backup from the last two intervals.
+              runbook_url: docs/reference/monitoring.md#overdue-backup
+
   - name: a token reaches its last 7 days
     interval: 1m
     input_series:

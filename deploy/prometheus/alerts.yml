@@ -125,6 +125,15 @@ groups:
           summary: A token with the role {{ $labels.role }} in cluster {{ $labels.job }} has less than 7 days left.
           runbook_url: docs/reference/monitoring.md#expiring-token
 
+      - alert: TenureBackupOverdue
+        expr: time() - tenure_backup_timestamp_seconds > 2 * tenure_backup_interval_seconds
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: Member {{ $labels.instance }} has no backup from the last two intervals.
+          runbook_url: docs/reference/monitoring.md#overdue-backup
+
       - alert: TenureDiskFillingUp
         expr: |
           tenure_disk_free_bytes / tenure_disk_size_bytes < 0.1

@@ -45,7 +45,8 @@ describe("deploy", () => {
   it("a real cluster has data for every panel and every alert", async () => {
     const members = await initCluster(3);
     await members[0].withEtcdPort();
-    await Promise.all(members.map((member) => member.start()));
+    const env = { TENURE_BACKUP_FOLDER: "backups" };
+    await Promise.all(members.map((member) => member.start({ env })));
     await eventually(() => members[0].call("/v3/kv/put", { key: btoa("key") }));
     const prometheus = await Prometheus.start(members);
     await members[0].createToken("temporary", "reader", "--expires", "720h");

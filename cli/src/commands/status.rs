@@ -99,7 +99,8 @@ fn show(format: Format, overview: &Overview, previous: Option<&Overview>) -> std
         Format::Table => {
             let (summary, timing) =
                 (view::summary(status), view::timing(&overview.timing).unwrap_or_default());
-            text = format!("{summary}\n{}\n{timing}\n{text}", Activity::new(status, previous));
+            let backup = overview.backup_age_ms.map(view::backup).unwrap_or_default();
+            text = format!("{summary}\n{}\n{timing}{backup}\n{text}", Activity::new(status, previous));
             let limits: Vec<_> =
                 overview.limits.iter().filter(|it| it.used > 0).map(view::limit_row).collect();
             if !limits.is_empty() {

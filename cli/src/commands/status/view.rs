@@ -48,6 +48,11 @@ pub(super) fn timing(members: &[MemberTiming]) -> Option<String> {
     (!parts.is_empty()).then(|| format!("Timing, at most: {}\n", parts.join(", ")))
 }
 
+/// A line about the newest automatic backup.
+pub(super) fn backup(age_ms: u64) -> String {
+    format!("Last backup: {} ago\n", Span(age_ms))
+}
+
 /// The cells of one member, as in [`TITLES`].
 pub(super) fn row(member: &MemberStatus) -> Vec<String> {
     let reported = |read: fn(&MemberReport) -> Option<String>| cell(member.report.as_ref().and_then(read));

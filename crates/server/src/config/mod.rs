@@ -11,6 +11,7 @@
 //! certificate files take effect at once; everything else needs a restart. An invalid file changes
 //! nothing.
 
+mod backup;
 mod check;
 mod client_urls;
 mod error;
@@ -33,6 +34,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
+pub(crate) use backup::BackupSchedule;
 pub use check::check_file;
 use database::Url;
 pub use error::{ConfigError, Origin};
@@ -157,6 +159,8 @@ pub struct Config {
     pub watch_bytes: usize,
     /// The longest interval between the extends of a holder. Only a test server sets it.
     pub(crate) extend_after_max: Option<Duration>,
+    /// The automatic backups, if enabled.
+    pub(crate) backup: Option<BackupSchedule>,
     /// The settings of the Juju protocol.
     pub juju: Juju,
     /// The flags that this configuration was loaded with, kept for reloads.
@@ -360,6 +364,7 @@ impl Config {
             snapshot_log_bytes: raws.get("snapshot.log_bytes", value::bytes).unwrap_or(64 << 20),
             watch_bytes: raws.get("watch.bytes", value::bytes).map_or(48 << 20, |bytes| bytes as usize),
             extend_after_max: None,
+            backup: BackupSchedule::parse(raws),
             juju: Juju::parse(raws),
             data: data.unwrap_or_default(),
             source: flags.clone(),

@@ -14,7 +14,7 @@ use super::{CLIENT_TLS, Config, ConfigError, Flags, Origin, PEER_TLS, store};
 const HEAD: &str =
     "# All settings of `tenure serve`. A setting is commented out if it has no fixed default.\n";
 /// The settings that are paths, other than the TLS files.
-const PATHS: [&str; 3] = ["data", "audit.file", "audit.lease_log"];
+const PATHS: [&str; 4] = ["data", "backup.folder", "audit.file", "audit.lease_log"];
 
 /// Returns a configuration file with every setting's description and default.
 pub fn print_config() -> String {

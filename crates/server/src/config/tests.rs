@@ -72,6 +72,7 @@ fn every_setting_can_be_set_in_the_file() {
             member = 3
             log = { level = "debug", format = "json" }
             etcd = { listen = "[::1]:2379", client_urls = "https://a:2379" }
+            backup = { folder = "b", every = "2h", keep = 3 }
             limits.connections = 7
             limits.commands = 9
             [session]
@@ -147,6 +148,11 @@ fn every_setting_can_be_set_in_the_file() {
         stop_within: Duration::from_secs(3_600),
         snapshot_log_bytes: 2 << 30,
         watch_bytes: 48 << 20,
+        backup: Some(BackupSchedule {
+            folder: folder.0.path().join("b"),
+            every: Duration::from_hours(2),
+            keep: 3,
+        }),
         juju: config.juju.clone(),
         source: config.source.clone(),
     };

@@ -180,7 +180,7 @@ pub(super) fn commands(raw: &RawValue) -> ParseResult<usize> {
     up_to(lease::QUEUE_MAX, raw)
 }
 
-fn up_to(most: usize, raw: &RawValue) -> ParseResult<usize> {
+pub(super) fn up_to(most: usize, raw: &RawValue) -> ParseResult<usize> {
     let number = raw.number().and_then(|number| usize::try_from(number).ok());
     number
         .filter(|number| (1..=most).contains(number))

@@ -1,6 +1,7 @@
 //! Starts and stops the process, and runs its background tasks. `run` connects all other parts of
 //! the crate, so none of them imports this module.
 
+pub(crate) mod backups;
 pub(crate) mod client_threads;
 pub(crate) mod credentials;
 pub(crate) mod leaseholders;

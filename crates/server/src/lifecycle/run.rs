@@ -16,14 +16,14 @@ use tokio::runtime::Runtime;
 use tokio::sync::watch;
 
 use super::redirect::redirect_while_unhealthy;
-use super::{credentials, leaseholders};
+use super::{backups, credentials, leaseholders};
 use crate::config::{Config, Throttle};
 use crate::connection_limit::{self as admission, ConcurrencyLimit};
 use crate::data::DataFolder;
 use crate::error::ServeError;
 use crate::identity::{AccessControl, Audit};
 use crate::lease_log::{BOUNDS, LeaseLog};
-use crate::metrics::{DiskProbe, Resources};
+use crate::metrics::{BackupState, DiskProbe, Resources};
 use crate::protocols::listener::connection_admission::ConnectionAdmission;
 use crate::protocols::listener::handshake::Handshakes;
 use crate::protocols::listener::listen::{accept, bind};
@@ -105,6 +105,7 @@ impl Server {
         let ports = [tls.clone().map(|cert| cert as Arc<dyn Reload>), peer_tls.map(|cert| cert as _)];
         let certificates: Vec<_> = ports.into_iter().flatten().collect();
         let counters = Arc::new(HandshakeCounters::default());
+        let backup_state = config.backup.as_ref().map(|it| watch::Sender::new(BackupState::new(it.every)));
         let resources = Resources {
             disk: data.as_ref().map(|data| DiskProbe::new(data.log(), data.snapshots())),
             connections: Arc::clone(&gate),
@@ -112,6 +113,7 @@ impl Server {
             certificates: certificates.clone(),
             initial_voters: config.peer_voters.clone(),
             overrides_addresses: !config.peer_addresses.is_empty(),
+            backup: backup_state.as_ref().map(watch::Sender::subscribe),
             handshakes: Arc::clone(&counters),
         };
         let service = Arc::new(
@@ -168,6 +170,9 @@ impl Server {
             authenticates = config.authenticates(),
             "serving"
         );
+        if let Some((schedule, state)) = config.backup.clone().zip(backup_state) {
+            runtime.spawn(backups::keep(Arc::clone(&protocols.service), schedule, state));
+        }
         runtime.spawn(reread_every_minute(certificates.clone()));
         Ok(Server {
             runtime,

@@ -204,6 +204,14 @@ const STORAGE: &[Metric] = &[
     Gauge.of("tenure_unsynced_seconds", "Age of the oldest unsynced log record.", |it| {
         one(it.status.unsynced_for)
     }),
+    Gauge.of(
+        "tenure_backup_timestamp_seconds",
+        "The time of the newest backup in backup.folder, or 0 if there is none.",
+        |it| optional(it.backup.as_ref().map(|state| Value::timestamp(state.newest.unwrap_or(0)))),
+    ),
+    Gauge.of("tenure_backup_interval_seconds", "The setting backup.every, if backup.folder is set.", |it| {
+        optional(it.backup.as_ref().map(|state| state.every.as_secs()))
+    }),
 ];
 
 const SECURITY: &[Metric] = &[

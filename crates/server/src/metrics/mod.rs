@@ -35,4 +35,4 @@ pub(crate) use recent::RecentCounters;
 pub(crate) use report::{SelfReport, histogram};
 pub(crate) use requests::RequestMetrics;
 pub(crate) use resources::{DiskProbe, Resources, file_system_usage};
-pub(crate) use sample::{KeyspaceUsage, Sample, Store, token_expiries};
+pub(crate) use sample::{BackupState, KeyspaceUsage, Sample, Store, token_expiries};

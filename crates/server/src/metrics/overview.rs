@@ -46,6 +46,7 @@ pub(crate) fn overview(own: &Sample, mut entries: Vec<Entry>) -> Overview {
     let own_reports = || entries.iter().filter_map(|(view, result)| Some((view.id, result.as_ref().ok()?)));
     let timing = own_reports().filter_map(|(_, it)| it.timing.clone()).collect();
     let issuers = own_reports().map(|(id, it)| (id.to_string(), it.issuers.clone())).collect();
+    let backup_age_ms = own_reports().filter_map(|(_, it)| it.backup_age_ms).min();
     let mut limits = own.limits.clone();
     for (_, result) in entries.iter().filter(|(view, _)| view.id != own.status.member) {
         limits.extend(result.iter().flat_map(|report| &report.limits).cloned());
@@ -68,7 +69,7 @@ pub(crate) fn overview(own: &Sample, mut entries: Vec<Entry>) -> Overview {
         latency_bounds_ms: BUCKET_BOUNDS.iter().map(|bound| bound.as_micros() as f64 / 1e3).collect(),
         members,
     };
-    Overview { status, timing, limits, issuers }
+    Overview { status, timing, limits, issuers, backup_age_ms }
 }
 
 fn member((view, result): Entry, leader: Option<u64>, leader_report: Option<&MemberReport>) -> MemberStatus {

@@ -33,6 +33,8 @@ pub(crate) struct SelfReport {
     /// The key identifiers of the CAs that issued its certificates.
     #[serde(default)]
     pub(super) issuers: Vec<String>,
+    /// The age of the newest backup in its `backup.folder`.
+    pub(super) backup_age_ms: Option<u64>,
 }
 
 impl SelfReport {
@@ -50,6 +52,7 @@ impl SelfReport {
             certificate(sample),
             old_ca(sample),
             addresses(sample),
+            backup(sample),
             audit(sample),
             duplicate(sample),
         ];
@@ -59,6 +62,11 @@ impl SelfReport {
             supports: Some(lease::CLUSTER_VERSION_KNOWN),
             timing: Some(sample.timing()),
             limits: sample.limits.clone(),
+            backup_age_ms: sample
+                .backup
+                .as_ref()
+                .and_then(|it| it.age(sample.now))
+                .map(|age| age.as_millis() as u64),
             issuers: sample.own_cas.iter().map(|ca| ca.key_id.clone()).collect(),
         }
     }
@@ -180,6 +188,18 @@ fn addresses(sample: &Sample) -> Option<HealthReason> {
          the first start: if the members have moved, set peer.addresses"
     );
     Some(reason(Severity::Warning, "voters_ignored", message))
+}
+
+fn backup(sample: &Sample) -> Option<HealthReason> {
+    let state = sample.backup.as_ref()?;
+    if let Some(error) = &state.error {
+        let message = format!("the last backup failed ({error}): check backup.folder");
+        return Some(reason(Severity::Warning, "backup_failed", message));
+    }
+    let message =
+        "it has written no backup for two intervals: check its contact with the leader, and backup.folder";
+    let is_overdue = state.age(sample.now).unwrap_or(sample.uptime) > 2 * state.every;
+    is_overdue.then(|| reason(Severity::Warning, "backup_overdue", message))
 }
 
 fn audit(sample: &Sample) -> Option<HealthReason> {

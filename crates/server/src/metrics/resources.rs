@@ -6,7 +6,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use api::wire::DiskUsage;
+use tokio::sync::watch;
 
+use super::sample::BackupState;
 use crate::connection_limit::ConcurrencyLimit;
 use crate::tls::{HandshakeCounters, Reload};
 
@@ -25,6 +27,8 @@ pub(crate) struct Resources {
     pub(crate) initial_voters: BTreeMap<u64, String>,
     /// Whether `peer.addresses` is set.
     pub(crate) overrides_addresses: bool,
+    /// `None` unless `backup.folder` is set.
+    pub(crate) backup: Option<watch::Receiver<BackupState>>,
     pub(crate) handshakes: Arc<HandshakeCounters>,
 }
 
@@ -37,6 +41,7 @@ impl Default for Resources {
             certificates: Vec::new(),
             initial_voters: BTreeMap::new(),
             overrides_addresses: false,
+            backup: None,
             handshakes: Arc::default(),
         }
     }

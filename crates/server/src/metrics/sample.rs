@@ -44,6 +44,8 @@ pub(crate) struct Sample {
     pub(crate) moved_voter: Option<u64>,
     /// Whether `peer.addresses` is set.
     pub(crate) overrides_addresses: bool,
+    /// `None` unless `backup.folder` is set.
+    pub(crate) backup: Option<BackupState>,
     /// The completed TLS handshakes of clients, by kind.
     pub(crate) handshakes: [(&'static str, u64); 2],
     /// As [`token_expiries`].
@@ -63,6 +65,27 @@ pub(crate) struct Sample {
     pub(crate) logins: Option<u32>,
     /// Only in a scrape of Raft's leader: the progress of each member.
     pub(crate) replication: Vec<MemberView>,
+}
+
+/// The progress of a member's automatic backups.
+#[derive(Clone, Debug)]
+pub(crate) struct BackupState {
+    /// The setting `backup.every`.
+    pub(crate) every: Duration,
+    /// The time of the newest backup in the folder, in Unix seconds.
+    pub(crate) newest: Option<i64>,
+    /// Why the last attempt failed.
+    pub(crate) error: Option<String>,
+}
+
+impl BackupState {
+    pub(crate) fn new(every: Duration) -> BackupState {
+        BackupState { every, newest: None, error: None }
+    }
+
+    pub(super) fn age(&self, now: i64) -> Option<Duration> {
+        Some(Duration::from_secs(u64::try_from(now - self.newest?).unwrap_or(0)))
+    }
 }
 
 /// The size of one keyspace.

@@ -99,6 +99,7 @@ fn sample() -> Sample {
         own_cas: Vec::new(),
         moved_voter: None,
         overrides_addresses: false,
+        backup: Some(BackupState::new(Duration::from_hours(1))),
         handshakes: [("full", 0), ("resumed", 0)],
         tokens: vec![(Role::Operator, 7 * DAY_SECONDS), (Role::Unit, 1)],
         limits: vec![LimitUsage { name: "waits".to_owned(), used: 80, limit: 100, ..LimitUsage::default() }],
@@ -167,6 +168,7 @@ fn each_threshold_has_its_reason() {
     assert_eq!(codes(|it| it.disk.as_mut().unwrap().free_bytes -= 1), ["disk_low"]);
     assert_eq!(codes(|it| it.now += 1), ["certificate_expiring"]);
     assert_eq!(codes(|it| it.certificates[0].until = -1), ["certificate_expired"]);
+    assert_eq!(codes(|it| it.backup.as_mut().unwrap().newest = Some(-7_201)), ["backup_overdue"]);
     assert_eq!(codes(|it| it.audit_lines_lost = 1), ["audit_lines_lost"]);
     assert_eq!(overview(&sample(), Vec::new()).status.reasons, []);
     assert_eq!(overview(&Sample { now: 1, ..sample() }, Vec::new()).status.reasons[0].code, "token_expiring");
