@@ -8,11 +8,13 @@ use std::time::Duration;
 
 use api::wire::{Call, Reply};
 use clap::Args;
+use input::access::{AccessFile, read_ca};
 use tenure_client::{
     ClusterBinding, ConnectionEvent, OnForeign, OnLink, Options, Session, Unavailable, Unknown,
 };
 use tokio::runtime::Runtime;
 
+use crate::access_file;
 use crate::credentials::CredentialArgs;
 use crate::exit::{Failure, escaped};
 use crate::output::{JsonFlag, say};
@@ -36,7 +38,7 @@ pub(crate) struct NamespaceArgs {
     #[command(flatten)]
     cluster: ClusterArgs,
     /// The lease's namespace.
-    #[arg(short, long, env = "TENURE_NAMESPACE", default_value = api::NAMESPACE_DEFAULT, value_parser = parse::namespace())]
+    #[arg(short, long, env = "TENURE_NAMESPACE", default_value = access_file::namespace(), value_parser = parse::namespace())]
     pub(crate) namespace: String,
 }
 
@@ -44,8 +46,9 @@ pub(crate) struct NamespaceArgs {
 #[derive(Clone, Debug, Args)]
 pub(crate) struct ClusterArgs {
     /// Comma-separated member addresses, tried in order: HOST:PORT, or https://HOST:PORT for TLS.
-    /// Behind a proxy, a path prefix may follow.
-    #[arg(long, env = "TENURE_ENDPOINTS", default_value = ENDPOINTS_DEFAULT, value_parser = parse::endpoints())]
+    /// Behind a proxy, a path prefix may follow. A file in TENURE_ACCESS_FILE supplies the default
+    /// endpoints, CA, namespace and token.
+    #[arg(long, env = "TENURE_ENDPOINTS", default_value = access_file::endpoints(), value_parser = parse::endpoints())]
     endpoints: Endpoints,
     /// How long to retry if the cluster does not respond. This does not limit the wait for a held
     /// lease: `run`, `acquire` and `wait` have --timeout for that. By default, `run` with
@@ -99,6 +102,21 @@ impl ClusterArgs {
     pub(crate) fn endpoints(&self) -> String {
         let endpoints = self.endpoints.0.iter().map(ToString::to_string);
         endpoints.collect::<Vec<_>>().join(",")
+    }
+
+    /// An access file with these endpoints and their CA.
+    pub(crate) fn access_file(
+        &self,
+        namespace: Option<String>,
+        token: String,
+    ) -> Result<AccessFile, Failure> {
+        // Only certificates are copied, because a CA's file may have its key too.
+        let read = |path| input::pem::certificate_texts(&read_ca(path)?).map_err(|fault| fault.to_string());
+        let files = self.credentials.files(&self.endpoints.0)?;
+        let ca = files.as_ref().map(|files| read(&files.ca)).transpose();
+        let ca = ca.map_err(|fault| Failure::usage(format!("the CA is unusable: {fault}; check --ca")))?;
+        let endpoints = self.endpoints.0.iter().map(ToString::to_string).collect();
+        Ok(AccessFile { endpoints, ca: ca.map(|texts| texts.concat()), namespace, token })
     }
 
     /// Opens a session and makes one call.

@@ -6,6 +6,7 @@ use std::sync::Once;
 use clap::Args;
 use tenure_client::{BEARER_START, Bearer, ClientCertFiles, Endpoint, Tls, TlsFiles};
 
+use crate::access_file::{self, Access};
 use crate::exit::Failure;
 use crate::output::say;
 use crate::usage::is_given;
@@ -39,6 +40,7 @@ const TOKEN: &str = "TENURE_TOKEN";
 /// The source of the bearer token.
 enum TokenSource {
     File(PathBuf),
+    AccessFile(&'static Access),
     Variable { name: &'static str, text: String },
 }
 
@@ -58,6 +60,7 @@ impl CredentialArgs {
 
     /// The TLS files, if any endpoint uses TLS.
     pub(crate) fn files(&self, endpoints: &[Endpoint]) -> Result<Option<TlsFiles>, Failure> {
+        access_file::check()?;
         for (flag, path) in [("--ca", &self.ca), ("--cert", &self.cert), ("--key", &self.key)] {
             check_path(flag, path.as_ref())?;
         }
@@ -68,8 +71,8 @@ impl CredentialArgs {
             (None, Some(_)) => return Err(missing_flag("--key", "--cert", "TENURE_CERT")),
         };
         let secured = endpoints.iter().find(|endpoint| endpoint.is_tls());
-        match (secured, &self.ca) {
-            (Some(_), Some(ca)) => Ok(Some(TlsFiles { ca: ca.clone(), own })),
+        match (secured, if secured.is_some() { self.ca() } else { self.ca.as_deref() }) {
+            (Some(_), Some(ca)) => Ok(Some(TlsFiles { ca: ca.to_owned(), own })),
             (Some(endpoint), None) => Err(Failure::usage(format!(
                 "{endpoint} uses TLS, but no CA is given to verify it; give the cluster's CA with \
                  --ca or TENURE_CA"
@@ -95,19 +98,20 @@ impl CredentialArgs {
         self.cert.is_some() || self.source().is_some()
     }
 
-    /// The CA file, if given.
+    /// The CA file, or else an access file with a CA.
     pub(crate) fn ca(&self) -> Option<&Path> {
-        self.ca.as_deref()
+        let access = access_file::get().filter(|access| access.file.ca.is_some());
+        self.ca.as_deref().or(access.map(|access| &*access.path))
     }
 
     /// The bearer token, if given. A session follows the changes of its file.
     pub(crate) fn token(&self, endpoints: &[Endpoint]) -> Result<Option<Bearer>, Failure> {
         let Some((text, from)) = self.read_token(endpoints)? else { return Ok(None) };
         let token = Bearer::parse(&text).map_err(|why| invalid_token(&from, &why))?;
-        Ok(Some(if let Some(TokenSource::File(path)) = self.source() {
-            token.follow_file(path)
-        } else {
-            token
+        Ok(Some(match self.source() {
+            Some(TokenSource::File(path)) => token.follow_file(path),
+            Some(TokenSource::AccessFile(access)) => token.follow_access_file(&access.path),
+            _ => token,
         }))
     }
 
@@ -125,14 +129,20 @@ impl CredentialArgs {
         variable(CREDENTIAL, |text| !text.is_empty())
             .or(file)
             .or_else(|| variable(TOKEN, |text| text.starts_with(BEARER_START)))
+            .or_else(|| access_file::get().filter(|_| self.cert.is_none()).map(TokenSource::AccessFile))
     }
 
     /// Reads and validates the token. Returns its text and the name of its source.
     fn read_token(&self, endpoints: &[Endpoint]) -> Result<Option<(String, String)>, Failure> {
+        access_file::check()?;
         check_path("--token-file", self.token_file.as_ref())?;
         let (text, from) = match self.source() {
             Some(TokenSource::File(path)) => (read_token_file(&path)?, path.display().to_string()),
             Some(TokenSource::Variable { name, text }) => (text, name.to_owned()),
+            Some(TokenSource::AccessFile(Access { path, file, .. })) => {
+                check_mode(path)?;
+                (file.token.clone(), path.display().to_string())
+            }
             None => return Ok(None),
         };
         // The checksum detects a typo without a request.
@@ -150,7 +160,7 @@ impl CredentialArgs {
     /// variable must then be unset, or it would override the file.
     pub(crate) fn credential(&self) -> Option<String> {
         match self.source()? {
-            TokenSource::File(_) => None,
+            TokenSource::File(_) | TokenSource::AccessFile(_) => None,
             TokenSource::Variable { text, .. } => Some(text),
         }
     }
@@ -164,10 +174,12 @@ impl CredentialArgs {
             ("TENURE_KEY", &self.key),
             ("TENURE_TOKEN_FILE", &self.token_file),
         ];
-        named.into_iter().filter_map(|(name, path)| {
+        let access = access_file::get().map(|access| (input::access::VARIABLE, access.path.clone()));
+        let named = named.into_iter().filter_map(|(name, path)| {
             let path = path.as_ref()?;
             Some((name, std::path::absolute(path).unwrap_or_else(|_| path.clone())))
-        })
+        });
+        named.chain(access)
     }
 }
 
@@ -181,9 +193,9 @@ fn invalid_token(from: &str, why: &dyn std::fmt::Display) -> Failure {
     Failure::usage(format!("invalid token in {from}: {why}"))
 }
 
-/// Reads a token file. Rejects it if other users can change it, and warns once if they can read it:
+/// Rejects a token file if other users can change it, and warns once if they can read it:
 /// Kubernetes and Docker mount secrets with mode 0644 or 0444.
-fn read_token_file(path: &Path) -> Result<String, Failure> {
+fn check_mode(path: &Path) -> Result<(), Failure> {
     static WARNING: Once = Once::new();
     let shown = path.display();
     if let Some(mode) = input::file::loose_mode(path) {
@@ -193,6 +205,12 @@ fn read_token_file(path: &Path) -> Result<String, Failure> {
         }
         WARNING.call_once(|| say(format!("warning: other users can read {fault}")));
     }
+    Ok(())
+}
+
+fn read_token_file(path: &Path) -> Result<String, Failure> {
+    check_mode(path)?;
+    let shown = path.display();
     let bytes = input::file::read(path).map_err(|error| {
         Failure::usage(format!(
             "cannot read the token file {shown}: {error}; check --token-file and TENURE_TOKEN_FILE"

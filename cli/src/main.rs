@@ -21,6 +21,7 @@
 //! `main` exits. The process exits elsewhere only on a signal, or when a server has a log failure
 //! or a broken invariant.
 
+mod access_file;
 mod claim_args;
 mod commands;
 mod connect;

@@ -165,6 +165,9 @@ async fn ca_rotation_loses_no_lease() {
         let checked = session.check(grant.namespace(), grant.name(), *token).await;
         assert_eq!(checked.unwrap().holder, "holder", "{}", grant.name());
     }
+    support::done(
+        tenure(&["get", "a"]).env("TENURE_ACCESS_FILE", cluster.folder(1).join("operator/admin.json")),
+    );
     let member = cluster.members[0].as_ref().unwrap();
     let mut get = member.command(&["get", "0/0", "--patience", "1s"]);
     get.env("TENURE_CERT", old.join("own.crt")).env("TENURE_KEY", old.join("own.key"));

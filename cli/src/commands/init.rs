@@ -155,7 +155,7 @@ impl Init {
             return InitParams { folder, hosts: self.hosts.clone(), listen: self.listen };
         }
         let mut hosts = hosts_default();
-        if let Some(host) = peer_address.and_then(|address| remote_host(address))
+        if let Some(host) = peer_address.and_then(|address| Host::of_remote(address))
             && self.listen.is_none_or(|listen| !listen.ip().is_loopback())
         {
             hosts.retain(|other| *other != host);
@@ -165,12 +165,6 @@ impl Init {
         // Listen on loopback by default, even though the default hosts include this machine's name.
         InitParams { folder, hosts, listen: self.listen.or(Some(LOOPBACK)) }
     }
-}
-
-/// The host of `HOST:PORT`, unless it is loopback.
-fn remote_host(address: &str) -> Option<Host> {
-    let host: Host = address.rsplit_once(':')?.0.trim_matches(['[', ']']).parse().ok()?;
-    (!host.is_this_machine()).then_some(host)
 }
 
 /// The loopback names and this machine's host name.

@@ -5,7 +5,6 @@
 mod create;
 mod list;
 
-use std::path::PathBuf;
 use std::time::Duration;
 
 use api::wire::{Call, ChangeTokens, CreateToken, Reply, TokenChange, Tokens};
@@ -61,9 +60,8 @@ enum Command {
         /// [default: no limit].
         #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
         claims_per_second: Option<u32>,
-        /// Write the token to this new file, with mode 0600, and print only its id.
-        #[arg(long, value_name = "FILE")]
-        out: Option<PathBuf>,
+        #[command(flatten)]
+        out: create::OutputArgs,
         #[command(flatten)]
         admin: AdminArgs,
     },
@@ -77,9 +75,8 @@ enum Command {
         /// How long the new token is valid [default: the old token's whole lifetime].
         #[arg(long, value_name = "TIME", value_parser = parse::bearer_token_lifetime())]
         expires: Option<Duration>,
-        /// Write the token to this new file, with mode 0600, and print only its id.
-        #[arg(long, value_name = "FILE")]
-        out: Option<PathBuf>,
+        #[command(flatten)]
+        out: create::OutputArgs,
         #[command(flatten)]
         admin: AdminArgs,
     },
@@ -147,9 +144,9 @@ pub(crate) fn token(args: &Token) -> Result<Exit, Failure> {
                 claims_per_second: *claims_per_second,
                 ..CreateToken::default()
             };
-            create::create(rights, out.as_deref(), admin)
+            create::create(rights, out, admin)
         }
-        Command::Rotate { id, expires, out, admin } => create::rotate(id, *expires, out.as_deref(), admin),
+        Command::Rotate { id, expires, out, admin } => create::rotate(id, *expires, out, admin),
     }
 }
 

@@ -5,6 +5,7 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 
 use api::wire::{Code, Problem};
+use input::access::{AccessFile, VARIABLE as ACCESS_FILE};
 
 use crate::{
     BEARER_START, Bearer, ClientCertFiles, Endpoint, Error, Namespace, Options, Tls, TlsFiles,
@@ -35,6 +36,7 @@ impl Options {
     /// | `TENURE_CREDENTIAL` | a bearer token |
     /// | `TENURE_TOKEN_FILE` | path of a file with a bearer token, which [may change](Bearer::follow_file) |
     /// | `TENURE_TOKEN` | a bearer token; any other value is ignored |
+    /// | `TENURE_ACCESS_FILE` | path of a file with the endpoints, the CA and a token; the variables above override it |
     ///
     /// The first bearer token in this order is used. A token or key file that other users can read
     /// causes one warning.
@@ -61,10 +63,11 @@ impl Options {
 }
 
 impl Namespace {
-    /// Reads `TENURE_NAMESPACE` as the `tenure` command does. The default is `default`.
+    /// Reads `TENURE_NAMESPACE` as the `tenure` command does. The default is the namespace in
+    /// `TENURE_ACCESS_FILE`, or else `default`.
     ///
     /// # Errors
-    /// The variable is empty, or is not a valid namespace.
+    /// The variable is empty or invalid, the file is unusable, or their namespaces differ.
     pub fn from_env() -> Result<Namespace, EnvError> {
         namespace_warning::check_environment();
         let namespace = Environment(&|name| std::env::var_os(name)).namespace()?;
@@ -106,17 +109,44 @@ struct Environment<'a>(&'a dyn Fn(&str) -> Option<OsString>);
 
 impl Environment<'_> {
     fn options(&self) -> Result<Options, EnvError> {
-        let mut endpoints =
-            Endpoint::parse_list(self.text(ENDPOINTS).as_deref().unwrap_or(api::ADDRESS_DEFAULT))
-                .map_err(|error| invalid(ENDPOINTS, error))?;
+        let access = self.access_file()?;
+        let mut endpoints = match (self.text(ENDPOINTS), &access) {
+            (None, Some((_, file))) => Endpoint::parse_list(&file.endpoints.join(","))
+                .map_err(|error| invalid(ACCESS_FILE, error))?,
+            (list, _) => Endpoint::parse_list(list.as_deref().unwrap_or(api::ADDRESS_DEFAULT))
+                .map_err(|error| invalid(ENDPOINTS, error))?,
+        };
         for endpoint in &mut endpoints {
             endpoint.source.is_environment = true;
         }
-        Ok(Options { tls: self.tls(&endpoints)?, token: self.token()?, ..Options::new(endpoints) })
+        let uses_tls = endpoints.iter().any(Endpoint::is_tls);
+        let ca =
+            access.as_ref().filter(|(_, file)| uses_tls && file.ca.is_some()).map(|(path, _)| path.clone());
+        let tls = self.tls(uses_tls, self.path(CA)?.or(ca))?;
+        let mut token = self.token()?;
+        if let Some((path, file)) = access
+            && token.is_none()
+            && self.path(CERT)?.is_none()
+        {
+            let bearer = Bearer::parse(&file.token).map_err(|error| invalid(ACCESS_FILE, error))?;
+            token = Some(bearer.follow_access_file(path));
+        }
+        Ok(Options { tls, token, ..Options::new(endpoints) })
+    }
+
+    fn access_file(&self) -> Result<Option<(PathBuf, AccessFile)>, EnvError> {
+        let Some(path) = (self.0)(ACCESS_FILE).filter(|path| !path.is_empty()) else { return Ok(None) };
+        let namespace = self.name(NAMESPACE, api::rules::Namespace::parse)?;
+        let unusable = |reason| invalid(ACCESS_FILE, reason);
+        let (path, file) = AccessFile::open(Path::new(&path), namespace.as_deref()).map_err(unusable)?;
+        secret_file::check_mode(&path).map_err(unusable)?;
+        Ok(Some((path, file)))
     }
 
     fn namespace(&self) -> Result<Option<Namespace>, EnvError> {
-        Ok(self.name(NAMESPACE, api::rules::Namespace::parse)?.map(Namespace))
+        let variable = self.name(NAMESPACE, api::rules::Namespace::parse)?;
+        let in_file = self.access_file()?.and_then(|(_, file)| file.namespace);
+        Ok(variable.or(in_file).map(Namespace))
     }
 
     fn holder(&self) -> Result<Option<String>, EnvError> {
@@ -135,14 +165,14 @@ impl Environment<'_> {
         Ok(Some(name))
     }
 
-    fn tls(&self, endpoints: &[Endpoint]) -> Result<Option<Tls>, EnvError> {
+    fn tls(&self, uses_tls: bool, ca: Option<PathBuf>) -> Result<Option<Tls>, EnvError> {
         let own = match (self.path(CERT)?, self.path(KEY)?) {
             (Some(cert), Some(key)) => Some(ClientCertFiles { cert, key }),
             (None, None) => None,
             (Some(_), None) => return Err(invalid(KEY, "must be set together with TENURE_CERT")),
             (None, Some(_)) => return Err(invalid(CERT, "must be set together with TENURE_KEY")),
         };
-        match (endpoints.iter().any(Endpoint::is_tls), self.path(CA)?) {
+        match (uses_tls, ca) {
             (true, Some(ca)) => Tls::load(TlsFiles { ca, own }).map(Some).map_err(|error| {
                 let names_file = |name: &&str| (self.0)(name).is_some_and(|path| path == error.path);
                 invalid([CERT, KEY].into_iter().find(names_file).unwrap_or(CA), &error)

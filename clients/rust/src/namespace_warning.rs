@@ -56,8 +56,10 @@ pub(crate) fn warn_if_unexpected(request: &Request) {
 }
 
 fn warn(expected: &str, used: &str) {
+    let is_set = std::env::var_os("TENURE_NAMESPACE").is_some();
+    let source = if is_set { "TENURE_NAMESPACE" } else { "the namespace in TENURE_ACCESS_FILE" };
     let message = format!(
-        "TENURE_NAMESPACE is {expected:?}, but this program takes a lease in namespace {used:?}. The tenure \
+        "{source} is {expected:?}, but this program takes a lease in namespace {used:?}. The tenure \
          command and other clients can hold the same name in {expected:?} at the same time; use \
          Namespace::from_env, or unset the variable"
     );

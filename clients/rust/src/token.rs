@@ -6,6 +6,9 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use input::access::AccessFile;
+
+use crate::secret_file;
 use crate::token_file::TokenFile;
 
 /// The prefix of every bearer token.
@@ -53,7 +56,22 @@ impl Bearer {
     /// users can change it.
     #[must_use]
     pub fn follow_file(self, path: impl AsRef<Path>) -> Bearer {
-        Bearer { file: Some(TokenFile::new(path.as_ref(), self.text.clone(), may_replace)), ..self }
+        Bearer {
+            file: Some(TokenFile::new(
+                path.as_ref(),
+                self.text.clone(),
+                secret_file::read_again,
+                may_replace,
+            )),
+            ..self
+        }
+    }
+
+    /// Like [`Bearer::follow_file`], for the token in an access file.
+    #[must_use]
+    pub fn follow_access_file(self, path: impl AsRef<Path>) -> Bearer {
+        let reader = |path: &Path| Ok(AccessFile::read(path)?.token);
+        Bearer { file: Some(TokenFile::new(path.as_ref(), self.text.clone(), reader, may_replace)), ..self }
     }
 
     pub(crate) fn has_file(&self) -> bool {

@@ -10,7 +10,6 @@ use std::time::{Duration, Instant};
 use tokio::sync::watch;
 
 use crate::fork::Origin;
-use crate::secret_file;
 use crate::warning::warn_once;
 
 /// After this time, a read counts as hung, and another one may start.
@@ -19,9 +18,13 @@ const READ_TIMEOUT: Duration = Duration::from_secs(60);
 /// Whether the content of the file, the second argument, may replace the token in the first.
 pub(crate) type Check = fn(&str, &str) -> bool;
 
+/// Reads the token from the file.
+pub(crate) type Reader = fn(&Path) -> Result<String, String>;
+
 pub(crate) struct TokenFile {
     /// Absolute, because the program may change its directory.
     path: PathBuf,
+    reader: Reader,
     check: Check,
     state: Mutex<State>,
 }
@@ -41,9 +44,14 @@ struct Read {
 }
 
 impl TokenFile {
-    pub(crate) fn new(path: &Path, token: Arc<str>, check: Check) -> Arc<TokenFile> {
+    pub(crate) fn new(path: &Path, token: Arc<str>, reader: Reader, check: Check) -> Arc<TokenFile> {
         let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
-        Arc::new(TokenFile { path, check, state: Mutex::new(State { last_good: token, latest: None }) })
+        Arc::new(TokenFile {
+            path,
+            reader,
+            check,
+            state: Mutex::new(State { last_good: token, latest: None }),
+        })
     }
 
     /// Reads the file, unless the latest read is younger than `age_max`. Waits until the read has
@@ -80,7 +88,7 @@ impl TokenFile {
         if self.path.exists() && !self.path.is_file() {
             return Ok(());
         }
-        let text = secret_file::read_again(&self.path)?;
+        let text = (self.reader)(&self.path)?;
         let mut state = self.state();
         if text.trim() != &*state.last_good && !(self.check)(&state.last_good, text.trim()) {
             return Err("it has no complete token; copy the new token again".to_owned());

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | [`text`] | decodes text files; strips a byte-order mark, and reports UTF-16 as such |
 //! | [`mod@file`] | reads small files, and checks the permissions of secret ones |
+//! | [`access`] | parses and writes a client's access file |
 //! | [`pem`] | parses certificates and private keys, even with lost or escaped line breaks |
 //! | [`certificate`] | reads the expiry of certificates, and verifies handshake signatures |
 //! | [`secret`] | redacts tokens and private keys in messages |
@@ -16,6 +17,7 @@
 
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "tests may panic"))]
 
+pub mod access;
 pub mod certificate;
 pub mod duration;
 pub mod file;

@@ -4,7 +4,8 @@
 use lease::{EscapedText, Quoted};
 
 /// The variables that clients read.
-pub const CLIENT_VARIABLES: [&str; 9] = [
+pub const CLIENT_VARIABLES: [&str; 10] = [
+    "TENURE_ACCESS_FILE",
     "TENURE_CA",
     "TENURE_CERT",
     "TENURE_CREDENTIAL",

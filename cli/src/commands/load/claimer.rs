@@ -13,6 +13,7 @@ use loadtest::{OutputStream, Run, RunError, Style};
 use tenure_client::Endpoint;
 
 use super::{JsonOutput, first_signal, parse_store, tls_files};
+use crate::access_file;
 use crate::connect::ENDPOINTS_DEFAULT;
 use crate::credentials::CredentialArgs;
 use crate::exit::{Exit, Failure};
@@ -80,7 +81,7 @@ pub(crate) struct Claimer {
     #[arg(long)]
     no_tls: bool,
     /// The leases' namespace.
-    #[arg(short, long, env = "TENURE_NAMESPACE", default_value = api::NAMESPACE_DEFAULT, value_parser = parse::namespace())]
+    #[arg(short, long, env = "TENURE_NAMESPACE", default_value = access_file::namespace(), value_parser = parse::namespace())]
     namespace: String,
     /// The UUID of the Juju model to log in to. Ignored with --target tenure.
     #[arg(long, default_value = "")]
@@ -183,7 +184,10 @@ impl Claimer {
 
     /// The endpoints, unless `--embedded` or `--hosts` overrides them.
     fn explicit_endpoints(&self) -> Option<&[Endpoint]> {
-        let Endpoints(endpoints) = self.endpoints.as_ref()?;
+        let endpoints = match &self.endpoints {
+            Some(Endpoints(endpoints)) => endpoints,
+            None => &access_file::get()?.endpoints,
+        };
         (!self.embedded && self.hosts.is_none()).then_some(endpoints)
     }
 }

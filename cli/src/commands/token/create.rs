@@ -3,7 +3,7 @@
 use std::fs::OpenOptions;
 use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use api::rules::Quoted;
@@ -13,7 +13,25 @@ use server::Secret;
 use super::call_tokens;
 use crate::connect::AdminArgs;
 use crate::exit::{Exit, Failure};
-use crate::output::{JsonFlag, print, say};
+use crate::output::{print, say};
+
+/// Where a new token goes instead of stdout.
+#[derive(Debug, clap::Args)]
+pub(super) struct OutputArgs {
+    /// Write the token to this new file, with mode 0600, and print only its id.
+    #[arg(long, value_name = "FILE")]
+    out: Option<PathBuf>,
+    /// Like --out, but add this command's endpoints and CA, and the token's namespace. A client
+    /// then needs only TENURE_ACCESS_FILE.
+    #[arg(long, value_name = "FILE", conflicts_with = "out")]
+    access_file: Option<PathBuf>,
+}
+
+impl OutputArgs {
+    fn path(&self) -> Option<&Path> {
+        self.out.as_deref().or(self.access_file.as_deref())
+    }
+}
 
 /// The `--json` output of `token create`.
 #[derive(serde::Serialize)]
@@ -24,7 +42,7 @@ struct CreateOutput<'a> {
 }
 
 /// Creates a token with these rights, and a new id and secret.
-pub(super) fn create(rights: CreateToken, out: Option<&Path>, admin: &AdminArgs) -> Result<Exit, Failure> {
+pub(super) fn create(rights: CreateToken, out: &OutputArgs, admin: &AdminArgs) -> Result<Exit, Failure> {
     let id = register(rights, out, admin)?;
     say(format!("revoke it with `tenure token revoke {id}`"));
     Ok(Exit::Done)
@@ -34,7 +52,7 @@ pub(super) fn create(rights: CreateToken, out: Option<&Path>, admin: &AdminArgs)
 pub(super) fn rotate(
     id: &str,
     expires: Option<Duration>,
-    out: Option<&Path>,
+    out: &OutputArgs,
     admin: &AdminArgs,
 ) -> Result<Exit, Failure> {
     let tokens = call_tokens(admin, None)?.tokens;
@@ -76,21 +94,25 @@ pub(super) fn rotate(
 }
 
 /// Registers and prints a new token, and returns its id.
-fn register(rights: CreateToken, out: Option<&Path>, admin: &AdminArgs) -> Result<String, Failure> {
+fn register(rights: CreateToken, out: &OutputArgs, admin: &AdminArgs) -> Result<String, Failure> {
     let secret = Secret::draw();
     let id = secret.id().to_string();
     // Save the secret first, so that a write error does not leave a valid but unusable token.
-    out.map(|path| save(path, &secret)).transpose()?;
+    if let Some(path) = &out.access_file {
+        save(path, &admin.cluster.access_file(rights.namespace.clone(), secret.reveal())?.to_json())?;
+    } else if let Some(path) = &out.out {
+        save(path, &format!("{}\n", secret.reveal()))?;
+    }
     let create = CreateToken { id: id.clone(), hash: secret.hash_hex(), ..rights };
     let made = call_tokens(admin, Some(TokenChange::Create(create)));
-    if let (Err(failure), Some(path)) = (&made, out)
+    if let (Err(failure), Some(path)) = (&made, out.path())
         && failure.exit != Exit::Unknown
     {
         // We just created this file, and its token was never registered.
         let _ = std::fs::remove_file(path);
     }
     warn_of_other_namespace(&made?.tokens, &id);
-    print_token(&secret, out, admin.json)?;
+    print_token(&secret, out, admin)?;
     Ok(id)
 }
 
@@ -118,13 +140,18 @@ fn warn_of_other_namespace(tokens: &[TokenView], id: &str) {
     ));
 }
 
-fn print_token(secret: &Secret, out: Option<&Path>, json: JsonFlag) -> Result<(), Failure> {
+fn print_token(secret: &Secret, out: &OutputArgs, admin: &AdminArgs) -> Result<(), Failure> {
     let text = secret.reveal();
     let id = secret.id().to_string();
-    let (title, shown) = if out.is_some() { ("ID", &id) } else { ("TOKEN", &text) };
-    let made = CreateOutput { id: id.clone(), token: out.is_none().then_some(text.as_str()) };
-    print(json.format(), &[title], &[vec![shown.clone()]], &made)?;
-    match out {
+    let (title, shown) = if out.path().is_some() { ("ID", &id) } else { ("TOKEN", &text) };
+    let made = CreateOutput { id: id.clone(), token: out.path().is_none().then_some(text.as_str()) };
+    print(admin.json.format(), &[title], &[vec![shown.clone()]], &made)?;
+    match out.path() {
+        Some(path) if out.access_file.is_some() => say(format!(
+            "wrote {}, with the endpoints {}; use it with TENURE_ACCESS_FILE",
+            path.display(),
+            admin.cluster.endpoints()
+        )),
         Some(path) => say(format!(
             "wrote the token to {}; use it with --token-file or TENURE_TOKEN_FILE",
             path.display()
@@ -135,10 +162,10 @@ fn print_token(secret: &Secret, out: Option<&Path>, json: JsonFlag) -> Result<()
     Ok(())
 }
 
-fn save(path: &Path, secret: &Secret) -> Result<(), Failure> {
+fn save(path: &Path, text: &str) -> Result<(), Failure> {
     let written =
         OpenOptions::new().write(true).create_new(true).mode(0o600).open(path).and_then(|mut file| {
-            writeln!(file, "{}", secret.reveal())?;
+            file.write_all(text.as_bytes())?;
             file.sync_all()
         });
     written.map_err(|error| {

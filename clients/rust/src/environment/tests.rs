@@ -40,7 +40,7 @@ fn invalid_holder_names_its_variable() {
 
 #[test]
 fn invalid_namespace_is_an_error_and_not_the_default() {
-    let namespace = |value: &str| Environment(&|_| Some(value.into())).namespace();
+    let namespace = |value: &str| Environment(&|name| (name == NAMESPACE).then(|| value.into())).namespace();
     assert_eq!(namespace("prod").unwrap().unwrap().as_str(), "prod");
     for value in ["", "prod\n", &"n".repeat(65)] {
         assert_eq!(namespace(value).unwrap_err().variable(), NAMESPACE, "{value:?}");
@@ -130,4 +130,19 @@ fn test_server_blocks_only_other_endpoints_from_the_environment() {
     assert!(!is_allowed(options(&[]).unwrap().endpoints));
     assert!(is_allowed(Endpoint::parse_list("a.example:1").unwrap()));
     crate::isolation::test_ports().retain(|port| *port != 1);
+}
+
+#[test]
+fn access_file_has_the_lowest_precedence() {
+    let folder = TempDir::new().unwrap();
+    let text = r#"{"endpoints": ["a:1", "b:2"], "namespace": "prod", "token": "tenure-token-a"}"#;
+    let path = write(&folder, "access.json", text, 0o600);
+    let file = (ACCESS_FILE, path.as_str());
+    let summary = |options: Options| (options.endpoints.len(), options.token.unwrap().header());
+    assert_eq!(summary(options(&[file]).unwrap()), (2, "Bearer tenure-token-a".to_owned()));
+    let overridden = options(&[file, (ENDPOINTS, "c:3"), (TOKEN, "tenure-token-b")]).unwrap();
+    assert_eq!(summary(overridden), (1, "Bearer tenure-token-b".to_owned()));
+    let namespace = Environment(&|name| (name == ACCESS_FILE).then(|| path.clone().into())).namespace();
+    assert_eq!(namespace.unwrap().unwrap().as_str(), "prod");
+    assert_eq!(options(&[file, (NAMESPACE, "test")]).err().unwrap().variable(), ACCESS_FILE);
 }

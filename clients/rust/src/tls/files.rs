@@ -35,7 +35,8 @@ fn read(path: &Path) -> Result<Vec<u8>, TlsError> {
 
 /// The certificates in a file.
 pub(super) fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
-    pem::certificates(&read(path)?).map_err(|fault| wrong(path, fault.to_string()))
+    let text = input::access::read_ca(path).map_err(|why| wrong(path, why))?;
+    pem::certificates(&text).map_err(|fault| wrong(path, fault.to_string()))
 }
 
 /// The key in a file.

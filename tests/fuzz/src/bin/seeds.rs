@@ -81,6 +81,7 @@ fn main() -> Result<(), Failure> {
         br#"{"compare":[{"key":"YQ==","target":"MOD"}],"success":[{"requestPut":{"key":"YQ==","lease":"7"}}]}"#,
     )?;
     put("juju_snapshot", SNAPSHOT.as_bytes())?;
+    put("access_file", br#"{"endpoints":["a:1"],"ca":null,"namespace":"n","token":"t"}"#)?;
     Ok(put("duration", b"1h2m3.5s")?)
 }
 

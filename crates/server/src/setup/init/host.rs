@@ -25,6 +25,12 @@ pub enum Host {
 pub struct InvalidHost(String);
 
 impl Host {
+    /// The host of `HOST:PORT`, unless it is loopback.
+    pub fn of_remote(address: &str) -> Option<Host> {
+        let host: Host = address.rsplit_once(':')?.0.trim_matches(['[', ']']).parse().ok()?;
+        (!host.is_this_machine()).then_some(host)
+    }
+
     /// Formats the host for a URL.
     pub(super) fn in_url(&self) -> String {
         match self {
@@ -34,7 +40,7 @@ impl Host {
     }
 
     /// Whether this is `localhost` or a loopback address.
-    pub fn is_this_machine(&self) -> bool {
+    pub(super) fn is_this_machine(&self) -> bool {
         match self {
             Host::Name(name) => name == "localhost",
             Host::Address(address) => address.is_loopback(),

@@ -9,6 +9,7 @@
 //!   node/peer.crt .key        the certificate for connections between members
 //!   operator/NAME.crt .key    the operator's client certificate
 //!   operator/NAME.token       the operator's token, valid once the cluster has bootstrapped
+//!   operator/NAME.json        the operator's access file, with that token
 //!   operator.env              shell variables with the endpoint and the credentials
 //!   data/                     initial voters only: the identity that permits the first start
 //!   first-start.toml          PostgreSQL only: permits the first start, which deletes it
@@ -45,6 +46,7 @@ use database::Url;
 pub use error::InitError;
 pub(crate) use folder::StagedFolder;
 pub use host::{Host, InvalidHost};
+use input::access::AccessFile;
 pub use renew::Renew;
 pub use rotation::{Retirement, add_authorities, plan_retirement, retire_authorities, switch_authorities};
 pub use system::{SYSTEM_FOLDER, SystemInstaller};
@@ -143,6 +145,13 @@ impl Init {
         let made = self.node(&folder, (cluster, 1), (&clients, &peers), begins, "")?;
         let endpoint = shell_quoted(&made.endpoint);
         write_operator(&folder, &self.folder, &clients, (&operator, Some(&secret)), &endpoint)?;
+        let access = AccessFile {
+            endpoints: self.endpoints(&made),
+            ca: Some(clients.trusted().to_owned()),
+            namespace: None,
+            token: secret.reveal(),
+        };
+        folder.write(&format!("operator/{operator}.json"), &access.to_json())?;
         folder.commit()?;
         Ok(made)
     }
@@ -223,6 +232,17 @@ impl Init {
         };
         let endpoint = format!("https://{}:{}", first.in_url(), listen.port());
         Ok(MemberFolder { folder: self.folder.clone(), cluster, member, endpoint, voters })
+    }
+
+    /// The endpoints of all voters, if the first serves clients at the host of its peer address. The
+    /// others are assumed to do the same, at the same port.
+    fn endpoints(&self, first: &MemberFolder) -> Vec<String> {
+        let hosts: Vec<Host> = first.voters.values().filter_map(|address| Host::of_remote(address)).collect();
+        if hosts.first().is_none_or(|own| !self.hosts.contains(own)) {
+            return vec![first.endpoint.clone()];
+        }
+        let port = self.listen.map_or(api::PORT_DEFAULT, |listen| listen.port());
+        hosts.iter().map(|host| format!("https://{}:{port}", host.in_url())).collect()
     }
 
     fn listen_default(&self) -> SocketAddr {

@@ -16,6 +16,7 @@ use std::fs;
 use std::os::unix::fs::{MetadataExt, chown};
 use std::path::{Path, PathBuf};
 
+use input::access::AccessFile;
 use input::pem;
 
 use super::authority::{Authority, name_in};
@@ -56,7 +57,8 @@ pub fn add_authorities(folder: &Path) -> Result<(), InitError> {
         }
         made.commit()?;
     }
-    AUTHORITIES.iter().try_for_each(|(name, _)| trust_next(folder, name))
+    AUTHORITIES.iter().try_for_each(|(name, _)| trust_next(folder, name))?;
+    update_access_files(folder)
 }
 
 /// Makes the new CAs the signers.
@@ -98,7 +100,8 @@ pub struct Retirement {
 /// # Errors
 /// As [`plan_retirement`], or the file system failed.
 pub fn retire_authorities(folder: &Path) -> Result<(), InitError> {
-    plan_retirement(folder)?.files.iter().try_for_each(|(path, text)| replace(path, text))
+    plan_retirement(folder)?.files.iter().try_for_each(|(path, text)| replace(path, text))?;
+    update_access_files(folder)
 }
 
 /// Checks that `folder` no longer needs the old CAs.
@@ -121,7 +124,7 @@ pub fn plan_retirement(folder: &Path) -> Result<Retirement, InitError> {
         plan.old_key_ids.extend(key_ids(authority.trusted()).filter(|id| !plan.new_key_ids.contains(id)));
         plan.files.push((folder.join(format!("ca/{name}.crt")), cert));
     }
-    for path in issued_in(folder) {
+    for path in issued_in(folder, "crt") {
         let chain = Leaf::read_all(&input::file::read(&path).unwrap_or_default());
         let issuer = chain.first().and_then(|leaf| leaf.issuer_key_id.as_ref());
         if issuer.is_none_or(|id| !plan.new_key_ids.contains(id)) {
@@ -141,11 +144,22 @@ fn is_rotating(folder: &Path) -> Result<bool, InitError> {
     Ok(false)
 }
 
-/// The member and operator certificates in the folder.
-fn issued_in(folder: &Path) -> Vec<PathBuf> {
+/// Copies `ca/client.crt` into the operators' access files.
+fn update_access_files(folder: &Path) -> Result<(), InitError> {
+    let ca = trusted(&folder.join("ca/client.crt"))?.concat();
+    for path in issued_in(folder, "json") {
+        if let Ok(access) = AccessFile::parse(&fs::read(&path).unwrap_or_default()) {
+            replace(&path, &AccessFile { ca: Some(ca.clone()), ..access }.to_json())?;
+        }
+    }
+    Ok(())
+}
+
+/// The member's and the operators' files with an extension.
+fn issued_in(folder: &Path, extension: &str) -> Vec<PathBuf> {
     let entries = ISSUED.iter().filter_map(|name| fs::read_dir(folder.join(name)).ok()).flatten();
     let paths = entries.filter_map(|entry| Some(entry.ok()?.path()));
-    paths.filter(|path| path.extension().is_some_and(|end| end == "crt")).collect()
+    paths.filter(|path| path.extension().is_some_and(|end| end == extension)).collect()
 }
 
 /// Appends the new certificate to the CA file `name`, unless it is already there.

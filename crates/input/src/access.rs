@@ -1,0 +1,159 @@
+//! The access file: everything that a client needs to reach its cluster, as one JSON object.
+
+use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
+
+use lease::{Namespace, Quoted};
+use serde_json::{Value, json};
+
+use crate::{file, pem, secret, text};
+
+/// The variable that names the file.
+pub const VARIABLE: &str = "TENURE_ACCESS_FILE";
+
+/// The path and the namespace of the first file that this process has read. Leases in two
+/// namespaces do not exclude each other, so a replaced file must not move a running program.
+static FIRST: OnceLock<(PathBuf, Option<String>)> = OnceLock::new();
+
+/// The content of an access file. There is no `Debug`, because the token is a secret.
+#[derive(Clone, PartialEq, Eq)]
+pub struct AccessFile {
+    /// At least one endpoint. The client checks their syntax.
+    pub endpoints: Vec<String>,
+    /// The cluster's CAs, as PEM.
+    pub ca: Option<String>,
+    /// The default namespace.
+    pub namespace: Option<String>,
+    /// The bearer token. The client checks its syntax.
+    pub token: String,
+}
+
+impl AccessFile {
+    /// Parses a file's content, and ignores unknown fields.
+    ///
+    /// # Errors
+    /// The fault, without any of the content.
+    pub fn parse(bytes: &[u8]) -> Result<AccessFile, String> {
+        let text = text::read(bytes).map_err(|error| error.to_string())?;
+        let wrong =
+            |fault: &str| format!("{fault}; create the file with `tenure token create --access-file`");
+        let object: Value = serde_json::from_str(text).map_err(|_| wrong("it is not complete JSON"))?;
+        let field = |name: &str| match &object[name] {
+            Value::Null => Ok(None),
+            Value::String(text) => Ok(Some(text.clone())),
+            _ => Err(wrong(&format!("`{name}` is not a string"))),
+        };
+        let endpoints: Vec<String> = serde_json::from_value(object["endpoints"].clone()).unwrap_or_default();
+        if endpoints.is_empty() {
+            return Err(wrong("`endpoints` is not a list of addresses"));
+        }
+        let namespace = field("namespace")?;
+        if namespace.as_deref().is_some_and(|name| Namespace::parse(name).is_err()) {
+            return Err(wrong("`namespace` is not a valid namespace"));
+        }
+        let ca = field("ca")?;
+        if let Some(Err(fault)) = ca.as_ref().map(|ca| pem::certificates(ca.as_bytes())) {
+            return Err(format!("`ca` is invalid: {fault}"));
+        }
+        let token = field("token")?.ok_or_else(|| wrong("`token` is missing"))?;
+        Ok(AccessFile { endpoints, ca, namespace, token })
+    }
+
+    /// Reads a client's file.
+    ///
+    /// # Errors
+    /// The file is unreadable or invalid, other users can change it, or its namespace has changed.
+    pub fn read(path: &Path) -> Result<AccessFile, String> {
+        let access = AccessFile::parse(&file::read(path).map_err(|error| error.to_string())?)?;
+        if let Some(mode) = file::loose_mode(path).filter(|mode| mode & 0o022 != 0) {
+            return Err(format!("other users can change it (mode {mode:04o}): use chmod 600"));
+        }
+        let (first, namespace) = FIRST.get_or_init(|| (path.to_owned(), access.namespace.clone()));
+        if first == path && *namespace != access.namespace {
+            return Err("its namespace has changed, which needs a restart".to_owned());
+        }
+        Ok(access)
+    }
+
+    /// Reads the file that [`VARIABLE`] names, and returns its absolute path too. `namespace` is the
+    /// value of `TENURE_NAMESPACE`.
+    ///
+    /// # Errors
+    /// As [`AccessFile::read`], with the path. Also fails if the two namespaces differ.
+    pub fn open(path: &Path, namespace: Option<&str>) -> Result<(PathBuf, AccessFile), String> {
+        let shown = path.to_string_lossy();
+        if secret::is_in(&shown) || shown.trim_start().starts_with('{') {
+            return Err("it must be the file's path, not its content".to_owned());
+        }
+        if path.exists() && !path.is_file() {
+            return Err(format!("{shown} is read more than once, so it must be a regular file"));
+        }
+        let path = std::path::absolute(path).map_err(|error| format!("{shown}: {error}"))?;
+        let access = AccessFile::read(&path).map_err(|fault| format!("{shown}: {fault}"))?;
+        match (access.namespace.as_deref(), namespace) {
+            (Some(own), Some(other)) if own != other => Err(format!(
+                "{shown} has the namespace {}, but TENURE_NAMESPACE is {}: unset that variable",
+                Quoted(own),
+                Quoted(other)
+            )),
+            _ => Ok((path, access)),
+        }
+    }
+
+    /// The content for a file.
+    pub fn to_json(&self) -> String {
+        let AccessFile { endpoints, ca, namespace, token } = self;
+        format!("{:#}\n", json!({"endpoints": endpoints, "ca": ca, "namespace": namespace, "token": token}))
+    }
+}
+
+/// Reads the PEM text of a CA file, or the CAs in an access file.
+///
+/// # Errors
+/// The file is unreadable, or is an invalid access file.
+pub fn read_ca(path: &Path) -> Result<Vec<u8>, String> {
+    let bytes = file::read(path).map_err(|error| format!("it cannot be read: {error}"))?;
+    if text::read(&bytes)
+        .is_ok_and(|text| text.trim_start().starts_with('{') && text.contains("\"endpoints\""))
+    {
+        return Ok(AccessFile::read(path)?.ca.ok_or("`ca` is missing")?.into_bytes());
+    }
+    Ok(bytes)
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn whole_file_is_read_back_and_a_cut_one_is_refused(
+            endpoints in proptest::collection::vec(".*", 1..4),
+            namespace in proptest::option::of("[a-zé\"]{1,20}"),
+            cut: proptest::sample::Index,
+        ) {
+            let access = AccessFile { endpoints, ca: None, namespace, token: "hunter2".to_owned() };
+            let text = access.to_json();
+            let from_windows = format!("\u{feff}{}", text.replace('\n', "\r\n"));
+            prop_assert!(AccessFile::parse(from_windows.as_bytes()) == Ok(access));
+            let fault = AccessFile::parse(&text.as_bytes()[..cut.index(text.len() - 1)]).err();
+            prop_assert!(fault.is_some_and(|fault| !fault.contains("hunter")));
+        }
+    }
+
+    #[test]
+    fn wrong_field_is_named() {
+        for field in ["endpoints", "ca", "namespace", "token"] {
+            let mut object = json!({"endpoints": ["a"], "token": "t", "unknown": 1});
+            object[field] = json!([7]);
+            assert!(
+                AccessFile::parse(object.to_string().as_bytes())
+                    .err()
+                    .unwrap()
+                    .starts_with(&format!("`{field}`"))
+            );
+        }
+    }
+}
