@@ -90,11 +90,7 @@ impl ClusterArgs {
         {
             self.endpoints = Endpoints(endpoints);
         }
-        if self.credentials.ca().is_none()
-            && let Some(credentials) = CredentialArgs::of_folder(folder)
-        {
-            self.credentials = credentials;
-        }
+        self.credentials.complete_from(folder);
         self
     }
 

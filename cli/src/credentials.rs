@@ -45,17 +45,18 @@ enum TokenSource {
 }
 
 impl CredentialArgs {
-    /// The CA and the operator's certificate in a folder from `tenure init`.
-    pub(crate) fn of_folder(folder: &Path) -> Option<CredentialArgs> {
-        let mut paths = std::fs::read_dir(folder.join("operator")).ok()?.flatten().map(|file| file.path());
-        let cert = paths.find(|path| path.extension().is_some_and(|end| end == "crt"))?;
-        let key = Some(cert.with_extension("key"));
-        Some(CredentialArgs {
-            ca: Some(folder.join("ca/client.crt")),
-            cert: Some(cert),
-            key,
-            token_file: None,
-        })
+    /// Takes a missing CA and a missing identity from a folder from `tenure init`.
+    pub(crate) fn complete_from(&mut self, folder: &Path) {
+        if self.ca().is_none() {
+            self.ca = Some(folder.join("ca/client.crt"));
+        }
+        if !self.has_identity()
+            && let Ok(files) = std::fs::read_dir(folder.join("operator"))
+        {
+            let mut paths = files.flatten().map(|file| file.path());
+            self.cert = paths.find(|path| path.extension().is_some_and(|end| end == "crt"));
+            self.key = self.cert.as_ref().map(|cert| cert.with_extension("key"));
+        }
     }
 
     /// The TLS files, if any endpoint uses TLS.

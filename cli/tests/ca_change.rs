@@ -199,6 +199,7 @@ fn early_retirement_is_refused_by_the_command_and_by_a_member() {
 
     let (code, stderr) = ca(&["retire"]);
     assert!(code == Some(1) && stderr.contains("old CA: 3."), "{stderr}");
+    assert_eq!(ca(&["retire", "--token-file", "missing"]).0, Some(2));
     assert_eq!(ca(&["retire", "--force"]).0, Some(0));
     put(&first.join("ca/peer.crt"), &third.join("ca/peer.crt"));
     let member = cluster.members[2].take().unwrap();

@@ -3,6 +3,7 @@
 
 use std::path::PathBuf;
 
+use api::wire::Code;
 use clap::{Args, Subcommand};
 use server::{
     FOLDER_DEFAULT, Retirement, add_authorities, plan_retirement, retire_authorities, switch_authorities,
@@ -99,8 +100,18 @@ pub(crate) fn ca(args: &Ca) -> Result<Exit, Failure> {
 /// folder with the CA keys may be on a machine without a network.
 fn check_members(cluster: &ClusterArgs, plan: &Retirement) -> Result<(), Failure> {
     const ADVICE: &str = "Before you copy the CA files, check that each member has new certificates";
+    if !cluster.credentials.has_identity() {
+        say(format!(
+            "warning: no member was checked, because the folder has no operator's certificate. {ADVICE}"
+        ));
+        return Ok(());
+    }
     let overview = match runtime()?.block_on(status::fetch(cluster)) {
         Ok(overview) => overview,
+        Err(failure) if failure.exit != Exit::Unavailable && failure.code != Code::NotFound.as_str() => {
+            say("Nothing was changed, because the members could not be checked; --force skips that check.");
+            return Err(failure);
+        }
         Err(failure) => {
             say(format!("warning: no member was checked ({failure}). {ADVICE}"));
             return Ok(());
