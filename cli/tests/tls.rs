@@ -340,9 +340,10 @@ mod slow {
 #[test]
 fn voter_without_a_host_serves_at_the_host_of_its_peer_address() {
     let parent = tempfile::tempdir().unwrap();
-    let first = init(&parent.path().join("1"), &["--voters", "1=a.example:1,2=b.example:1,3=localhost:1"]);
+    let first =
+        init(&parent.path().join("1"), &["--voters", "1=a.example:1,2=[2001:db8::2]:1,3=localhost:1"]);
     has(&fs::read_to_string(first.join("operator.env")).unwrap(), &["https://a.example:7400"]);
-    for (id, listen) in [("2", "0.0.0.0:7400"), ("3", "127.0.0.1:7400")] {
+    for (id, listen) in [("2", "[::]:7400"), ("3", "127.0.0.1:7400")] {
         let folder = init(&parent.path().join(id), &["--node", id, "--from", first.to_str().unwrap()]);
         has(&fs::read_to_string(folder.join("tenure.toml")).unwrap(), &[listen]);
     }

@@ -247,6 +247,7 @@ impl Init {
 
     fn listen_default(&self) -> SocketAddr {
         let ip = match self.hosts[..] {
+            [Host::Address(IpAddr::V6(first)), ..] if !first.is_loopback() => IpAddr::from([0_u16; 8]),
             _ if !self.hosts.iter().all(Host::is_this_machine) => IpAddr::from([0, 0, 0, 0]),
             // The certificate is valid for no other address than this one, such as 127.0.0.2.
             [Host::Address(address)] => address,
