@@ -230,6 +230,13 @@ fn cluster_returns_after_all_members_have_moved() {
     drop(members);
 
     let members = start_with("TENURE_PEER_ADDRESSES");
+    let mut offline = tenure(&["doctor", "--config", &members[0].path("tenure.toml")]);
+    offline.env("TENURE_PEER_ADDRESSES", &addresses);
+    done(operate(&members, "get a"));
+    for mut doctor in [offline, operate(&members, "doctor")] {
+        let findings = String::from_utf8(doctor.output().unwrap().stdout).unwrap();
+        assert!(findings.contains(&address(2)), "{findings}");
+    }
     for id in 1..=3 {
         let transfer = format!("members transfer-leadership {}", id % 3 + 1);
         until("another member leads", || said(&mut operate(&members, &transfer)).0 == Some(0));

@@ -127,7 +127,9 @@ impl Diagnostics {
         // The data folder may not exist before the first start.
         let folder = config.data.ancestors().find(|path| path.exists()).unwrap_or(Path::new("."));
         let folder = config.store.is_none().then_some(folder);
-        let others = config.peer_voters.iter().filter(|(id, _)| Some(**id) != config.member);
+        let mut addresses = config.peer_voters.clone();
+        addresses.extend(config.peer_addresses.clone());
+        let others = addresses.iter().filter(|(id, _)| Some(**id) != config.member);
         let peers = others.map(|(id, address)| PeerState {
             id: id.to_string(),
             address: address.clone(),

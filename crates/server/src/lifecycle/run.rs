@@ -112,7 +112,7 @@ impl Server {
             connections_configured: config.connections,
             certificates: certificates.clone(),
             initial_voters: config.peer_voters.clone(),
-            overrides_addresses: !config.peer_addresses.is_empty(),
+            address_overrides: config.peer_addresses.clone(),
             backup: backup_state.as_ref().map(watch::Sender::subscribe),
             handshakes: Arc::clone(&counters),
         };

@@ -25,8 +25,8 @@ pub(crate) struct Resources {
     pub(crate) certificates: Vec<Arc<dyn Reload>>,
     /// The setting `peer.voters`.
     pub(crate) initial_voters: BTreeMap<u64, String>,
-    /// Whether `peer.addresses` is set.
-    pub(crate) overrides_addresses: bool,
+    /// The setting `peer.addresses`.
+    pub(crate) address_overrides: BTreeMap<u64, String>,
     /// `None` unless `backup.folder` is set.
     pub(crate) backup: Option<watch::Receiver<BackupState>>,
     pub(crate) handshakes: Arc<HandshakeCounters>,
@@ -40,7 +40,7 @@ impl Default for Resources {
             connections_configured: 0,
             certificates: Vec::new(),
             initial_voters: BTreeMap::new(),
-            overrides_addresses: false,
+            address_overrides: BTreeMap::new(),
             backup: None,
             handshakes: Arc::default(),
         }

@@ -83,7 +83,7 @@ impl Monitor {
         };
         PeerState {
             id: view.id.to_string(),
-            address: view.address,
+            address: self.resources.address_overrides.get(&view.id).cloned().unwrap_or(view.address),
             outbound: reachability(clock),
             inbound,
             clock_offset_ms: offset.map(|seconds| seconds.saturating_mul(1_000)),

@@ -57,7 +57,7 @@ impl Monitor {
             certificates: certificates.iter().flat_map(|port| port.expiries()).collect(),
             own_cas: certificates.iter().filter_map(|port| port.own_ca()).collect(),
             moved_voter: self.service.backend.members().into_iter().find(has_moved).map(|view| view.id),
-            overrides_addresses: self.resources.overrides_addresses,
+            overrides_addresses: !self.resources.address_overrides.is_empty(),
             backup: self.resources.backup.as_ref().map(|state| state.borrow().clone()),
             handshakes: self.resources.handshakes.read(),
             tokens: metrics::token_expiries(credentials.values(), now),
