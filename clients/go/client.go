@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"tenure/internal/clock"
+	"tenure/internal/credentials"
 )
 
 // Client uses the leases of one namespace in one cluster. Create it with [Connect] or [Open].
@@ -55,6 +56,12 @@ func Open(config Config) (*Client, error) {
 	if config.RequestTimeout != 0 && config.RequestTimeout < time.Millisecond {
 		return nil, invalid("bad_request", "RequestTimeout %v is below the minimum of 1ms", config.RequestTimeout)
 	}
+	config.Logger = cmp.Or(config.Logger, slog.Default())
+	access, err := credentials.LoadAccessFile(config.Logger)
+	if err != nil {
+		return nil, &Error{Kind: ErrInvalid, cause: err}
+	}
+	config.access = access
 	namespace, err := config.namespace()
 	if err != nil {
 		return nil, err
@@ -63,7 +70,6 @@ func Open(config Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	config.Logger = cmp.Or(config.Logger, slog.Default())
 	config.warnOfEnvironment(namespace)
 	members, err := config.members()
 	if err != nil {

@@ -22,6 +22,9 @@ import (
 )
 
 // Config configures a client. The zero value uses the same environment as the tenure command.
+//
+// The file in TENURE_ACCESS_FILE supplies the endpoints, the CA, the namespace and the token that
+// nothing else sets. A client certificate replaces its token.
 type Config struct {
 	// Endpoints are members of one cluster: HOST:PORT, or https://HOST:PORT for TLS. Behind a proxy,
 	// a path prefix may follow. The default is TENURE_ENDPOINTS, or else 127.0.0.1:7400.
@@ -44,15 +47,31 @@ type Config struct {
 	RequestTimeout time.Duration
 	// Logger receives warnings. The default is slog.Default().
 	Logger *slog.Logger
+
+	access credentials.AccessFile // set by Open
 }
 
 // badName matches white space at either end, a path segment "." or "..", or an invisible character.
 var badName = regexp.MustCompile(`^\pZ|\pZ$|(^|/)\.\.?(/|$)|` +
 	`[\p{Cc}\x{61c}\x{200b}-\x{200f}\x{2028}-\x{202e}\x{2060}-\x{206f}\x{feff}]`)
 
+func isName(value string, limit int) bool {
+	return value != "" && len(value) <= limit && utf8.ValidString(value) && !badName.MatchString(value)
+}
+
 func (c Config) namespace() (string, error) {
 	namespace, err := nameOrVariable(c.Namespace, "TENURE_NAMESPACE", namespaceMax)
-	return cmp.Or(namespace, "default"), err
+	inFile := c.access.Namespace
+	switch {
+	case err != nil || c.Namespace != "" || inFile == "":
+		return cmp.Or(namespace, "default"), err
+	case !isName(inFile, namespaceMax):
+		return "", invalid("bad_name", `%s: "namespace" is not a valid name`, c.access)
+	case namespace != "" && namespace != inFile:
+		return "", invalid("bad_request", "TENURE_NAMESPACE is %q, but %s has the namespace %q: "+
+			"unset one of the variables", namespace, c.access, inFile)
+	}
+	return inFile, nil
 }
 
 func (c Config) holder() (string, error) { return nameOrVariable(c.Holder, "TENURE_HOLDER", holderMax) }
@@ -69,7 +88,7 @@ func nameOrVariable(given, variable string, limit int) (string, error) {
 	if len(value) > limit || credentials.IsSecret(value) {
 		shown = fmt.Sprint(len(value), " bytes long") // It may be a misplaced secret.
 	}
-	if value != "" && len(value) <= limit && utf8.ValidString(value) && !badName.MatchString(value) {
+	if isName(value, limit) {
 		return value, nil
 	}
 	return "", invalid("bad_name", "%s is %s: give 1 to %d bytes of UTF-8 without surrounding "+
@@ -99,7 +118,19 @@ func (c Config) members() ([]*member, error) {
 func (c Config) endpointList() string { return strings.Join(c.Endpoints, ",") }
 
 func (c Config) endpoints() ([]*url.URL, error) {
-	list := cmp.Or(c.endpointList(), os.Getenv("TENURE_ENDPOINTS"), "127.0.0.1:7400")
+	list := cmp.Or(c.endpointList(), os.Getenv("TENURE_ENDPOINTS"))
+	if list != "" || c.access.Path == "" {
+		return parseEndpoints(cmp.Or(list, "127.0.0.1:7400"))
+	}
+	endpoints, err := parseEndpoints(strings.Join(c.access.Endpoints, ","))
+	if err != nil { // The error quotes the endpoint.
+		return nil, fmt.Errorf(`%s: "endpoints" has a malformed entry: `+
+			"write HOST:PORT, or https://HOST:PORT for TLS", c.access)
+	}
+	return endpoints, nil
+}
+
+func parseEndpoints(list string) ([]*url.URL, error) {
 	if credentials.IsSecret(list) || strings.Contains(list, "@") {
 		return nil, errors.New("an endpoint contains a credential: use Config.Credential or TENURE_CREDENTIAL")
 	}
@@ -139,6 +170,9 @@ func isPrefix(text string) bool {
 
 func (c Config) token(endpoints []*url.URL) (credentials.Token, error) {
 	token, err := credentials.LoadToken(c.Credential, c.Logger)
+	if err == nil && !token.IsSet() && !c.hasCertificate() {
+		token = c.access.Token(c.Logger)
+	}
 	for _, u := range endpoints {
 		isLocal := u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback()
 		if token.IsSet() && !usesTLS(u) && !isLocal {
@@ -148,15 +182,23 @@ func (c Config) token(endpoints []*url.URL) (credentials.Token, error) {
 	return token, err
 }
 
+func (c Config) hasCertificate() bool {
+	if c.TLS != nil {
+		return len(c.TLS.Certificates) > 0 || c.TLS.GetClientCertificate != nil
+	}
+	return cmp.Or(c.CertFile, os.Getenv("TENURE_CERT")) != ""
+}
+
 // tlsSource returns a function that supplies the TLS settings of each new connection.
 func (c Config) tlsSource(endpoints []*url.URL) (func(time.Duration) *tls.Config, error) {
 	files := credentials.Files{
-		CA:   cmp.Or(c.CAFile, os.Getenv("TENURE_CA")),
-		Cert: cmp.Or(c.CertFile, os.Getenv("TENURE_CERT")),
-		Key:  cmp.Or(c.KeyFile, os.Getenv("TENURE_KEY")),
+		CA:     cmp.Or(c.CAFile, os.Getenv("TENURE_CA")),
+		Cert:   cmp.Or(c.CertFile, os.Getenv("TENURE_CERT")),
+		Key:    cmp.Or(c.KeyFile, os.Getenv("TENURE_KEY")),
+		Access: c.access,
 	}
 	if !slices.ContainsFunc(endpoints, usesTLS) {
-		if c.TLS != nil || files != (credentials.Files{}) {
+		if c.TLS != nil || cmp.Or(files.CA, files.Cert, files.Key) != "" {
 			return nil, errors.New("certificates are set, but no endpoint uses TLS: add https://, or unset them")
 		}
 		return nil, nil

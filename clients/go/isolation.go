@@ -46,8 +46,8 @@ func (o origin) checkIsolation(m *member, id string) (err error) {
 			return nil
 		}
 		err = invalid("bad_request", "a tenuretest server is running, but this client has the endpoint %s from "+
-			"TENURE_ENDPOINTS or the default. Nothing was done: use Server.Client, create the client after "+
-			"Server.Setenv, or set Config.Endpoints", m.url)
+			"TENURE_ENDPOINTS, TENURE_ACCESS_FILE or the default. Nothing was done: use Server.Client, "+
+			"create the client after Server.Setenv, or set Config.Endpoints", m.url)
 	}
 	return err
 }

@@ -15,7 +15,7 @@ import (
 
 // typoDistances has the variables that clients read, with the largest edit distance of a typo.
 var typoDistances = map[string]int{
-	"TENURE_ENDPOINTS": 2, "TENURE_NAMESPACE": 2, "TENURE_HOLDER": 2,
+	"TENURE_ENDPOINTS": 2, "TENURE_NAMESPACE": 2, "TENURE_HOLDER": 2, "TENURE_ACCESS_FILE": 2,
 	"TENURE_CREDENTIAL": 2, "TENURE_TOKEN_FILE": 2, "TENURE_TOKEN": 2,
 	"TENURE_CA": 1, "TENURE_CERT": 1, "TENURE_KEY": 1,
 }
@@ -38,7 +38,8 @@ func warnOnce(log *slog.Logger, format string, args ...any) {
 
 // warnOfEnvironment expects a namespace that has been validated.
 func (c Config) warnOfEnvironment(namespace string) {
-	if c.Namespace == "" && unexpanded.MatchString(namespace) && !credentials.IsSecret(namespace) {
+	isFromVariable := c.Namespace == "" && os.Getenv("TENURE_NAMESPACE") != ""
+	if isFromVariable && unexpanded.MatchString(namespace) && !credentials.IsSecret(namespace) {
 		warnOnce(c.Logger, "TENURE_NAMESPACE is <%s>, and is used as it is: "+
 			"check for kept quotes, a comment or a failed substitution", namespace)
 	}

@@ -139,6 +139,8 @@ async def start_client(
             "CONFORMANCE_CLOCKS": clocks.name,
             **variables,
         }
+        if not environment["TENURE_ENDPOINTS"]:
+            del environment["TENURE_ENDPOINTS"]
         pipe = asyncio.subprocess.PIPE
         process = await asyncio.create_subprocess_exec(
             *command, stdin=pipe, stdout=pipe, stderr=pipe, env=environment, process_group=0

@@ -56,6 +56,7 @@ func TestProgramThatTheEnvironmentConfigures(t *testing.T) {
 	t.Setenv("TENURE_NAMESPACE", "prod")
 	t.Setenv("TENURE_CA", "missing.crt")
 	t.Setenv("TENURE_TOKEN_FILE", "missing.token")
+	t.Setenv("TENURE_ACCESS_FILE", "missing.json")
 	server := tenuretest.Start(t)
 	server.Setenv()
 	client, err := tenure.Open(tenure.Config{})

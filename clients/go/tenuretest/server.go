@@ -128,7 +128,7 @@ func (s *Server) LoseIn(namespace, name string) error {
 // [testing.T.Setenv], it cannot be used in a parallel test.
 func (s *Server) Setenv() {
 	s.t.Setenv("TENURE_ENDPOINTS", s.Endpoint)
-	for _, name := range []string{"CA", "CERT", "KEY", "CREDENTIAL", "TOKEN_FILE", "TOKEN"} {
+	for _, name := range []string{"CA", "CERT", "KEY", "CREDENTIAL", "TOKEN_FILE", "TOKEN", "ACCESS_FILE"} {
 		s.t.Setenv("TENURE_"+name, "")
 	}
 }

@@ -1,6 +1,14 @@
 import { isIPv4 } from "node:net";
 import type { SecureContext } from "node:tls";
-import { type TlsFiles, type TlsSource, isSecret, loadToken, reloadingTls } from "./credentials.js";
+import { type AccessFile, loadAccessFile } from "./access.js";
+import {
+  type TlsFiles,
+  type TlsSource,
+  followToken,
+  isSecret,
+  loadToken,
+  reloadingTls,
+} from "./credentials.js";
 import { warnIfUnprocessed, warnOfMisspellings } from "./environment.js";
 import { messageOf, usageError } from "./errors.js";
 import { NAMESPACE_MAX, NAME_MAX, REQUEST_TIMEOUT_DEFAULT, WAIT_MAX } from "./limits.js";
@@ -9,7 +17,12 @@ import { checkKeys, checkRange, parseName } from "./options.js";
 import { Refreshed } from "./refreshed.js";
 import type { Settings } from "./session.js";
 
-/** Without options, the client uses the same environment as the `tenure` command. */
+/**
+ * Without options, the client uses the same environment as the `tenure` command.
+ *
+ * The file in `TENURE_ACCESS_FILE` supplies the endpoints, the CA, the namespace and the token that
+ * nothing else sets. A client certificate replaces its token, unless it is in `secureContext`.
+ */
 export interface ConnectOptions extends TlsFiles {
   /**
    * Members of one cluster: `HOST:PORT`, or `https://HOST:PORT` for TLS. Behind a proxy, a path
@@ -57,20 +70,39 @@ const BAD_NAME =
 export function configure(options: ConnectOptions, env: NodeJS.ProcessEnv): Settings {
   checkKeys(options, CONNECT_OPTIONS);
   warnOfMisspellings(env);
+  const access = loadAccessFile(env.TENURE_ACCESS_FILE);
   const {
-    namespace = nameIn(env, "TENURE_NAMESPACE", NAMESPACE_MAX) ?? "default",
+    namespace = defaultNamespace(env, access),
     holder = nameIn(env, "TENURE_HOLDER", NAME_MAX),
     requestTimeoutMs = REQUEST_TIMEOUT_DEFAULT,
   } = options;
   checkRange("requestTimeoutMs", requestTimeoutMs, 1, WAIT_MAX);
-  if (options.namespace === undefined) warnIfUnprocessed(namespace);
+  if (options.namespace === undefined && env.TENURE_NAMESPACE) warnIfUnprocessed(namespace);
   return {
     namespace: parseName("namespace", namespace),
     holder: holder === undefined ? undefined : parseName("holder", holder),
     timeoutMs: requestTimeoutMs,
-    members: configureMembers(options, env),
+    members: configureMembers(options, env, access),
     isImplicit: options.endpoints == null,
   };
+}
+
+function defaultNamespace(env: NodeJS.ProcessEnv, access?: AccessFile): string {
+  const variable = nameIn(env, "TENURE_NAMESPACE", NAMESPACE_MAX);
+  if (access?.namespace === undefined) return variable ?? "default";
+  const { source, namespace } = access;
+  if (!isName(namespace, NAMESPACE_MAX)) {
+    throw usageError(`${source}: "namespace" is not a valid name`, "bad_name");
+  }
+  if (variable === undefined || variable === namespace) return namespace;
+  throw usageError(
+    `TENURE_NAMESPACE is "${variable}", but ${source} has the namespace "${namespace}": ` +
+      "unset one of the variables",
+  );
+}
+
+function isName(value: string, sizeMax: number): boolean {
+  return value !== "" && Buffer.byteLength(value) <= sizeMax && !BAD_NAME.test(value);
 }
 
 function nameIn(env: NodeJS.ProcessEnv, variable: string, sizeMax: number): string | undefined {
@@ -79,7 +111,7 @@ function nameIn(env: NodeJS.ProcessEnv, variable: string, sizeMax: number): stri
   const size = Buffer.byteLength(value);
   // An empty value is often a failed substitution. With the default namespace instead, this program
   // could run beside the holder in the intended one.
-  if (value && size <= sizeMax && !BAD_NAME.test(value)) return value;
+  if (isName(value, sizeMax)) return value;
   // A long value may be a misplaced secret.
   const shown = size <= sizeMax && !isSecret(value) ? JSON.stringify(value) : `${size} bytes long`;
   throw usageError(
@@ -89,29 +121,53 @@ function nameIn(env: NodeJS.ProcessEnv, variable: string, sizeMax: number): stri
   );
 }
 
-function configureMembers(options: ConnectOptions, env: NodeJS.ProcessEnv): Member[] {
+function configureMembers(
+  options: ConnectOptions,
+  env: NodeJS.ProcessEnv,
+  access?: AccessFile,
+): Member[] {
   try {
-    const list = String(options.endpoints ?? (env.TENURE_ENDPOINTS || "127.0.0.1:7400"));
-    if (isSecret(list) || list.includes("@")) {
-      throw new Error(
-        "an endpoint contains a credential: use the option credential, or TENURE_CREDENTIAL",
-      );
-    }
-    const endpoints = list.split(",").map(parseEndpoint);
-    const token = loadToken(options.credential, env);
+    const list = options.endpoints ?? (env.TENURE_ENDPOINTS || undefined);
+    const endpoints = list === undefined ? defaultEndpoints(access) : parseEndpoints(String(list));
+    const { certFile = env.TENURE_CERT, secureContext } = options;
+    const hasCertificate = Boolean(certFile) && !secureContext;
+    let token = loadToken(options.credential, env);
+    if (access && !hasCertificate) token ??= followToken(access.token);
     const exposed = endpoints.find(({ usesTls, host }) => !usesTls && !isLocal(host));
     if (token && exposed) {
       throw new Error(
         `sending a token to another machine requires TLS: add https:// to ${exposed.host}`,
       );
     }
-    const tls = tlsSource(options, env, endpoints);
+    const tls = tlsSource(options, env, endpoints, access);
     return endpoints.map(
       (endpoint) => new Member(endpoint, token, endpoint.usesTls ? tls : undefined),
     );
   } catch (error) {
     throw usageError(messageOf(error));
   }
+}
+
+function defaultEndpoints(access?: AccessFile): Endpoint[] {
+  if (!access) return parseEndpoints("127.0.0.1:7400");
+  try {
+    return parseEndpoints(access.endpoints.join(","));
+  } catch {
+    // The original error quotes the endpoint.
+    throw new Error(
+      `${access.source}: "endpoints" has a malformed entry: ` +
+        "write HOST:PORT, or https://HOST:PORT for TLS",
+    );
+  }
+}
+
+function parseEndpoints(list: string): Endpoint[] {
+  if (isSecret(list) || list.includes("@")) {
+    throw new Error(
+      "an endpoint contains a credential: use the option credential, or TENURE_CREDENTIAL",
+    );
+  }
+  return list.split(",").map(parseEndpoint);
 }
 
 function parseEndpoint(text: string): Endpoint {
@@ -133,6 +189,7 @@ function tlsSource(
   options: ConnectOptions,
   env: NodeJS.ProcessEnv,
   endpoints: Endpoint[],
+  access?: AccessFile,
 ): TlsSource | undefined {
   const {
     caFile = env.TENURE_CA,
@@ -143,7 +200,7 @@ function tlsSource(
   if (endpoints.some((endpoint) => endpoint.usesTls)) {
     return secureContext
       ? Refreshed.of(secureContext)
-      : reloadingTls({ caFile, certFile, keyFile });
+      : reloadingTls({ caFile, certFile, keyFile }, access?.ca);
   }
   if (secureContext || caFile || certFile || keyFile) {
     throw new Error("certificates are set, but no endpoint uses TLS: add https://, or unset them");

@@ -29,6 +29,18 @@ export type TlsSource = Refreshed<SecureContext>;
 /** @internal */
 export type TokenSource = Refreshed<string>;
 
+/**
+ * A text in a file that can change.
+ * @internal
+ */
+export interface Field {
+  /** Names the file in messages. */
+  source: string;
+  first: string;
+  /** The current text. Rejects while the file is unusable. */
+  read: () => Promise<string>;
+}
+
 /** Whether `text` contains a token or PEM data, and so must not be quoted. */
 export function isSecret(text: string): boolean {
   return text.includes(TOKEN_PREFIX) || text.includes("-----BEGIN");
@@ -56,19 +68,30 @@ function fixedToken(source: string, text: string): TokenSource {
   return Refreshed.of(parseToken(source, text));
 }
 
-/** The source keeps its previous token while the file is unusable, as during a rotation. */
 function reloadingToken(path: string): TokenSource {
   const file = readFirst(path);
-  let current = parseToken(path, secretOf(file));
+  const first = parseToken(path, secretOf(file));
   // A pipe has no second content, and a read that waits for one keeps the process alive.
-  if (!isRegular(file)) return Refreshed.of(current);
+  if (!isRegular(file)) return Refreshed.of(first);
   const absolute = resolve(path); // The program may change its working directory.
+  const read = async (): Promise<string> => {
+    const [copy] = await readLater([absolute]);
+    return secretOf({ ...copy!, path }).trim();
+  };
+  return followToken({ source: path, first, read });
+}
+
+/**
+ * The source keeps its previous token while the file is unusable, as during a rotation.
+ * @internal
+ */
+export function followToken({ source, first, read }: Field): TokenSource {
+  let current = first;
   return new Refreshed(current, async () => {
     try {
-      const [copy] = await readLater([absolute]);
-      const token = secretOf({ ...copy!, path }).trim();
+      const token = await read();
       if (token !== current && !COMPLETE_TOKEN.test(token))
-        throw new Error(`${path} has no complete token`);
+        throw new Error(`${source} has no complete token`);
       current = token;
     } catch (error) {
       warnOnce("TENURE_TOKEN_FILE", `keeping the previous token: ${messageOf(error)}`);
@@ -77,7 +100,8 @@ function reloadingToken(path: string): TokenSource {
   });
 }
 
-function parseToken(source: string, text: string): string {
+/** @internal */
+export function parseToken(source: string, text: string): string {
   const token = String(text).trim();
   if (token.startsWith(TOKEN_PREFIX) && /^[a-z0-9-]+$/i.test(token)) return token;
   throw new Error(`${source} has no valid token: create one with \`tenure token create\``);
@@ -94,19 +118,27 @@ interface LoadedTls {
  * same. It also does so while they are unusable, as during a renewal.
  * @internal
  */
-export function reloadingTls({ caFile, certFile, keyFile }: TlsFiles): TlsSource {
-  if (!caFile) throw new Error("an https endpoint needs the cluster's CA: set caFile or TENURE_CA");
+export function reloadingTls(
+  { caFile, certFile, keyFile }: TlsFiles,
+  defaultCa?: Field,
+): TlsSource {
+  if (!caFile && !defaultCa)
+    throw new Error("an https endpoint needs the cluster's CA: set caFile or TENURE_CA");
   if (!certFile !== !keyFile) {
     throw new Error(
       "set both the client certificate and its key (TENURE_CERT, TENURE_KEY), or neither",
     );
   }
-  const paths = certFile && keyFile ? [caFile, certFile, keyFile] : [caFile];
-  let current = loadTls(paths.map(readFirst));
+  const ca = caFile ? undefined : defaultCa;
+  const paths = [caFile, certFile, keyFile].filter((path): path is string => Boolean(path));
+  const withCa = (text: string | undefined, files: FileCopy[]): FileCopy[] =>
+    ca ? [{ path: ca.source, data: Buffer.from(text ?? ""), mode: 0 }, ...files] : files;
+  let current = loadTls(withCa(ca?.first, paths.map(readFirst)));
   let hasWarned = false;
   return new Refreshed(current.context, async () => {
     try {
-      current = loadTls(await readLater(paths), current);
+      const [text, files] = await Promise.all([ca?.read(), readLater(paths)]);
+      current = loadTls(withCa(text, files), current);
       hasWarned = false;
     } catch (error) {
       if (!hasWarned)
@@ -165,8 +197,9 @@ function textOf({ data }: FileCopy): string {
 /**
  * Rejects a file that other users can change. If they can only read it, warns once: Kubernetes and
  * Docker mount secrets with mode 0644 or 0444.
+ * @internal
  */
-function secretOf(file: FileCopy): string {
+export function secretOf(file: FileCopy): string {
   const { path, mode } = file;
   if (isRegular(file) && mode & 0o037 && process.platform !== "win32") {
     const fault = `${path} (mode 0${(mode & 0o777).toString(8)}): use chmod 600`;

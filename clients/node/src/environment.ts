@@ -5,6 +5,7 @@ import { warnOnce } from "./errors.js";
 
 /** The variables that clients read, each with the most edits that count as a misspelling. */
 const VARIABLES = new Map([
+  ["TENURE_ACCESS_FILE", 2],
   ["TENURE_ENDPOINTS", 2],
   ["TENURE_NAMESPACE", 2],
   ["TENURE_HOLDER", 2],

@@ -24,8 +24,8 @@ export function checkIsolation({ host, port, text }: Endpoint): void {
   const isNew = names(process.env.TENURE_ENDPOINTS) && ![...testServers.values()].some(names);
   if (isNew && address.startsWith("127.0.0.1:") && port !== 7400) return;
   throw usageError(
-    `a test server is running, but this client has the endpoint ${text} from TENURE_ENDPOINTS or ` +
-      "the default. Nothing was sent; call server.setEnv() before the program creates its " +
-      "client, or pass the option endpoints",
+    `a test server is running, but this client has the endpoint ${text} from TENURE_ENDPOINTS, ` +
+      "TENURE_ACCESS_FILE or the default. Nothing was sent; call server.setEnv() before the " +
+      "program creates its client, or pass the option endpoints",
   );
 }

@@ -15,7 +15,15 @@ import { Session } from "./session.js";
 
 export { FakeLease } from "./fake.js";
 
-const SECURITY_VARIABLES = ["CA", "CERT", "KEY", "CREDENTIAL", "TOKEN_FILE", "TOKEN"];
+const SECURITY_VARIABLES = [
+  "CA",
+  "CERT",
+  "KEY",
+  "CREDENTIAL",
+  "TOKEN_FILE",
+  "TOKEN",
+  "ACCESS_FILE",
+];
 
 /** The options of a test server's clients. Of the variables, they read only `TENURE_NAMESPACE`. */
 export type TestClientOptions = Pick<ConnectOptions, "namespace" | "holder" | "requestTimeoutMs">;

@@ -95,7 +95,12 @@ describe("the contract", { timeout: 3 * PATIENCE }, () => {
   });
 
   it("the kit serves a program that the environment configures", async (context) => {
-    const inherited = { TENURE_NAMESPACE: "prod", TENURE_CA: "ca.crt", TENURE_TOKEN_FILE: "token" };
+    const inherited = {
+      TENURE_NAMESPACE: "prod",
+      TENURE_CA: "ca.crt",
+      TENURE_TOKEN_FILE: "token",
+      TENURE_ACCESS_FILE: "missing.json",
+    };
     const before = process.env;
     context.after(() => (process.env = before));
     process.env = { ...before, ...inherited };

@@ -6,6 +6,7 @@ import os
 
 #: The variables that clients read, each with the largest edit distance of a probable misspelling.
 _READ = {
+    "TENURE_ACCESS_FILE": 2,
     "TENURE_ENDPOINTS": 2,
     "TENURE_NAMESPACE": 2,
     "TENURE_HOLDER": 2,

@@ -30,12 +30,17 @@ def from_environment() -> str:
     return value
 
 
+def is_name(value: str, bytes_max: int) -> bool:
+    """Whether the value is valid as a namespace or a holder."""
+    return 0 < len(value.encode(errors="replace")) <= bytes_max and not _FORBIDDEN.search(value)
+
+
 def checked_variable(variable: str, value: str, bytes_max: int) -> str:
     """Returns the value of a variable if it is a valid name."""
     size = len(value.encode(errors="replace"))
     # An empty value is often a failed substitution. With `default` instead, this program could run
     # beside the holder in the intended namespace.
-    if not 0 < size <= bytes_max or _FORBIDDEN.search(value):
+    if not is_name(value, bytes_max):
         # A long value may be a misplaced secret.
         shown = repr(value) if size <= BYTES_MAX else f"{size} bytes long"
         raise ValueError(

@@ -7,6 +7,7 @@ No error here quotes a file's text.
 
 import codecs
 import contextlib
+import logging
 import os
 import re
 import tempfile
@@ -19,6 +20,12 @@ _BLOCK = re.compile(r"-----BEGIN ([^-\r\n]+)-----(.*?)-----END \1-----", re.DOTA
 _BREAKS = re.compile(r"(?:\s|\\r|\\n)+")
 _BASE64 = re.compile(r"[A-Za-z0-9+/]+={0,2}")
 _LINE = 64
+#: How every token begins.
+TOKEN_START = "tenure-token-"
+
+_log = logging.getLogger("tenure")
+#: The secret files that a warning has named.
+_reported: set[str] = set()
 
 
 def read_text(path: str) -> str:
@@ -30,6 +37,38 @@ def read_text(path: str) -> str:
         return data.decode("utf-16" if wide else "utf-8-sig")
     # Do not chain the UnicodeDecodeError: it contains the file, which may be a key.
     raise ValueError(f"{path!r} is not a text file: save it as UTF-8")
+
+
+def read_secret(path: str, where: str) -> str:
+    """`read_text` for a file that other users must not be able to change. Errors call it `where`."""
+    try:
+        if os.stat(path).st_mode & 0o022:
+            raise ValueError(f"others may change {where}: chmod 600")
+        warn_if_exposed(os.path.abspath(path))
+        return read_text(path)
+    except OSError as error:
+        raise ValueError(f"{where} cannot be read: {error}") from error
+
+
+# Not an error, because Kubernetes and Docker mount secrets with mode 0644 or 0444.
+def warn_if_exposed(path: str) -> None:
+    """Warns once if other users have access to the file."""
+    mode = os.stat(path).st_mode & 0o777
+    if mode & 0o037 and path not in _reported:
+        _reported.add(path)
+        verb = "change" if mode & 0o022 else "read"
+        _log.warning("other users can %s %s (mode %04o): use chmod 600", verb, path, mode)
+
+
+def checked_token(text: str, where: str) -> str:
+    """The token in `text`. Raises ValueError if it is malformed."""
+    text = text.removeprefix("\ufeff").strip()
+    if not (text.startswith(TOKEN_START) and text.isascii() and text.replace("-", "").isalnum()):
+        raise ValueError(
+            f"{where} is not a token: tokens begin with {TOKEN_START}; "
+            "`tenure token create` makes one"
+        )
+    return text
 
 
 def repair(text: str, path: str) -> str:

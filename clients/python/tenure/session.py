@@ -4,7 +4,7 @@ from collections.abc import Awaitable, Iterable
 from dataclasses import replace
 from ssl import SSLContext
 
-from . import several
+from . import access, several
 from .arguments import Duration, pool_size, sorted_names
 from .call import DEADLINE_SECONDS
 from .election import Election
@@ -33,18 +33,14 @@ def connect(
     `default`. Calls without a holder use `holder`, or else TENURE_HOLDER, or else the name that the
     credential requires, or else `HOST:PID:RANDOM`.
 
+    The file in TENURE_ACCESS_FILE supplies the endpoints, the CA, the namespace and the token that
+    nothing else sets. A client certificate from TENURE_CERT or `tenure.tls.context` replaces its
+    token.
+
     Raises ValueError if certificates are set but no endpoint uses TLS, unless the endpoints are
     arguments: `connect("a:7400")` ignores the certificates. A reconnect resumes the TLS session,
     except with a `tls` that is not from `tenure.tls.context`."""
-    check_variable_names()
-    found = endpoints_of(endpoints)
-    if not endpoints:  # Released programs name plain endpoints while certificates are set.
-        reject_unused_certificates(found, tls)
-    tls, token = credentials_for(found, tls, token)
-    session = Session(found, tls=tls, token=token, namespace=namespace, holder=holder)
-    if not endpoints:
-        session._default_endpoints = found
-    return session
+    return _new_session(endpoints, tls, token, namespace, holder, connects_first=True)
 
 
 def open(
@@ -57,9 +53,31 @@ def open(
     """Like `connect`, but the block starts without the cluster. Waiting calls wait for the cluster,
     and other calls try until their deadline. Raises ValueError if certificates are set, but no
     endpoint uses TLS."""
-    reject_unused_certificates(endpoints_of(endpoints), tls)
-    session = connect(*endpoints, tls=tls, token=token, namespace=namespace, holder=holder)
-    session._connects_first = False
+    return _new_session(endpoints, tls, token, namespace, holder, connects_first=False)
+
+
+def _new_session(
+    endpoints: tuple[Endpoints, ...],
+    tls: SSLContext | None,
+    token: str | None,
+    namespace: str | None,
+    holder: str | None,
+    *,
+    connects_first: bool,
+) -> "Session":
+    check_variable_names()
+    file = access.from_environment()
+    found = endpoints_of(endpoints, file)
+    # Released programs give plain endpoints to `connect` while certificates are set.
+    if not (endpoints and connects_first):
+        reject_unused_certificates(found, tls)
+    tls, token = credentials_for(found, tls, token, file)
+    if namespace is None and file:
+        namespace = file.default_namespace()
+    session = Session(found, tls=tls, token=token, namespace=namespace, holder=holder)
+    session._connects_first = connects_first
+    if not endpoints:
+        session._default_endpoints = found
     return session
 
 

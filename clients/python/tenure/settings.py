@@ -1,10 +1,12 @@
 """The arguments of `connect` and `open`, completed from the environment."""
 
+import contextlib
 import os
 from collections.abc import Sequence
 from ssl import SSLContext
 
-from . import tls
+from . import access, pem, tls
+from .access import AccessFile
 from .links import PORT_DEFAULT, endpoint
 
 VARIABLE = "TENURE_ENDPOINTS"
@@ -15,9 +17,11 @@ Endpoints = str | Sequence[str]
 _FORM = 'write connect("a:7400", "b:7400"), connect(["a:7400", "b:7400"]) or connect()'
 
 
-def endpoints_of(given: Sequence[Endpoints]) -> list[str]:
-    """The given endpoints, or else those in TENURE_ENDPOINTS, or else the local one."""
+def endpoints_of(given: Sequence[Endpoints], file: AccessFile | None = None) -> list[str]:
+    """The given endpoints, or else those in TENURE_ENDPOINTS or `file`, or else the local one."""
     if not given:
+        if file and not os.environ.get(VARIABLE):
+            return _endpoints_in(file)
         try:
             return endpoints_of([os.environ.get(VARIABLE, f"127.0.0.1:{PORT_DEFAULT}")])
         except ValueError as error:
@@ -33,6 +37,16 @@ def endpoints_of(given: Sequence[Endpoints]) -> list[str]:
     return found
 
 
+def _endpoints_in(file: AccessFile) -> list[str]:
+    if not any(pem.TOKEN_START in text for text in file.endpoints):
+        with contextlib.suppress(ValueError):  # The error quotes the endpoint.
+            return endpoints_of(file.endpoints)
+    raise ValueError(
+        f'{access.VARIABLE} {file.path!r}: "endpoints" has a malformed entry: '
+        "write HOST:PORT, or https://HOST:PORT for TLS"
+    )
+
+
 def reject_unused_certificates(endpoints: list[str], context: SSLContext | None) -> None:
     """Raises ValueError if certificates are set, but no endpoint uses TLS."""
     is_set = context is not None or any(map(os.environ.get, (tls.CA, tls.CERT, tls.KEY)))
@@ -44,12 +58,14 @@ def reject_unused_certificates(endpoints: list[str], context: SSLContext | None)
 
 
 def credentials_for(
-    endpoints: list[str], context: SSLContext | None, token: str | None
+    endpoints: list[str], context: SSLContext | None, token: str | None, file: AccessFile | None
 ) -> tuple[SSLContext | None, str | None]:
     """The TLS context and the bearer token."""
     if context is None and any(one.startswith("https://") for one in endpoints):
-        context = tls.context()
+        context = tls.default_context(file)
     token = tls.token(token)
+    if token is None and file and not tls.has_certificate(context):
+        token = tls.access_token(file)
     if token and (open_to_all := [one for one in endpoints if not tls.is_guarded(one)]):
         raise ValueError(
             f"sending a token to another machine requires TLS: write https://{open_to_all[0]}"

@@ -1,13 +1,15 @@
 """Certificates for https endpoints, and the client's credential."""
 
 import _ssl
+import contextlib
 import ipaddress
 import logging
 import os
 import ssl
 from pathlib import Path
 
-from . import pem
+from . import access, pem
+from .access import AccessFile
 from .mistakes import warn_once
 from .refresh import Refreshed
 from .tickets import ResumingContext
@@ -17,27 +19,35 @@ CA, CERT, KEY = "TENURE_CA", "TENURE_CERT", "TENURE_KEY"
 #: Variables with the client's credential, or with its file. Under `tenure run`, TENURE_TOKEN is the
 #: grant's token, a number and no secret.
 TOKEN_FILE, CREDENTIAL, TOKEN = "TENURE_TOKEN_FILE", "TENURE_CREDENTIAL", "TENURE_TOKEN"
-#: How every token begins.
-TOKEN_START = "tenure-token-"
 
 _log = logging.getLogger("tenure")
-#: The secret files that a warning has named.
-_reported: set[str] = set()
 
 
 def context(
     ca: str | None = None, cert: str | None = None, key: str | None = None
 ) -> ssl.SSLContext:
     """A context for TLS 1.3 that trusts only the cluster's CA. Each argument is the path of a PEM
-    file; the default is the one in TENURE_CA, TENURE_CERT or TENURE_KEY. ValueError if a file is
-    missing or unusable. A session checks the files before each connection, and uses them if they
-    have changed. Connections with the same context resume each other's TLS sessions."""
-    ca, cert, key = (
-        ca or os.environ.get(CA),
-        cert or os.environ.get(CERT),
-        key or os.environ.get(KEY),
-    )
-    if not ca:
+    file; the default is the one in TENURE_CA, TENURE_CERT or TENURE_KEY. Without a CA file, it uses
+    the CA in TENURE_ACCESS_FILE. ValueError if a file is missing or unusable. A session checks the
+    files before each connection, and uses them if they have changed. Connections with the same
+    context resume each other's TLS sessions."""
+    return _context(ca or os.environ.get(CA) or access.from_environment(), cert, key)
+
+
+def default_context(file: AccessFile | None) -> ssl.SSLContext:
+    """Like `context()`, with an access file that is already read."""
+    return _context(os.environ.get(CA) or file, None, None)
+
+
+def has_certificate(tls: ssl.SSLContext | None) -> bool:
+    """Whether `context` has loaded a client certificate. `ssl` cannot tell for other contexts."""
+    return isinstance(tls, _FileContext) and bool(tls.files[1])
+
+
+def _context(ca: str | AccessFile | None, cert: str | None, key: str | None) -> ssl.SSLContext:
+    cert = cert or os.environ.get(CERT)
+    key = key or os.environ.get(KEY)
+    if not ca or (isinstance(ca, AccessFile) and not ca.ca):
         raise ValueError(
             f"an https endpoint needs the cluster's CA: give its file as ca, or as {CA}"
         )
@@ -53,7 +63,7 @@ class _FileContext(ResumingContext):
     context, which has no session ticket."""
 
     last_error: str | None = None
-    files: tuple[str, str | None, str | None]
+    files: tuple[str | AccessFile, str | None, str | None]
     stamps: list[tuple[int, int, int] | None]
 
 
@@ -85,7 +95,7 @@ def refresher(tls: ssl.SSLContext | None) -> Refreshed[ssl.SSLContext] | None:
     return Refreshed[ssl.SSLContext]("tenure-certificates", lambda last: renewed(last) or tls, tls)
 
 
-def _stamps(files: tuple[str | None, ...]) -> list[tuple[int, int, int] | None]:
+def _stamps(files: tuple[str | AccessFile | None, ...]) -> list[tuple[int, int, int] | None]:
     def stamp(path: str) -> tuple[int, int, int] | None:
         try:
             found = os.stat(path)
@@ -93,26 +103,22 @@ def _stamps(files: tuple[str | None, ...]) -> list[tuple[int, int, int] | None]:
             return None
         return found.st_ino, found.st_mtime_ns, found.st_size
 
-    return [stamp(path) for path in files if path]
+    return [stamp(one.path if isinstance(one, AccessFile) else one) for one in files if one]
 
 
-def _load(files: tuple[str, str | None, str | None]) -> _FileContext:
+def _load(files: tuple[str | AccessFile, str | None, str | None]) -> _FileContext:
     ca, cert, key = files
     made = _FileContext(ssl.PROTOCOL_TLS_CLIENT)
     # Record the files' state before reading them, so that the next check sees a concurrent change.
     made.files, made.stamps = files, _stamps(files)
     # The setter of `ssl` recurses without end if gevent has patched that module after our import.
     vars(_ssl._SSLContext)["minimum_version"].__set__(made, ssl.TLSVersion.TLSv1_3)
-    try:
-        with pem.readable(ca) as path:
-            made.load_verify_locations(path)
-    except (OSError, ValueError) as error:  # An ssl.SSLError is an OSError.
-        raise ValueError(f"the CA {ca!r} cannot be used: {error}") from error
+    _load_ca(made, ca)
     if cert and key:
         try:
             with pem.readable(cert) as certificate, pem.readable(key) as private:
                 made.load_cert_chain(certificate, private, password=_no_password)
-            _warn_if_exposed(key)
+            pem.warn_if_exposed(key)
         except (OSError, ValueError, _EncryptedKeyError) as error:
             raise ValueError(
                 f"the certificate {cert!r} with the key {key!r} cannot be used: {error}"
@@ -120,13 +126,18 @@ def _load(files: tuple[str, str | None, str | None]) -> _FileContext:
     return made
 
 
-# Not an error, because Kubernetes and Docker mount secrets with mode 0644 or 0444.
-def _warn_if_exposed(path: str) -> None:
-    mode = os.stat(path).st_mode & 0o777
-    if mode & 0o037 and path not in _reported:
-        _reported.add(path)
-        verb = "change" if mode & 0o022 else "read"
-        _log.warning("other users can %s %s (mode %04o): use chmod 600", verb, path, mode)
+def _load_ca(tls: ssl.SSLContext, ca: str | AccessFile) -> None:
+    if isinstance(ca, AccessFile):
+        text = ca.read_again().ca or ""
+        with contextlib.suppress(OSError, TypeError, ValueError):  # These can quote a PEM label.
+            tls.load_verify_locations(cadata=pem.repair(text, ca.path))
+            return
+        raise ValueError(f'{access.VARIABLE} {ca.path!r}: "ca" is not a valid PEM certificate')
+    try:
+        with pem.readable(ca) as path:
+            tls.load_verify_locations(path)
+    except (OSError, ValueError) as error:  # An ssl.SSLError is an OSError.
+        raise ValueError(f"the CA {ca!r} cannot be used: {error}") from error
 
 
 def is_guarded(address: str) -> bool:
@@ -153,22 +164,32 @@ def token(given: str | None = None) -> str | None:
         found = FileToken(_read_token(path))
         found.path = os.path.abspath(path)
         return found
-    if text is None and os.environ.get(TOKEN, "").startswith(TOKEN_START):
+    if text is None and os.environ.get(TOKEN, "").startswith(pem.TOKEN_START):
         text, where = os.environ[TOKEN], f"the token in {TOKEN}"
-    return None if text is None else _checked_token(text, where)
+    return None if text is None else pem.checked_token(text, where)
+
+
+def access_token(file: AccessFile) -> str:
+    """The token of an access file, which a session reads again."""
+    found = FileToken(file.token)
+    found.path = file.path
+    found.access = file
+    return found
 
 
 class FileToken(str):
     """A token that remembers its file, which a session reads again."""
 
     path: str
+    #: None for a token file.
+    access: AccessFile | None = None
 
     def read_again(self) -> str:
         """The file's current token. Raises ValueError if the file is unusable or half written."""
         if Path(self.path).is_fifo():
             raise ValueError("a pipe has its content only once")
         try:
-            text = _read_token(self.path)
+            text = self.access.read_again().token if self.access else _read_token(self.path)
             if len(text) < len(self):
                 raise ValueError(f"the token in {self.path!r} is cut off: copy all of it")
         except ValueError as error:
@@ -179,23 +200,7 @@ class FileToken(str):
 
 def _read_token(path: str) -> str:
     where = f"the token in {path!r}"
-    try:
-        if os.stat(path).st_mode & 0o022:
-            raise ValueError(f"others may change {where}: chmod 600")
-        _warn_if_exposed(os.path.abspath(path))
-        return _checked_token(pem.read_text(path), where)
-    except OSError as error:
-        raise ValueError(f"{where} cannot be read: {error}") from error
-
-
-def _checked_token(text: str, where: str) -> str:
-    text = text.removeprefix("\ufeff").strip()
-    if not (text.startswith(TOKEN_START) and text.isascii() and text.replace("-", "").isalnum()):
-        raise ValueError(
-            f"{where} is not a token: tokens begin with {TOKEN_START}; "
-            "`tenure token create` makes one"
-        )
-    return text
+    return pem.checked_token(pem.read_secret(path, where), where)
 
 
 class _EncryptedKeyError(Exception):

@@ -81,7 +81,7 @@ class Files(unittest.TestCase):
         paths = self.saved(key=self.files["key"].read_bytes())
         for mode, verb in ((0o644, "read"), (0o620, "change"), (0o666, "change")):
             os.chmod(paths["key"], mode)
-            with mock.patch("tenure.tls._reported", set()), self.assertLogs("tenure") as logs:
+            with mock.patch("tenure.pem._reported", set()), self.assertLogs("tenure") as logs:
                 tenure.tls.context(**paths)
             self.assertIn(f"other users can {verb} ", logs.output[0])
 

@@ -61,7 +61,8 @@ class Kit(unittest.IsolatedAsyncioTestCase):
     def test_fixture_unsets_the_certificates(self) -> None:
         file = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())) / "test_open.py"
         file.write_text("import tenure\ndef test_open(tenure_server): tenure.open()\n")
-        code, output = run_program("-m", "pytest", "-p", "tenure.testing", file, TENURE_CA="ca.crt")
+        arguments = ("-m", "pytest", "-p", "tenure.testing", file)
+        code, output = run_program(*arguments, TENURE_CA="ca.crt", TENURE_ACCESS_FILE="none.json")
         self.assertEqual(code, 0, output)
 
     async def test_module_level_sessions_follow_the_fixture_under_freezegun(self) -> None:

@@ -1,6 +1,7 @@
 """The tests of the table in docs/reference/clients.md. Importing this package registers them."""
 
 from . import (
+    access,
     clusters,
     credentials,
     downtime,
@@ -17,6 +18,7 @@ from . import (
 )
 
 __all__ = [
+    "access",
     "clusters",
     "credentials",
     "downtime",

@@ -35,6 +35,7 @@ async def misspelled_variable_is_named_without_its_value(trial: Trial) -> None:
     meant = {
         "TENURE_NAMSPACE": "TENURE_NAMESPACE",
         "TENURE_TOKENFILE": "TENURE_TOKEN_FILE",
+        "TENURE_ACESS_FILE": "TENURE_ACCESS_FILE",
         "tenure_holder": "TENURE_HOLDER",
     }
     client = await trial.new_client(trial.home.endpoint, **dict.fromkeys(meant, "s3cret"))

@@ -16,7 +16,10 @@ import (
 )
 
 // Files has the paths of the cluster's CA and, optionally, of a client certificate and its key.
-type Files struct{ CA, Cert, Key string }
+type Files struct {
+	CA, Cert, Key string
+	Access        AccessFile // supplies the CA if CA is ""
+}
 
 // Reloader loads the files, and returns a function that loads them again for a new connection.
 // While the files are unusable, as in the middle of a renewal, or while their file system hangs, it
@@ -54,20 +57,32 @@ func (f Files) Reloader(log *slog.Logger) (func(patience time.Duration) *tls.Con
 	}, nil
 }
 
+// caSource returns the arguments of readPEM for the CA.
+func (f Files) caSource(log *slog.Logger) (string, func(string) (string, error)) {
+	if f.CA != "" {
+		return f.CA, readText
+	}
+	return `"ca" in ` + f.Access.String(), func(string) (string, error) {
+		current, err := f.Access.readAgain(log)
+		return current.ca, err
+	}
+}
+
 func (f Files) load(log *slog.Logger) (*tls.Config, error) {
-	if f.CA == "" {
+	if f.CA == "" && f.Access.ca == "" {
 		return nil, errors.New("an https endpoint needs the cluster's CA: set Config.CAFile or TENURE_CA")
 	}
 	if (f.Cert == "") != (f.Key == "") {
 		return nil, errors.New("set both the client certificate and its key (TENURE_CERT, TENURE_KEY), or neither")
 	}
-	ca, err := readPEM(f.CA, readText)
+	source, read := f.caSource(log)
+	ca, err := readPEM(source, read)
 	if err != nil {
 		return nil, fmt.Errorf("CA: %w", err)
 	}
 	config := &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: x509.NewCertPool()}
 	if !config.RootCAs.AppendCertsFromPEM(ca) {
-		return nil, fmt.Errorf("CA: %s contains no valid certificate", f.CA)
+		return nil, fmt.Errorf("CA: %s contains no valid certificate", source)
 	}
 	if f.Cert == "" {
 		return config, nil

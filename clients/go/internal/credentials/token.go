@@ -26,6 +26,7 @@ type Token struct {
 
 type tokenFile struct {
 	path   string
+	read   func() (string, error)
 	log    *slog.Logger
 	loaded *refresh.Value[string]
 	warned atomic.Bool
@@ -46,17 +47,28 @@ func LoadToken(given string, log *slog.Logger) (t Token, err error) {
 	return t, err
 }
 
-func followFile(path string, log *slog.Logger) (t Token, err error) {
+func followFile(path string, log *slog.Logger) (Token, error) {
+	path, isRegular := locate(path)
+	read := func() (string, error) { return readToken(path, log) }
+	first, err := read()
+	if !isRegular {
+		return Token{first: first}, err
+	}
+	return newFileToken(first, path, log, read), err
+}
+
+func newFileToken(first, path string, log *slog.Logger, read func() (string, error)) Token {
+	return Token{first, &tokenFile{path: path, read: read, log: log, loaded: refresh.Of(first)}}
+}
+
+// locate returns the path for later reads, and whether the file allows them.
+func locate(path string) (string, bool) {
 	info, err := os.Stat(path)
 	isRegular := err == nil && info.Mode().IsRegular() // A pipe has no second content.
 	if absolute, err := filepath.Abs(path); err == nil && isRegular {
 		path = absolute // The program may change its working directory.
 	}
-	t.first, err = readToken(path, log)
-	if isRegular {
-		t.file = &tokenFile{path: path, log: log, loaded: refresh.Of(t.first)}
-	}
-	return t, err
+	return path, isRegular
 }
 
 // IsSet reports whether there is a token.
@@ -75,7 +87,7 @@ func (t Token) Read(waitMax time.Duration) string {
 }
 
 func (t Token) reload() (string, error) {
-	token, err := readToken(t.file.path, t.file.log)
+	token, err := t.file.read()
 	if err == nil && len(token) < len(t.first) { // All tokens have the same length.
 		err = fmt.Errorf("%s has only a part of a token", t.file.path)
 	}

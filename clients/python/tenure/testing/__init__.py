@@ -16,7 +16,7 @@ Modules:
 import importlib.util
 from collections.abc import Iterator
 
-from .. import tls
+from .. import access, tls
 from .fakes import FakeGuard, FakeGuards, FakeSyncGuard, FakeSyncGuards
 from .server import Server
 
@@ -32,4 +32,5 @@ if importlib.util.find_spec("pytest"):
             monkeypatch.setenv("TENURE_ENDPOINTS", server.endpoint)
             for name in (tls.CA, tls.CERT, tls.KEY, tls.CREDENTIAL, tls.TOKEN_FILE, tls.TOKEN):
                 monkeypatch.delenv(name, raising=False)
+            monkeypatch.delenv(access.VARIABLE, raising=False)
             yield server
