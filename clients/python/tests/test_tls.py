@@ -88,6 +88,7 @@ class TlsServer(unittest.IsolatedAsyncioTestCase):
         async with tenure.connect(self.endpoint, tls=tls) as session:
             async with await session.claim("db/first", holder="me"):
                 pass
+            self.assertEqual(await asyncio.wait_for(self.claimant("db/first"), 20), "admin")
             # The new certificate is unusable without its key, so the old context stays in use.
             os.replace(self.server.path("../bob/operator/bob.crt"), own["crt"])
             with self.assertLogs("tenure", "WARNING") as said:
@@ -99,10 +100,17 @@ class TlsServer(unittest.IsolatedAsyncioTestCase):
             self.server.start()
             async with await session.claim("db/second", holder="me"):
                 pass
-        with open(self.server.path("audit.jsonl"), encoding="utf-8") as file:
-            lines = [json.loads(line) for line in file]
-        who = {line["name"]: line["who"] for line in lines if line.get("verb") == "claim"}
-        self.assertEqual(who, {"db/first": "admin", "db/second": "bob"})
+        self.assertEqual(await asyncio.wait_for(self.claimant("db/second"), 20), "bob")
+
+    async def claimant(self, name: str) -> str:
+        """Waits for a claim in the audit log, which the server writes in the background."""
+        while True:
+            with open(self.server.path("audit.jsonl"), encoding="utf-8") as file:
+                lines = [json.loads(line) for line in file if line.endswith("\n")]
+            for line in lines:
+                if line.get("verb") == "claim" and line["name"] == name:
+                    return str(line["who"])
+            await asyncio.sleep(0.01)
 
     async def test_hung_file_does_not_prevent_a_connection(self) -> None:
         own = {end: self.server.path(f"hung.{end}") for end in ("crt", "key")}
