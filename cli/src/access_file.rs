@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
-use input::access::{AccessFile, VARIABLE};
+use input::access::{AccessFile, MALFORMED_ENDPOINT, VARIABLE};
 use tenure_client::Endpoint;
 
 use crate::exit::Failure;
@@ -28,7 +28,8 @@ static ACCESS: LazyLock<Result<Option<Access>, String>> = LazyLock::new(|| {
     if is_given("--endpoints") || std::env::var_os("TENURE_ENDPOINTS").is_some() {
         return Ok(Some(Access { path, file, endpoints: Vec::new(), list: api::ADDRESS_DEFAULT.to_owned() }));
     }
-    let endpoints = Endpoint::parse_list(&list).map_err(|error| format!("{}: {error}", path.display()))?;
+    let endpoints =
+        Endpoint::parse_list(&list).map_err(|_| format!("{}: {MALFORMED_ENDPOINT}", path.display()))?;
     Ok(Some(Access { path, file, endpoints, list }))
 });
 

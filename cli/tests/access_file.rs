@@ -35,7 +35,6 @@ fn file_serves_a_command_and_its_children_unless_it_is_wrong() {
     };
     refuses(app("get billing").env("TENURE_NAMESPACE", "test"), "\"prod\"");
     refuses(&mut with_file(&member, "operator/admin.token", "get a"), "JSON");
-    refuses(&mut with_file(&member, "/dev/null", "get a"), "regular file");
     refuses(&mut with_file(&member, "missing", "status"), "No such file");
     refuses(&mut with_file(&member, &fs::read_to_string(member.path("app.json")).unwrap(), "get a"), "path");
     fs::set_permissions(member.path("app.json"), fs::Permissions::from_mode(0o666)).unwrap();

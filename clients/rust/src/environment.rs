@@ -5,7 +5,7 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 
 use api::wire::{Code, Problem};
-use input::access::{AccessFile, VARIABLE as ACCESS_FILE};
+use input::access::{AccessFile, MALFORMED_ENDPOINT, VARIABLE as ACCESS_FILE};
 
 use crate::{
     BEARER_START, Bearer, ClientCertFiles, Endpoint, Error, Namespace, Options, Tls, TlsFiles,
@@ -111,8 +111,8 @@ impl Environment<'_> {
     fn options(&self) -> Result<Options, EnvError> {
         let access = self.access_file()?;
         let mut endpoints = match (self.text(ENDPOINTS), &access) {
-            (None, Some((_, file))) => Endpoint::parse_list(&file.endpoints.join(","))
-                .map_err(|error| invalid(ACCESS_FILE, error))?,
+            (None, Some((path, file))) => Endpoint::parse_list(&file.endpoints.join(","))
+                .map_err(|_| invalid(ACCESS_FILE, format!("{}: {MALFORMED_ENDPOINT}", path.display())))?,
             (list, _) => Endpoint::parse_list(list.as_deref().unwrap_or(api::ADDRESS_DEFAULT))
                 .map_err(|error| invalid(ENDPOINTS, error))?,
         };
@@ -128,7 +128,8 @@ impl Environment<'_> {
             && token.is_none()
             && self.path(CERT)?.is_none()
         {
-            let bearer = Bearer::parse(&file.token).map_err(|error| invalid(ACCESS_FILE, error))?;
+            let bearer = Bearer::parse(&file.token)
+                .map_err(|error| invalid(ACCESS_FILE, format!("{}: {error}", path.display())))?;
             token = Some(bearer.follow_access_file(path));
         }
         Ok(Options { tls, token, ..Options::new(endpoints) })

@@ -11,9 +11,13 @@ use crate::{file, pem, secret, text};
 /// The variable that names the file.
 pub const VARIABLE: &str = "TENURE_ACCESS_FILE";
 
-/// The path and the namespace of the first file that this process has read. Leases in two
+/// The fault of a file with an endpoint that the client cannot parse.
+pub const MALFORMED_ENDPOINT: &str =
+    "`endpoints` has a malformed entry: write HOST:PORT, or https://HOST:PORT for TLS";
+
+/// The path and the content of the first file that this process has read. Leases in two
 /// namespaces do not exclude each other, so a replaced file must not move a running program.
-static FIRST: OnceLock<(PathBuf, Option<String>)> = OnceLock::new();
+static FIRST: OnceLock<(PathBuf, AccessFile)> = OnceLock::new();
 
 /// The content of an access file. There is no `Debug`, because the token is a secret.
 #[derive(Clone, PartialEq, Eq)]
@@ -34,10 +38,10 @@ impl AccessFile {
     /// # Errors
     /// The fault, without any of the content.
     pub fn parse(bytes: &[u8]) -> Result<AccessFile, String> {
-        let text = text::read(bytes).map_err(|error| error.to_string())?;
+        let text = decode(bytes)?;
         let wrong =
             |fault: &str| format!("{fault}; create the file with `tenure token create --access-file`");
-        let object: Value = serde_json::from_str(text).map_err(|_| wrong("it is not complete JSON"))?;
+        let object: Value = serde_json::from_str(&text).map_err(|_| wrong("it is not complete JSON"))?;
         let field = |name: &str| match &object[name] {
             Value::Null => Ok(None),
             Value::String(text) => Ok(Some(text.clone())),
@@ -64,12 +68,19 @@ impl AccessFile {
     /// # Errors
     /// The file is unreadable or invalid, other users can change it, or its namespace has changed.
     pub fn read(path: &Path) -> Result<AccessFile, String> {
+        // A pipe has no second content.
+        if let Some(first) = first_content(path)
+            && path.exists()
+            && !path.is_file()
+        {
+            return Ok(first.clone());
+        }
         let access = AccessFile::parse(&file::read(path).map_err(|error| error.to_string())?)?;
         if let Some(mode) = file::loose_mode(path).filter(|mode| mode & 0o022 != 0) {
             return Err(format!("other users can change it (mode {mode:04o}): use chmod 600"));
         }
-        let (first, namespace) = FIRST.get_or_init(|| (path.to_owned(), access.namespace.clone()));
-        if first == path && *namespace != access.namespace {
+        FIRST.get_or_init(|| (path.to_owned(), access.clone()));
+        if first_content(path).is_some_and(|first| first.namespace != access.namespace) {
             return Err("its namespace has changed, which needs a restart".to_owned());
         }
         Ok(access)
@@ -84,9 +95,6 @@ impl AccessFile {
         let shown = path.to_string_lossy();
         if secret::is_in(&shown) || shown.trim_start().starts_with('{') {
             return Err("it must be the file's path, not its content".to_owned());
-        }
-        if path.exists() && !path.is_file() {
-            return Err(format!("{shown} is read more than once, so it must be a regular file"));
         }
         let path = std::path::absolute(path).map_err(|error| format!("{shown}: {error}"))?;
         let access = AccessFile::read(&path).map_err(|fault| format!("{shown}: {fault}"))?;
@@ -107,18 +115,30 @@ impl AccessFile {
     }
 }
 
-/// Reads the PEM text of a CA file, or the CAs in an access file.
+/// Reads the PEM text of a CA file, or the CAs in this process's access file.
 ///
 /// # Errors
 /// The file is unreadable, or is an invalid access file.
 pub fn read_ca(path: &Path) -> Result<Vec<u8>, String> {
-    let bytes = file::read(path).map_err(|error| format!("it cannot be read: {error}"))?;
-    if text::read(&bytes)
-        .is_ok_and(|text| text.trim_start().starts_with('{') && text.contains("\"endpoints\""))
-    {
+    if first_content(path).is_some() {
         return Ok(AccessFile::read(path)?.ca.ok_or("`ca` is missing")?.into_bytes());
     }
-    Ok(bytes)
+    file::read(path).map_err(|error| format!("it cannot be read: {error}"))
+}
+
+fn first_content(path: &Path) -> Option<&'static AccessFile> {
+    FIRST.get().filter(|(first, _)| first == path).map(|(_, access)| access)
+}
+
+/// Also accepts UTF-16 with a byte-order mark, as the other clients do.
+fn decode(bytes: &[u8]) -> Result<String, String> {
+    let unit = match bytes {
+        [0xff, 0xfe, ..] => u16::from_le_bytes,
+        [0xfe, 0xff, ..] => u16::from_be_bytes,
+        _ => return text::read(bytes).map(str::to_owned).map_err(|error| error.to_string()),
+    };
+    let units: Vec<u16> = bytes[2..].as_chunks().0.iter().copied().map(unit).collect();
+    String::from_utf16(&units).map_err(|error| error.to_string())
 }
 
 #[cfg(test)]

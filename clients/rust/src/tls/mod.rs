@@ -42,7 +42,7 @@ const RELOAD_WAIT: Duration = Duration::from_millis(250);
 /// The paths of the PEM files for TLS.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TlsFiles {
-    /// The CA that issued the members' certificates, or an access file that contains it.
+    /// The CA that issued the members' certificates.
     pub ca: PathBuf,
     /// The client certificate, if members require one.
     pub own: Option<ClientCertFiles>,
