@@ -60,11 +60,30 @@ certManager:
   # Further names under which clients reach the servers.
   dnsNames: []
 
+# To trust a second CA on a port, name a ConfigMap with all of that port's CAs under the key `ca.crt`.
+# It replaces ca.crt of the Secrets, so it must include that CA. Servers reload it without a restart.
+caBundles:
+  # Each of these CAs can issue an operator's certificate. The chart's own clients trust them too.
+  client: ""
+  # Only for Raft.
+  peer: ""
+
+# The Service for clients. Add an external name to the certificates, as with certManager.dnsNames.
+service:
+  # ClusterIP, NodePort or LoadBalancer. Default: ClusterIP.
+  type: ""
+  annotations: {}
+  loadBalancerSourceRanges: []
+
+# Serves etcd's API on port 2379 of the Services, and admits networkPolicy.clients to it. For clients
+# outside Kubernetes, add etcd.client_urls to `settings`; for IPv6, add etcd.listen: "[::]:2379".
+etcd:
+  enabled: false
+
 # Further server settings, such as {log.level: debug}. A change restarts the pods one at a time.
 # A server refuses to start with a wrong setting.
 # For IPv6, set listen to "[::]:7400" and peer.listen to "[::]:7401", and with PostgreSQL also
 # peer.advertise to "[$(POD_IP)]:7401".
-# If you set etcd.listen, add a Service for it, and with networkPolicy.enabled also a NetworkPolicy.
 settings: {}
 
 # Two servers never share a node.
@@ -84,6 +103,34 @@ resources:
   limits: {memory: 2Gi}
 
 podAnnotations: {}
+
+# Labels for all objects and pods. The members' volume claims do not get them, because their template
+# is immutable.
+commonLabels: {}
+# Labels for all pods.
+podLabels: {}
+
+# Omits runAsUser, runAsGroup and fsGroup, so that OpenShift can assign them. Otherwise they are 65532.
+openShift: false
+# Fields of the security contexts of all pods, and of Tenure's containers. Each replaces the chart's
+# field of that name. The defaults satisfy the Pod Security Standard `restricted`.
+podSecurityContext: {}
+securityContext: {}
+
+# The account of all pods. Its token is not mounted; a sidecar can project one with extraVolumes.
+serviceAccount:
+  create: false
+  # Default: the workload's name with `create`, and otherwise the namespace's default account.
+  name: ""
+  annotations: {}
+
+# Additions to the server pods, in Kubernetes' own format. The first two apply to Tenure's container.
+# A sidecar finds audit.jsonl in the volume `data`, or with PostgreSQL in `audit`.
+extraEnv: []
+extraVolumeMounts: []
+extraVolumes: []
+extraContainers: []
+extraInitContainers: []
 
 networkPolicy:
   enabled: false

@@ -44,6 +44,14 @@ class ReleasedValues(Case):
                 with self.subTest(release=release, file=file.name, object=name):
                     self.assert_upgrades(old, current[name], values)
 
+    def test_released_defaults_render_the_same_objects(self) -> None:
+        """`helm upgrade --reuse-values` replaces this chart's defaults with the released ones."""
+        self.sh(f"cp -r '{CHART}' chart")
+        for file in ROOT.glob("tests/released/programs/*/helm/*.yaml"):
+            defaults = f"{file.parents[1].name}:deploy/helm/tenure/values.yaml"
+            self.sh(f"git -C '{ROOT}' show {defaults} >chart/values.yaml")
+            self.assertEqual(self.render(self.folder / "chart", file), self.render(CHART, file))
+
     def assert_upgrades(self, old: Manifest, new: Manifest, values: set[str]) -> None:
         ignored = [value for value in values if value in str(old) and value not in str(new)]
         self.assertEqual(ignored, [])

@@ -43,6 +43,12 @@ MISTAKES: list[tuple[Manifest, str]] = [
     ({"settings": {"peer.tls.key": "/key"}}, "settings has peer.tls.key"),
     ({"backup": ENABLED | {"tokenSecret": "a"}}, "backup.claimName is empty"),
     ({"backup": ENABLED | {"claimName": "a"}}, "backup.tokenSecret is empty"),
+    ({"commonLabels": {"app.kubernetes.io/name": "a"}}, "commonLabels has app.kubernetes.io/name"),
+    ({"podLabels": {"app.kubernetes.io/component": "a"}}, "podLabels has app.kubernetes.io/"),
+    ({"extraEnv": [{"name": "TENURE_DATA", "value": "/a"}]}, "extraEnv has TENURE_DATA"),
+    ({"extraEnv": [{"name": "TENURE_MEMBER", "value": "1"}]}, "extraEnv has TENURE_MEMBER"),
+    ({"etcd": ENABLED, "settings": {"etcd.listen": "[::]:1"}}, "end it with :2379"),
+    ({"caBundles": {"client": "a", "peer": "a"}}, 'caBundles.peer and client are both "a"'),
     ({"podMonitor": ENABLED}, "podMonitor.tokenSecret is empty"),
     (
         {"certManager": {"clientIssuer": {"name": "a"}, "peerIssuer": {"name": "a"}}},

@@ -16,8 +16,13 @@
   projected:
     defaultMode: 0440
     sources:
+      {{- with ((first .).Values.caBundles).client }}
+      - configMap:
+          name: {{ quote . }}
+      {{- else }}
       - secret:
           name: {{ include "tenure.caSecret" (first .) }}
+      {{- end }}
           items: [{key: ca.crt, path: ca.crt}]
       - secret:
           {{- if last . }}

@@ -2,7 +2,7 @@
 
 {{- define "tenure.serverMetadata" -}}
 labels:
-  {{- include "tenure.selector" (list . "server") | nindent 2 }}
+  {{- include "tenure.podLabels" (list . "server") | nindent 2 }}
 {{- with .Values.podAnnotations }}
 annotations:
   {{- toYaml . | nindent 2 }}
@@ -48,7 +48,31 @@ topologySpreadConstraints:
   "audit.file" "/var/lib/tenure/audit.jsonl"
   "log.format" "json"
 -}}
-{{- range $key, $value := mergeOverwrite $settings (last .) $root.Values.settings }}
+{{- $settings = mergeOverwrite $settings (last .) }}
+{{- if ($root.Values.etcd).enabled }}
+  {{- $_ := set $settings "etcd.listen" "0.0.0.0:2379" }}
+  {{- /* By default, the member list would have the pods' addresses, which no certificate names. */}}
+  {{- if eq $root.Values.store "postgresql" }}
+    {{- $_ := set $settings "etcd.client_urls" (printf "https://%s:2379" (include "tenure.serviceHost" $root)) }}
+  {{- end }}
+{{- end }}
+{{- range $port, $_ := include "tenure.caBundles" $root | fromYaml }}
+  {{- $key := eq $port "client" | ternary "tls.client_ca" "peer.tls.ca" }}
+  {{- $_ := set $settings $key (printf "/etc/tenure/%s-cas/ca.crt" $port) }}
+{{- end }}
+{{- $settings = mergeOverwrite $settings $root.Values.settings }}
+{{- $taken := list "POD" "TENURE_MEMBER" "TENURE_PEER_VOTERS" "TENURE_PEER_JOIN" "TENURE_STORE_URL" }}
+{{- range $key, $_ := $settings }}
+  {{- $taken = append $taken (print "TENURE_" ($key | replace "." "_" | upper)) }}
+{{- end }}
+{{- /* These come first, so that a setting can refer to them. */}}
+{{- range $root.Values.extraEnv }}
+  {{- if has .name $taken }}
+    {{- fail (printf "extraEnv has %s, which the chart or `settings` already sets: remove it" .name) }}
+  {{- end }}
+- {{ toJson . }}
+{{- end }}
+{{- range $key, $value := $settings }}
 {{- /* Helm reads numbers as floats, and would print 1000000 as 1e+06. */}}
 - name: TENURE_{{ $key | replace "." "_" | upper }}
   value: {{ kindIs "float64" $value | ternary (int64 $value) $value | quote }}
@@ -66,6 +90,9 @@ args: [serve, --first-start-until, {{ quote .Values.firstStartUntil }}]
 ports:
   - {name: client, containerPort: 7400}
   - {name: peer, containerPort: 7401}
+  {{- if (.Values.etcd).enabled }}
+  - {name: etcd, containerPort: 2379}
+  {{- end }}
 startupProbe:
   httpGet: {path: /healthz, port: client, scheme: HTTPS}
   periodSeconds: 2

@@ -14,7 +14,7 @@ spec:
       template:
         metadata:
           labels:
-            {{- include "tenure.selector" (list . "backup") | nindent 12 }}
+            {{- include "tenure.podLabels" (list . "backup") | nindent 12 }}
         spec:
           {{- include "tenure.pod" . | nindent 10 }}
           # A backup never overwrites a file, so each attempt needs a new pod, which has a new name.

@@ -47,8 +47,26 @@
   {{- fail "postgresql.secretName is empty: name a Secret that has the database's URL under the key `url`" }}
 {{- end }}
 
+{{- range $key, $labels := pick . "commonLabels" "podLabels" }}
+  {{- range $label, $_ := $labels }}
+    {{- if regexMatch `^app\.kubernetes\.io/(name|instance|component|version|managed-by)$` $label }}
+      {{- fail (printf "%s has %s, which the chart sets itself: remove it" $key $label) }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+
+{{- with .caBundles }}
+  {{- if and .peer (eq .peer .client) }}
+    {{- fail (printf "caBundles.peer and client are both %q, but a peer CA must sign only for members: use two ConfigMaps" .peer) }}
+  {{- end }}
+{{- end }}
+
+{{- $ports := dict "listen" ":7400" "peer.listen" ":7401" }}
+{{- if (.etcd).enabled }}
+  {{- $_ := set $ports "etcd.listen" ":2379" }}
+{{- end }}
 {{- range $key, $value := .settings }}
-  {{- $port := get (dict "listen" ":7400" "peer.listen" ":7401") (lower $key | replace "_" ".") }}
+  {{- $port := get $ports (lower $key | replace "_" ".") }}
   {{- if not (hasSuffix $port (toString $value)) }}
     {{- fail (printf "settings has %s: %v, but the pods' probes and services use another port: end it with %s" $key $value $port) }}
   {{- end }}

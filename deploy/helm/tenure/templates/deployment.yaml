@@ -39,7 +39,10 @@ spec:
             - {name: audit, mountPath: /var/lib/tenure}
             - {name: tls, mountPath: /etc/tenure/tls, readOnly: true}
             - {name: postgresql, mountPath: /etc/tenure/postgresql, readOnly: true}
+            {{- with include "tenure.extraMounts" . }}{{ indent 12 . }}{{ end }}
+      {{- with include "tenure.extraContainers" . }}{{ indent 6 . }}{{ end }}
       volumes:
+        {{- with include "tenure.extraVolumes" . }}{{ indent 8 . }}{{ end }}
         - name: audit
           emptyDir: {}
         - name: tls

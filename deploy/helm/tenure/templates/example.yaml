@@ -11,7 +11,7 @@ spec:
   template:
     metadata:
       labels:
-        {{- include "tenure.selector" (list . "example") | nindent 8 }}
+        {{- include "tenure.podLabels" (list . "example") | nindent 8 }}
     spec:
       {{- include "tenure.pod" . | nindent 6 }}
       containers:

@@ -14,7 +14,11 @@ spec:
         - podSelector:
             matchLabels:
               {{- include "tenure.selector" (list . "server") | nindent 14 }}
-    - ports: [{port: client}]
+    - ports:
+        - port: client
+        {{- if (.Values.etcd).enabled }}
+        - port: etcd
+        {{- end }}
       # This list is never empty, because an empty list admits everyone.
       from:
         - podSelector:

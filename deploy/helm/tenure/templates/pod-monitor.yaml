@@ -21,7 +21,11 @@ spec:
         # Prometheus connects to the pod's address, which no certificate names.
         serverName: {{ include "tenure.serviceHost" . }}
         ca:
+          {{- with (.Values.caBundles).client }}
+          configMap: {name: {{ quote . }}, key: ca.crt}
+          {{- else }}
           secret: {name: {{ include "tenure.caSecret" . }}, key: ca.crt}
+          {{- end }}
       {{- if not .Values.podMonitor.tokenSecret }}
         cert:
           secret: {name: {{ $name }}-metrics, key: tls.crt}

@@ -4,11 +4,23 @@ apiVersion: v1
 kind: Service
 metadata:
   {{- include "tenure.metadata" (list . "server" $name) | nindent 2 }}
+  {{- with (.Values.service).annotations }}
+  annotations: {{ toJson . }}
+  {{- end }}
 spec:
+  {{- with (.Values.service).type }}
+  type: {{ . }}
+  {{- end }}
+  {{- with (.Values.service).loadBalancerSourceRanges }}
+  loadBalancerSourceRanges: {{ toJson . }}
+  {{- end }}
   selector:
     {{- include "tenure.selector" (list . "server") | nindent 4 }}
   ports:
     - {name: client, port: 7400, targetPort: client}
+    {{- if (.Values.etcd).enabled }}
+    - {name: etcd, port: 2379, targetPort: etcd}
+    {{- end }}
 {{- if eq .Values.store "raft" }}
 ---
 # Gives each pod a stable name.
@@ -24,5 +36,8 @@ spec:
     {{- include "tenure.selector" (list . "server") | nindent 4 }}
   ports:
     - {name: client, port: 7400, targetPort: client}
+    {{- if (.Values.etcd).enabled }}
+    - {name: etcd, port: 2379, targetPort: etcd}
+    {{- end }}
     - {name: peer, port: 7401, targetPort: peer}
 {{- end }}

@@ -44,7 +44,10 @@ spec:
             # Kubernetes does not update such files, so a new key needs a restart.
             - {name: keys, mountPath: /etc/tenure/server.key, subPathExpr: $(POD)-server.key, readOnly: true}
             - {name: keys, mountPath: /etc/tenure/peer.key, subPathExpr: $(POD)-peer.key, readOnly: true}
+            {{- with include "tenure.extraMounts" . }}{{ indent 12 . }}{{ end }}
+      {{- with include "tenure.extraContainers" . }}{{ indent 6 . }}{{ end }}
       volumes:
+        {{- with include "tenure.extraVolumes" . }}{{ indent 8 . }}{{ end }}
         - name: members
           projected:
             defaultMode: 0440
