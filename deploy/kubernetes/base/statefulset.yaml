@@ -33,10 +33,17 @@ spec:
             - topologyKey: kubernetes.io/hostname
               labelSelector:
                 matchLabels: {app.kubernetes.io/name: tenure}
+      # The preStop hook, and then the default of 30 s.
+      terminationGracePeriodSeconds: 40
       containers:
         - name: tenure
           image: tenure
           args: [serve]
+          # Kubernetes 1.31 ignores minReadySeconds here, and deletes a pod as soon as the previous one
+          # is ready. The member keeps serving during this hook, which provides the same pause.
+          lifecycle:
+            preStop:
+              sleep: {seconds: 10}
           env:
             - name: POD
               valueFrom:

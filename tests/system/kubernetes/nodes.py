@@ -27,11 +27,15 @@ class IdleNodes:
             name = pod["metadata"]["name"]
             # A controller may have deleted the pod in the meantime.
             with contextlib.suppress(KeyError):
-                if "deletionTimestamp" in pod["metadata"]:
+                if self.must_stop(pod):
                     self.stop(name)
                     self.api.call("DELETE", f"{NAMESPACE}/pods/{name}", {"gracePeriodSeconds": 0})
                 elif "nodeName" in pod["spec"]:
                     self.run(name, pod)
+
+    def must_stop(self, pod: Manifest) -> bool:
+        """Skips the preStop hook, which only delays a stop."""
+        return "deletionTimestamp" in pod["metadata"]
 
     def stop(self, name: str) -> None:
         """An idle pod has no process."""

@@ -23,8 +23,17 @@ spec:
     spec:
       {{- include "tenure.pod" . | nindent 6 }}
       {{- include "tenure.placement" . | nindent 6 }}
+      # The preStop hook, and then the default of 30 s.
+      terminationGracePeriodSeconds: 40
       containers:
         - {{- include "tenure.serverContainer" . | nindent 10 }}
+          {{- if gt (int .Values.replicas) 1 }}
+          # Kubernetes 1.31 ignores minReadySeconds here, and deletes a pod as soon as the previous one
+          # is ready. The member keeps serving during this hook, which provides the same pause.
+          lifecycle:
+            preStop:
+              sleep: {seconds: 10}
+          {{- end }}
           env:
             {{- include "tenure.podVariable" . | nindent 12 }}
             {{- include "tenure.serverVariables" (list . (dict
