@@ -5,6 +5,10 @@
 # `openssl rand -hex 16`. With your own Secrets, use `cluster` in the tenure.toml of `tenure init`.
 clusterId: ""
 
+# After a restore: all earlier values of clusterId, oldest first, in quotes. Clients then keep their
+# certificates and their CA, which is named after the first id. Never remove that id.
+formerClusterIds: []
+
 # Required. Until this time, the pods may create the cluster on empty volumes or in an empty schema.
 # Afterwards they refuse, because an empty cluster would grant leases that are still held. Use a time
 # in RFC 3339, or a date for the end of that day in UTC, at most 7 days ahead. It may stay set.
@@ -158,6 +162,13 @@ backup:
   # A Secret with a token of the role `backup` under the key `token`. Default: a client certificate
   # from cert-manager.
   tokenSecret: ""
+
+# A Job that restores a backup. Set these only for `helm template -s templates/restore.yaml`.
+restore:
+  # The backup's name in backup.claimName.
+  file: ""
+  # Keeps the bearer tokens, including those that were revoked after the backup.
+  keepTokens: false
 
 # Two pods that compete for the lease example/leader, as a template for your own.
 example:

@@ -7,7 +7,7 @@ import textwrap
 import yaml
 from rig import ROOT
 
-from .case import ClusterCase
+from .case import ClusterCase, from_now
 from .cert_manager import CertManager
 from .nodes import RunningNodes
 
@@ -110,6 +110,33 @@ class RunningCase(ClusterCase):
             summary = json.loads(self.sh(f"tenure backup --check --json backups/{job}-*.backup"))
             self.assertEqual(summary["cluster"], self.values["clusterId"])
             self.assertGreaterEqual(summary["held"], 1)
+
+    def lose_cluster_after_a_backup(self) -> str:
+        """Returns the backup's name."""
+        self.create_backup_claim()
+        self.operator(
+            "tenure token create backup --role backup |"
+            " kubectl -n tenure create secret generic backup --from-file token=/dev/stdin"
+        )
+        self.helm(backup={"enabled": True, "claimName": "backups", "tokenSecret": "backup"})
+        self.assert_backups_work()
+        self.alongside(documented("Restore a backup")[0])
+        self.assertEqual(len(self.api.items("persistentvolumeclaims")), 1)
+        self.sh("rm -rf data-tenure-*")
+        return self.sh("basename backups/first-*")
+
+    def restore(self, file: str, cluster: str, flags: str = "") -> None:
+        values = documented("Restore a backup", "yaml")[0].replace("NEW_ID", cluster)
+        self.values |= yaml.safe_load(values.replace("OLD_ID", self.values["clusterId"]))
+        self.values["firstStartUntil"] = from_now(-1)
+        (self.folder / "values.yaml").write_text(json.dumps(self.values))
+        self.alongside(documented("Restore a backup")[2].replace("FILE", f"{file} {flags}"))
+
+    def assert_restored(self) -> None:
+        """The operator still has the CA and the certificate from before the restore."""
+        token = self.operator("tenure claim other --ttl 1h --patience 60s").split()[0]
+        self.assertGreater(int(token), int(self.token))
+        self.sh(". ./login; tenure claim db/primary --holder other --ttl 1h", code=1)
 
     def assert_scrapes_work(self) -> None:
         """Scrapes each pod that the PodMonitor selects, with its settings."""

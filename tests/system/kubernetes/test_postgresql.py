@@ -49,6 +49,14 @@ class PostgreSql(RunningCase):
         self.until("the pods exist", lambda: len(self.pods()) == 3)
         self.assert_refuses(*self.pods(), message="--first-start")
 
+    def test_restore_keeps_the_clients_credentials(self) -> None:
+        self.install_with(documented("Install with cert-manager")[0])
+        file = self.lose_cluster_after_a_backup()
+        self.sql("DROP SCHEMA tenure CASCADE; CREATE SCHEMA tenure AUTHORIZATION tenure")
+        self.restore(file, "ab" * 16)
+        self.await_servers()
+        self.assert_restored()
+
     def test_options_with_given_secrets_and_tokens(self) -> None:
         keys, _, install = documented("Install with your own Secrets")
         self.sh(keys + documented("Use PostgreSQL")[1])

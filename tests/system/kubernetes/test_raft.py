@@ -88,6 +88,38 @@ class Raft(RunningCase):
         self.assert_held()
         self.assert_pods_see_only_their_keys()
 
+    def assert_restored_cluster_grows(self) -> None:
+        self.await_servers(1)
+        self.assert_restored()
+        for number in (2, 3):
+            self.join(f"tenure-{number}", number, f"tenure-{number}.tenure-peers.tenure.svc")
+        self.await_servers()
+        self.change_members("promote 2 3")
+        self.change_members("transfer-leadership 3")
+
+    def test_restore_keeps_the_ca_from_cert_manager(self) -> None:
+        self.install(*documented("Install with cert-manager"))
+        ca = self.read("secret", "tenure-client-ca")["ca.crt"]
+        self.restore(self.lose_cluster_after_a_backup(), "ab" * 16)
+        self.step()
+        self.assertEqual(self.read("secret", "tenure-client-ca")["ca.crt"], ca)
+        # A pod that starts before its new certificate exists exits, and a kubelet restarts it.
+        for pod in set(PODS) & set(self.kubelet.pods):
+            self.sh(f"kubectl -n tenure delete pod {pod} --wait=false")
+            self.kubelet.delete(pod)
+        self.assert_restored_cluster_grows()
+        self.assertNotIn("backup", self.operator("tenure token list"))
+
+    def test_restore_keeps_given_cas_and_tokens(self) -> None:
+        self.install(*documented("Install with your own Secrets"))
+        file = self.lose_cluster_after_a_backup()
+        printed = self.sh(documented("Restore a backup")[1].replace("FILE", f"backups/{file}"))
+        self.sh(documented("Install with your own Secrets")[1])
+        self.sh("sed -i s,tenure-keys/,tenure-keys.old/, login")
+        self.restore(file, printed.split('"')[1], "--set restore.keepTokens=true")
+        self.assert_restored_cluster_grows()
+        self.assertIn("backup", self.operator("tenure token list"))
+
     def test_options_and_renewal_with_cert_manager(self) -> None:
         self.install(*documented("Install with cert-manager"))
         self.create_backup_claim()

@@ -19,6 +19,7 @@ EVERYTHING = {
     "example": ENABLED,
     "backup": ENABLED | {"claimName": "backups"},
 }
+RESTORE: Manifest = {"restore": {"file": "a"}, "formerClusterIds": ["a" * 32]}
 MISTAKES: list[tuple[Manifest, str]] = [
     ({"clusterId": "abc"}, 'clusterId is "abc"'),
     ({"firstStartUntil": ""}, 'firstStartUntil is ""'),
@@ -49,6 +50,10 @@ MISTAKES: list[tuple[Manifest, str]] = [
     ({"extraEnv": [{"name": "TENURE_MEMBER", "value": "1"}]}, "extraEnv has TENURE_MEMBER"),
     ({"etcd": ENABLED, "settings": {"etcd.listen": "[::]:1"}}, "end it with :2379"),
     ({"caBundles": {"client": "a", "peer": "a"}}, 'caBundles.peer and client are both "a"'),
+    ({"clusterId": "a" * 32, "formerClusterIds": ["a" * 32]}, "needs a new id"),
+    (RESTORE | {"formerClusterIds": []}, "formerClusterIds is empty"),
+    (RESTORE, "backup.claimName is empty"),
+    (RESTORE | {"backup": {"claimName": "a"}}, "set raft.initialVoters to 1"),
     ({"podMonitor": ENABLED}, "podMonitor.tokenSecret is empty"),
     (
         {"certManager": {"clientIssuer": {"name": "a"}, "peerIssuer": {"name": "a"}}},
@@ -91,6 +96,17 @@ class Values(Case):
         self.assertTrue(may_start(1, {"initialVoters": 1}))
         self.assertTrue(may_start(4, {"memberIds": {"4": 4}}))
         self.assertFalse(may_start(3, {"initialVoters": 1, "memberIds": {"2": 2, "3": 3}}))
+
+    def test_upgrade_refuses_a_restore(self) -> None:
+        result = self.helm("template tenure --is-upgrade", RESTORE)
+        self.assertIn("restore.file is set", result.stderr)
+
+    def test_cas_outlast_two_restores(self) -> None:
+        ids = {"clusterId": "b" * 32, "formerClusterIds": [self.required["clusterId"], "a" * 32]}
+        first = self.render(EVERYTHING)
+        third = self.render(EVERYTHING | ids)
+        for name in ("tenure-client-ca", "tenure-peer-ca"):
+            self.assertEqual(find(first, "Certificate", name), find(third, "Certificate", name))
 
     def test_condition_of_a_parent_chart_is_accepted(self) -> None:
         self.assertEqual(self.render(ENABLED), self.render({}))

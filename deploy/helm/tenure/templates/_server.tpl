@@ -49,6 +49,9 @@ topologySpreadConstraints:
   "log.format" "json"
 -}}
 {{- $settings = mergeOverwrite $settings (last .) }}
+{{- with $root.Values.formerClusterIds }}
+  {{- $_ := set $settings "tls.former_clusters" (join "," .) }}
+{{- end }}
 {{- if ($root.Values.etcd).enabled }}
   {{- $_ := set $settings "etcd.listen" "0.0.0.0:2379" }}
   {{- /* By default, the member list would have the pods' addresses, which no certificate names. */}}
@@ -106,4 +109,14 @@ readinessProbe:
   periodSeconds: 2
   timeoutSeconds: 2
 resources: {{ toJson .Values.resources }}
+{{- end }}
+
+{{/* The spec of a Raft member's PersistentVolumeClaim. */}}
+{{- define "tenure.dataClaim" -}}
+accessModes: [ReadWriteOnce]
+{{- with .Values.raft.storage.className }}
+storageClassName: {{ quote . }}
+{{- end }}
+resources:
+  requests: {storage: {{ quote .Values.raft.storage.size }}}
 {{- end }}

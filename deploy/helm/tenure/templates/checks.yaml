@@ -47,6 +47,24 @@
   {{- fail "postgresql.secretName is empty: name a Secret that has the database's URL under the key `url`" }}
 {{- end }}
 
+{{- if has .clusterId (.formerClusterIds | default list) }}
+  {{- fail "formerClusterIds has clusterId, but a restored cluster needs a new id: change clusterId" }}
+{{- end }}
+{{- if (.restore).file }}
+  {{- if $.Release.IsUpgrade }}
+    {{- fail "restore.file is set, but a release must not contain a restore: set it only for `helm template -s templates/restore.yaml`" }}
+  {{- end }}
+  {{- if not .formerClusterIds }}
+    {{- fail "formerClusterIds is empty, so clients would lose their CA and certificates: add the old clusterId" }}
+  {{- end }}
+  {{- if not .backup.claimName }}
+    {{- fail "backup.claimName is empty: name the PersistentVolumeClaim that has restore.file" }}
+  {{- end }}
+  {{- if and (eq .store "raft") (or (ne (int .raft.initialVoters) 1) (hasKey .raft.memberIds "1")) }}
+    {{- fail "a restored cluster starts with only member 1: set raft.initialVoters to 1, and list only the other pods in raft.memberIds" }}
+  {{- end }}
+{{- end }}
+
 {{- range $key, $labels := pick . "commonLabels" "podLabels" }}
   {{- range $label, $_ := $labels }}
     {{- if regexMatch `^app\.kubernetes\.io/(name|instance|component|version|managed-by)$` $label }}

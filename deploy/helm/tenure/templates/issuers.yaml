@@ -19,7 +19,8 @@ spec:
   secretName: {{ $name }}
   issuerRef: {name: {{ $name }}-root}
   isCA: true
-  commonName: tenure {{ $.Values.clusterId }} {{ $port }} CA
+  # A restore must not rename the CA, or clients would no longer trust it.
+  commonName: tenure {{ $.Values.formerClusterIds | default (list $.Values.clusterId) | first }} {{ $port }} CA
   # Ten years. The key stays, so that the certificates that it has signed remain valid.
   duration: 87600h
   privateKey: {algorithm: ECDSA, rotationPolicy: Never}

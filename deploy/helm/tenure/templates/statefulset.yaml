@@ -88,10 +88,5 @@ spec:
       metadata:
         name: data
       spec:
-        accessModes: [ReadWriteOnce]
-        {{- with .Values.raft.storage.className }}
-        storageClassName: {{ quote . }}
-        {{- end }}
-        resources:
-          requests: {storage: {{ quote .Values.raft.storage.size }}}
+        {{- include "tenure.dataClaim" . | nindent 8 }}
 {{- end }}
