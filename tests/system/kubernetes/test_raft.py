@@ -64,7 +64,7 @@ class Raft(RunningCase):
         self.assert_refuses("tenure-1", message="member 1 has an empty data folder, but member")
         others = {pod: self.kubelet.pods[pod] for pod in PODS[1:]}
 
-        self.helm(raft={"memberIds": {"1": 6}})
+        self.assertIn("helm rollback", self.helm(raft={"memberIds": {"1": 6}}))
         self.step()
         self.sh("kubectl -n tenure delete pvc/data-tenure-1 --wait=false")
         self.lose_volumes("tenure-1")
@@ -73,6 +73,22 @@ class Raft(RunningCase):
         self.change_members("replace 1 6")
         self.change_members("set-address 6 tenure-1.tenure-peers.tenure.svc:7401")
         self.assertEqual({pod: self.kubelet.pods[pod] for pod in others}, others)
+        self.change_members("transfer-leadership 6")
+        self.assert_held()
+        self.assert_upgrade_repairs_a_rollback()
+
+    def assert_upgrade_repairs_a_rollback(self) -> None:
+        self.sh("helm rollback tenure 1 -n tenure")
+        self.alongside("kubectl -n tenure delete pod/tenure-1")
+        self.until("the pod starts", lambda: "tenure-1" in self.kubelet.pods)
+        container = self.kubelet.pods["tenure-1"]
+        self.until("the pod exits", container.runtime.poll)
+        self.assertIn("this is member 6", container.log.read_text())
+
+        repair = documented("Replace a lost volume")[2].replace("tenure-3", "tenure-1")
+        for command in repair.splitlines():
+            self.alongside(command)
+        self.await_servers()
         self.change_members("transfer-leadership 6")
         self.assert_held()
 
