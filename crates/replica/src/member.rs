@@ -2,6 +2,7 @@
 
 use std::marker::PhantomData;
 use std::sync::Arc;
+use std::time::Duration;
 
 use openraft::async_runtime::AsyncRuntime;
 
@@ -22,6 +23,8 @@ pub struct Member<W: World> {
     log: Log,
     driver: DriverTask<W::Runtime>,
     cut: Option<Cut>,
+    /// Each further reference is a snapshot in progress.
+    builders: Arc<()>,
 }
 
 /// Starts a replica from the newest snapshot and the log after it. Without either, bootstraps
@@ -59,7 +62,13 @@ pub async fn start<W: World>(options: Options, parts: Parts<W>) -> Result<Member
         state.events.restart(table.revision());
         head.install(table, &mut state);
     }
-    let machine = Machine { shared: Arc::clone(&shared), snapshots: snapshots.clone(), world: PhantomData };
+    let builders = Arc::new(());
+    let machine = Machine {
+        shared: Arc::clone(&shared),
+        snapshots: snapshots.clone(),
+        builders: Arc::downgrade(&builders),
+        world: PhantomData,
+    };
     let raft =
         Raft::<W>::start(options.cluster, options.member, parts.network, log.clone(), store, machine).await?;
     raft::bootstrap::begin(&raft, (options.member, options.begun), options.first, parts.on_begun).await?;
@@ -70,7 +79,7 @@ pub async fn start<W: World>(options: Options, parts: Parts<W>) -> Result<Member
     let me = MemberIdentity { member: options.member, incarnation: random::<W::Runtime>() };
     let driver = Driver::new(Arc::clone(&shared), raft.clone(), me, trigger);
     let driver = DriverTask::spawn(driver);
-    Ok(Member { handle: Handle { shared }, raft, snapshots, log, driver, cut })
+    Ok(Member { handle: Handle { shared }, raft, snapshots, log, driver, cut, builders })
 }
 
 fn log_options(options: &Options, has_snapshot: bool) -> log::Options {
@@ -116,11 +125,15 @@ impl<W: World> Member<W> {
     }
 
     /// Stops the replica. Commands in flight get 2 s to finish, other requests get `Stopping`, and
-    /// the log is closed.
+    /// the log is closed. A snapshot in progress is completed.
     pub async fn stop(mut self) {
         self.handle.shared.begin_stop();
         drop(self.ended().await);
         self.raft.shutdown().await;
         self.log.stop();
+        // A late snapshot would delete its predecessor, which the next start may be reading.
+        while Arc::strong_count(&self.builders) > 1 {
+            W::Runtime::sleep(Duration::from_millis(5)).await;
+        }
     }
 }

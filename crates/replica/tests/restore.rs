@@ -204,3 +204,20 @@ async fn wrong_file_and_newer_format_have_specific_errors() {
     let text = said(&section);
     assert!(text.contains("head section is in version 2, and this program reads up to 1: upgrade"), "{text}");
 }
+
+/// A later write could delete the snapshot that the next start is reading.
+#[tokio::test]
+async fn stop_waits_for_a_snapshot_in_progress() {
+    let disks = Disks::default();
+    let member = disks.start(Options { snapshot_log_bytes: 1, ..options() }).await.unwrap();
+    disks.snapshots.set_hook(Arc::new(|_| {
+        std::thread::sleep(std::time::Duration::from_millis(50));
+        Ok(())
+    }));
+    let is_writing = || disks.snapshots.list().unwrap().iter().any(|name| name.ends_with(".tmp"));
+    for seq in (1..).take_while(|_| !is_writing()) {
+        ask(&member.handle(), claim(&format!("lease-{seq}"), "h", seq, 60_000)).await;
+    }
+    member.stop().await;
+    assert!(!is_writing());
+}

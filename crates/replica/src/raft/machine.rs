@@ -5,7 +5,7 @@
 //! snapshot and the log.
 
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures_util::{Stream, StreamExt as _};
@@ -26,6 +26,8 @@ use crate::snapshot::{Head, Snapshot, SnapshotFile, Snapshots};
 pub(crate) struct Machine<W> {
     pub(crate) shared: Arc<Shared>,
     pub(crate) snapshots: Snapshots,
+    /// Each [`Builder`] holds a reference, so that a stop can wait for it.
+    pub(crate) builders: Weak<()>,
     pub(crate) world: std::marker::PhantomData<fn() -> W>,
 }
 
@@ -90,6 +92,7 @@ impl<W: World> RaftStateMachine<Types<W::Runtime>> for Machine<W> {
             table: Some(state.table.freeze()),
             snapshots: self.snapshots.clone(),
             shared: Arc::clone(&self.shared),
+            _running: self.builders.upgrade(),
             world: std::marker::PhantomData,
         }
     }
@@ -121,6 +124,7 @@ pub(crate) struct Builder<W> {
     table: Option<lease::FrozenTable>,
     snapshots: Snapshots,
     shared: Arc<Shared>,
+    _running: Option<Arc<()>>,
     world: std::marker::PhantomData<fn() -> W>,
 }
 
