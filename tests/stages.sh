@@ -62,7 +62,7 @@ part slow-suites "$clients $packaging etcd-server haproxy nginx postgresql redis
 part consumers 'build npm' 'clients/node/run consumers'
 part kubelock 'build debian-archive-keyring' 'clients/go/kubelock/run lint; clients/go/kubelock/run'
 part interop "$programs $peers" 'suites "slow and not exclusive" "!(etcd|peers)"'
-part questions "$browser postgresql prometheus strace" 'tests/monitoring/run questions'
+part questions "$browser faketime postgresql prometheus strace" 'tests/monitoring/run questions'
 part postgresql 'build micromamba openssl pgbouncer' other_postgresql_versions
 part builds build 'build_optimized; tests/released/upgrade --only-build'
 part source 'curl python3-venv root:iproute2' 'tests/pytest tests/system/source'

@@ -155,8 +155,8 @@ describe("the twelve questions", () => {
     await panel("Certificate expiry", member.address, (days) => days > 300);
     const reissue =
       "req -x509 -key node/server.key -subj /CN=member -CA ca/client.crt -CAkey ca/client.key " +
-      "-addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=CA:FALSE -days 3 -out short.crt";
-    await run("openssl", reissue.split(" "), { cwd: member.folder });
+      "-addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=CA:FALSE -days 30 -out short.crt";
+    await run("faketime", ["-f", "-27d", "openssl", ...reissue.split(" ")], { cwd: member.folder });
     renameSync(join(member.folder, "short.crt"), join(member.folder, "node/server.crt"));
     member.process?.kill("SIGHUP");
     await panel("Certificate expiry", member.address, (days) => Math.round(days) === 3);
