@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Once;
 
 use clap::Args;
+use input::secret::is_jwt;
 use tenure_client::{BEARER_START, Bearer, ClientCertFiles, Endpoint, Tls, TlsFiles};
 
 use crate::access_file::{self, Access};
@@ -24,7 +25,7 @@ pub(crate) struct CredentialArgs {
     /// The private key (PEM) of --cert. Other users must not be able to change the file.
     #[arg(long, env = "TENURE_KEY", hide_env_values = true, value_name = "FILE")]
     key: Option<PathBuf>,
-    /// A private file with the bearer token. Without this flag, the first of these variables is
+    /// A private file with the bearer token or a JWT. Without this flag, the first of these variables is
     /// used: TENURE_CREDENTIAL (a token), TENURE_TOKEN_FILE (a file), TENURE_TOKEN (a token). A
     /// bearer token overrides the identity in a client certificate.
     #[arg(long, env = "TENURE_TOKEN_FILE", hide_env_values = true, value_name = "FILE")]
@@ -129,7 +130,7 @@ impl CredentialArgs {
         }
         variable(CREDENTIAL, |text| !text.is_empty())
             .or(file)
-            .or_else(|| variable(TOKEN, |text| text.starts_with(BEARER_START)))
+            .or_else(|| variable(TOKEN, |text| text.starts_with(BEARER_START) || is_jwt(text)))
             .or_else(|| access_file::get().filter(|_| self.cert.is_none()).map(TokenSource::AccessFile))
     }
 
@@ -147,7 +148,9 @@ impl CredentialArgs {
             None => return Ok(None),
         };
         // The checksum detects a typo without a request.
-        text.parse::<server::Secret>().map_err(|why| invalid_token(&from, &why))?;
+        if !is_jwt(text.trim()) {
+            text.parse::<server::Secret>().map_err(|why| invalid_token(&from, &why))?;
+        }
         if let Some(clear) = endpoints.iter().find(|endpoint| !endpoint.is_tls() && !is_loopback(endpoint)) {
             return Err(Failure::usage(format!(
                 "refusing to send the bearer token to {clear} without TLS; use https://, or omit the \

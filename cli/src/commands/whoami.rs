@@ -12,7 +12,7 @@ const TITLES: &[&str] = &["PRINCIPAL", "ROLE", "NAMESPACE", "LEASES", "AUTHENTIC
 /// Show the name and the role of your credential.
 ///
 /// Columns: PRINCIPAL; ROLE; NAMESPACE and LEASES (to which the role is restricted, or -);
-/// AUTHENTICATION (token, certificate or disabled). Piped output is tab-separated, without a header.
+/// AUTHENTICATION (token, jwt, certificate or disabled). Piped output is tab-separated, without a header.
 #[derive(Debug, Args)]
 pub(crate) struct Whoami {
     #[command(flatten)]

@@ -195,7 +195,9 @@ impl Environment<'_> {
             let unusable = |reason: String| invalid(TOKEN_FILE, format!("{}: {reason}", path.display()));
             let token = Bearer::parse(&read_secret(&path).map_err(unusable)?);
             return Ok(Some(token.map_err(|error| invalid(TOKEN_FILE, error))?.follow_file(path)));
-        } else if let Some(text) = self.text(TOKEN).filter(|text| text.starts_with(BEARER_START)) {
+        } else if let Some(text) =
+            self.text(TOKEN).filter(|text| text.starts_with(BEARER_START) || input::secret::is_jwt(text))
+        {
             // The prefix matters, because `tenure run` puts the fencing token in this variable.
             (TOKEN, text)
         } else {

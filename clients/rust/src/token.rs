@@ -7,15 +7,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use input::access::AccessFile;
+use input::secret::is_jwt;
 
 use crate::secret_file;
 use crate::token_file::TokenFile;
 
-/// The prefix of every bearer token.
+/// The prefix of every token that a cluster issues.
 pub const BEARER_START: &str = "tenure-token-";
 
 /// The length of a token that a cluster has issued: its id, secret and checksum, in hexadecimal.
 const ISSUED_BYTES: usize = BEARER_START.len() + 16 + 1 + 64 + 1 + 8;
+
+/// The length of the shortest signature of a JWT, in Base64.
+const SIGNATURE_BYTES_MIN: usize = 86;
 
 /// How long a new connection waits for the token file.
 const RELOAD_WAIT: Duration = Duration::from_millis(250);
@@ -30,18 +34,20 @@ pub struct Bearer {
 
 /// A string is not a bearer token. The error does not quote the string.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("not a valid token: a token begins with {BEARER_START}; create one with `tenure token create`")]
+#[error(
+    "not a valid token: a token begins with {BEARER_START} or is a JWT; create one with `tenure token create`"
+)]
 pub struct InvalidToken;
 
 impl Bearer {
-    /// Parses a token, ignoring surrounding whitespace.
+    /// Parses a token or a JWT, ignoring surrounding whitespace.
     ///
     /// # Errors
     /// The prefix is missing, or a character is invalid.
     pub fn parse(text: &str) -> Result<Bearer, InvalidToken> {
         let text = text.trim();
         let plain = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-';
-        if text.starts_with(BEARER_START) && text.bytes().all(plain) {
+        if is_jwt(text) || (text.starts_with(BEARER_START) && text.bytes().all(plain)) {
             Ok(Bearer { text: text.into(), file: None })
         } else {
             Err(InvalidToken)
@@ -97,7 +103,10 @@ impl Bearer {
 
 /// The start of a half-written token parses too, so the length must be checked.
 fn may_replace(old: &str, new: &str) -> bool {
-    let is_cut = old.len() == ISSUED_BYTES && new.len() < ISSUED_BYTES;
+    let is_cut = match new.rsplit_once('.') {
+        Some((_, signature)) => signature.len() < SIGNATURE_BYTES_MIN,
+        None => old.len() >= ISSUED_BYTES && new.len() < ISSUED_BYTES,
+    };
     !is_cut && Bearer::parse(new).is_ok()
 }
 

@@ -181,6 +181,6 @@ pub struct CallerIdentity {
     /// For an app: the leases that it may use, each with the names under it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leases: Option<Vec<String>>,
-    /// `token`, `certificate`, or `disabled` if the member requires no credential.
+    /// `token`, `jwt`, `certificate`, or `disabled` if the member requires no credential.
     pub authentication: String,
 }

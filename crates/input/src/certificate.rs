@@ -1,5 +1,6 @@
 //! The certificate checks that servers and clients share.
 
+use std::path::PathBuf;
 use std::sync::LazyLock;
 use std::time::Duration;
 
@@ -12,6 +13,19 @@ use rustls::{CertificateError, Error, RootCertStore};
 /// The signature algorithms that Tenure accepts.
 pub static ALGORITHMS: LazyLock<WebPkiSupportedAlgorithms> =
     LazyLock::new(|| ring::default_provider().signature_verification_algorithms);
+
+/// The CA bundles of Debian, Red Hat, SUSE, and Alpine or macOS.
+const SYSTEM_BUNDLES: [&str; 4] = [
+    "/etc/ssl/certs/ca-certificates.crt",
+    "/etc/pki/tls/certs/ca-bundle.crt",
+    "/etc/ssl/ca-bundle.pem",
+    "/etc/ssl/cert.pem",
+];
+
+/// The file with the CAs that this machine trusts.
+pub fn system_bundle() -> Option<PathBuf> {
+    SYSTEM_BUNDLES.into_iter().map(PathBuf::from).find(|path| path.exists())
+}
 
 /// The last second in which no certificate of `chain` has expired, in Unix time. Returns 0 if one
 /// is malformed.

@@ -17,8 +17,13 @@ use std::ops::Range;
 /// A secret's prefix, and a predicate for the characters that follow it.
 type Kind = (&'static str, fn(char) -> bool);
 
-const KINDS: [Kind; 3] =
-    [("tenure-token-", is_token), ("tenure-join-", is_token), ("PRIVATE KEY-----", is_key)];
+const KINDS: [Kind; 4] = [
+    ("tenure-token-", is_token),
+    ("tenure-join-", is_token),
+    ("PRIVATE KEY-----", is_key),
+    // The second part of a JWT. A name such as `surveyJob` has the start of the first.
+    (".eyJ", is_in_jwt),
+];
 
 fn is_token(character: char) -> bool {
     character.is_ascii_alphanumeric() || character == '-'
@@ -27,6 +32,19 @@ fn is_token(character: char) -> bool {
 /// Matches Base64 and line breaks, including the escapes `\n` and `\u{a}`.
 fn is_key(character: char) -> bool {
     character.is_ascii_alphanumeric() || character.is_whitespace() || "+/=\\{}".contains(character)
+}
+
+/// The start of every JWT: `{"` and a letter, in Base64.
+const JWT_START: &str = "eyJ";
+
+fn is_in_jwt(character: char) -> bool {
+    character.is_ascii_alphanumeric() || "-_.".contains(character)
+}
+
+/// Whether `text` has the form of a signed JWT.
+pub fn is_jwt(text: &str) -> bool {
+    let has_three_parts = || text.split('.').map(str::is_empty).eq([false; 3]);
+    text.starts_with(JWT_START) && text.chars().all(is_in_jwt) && has_three_parts()
 }
 
 /// Whether `text` appears to contain a secret.
@@ -132,6 +150,7 @@ mod tests {
         let key = "-----BEGIN EC PRIVATE KEY-----\nMIGH+/=\nAgEA==\n-----END EC PRIVATE KEY-----\n";
         let cases = [
             ("a token is \"tenure-token-01-ab\": no", "a token is \"tenure-token-…\": no"),
+            ("surveyJob eyJh.eyJz.c2-_ x", "surveyJob eyJh.eyJ… x"),
             ("/x/tenure-join-0a, tenure-token-1", "/x/tenure-join-…, tenure-token-…"),
             (key, "-----BEGIN EC PRIVATE KEY-----…-----END EC PRIVATE KEY-----\n"),
             ("\"-----BEGIN PRIVATE KEY-----\\nMIGH\"…: no", "\"-----BEGIN PRIVATE KEY-----…\"…: no"),

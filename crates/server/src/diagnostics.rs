@@ -106,6 +106,9 @@ pub struct PeerState {
     /// How far its wall clock is ahead of this member's, accurate to two seconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub clock_offset_ms: Option<i64>,
+    /// Whether it has reported other `auth.bindings` than this member has.
+    #[serde(default)]
+    pub has_other_bindings: bool,
 }
 
 /// The result of a connection test in one direction.
@@ -131,6 +134,7 @@ impl Diagnostics {
         addresses.extend(config.peer_addresses.clone());
         let others = addresses.iter().filter(|(id, _)| Some(**id) != config.member);
         let peers = others.map(|(id, address)| PeerState {
+            has_other_bindings: false,
             id: id.to_string(),
             address: address.clone(),
             outbound: match connect(address) {

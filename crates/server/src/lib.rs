@@ -15,6 +15,8 @@
 //! | `protocols` | the front ends for clients |
 //! | `service` | the single path from a front end to the replica |
 //! | `identity` | authentication, authorization and the audit log |
+//! | `bindings` | roles for JWTs and for a site's own certificates |
+//! | `https` | requests to other servers |
 //! | `connection_limit`, `rate_limit` | the connection limit, and the token bucket |
 //! | `peers` | the transport between members |
 //! | `tls` | loads and checks certificates |
@@ -41,11 +43,13 @@
 )]
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a failing test should stop and show where"))]
 
+mod bindings;
 mod config;
 mod connection_limit;
 mod data;
 mod diagnostics;
 mod error;
+mod https;
 mod identity;
 mod lease_log;
 mod lifecycle;

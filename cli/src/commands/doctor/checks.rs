@@ -55,6 +55,7 @@ pub(super) fn evaluate(machine: &Diagnostics, ttl_ms: u64) -> Vec<Finding> {
     }
     findings.push(clock_rate(machine));
     findings.extend(machine.peers.iter().filter_map(clock_offset));
+    findings.extend(machine.peers.iter().filter_map(bindings));
     findings.extend(machine.certificates.iter().map(certificate));
     findings.extend(machine.peers.iter().flat_map(connections));
     for member in &machine.duplicate_members {
@@ -226,6 +227,12 @@ fn clock_offset(peer: &PeerState) -> Option<Finding> {
         ),
         "run NTP on both machines, because certificates and tokens expire by the wall clock",
     ))
+}
+
+fn bindings(peer: &PeerState) -> Option<Finding> {
+    let message = format!("member {} has other auth.bindings", peer.id);
+    let remedy = "give all members the same list, and restart them one at a time";
+    peer.has_other_bindings.then(|| Finding::new("bindings", Severity::Warning, message, remedy))
 }
 
 fn certificate(state: &CertificateState) -> Finding {

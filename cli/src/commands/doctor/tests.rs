@@ -26,6 +26,7 @@ fn problems(change: impl FnOnce(&mut Diagnostics)) -> Vec<(&'static str, Severit
             error: None,
         }],
         peers: vec![PeerState {
+            has_other_bindings: false,
             id: "2".into(),
             address: "b.example:7401".into(),
             outbound: Reachability::Reachable,

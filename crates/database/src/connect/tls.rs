@@ -25,14 +25,6 @@ use super::{revocation, unsupported};
 use crate::error::{Error, ErrorKind};
 use crate::parameters::{Environment, Parameters, minor_tls_version};
 
-/// The CA bundles of Debian, Red Hat, SUSE, and Alpine or macOS.
-const SYSTEM_BUNDLES: [&str; 4] = [
-    "/etc/ssl/certs/ca-certificates.crt",
-    "/etc/pki/tls/certs/ca-bundle.crt",
-    "/etc/ssl/ca-bundle.pem",
-    "/etc/ssl/cert.pem",
-];
-
 /// How to secure a TCP connection.
 pub(super) struct Tls {
     pub(super) connector: MakeRustlsConnect,
@@ -141,8 +133,7 @@ fn versions(parameters: &Parameters) -> Result<Vec<&'static SupportedProtocolVer
 }
 
 fn system_bundle(environment: &Environment) -> Option<File> {
-    let installed = || SYSTEM_BUNDLES.into_iter().map(PathBuf::from).find(|path| path.exists());
-    let path = environment("SSL_CERT_FILE").map(PathBuf::from).or_else(installed)?;
+    let path = environment("SSL_CERT_FILE").map(PathBuf::from).or_else(input::certificate::system_bundle)?;
     Some(File { parameter: "sslrootcert", path })
 }
 

@@ -23,6 +23,11 @@ pub fn check_file(path: &Path) -> Vec<Mistake> {
     if let Some(files) = config.peer_tls {
         note(&raws, PEER_TLS, tls::peer_port(files, config.cluster, config.member).err());
     }
+    for (number, binding) in (1..).zip(&config.bindings) {
+        if let Err(fault) = binding.check_files() {
+            super::auth::note(&raws, &format!("binding {number}: {fault}"));
+        }
+    }
     let mut mistakes = raws.into_mistakes();
     mistakes.sort_by_key(|mistake| mistake.at.as_ref().map_or(Some(usize::MAX), |origin| origin.line()));
     mistakes

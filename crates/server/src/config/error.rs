@@ -89,6 +89,13 @@ pub enum ConfigError {
         /// The origin of the value that this one overrides.
         overrides: Option<Origin>,
     },
+    /// An entry of `auth.bindings` is invalid.
+    Binding {
+        /// Where the list was set.
+        origin: Origin,
+        /// The entry's number, and what is wrong with it.
+        fault: String,
+    },
     /// Two settings conflict.
     Conflict {
         /// The rule that they violate.
@@ -134,9 +141,9 @@ impl fmt::Display for ConfigError {
             ConfigError::Syntax { path, line, column, .. } => {
                 write!(f, "{}:{line}:{column}: ", path.display())?
             }
-            ConfigError::UnknownKey { origin, .. } | ConfigError::WrongValue { origin, .. } => {
-                write!(f, "{origin}: ")?
-            }
+            ConfigError::UnknownKey { origin, .. }
+            | ConfigError::WrongValue { origin, .. }
+            | ConfigError::Binding { origin, .. } => write!(f, "{origin}: ")?,
             _ => {}
         }
         self.write_message(f)
@@ -179,6 +186,9 @@ impl ConfigError {
                     }
                     None => Ok(()),
                 }
+            }
+            ConfigError::Binding { fault, .. } => {
+                write!(f, "auth.bindings: {}", input::secret::hidden(fault))
             }
             ConfigError::Conflict { rule, values, why } => write!(f, "{rule}, but {values}; {why}"),
             ConfigError::Incomplete { missing, set, origin } => {

@@ -63,7 +63,11 @@ keys! {
          Anyone who reaches the port may do anything. Default false.";
     "auth.first_token" = Varies(r#""0123456789abcdef-00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff-admin""#): "The hash of the token that `tenure init` created for the first operator, as ID-HASH-NAME. The \
          token is installed once, if the cluster has no other. Without TLS, clients must authenticate only \
-         if this is set. Default: none.";
+         if this or auth.bindings is set. Default: none.";
+    "auth.bindings" = Varies(r#"[]"#): "The roles of JWTs, and of certificates with a common name or a SPIFFE ID: one [[auth.bindings]] table \
+         for each, or an inline array in the variable. Use the same list on every member. Default: none.";
+    "auth.keys_cache" = Varies(r#""/var/lib/tenure""#): "The folder in which the member saves the keys that it fetches for auth.bindings. Default: the data \
+         folder; with store.url, systemd's STATE_DIRECTORY or else the folder of this file.";
     "audit.file" = Varies(r#""audit.jsonl""#): "The audit log, which records who did what, one JSON object per line. Reopened on SIGHUP, for \
          rotation. Default: no audit log.";
     "audit.bytes_max" = Fixed(r#""256MiB""#): "The size at which the audit log is rotated to NAME.older, replacing the previous file of that \

@@ -11,6 +11,7 @@
 //! certificate files take effect at once; everything else needs a restart. An invalid file changes
 //! nothing.
 
+mod auth;
 mod backup;
 mod check;
 mod client_urls;
@@ -46,6 +47,7 @@ use raw::RawSettings;
 pub(crate) use value::FirstToken;
 pub use voters::parse_voters;
 
+use crate::bindings::Binding;
 use crate::connection_limit::connections_default;
 pub use crate::log::{LogFormat, LogLevel};
 use crate::os::clock::wall_seconds;
@@ -99,6 +101,10 @@ pub struct Config {
     pub insecure_no_authentication: bool,
     /// The hash of the token that `tenure init` created for the first operator.
     pub(crate) first_token: Option<FirstToken>,
+    /// The roles of JWTs, and of certificates from other CAs.
+    pub(crate) bindings: Vec<Binding>,
+    /// The folder for the keys of the JWTs' issuers.
+    pub(crate) keys_cache: PathBuf,
     /// The path of the audit log, if enabled.
     pub audit: Option<PathBuf>,
     /// The size at which the audit log is rotated.
@@ -315,6 +321,7 @@ impl Config {
         let peer_default = || (peer_join || !peer_voters.is_empty()).then_some(PEER_LISTEN_DEFAULT);
         let is_single = peer_voters.len() <= 1 && !peer_join;
         let connections = raws.get("limits.connections", value::connections);
+        let bindings = auth::list(raws);
         Config {
             dev,
             permit: store.as_ref().and_then(|_| store::permit(raws)),
@@ -325,7 +332,10 @@ impl Config {
             etcd_listen: raws.get("etcd.listen", value::address),
             etcd_client_urls: raws.get("etcd.client_urls", client_urls::urls).unwrap_or_default(),
             peer_advertise: raws.get("peer.advertise", store::advertised),
-            tls: rules::tls_files(raws, CLIENT_TLS),
+            tls: rules::tls_files(raws, CLIENT_TLS)
+                .map(|files| TlsFiles { binding_cas: auth::cas(&bindings), ..files }),
+            bindings,
+            keys_cache: auth::keys_cache(raws, data.as_deref()),
             tls_resumption: raws.get("tls.resumption", value::yes_or_no).unwrap_or(true),
             ticket_lifetime: raws
                 .get("tls.ticket_lifetime", value::duration)
@@ -371,10 +381,10 @@ impl Config {
         }
     }
 
-    /// Whether the client port authenticates callers. By default it does if TLS or a first token is
-    /// configured.
+    /// Whether the client port authenticates callers. By default it does if TLS, a first token or a
+    /// binding is configured.
     pub(crate) fn authenticates(&self) -> bool {
-        let has_means = self.tls.is_some() || self.first_token.is_some();
+        let has_means = self.tls.is_some() || self.first_token.is_some() || !self.bindings.is_empty();
         has_means && !self.dev && !self.insecure_no_authentication
     }
 

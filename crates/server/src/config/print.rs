@@ -14,7 +14,7 @@ use super::{CLIENT_TLS, Config, ConfigError, Flags, Origin, PEER_TLS, store};
 const HEAD: &str =
     "# All settings of `tenure serve`. A setting is commented out if it has no fixed default.\n";
 /// The settings that are paths, other than the TLS files.
-const PATHS: [&str; 4] = ["data", "backup.folder", "audit.file", "audit.lease_log"];
+const PATHS: [&str; 5] = ["data", "auth.keys_cache", "backup.folder", "audit.file", "audit.lease_log"];
 
 /// Returns a configuration file with every setting's description and default.
 pub fn print_config() -> String {
@@ -93,6 +93,9 @@ fn of_dev(setting: &Setting, config: &Config) -> Option<String> {
 fn literal(setting: &Setting, raw: &RawValue, raws: &RawSettings) -> String {
     let (DefaultValue::Fixed(example) | DefaultValue::Varies(example)) = setting.default;
     let is_path = |key| PATHS.contains(&key) || CLIENT_TLS.contains(&key) || PEER_TLS.contains(&key);
+    if let RawValue::Array(text) = raw {
+        return text.clone();
+    }
     match raw.words() {
         _ if is_path(setting.key) => raws.get_path(setting.key).map_or(String::new(), |path| quoted(&path)),
         Some(words) if example.starts_with('"') => toml::Value::from(words).to_string(),

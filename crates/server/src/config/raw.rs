@@ -6,7 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
-use toml::de::{DeTable, DeValue};
+use serde::Deserialize;
+use toml::de::{DeTable, DeValue, ValueDeserializer};
 
 use super::error::ConfigError;
 use super::keys::{KEYS, nearest};
@@ -238,13 +239,15 @@ impl RawSettings {
     /// The value of `key` as a path. A path in a file is relative to that file's folder, so that
     /// the two can be moved together.
     pub(super) fn get_path(&self, key: &'static str) -> Option<PathBuf> {
-        let path = self.get(key, value::path)?;
-        Some(match self.effective(key) {
-            Some((_, Origin::File { path: file, .. })) => {
-                file.parent().map_or(path.clone(), |folder| folder.join(path))
-            }
-            _ => path,
-        })
+        Some(self.folder_of(key).join(self.get(key, value::path)?))
+    }
+
+    /// The base of the relative paths in the value of `key`.
+    pub(super) fn folder_of(&self, key: &str) -> &Path {
+        match self.effective(key) {
+            Some((_, Origin::File { path, .. })) => path.parent().unwrap_or(Path::new("")),
+            _ => Path::new(""),
+        }
     }
 
     /// The unparsed value of `key` with the highest precedence, and its origin.
@@ -293,7 +296,11 @@ fn raw(value: &DeValue<'_>) -> RawValue {
         },
         DeValue::Float(number) => RawValue::Other(number.as_str().to_owned()),
         DeValue::Datetime(when) => RawValue::Other(when.to_string()),
-        DeValue::Array(_) => RawValue::Other("an array".to_owned()),
+        DeValue::Array(_) => {
+            let array =
+                toml::Value::deserialize(ValueDeserializer::from(toml::Spanned::new(0..0, value.clone())));
+            RawValue::Array(array.map(|array| array.to_string()).unwrap_or_default())
+        }
         DeValue::Table(_) => RawValue::Other("a table".to_owned()),
     }
 }

@@ -182,7 +182,7 @@ pub(super) fn tls_files(raws: &RawSettings, [cert, key, ca]: [&'static str; 3]) 
     }
     let (missing, set) = match (cert_path, key_path, ca_path) {
         (Some(_), Some(_), None) if ca == PEER_TLS[2] => (ca, cert),
-        (Some(cert), Some(key), ca) => return Some(TlsFiles { cert, key, ca }),
+        (Some(cert), Some(key), ca) => return Some(TlsFiles { cert, key, ca, binding_cas: Vec::new() }),
         (None, None, None) => return None,
         (Some(_), None, _) => (key, cert),
         (None, Some(_), _) => (cert, key),

@@ -106,6 +106,7 @@ fn every_setting_can_be_set_in_the_file() {
         etcd_client_urls: vec!["https://a:2379".to_owned()],
         listen: "[::1]:0".parse().unwrap(),
         tls: Some(TlsFiles {
+            binding_cas: Vec::new(),
             cert: folder.0.path().join("node/a.crt"),
             key: "/etc/a.key".into(),
             ca: Some(folder.0.path().join("ca.crt")),
@@ -114,6 +115,7 @@ fn every_setting_can_be_set_in_the_file() {
         ticket_lifetime: Duration::from_hours(24),
         former_clusters: BTreeSet::new(),
         peer_tls: Some(TlsFiles {
+            binding_cas: Vec::new(),
             cert: folder.0.path().join("node/p.crt"),
             key: folder.0.path().join("p.key"),
             ca: Some("/etc/p.crt".into()),
@@ -121,6 +123,8 @@ fn every_setting_can_be_set_in_the_file() {
         insecure_plain_listener: true,
         insecure_no_authentication: false,
         first_token: None,
+        bindings: Vec::new(),
+        keys_cache: folder.0.path().join("d"),
         audit: Some(folder.0.path().join("audit.jsonl")),
         audit_bytes_max: 3 << 20,
         lease_log: Some(folder.0.path().join("lease.log")),
@@ -428,7 +432,12 @@ fn a_certificate_needs_its_key_and_a_ca_needs_both() {
     let set = |env: &[(&str, &str)]| load(dev(), env).map(|config| config.tls);
     let (cert, key, ca) =
         (("TENURE_TLS_CERT", "a.crt"), ("TENURE_TLS_KEY", "a.key"), ("TENURE_TLS_CLIENT_CA", "c.crt"));
-    let files = TlsFiles { cert: "a.crt".into(), key: "a.key".into(), ca: Some("c.crt".into()) };
+    let files = TlsFiles {
+        binding_cas: Vec::new(),
+        cert: "a.crt".into(),
+        key: "a.key".into(),
+        ca: Some("c.crt".into()),
+    };
     assert_eq!(set(&[cert, key, ca]), Ok(Some(files.clone())));
     assert_eq!(set(&[cert, key]), Ok(Some(TlsFiles { ca: None, ..files })));
     assert_eq!(set(&[]), Ok(None));

@@ -23,6 +23,8 @@ pub(super) enum RawValue {
     Bool(bool),
     /// An integer in the file.
     Integer(i64),
+    /// An array in the file, in inline syntax.
+    Array(String),
     /// A TOML value of a type that no setting has.
     Other(String),
 }
@@ -34,6 +36,7 @@ impl fmt::Display for RawValue {
             RawValue::Path(path) => write!(f, "{}", path.display()),
             RawValue::Bool(on) => write!(f, "{on}"),
             RawValue::Integer(number) => write!(f, "{number}"),
+            RawValue::Array(_) => f.write_str("an array"),
             RawValue::Other(text) => f.write_str(text),
         }
     }

@@ -16,6 +16,7 @@ use super::quota::Quotas;
 use super::token_usage::TokenUsage;
 use super::unknown_token_limiter::{LookupRateExceeded, UnknownTokenLimiter};
 use super::{AuthFailure, Caller, CredentialCache, Denial, Operation, Principal, Scope, Source, authorize};
+use crate::bindings::Bindings;
 
 /// The access control of one member.
 #[derive(Debug)]
@@ -24,6 +25,7 @@ pub(crate) struct AccessControl {
     open: bool,
     /// The credentials that tokens are checked against.
     pub(crate) cache: CredentialCache,
+    pub(crate) bindings: Bindings,
     pub(crate) token_usage: TokenUsage,
     pub(crate) shares: Arc<Shares>,
     audit: Option<Audit>,
@@ -54,6 +56,7 @@ impl AccessControl {
         AccessControl {
             open: true,
             cache: CredentialCache::new(cluster),
+            bindings: Bindings::default(),
             token_usage: TokenUsage::default(),
             shares: Shares::new(lease::CONNECTIONS_MAX, lease::CONNECTIONS_MAX),
             audit: None,

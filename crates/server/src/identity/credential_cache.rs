@@ -23,6 +23,7 @@ use tokio::sync::futures::Notified;
 
 use super::principal::default_leases;
 use super::{InvalidBearer, Principal, Secret, Source};
+use crate::bindings::Mismatch;
 use crate::spelling::composed;
 
 /// The credentials of one cluster.
@@ -86,6 +87,9 @@ pub(crate) enum AuthFailure {
     /// The certificate has expired.
     #[error("the certificate has expired")]
     CertificateExpired,
+    /// A JWT, or a certificate from a binding's CA, has no role.
+    #[error("{0}")]
+    Unbound(Mismatch),
 }
 
 impl CredentialCache {
@@ -179,6 +183,11 @@ impl CredentialCache {
         let id = match principal.source {
             Source::Token(id) => id,
             Source::Certificate { until } => return self.certified(until),
+            Source::Jwt { until } => {
+                return self
+                    .certified(until)
+                    .or(Err(AuthFailure::Unbound(Mismatch::Invalid("the JWT has expired"))));
+            }
             Source::Unasked => return Ok(()),
         };
         let state = self.state();

@@ -42,6 +42,12 @@ pub(crate) enum Source {
         /// The last second of its validity, in Unix time.
         until: u64,
     },
+    /// A JWT with a binding.
+    #[display("jwt")]
+    Jwt {
+        /// The last second of its validity, in Unix time.
+        until: u64,
+    },
     /// Authentication is disabled.
     #[display("unasked")]
     Unasked,

@@ -17,6 +17,7 @@ use tokio::sync::watch;
 
 use super::redirect::redirect_while_unhealthy;
 use super::{backups, credentials, leaseholders};
+use crate::bindings::Bindings;
 use crate::config::{Config, Throttle};
 use crate::connection_limit::{self as admission, ConcurrencyLimit};
 use crate::data::DataFolder;
@@ -99,6 +100,8 @@ impl Server {
         let mut access_control =
             AccessControl::new(identity.cluster, !config.authenticates(), audit.transpose()?)
                 .with_queue_capacity(config.commands);
+        access_control.bindings = Bindings::new(&config.bindings, &config.keys_cache);
+        access_control.bindings.follow_keys(&runtime);
         let (limit, capacity) = connection_limits(config);
         access_control.shares = replica::shares::Shares::new(limit, capacity);
         let gate = ConcurrencyLimit::new(capacity);

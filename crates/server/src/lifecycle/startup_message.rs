@@ -111,7 +111,12 @@ mod tests {
             |config: &Config, port| Greeting::of(config, ([127, 0, 0, 1], port).into()).examples.unwrap();
         assert!(examples(&config, 7400).contains("--holder me\n"));
         assert!(examples(&config, 9).contains("--holder me --endpoints http://127.0.0.1:9\n"));
-        config.tls = Some(TlsFiles { cert: "c".into(), key: "k".into(), ca: Some("a b/ca.crt".into()) });
+        config.tls = Some(TlsFiles {
+            binding_cas: Vec::new(),
+            cert: "c".into(),
+            key: "k".into(),
+            ca: Some("a b/ca.crt".into()),
+        });
         let text = examples(&config, 7400);
         assert!(text.contains("--endpoints https://127.0.0.1:7400 --ca 'a b/ca.crt'\n"), "{text}");
         assert!(text.contains("curl -s --cacert 'a b/ca.crt' -d"), "{text}");

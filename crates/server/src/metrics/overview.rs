@@ -47,6 +47,13 @@ pub(crate) fn overview(own: &Sample, mut entries: Vec<Entry>) -> Overview {
     let timing = own_reports().filter_map(|(_, it)| it.timing.clone()).collect();
     let issuers = own_reports().map(|(id, it)| (id.to_string(), it.issuers.clone())).collect();
     let backup_age_ms = own_reports().filter_map(|(_, it)| it.backup_age_ms).min();
+    let bindings = own_reports().find(|(_, it)| it.bindings != own.bindings).map(|(id, _)| {
+        let message = format!(
+            "members {} and {id} have different auth.bindings: make them equal, and restart",
+            own.status.member
+        );
+        reason(Severity::Warning, "bindings_differ", message)
+    });
     let mut limits = own.limits.clone();
     for (_, result) in entries.iter().filter(|(view, _)| view.id != own.status.member) {
         limits.extend(result.iter().flat_map(|report| &report.limits).cloned());
@@ -54,8 +61,10 @@ pub(crate) fn overview(own: &Sample, mut entries: Vec<Entry>) -> Overview {
     keep_fullest(&mut limits, |usage| usage);
     let members: Vec<_> =
         entries.into_iter().map(|entry| member(entry, leader, leader_report.as_ref())).collect();
-    let mut reasons: Vec<_> =
-        [no_leader(own, leader), unhealthy(&members), token(own), upgrade].into_iter().flatten().collect();
+    let mut reasons: Vec<_> = [no_leader(own, leader), unhealthy(&members), token(own), upgrade, bindings]
+        .into_iter()
+        .flatten()
+        .collect();
     reasons.extend(limits.iter().filter(|usage| is_nearly_full(usage)).map(warning));
     let status = ClusterStatus {
         cluster: format!("{:032x}", own.cluster),

@@ -35,6 +35,9 @@ pub(crate) struct SelfReport {
     pub(super) issuers: Vec<String>,
     /// The age of the newest backup in its `backup.folder`.
     pub(super) backup_age_ms: Option<u64>,
+    /// The digest of its `auth.bindings`.
+    #[serde(default)]
+    pub(crate) bindings: String,
 }
 
 impl SelfReport {
@@ -53,6 +56,7 @@ impl SelfReport {
             old_ca(sample),
             addresses(sample),
             backup(sample),
+            sample.jwt_key_error.as_ref().map(|error| reason(Severity::Warning, "jwt_keys_stale", error)),
             audit(sample),
             duplicate(sample),
         ];
@@ -67,6 +71,7 @@ impl SelfReport {
                 .as_ref()
                 .and_then(|it| it.age(sample.now))
                 .map(|age| age.as_millis() as u64),
+            bindings: sample.bindings.clone(),
             issuers: sample.own_cas.iter().map(|ca| ca.key_id.clone()).collect(),
         }
     }

@@ -44,6 +44,10 @@ pub(crate) struct Sample {
     pub(crate) moved_voter: Option<u64>,
     /// Whether `peer.addresses` is set.
     pub(crate) overrides_addresses: bool,
+    /// The digest of `auth.bindings`.
+    pub(crate) bindings: String,
+    /// Why the keys of an issuer of JWTs are not current.
+    pub(crate) jwt_key_error: Option<String>,
     /// `None` unless `backup.folder` is set.
     pub(crate) backup: Option<BackupState>,
     /// The completed TLS handshakes of clients, by kind.

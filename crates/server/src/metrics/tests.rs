@@ -99,6 +99,8 @@ fn sample() -> Sample {
         own_cas: Vec::new(),
         moved_voter: None,
         overrides_addresses: false,
+        bindings: String::new(),
+        jwt_key_error: None,
         backup: Some(BackupState::new(Duration::from_hours(1))),
         handshakes: [("full", 0), ("resumed", 0)],
         tokens: vec![(Role::Operator, 7 * DAY_SECONDS), (Role::Unit, 1)],

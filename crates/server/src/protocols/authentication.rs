@@ -9,7 +9,7 @@
 //! ```
 //!
 //! A token takes precedence: a request with an invalid token fails even if its certificate is
-//! valid.
+//! valid. A JWT is looked up in the bindings instead of the cache.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -21,17 +21,19 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, Version, header};
 use axum::middleware::Next;
 use axum::response::Response;
+use input::secret::is_jwt;
 use lease::Ttl;
 use replica::shares::Exhausted;
 
 use super::RouterState;
 use super::activity::Activity;
 use super::reply::{problem, problem_as};
+use crate::bindings::Mismatch;
 use crate::connection_limit::Permit;
-use crate::identity::{AuthFailure, Caller, LookupRateExceeded, Principal};
+use crate::identity::{AuthFailure, Caller, LookupRateExceeded, Principal, Source};
 use crate::os::clock::wall_seconds;
 use crate::service::{Service, lookup_rate_exceeded, retry_after_ms, unauthenticated};
-use crate::tls::{Name, Role};
+use crate::tls::{ClientCertificate, Role};
 
 /// Paths that need no authentication. `/readyz` shows its details only to authenticated callers.
 const PUBLIC_PATHS: [&str; 3] = ["/healthz", "/readyz", "/v1/openapi.json"];
@@ -50,15 +52,6 @@ pub(crate) struct ConnectionInfo {
     pub(crate) peer: SocketAddr,
     /// The client certificate, if one was presented.
     pub(crate) presented: Option<Arc<ClientCertificate>>,
-}
-
-/// The relevant fields of a client certificate.
-#[derive(Debug)]
-pub(crate) struct ClientCertificate {
-    /// The identity in the certificate, if it has one.
-    pub(crate) name: Option<Name>,
-    /// The last second of its validity, in Unix time.
-    pub(crate) until: u64,
 }
 
 /// Extractor for the authenticated caller and the service.
@@ -123,8 +116,13 @@ pub(super) async fn authenticate(
         }
         Err(AuthError::TooMany(why)) => return problem(lookup_rate_exceeded(&why)),
         Err(AuthError::NotYet) => {
-            let message = "this member cannot authenticate requests yet: it has no leader, or the first token is \
-                 being installed. A new cluster needs all its voters; try again, or use a client certificate";
+            let message = if token.is_some_and(|token| is_jwt(token.trim())) {
+                "this member does not have the JWT's key yet, and is asking the issuer: try again. `tenure \
+                 status` shows if that fails"
+            } else {
+                "this member cannot authenticate requests yet: it has no leader, or the first token is \
+                 being installed. A new cluster needs all its voters; try again, or use a client certificate"
+            };
             return problem(Problem::new(Code::NoLeader, message).retry_after_ms(500));
         }
     }
@@ -151,6 +149,7 @@ pub(super) fn authenticate_locally(service: &Service, request: &Request) -> Opti
     }
     let presented = || request.extensions().get::<ConnectionInfo>()?.presented.clone();
     match bearer(request.headers()) {
+        Some(token) if is_jwt(token.trim()) => by_jwt(service, &token).ok(),
         Some(token) => service.authenticate(&token).ok(),
         None => by_certificate(service, &*presented()?).ok(),
     }
@@ -193,6 +192,13 @@ pub(super) async fn by_token(
     token: &str,
     peer: Option<SocketAddr>,
 ) -> Result<Arc<Principal>, AuthError> {
+    if is_jwt(token.trim()) {
+        return by_jwt(service, token).map_err(|why| match service.access_control.check_lookup_rate(peer) {
+            Err(exceeded) => AuthError::TooMany(exceeded),
+            Ok(()) if why == Mismatch::KeyPending => AuthError::NotYet,
+            Ok(()) => AuthError::Unknown(AuthFailure::Unbound(why)),
+        });
+    }
     match service.access_control.cache.authenticate(token) {
         Err(AuthFailure::NoSuch(_)) => {}
         result => return result.map_err(AuthError::Unknown),
@@ -219,12 +225,24 @@ pub(super) async fn by_token(
     }
 }
 
+fn by_jwt(service: &Service, token: &str) -> Result<Arc<Principal>, Mismatch> {
+    let now = u64::try_from(wall_seconds()).unwrap_or_default();
+    let (found, until) = service.access_control.bindings.of_jwt(token.trim(), now)?;
+    let principal = Principal::certified(found.role, found.namespace, &found.name, until);
+    Ok(Arc::new(Principal { source: Source::Jwt { until }, ..principal }))
+}
+
 /// The principal of a client certificate. The certificate was verified in the handshake, but may
 /// have expired since.
 fn by_certificate(service: &Service, presented: &ClientCertificate) -> Result<Arc<Principal>, AuthFailure> {
     let until = presented.until;
     if u64::try_from(wall_seconds()).is_ok_and(|now| now > until) {
         return Err(AuthFailure::CertificateExpired);
+    }
+    if let (None, Some((leaf, cas))) = (&presented.name, presented.bindable.as_deref()) {
+        let found =
+            service.access_control.bindings.of_certificate(leaf, cas).map_err(AuthFailure::Unbound)?;
+        return Ok(Arc::new(Principal::certified(found.role, found.namespace, &found.name, until)));
     }
     let name = presented.name.as_ref().ok_or(AuthFailure::Nameless)?;
     match &name.role {

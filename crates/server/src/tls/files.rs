@@ -2,11 +2,11 @@
 //! used.
 
 use std::os::unix::fs::PermissionsExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use input::pem::{self, InvalidPem};
 use rustls::RootCertStore;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, TrustAnchor};
 
 use super::{Fingerprint, Leaf, TlsError, TlsFiles};
 use crate::os::clock::wall_seconds;
@@ -17,6 +17,7 @@ pub(crate) struct PemFiles {
     cert: Vec<u8>,
     key: Vec<u8>,
     ca: Option<Vec<u8>>,
+    binding_cas: Vec<Vec<u8>>,
 }
 
 /// A certificate with its chain, and its key.
@@ -38,6 +39,7 @@ impl PemFiles {
             cert: read(&files.cert)?,
             key: read(&files.key)?,
             ca: files.ca.as_deref().map(read).transpose()?,
+            binding_cas: files.binding_cas.iter().map(|path| read(path)).collect::<Result<_, _>>()?,
         })
     }
 
@@ -69,8 +71,10 @@ impl PemFiles {
     /// # Errors
     /// The file has no certificate, or a malformed one.
     pub(super) fn ca_fingerprint(&self, files: &TlsFiles) -> Result<Fingerprint, TlsError> {
-        let (Some(path), Some(text)) = (&files.ca, &self.ca) else { return Ok(Fingerprint::of(&[])) };
-        let mut each: Vec<_> = certificates(path, text)?.iter().map(|ca| Fingerprint::of(ca).0).collect();
+        let mut each = Vec::new();
+        for (path, text) in self.ca_files(files) {
+            each.extend(certificates(path, text)?.iter().map(|ca| Fingerprint::of(ca).0));
+        }
         each.sort_unstable();
         Ok(Fingerprint::of(each.as_flattened()))
     }
@@ -80,15 +84,36 @@ impl PemFiles {
     /// # Errors
     /// The file has no certificate, or a malformed one.
     pub(super) fn roots(&self, files: &TlsFiles) -> Result<Option<RootCertStore>, TlsError> {
-        let (Some(path), Some(text)) = (&files.ca, &self.ca) else { return Ok(None) };
-        let mut roots = RootCertStore::empty();
-        for certificate in certificates(path, text)? {
-            let garbled =
-                |error: rustls::Error| TlsError::Malformed { path: path.clone(), cause: error.to_string() };
-            roots.add(certificate).map_err(garbled)?;
+        let mut roots = Vec::new();
+        for anchor in self.anchors(files)?.concat() {
+            if !roots.contains(&anchor) {
+                roots.push(anchor);
+            }
         }
-        Ok(Some(roots))
+        Ok((!roots.is_empty()).then_some(RootCertStore { roots }))
     }
+
+    /// The CAs in each file of `binding_cas`, and last those in `ca`.
+    pub(super) fn anchors(&self, files: &TlsFiles) -> Result<Vec<Anchors>, TlsError> {
+        self.ca_files(files).map(|(path, text)| anchors_in(path, text)).collect()
+    }
+
+    fn ca_files<'a>(&'a self, files: &'a TlsFiles) -> impl Iterator<Item = (&'a PathBuf, &'a Vec<u8>)> {
+        files.binding_cas.iter().zip(&self.binding_cas).chain(files.ca.iter().zip(&self.ca))
+    }
+}
+
+/// The CAs in one file.
+pub(super) type Anchors = Vec<TrustAnchor<'static>>;
+
+fn anchors_in(path: &Path, text: &[u8]) -> Result<Anchors, TlsError> {
+    let mut store = RootCertStore::empty();
+    for certificate in certificates(path, text)? {
+        let garbled =
+            |error: rustls::Error| TlsError::Malformed { path: path.to_owned(), cause: error.to_string() };
+        store.add(certificate).map_err(garbled)?;
+    }
+    Ok(store.roots)
 }
 
 pub(super) fn read(path: &Path) -> Result<Vec<u8>, TlsError> {

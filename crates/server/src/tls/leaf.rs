@@ -19,6 +19,10 @@ const SHOWN_MAX: usize = 8;
 pub(crate) struct Leaf {
     /// Its alternative names, as text: URIs, host names and addresses.
     pub(crate) names: Vec<String>,
+    /// Its URI, if it has exactly one, as SPIFFE requires.
+    pub(crate) uri: Option<String>,
+    /// Its common name, if it has exactly one.
+    pub(crate) common_name: Option<String>,
     /// The issuer's distinguished name.
     pub(crate) issuer: String,
     /// Its own distinguished name.
@@ -42,8 +46,8 @@ impl Leaf {
         let (_, certificate) =
             X509Certificate::from_der(der).map_err(|error| format!("not a certificate: {error}"))?;
         let names = match certificate.subject_alternative_name() {
-            Ok(Some(names)) => names.value.general_names.iter().filter_map(shown).collect(),
-            Ok(None) => Vec::new(),
+            Ok(Some(names)) => &names.value.general_names[..],
+            Ok(None) => &[],
             Err(error) => return Err(format!("invalid alternative names: {error}")),
         };
         let extensions = || certificate.extensions().iter().map(|it| it.parsed_extension());
@@ -57,7 +61,10 @@ impl Leaf {
         });
         let validity = certificate.validity();
         Ok(Leaf {
-            names,
+            names: names.iter().filter_map(shown).collect(),
+            uri: sole(names.iter().filter(|name| matches!(name, GeneralName::URI(_)))).and_then(shown),
+            common_name: sole(certificate.subject().iter_common_name())
+                .and_then(|name| Some(name.as_str().ok()?.to_owned())),
             issuer: certificate.issuer().to_string(),
             subject: certificate.subject().to_string(),
             key_id: key_id.map(|id| HEXLOWER.encode(id.0)),
@@ -113,6 +120,10 @@ impl fmt::Display for Leaf {
         }
         write!(f, ", issued by {}", Quoted(&self.issuer))
     }
+}
+
+fn sole<T>(mut items: impl Iterator<Item = T>) -> Option<T> {
+    items.next().filter(|_| items.next().is_none())
 }
 
 fn shown(name: &GeneralName<'_>) -> Option<String> {

@@ -53,7 +53,7 @@ pub(crate) use issuer::Issuer;
 pub(crate) use leaf::Leaf;
 pub(crate) use name::{Name, Role, operator};
 pub(crate) use peers::{PeerConfigs, member_of, peer_port};
-pub(crate) use port::{ClientPort, client_port};
+pub(crate) use port::{ClientCertificate, ClientPort, client_port};
 pub(crate) use rejection::{PEER_CA, describe_handshake_error};
 pub(crate) use reloading_cert::{OwnCa, Reload, ReloadingCert};
 pub(crate) use resumption::resumable;
@@ -70,6 +70,8 @@ pub struct TlsFiles {
     pub key: PathBuf,
     /// The CAs for verifying the other side. If `None`, no certificate is requested.
     pub ca: Option<PathBuf>,
+    /// Further CA files, whose certificates have an identity only through a binding.
+    pub binding_cas: Vec<PathBuf>,
 }
 
 /// The cryptography provider for all TLS configurations.

@@ -10,8 +10,7 @@
 //! tenure://CLUSTER/ca/peer              the CA for members
 //! ```
 //!
-//! Common names and addresses never serve as identities. A common name has no defined syntax, and
-//! an address can change.
+//! An address never serves as an identity, because it can change. A common name needs a binding.
 
 use std::fmt;
 use std::str::FromStr;

@@ -1,17 +1,18 @@
 //! Builds the rustls configuration of a listening port from its files.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use input::certificate::first_expiry;
+use rustls::pki_types::CertificateDer;
 use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{NoClientAuth, NoServerSessionStorage};
 use rustls::{Error, ServerConfig, version};
 
-use super::files::PemFiles;
-use super::issuer::{Authorities, TrustedIds};
+use super::files::{Anchors, PemFiles};
+use super::issuer::{Authorities, TrustedIds, has_signed};
 use super::logging_verifier::{ClientAuth, LoggingVerifier};
-use super::{Fingerprint, ReloadingCert, TlsError, TlsFiles, provider};
+use super::{Fingerprint, Leaf, Name, ReloadingCert, TlsError, TlsFiles, provider};
 
 /// The client port's ALPN protocols. Sessions need HTTP/1.1; other requests may use either.
 const PROTOCOLS: [&[u8]; 2] = [b"h2", b"http/1.1"];
@@ -22,12 +23,45 @@ pub(crate) struct ClientPort {
     pub(crate) config: Arc<ServerConfig>,
     /// The verifier in `config`.
     pub(super) verifier: Arc<dyn ClientCertVerifier>,
-    /// Identifies the CAs of `tls.client_ca`. A ticket is valid only under the same CAs.
+    /// Identifies the trusted CAs. A ticket is valid only under the same CAs.
     pub(super) authorities: Fingerprint,
-    /// The CAs of `tls.client_ca`.
+    /// All trusted CAs.
     pub(crate) issuers: Authorities,
+    /// Those of `tls.client_ca`.
+    client_cas: Anchors,
+    /// Those of the bindings, by their files.
+    binding_cas: Vec<(PathBuf, Anchors)>,
     /// The earliest expiry in the chain of `tls.cert`, in Unix seconds.
     pub(super) until: u64,
+}
+
+/// The relevant fields of a client certificate.
+#[derive(Debug)]
+pub(crate) struct ClientCertificate {
+    /// Its `tenure://` identity, if a CA in `tls.client_ca` has issued it.
+    pub(crate) name: Option<Name>,
+    /// Its fields, and the bindings' CA files that verify it, if there are any.
+    pub(crate) bindable: Option<Box<(Leaf, Vec<PathBuf>)>>,
+    /// The last second of its validity, in Unix time.
+    pub(crate) until: u64,
+}
+
+impl ClientPort {
+    /// Reads a chain that a handshake with this configuration has verified.
+    pub(crate) fn identify(&self, chain: &[CertificateDer<'_>]) -> Option<ClientCertificate> {
+        let leaf = Leaf::read(chain.first()?).ok()?;
+        let is_from = |cas: &Anchors| cas.iter().any(|ca| has_signed(ca, chain));
+        // The handshake does not tell which CA it used, so that needs a second verification.
+        let name = leaf.name().filter(|_| self.binding_cas.is_empty() || is_from(&self.client_cas));
+        let files: Vec<_> =
+            self.binding_cas.iter().filter(|(_, cas)| is_from(cas)).map(|(file, _)| file.clone()).collect();
+        let until = u64::try_from(leaf.until).unwrap_or_default();
+        Some(ClientCertificate {
+            name,
+            bindable: (!files.is_empty()).then(|| Box::new((leaf, files))),
+            until,
+        })
+    }
 }
 
 /// Loads the client port's TLS configuration.
@@ -42,8 +76,19 @@ pub(crate) fn client_port(files: TlsFiles) -> Result<ReloadingCert<Arc<ClientPor
         let mut config = server_config(files, texts, Arc::clone(&verifier))?;
         config.alpn_protocols = PROTOCOLS.map(<[u8]>::to_vec).into();
         let authorities = texts.ca_fingerprint(files)?;
+        let mut anchors = texts.anchors(files)?;
+        let client_cas = anchors.split_off(files.binding_cas.len()).concat();
+        let binding_cas = files.binding_cas.iter().cloned().zip(anchors).collect();
         let issuers = Authorities::install(texts.roots(files)?, &trusted);
-        Ok(Arc::new(ClientPort { config: Arc::new(config), verifier, authorities, issuers, until }))
+        Ok(Arc::new(ClientPort {
+            config: Arc::new(config),
+            verifier,
+            authorities,
+            issuers,
+            client_cas,
+            binding_cas,
+            until,
+        }))
     })
 }
 
@@ -54,7 +99,8 @@ pub(super) fn client_verifier(
     ca: &'static str,
     auth: ClientAuth,
 ) -> Result<Arc<dyn ClientCertVerifier>, TlsError> {
-    let (Some(roots), Some(path)) = (texts.roots(files)?, &files.ca) else {
+    let (Some(roots), Some(path)) = (texts.roots(files)?, files.ca.as_ref().or(files.binding_cas.first()))
+    else {
         return Ok(Arc::new(NoClientAuth));
     };
     Ok(LoggingVerifier::new(roots, ca, auth).map_err(|cause| unusable(path, cause))?)

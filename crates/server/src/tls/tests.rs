@@ -16,6 +16,7 @@ fn made(parent: &Path) -> TlsFiles {
     let init = Init { folder: folder.clone(), hosts: vec!["localhost".parse().unwrap()], listen: None };
     init.cluster("alice", Default::default()).unwrap();
     TlsFiles {
+        binding_cas: Vec::new(),
         cert: folder.join("node/server.crt"),
         key: folder.join("node/server.key"),
         ca: Some(folder.join("ca/client.crt")),

@@ -41,6 +41,7 @@ impl Cluster {
         let folder = self.parent.path().join(member.to_string());
         let file = |name: &str| folder.join(Path::new(name));
         TlsFiles {
+            binding_cas: Vec::new(),
             cert: file(&format!("{pair}.crt")),
             key: file(&format!("{pair}.key")),
             ca: Some(file(&format!("ca/{ca}.crt"))),
@@ -144,6 +145,7 @@ async fn retiring_a_ca_ends_only_the_connections_of_its_certificates() {
             Renew { folder: folder(name), member, hosts, old: None }.make(&folder("1")).unwrap();
             let file = |file| folder(name).join(file);
             TlsFiles {
+                binding_cas: Vec::new(),
                 cert: file("node/peer.crt"),
                 key: file("node/peer.key"),
                 ca: Some(file("ca/peer.crt")),

@@ -123,7 +123,8 @@ impl etcd::Service for EtcdService {
             Ok(principal) => access.admit(principal, peer),
             Err(AuthError::Unknown(why)) => {
                 access.audit_auth_failure(peer, why);
-                let is_missing = matches!(why, AuthFailure::Nothing | AuthFailure::Nameless);
+                let is_missing = matches!(why, AuthFailure::Nothing | AuthFailure::Nameless)
+                    || (token.is_none() && matches!(why, AuthFailure::Unbound(_)));
                 return Err(if is_missing { AccessError::Missing } else { AccessError::Invalid });
             }
             Err(AuthError::TooMany(_)) => return Err(OVERLOADED),

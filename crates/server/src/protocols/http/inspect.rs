@@ -81,6 +81,7 @@ pub(super) async fn whoami(context: RequestContext) -> Json<CallerIdentity> {
     let authentication = match principal.source {
         Source::Token(_) => "token",
         Source::Certificate { .. } => "certificate",
+        Source::Jwt { .. } => "jwt",
         Source::Unasked => "disabled",
     };
     Json(CallerIdentity {

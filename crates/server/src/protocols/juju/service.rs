@@ -101,6 +101,9 @@ impl apiserver::Service for JujuService {
                 }
                 match principal.source {
                     Source::Token(id) => AuthFailure::AnotherTag(id),
+                    Source::Jwt { .. } => AuthFailure::Unbound(crate::bindings::Mismatch::Invalid(
+                        "the JWT is not for the tag of this login",
+                    )),
                     Source::Certificate { .. } | Source::Unasked => AuthFailure::Nameless,
                 }
             }

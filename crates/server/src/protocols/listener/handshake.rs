@@ -34,7 +34,9 @@ use tokio::time::timeout;
 
 use crate::log::LogLimiter;
 use crate::protocols::reply::raw_problem;
-use crate::tls::{ClientPort, HandshakeCounters, Issuer, ReloadingCert, Stream, TicketKeys, resumable};
+use crate::tls::{
+    ClientCertificate, ClientPort, HandshakeCounters, Issuer, ReloadingCert, Stream, TicketKeys, resumable,
+};
 use sources::Sources;
 
 /// Timeout from accept to the end of the handshake.
@@ -53,8 +55,8 @@ static SLOW: LogLimiter = LogLimiter::new(Duration::from_secs(1));
 
 /// A TLS connection. It is boxed because it is large and would be copied into each future.
 pub(crate) type TlsConnection = Box<Stream<TcpStream>>;
-/// A connection after its handshake, and the CA of the client's certificate, if it presented one.
-type Secured = (TlsConnection, Option<Issuer>);
+/// A connection after its handshake, and the client's certificate with its CA, if it presented one.
+type Secured = (TlsConnection, Option<ClientCertificate>, Option<Issuer>);
 
 /// The TLS configuration and handshake limits of the port.
 pub(crate) struct Handshakes {
@@ -186,7 +188,8 @@ impl Handshakes {
             Ok(()) => {
                 self.counters.count(secured.is_resumed());
                 let issuer = secured.presented().map(|chain| port.issuers.issuer_of(chain));
-                Some((secured, issuer))
+                let certificate = secured.presented().and_then(|chain| port.identify(chain));
+                Some((secured, certificate, issuer))
             }
             Err(error) => {
                 log_failure(peer, &error);

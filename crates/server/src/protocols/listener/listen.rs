@@ -11,13 +11,12 @@ use tokio::sync::watch;
 
 use super::connection::{Connection, http};
 use super::connection_admission::ConnectionAdmission;
-use super::handshake::{TlsConnection, send_and_close};
+use super::handshake::send_and_close;
 use super::overflow::{OVERFLOW_MAX, full, log_rejection};
 use crate::connection_limit::ConcurrencyLimit;
 use crate::log::LogLimiter;
-use crate::protocols::authentication::{ClientCertificate, ConnectionInfo};
+use crate::protocols::authentication::ConnectionInfo;
 use crate::protocols::reply::raw_problem;
-use crate::tls::Leaf;
 
 /// The listen backlog. A backlog of 128 overflows when 15,000 clients connect at once.
 pub const LISTEN_BACKLOG: u32 = 4_096;
@@ -82,8 +81,8 @@ pub(crate) async fn accept(
                     // The handshake's future is large. It runs in a task of its own, so that its
                     // memory is freed once the connection is being served.
                     Some(handshakes) => drop(tokio::spawn(async move {
-                        if let Some((stream, issuer)) = handshakes.shake(stream, peer).await {
-                            connection.info.presented = presented(&stream);
+                        if let Some((stream, certificate, issuer)) = handshakes.shake(stream, peer).await {
+                            connection.info.presented = certificate.map(Arc::new);
                             tokio::spawn(connection.serve(stream, issuer));
                         }
                     })),
@@ -104,13 +103,6 @@ pub(crate) async fn accept(
 pub(crate) async fn stopped(stop: &mut watch::Receiver<bool>) {
     // The result borrows the channel and must not be held across an await.
     drop(stop.wait_for(|stop| *stop).await);
-}
-
-/// Parses the client certificate, if there is one.
-fn presented(stream: &TlsConnection) -> Option<Arc<ClientCertificate>> {
-    let leaf = Leaf::read(stream.presented()?.first()?).ok();
-    let until = leaf.as_ref().and_then(|leaf| u64::try_from(leaf.until).ok()).unwrap_or_default();
-    Some(Arc::new(ClientCertificate { name: leaf.and_then(|leaf| leaf.name()), until }))
 }
 
 /// Rejects a connection when the overflow permits are used up too. A plain connection gets a 503

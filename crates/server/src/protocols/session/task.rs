@@ -138,7 +138,9 @@ impl Session {
             Source::Certificate { .. } | Source::Unasked => {
                 self.drain(CERTIFICATE_ENDED, &Resumption::NewSession, RECONNECT_DELAY, now)
             }
-            Source::Token(_) => self.drain(TOKEN_ENDED, &Resumption::Never, RECONNECT_DELAY, now),
+            Source::Token(_) | Source::Jwt { .. } => {
+                self.drain(TOKEN_ENDED, &Resumption::Never, RECONNECT_DELAY, now)
+            }
         }
     }
 

@@ -18,7 +18,7 @@ use replica::metrics::{BUCKET_BOUNDS, Distribution};
 
 use super::Monitor;
 use crate::diagnostics::{CertificateState, Diagnostics, PeerState, Reachability, millis_rounded_up};
-use crate::metrics::{QueryError, Store};
+use crate::metrics::{QueryError, SelfReport, Store};
 use crate::os::clock::wall_seconds;
 use crate::peers::QUERY_MARK;
 use crate::service::peer_query::{PeerQuery, admit};
@@ -71,7 +71,10 @@ impl Monitor {
     }
 
     async fn test_peer(&self, me: u64, view: MemberView) -> PeerState {
-        let clock = self.service.peers.query::<i64>(view.id, &PeerQuery::Clock).await;
+        let (clock, report) = tokio::join!(
+            self.service.peers.query::<i64>(view.id, &PeerQuery::Clock),
+            self.service.peers.query::<SelfReport>(view.id, &PeerQuery::Report)
+        );
         let offset = clock.as_ref().ok().map(|theirs| theirs.saturating_sub(wall_seconds()));
         let untested = |why: &str| Reachability::Untested(why.to_owned());
         let inbound = match &clock {
@@ -86,6 +89,8 @@ impl Monitor {
             address: self.resources.address_overrides.get(&view.id).cloned().unwrap_or(view.address),
             outbound: reachability(clock),
             inbound,
+            has_other_bindings: report
+                .is_ok_and(|it| it.bindings != self.service.access_control.bindings.digest()),
             clock_offset_ms: offset.map(|seconds| seconds.saturating_mul(1_000)),
         }
     }

@@ -58,6 +58,8 @@ impl Monitor {
             own_cas: certificates.iter().filter_map(|port| port.own_ca()).collect(),
             moved_voter: self.service.backend.members().into_iter().find(has_moved).map(|view| view.id),
             overrides_addresses: !self.resources.address_overrides.is_empty(),
+            bindings: self.service.access_control.bindings.digest(),
+            jwt_key_error: self.service.access_control.bindings.key_error(),
             backup: self.resources.backup.as_ref().map(|state| state.borrow().clone()),
             handshakes: self.resources.handshakes.read(),
             tokens: metrics::token_expiries(credentials.values(), now),

@@ -17,8 +17,12 @@ use crate::tls::{TlsFiles, client_port, provider};
 fn sides(folder: &Path, of_source: usize) -> (Handshakes, Arc<ClientConfig>) {
     let init = Init { folder: folder.to_owned(), hosts: vec!["localhost".parse().unwrap()], listen: None };
     init.cluster("alice", Default::default()).unwrap();
-    let files =
-        TlsFiles { cert: folder.join("node/server.crt"), key: folder.join("node/server.key"), ca: None };
+    let files = TlsFiles {
+        binding_cas: Vec::new(),
+        cert: folder.join("node/server.crt"),
+        key: folder.join("node/server.key"),
+        ca: None,
+    };
     let mut roots = RootCertStore::empty();
     roots.add(CertificateDer::from_pem_file(folder.join("ca/client.crt")).unwrap()).unwrap();
     let client = ClientConfig::builder_with_provider(provider())

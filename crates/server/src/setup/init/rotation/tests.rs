@@ -44,6 +44,7 @@ fn rotation_steps_are_repeatable_and_leave_the_new_cas() {
         assert_eq!(cas(&folder, "client")[0], old[0][0], "the old CA stays first");
     }
     let files = TlsFiles {
+        binding_cas: Vec::new(),
         cert: folder.join("node/server.crt"),
         key: folder.join("node/server.key"),
         ca: Some(folder.join("ca/client.crt")),

@@ -1,0 +1,213 @@
+//! One entry of `auth.bindings`: its syntax, its rules, and its pattern.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use input::duration::GoDuration;
+use lease::{Holder, Namespace, Quoted, Role};
+
+use super::Match;
+use super::issuer::KeySource;
+use crate::spelling::composed;
+
+const LIFETIME_MAX_DEFAULT: Duration = Duration::from_hours(24);
+
+/// A valid binding.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Binding {
+    pub(super) proof: Proof,
+    /// The subject, common name or SPIFFE ID. Each `*` is a whole segment.
+    pattern: String,
+    role: Role,
+    namespace: Option<String>,
+    /// The principal's name. It has no more `*` than `pattern`.
+    name: String,
+}
+
+/// How a client proves the identity.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Proof {
+    Jwt {
+        issuer: String,
+        audience: String,
+        keys: KeySource,
+        lifetime_max: Duration,
+    },
+    /// The common name of a certificate from a CA in this file.
+    CommonName(PathBuf),
+    /// The only URI of a certificate from a CA in this file.
+    Spiffe(PathBuf),
+}
+
+/// The fields of an entry that are not parsed yet.
+struct Fields(BTreeMap<String, String>);
+
+/// Parses an array in TOML's inline syntax. Paths are relative to `folder`.
+pub(crate) fn parse(text: &str, folder: &Path) -> Result<Vec<Binding>, String> {
+    let entries: Option<Vec<_>> = text.trim().parse::<toml::Value>().ok().and_then(|it| it.try_into().ok());
+    let entries =
+        entries.ok_or("start each binding with [[auth.bindings]], and put every value in quotes")?;
+    let mut list: Vec<Binding> = Vec::new();
+    for fields in entries {
+        let number = list.len() + 1;
+        let binding =
+            Binding::parse(Fields(fields), folder).map_err(|why| format!("binding {number}: {why}"))?;
+        if list.iter().any(|other| other.has_other_keys(&binding)) {
+            return Err(format!(
+                "binding {number}: all bindings of an issuer need the same keys, keys_ca and keys_token_file"
+            ));
+        }
+        list.push(binding);
+    }
+    Ok(list)
+}
+
+impl Fields {
+    fn optional(&mut self, key: &str) -> Option<String> {
+        self.0.remove(key)
+    }
+
+    fn required(&mut self, key: &str) -> Result<String, String> {
+        self.optional(key)
+            .filter(|text| !text.is_empty())
+            .ok_or_else(|| format!("`{key}` is missing or empty"))
+    }
+
+    fn key_source(&mut self, folder: &Path) -> Result<KeySource, String> {
+        let keys = self.required("keys")?;
+        if !keys.contains("://") {
+            return Ok(KeySource::File(folder.join(keys)));
+        }
+        Ok(KeySource::Url {
+            url: crate::https::url(&keys)
+                .ok_or("`keys` must be a path, or an https:// URL without a user")?,
+            ca: self.optional("keys_ca").map(|path| folder.join(path)),
+            token_file: self.optional("keys_token_file").map(|path| folder.join(path)),
+        })
+    }
+
+    /// The kind of identity, and its pattern.
+    fn identity(&mut self, folder: &Path) -> Result<(Proof, String), String> {
+        if let Some(pattern) = self.optional("common_name") {
+            return Ok((Proof::CommonName(folder.join(self.required("ca")?)), pattern));
+        }
+        if let Some(pattern) = self.optional("spiffe") {
+            pattern.strip_prefix("spiffe://").ok_or("`spiffe` must begin with spiffe://")?;
+            return Ok((Proof::Spiffe(folder.join(self.required("ca")?)), pattern));
+        }
+        let pattern = self.optional("subject").ok_or("it needs `subject`, `common_name` or `spiffe`")?;
+        let duration = |text: String| GoDuration::parse(&text).ok()?.unsigned().filter(|it| it.as_secs() > 0);
+        let lifetime_max = self.optional("lifetime_max").map_or(Some(LIFETIME_MAX_DEFAULT), duration);
+        let proof = Proof::Jwt {
+            issuer: self.required("issuer")?,
+            audience: self.required("audience")?,
+            keys: self.key_source(folder)?,
+            lifetime_max: lifetime_max
+                .ok_or("`lifetime_max` must be a duration of at least 1s, such as \"24h\"")?,
+        };
+        Ok((proof, pattern))
+    }
+}
+
+impl Binding {
+    fn parse(mut fields: Fields, folder: &Path) -> Result<Binding, String> {
+        let (proof, pattern) = fields.identity(folder)?;
+        let roles: Vec<_> = Role::KNOWN.iter().map(|role| role.as_str()).collect();
+        let role = Role::parse(&fields.required("role")?.to_lowercase());
+        let role = role.ok_or_else(|| format!("`role` must be one of {}", roles.join(", ")))?;
+        let namespace = fields.optional("namespace");
+        let binding = Binding { proof, pattern, role, namespace, name: fields.required("name")? };
+        if let Some(key) = fields.0.keys().next() {
+            return Err(format!("the field {} is unknown, or does not fit the other fields", Quoted(key)));
+        }
+        binding.check()?;
+        Ok(binding)
+    }
+
+    fn check(&self) -> Result<(), String> {
+        Holder::parse(&composed(&self.name)).map_err(|why| format!("`name` is invalid: {why}"))?;
+        if let Some(namespace) = &self.namespace {
+            Namespace::parse(&composed(namespace)).map_err(|why| format!("`namespace` is invalid: {why}"))?;
+        }
+        let wildcards = self.pattern.matches('*').count();
+        let whole_segments = self.pattern.split(self.separators()).filter(|segment| *segment == "*").count();
+        let rules = [
+            (!self.pattern.is_empty(), "the identity is empty"),
+            (wildcards == whole_segments, "a * must be a whole segment"),
+            (self.name.matches('*').count() <= wildcards, "`name` has more * than the identity"),
+            (self.namespace.as_ref().is_none_or(|it| !it.contains('*')), "`namespace` cannot have a *"),
+            (
+                wildcards == 0 || matches!(self.role, Role::App | Role::Unit | Role::Reader),
+                "an identity with a * can only have the role app, unit or reader",
+            ),
+            (
+                self.namespace.is_some() || (wildcards == 0 && !self.role.needs_namespace()),
+                "`namespace` is missing",
+            ),
+            (self.namespace.is_none() || self.role != Role::Backup, "the role backup has no namespace"),
+        ];
+        rules.iter().find(|(holds, _)| !holds).map_or(Ok(()), |(_, fault)| Err((*fault).to_owned()))
+    }
+
+    fn has_other_keys(&self, other: &Binding) -> bool {
+        match (&self.proof, &other.proof) {
+            (Proof::Jwt { issuer, keys, .. }, Proof::Jwt { issuer: theirs, keys: their_keys, .. }) => {
+                issuer == theirs && keys != their_keys
+            }
+            _ => false,
+        }
+    }
+
+    /// A slash always ends a segment, so that a wildcard cannot reach under another app's lease.
+    fn separators(&self) -> &'static [char] {
+        if matches!(self.proof, Proof::CommonName(_)) { &['.', ':', '/'] } else { &[':', '/'] }
+    }
+
+    /// Matches an identity byte for byte, because its issuer may tell spellings apart.
+    pub(super) fn apply(&self, identity: &str) -> Option<Match<'_>> {
+        let mut literals = self.pattern.split('*');
+        let mut name_parts = self.name.split('*');
+        let mut rest = identity.strip_prefix(literals.next()?)?;
+        let mut name = name_parts.next()?.to_owned();
+        for literal in literals {
+            let segment = rest.split(self.separators()).next()?;
+            // Two spellings of a segment would become one principal.
+            if segment.is_empty() || composed(segment) != segment {
+                return None;
+            }
+            rest = rest[segment.len()..].strip_prefix(literal)?;
+            if let Some(part) = name_parts.next() {
+                name.extend([segment, part]);
+            }
+        }
+        let is_match = rest.is_empty() && Holder::parse(&composed(&name)).is_ok();
+        is_match.then_some(Match { role: self.role, namespace: self.namespace.as_deref(), name })
+    }
+
+    /// The CA file of a binding for certificates.
+    pub(crate) fn ca(&self) -> Option<&Path> {
+        match &self.proof {
+            Proof::CommonName(ca) | Proof::Spiffe(ca) => Some(ca),
+            Proof::Jwt { .. } => None,
+        }
+    }
+
+    /// Reads the files of a binding for JWTs, without using the network.
+    pub(crate) fn check_files(&self) -> Result<(), String> {
+        if let Proof::Jwt { keys, .. } = &self.proof { keys.check_files() } else { Ok(()) }
+    }
+
+    /// What members must agree on. Paths may differ. Members of two versions compare this text.
+    pub(super) fn rule(&self) -> String {
+        let proof = match &self.proof {
+            Proof::Jwt { issuer, audience, lifetime_max, .. } => {
+                format!("{issuer}\t{audience}\t{}", lifetime_max.as_secs())
+            }
+            Proof::CommonName(_) => "common_name".to_owned(),
+            Proof::Spiffe(_) => "spiffe".to_owned(),
+        };
+        [&proof, &self.pattern, self.role.as_str(), self.namespace.as_deref().unwrap_or_default(), &self.name]
+            .join("\t")
+    }
+}

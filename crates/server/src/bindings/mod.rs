@@ -1,0 +1,127 @@
+//! A *binding* gives a role to an identity from outside the cluster (docs/reference/bindings.md).
+//!
+//! ```text
+//! JWT ─────────▶ issuer's keys ─▶ audience, subject ─┐
+//!                                                    ├─▶ exactly one binding ─▶ role, namespace, name
+//! certificate ─▶ its CA ─▶ common name, SPIFFE ID ───┘
+//! ```
+//!
+//! Bindings are in each member's configuration, not in the log. No lookup waits for the network.
+
+mod binding;
+mod issuer;
+mod jwt;
+mod signatures;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use lease::Role;
+
+use binding::Proof;
+pub(crate) use binding::{Binding, parse};
+use issuer::Issuer;
+
+use crate::tls::{Fingerprint, Leaf};
+
+/// The bindings of one member.
+#[derive(Debug, Default)]
+pub(crate) struct Bindings {
+    list: Vec<Binding>,
+    /// The issuers in `list`, by their names.
+    issuers: BTreeMap<String, Arc<Issuer>>,
+}
+
+/// The result of a lookup.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Match<'a> {
+    pub(crate) role: Role,
+    pub(crate) namespace: Option<&'a str>,
+    pub(crate) name: String,
+}
+
+/// Why an identity has no role.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum Mismatch {
+    /// The request may succeed once the issuer's keys have been read again.
+    #[error("the JWT's key is not known yet")]
+    KeyPending,
+    #[error("{0}")]
+    Invalid(&'static str),
+    #[error("the JWT lasts {seconds} s, and the limit is {max} s: shorten it, or raise lifetime_max")]
+    Lifetime { seconds: u64, max: u64 },
+}
+
+impl Bindings {
+    /// Loads the keys in files, and those that an earlier process saved in the folder `cache`.
+    pub(crate) fn new(list: &[Binding], cache: &Path) -> Bindings {
+        let mut issuers = BTreeMap::new();
+        for binding in list {
+            if let Proof::Jwt { issuer, keys, .. } = &binding.proof {
+                issuers.entry(issuer.clone()).or_insert_with(|| Arc::new(Issuer::new(issuer, keys, cache)));
+            }
+        }
+        Bindings { list: list.to_vec(), issuers }
+    }
+
+    /// Keeps the issuers' keys current, until the runtime stops.
+    pub(crate) fn follow_keys(&self, runtime: &tokio::runtime::Runtime) {
+        for issuer in self.issuers.values() {
+            runtime.spawn(Arc::clone(issuer).follow());
+        }
+    }
+
+    /// Why the keys of an issuer could not be read or saved at the last attempt.
+    pub(crate) fn key_error(&self) -> Option<String> {
+        self.issuers.values().find_map(|issuer| issuer.error())
+    }
+
+    /// The same on members with the same rules, in any order. Empty without bindings.
+    pub(crate) fn digest(&self) -> String {
+        let mut rules: Vec<_> = self.list.iter().map(Binding::rule).collect();
+        rules.sort();
+        if rules.is_empty() {
+            String::new()
+        } else {
+            Fingerprint::of(rules.join("\n").as_bytes()).to_string()
+        }
+    }
+
+    /// Looks up a JWT. Also returns the last second of its validity. Times are Unix seconds.
+    pub(crate) fn of_jwt(&self, token: &str, now: u64) -> Result<(Match<'_>, u64), Mismatch> {
+        let claims = jwt::verify(token, &self.issuers, now)?;
+        let candidates = self.list.iter().filter_map(|binding| match &binding.proof {
+            Proof::Jwt { issuer, audience, lifetime_max, .. }
+                if *issuer == claims.iss && claims.is_for(audience) =>
+            {
+                Some((binding.apply(&claims.sub)?, lifetime_max.as_secs()))
+            }
+            _ => None,
+        });
+        let (found, max) = only(candidates, "no binding has the JWT's audience and subject")?;
+        let seconds = claims.lifetime(now);
+        if seconds > max { Err(Mismatch::Lifetime { seconds, max }) } else { Ok((found, claims.until())) }
+    }
+
+    /// Looks up a certificate that the CAs in each of the files `cas` have verified.
+    pub(crate) fn of_certificate(&self, leaf: &Leaf, cas: &[PathBuf]) -> Result<Match<'_>, Mismatch> {
+        let candidates = self.list.iter().filter_map(|binding| match &binding.proof {
+            Proof::CommonName(ca) if cas.contains(ca) => binding.apply(leaf.common_name.as_deref()?),
+            Proof::Spiffe(ca) if cas.contains(ca) => binding.apply(leaf.uri.as_deref()?),
+            _ => None,
+        });
+        only(candidates, "no binding has the certificate's CA and name")
+    }
+}
+
+fn only<T>(mut candidates: impl Iterator<Item = T>, if_none: &'static str) -> Result<T, Mismatch> {
+    let first = candidates.next().ok_or(Mismatch::Invalid(if_none))?;
+    if candidates.next().is_some() {
+        Err(Mismatch::Invalid("two bindings match the identity"))
+    } else {
+        Ok(first)
+    }
+}

@@ -1,0 +1,76 @@
+//! One HTTPS request on a connection of its own. It follows no redirect, and uses no proxy.
+
+use std::error::Error;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::body::{Body, Bytes, to_bytes};
+use axum::http::request::Builder;
+use axum::http::{StatusCode, Uri, header};
+use hyper_util::rt::TokioIo;
+use rustls::ClientConfig;
+use rustls::client::danger::ServerCertVerifier;
+use rustls::pki_types::ServerName;
+use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
+
+/// The timeout for connecting, and again for the response.
+const TIMEOUT: Duration = Duration::from_secs(10);
+const RESPONSE_BYTES_MAX: usize = 1024 * 1024;
+
+pub(crate) type AnyError = Box<dyn Error + Send + Sync>;
+
+/// A connection whose server has been verified.
+pub(crate) struct Connection {
+    stream: tokio_rustls::client::TlsStream<TcpStream>,
+    url: Uri,
+}
+
+/// Parses an `https://` URL without a user name.
+pub(crate) fn url(text: &str) -> Option<Uri> {
+    let url: Uri = text.parse().ok()?;
+    (url.scheme_str() == Some("https") && !url.authority()?.as_str().contains('@')).then_some(url)
+}
+
+impl Connection {
+    pub(crate) async fn open(
+        url: Uri,
+        verifier: Arc<dyn ServerCertVerifier>,
+    ) -> Result<Connection, AnyError> {
+        let config = ClientConfig::builder_with_provider(crate::tls::provider())
+            .with_safe_default_protocol_versions()?
+            .dangerous()
+            .with_custom_certificate_verifier(verifier)
+            .with_no_client_auth();
+        let host = url.host().unwrap_or_default().trim_matches(['[', ']']);
+        let name = ServerName::try_from(host.to_owned())?;
+        let connect = async {
+            let tcp = TcpStream::connect((host, url.port_u16().unwrap_or(443))).await?;
+            Ok(TlsConnector::from(Arc::new(config)).connect(name, tcp).await?)
+        };
+        Ok(Connection { stream: in_time(connect).await?, url })
+    }
+
+    /// Sends a request to the connection's URL.
+    pub(crate) async fn send(self, head: Builder, body: String) -> Result<(StatusCode, Bytes), AnyError> {
+        let head = head.uri(self.url.path_and_query().map_or("/", |path| path.as_str()));
+        let head = head.header(header::HOST, self.url.authority().map_or("", |host| host.as_str()));
+        let request = head.header(header::USER_AGENT, "tenure").body(body)?;
+        let (mut sender, connection) =
+            hyper::client::conn::http1::handshake(TokioIo::new(self.stream)).await?;
+        // The task ends when the response has been read or dropped.
+        tokio::spawn(connection);
+        in_time(async {
+            let (head, body) = sender.send_request(request).await?.into_parts();
+            let body = to_bytes(Body::new(body), RESPONSE_BYTES_MAX).await.map_err(|error| {
+                format!("the response broke off, or exceeds {RESPONSE_BYTES_MAX} bytes ({error})")
+            })?;
+            Ok((head.status, body))
+        })
+        .await
+    }
+}
+
+async fn in_time<T>(step: impl Future<Output = Result<T, AnyError>>) -> Result<T, AnyError> {
+    tokio::time::timeout(TIMEOUT, step).await.map_err(|_| format!("no response within {TIMEOUT:?}"))?
+}
