@@ -137,7 +137,20 @@ impl ClusterArgs {
 
     /// Downloads a whole report from the first member that responds.
     pub(crate) async fn download(&self, path: &str) -> Result<Vec<u8>, Failure> {
-        let mut fetched = self.fetch(path).await?;
+        ClusterArgs::read_all(self.fetch(path).await?).await
+    }
+
+    /// Sends a POST request that is safe to repeat, and returns the response.
+    pub(crate) async fn post(&self, path: &str, json: &str) -> Result<Vec<u8>, Failure> {
+        let endpoints = &self.endpoints.0;
+        let tls = self.credentials.load(endpoints)?;
+        let token = self.credentials.token(endpoints)?;
+        let response =
+            tenure_client::post(endpoints, (tls.as_ref(), token.as_ref()), path, json, self.patience);
+        ClusterArgs::read_all(response.await?).await
+    }
+
+    async fn read_all(mut fetched: tenure_client::Download) -> Result<Vec<u8>, Failure> {
         let mut text = Vec::new();
         let broken = |error: tenure_client::DownloadError| Failure::unavailable(error.to_string());
         while let Some(piece) = fetched.piece(IDLE_TIMEOUT).await.map_err(broken)? {

@@ -339,7 +339,19 @@ pub(crate) fn voters() -> impl TypedValueParser<Value = Voters> {
 
 /// A join token, as printed by `members invite`.
 pub(crate) fn join_token() -> impl TypedValueParser<Value = JoinToken> {
-    text(|value| value.parse().map_err(|error: InvalidToken| bad("bad_join_token", error.to_string())))
+    text(|value| {
+        if value.to_ascii_lowercase().contains(server::INVITATION_START) {
+            let message =
+                "an invitation is a secret, and other users can see arguments: use --invitation-file";
+            return Err(bad("bad_join_token", message));
+        }
+        value.parse().map_err(|error: InvalidToken| bad("bad_join_token", error.to_string()))
+    })
+}
+
+/// The lifetime of a managed certificate.
+pub(crate) fn certificate_lifetime() -> impl TypedValueParser<Value = Duration> {
+    between("bad_duration", *server::MANAGED_LIFETIMES.start(), *server::MANAGED_LIFETIMES.end())
 }
 
 /// The lifetime of a join token, from 1 s to 7 days.

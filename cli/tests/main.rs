@@ -8,6 +8,7 @@
 mod access_file;
 mod backup;
 mod bad_input;
+mod bindings;
 mod cluster;
 mod commands;
 mod common;
@@ -39,6 +40,7 @@ mod slow {
     mod claimer;
     mod killed;
     mod long_lists;
+    mod managed;
     mod outage;
     mod peers_tls;
     mod places;

@@ -9,6 +9,7 @@ use server::{
     FOLDER_DEFAULT, Retirement, add_authorities, plan_retirement, retire_authorities, switch_authorities,
 };
 
+use super::destination::is_managed;
 use super::status;
 use crate::connect::{ClusterArgs, runtime};
 use crate::exit::{Exit, Failure};
@@ -69,6 +70,14 @@ pub(crate) fn ca(args: &Ca) -> Result<Exit, Failure> {
         Command::Switch(Folder { folder }) => {
             switch_authorities(folder)?;
             let dir = quoted_path(folder);
+            if is_managed(folder) {
+                say(format!(
+                    "Copy {dir}/ca/*.key over the keys of every other member. Each renews its certificates \
+                     within a minute, or at once on SIGHUP. Then run:"
+                ));
+                write_out(format!("  tenure ca retire {dir}\n").as_bytes())?;
+                return Ok(Exit::Done);
+            }
             say("The new CAs now sign certificates. Replace the certificates of every member and \
                  operator, using the first two commands below. A member reloads them within a minute, \
                  or at once on SIGHUP. When no old certificate is in use, run the third command:");
@@ -82,7 +91,11 @@ pub(crate) fn ca(args: &Ca) -> Result<Exit, Failure> {
         }
         Command::Retire { folder: Folder { folder }, force, cluster } => {
             if !force {
-                check_members(&cluster.clone().or_of_folder(folder), &plan_retirement(folder)?)?;
+                check_members(
+                    &cluster.clone().or_of_folder(folder),
+                    &plan_retirement(folder)?,
+                    is_managed(folder),
+                )?;
             }
             retire_authorities(folder)?;
             let dir = quoted_path(folder);
@@ -98,8 +111,13 @@ pub(crate) fn ca(args: &Ca) -> Result<Exit, Failure> {
 
 /// Fails if a member uses an old CA. An unreachable member only causes a warning, because the
 /// folder with the CA keys may be on a machine without a network.
-fn check_members(cluster: &ClusterArgs, plan: &Retirement) -> Result<(), Failure> {
+fn check_members(cluster: &ClusterArgs, plan: &Retirement, is_managed: bool) -> Result<(), Failure> {
     const ADVICE: &str = "Before you copy the CA files, check that each member has new certificates";
+    if is_managed && !cluster.credentials.has_identity() {
+        return Err(Failure::usage(
+            "checking the members needs a credential: set TENURE_ACCESS_FILE, or add --force",
+        ));
+    }
     if !cluster.credentials.has_identity() {
         say(format!(
             "warning: no member was checked, because the folder has no operator's certificate. {ADVICE}"
@@ -129,9 +147,14 @@ fn check_members(cluster: &ClusterArgs, plan: &Retirement) -> Result<(), Failure
     if old.is_empty() {
         return Ok(());
     }
+    let remedy = if is_managed {
+        "copy ca/*.key to them"
+    } else {
+        "renew their certificates with `tenure init --renew`"
+    };
     let message = format!(
-        "these members still use a certificate from an old CA: {}. Nothing was changed; renew their \
-         certificates with `tenure init --renew`, or add --force to lock them out",
+        "these members still use a certificate from an old CA: {}. Nothing was changed; {remedy}, \
+         or add --force to lock them out",
         old.join(", ")
     );
     Err(Failure::new(Exit::Refused, "members", message))

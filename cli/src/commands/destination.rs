@@ -112,6 +112,7 @@ impl Destination {
         if let Some(Replacement { folder, .. }) = &beginning.whole {
             let further = format!("tenure init --node N --join --host HOST --from {}", quoted_path(folder));
             match made.has_ca {
+                _ if is_managed(folder) => say("add more members with `tenure members invite --voters 3`"),
                 CaKeyPresence::Yes => say(format!("create folders for more members with `{further}`")),
                 CaKeyPresence::No => say(format!(
                     "adding members requires the key of the client CA, which this member does not \
@@ -132,6 +133,11 @@ impl Destination {
             ));
         }
     }
+}
+
+/// Whether a member's folder has managed certificates.
+pub(super) fn is_managed(folder: &Path) -> bool {
+    load(&folder.join(SETTINGS)).is_ok_and(|config| config.managed.is_some())
 }
 
 /// Finds a member's configuration file. `path` is the member's folder, its data folder, or the file

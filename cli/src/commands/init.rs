@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use clap::Args;
 use server::{
@@ -21,7 +22,7 @@ use crate::shell::{quoted_path, source_path};
 /// The default of `--operator`.
 const OPERATOR_DEFAULT: &str = "admin";
 
-const START_SERVICE: &str = "systemctl enable --now tenure";
+pub(super) const START_SERVICE: &str = "systemctl enable --now tenure";
 
 /// The default of `--listen` when no `--host` is given.
 const LOOPBACK: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), api::PORT_DEFAULT);
@@ -78,6 +79,16 @@ pub(crate) struct Init {
     /// and the data in /var/lib/tenure. Needs root.
     #[arg(long, conflicts_with_all = ["folder", "from"])]
     system: bool,
+    /// With --system: also enable and start the service.
+    #[arg(long, requires = "system")]
+    start: bool,
+    /// Let the members renew their own certificates, and join with an invitation. Each member then
+    /// has the keys of the CAs.
+    #[arg(long, requires = "hosts", conflicts_with_all = ["from", "install"])]
+    managed: bool,
+    /// With --managed: how long a member's certificate lasts [default: 8760h].
+    #[arg(long, value_name = "TIME", requires = "managed", value_parser = parse::certificate_lifetime())]
+    certificate_lifetime: Option<Duration>,
     /// With --system: install this member's folder from `tenure init`, instead of creating a
     /// cluster.
     #[arg(long, value_name = "DIR", requires = "system",
@@ -120,6 +131,9 @@ fn system(args: &Init) -> Result<Exit, Failure> {
     let installer = SystemInstaller::new()?;
     if let Some(folder) = &args.install {
         installer.install(folder)?;
+        if args.start {
+            return start_service();
+        }
         say(format!("installed {} in {SYSTEM_FOLDER}. Start the member with:", folder.display()));
         write_out(format!("  {START_SERVICE}\n").as_bytes())?;
         return Ok(Exit::Done);
@@ -127,7 +141,20 @@ fn system(args: &Init) -> Result<Exit, Failure> {
     let staging = tempfile::tempdir().map_err(|error| InitError::Io { path: std::env::temp_dir(), error })?;
     let made = args.create_cluster(staging.path().join(FOLDER_DEFAULT))?;
     installer.install(&made.folder)?;
-    cluster(args, &MemberFolder { folder: SYSTEM_FOLDER.into(), ..made }, START_SERVICE)
+    cluster(args, &MemberFolder { folder: SYSTEM_FOLDER.into(), ..made }, START_SERVICE)?;
+    if args.start { start_service() } else { Ok(Exit::Done) }
+}
+
+/// Runs [`START_SERVICE`].
+pub(super) fn start_service() -> Result<Exit, Failure> {
+    let status = std::process::Command::new("systemctl").args(START_SERVICE.split(' ').skip(1)).status();
+    if status.as_ref().is_ok_and(|status| status.success()) {
+        return Ok(Exit::Done);
+    }
+    let cause = status.map_or_else(|error| error.to_string(), |status| status.to_string());
+    Err(Failure::unavailable(format!(
+        "the member is installed, but `{START_SERVICE}` failed ({cause}): see `journalctl -u tenure`"
+    )))
 }
 
 impl Init {
@@ -135,8 +162,22 @@ impl Init {
         let voters = self.voters.clone().map_or_else(BTreeMap::new, |voters| voters.0);
         let params = self.params(folder, voters.get(&1));
         let operator = self.operator.as_deref().unwrap_or(OPERATOR_DEFAULT);
-        if let Some(store) = &self.store {
-            return Ok(params.cluster_in_database(operator, &store_url(store)?)?);
+        let store = self.store.as_deref().map(store_url).transpose()?;
+        if self.managed {
+            if voters.keys().any(|id| *id != 1) {
+                let message = "with --managed, --voters names only member 1: add the others with `tenure members invite`";
+                return Err(Failure::usage(message));
+            }
+            let lifetime = self.certificate_lifetime.unwrap_or(server::MANAGED_LIFETIME_DEFAULT);
+            return Ok(params.managed_cluster(
+                operator,
+                store.as_ref(),
+                voters.get(&1).cloned(),
+                lifetime,
+            )?);
+        }
+        if let Some(store) = &store {
+            return Ok(params.cluster_in_database(operator, store)?);
         }
         Ok(params.cluster(operator, voters)?)
     }
@@ -178,6 +219,10 @@ fn hosts_default() -> Vec<Host> {
 
 /// Prints the next steps for a new cluster. `start` is the command that starts its first member.
 fn cluster(args: &Init, made: &MemberFolder, start: &str) -> Result<Exit, Failure> {
+    let start = if args.start { String::new() } else { format!("  {start}\n") };
+    if args.managed {
+        return managed_cluster(args, made, &start);
+    }
     let contents = if args.store.is_some() {
         "the settings for all servers".to_owned()
     } else {
@@ -203,10 +248,27 @@ fn cluster(args: &Init, made: &MemberFolder, start: &str) -> Result<Exit, Failur
     });
     write_out(
         format!(
-            "  {start}\n  . {}\n  tenure claim db/primary --holder me\n",
+            "{start}  . {}\n  tenure claim db/primary --holder me\n",
             source_path(&made.folder.join("operator.env"))
         )
         .as_bytes(),
+    )?;
+    Ok(Exit::Done)
+}
+
+fn managed_cluster(args: &Init, made: &MemberFolder, start: &str) -> Result<Exit, Failure> {
+    let place = if args.system { " as root" } else { ", the last two in another terminal" };
+    say(format!(
+        "created {}: cluster {:032x}, its first member, and an operator's access file. Keep the folder \
+         secret: its keys can sign any identity. To add members, run these commands{place}:",
+        made.folder.display(),
+        made.cluster
+    ));
+    let operator = args.operator.as_deref().unwrap_or(OPERATOR_DEFAULT);
+    let file = quoted_path(&made.folder.join(format!("operator/{operator}.json")));
+    let invitees = if args.store.is_some() { "--servers 1" } else { "--voters 3" };
+    write_out(
+        format!("{start}  export TENURE_ACCESS_FILE={file}\n  tenure members invite {invitees}\n").as_bytes(),
     )?;
     Ok(Exit::Done)
 }

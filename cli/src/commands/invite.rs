@@ -1,18 +1,74 @@
-//! `tenure members invite`: creates a join token for one new member.
+//! `tenure members invite`: its arguments, and the join token for one new member.
 //!
 //! The token is built locally from the member list, and the cluster stores nothing. It works only
 //! once because it contains a member id, and ids are never reused.
 
 use std::time::Duration;
 
-use api::wire::{Call, ChangeMembers, ClusterStatus, Members, Reply};
+use api::rules::JOIN_TOKEN_LIFE_DEFAULT;
+use api::wire::{Call, ChangeMembers, ClusterStatus, Invitees, Members, Reply};
+use clap::{ArgGroup, Args};
 use input::duration::GoDuration;
 use serde::Serialize;
 use server::JoinToken;
 
-use crate::connect::{ClusterArgs, runtime, unexpected_reply};
+use super::invitation;
+use crate::connect::{AdminArgs, ClusterArgs, runtime, unexpected_reply};
 use crate::exit::{Exit, Failure};
 use crate::output::{JsonFlag, print, say};
+use crate::parse;
+
+/// The default of `--expires`.
+const LIFE_DEFAULT: &str = "1h";
+const _: () =
+    assert!(JOIN_TOKEN_LIFE_DEFAULT.as_millis() == 60 * 60 * 1_000, "must match the default of --expires");
+
+/// Let new members join with `tenure join`.
+///
+/// In a cluster from `tenure init --managed`, --voters, --replace and --servers print an invitation.
+/// It is a secret, because a joining machine gets the keys of the CAs. In other clusters, give an ID
+/// to get a single-use join token.
+#[derive(Debug, Args)]
+#[command(group = ArgGroup::new("what").required(true))]
+pub(super) struct Invite {
+    /// For a join token: the new member's id, 1 or higher, and never used before.
+    #[arg(group = "what", value_parser = parse::member())]
+    id: Option<u64>,
+    /// Admit and promote members, until the cluster has N voters: 3, 5 or 7.
+    #[arg(long, group = "what", value_name = "N")]
+    voters: Option<u8>,
+    /// Admit one member, which may have this voter's address, and replaces it when it has caught up.
+    #[arg(long, group = "what", value_name = "MEMBER", value_parser = parse::member())]
+    replace: Option<u64>,
+    /// Admit N more servers of the PostgreSQL store, or N observers.
+    #[arg(long, group = "what", value_name = "N")]
+    servers: Option<u8>,
+    /// List the invitations. Columns: ID; FOR; USES LEFT; EXPIRES IN.
+    #[arg(long, group = "what")]
+    list: bool,
+    /// End the invitation with this id.
+    #[arg(long, group = "what", value_name = "ID", value_parser = parse::any_text())]
+    revoke: Option<String>,
+    /// How long the invitation or token is valid.
+    #[arg(long, value_name = "TIME", default_value = LIFE_DEFAULT, value_parser = parse::join_token_lifetime())]
+    expires: Duration,
+    #[command(flatten)]
+    pub(super) admin: AdminArgs,
+}
+
+pub(super) fn invite(args: &Invite) -> Result<Exit, Failure> {
+    let invitees = args
+        .voters
+        .map(Invitees::Voters)
+        .or(args.replace.map(Invitees::Replace))
+        .or(args.servers.map(Invitees::Servers));
+    match (args.id, invitees, &args.revoke) {
+        (Some(id), ..) => join_token(id, args.expires, &args.admin.cluster, args.admin.json),
+        (_, Some(invitees), _) => invitation::create(invitees, args.expires, &args.admin),
+        (.., Some(id)) => invitation::revoke(id, &args.admin),
+        _ => invitation::list(&args.admin),
+    }
+}
 
 /// The output of `--json`.
 #[derive(Debug, Serialize)]
@@ -23,17 +79,12 @@ struct InviteOutput {
 }
 
 /// Creates and prints a join token for member `id`.
-pub(crate) fn invite(
-    id: u64,
-    lifetime: Duration,
-    cluster: &ClusterArgs,
-    json: JsonFlag,
-) -> Result<Exit, Failure> {
+fn join_token(id: u64, lifetime: Duration, cluster: &ClusterArgs, json: JsonFlag) -> Result<Exit, Failure> {
     let call = Call::Members(ChangeMembers::default());
     let Reply::Members(members) = cluster.call(call)? else { return Err(unexpected_reply()) };
     if uses_database(cluster)? {
         let message = "this cluster keeps its log in PostgreSQL, so a new server needs no invitation: \
-             start it with the same store.url";
+             start it with the same store.url. With managed certificates, use --servers";
         return Err(refused(message.to_owned()));
     }
     check(id, &members)?;

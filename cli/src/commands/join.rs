@@ -1,8 +1,10 @@
-//! `tenure join`: adds this machine to a cluster with a token from `members invite`. The `server`
+//! `tenure join`: adds this machine to a cluster with a join token or an invitation. The `server`
 //! crate does the work and the checks.
 
+mod invited;
+
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
@@ -10,7 +12,7 @@ use serde::Serialize;
 use server::{Config, Flags, JoinError, JoinOutcome, ServeError};
 
 use crate::exit::{Exit, Failure};
-use crate::output::{JsonFlag, print, say};
+use crate::output::{JsonFlag, cell, print, say};
 use crate::parse;
 use crate::shell::quoted_path;
 
@@ -18,22 +20,28 @@ const TITLES: &[&str] = &["MEMBER", "CLUSTER", "DATA"];
 
 /// Add this machine to a running cluster.
 ///
-/// First get a join token with `tenure members invite`. If the cluster uses TLS, also create this
+/// A managed cluster needs --host, and an invitation from `tenure members invite`. The command then
+/// creates the member's whole folder, with certificates and settings.
+///
+/// Otherwise get a join token with `tenure members invite ID`. If the cluster uses TLS, create this
 /// member's certificates with `tenure init --join`. This command creates the data folder and adds
 /// the member as an observer. Then start it with `tenure serve`.
 ///
-/// A token admits one member. If the response is lost, it is safe to repeat the same command.
+/// If it is interrupted, it is safe to repeat the same command.
 ///
 /// Columns: MEMBER (id); CLUSTER (id); DATA (folder). Piped output is tab-separated, without a
 /// header.
 #[derive(Debug, Args)]
 pub(crate) struct Join {
+    #[command(flatten)]
+    invited: invited::InvitationArgs,
     /// The join token from `tenure members invite`.
-    #[arg(long, value_parser = parse::join_token())]
-    token: server::JoinToken,
-    /// The address at which other members will reach this member's peer.listen.
+    #[arg(long, required_unless_present = "InvitationArgs", requires = "address", value_parser = parse::join_token())]
+    token: Option<server::JoinToken>,
+    /// The address at which other members will reach this member's peer.listen [default with an
+    /// invitation: the first --host, with port 7401].
     #[arg(long, value_name = "HOST:PORT")]
-    address: String,
+    address: Option<String>,
     /// The data folder. It must be empty or not exist.
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
@@ -56,12 +64,13 @@ pub(crate) struct Join {
 /// The output of `--json`.
 #[derive(Debug, Serialize)]
 struct JoinOutput {
-    member: String,
+    member: Option<String>,
     cluster: String,
-    data: String,
+    data: Option<String>,
 }
 
 pub(crate) fn join(args: &Join) -> Result<Exit, Failure> {
+    let (Some(token), Some(address)) = (&args.token, &args.address) else { return invited::join(args) };
     let flags = Flags {
         dev: args.dev,
         config: args.config.clone(),
@@ -72,39 +81,44 @@ pub(crate) fn join(args: &Join) -> Result<Exit, Failure> {
     let config = Config::load(&flags).map_err(ServeError::from)?;
     let listen = config.peer_listen;
     let JoinOutcome { cluster, member, data, is_running, needs_forwarding } = server::join(server::Join {
-        token: args.token.clone(),
-        address: args.address.clone(),
+        token: token.clone(),
+        address: address.clone(),
         config,
         patience: args.patience,
     })?;
-    let output = JoinOutput {
-        member: member.to_string(),
-        cluster: format!("{cluster:032x}"),
-        data: data.display().to_string(),
-    };
-    let row = vec![output.member.clone(), output.cluster.clone(), output.data.clone()];
-    print(args.json.format(), TITLES, &[row], &output)?;
+    args.print(Some(member), cluster, &data)?;
     if is_running {
         say("joined as an observer; the server is already running and needs no restart")
     } else {
         say(format!(
             "joined as an observer; start the member with `{}` and any other flags that it needs",
-            args.serve(listen.is_some())
+            args.serve(address, listen.is_some())
         ))
     }
     if let Some(listen) = listen.filter(|_| needs_forwarding) {
         say(format!(
             "other members will connect to {}, but this member listens on {listen}: forward the \
              connections, or correct one of the addresses",
-            args.address
+            address
         ));
     }
     Ok(Exit::Done)
 }
 
 impl Join {
+    /// A server of the PostgreSQL store has no lasting id, and no data folder.
+    fn print(&self, member: Option<u64>, cluster: u128, data: &Path) -> Result<(), Failure> {
+        let output = JoinOutput {
+            member: member.map(|id| id.to_string()),
+            cluster: format!("{cluster:032x}"),
+            data: member.map(|_| data.display().to_string()),
+        };
+        let row = vec![cell(output.member.as_ref()), output.cluster.clone(), cell(output.data.as_ref())];
+        Ok(print(self.json.format(), TITLES, &[row], &output)?)
+    }
+
     /// The command line that starts the new member.
-    fn serve(&self, listens: bool) -> String {
+    fn serve(&self, address: &str, listens: bool) -> String {
         let mut line = "tenure serve".to_owned();
         line += if self.dev { " --dev" } else { "" };
         line +=
@@ -112,9 +126,9 @@ impl Join {
         line +=
             &self.data.as_ref().map_or(String::new(), |folder| format!(" --data {}", quoted_path(folder)));
         if !listens {
-            let is_literal = self.address.parse::<SocketAddr>().is_ok();
+            let is_literal = address.parse::<SocketAddr>().is_ok();
             line += " --peer-listen ";
-            line += if is_literal { &self.address } else { "ADDRESS:PORT" };
+            line += if is_literal { address } else { "ADDRESS:PORT" };
         }
         line
     }

@@ -1,37 +1,30 @@
 //! `tenure members`: lists and changes the cluster's membership.
 
-use std::time::Duration;
-
-use api::rules::JOIN_TOKEN_LIFE_DEFAULT;
 use api::wire::{Call, ChangeMembers, Member, MemberChange, Reply};
 use clap::{Args, Subcommand};
 
-use super::invite;
+use super::invitation::{DISK_WARNING, is_managed};
+use super::invite::{Invite, invite};
 use super::upgrade::upgrade;
 use crate::connect::{AdminArgs, unexpected_reply};
 use crate::exit::{Exit, Failure};
-use crate::output::{Format, format_millis, print};
+use crate::output::{Format, format_millis, print, say};
 use crate::pages::report_stale;
 use crate::parse;
 
 /// List and change the cluster's members.
 ///
-/// Any member accepts these commands. To add a member, invite it with an id that was never used,
-/// and run `tenure join` on its machine. It starts as an observer, which serves clients but has no
-/// vote. Once observers have caught up, promote two at a time, or let one replace a voter.
+/// Any member accepts these commands. To add a member, invite it, and run `tenure join` on its
+/// machine. It starts as an observer, which serves clients but has no vote. Observers become voters
+/// two at a time, or by replacing a voter. After `invite --voters` or `--replace`, that is automatic.
 ///
-/// With the PostgreSQL store, a server is a member while it runs. Only list, drain, upgrade and
-/// transfer-leadership apply.
+/// With the PostgreSQL store, a server is a member while it runs. Only list, invite, drain, upgrade
+/// and transfer-leadership apply.
 #[derive(Debug, Args)]
 pub(crate) struct Members {
     #[command(subcommand)]
     command: Command,
 }
-
-/// The default of `--expires`.
-const LIFE_DEFAULT: &str = "1h";
-const _: () =
-    assert!(JOIN_TOKEN_LIFE_DEFAULT.as_millis() == 60 * 60 * 1_000, "must match the default of --expires");
 
 #[derive(Debug, Subcommand)]
 enum Command {
@@ -49,17 +42,7 @@ enum Command {
         #[command(flatten)]
         admin: AdminArgs,
     },
-    /// Create a single-use token for `tenure join`.
-    Invite {
-        /// The new member's id: 1 or higher, and never used before.
-        #[arg(value_parser = parse::member())]
-        id: u64,
-        /// How long the token is valid.
-        #[arg(long, value_name = "TIME", default_value = LIFE_DEFAULT, value_parser = parse::join_token_lifetime())]
-        expires: Duration,
-        #[command(flatten)]
-        admin: AdminArgs,
-    },
+    Invite(Invite),
     /// Add a member as an observer.
     Add {
         /// The new member's id: 1 or higher, and never used before.
@@ -79,6 +62,8 @@ enum Command {
         admin: AdminArgs,
     },
     /// Remove members. You cannot remove the leader, or a majority of the voters.
+    ///
+    /// A managed member's disk has the keys of the CAs: erase it, or replace the CAs.
     Remove {
         /// The members' ids.
         #[arg(required = true, value_parser = parse::member())]
@@ -149,9 +134,9 @@ enum Command {
 impl Members {
     fn request(&self) -> (&AdminArgs, Option<MemberChange>) {
         match &self.command {
-            Command::List { admin, .. } | Command::Invite { admin, .. } | Command::Upgrade { admin, .. } => {
-                (admin, None)
-            }
+            Command::List { admin, .. }
+            | Command::Invite(Invite { admin, .. })
+            | Command::Upgrade { admin, .. } => (admin, None),
             Command::Add { id, address, admin } => {
                 (admin, Some(MemberChange::Add { id: *id, address: address.clone() }))
             }
@@ -173,8 +158,8 @@ impl Members {
 
 pub(crate) fn members(args: &Members) -> Result<Exit, Failure> {
     let (admin, change) = args.request();
-    if let Command::Invite { id, expires, .. } = &args.command {
-        return invite::invite(*id, *expires, &admin.cluster, admin.json);
+    if let Command::Invite(args) = &args.command {
+        return invite(args);
     }
     if let Command::Upgrade { yes, .. } = args.command {
         return upgrade(admin, yes);
@@ -194,6 +179,9 @@ pub(crate) fn members(args: &Members) -> Result<Exit, Failure> {
     let rows: Vec<_> = members.members.iter().map(|member| row(member, format)).collect();
     report_stale(members.stale);
     print(format, &["MEMBER", "ROLE", "ADDRESS", "LAG", "LAST CONTACT"], &rows, &members)?;
+    if matches!(args.command, Command::Remove { .. } | Command::Replace { .. }) && is_managed(admin) {
+        say(DISK_WARNING);
+    }
     Ok(Exit::Done)
 }
 

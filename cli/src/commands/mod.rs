@@ -22,6 +22,7 @@ pub(crate) mod dev_cluster;
 pub(crate) mod docs;
 pub(crate) mod doctor;
 pub(crate) mod init;
+mod invitation;
 pub(crate) mod invite;
 pub(crate) mod jobs;
 pub(crate) mod join;

@@ -3,6 +3,7 @@
 #![allow(dead_code, reason = "each target uses its own part")]
 
 pub(crate) mod locks;
+pub(crate) mod managed;
 pub(crate) mod places;
 pub(crate) mod plots;
 pub(crate) mod runs;

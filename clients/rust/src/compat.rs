@@ -22,5 +22,5 @@ pub async fn fetch(
     path: &str,
     timeout: Duration,
 ) -> Result<Download, Error> {
-    crate::fetch::download(endpoints, (tls, token), path, timeout, ApiVersion::FirstRelease).await
+    crate::fetch::download(endpoints, (tls, token), path, None, timeout, ApiVersion::FirstRelease).await
 }

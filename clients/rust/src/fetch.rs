@@ -59,13 +59,26 @@ pub async fn fetch(
     path: &str,
     timeout: Duration,
 ) -> Result<Download, Error> {
-    download(endpoints, (tls, token), path, timeout, ApiVersion::Current).await
+    download(endpoints, (tls, token), path, None, timeout, ApiVersion::Current).await
+}
+
+/// Like [`fetch`], for a POST request that is safe to repeat. Only for the `tenure` command.
+#[doc(hidden)]
+pub async fn post(
+    endpoints: &[Endpoint],
+    credentials: (Option<&Tls>, Option<&Bearer>),
+    path: &str,
+    json: &str,
+    timeout: Duration,
+) -> Result<Download, Error> {
+    download(endpoints, credentials, path, Some(json), timeout, ApiVersion::Current).await
 }
 
 pub(crate) async fn download(
     endpoints: &[Endpoint],
     (tls, token): (Option<&Tls>, Option<&Bearer>),
     path: &str,
+    json: Option<&str>,
     timeout: Duration,
     api_version: ApiVersion,
 ) -> Result<Download, Error> {
@@ -81,7 +94,10 @@ pub(crate) async fn download(
                 requests.push(async move {
                     let (within, mut rejected) =
                         (until.saturating_duration_since(Instant::now()), Vec::new());
-                    (ask(endpoint, (tls, token), path, within, api_version, &mut rejected).await, rejected)
+                    (
+                        ask(endpoint, (tls, token), path, json, within, api_version, &mut rejected).await,
+                        rejected,
+                    )
                 });
             }
             let Ok(finished) = tokio::time::timeout(HEDGE_AFTER, requests.next()).await else { continue };
@@ -122,6 +138,7 @@ async fn ask(
     endpoint: &Endpoint,
     (tls, token): (Option<&Tls>, Option<&Bearer>),
     path: &str,
+    json: Option<&str>,
     within: Duration,
     api_version: ApiVersion,
     rejected: &mut Vec<String>,
@@ -147,7 +164,10 @@ async fn ask(
         if let Some(token) = token {
             request = request.header("authorization", token.current().await.header());
         }
-        let request = request.body(String::new()).map_err(|error| error.to_string())?;
+        if json.is_some() {
+            request = request.method("POST").header("content-type", "application/json");
+        }
+        let request = request.body(json.unwrap_or_default().to_owned()).map_err(|error| error.to_string())?;
         let response = sender.send_request(request).await.map_err(|error| cause(&error, tls))?;
         if response.status().is_server_error() { Err(AddressError::Response(response)) } else { Ok(response) }
     };

@@ -145,7 +145,7 @@ pub use election::{Election, Health, Leader, Observer, Term};
 pub use endpoint::{Endpoint, InvalidEndpoint, PORT_DEFAULT};
 pub use environment::EnvError;
 pub use error::*;
-pub use fetch::{Download, DownloadError, fetch};
+pub use fetch::{Download, DownloadError, fetch, post};
 pub use grant::Grant;
 pub use guard::Guard;
 pub use job::{Job, JobEnd, JobReceipt, Once};

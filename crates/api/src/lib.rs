@@ -36,6 +36,7 @@ mod decimal;
 mod event;
 mod frame;
 mod inspect;
+mod invitations;
 mod jobs;
 mod juju;
 mod limit_usage;

@@ -25,6 +25,9 @@ pub struct Overview {
     /// By member id, the hexadecimal key identifiers of the CAs that issued the member's certificates.
     #[serde(default)]
     pub issuers: BTreeMap<String, Vec<String>>,
+    /// By member id, the client URLs of the reachable members with managed certificates.
+    #[serde(default)]
+    pub endpoints: BTreeMap<String, String>,
     /// The age of the newest backup in any member's `backup.folder`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backup_age_ms: Option<u64>,

@@ -8,8 +8,8 @@
 
 pub use crate::compat::NewerMessage;
 pub use crate::{
-    NAMESPACE_DEFAULT, Span, VERSION, call::*, claim_all::*, event::*, frame::*, inspect::*, jobs::*,
-    limit_usage::*, members::*, namespaces::*, problem::*, read::*, recent::*, reply::*, search::*,
+    NAMESPACE_DEFAULT, Span, VERSION, call::*, claim_all::*, event::*, frame::*, inspect::*, invitations::*,
+    jobs::*, limit_usage::*, members::*, namespaces::*, problem::*, read::*, recent::*, reply::*, search::*,
     status::*, timing::*, tokens::*, upgrade::*,
 };
 

@@ -17,9 +17,10 @@ use std::ops::Range;
 /// A secret's prefix, and a predicate for the characters that follow it.
 type Kind = (&'static str, fn(char) -> bool);
 
-const KINDS: [Kind; 4] = [
+const KINDS: [Kind; 5] = [
     ("tenure-token-", is_token),
     ("tenure-join-", is_token),
+    ("tenure-invitation-", is_token),
     ("PRIVATE KEY-----", is_key),
     // The second part of a JWT. A name such as `surveyJob` has the start of the first.
     (".eyJ", is_in_jwt),

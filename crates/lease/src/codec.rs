@@ -41,6 +41,9 @@
 //!            u8 = 3: id u64, option credential
 //!            u8 = 4: namespace text, longest cooldown of a release u64 ns
 //!            u8 = 5: id of the first operator's token u64
+//!            u8 = 6: id u64, option invitation
+//! invitation hash 32 bytes, expires u64 s, purpose u8 (0 servers; 1, voters u8; 2, replaced voter u64),
+//!            uses left u8, count u32, count x (public key 32 bytes, member u64)
 //! limits     ttl_min u64 ns, ttl_max u64 ns, cooldown u64 ns, leases_max u64, history_max u32
 //! credential hash 32 bytes, principal text, role, namespace: option text, lease: option text,
 //!            audience 16 bytes, expires: option u64 s, flags u8 (1 revoked, 2 dated),
@@ -79,6 +82,7 @@
 
 mod batch;
 mod event;
+mod invitation;
 mod outcome;
 mod parts;
 mod report;

@@ -2,9 +2,9 @@
 
 use crate::keys::Txn;
 use crate::{
-    CLAIM_NAMES_MAX, Credential, CredentialId, END_COOLDOWN_SINCE, Entity, Holder, Instance, JOBS_SINCE,
-    KEYS_SINCE, Key, LATE_CLAIMS_SINCE, LOCKS_SINCE, Namespace, NamespaceSettings, RECLAIM_SINCE, Reason,
-    Report, Seq, Time, Token, Ttl, Value,
+    CLAIM_NAMES_MAX, Credential, CredentialId, END_COOLDOWN_SINCE, Entity, Holder, Instance, Invitation,
+    JOBS_SINCE, KEYS_SINCE, Key, LATE_CLAIMS_SINCE, LOCKS_SINCE, Namespace, NamespaceSettings, RECLAIM_SINCE,
+    Reason, Report, Seq, Time, Token, Ttl, Value,
 };
 
 /// The payload of one log entry, and the input of [`crate::Table::apply`].
@@ -298,6 +298,8 @@ pub enum Change {
     ReleaseCooldownMax(Namespace, Ttl),
     /// Adds a credential to [`Settings::first_tokens`](crate::Settings::first_tokens).
     FirstToken(CredentialId),
+    /// Stores an invitation. `None` deletes it.
+    Invitation(CredentialId, Option<Invitation>),
 }
 
 impl Change {
@@ -308,6 +310,7 @@ impl Change {
             Change::ClusterVersion(_)
             | Change::Credential(..)
             | Change::ReleaseCooldownMax(..)
+            | Change::Invitation(..)
             | Change::FirstToken(_) => None,
         }
     }

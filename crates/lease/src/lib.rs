@@ -28,7 +28,7 @@
 //! | `rules`, `overtaken` | decide which commands are refused |
 //! | `expiry` | ends grants and cooldowns |
 //! | `application`, `reserve`, `reclaim`, `usage` | keep room in the shared limits |
-//! | `record`, `namespace`, `history`, `settings`, `access`, `jobs` | the state |
+//! | `record`, `namespace`, `history`, `settings`, `access`, `invitation`, `jobs` | the state |
 //! | [`keys`], `key_writes`, `key_reads` | the keys of etcd's API |
 //! | `slab`, `span`, `names`, `tokens`, `deadline`, `ended_claims`, `retention` | storage and indexes |
 //! | `views`, `scan`, `pool`, `non_ascii` | reads |
@@ -49,6 +49,7 @@ mod error;
 mod event;
 mod expiry;
 mod history;
+mod invitation;
 mod jobs;
 mod key_reads;
 mod key_writes;
@@ -87,6 +88,7 @@ pub use command::*;
 pub use compat::*;
 pub use error::*;
 pub use event::*;
+pub use invitation::*;
 pub use jobs::*;
 pub use limits::*;
 pub use non_ascii::{JournalCursor, StoredTexts};

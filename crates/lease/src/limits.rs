@@ -124,7 +124,9 @@ pub const CONNECTIONS_MAX: usize = 1_000_000;
 pub const PAGE_LEASES_MAX: usize = 1_000;
 /// The default number of leases in a page.
 pub const PAGE_LEASES_DEFAULT: usize = 100;
-/// The maximum lifetime of a join token.
+/// Stored invitations.
+pub const INVITATIONS_MAX: usize = 64;
+/// The maximum lifetime of a join token or an invitation.
 pub const JOIN_TOKEN_LIFE_MAX: Ttl = Ttl::from_millis(7 * 24 * 60 * 60 * 1_000);
 /// The default lifetime of a join token: long enough to walk to the other machine.
 pub const JOIN_TOKEN_LIFE_DEFAULT: Ttl = Ttl::from_millis(60 * 60 * 1_000);

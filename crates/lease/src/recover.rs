@@ -133,9 +133,10 @@ impl Table {
     ///
     /// A sole survivor's credentials stay valid. A backup's credentials are deleted, because any
     /// that were revoked after the backup would become valid again. Only a first operator's token
-    /// that is valid in the backup may be installed again.
+    /// that is valid in the backup may be installed again. Invitations are always deleted.
     pub fn readdress(&mut self, audience: u128, how: Recovery) {
         self.applications.take();
+        self.settings.invitations.clear();
         let credentials = std::sync::Arc::make_mut(&mut self.settings.credentials);
         match how {
             Recovery::SoleSurvivor => credentials.values_mut().for_each(|it| it.audience = audience),

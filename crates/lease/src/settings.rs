@@ -10,8 +10,9 @@ use std::sync::Arc;
 
 use crate::{
     COOLDOWN_LIMIT_SINCE, COOLDOWN_MAX, CREDENTIAL_HISTORY_SINCE, CREDENTIALS_MAX, CREDENTIALS_SINCE, Change,
-    Credential, CredentialId, HISTORY_MAX, LEASES_MAX_DEFAULT, NAMESPACES_MAX, Namespace,
-    RELEASE_COOLDOWN_MAX, Refusal, Resource, TTL_MAX, TTL_MIN, TTL_MIN_DEFAULT, Ttl,
+    Credential, CredentialId, HISTORY_MAX, INVITATIONS_MAX, INVITATIONS_SINCE, Invitation,
+    LEASES_MAX_DEFAULT, NAMESPACES_MAX, Namespace, RELEASE_COOLDOWN_MAX, Refusal, Resource, TTL_MAX, TTL_MIN,
+    TTL_MIN_DEFAULT, Ttl,
 };
 
 /// The replicated settings.
@@ -31,6 +32,8 @@ pub struct Settings {
     /// The tokens that members have had as `auth.first_token`. No member installs one of these again,
     /// even if it is missing from `credentials`.
     pub first_tokens: BTreeSet<CredentialId>,
+    /// The invitations that still admit members, or whose purpose is not reached.
+    pub invitations: BTreeMap<CredentialId, Invitation>,
 }
 
 /// A namespace's limits.
@@ -136,6 +139,7 @@ impl Settings {
             Change::ClusterVersion(version) => self.cluster_version = *version,
             Change::Credential(id, credential) => self.change_credential(*id, credential.as_ref())?,
             Change::ReleaseCooldownMax(namespace, max) => self.limit_cooldown(namespace, *max)?,
+            Change::Invitation(id, invitation) => self.change_invitation(*id, invitation.as_ref())?,
             Change::FirstToken(id) => {
                 self.require(CREDENTIAL_HISTORY_SINCE)?;
                 self.first_tokens.insert(*id);
@@ -169,6 +173,25 @@ impl Settings {
         };
         if limits.len() > NAMESPACES_MAX {
             return Err(Refusal::Full { what: Resource::Namespaces, limit: NAMESPACES_MAX as u64 });
+        }
+        Ok(())
+    }
+
+    fn change_invitation(
+        &mut self,
+        id: CredentialId,
+        invitation: Option<&Invitation>,
+    ) -> Result<(), Refusal> {
+        self.require(INVITATIONS_SINCE)?;
+        match invitation {
+            Some(invitation) => self.invitations.insert(id, invitation.clone()),
+            None => self.invitations.remove(&id),
+        };
+        if self.invitations.len() > INVITATIONS_MAX {
+            return Err(Refusal::Settings(format!(
+                "the limit of {INVITATIONS_MAX} invitations is reached: end one with `tenure members \
+                 invite --revoke ID`"
+            )));
         }
         Ok(())
     }

@@ -15,7 +15,8 @@
 //!     2  settings    version u64, cluster version u32, count u32,
 //!                    count x (namespace text, limits). From cluster version 4 on also: count u32,
 //!                    count x (namespace text, longest cooldown of a release u64 ns). From 8 on
-//!                    also: count u32, count x id u64 of a first operator's token, sorted
+//!                    also: count u32, count x id u64 of a first operator's token, sorted. From 10 on
+//!                    also: count u32, count x (id u64, invitation), sorted by id
 //!     7* credentials count u32, count x (id u64, credential), sorted by id
 //!     8* jobs        count u32, count x (key, token u64, holder text, report): the attempts, by key,
 //!                    newest first. Only from cluster version 6 on
@@ -205,6 +206,13 @@ impl FrozenTable {
                 writer.u32(self.settings.first_tokens.len() as u32);
                 for id in &self.settings.first_tokens {
                     writer.u64(id.0);
+                }
+            }
+            if self.settings.cluster_version >= crate::INVITATIONS_SINCE {
+                writer.u32(self.settings.invitations.len() as u32);
+                for (id, invitation) in &self.settings.invitations {
+                    writer.u64(id.0);
+                    writer.invitation(invitation);
                 }
             }
         });

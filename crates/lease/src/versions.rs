@@ -31,8 +31,10 @@ pub const CREDENTIAL_HISTORY_SINCE: u32 = 8;
 pub const RECLAIM_SINCE: u32 = 9;
 /// The first `cluster_version` with reserves above the limits of leases, jobs and keys.
 pub const RESERVE_SINCE: u32 = 9;
+/// The first `cluster_version` that stores [invitations](crate::Invitation).
+pub const INVITATIONS_SINCE: u32 = 10;
 /// The newest `cluster_version` that this program supports.
-pub const CLUSTER_VERSION_KNOWN: u32 = RECLAIM_SINCE;
+pub const CLUSTER_VERSION_KNOWN: u32 = INVITATIONS_SINCE;
 
 /// The format version of a batch or snapshot section that sets `cluster_version`.
 ///
@@ -40,6 +42,7 @@ pub const CLUSTER_VERSION_KNOWN: u32 = RECLAIM_SINCE;
 /// The higher format version makes them stop instead.
 pub(crate) const fn format_for(cluster_version: u32) -> u8 {
     match cluster_version {
+        INVITATIONS_SINCE.. => 9,
         RECLAIM_SINCE.. => 8,
         END_COOLDOWN_SINCE.. => 7,
         KEYS_SINCE.. => 6,

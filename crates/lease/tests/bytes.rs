@@ -92,6 +92,14 @@ fn change() -> BoxedStrategy<Change> {
         namespace.prop_map(|(namespace, limits)| Change::Namespace(namespace, limits)),
         (key(), any::<u64>())
             .prop_map(|(key, max)| Change::ReleaseCooldownMax(key.namespace, Ttl::from_nanos(max))),
+        any::<(u64, u8, [u8; 32])>().prop_map(|(member, uses_left, key)| {
+            use InvitationPurpose::{Replace, Servers, Voters};
+            let purpose = [Servers, Voters(key[0]), Replace(member)].get(usize::from(uses_left % 4)).copied();
+            let joiners = vec![Joiner { key, member }; usize::from(uses_left % 3)];
+            let invitation =
+                |purpose| Invitation { hash: SecretHash(key), expires: !member, purpose, uses_left, joiners };
+            Change::Invitation(CredentialId(member), purpose.map(invitation))
+        }),
         any::<u64>().prop_map(|id| Change::FirstToken(CredentialId(id))),
         (any::<u64>(), option::of(credential()))
             .prop_map(|(id, it)| Change::Credential(CredentialId(id), it)),

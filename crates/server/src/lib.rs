@@ -69,8 +69,9 @@ mod store;
 mod tls;
 
 pub use config::{
-    Config, ConfigError, DefaultValue, Flags, Juju, KEYS, LISTEN_DEFAULT, LogFormat, LogLevel, Mistake,
-    Origin, Setting, Throttle, check_file, misspelt_env, parse_voters, print_config, print_set,
+    Config, ConfigError, DefaultValue, Flags, Juju, KEYS, LISTEN_DEFAULT, LogFormat, LogLevel,
+    MANAGED_LIFETIME_DEFAULT, MANAGED_LIFETIMES, Mistake, Origin, Setting, Throttle, check_file,
+    misspelt_env, parse_voters, print_config, print_set,
 };
 pub use data::DataError;
 pub use diagnostics::{CertificateState, Diagnostics, PeerState, Reachability};
@@ -87,7 +88,10 @@ pub use setup::init::{
     SYSTEM_FOLDER, SystemInstaller, add_authorities, init_operator, operator_endpoints, plan_retirement,
     retire_authorities, shell_quoted, switch_authorities, voters_in,
 };
-pub use setup::join::{InvalidToken, Join, JoinError, JoinOutcome, JoinToken, join, wall_seconds};
+pub use setup::join::{
+    INVITATION_START, InvalidToken, InvitationText, InvitedJoin, Join, JoinError, JoinOutcome, JoinToken,
+    join, wall_seconds,
+};
 pub use setup::restore::{
     CaKeyPresence, DatabaseTarget, NewCluster, Recover, Replacement, Restore, RestoreError, RestoreTarget,
     Survivor, read_backup, recover, restore, restore_to_database,

@@ -21,7 +21,7 @@ use crate::data::{parse_identity, text_of_identity};
 use crate::identity::Secret;
 pub use crate::peers::parsers::hello;
 use crate::protocols::json;
-use crate::setup::join::JoinToken;
+use crate::setup::join::{InvitationText, JoinToken};
 
 /// The maximum length of an error message, in bytes.
 const REFUSAL_BYTES_MAX: usize = 2_000;
@@ -126,4 +126,20 @@ pub fn sealed_bearer_token(body: &str) -> bool {
 /// A join token with a correct checksum. `bytes` is everything before the checksum.
 pub fn sealed_join_token(bytes: &[u8]) -> bool {
     join_token(&JoinToken::sealed_text(bytes))
+}
+
+/// A secret invitation.
+pub fn invitation(text: &str) -> bool {
+    match text.parse::<InvitationText>() {
+        Ok(invitation) => {
+            assert_eq!(invitation.reveal().parse(), Ok(invitation));
+            true
+        }
+        Err(error) => refused(error),
+    }
+}
+
+/// An invitation with a correct checksum. `bytes` is everything before the checksum.
+pub fn sealed_invitation(bytes: &[u8]) -> bool {
+    invitation(&InvitationText::sealed(bytes))
 }

@@ -38,6 +38,8 @@ fn cases() -> Vec<Case> {
         cluster("members", ("GET /v1/members", None), Some(json!({"members": {}}))),
         cluster("change", ("POST /v1/members", Some(nobody.clone())), Some(json!({"members": nobody}))),
         cluster("change", ("POST /v1/upgrade", Some(json!({}))), Some(json!({"upgrade": {}}))),
+        cluster("members", ("GET /v1/invitations", None), None),
+        cluster("change", ("POST /v1/invitations", Some(revoke["change"].clone())), None),
         cluster("tokens", ("GET /v1/tokens", None), Some(json!({"tokens": {}}))),
         cluster("change", ("POST /v1/tokens", Some(revoke.clone())), Some(json!({"tokens": revoke}))),
         cluster("tokens", ("GET /v1/namespaces", None), Some(json!({"namespaces": {}}))),

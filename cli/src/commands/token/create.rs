@@ -11,9 +11,11 @@ use api::wire::{CreateToken, TokenChange, TokenView};
 use server::Secret;
 
 use super::call_tokens;
-use crate::connect::AdminArgs;
+use crate::commands::status;
+use crate::connect::{AdminArgs, runtime};
 use crate::exit::{Exit, Failure};
 use crate::output::{print, say};
+use crate::usage::is_given;
 
 /// Where a new token goes instead of stdout.
 #[derive(Debug, clap::Args)]
@@ -22,7 +24,8 @@ pub(super) struct OutputArgs {
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
     /// Like --out, but add this command's endpoints and CA, and the token's namespace. A client
-    /// then needs only TENURE_ACCESS_FILE.
+    /// then needs only TENURE_ACCESS_FILE. Without --endpoints, the file lists all running members of a
+    /// managed cluster.
     #[arg(long, value_name = "FILE", conflicts_with = "out")]
     access_file: Option<PathBuf>,
 }
@@ -97,9 +100,15 @@ pub(super) fn rotate(
 fn register(rights: CreateToken, out: &OutputArgs, admin: &AdminArgs) -> Result<String, Failure> {
     let secret = Secret::draw();
     let id = secret.id().to_string();
+    let mut endpoints = Vec::new();
     // Save the secret first, so that a write error does not leave a valid but unusable token.
     if let Some(path) = &out.access_file {
-        save(path, &admin.cluster.access_file(rights.namespace.clone(), secret.reveal())?.to_json())?;
+        let mut access = admin.cluster.access_file(rights.namespace.clone(), secret.reveal())?;
+        if access.ca.is_some() && !is_given("--endpoints") {
+            add_members(&mut access.endpoints, admin)?;
+        }
+        save(path, &access.to_json())?;
+        endpoints = access.endpoints;
     } else if let Some(path) = &out.out {
         save(path, &format!("{}\n", secret.reveal()))?;
     }
@@ -112,8 +121,27 @@ fn register(rights: CreateToken, out: &OutputArgs, admin: &AdminArgs) -> Result<
         let _ = std::fs::remove_file(path);
     }
     warn_of_other_namespace(&made?.tokens, &id);
-    print_token(&secret, out, admin)?;
+    print_token(&secret, &endpoints, out, admin)?;
     Ok(id)
+}
+
+/// Adds the members of a managed cluster, unless this command reaches them by other names, as through
+/// a proxy.
+fn add_members(endpoints: &mut Vec<String>, admin: &AdminArgs) -> Result<(), Failure> {
+    let overview = match runtime()?.block_on(status::fetch(&admin.cluster)) {
+        Ok(overview) if overview.endpoints.values().any(|url| endpoints.contains(url)) => overview,
+        Err(failure) if failure.exit == Exit::Unavailable => return Err(failure),
+        // An old member has no status, and the next request reports any other refusal.
+        _ => return Ok(()),
+    };
+    for id in overview.status.members.iter().map(|member| member.id.to_string()) {
+        match overview.endpoints.get(&id) {
+            Some(url) if endpoints.contains(url) => {}
+            Some(url) => endpoints.push(url.clone()),
+            None => say(format!("warning: member {id} did not report its endpoint, so the file may lack it")),
+        }
+    }
+    Ok(())
 }
 
 fn is_valid(token: &TokenView) -> bool {
@@ -140,7 +168,12 @@ fn warn_of_other_namespace(tokens: &[TokenView], id: &str) {
     ));
 }
 
-fn print_token(secret: &Secret, out: &OutputArgs, admin: &AdminArgs) -> Result<(), Failure> {
+fn print_token(
+    secret: &Secret,
+    endpoints: &[String],
+    out: &OutputArgs,
+    admin: &AdminArgs,
+) -> Result<(), Failure> {
     let text = secret.reveal();
     let id = secret.id().to_string();
     let (title, shown) = if out.path().is_some() { ("ID", &id) } else { ("TOKEN", &text) };
@@ -150,7 +183,7 @@ fn print_token(secret: &Secret, out: &OutputArgs, admin: &AdminArgs) -> Result<(
         Some(path) if out.access_file.is_some() => say(format!(
             "wrote {}, with the endpoints {}; use it with TENURE_ACCESS_FILE",
             path.display(),
-            admin.cluster.endpoints()
+            endpoints.join(",")
         )),
         Some(path) => say(format!(
             "wrote the token to {}; use it with --token-file or TENURE_TOKEN_FILE",

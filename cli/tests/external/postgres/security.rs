@@ -6,6 +6,8 @@ use database::temporary::Options;
 use support::folder::{Folder, exits, until};
 use support::{Database, done};
 
+use crate::common::managed::Managed;
+
 #[test]
 fn servers_share_certificates_and_tokens() {
     let (folder, database) = (Folder::new(), Database::start().unwrap());
@@ -56,4 +58,31 @@ fn certificate_of_the_database_is_verified() {
     let message = exits(2, folder.serve_command(&format!("--store {url}/peer.crt")));
     assert!(message.contains("sslrootcert"), "{message}");
     folder.serve_store(&format!("{url}/client.crt")).claim("a");
+}
+
+#[test]
+fn invited_server_gets_the_settings_but_no_password() {
+    let database = Database::start().unwrap();
+    let url = database.url().to_string().replace('@', ":sesame@");
+    let cluster = Managed::init(&format!("--store {url} --certificate-lifetime 10s"));
+    fs::write(
+        cluster.folder.path("0/tenure.toml"),
+        cluster.read("0/tenure.toml") + "[limits]\ncommands = 77\n",
+    )
+    .unwrap();
+    let first = cluster.start(0);
+    assert!(exits(1, cluster.operator("members invite --voters 3")).contains("--servers"));
+    cluster.invite("--servers 1");
+    done(cluster.join(1));
+    assert!(exits(1, cluster.join(2)).contains("used up"));
+    let settings = cluster.read("1/tenure.toml");
+    assert!(settings.contains("commands = 77") && !settings.contains("sesame"), "{settings}");
+
+    let issued = cluster.read("1/node/server.crt");
+    let _second = cluster.start(1);
+    until("the certificate is renewed", || cluster.read("1/node/server.crt") != issued);
+    until("both servers report", || cluster.json("status")["endpoints"].as_object().unwrap().len() == 2);
+    done(cluster.operator("token create app --role app -n prod --access-file app.json"));
+    drop(first);
+    done(cluster.operator("claim app").env("TENURE_ACCESS_FILE", "app.json"));
 }

@@ -40,6 +40,7 @@ const NAMESPACE: u8 = 2;
 const CREDENTIAL: u8 = 3;
 const RELEASE_COOLDOWN_MAX: u8 = 4;
 const FIRST_TOKEN: u8 = 5;
+const INVITATION: u8 = 6;
 
 impl Batch {
     /// Appends the encoded batch. See docs/internals/format.md.
@@ -204,6 +205,11 @@ impl Writer<'_> {
                 self.text(namespace.as_str());
                 self.ttl(*max);
             }
+            Change::Invitation(id, invitation) => {
+                self.u8(INVITATION);
+                self.u64(id.0);
+                self.option(invitation.as_ref(), Writer::invitation);
+            }
             Change::FirstToken(id) => {
                 self.u8(FIRST_TOKEN);
                 self.u64(id.0);
@@ -334,6 +340,7 @@ impl Reader<'_> {
             RELEASE_COOLDOWN_MAX => {
                 Ok(Change::ReleaseCooldownMax(self.text(Namespace::stored)?, self.ttl()?))
             }
+            INVITATION => Ok(Change::Invitation(CredentialId(self.u64()?), self.option(Reader::invitation)?)),
             FIRST_TOKEN => Ok(Change::FirstToken(CredentialId(self.u64()?))),
             _ => self.damaged_before(1),
         }

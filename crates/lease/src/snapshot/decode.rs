@@ -15,8 +15,8 @@ use crate::tokens::TokenState;
 use crate::versions::format_for;
 use crate::{
     CLUSTER_VERSION_KNOWN, COOLDOWN_LIMIT_SINCE, CREDENTIAL_HISTORY_SINCE, CREDENTIALS_MAX,
-    CREDENTIALS_SINCE, CredentialId, DecodeError, Key, LOCKS_SINCE, NAMESPACES_MAX, Namespace,
-    RELEASE_COOLDOWN_MAX, Revision, SLOTS_MAX, Table, Time, Token,
+    CREDENTIALS_SINCE, CredentialId, DecodeError, INVITATIONS_MAX, INVITATIONS_SINCE, Key, LOCKS_SINCE,
+    NAMESPACES_MAX, Namespace, RELEASE_COOLDOWN_MAX, Revision, SLOTS_MAX, Table, Time, Token,
 };
 
 /// The minimum size of an encoded credential with its id.
@@ -123,6 +123,21 @@ impl Decoder {
         }
         if self.table.settings.cluster_version >= CREDENTIAL_HISTORY_SINCE {
             self.first_tokens(reader)?;
+        }
+        if self.table.settings.cluster_version >= INVITATIONS_SINCE {
+            self.invitations(reader)?;
+        }
+        Ok(())
+    }
+
+    fn invitations(&mut self, reader: &mut Reader<'_>) -> Result<(), DecodeError> {
+        let all = &mut self.table.settings.invitations;
+        for _ in 0..reader.count(8 + 46)? {
+            let id = CredentialId(reader.u64()?);
+            if all.len() == INVITATIONS_MAX || all.last_key_value().is_some_and(|(last, _)| *last >= id) {
+                return reader.damaged();
+            }
+            all.insert(id, reader.invitation()?);
         }
         Ok(())
     }

@@ -32,7 +32,7 @@ pub const VOTERS_MAX: usize = 7;
 /// The most members in a cluster.
 pub const MEMBERS_MAX: usize = 64;
 /// The refusal message while another change is in progress.
-pub(crate) const UNDER_WAY: &str = "another membership change is under way: wait until it has finished";
+pub const UNDER_WAY: &str = "another membership change is under way: wait until it has finished";
 /// A candidate for a leadership transfer must have responded within this time.
 pub(crate) const HEARD_LATELY: Duration = Duration::from_millis(500);
 /// The most log entries that an observer may lag at its promotion.
@@ -75,6 +75,15 @@ pub enum MemberChange {
         id: u64,
         /// Where the others reach it.
         address: String,
+    },
+    /// Adds an observer that will replace a voter, and may have its address. Needs cluster version 10.
+    AddSuccessor {
+        /// An id that was never used.
+        id: u64,
+        /// Where the others reach it.
+        address: String,
+        /// The voter.
+        old: u64,
     },
     /// Promotes observers to voters.
     Promote(BTreeSet<u64>),

@@ -55,6 +55,7 @@ pub(super) async fn change<W: World>(remotes: Arc<Remotes<W>>, change: MemberCha
         }
         MemberChange::Add { .. }
         | MemberChange::Join { .. }
+        | MemberChange::AddSuccessor { .. }
         | MemberChange::Promote(_)
         | MemberChange::Remove(_)
         | MemberChange::Replace { .. }

@@ -66,8 +66,13 @@ impl<W: World> Raft<W> {
         // A deposed leader could still list itself as leader, and a new leader may not have applied
         // the last removal. The barrier rules out both. Other changes need a quorum to commit
         // anyway.
-        let needs_barrier =
-            matches!(change, MemberChange::List | MemberChange::Add { .. } | MemberChange::Join { .. });
+        let needs_barrier = matches!(
+            change,
+            MemberChange::List
+                | MemberChange::Add { .. }
+                | MemberChange::Join { .. }
+                | MemberChange::AddSuccessor { .. }
+        );
         if needs_barrier && !self.read_barrier().await {
             return Err(MemberChangeError::NoLeader);
         }

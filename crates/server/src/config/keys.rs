@@ -82,6 +82,9 @@ keys! {
     "tls.client_ca" = Varies(r#""ca/client.crt""#): "A PEM file of CAs. Clients may authenticate with a certificate from one of them instead of a \
          token; the certificate's URI name identifies the client. Certificates from other CAs are \
          rejected. Default: none, so clients use tokens.";
+    "tls.managed" = Fixed(r#"false"#): "If true, the member renews tls.cert and peer.tls.cert itself, and admits invited members. It must be \
+         able to replace those files, and to read each CA's key, which is NAME.key beside NAME.crt. Default false.";
+    "tls.managed_lifetime" = Fixed(r#""8760h""#): "The lifetime of a managed certificate from its next renewal on, 10s to 8760h. Default 8760h.";
     "tls.resumption" = Fixed(r#"true"#): "If true, the client port issues and accepts TLS session tickets, so that a client can reconnect \
          without exchanging certificates again. Default true.";
     "tls.ticket_lifetime" = Fixed(r#""24h""#): "How long after a full TLS handshake a client can resume its session: at most 24h, counted in whole \

@@ -19,6 +19,7 @@ mod error;
 mod former;
 mod juju;
 mod keys;
+mod managed;
 mod print;
 mod raw;
 mod rules;
@@ -41,6 +42,7 @@ use database::Url;
 pub use error::{ConfigError, Origin};
 pub use juju::{Juju, Throttle};
 pub use keys::{DefaultValue, KEYS, Setting, misspelt_env};
+pub use managed::{MANAGED_LIFETIME_DEFAULT, MANAGED_LIFETIMES};
 pub use print::{print_config, print_set};
 pub use raw::Mistake;
 use raw::RawSettings;
@@ -89,6 +91,8 @@ pub struct Config {
     pub etcd_client_urls: Vec<String>,
     /// The client port's TLS files, or `None` for plain HTTP.
     pub tls: Option<TlsFiles>,
+    /// The lifetime of the certificates that this member signs for itself; `None` without `tls.managed`.
+    pub managed: Option<Duration>,
     /// Clients may resume TLS sessions.
     pub tls_resumption: bool,
     /// How long after a full handshake its session can be resumed.
@@ -336,6 +340,7 @@ impl Config {
                 .map(|files| TlsFiles { binding_cas: auth::cas(&bindings), ..files }),
             bindings,
             keys_cache: auth::keys_cache(raws, data.as_deref()),
+            managed: managed::lifetime(raws),
             tls_resumption: raws.get("tls.resumption", value::yes_or_no).unwrap_or(true),
             ticket_lifetime: raws
                 .get("tls.ticket_lifetime", value::duration)

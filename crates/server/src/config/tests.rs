@@ -112,6 +112,7 @@ fn every_setting_can_be_set_in_the_file() {
             ca: Some(folder.0.path().join("ca.crt")),
         }),
         tls_resumption: true,
+        managed: None,
         ticket_lifetime: Duration::from_hours(24),
         former_clusters: BTreeSet::new(),
         peer_tls: Some(TlsFiles {

@@ -125,12 +125,10 @@ pub(super) fn write(root: &Path, identity: &Identity) -> Result<(), DataError> {
     files::replace(&path, &format!("{HEADER}{text}")).map_err(|error| DataError::io("writing", &path, error))
 }
 
-/// The identity file that `tenure init` writes for an initial voter. It permits the first start.
-pub(crate) fn founder(cluster: u128, member: u64) -> Result<String, toml::ser::Error> {
-    Ok(format!(
-        "{HEADER}{}",
-        text_of(&Identity { cluster, member, begun: false, joined: false, lost: false })?
-    ))
+/// The identity file that `tenure init` writes for an initial voter, or `tenure join` for a member
+/// that has `joined`. It permits the first start.
+pub(crate) fn first_identity(cluster: u128, member: u64, joined: bool) -> Result<String, toml::ser::Error> {
+    Ok(format!("{HEADER}{}", text_of(&Identity { cluster, member, begun: false, joined, lost: false })?))
 }
 
 pub(crate) fn text_of(identity: &Identity) -> Result<String, toml::ser::Error> {

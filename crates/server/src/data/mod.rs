@@ -35,7 +35,7 @@ use std::{fs, io};
 use replica::WriteMark;
 
 pub use error::DataError;
-pub(crate) use identity::{Identity, founder, has_joined, identity_of};
+pub(crate) use identity::{Identity, first_identity, has_joined, identity_of};
 #[cfg(any(test, feature = "parsers"))]
 pub(crate) use identity::{parse as parse_identity, text_of as text_of_identity};
 pub(crate) use mark::Command;

@@ -170,7 +170,7 @@ fn identity_from_init_allows_the_first_start() {
     for others in [0, 2] {
         let root = parent.path().join(others.to_string());
         files::make_folder(&root).unwrap();
-        fs::write(root.join("identity.toml"), founder(7, 1).unwrap()).unwrap();
+        fs::write(root.join("identity.toml"), first_identity(7, 1, false).unwrap()).unwrap();
         let identity = DataFolder::open(&named(&root, others)).unwrap().identity();
         assert_eq!(identity, Identity { cluster: 7, member: 1, begun: false, joined: false, lost: false });
     }
@@ -285,7 +285,7 @@ fn failed_restore_keeps_the_identity_from_init() {
     let root = parent.path().join("data");
     files::make_folder(&root).unwrap();
     let identity = root.join("identity.toml");
-    fs::write(&identity, founder(7, 1).unwrap()).unwrap();
+    fs::write(&identity, first_identity(7, 1, false).unwrap()).unwrap();
     let left = fs::read_to_string(&identity).unwrap();
 
     let refused = NewDataFolder::begin(&root, Command::Restore, Some((7, 2)), true).map(drop).unwrap_err();

@@ -66,6 +66,9 @@ pub(crate) enum AuthFailure {
     /// No credential has this id.
     #[error("there is no token {0}")]
     NoSuch(CredentialId),
+    /// No invitation has this id and secret.
+    #[error("there is no invitation {0} with this secret")]
+    NoInvitation(CredentialId),
     /// The secret does not match.
     #[error("wrong secret for token {0}")]
     WrongSecret(CredentialId),

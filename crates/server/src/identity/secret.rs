@@ -46,6 +46,15 @@ impl Secret {
         Secret { id: CredentialId(rand::random()), secret: rand::random() }
     }
 
+    pub(crate) fn of(id: CredentialId, secret: [u8; 32]) -> Secret {
+        Secret { id, secret }
+    }
+
+    /// The secret itself, for the text of an invitation.
+    pub(crate) fn bytes(&self) -> &[u8; 32] {
+        &self.secret
+    }
+
     /// Its credential's id.
     pub fn id(&self) -> CredentialId {
         self.id

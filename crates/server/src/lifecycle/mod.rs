@@ -2,6 +2,7 @@
 //! the crate, so none of them imports this module.
 
 pub(crate) mod backups;
+mod certificates;
 pub(crate) mod client_threads;
 pub(crate) mod credentials;
 pub(crate) mod leaseholders;

@@ -15,6 +15,7 @@ use tokio::net::TcpListener;
 use tokio::runtime::Runtime;
 use tokio::sync::watch;
 
+use super::certificates::{Certificates, keep_current};
 use super::redirect::redirect_while_unhealthy;
 use super::{backups, credentials, leaseholders};
 use crate::bindings::Bindings;
@@ -29,17 +30,14 @@ use crate::protocols::listener::connection_admission::ConnectionAdmission;
 use crate::protocols::listener::handshake::Handshakes;
 use crate::protocols::listener::listen::{accept, bind};
 use crate::protocols::{self, GoAway, Registry, RouterState, SessionTimeouts};
-use crate::service::{KeyExchange, Monitor, Service};
+use crate::service::{InvitationService, KeyExchange, Monitor, Service};
+use crate::setup::init::endpoint_in;
 use crate::store::Store;
 use crate::store::replica_thread::ReplicaThread;
-use crate::tls::{self, HandshakeCounters, Reload, TicketKeys};
+use crate::tls::{HandshakeCounters, Reload, TicketKeys};
 
 /// Extra time after the sessions' drain period, for close frames and the last requests.
 const STOP_SLACK: Duration = Duration::from_millis(1_500);
-
-/// How often the certificate files are reloaded.
-const REREAD_EVERY: Duration = Duration::from_secs(60);
-const REREADS_A_DAY: u64 = 24 * 60 * 60 / REREAD_EVERY.as_secs();
 
 /// A running server. Dropping it without [`Server::stop`] closes its log, but does not notify
 /// clients.
@@ -67,10 +65,7 @@ impl Server {
     pub fn start(config: &Config) -> Result<Server, ServeError> {
         let system = |what| move |error| ServeError::System { what, error };
         let runtime = super::client_threads::runtime().map_err(system("creating the runtime for clients"))?;
-        let tls = config.tls.clone().map(tls::client_port).transpose()?.map(Arc::new);
-        let peer_tls =
-            config.peer_tls.clone().map(|files| tls::peer_port(files, config.cluster, config.member));
-        let peer_tls = peer_tls.transpose()?.map(Arc::new);
+        let Certificates { client: tls, peer: peer_tls, all: certificates } = Certificates::load(config)?;
         let (listener, etcd_listener) = {
             let _runtime = runtime.enter();
             (listen_for_clients(config)?, config.etcd_listen.map(listen_for_etcd).transpose()?)
@@ -78,7 +73,7 @@ impl Server {
         let etcd_address = etcd_listener.as_ref().map(|(_, address)| *address);
         let address = listener.local_addr().map_err(system("reading the listener's address"))?;
         // The ports are bound first, so that no data folder or schema is created if one is in use.
-        let (Store { data, mut replica, peer_address }, database) = Store::open(config, peer_tls.clone())?;
+        let (Store { data, mut replica, peer_address }, database) = Store::open(config, peer_tls)?;
         runtime.spawn(replica.handle().relay());
         let identity = replica.identity();
         let has_joined = data.as_ref().is_some_and(|data| data.identity().joined);
@@ -105,8 +100,6 @@ impl Server {
         let (limit, capacity) = connection_limits(config);
         access_control.shares = replica::shares::Shares::new(limit, capacity);
         let gate = ConcurrencyLimit::new(capacity);
-        let ports = [tls.clone().map(|cert| cert as Arc<dyn Reload>), peer_tls.map(|cert| cert as _)];
-        let certificates: Vec<_> = ports.into_iter().flatten().collect();
         let counters = Arc::new(HandshakeCounters::default());
         let backup_state = config.backup.as_ref().map(|it| watch::Sender::new(BackupState::new(it.every)));
         let resources = Resources {
@@ -114,6 +107,10 @@ impl Server {
             connections: Arc::clone(&gate),
             connections_configured: config.connections,
             certificates: certificates.clone(),
+            endpoint: config
+                .managed
+                .and(config.tls.as_ref())
+                .and_then(|files| endpoint_in(&files.cert, address.port())),
             initial_voters: config.peer_voters.clone(),
             address_overrides: config.peer_addresses.clone(),
             backup: backup_state.as_ref().map(watch::Sender::subscribe),
@@ -133,6 +130,7 @@ impl Server {
             sessions: Arc::new(Registry::default()),
             times: times(config),
             juju: protocols::juju::JujuState::open(&config.juju),
+            managed: (config.managed.is_some() && config.authenticates()).then(|| Arc::new(config.clone())),
             stop: stopping.clone(),
         };
         let names = protocols::origin::AllowedHosts::of(address, tls.is_some());
@@ -176,7 +174,10 @@ impl Server {
         if let Some((schedule, state)) = config.backup.clone().zip(backup_state) {
             runtime.spawn(backups::keep(Arc::clone(&protocols.service), schedule, state));
         }
-        runtime.spawn(reread_every_minute(certificates.clone()));
+        runtime.spawn(keep_current(certificates.clone(), config.managed));
+        // Any member may lead, whether its own certificates are managed or not.
+        let service = Arc::clone(&protocols.service);
+        runtime.spawn(InvitationService { service, uses_raft: config.store.is_none() }.pursue());
         Ok(Server {
             runtime,
             address,
@@ -311,20 +312,6 @@ fn start_key_exchange(runtime: &Runtime, config: &Config, service: &Arc<Service>
     };
     runtime.spawn(exchange.clone().run());
     Some(exchange)
-}
-
-/// Picks up certificates that were renewed without a SIGHUP. Warns daily if one expires soon.
-async fn reread_every_minute(certificates: Vec<Arc<dyn Reload>>) {
-    loop {
-        certificates.iter().for_each(|cert| cert.warn_of_expiry());
-        for _ in 0..REREADS_A_DAY {
-            tokio::time::sleep(REREAD_EVERY).await;
-            // A slow file system must not block a thread that serves clients.
-            let certificates = certificates.clone();
-            let reload = move || certificates.iter().for_each(|cert| cert.reload_and_log(false));
-            drop(tokio::task::spawn_blocking(reload).await);
-        }
-    }
 }
 
 /// The most connections without and with the reserve.

@@ -46,6 +46,9 @@ pub(crate) fn overview(own: &Sample, mut entries: Vec<Entry>) -> Overview {
     let own_reports = || entries.iter().filter_map(|(view, result)| Some((view.id, result.as_ref().ok()?)));
     let timing = own_reports().filter_map(|(_, it)| it.timing.clone()).collect();
     let issuers = own_reports().map(|(id, it)| (id.to_string(), it.issuers.clone())).collect();
+    let endpoints =
+        own_reports().filter_map(|(id, it)| Some((id.to_string(), it.endpoint.clone()?))).collect();
+    let voters = voters_missing(own, &entries);
     let backup_age_ms = own_reports().filter_map(|(_, it)| it.backup_age_ms).min();
     let bindings = own_reports().find(|(_, it)| it.bindings != own.bindings).map(|(id, _)| {
         let message = format!(
@@ -61,10 +64,11 @@ pub(crate) fn overview(own: &Sample, mut entries: Vec<Entry>) -> Overview {
     keep_fullest(&mut limits, |usage| usage);
     let members: Vec<_> =
         entries.into_iter().map(|entry| member(entry, leader, leader_report.as_ref())).collect();
-    let mut reasons: Vec<_> = [no_leader(own, leader), unhealthy(&members), token(own), upgrade, bindings]
-        .into_iter()
-        .flatten()
-        .collect();
+    let mut reasons: Vec<_> =
+        [no_leader(own, leader), unhealthy(&members), token(own), upgrade, bindings, voters]
+            .into_iter()
+            .flatten()
+            .collect();
     reasons.extend(limits.iter().filter(|usage| is_nearly_full(usage)).map(warning));
     let status = ClusterStatus {
         cluster: format!("{:032x}", own.cluster),
@@ -78,7 +82,7 @@ pub(crate) fn overview(own: &Sample, mut entries: Vec<Entry>) -> Overview {
         latency_bounds_ms: BUCKET_BOUNDS.iter().map(|bound| bound.as_micros() as f64 / 1e3).collect(),
         members,
     };
-    Overview { status, timing, limits, issuers, backup_age_ms }
+    Overview { status, timing, limits, issuers, endpoints, backup_age_ms }
 }
 
 fn member((view, result): Entry, leader: Option<u64>, leader_report: Option<&MemberReport>) -> MemberStatus {
@@ -143,6 +147,16 @@ fn no_leader(own: &Sample, leader: Option<u64>) -> Option<HealthReason> {
         );
         reason(Severity::Critical, Code::NoLeader.as_str(), message)
     })
+}
+
+fn voters_missing(own: &Sample, entries: &[Entry]) -> Option<HealthReason> {
+    let voters = entries.iter().filter(|(view, _)| view.is_voter).count();
+    let (id, wanted) = own.voters_wanted.filter(|(_, wanted)| voters < usize::from(*wanted))?;
+    let message = format!(
+        "{voters} of {wanted} voters exist, and observers are promoted in pairs: join and start the others, \
+         or run `tenure members invite --revoke {id}`"
+    );
+    Some(reason(Severity::Warning, "voters_missing", message))
 }
 
 /// Critical if no member serves clients.

@@ -35,6 +35,8 @@ pub(crate) struct SelfReport {
     pub(super) issuers: Vec<String>,
     /// The age of the newest backup in its `backup.folder`.
     pub(super) backup_age_ms: Option<u64>,
+    /// The URL of its client port, if its certificate is managed.
+    pub(super) endpoint: Option<String>,
     /// The digest of its `auth.bindings`.
     #[serde(default)]
     pub(crate) bindings: String,
@@ -53,6 +55,7 @@ impl SelfReport {
             disk(sample),
             connections(sample),
             certificate(sample),
+            sample.renewal_error.as_ref().map(|error| reason(Severity::Warning, "renewal_failed", error)),
             old_ca(sample),
             addresses(sample),
             backup(sample),
@@ -72,6 +75,7 @@ impl SelfReport {
                 .and_then(|it| it.age(sample.now))
                 .map(|age| age.as_millis() as u64),
             bindings: sample.bindings.clone(),
+            endpoint: sample.endpoint.clone(),
             issuers: sample.own_cas.iter().map(|ca| ca.key_id.clone()).collect(),
         }
     }

@@ -23,6 +23,8 @@ pub(crate) struct Resources {
     /// `limits.connections`. The limit in effect is lower if too few files can be opened.
     pub(crate) connections_configured: usize,
     pub(crate) certificates: Vec<Arc<dyn Reload>>,
+    /// The URL of the client port, if its certificate is managed.
+    pub(crate) endpoint: Option<String>,
     /// The setting `peer.voters`.
     pub(crate) initial_voters: BTreeMap<u64, String>,
     /// The setting `peer.addresses`.
@@ -39,6 +41,7 @@ impl Default for Resources {
             connections: ConcurrencyLimit::new(0),
             connections_configured: 0,
             certificates: Vec::new(),
+            endpoint: None,
             initial_voters: BTreeMap::new(),
             address_overrides: BTreeMap::new(),
             backup: None,

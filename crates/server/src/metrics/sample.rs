@@ -44,6 +44,12 @@ pub(crate) struct Sample {
     pub(crate) moved_voter: Option<u64>,
     /// Whether `peer.addresses` is set.
     pub(crate) overrides_addresses: bool,
+    /// The URL of the client port, if its certificate is managed.
+    pub(crate) endpoint: Option<String>,
+    /// Why a managed certificate cannot be renewed.
+    pub(crate) renewal_error: Option<String>,
+    /// The id of an invitation for voters, and the number that it asks for.
+    pub(crate) voters_wanted: Option<(lease::CredentialId, u8)>,
     /// The digest of `auth.bindings`.
     pub(crate) bindings: String,
     /// Why the keys of an issuer of JWTs are not current.

@@ -36,7 +36,8 @@ use crate::service::{Service, lookup_rate_exceeded, retry_after_ms, unauthentica
 use crate::tls::{ClientCertificate, Role};
 
 /// Paths that need no authentication. `/readyz` shows its details only to authenticated callers.
-const PUBLIC_PATHS: [&str; 3] = ["/healthz", "/readyz", "/v1/openapi.json"];
+/// `/v1/join` checks an invitation itself.
+const PUBLIC_PATHS: [&str; 4] = ["/v1/join", "/healthz", "/readyz", "/v1/openapi.json"];
 /// The header with the id of the cluster that a request is meant for.
 static CLUSTER_HEADER: HeaderName = HeaderName::from_static("tenure-cluster");
 const SCHEME: &str = "bearer ";

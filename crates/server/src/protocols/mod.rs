@@ -26,6 +26,7 @@ use axum::middleware::from_fn_with_state;
 pub use http::openapi::openapi_json;
 pub(crate) use session::{GoAway, Registry, SessionTimeouts};
 
+use crate::config::Config;
 use crate::service::{Monitor, Service};
 
 /// The state that all handlers share.
@@ -37,6 +38,8 @@ pub(crate) struct RouterState {
     pub(crate) times: SessionTimeouts,
     /// `None` if Juju's API is disabled.
     pub(crate) juju: Option<Arc<juju::JujuState>>,
+    /// The configuration, if this member can admit others: it has the CAs' keys, and authenticates.
+    pub(crate) managed: Option<Arc<Config>>,
     /// Turns true when the member begins to stop.
     pub(crate) stop: tokio::sync::watch::Receiver<bool>,
 }

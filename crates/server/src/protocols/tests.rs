@@ -35,6 +35,7 @@ impl SilentServer {
         let service =
             Arc::new(Service::new(Arc::clone(&fake) as _, 7, 1).with_access_control(access_control));
         let protocols = RouterState {
+            managed: None,
             monitor: Arc::new(Monitor::new(Arc::clone(&service), Default::default(), None)),
             service,
             sessions: Arc::new(Registry::default()),

@@ -22,6 +22,7 @@ mod calls;
 mod describe;
 #[cfg(test)]
 pub(crate) mod fake;
+mod invitations;
 mod legacy_spelling;
 mod monitoring;
 mod parse;
@@ -54,6 +55,7 @@ pub(crate) use calls::by_name::NamedClaim;
 pub(crate) use calls::tokens::CredentialChange;
 pub(crate) use calls::waits::PendingWait;
 pub(crate) use calls::watch::WatchHandle;
+pub(crate) use invitations::{Applicant, InvitationService};
 use legacy_spelling::LegacySpelling;
 pub(crate) use monitoring::Monitor;
 pub(crate) use monitoring::key_exchange::KeyExchange;

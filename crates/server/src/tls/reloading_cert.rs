@@ -145,6 +145,11 @@ pub(crate) trait Reload: Send + Sync {
 
     /// `None` if the certificate in use has no authority key identifier.
     fn own_ca(&self) -> Option<OwnCa>;
+
+    /// Why a managed certificate cannot be renewed.
+    fn renewal_error(&self) -> Option<String> {
+        None
+    }
 }
 
 impl<T: Clone + Send> Reload for ReloadingCert<T> {

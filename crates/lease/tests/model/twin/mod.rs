@@ -454,7 +454,7 @@ impl Twin {
                     self.settings.release_cooldown_limits.insert(namespace.clone(), *max);
                     self.settings.release_cooldown_limits.retain(|_, max| *max < RELEASE_COOLDOWN_MAX);
                 }
-                Change::Credential(..) | Change::FirstToken(_) => {
+                Change::Credential(..) | Change::FirstToken(_) | Change::Invitation(..) => {
                     return Err(Refusal::Settings("the model has none".to_owned()));
                 }
                 Change::Namespace(namespace, limits) => {

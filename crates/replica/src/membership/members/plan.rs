@@ -24,13 +24,14 @@ pub(crate) fn plan(state: &MembershipState, change: &MemberChange) -> PlanResult
     }
     match change {
         MemberChange::List | MemberChange::Knows(_) => Ok(Step::Nothing),
-        MemberChange::Add { id, address } => add(state, *id, address),
+        MemberChange::Add { id, address } => add(state, *id, address, None),
         MemberChange::Join { id, .. } if state.members.contains_key(id) => refused(format!(
             "the token was already used: member {id} already exists. Create a new token with `tenure members \
              invite {}`",
             unused(state)
         )),
-        MemberChange::Join { id, address } => add(state, *id, address),
+        MemberChange::Join { id, address } => add(state, *id, address, None),
+        MemberChange::AddSuccessor { id, address, old } => add(state, *id, address, Some(*old)),
         MemberChange::Promote(ids) => promote(state, ids),
         MemberChange::Remove(ids) => remove(state, ids),
         MemberChange::Replace { old, new } => replace(state, *old, *new),
@@ -41,9 +42,9 @@ pub(crate) fn plan(state: &MembershipState, change: &MemberChange) -> PlanResult
     }
 }
 
-fn add(state: &MembershipState, id: u64, address: &str) -> PlanResult {
+fn add(state: &MembershipState, id: u64, address: &str, predecessor: Option<u64>) -> PlanResult {
     let MembershipState { members, .. } = state;
-    check_address(members, id, address)?;
+    check_address(members, id, address, predecessor)?;
     match members.get(&id) {
         // A retry after a lost response.
         Some(member) if member.address == *address => Ok(Step::Nothing),
@@ -127,7 +128,7 @@ fn replace(state: &MembershipState, old: u64, new: u64) -> PlanResult {
 
 fn relocate(state: &MembershipState, id: u64, address: &str) -> PlanResult {
     let MembershipState { members, .. } = state;
-    check_address(members, id, address)?;
+    check_address(members, id, address, None)?;
     let member = known(state, id)?;
     if member.address == *address {
         return Ok(Step::Nothing);
@@ -207,6 +208,7 @@ fn check_address(
     members: &BTreeMap<u64, MemberView>,
     id: u64,
     address: &str,
+    predecessor: Option<u64>,
 ) -> Result<(), MemberChangeError> {
     if !is_address(address) {
         return Err(MemberChangeError::Refused(format!(
@@ -215,7 +217,8 @@ fn check_address(
             lease::Quoted(address)
         )));
     }
-    match members.values().find(|member| member.address == address && member.id != id) {
+    // Sharing an address is safe, because the handshake checks a member's id.
+    match members.values().find(|it| it.address == address && it.id != id && Some(it.id) != predecessor) {
         Some(other) => Err(MemberChangeError::Refused(format!(
             "{address} is the address of member {0}: give member {id} its own address, or another \
              port on the same machine",

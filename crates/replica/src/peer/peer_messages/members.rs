@@ -4,7 +4,7 @@
 //! change   1 list   2 add  id u64 │ text address   3 promote ids   4 remove ids   5 replace  old u64 │ new u64
 //!          6 move   id u64 │ text address          7 lead    to u64?
 //!          8 join   id u64 │ text address          9 drain   id u64 │ on u8
-//!         10 knows   version u32
+//!         10 knows   version u32                   11 add successor  id u64 │ text address │ old u64
 //! ids      count u32, each u64, ascending
 //! result   1 members    count u32, each: id u64 │ text address │ voter u8 │ flags u8: 1 leads, 2 draining │ lacks u64? │ heard ago u64 ns?
 //!          2 no leader      3 unknown      4 refused    text: why      5 unauthenticated
@@ -34,6 +34,10 @@ pub(super) fn put_change(change: &MemberChange, to: &mut Vec<u8>) {
         }
         MemberChange::Move { id, address } => put_at(6, *id, address, to),
         MemberChange::Join { id, address } => put_at(8, *id, address, to),
+        MemberChange::AddSuccessor { id, address, old } => {
+            put_at(11, *id, address, to);
+            put_u64(*old, to);
+        }
         MemberChange::Drain { id, on } => {
             to.push(9);
             put_u64(*id, to);
@@ -62,6 +66,7 @@ pub(super) fn change(from: &mut Reader<'_>) -> Result<MemberChange, DecodeError>
         9 => MemberChange::Drain { id: from.u64()?, on: from.flag()? },
         10 => MemberChange::Knows(from.u32()?),
         8 => MemberChange::Join { id: from.u64()?, address: address(from)? },
+        11 => MemberChange::AddSuccessor { id: from.u64()?, address: address(from)?, old: from.u64()? },
         _ => return Err(from.damaged()),
     })
 }
@@ -156,6 +161,7 @@ mod tests {
             MemberChange::Remove(BTreeSet::new()),
             MemberChange::Replace { old: 1, new: 4 },
             MemberChange::Move { id: 2, address: address.clone() },
+            MemberChange::AddSuccessor { id: 9, address: address.clone(), old: 2 },
             MemberChange::Join { id: 9, address: address.clone() },
             MemberChange::Drain { id: 2, on: true },
             MemberChange::Knows(3),

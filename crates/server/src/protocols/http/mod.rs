@@ -11,6 +11,7 @@ mod heartbeat;
 mod hello;
 mod inspect;
 mod introspection;
+mod invitations;
 mod jobs;
 mod leases;
 mod members;
@@ -57,6 +58,8 @@ pub(super) fn routes() -> Router<RouterState> {
         .route("/v1/diagnostics", get(status::diagnostics))
         .route("/v1/wait", get(leases::wait))
         .route("/v1/members", get(members::list).post(members::change))
+        .route("/v1/invitations", get(invitations::list).post(invitations::change))
+        .route("/v1/join", post(invitations::join))
         .route("/v1/upgrade", post(members::upgrade))
         .route("/v1/hello", get(hello::hello))
         .route("/v1/tokens", get(tokens::list).post(tokens::change))

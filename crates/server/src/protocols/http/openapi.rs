@@ -15,7 +15,9 @@ use axum::http::{HeaderValue, header};
 use axum::response::{IntoResponse, Response};
 use utoipa::OpenApi;
 
-use super::{backup, health, hello, inspect, introspection, jobs, leases, members, status, tokens, watch};
+use super::{
+    backup, health, hello, inspect, introspection, invitations, jobs, leases, members, status, tokens, watch,
+};
 use crate::protocols::session;
 
 #[derive(OpenApi)]
@@ -37,7 +39,7 @@ use crate::protocols::session;
         session::session, health::healthz, health::readyz, introspection::depengine, introspection::leases,
         introspection::revoke, introspection::metrics, status::status, inspect::queue, inspect::usage,
         inspect::whoami, status::diagnostics, openapi, inspect::queues, inspect::search, status::recent,
-        jobs::report, jobs::jobs, jobs::forget_job,
+        jobs::report, jobs::jobs, jobs::forget_job, invitations::list, invitations::change, invitations::join,
     ),
     components(schemas(ClientFrame, ServerFrame)),
     tags(

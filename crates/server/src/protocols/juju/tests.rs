@@ -43,6 +43,7 @@ impl Member {
         let sessions = Arc::new(Registry::default());
         let service = Arc::new(Service::new(Arc::clone(&fake) as _, 7, 1));
         let protocols = RouterState {
+            managed: None,
             monitor: Arc::new(Monitor::new(Arc::clone(&service), Default::default(), None)),
             service,
             sessions: Arc::clone(&sessions),

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use api::wire::{Overview, Problem};
 use futures_util::future::join_all;
-use lease::{Jobs, Ttl};
+use lease::{InvitationPurpose, Jobs, Ttl};
 use replica::{MemberChange, MemberView};
 use tokio::sync::oneshot;
 use tokio::task::spawn_blocking;
@@ -29,8 +29,13 @@ impl Monitor {
         let (status, now) = (self.service.status(), wall_seconds());
         let mut credentials = Arc::default();
         let mut cluster_version = 0;
+        let mut voters_wanted = None;
         let mut keyspaces = Vec::new();
         self.service.backend.peek(&mut |table, _| {
+            voters_wanted = table.settings().invitations.iter().find_map(|(id, it)| match it.purpose {
+                InvitationPurpose::Voters(count) => Some((*id, count)),
+                _ => None,
+            });
             keyspaces = KeyspaceUsage::all(table);
             credentials = Arc::clone(&table.settings().credentials);
             cluster_version = table.settings().cluster_version;
@@ -60,6 +65,9 @@ impl Monitor {
             overrides_addresses: !self.resources.address_overrides.is_empty(),
             bindings: self.service.access_control.bindings.digest(),
             jwt_key_error: self.service.access_control.bindings.key_error(),
+            endpoint: self.resources.endpoint.clone(),
+            renewal_error: certificates.iter().find_map(|port| port.renewal_error()),
+            voters_wanted,
             backup: self.resources.backup.as_ref().map(|state| state.borrow().clone()),
             handshakes: self.resources.handshakes.read(),
             tokens: metrics::token_expiries(credentials.values(), now),

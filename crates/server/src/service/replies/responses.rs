@@ -222,9 +222,15 @@ fn members(changed: Result<Vec<MemberView>, MemberChangeError>, info: ClusterInf
             let members = members.into_iter().map(member_of).collect();
             Reply::Members(Members { members, cluster, removed, peer_ca, stale: None })
         }
-        Err(MemberChangeError::Refused(why)) => Reply::Error(Problem::new(Code::Members, why)),
-        Err(MemberChangeError::Unauthenticated) => Reply::Error(token_revoked()),
-        Err(MemberChangeError::Unknown) => Reply::Error(unknown()),
-        Err(MemberChangeError::NoLeader) => Reply::Error(unavailable(Unavailable::NoLeader, random)),
+        Err(error) => Reply::Error(member_change_failed(error, random)),
+    }
+}
+
+pub(in crate::service) fn member_change_failed(error: MemberChangeError, random: u32) -> Problem {
+    match error {
+        MemberChangeError::Refused(why) => Problem::new(Code::Members, why),
+        MemberChangeError::Unauthenticated => token_revoked(),
+        MemberChangeError::Unknown => unknown(),
+        MemberChangeError::NoLeader => unavailable(Unavailable::NoLeader, random),
     }
 }

@@ -1,6 +1,6 @@
 //! Creates or opens a certificate authority (CA), and issues certificates.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use input::pem;
 use rcgen::string::Ia5String;
@@ -13,7 +13,7 @@ use x509_parser::prelude::{FromDer, X509Certificate};
 
 use super::{Host, InitError};
 use crate::os::clock::wall_seconds;
-use crate::tls::{Leaf, Name, Role};
+use crate::tls::{Fingerprint, Leaf, Name, Role};
 
 /// The validity period of a CA.
 const CA_DAYS: i64 = 3_653;
@@ -27,12 +27,12 @@ const SPREAD_MEMBERS: u64 = 8;
 const BEFORE: Duration = Duration::hours(1);
 
 /// The host name that Juju's Go clients expect in every controller's certificate.
-pub(super) const JUJU_HOST: &str = "juju-apiserver";
+const JUJU_HOST: &str = "juju-apiserver";
 
 /// A certificate and its key, as PEM.
 pub(crate) struct PemPair {
     pub(super) cert: String,
-    pub(super) key: String,
+    pub(in crate::setup) key: String,
 }
 
 /// The side of a connection on which a certificate may be presented.
@@ -45,13 +45,15 @@ pub(super) enum Side {
 }
 
 /// A CA with its private key.
-pub(super) struct Authority {
+pub(in crate::setup) struct Authority {
     cluster: u128,
     /// Its own certificate.
     cert: String,
     /// The certificates to trust: this CA's, and during a CA rotation also the other CA's.
     trusted: String,
     issuer: Issuer<'static, KeyPair>,
+    /// The lifetime of its certificates, if they are managed.
+    pub(super) managed: Option<std::time::Duration>,
 }
 
 impl Authority {
@@ -63,13 +65,24 @@ impl Authority {
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
         let key = KeyPair::generate()?;
         let cert = params.self_signed(&key)?.pem();
-        Ok(Authority { cluster, trusted: cert.clone(), cert, issuer: Issuer::new(params, key) })
+        Ok(Authority {
+            cluster,
+            trusted: cert.clone(),
+            cert,
+            issuer: Issuer::new(params, key),
+            managed: None,
+        })
     }
 
     /// Opens `NAME.crt` and `NAME.key` in `from`, and checks the CA's role. If `NAME.crt` has
     /// several certificates, the one that matches the key is used for signing.
     pub(super) fn open(from: &Path, name: &str, wanted: &Role) -> Result<Authority, InitError> {
-        let (cert_path, key_path) = (from.join(format!("{name}.crt")), from.join(format!("{name}.key")));
+        Authority::at(from.join(format!("{name}.crt")), wanted)
+    }
+
+    /// Like [`Authority::open`], with the path of the certificates.
+    pub(in crate::setup) fn at(cert_path: PathBuf, wanted: &Role) -> Result<Authority, InitError> {
+        let key_path = cert_path.with_extension("key");
         let wrong = |path: &Path, cause: String| InitError::Authority { path: path.to_owned(), cause };
         let read = |path: &Path| input::file::read(path).map_err(|error| wrong(path, error.to_string()));
         let (certs, key) = (read(&cert_path)?, read(&key_path)?);
@@ -89,7 +102,7 @@ impl Authority {
             .ok_or_else(|| wrong(&key_path, format!("it is not the key of {}", cert_path.display())))?;
         let issuer =
             Issuer::from_ca_cert_pem(cert, key).map_err(|error| wrong(&cert_path, error.to_string()))?;
-        Ok(Authority { cluster, cert: cert.clone(), trusted: certs.concat(), issuer })
+        Ok(Authority { cluster, cert: cert.clone(), trusted: certs.concat(), issuer, managed: None })
     }
 
     /// The CA's cluster.
@@ -98,22 +111,52 @@ impl Authority {
     }
 
     /// Its own certificate and key.
-    pub(super) fn issued(&self) -> PemPair {
+    pub(in crate::setup) fn issued(&self) -> PemPair {
         PemPair { cert: self.cert.clone(), key: self.issuer.key().serialize_pem() }
     }
 
     /// The certificates that members and clients should trust.
-    pub(super) fn trusted(&self) -> &str {
+    pub(in crate::setup) fn trusted(&self) -> &str {
         &self.trusted
+    }
+
+    /// The fingerprint of its own certificate.
+    pub(in crate::setup) fn fingerprint(&self) -> Option<Fingerprint> {
+        Some(Fingerprint::of(pem::certificates(self.cert.as_bytes()).ok()?.first()?))
     }
 
     /// Issues a certificate with a new key.
     pub(super) fn issue(&self, name: &Name, hosts: &[Host], side: Side) -> Result<PemPair, InitError> {
+        let key = KeyPair::generate()?;
+        Ok(PemPair { cert: self.certify(&key, name, hosts, side, None)?, key: key.serialize_pem() })
+    }
+
+    /// Issues a certificate for a key. A managed one is followed by the CA's, which a joining machine
+    /// compares with its invitation.
+    ///
+    /// The successor of `old` is also valid from the day of that certificate's issue to its expiry.
+    /// If this machine's clock is wrong, the others therefore still accept it.
+    pub(super) fn certify(
+        &self,
+        key: &KeyPair,
+        name: &Name,
+        hosts: &[Host],
+        side: Side,
+        old: Option<&Leaf>,
+    ) -> Result<String, InitError> {
         let mut params = params(name, hosts, ISSUED_DAYS)?;
         if side == Side::Server {
             params.subject_alt_names.push(SanType::DnsName(ia5(JUJU_HOST)?));
         }
-        params.not_after -= earlier(&name.role);
+        match self.managed {
+            Some(lifetime) => params.not_after = params.not_before + BEFORE + lifetime,
+            None => params.not_after -= earlier(&name.role),
+        }
+        if let Some(old_end) = old.and_then(|old| OffsetDateTime::from_unix_timestamp(old.until).ok()) {
+            let span = params.not_after - params.not_before;
+            params.not_before = params.not_before.min(old_end - span);
+            params.not_after = params.not_after.max(old_end);
+        }
         params.is_ca = IsCa::ExplicitNoCa;
         params.use_authority_key_identifier_extension = true;
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
@@ -122,10 +165,14 @@ impl Authority {
             Side::Server => vec![ExtendedKeyUsagePurpose::ServerAuth],
             Side::Both => vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth],
         };
-        let key = KeyPair::generate()?;
-        let cert = params.signed_by(&key, &self.issuer)?.pem();
-        Ok(PemPair { cert, key: key.serialize_pem() })
+        let cert = params.signed_by(key, &self.issuer)?.pem();
+        Ok(if self.managed.is_some() { cert + &self.cert } else { cert })
     }
+}
+
+/// The hosts in a member's certificate, except the one that all have for Juju.
+pub(super) fn hosts_in(leaf: &Leaf) -> Vec<Host> {
+    leaf.names.iter().filter(|name| *name != JUJU_HOST).filter_map(|name| name.parse().ok()).collect()
 }
 
 /// The Tenure name in a certificate file, if any.

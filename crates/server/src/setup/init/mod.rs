@@ -22,6 +22,8 @@
 //! A folder for the PostgreSQL store has no `data/` and no `node/peer.*`. Its peer CA only records
 //! the cluster's id. Several servers can start from copies of one such folder.
 //!
+//! With managed certificates, every member has the CA keys, and the operator has only `NAME.json`.
+//!
 //! Guarantees:
 //! * The folder is created atomically, and existing files are never overwritten.
 //! * The two CAs are independent: a certificate for one port is not accepted on the other.
@@ -30,6 +32,7 @@ mod authority;
 mod error;
 mod folder;
 mod host;
+mod managed;
 mod renew;
 mod rotation;
 mod system;
@@ -40,24 +43,28 @@ mod tests;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 use std::{fs, io};
 
+pub(super) use authority::Authority;
 use database::Url;
 pub use error::InitError;
 pub(crate) use folder::StagedFolder;
 pub use host::{Host, InvalidHost};
 use input::access::AccessFile;
+pub(crate) use managed::{Renewer, endpoint_in};
 pub use renew::Renew;
 pub use rotation::{Retirement, add_authorities, plan_retirement, retire_authorities, switch_authorities};
 pub use system::{SYSTEM_FOLDER, SystemInstaller};
+pub(super) use templates::bindable_peer_listen;
 pub use templates::shell_quoted;
 
 use crate::config::{PEER_LISTEN_DEFAULT, PERMIT_FILE, parse_voters};
-use crate::data::founder;
+use crate::data::first_identity;
 use crate::identity::Secret;
 use crate::store::first_start;
 use crate::tls::{Name, Role, operator};
-use authority::{Authority, PemPair, Side};
+use authority::{PemPair, Side};
 use templates::{ConfigTemplate, StartMode};
 
 /// The default folder.
@@ -110,7 +117,7 @@ impl Init {
     /// The options are invalid, or the file system failed. Nothing is left behind.
     pub fn cluster(&self, operator: &str, voters: BTreeMap<u64, String>) -> Result<MemberFolder, InitError> {
         check_voter(1, &voters)?;
-        self.first_folder(operator, StartMode::With(voters), None)
+        self.first_folder(operator, StartMode::With(voters), None, None)
     }
 
     /// Like [`Init::cluster`], for servers that keep their log in the database at `store`. The
@@ -119,7 +126,51 @@ impl Init {
     /// # Errors
     /// As [`Init::cluster`].
     pub fn cluster_in_database(&self, operator: &str, store: &Url) -> Result<MemberFolder, InitError> {
-        self.first_folder(operator, StartMode::Database(store.expose()), Some(store))
+        self.first_folder(operator, StartMode::Database(store.expose()), Some(store), None)
+    }
+
+    /// Creates the first folder of a cluster whose members renew their certificates, each for
+    /// `lifetime`. With Raft, `address` is the peer address, by default at the first host.
+    ///
+    /// # Errors
+    /// As [`Init::cluster`].
+    pub fn managed_cluster(
+        &self,
+        operator: &str,
+        store: Option<&Url>,
+        address: Option<String>,
+        lifetime: Duration,
+    ) -> Result<MemberFolder, InitError> {
+        let mode = match store {
+            Some(url) => StartMode::Database(url.expose()),
+            None => StartMode::With([(1, address.unwrap_or(self.peer_address()?))].into()),
+        };
+        self.first_folder(operator, mode, store, Some(lifetime))
+    }
+
+    /// The first host, with the default peer port.
+    pub(super) fn peer_address(&self) -> Result<String, InitError> {
+        Ok(format!(
+            "{}:{}",
+            self.hosts.first().ok_or(InitError::NoHost)?.in_url(),
+            PEER_LISTEN_DEFAULT.port()
+        ))
+    }
+
+    /// Writes an invited member's certificates and default configuration. `folder` has the CAs.
+    pub(super) fn invited_node(
+        &self,
+        folder: &StagedFolder,
+        member: u64,
+        store: Option<&str>,
+        lifetime: Duration,
+    ) -> Result<MemberFolder, InitError> {
+        let mut clients = open_clients(folder.staging())?;
+        let mut peers = Authority::open(folder.staging(), "ca/peer", &Role::PeerCa)?;
+        clients.managed = Some(lifetime);
+        peers.managed = Some(lifetime);
+        let mode = store.map_or(StartMode::Joiner, |url| StartMode::Database(url.to_owned()));
+        self.node(folder, (peers.cluster(), member), (&clients, &peers), (mode, None), "")
     }
 
     fn first_folder(
@@ -127,11 +178,14 @@ impl Init {
         operator: &str,
         mode: StartMode,
         store: Option<&Url>,
+        managed: Option<Duration>,
     ) -> Result<MemberFolder, InitError> {
         let operator = operator_name(operator)?;
         let cluster: u128 = rand::random();
-        let (clients, peers) =
-            (Authority::new(cluster, Role::ClientCa)?, Authority::new(cluster, Role::PeerCa)?);
+        let mut clients = Authority::new(cluster, Role::ClientCa)?;
+        let mut peers = Authority::new(cluster, Role::PeerCa)?;
+        clients.managed = managed;
+        peers.managed = managed;
         let folder = StagedFolder::begin(&self.folder)?;
         for (authority, name) in [(&clients, "ca/client"), (&peers, "ca/peer")] {
             folder.write_pair(name, &authority.issued())?;
@@ -143,8 +197,10 @@ impl Init {
         let first = format!("{}-{}-{operator}", secret.id(), secret.hash_hex());
         let begins = (mode, Some(first.as_str()));
         let made = self.node(&folder, (cluster, 1), (&clients, &peers), begins, "")?;
-        let endpoint = shell_quoted(&made.endpoint);
-        write_operator(&folder, &self.folder, &clients, (&operator, Some(&secret)), &endpoint)?;
+        if managed.is_none() {
+            let endpoint = shell_quoted(&made.endpoint);
+            write_operator(&folder, &self.folder, &clients, (&operator, Some(&secret)), &endpoint)?;
+        }
         let access = AccessFile {
             endpoints: self.endpoints(&made),
             ca: Some(clients.trusted().to_owned()),
@@ -216,12 +272,21 @@ impl Init {
         let peers_at = SocketAddr::new(listen.ip(), PEER_LISTEN_DEFAULT.port());
         folder.write(
             "tenure.toml",
-            &ConfigTemplate { cluster, member, listen, peers_at, begins: &begins, first_token, former }
-                .text(),
+            &ConfigTemplate {
+                cluster,
+                member,
+                listen,
+                peers_at,
+                begins: &begins,
+                first_token,
+                former,
+                managed: clients.managed,
+            }
+            .text(),
         )?;
         let voters = match begins {
             StartMode::With(voters) => {
-                let text = founder(cluster, member).map_err(|error| InitError::Io {
+                let text = first_identity(cluster, member, false).map_err(|error| InitError::Io {
                     path: self.folder.join(FOUNDER),
                     error: io::Error::other(error),
                 })?;
@@ -265,7 +330,12 @@ impl Init {
 pub fn init_operator(operator: &str, target: &Path, from: &Path) -> Result<(), InitError> {
     let operator = operator_name(operator)?;
     let clients = open_clients(from)?;
-    let endpoints = operator_endpoints(from).unwrap_or_else(|| "https://localhost:7400".to_owned());
+    let own = || {
+        let listen: SocketAddr = config_in(from).ok()?.get("listen")?.as_str()?.parse().ok()?;
+        Some(shell_quoted(&endpoint_in(&from.join("node/server.crt"), listen.port())?))
+    };
+    let endpoints =
+        operator_endpoints(from).or_else(own).unwrap_or_else(|| "https://localhost:7400".to_owned());
     let folder = StagedFolder::begin(target)?;
     folder.write("ca/client.crt", clients.trusted())?;
     write_operator(&folder, target, &clients, (&operator, None), &endpoints)?;
@@ -363,7 +433,7 @@ fn store_in(folder: &Path) -> Option<String> {
     Some(config_in(folder).ok()?.get("store")?.get("url")?.as_str()?.to_owned())
 }
 
-fn config_in(folder: &Path) -> Result<toml::Table, InitError> {
+pub(super) fn config_in(folder: &Path) -> Result<toml::Table, InitError> {
     let path = folder.join("tenure.toml");
     let wrong = |cause: String| InitError::Voters { path: path.clone(), cause };
     let text = fs::read_to_string(&path).map_err(|error| wrong(error.to_string()))?;

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use input::pem;
 
-use super::authority::JUJU_HOST;
+use super::authority::hosts_in;
 use super::{Host, InitError, Side, StagedFolder, authorities, store_in};
 use crate::tls::{Leaf, Name, Role};
 
@@ -58,9 +58,7 @@ impl Renew {
         if !leaf.name().is_some_and(is_theirs) {
             return Err(unknown(format!("it is {leaf}")));
         }
-        // The Juju host is added to every server certificate anyway.
-        let own = leaf.names.iter().filter(|name| *name != JUJU_HOST);
-        let hosts: Vec<Host> = own.filter_map(|name| name.parse().ok()).collect();
+        let hosts = hosts_in(&leaf);
         if hosts.is_empty() { Err(unknown("it names no host".to_owned())) } else { Ok(hosts) }
     }
 }

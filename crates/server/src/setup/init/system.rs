@@ -9,8 +9,11 @@
 //! /var/log/tenure/                        tenure      0700   the audit log
 //! ```
 //!
-//! The configuration is written last, so an interrupted installation cannot be started. The only
-//! file that is ever replaced is a `tenure.toml` without settings, which the package ships.
+//! With managed certificates, the service can also read `ca/*.key`, and owns the folder `node`.
+//!
+//! The configuration is written last, so an interrupted installation cannot be started. `init`
+//! replaces only a `tenure.toml` without settings, which the package ships. `join` also replaces the
+//! files of a member without data.
 
 use std::fs::{self, Permissions};
 use std::io;
@@ -36,6 +39,8 @@ pub struct SystemInstaller {
     user: u32,
     group: u32,
     created: Vec<PathBuf>,
+    /// Whether it replaces existing files.
+    overwrites: bool,
 }
 
 impl SystemInstaller {
@@ -44,16 +49,34 @@ impl SystemInstaller {
     /// # Errors
     /// The caller is not root, the service's user is missing, or the service is already configured.
     pub fn new() -> Result<SystemInstaller, InitError> {
-        if !rustix::process::geteuid().is_root() {
-            return Err(InitError::NotRoot);
-        }
-        let (user, group) = account_id("-u").zip(account_id("-g")).ok_or(InitError::NoServiceUser)?;
+        let installer = SystemInstaller::as_root(false)?;
         let folder = Path::new(SYSTEM_FOLDER);
         let path = folder.join("tenure.toml");
         if path.exists() && !config_in(folder).is_ok_and(|settings| settings.is_empty()) {
             return Err(InitError::SystemInUse { path });
         }
-        Ok(SystemInstaller { user, group, created: Vec::new() })
+        Ok(installer)
+    }
+
+    /// An installer for `join`, which has checked the files in [`SYSTEM_FOLDER`]. If it `resumes`, the
+    /// data folder may have the identity that its interrupted run wrote.
+    pub(in crate::setup) fn for_join(resumes: bool) -> Result<SystemInstaller, InitError> {
+        let installer = SystemInstaller::as_root(true)?;
+        let names = entries(Path::new(DATA))?;
+        // A refused start leaves its lock file.
+        if !names.iter().all(|name| name == "lock" || (resumes && name == "identity.toml")) {
+            return Err(InitError::SystemInUse { path: DATA.into() });
+        }
+        make_folder(Path::new(SYSTEM_FOLDER), (0, 0), 0o755)?;
+        Ok(installer)
+    }
+
+    fn as_root(overwrites: bool) -> Result<SystemInstaller, InitError> {
+        if !rustix::process::geteuid().is_root() {
+            return Err(InitError::NotRoot);
+        }
+        let (user, group) = account_id("-u").zip(account_id("-g")).ok_or(InitError::NoServiceUser)?;
+        Ok(SystemInstaller { user, group, created: Vec::new(), overwrites })
     }
 
     /// Installs the member's folder `source`. An initial voter's identity and a permit for the first
@@ -64,7 +87,9 @@ impl SystemInstaller {
     /// failed.
     pub fn install(mut self, source: &Path) -> Result<(), InitError> {
         let config = relocated_config(source)?;
-        let identity = identity_to_move(source)?;
+        let identity = identity_to_move(source, self.overwrites)?;
+        let is_managed =
+            config_in(source)?.get("tls").and_then(|tls| tls.get("managed")) == Some(&true.into());
         let target = Path::new(SYSTEM_FOLDER);
         make_folder(target, (0, 0), 0o755)?;
         make_folder(Path::new(DATA), (self.user, self.group), 0o700)?;
@@ -72,12 +97,16 @@ impl SystemInstaller {
         for folder in ["ca", "node", "operator"].into_iter().filter(|folder| source.join(folder).exists()) {
             make_folder(&target.join(folder), (0, 0), 0o755)?;
             for name in entries(&source.join(folder))? {
-                let is_for_service = folder == "node" || (folder == "ca" && name.ends_with(".crt"));
+                let is_for_service =
+                    folder == "node" || (folder == "ca" && (is_managed || name.ends_with(".crt")));
                 let (group, mode) = if is_for_service { (self.group, 0o640) } else { (0, 0o600) };
                 let (file, text) = (target.join(folder).join(&name), read(&source.join(folder).join(&name))?);
                 self.create(&file, &text, (0, group))?;
                 fs::set_permissions(&file, Permissions::from_mode(mode)).map_err(failure_at(&file))?;
             }
+        }
+        if is_managed {
+            make_folder(&target.join("node"), (self.user, self.group), 0o755)?;
         }
         if let Some(text) = operator_env(source) {
             self.create(&target.join("operator.env"), &text, (0, 0))?;
@@ -103,6 +132,9 @@ impl SystemInstaller {
 
     /// Creates a file with mode 0600.
     fn create(&mut self, path: &Path, text: &str, (user, group): (u32, u32)) -> Result<(), InitError> {
+        if self.overwrites {
+            files::remove(path).map_err(failure_at(path))?;
+        }
         let result = files::create(path, text);
         if result.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::AlreadyExists) {
             return Err(InitError::SystemInUse { path: path.to_owned() });
@@ -141,13 +173,13 @@ fn relocated_config(source: &Path) -> Result<String, InitError> {
 }
 
 /// The identity of an initial voter that has never run. Any other data must already be in [`DATA`].
-fn identity_to_move(source: &Path) -> Result<Option<String>, InitError> {
+fn identity_to_move(source: &Path, is_checked: bool) -> Result<Option<String>, InitError> {
     let (data, target) = (source.join("data"), Path::new(DATA));
     let names = entries(&data)?;
     let cluster = config_in(source)?.remove("cluster");
     let is_moved = names.is_empty()
         && identity_of(target).is_some_and(|found| cluster == Some(format!("{:032x}", found.cluster).into()));
-    if !is_moved && !entries(target)?.is_empty() {
+    if !is_checked && !is_moved && !entries(target)?.is_empty() {
         return Err(InitError::SystemInUse { path: target.to_owned() });
     }
     match names.as_slice() {

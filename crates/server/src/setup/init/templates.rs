@@ -1,8 +1,11 @@
 //! Templates for `tenure.toml` and `operator.env`.
 
 use std::collections::BTreeMap;
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::path::Path;
+use std::time::Duration;
+
+use input::duration::GoDuration;
 
 /// The start of the endpoints line in `operator.env`.
 const ENDPOINTS: &str = "export TENURE_ENDPOINTS=";
@@ -23,6 +26,8 @@ pub(super) struct ConfigTemplate<'a> {
     pub(super) first_token: Option<&'a str>,
     /// The value of `tls.former_clusters`, or empty.
     pub(super) former: &'a str,
+    /// The lifetime of managed certificates.
+    pub(super) managed: Option<Duration>,
 }
 
 /// How a member enters its cluster.
@@ -37,7 +42,10 @@ pub(super) enum StartMode {
 
 impl ConfigTemplate<'_> {
     pub(super) fn text(&self) -> String {
-        let ConfigTemplate { cluster, member, listen, peers_at, begins, first_token, former } = self;
+        let ConfigTemplate { cluster, member, listen, peers_at, begins, first_token, former, managed } = self;
+        let managed = managed.map_or(String::new(), |lifetime| {
+            format!("managed = true\nmanaged_lifetime = \"{}\"\n", GoDuration::from(lifetime))
+        });
         let auth =
             first_token.map_or(String::new(), |token| format!("\n[auth]\nfirst_token = \"{token}\"\n"));
         let former =
@@ -49,7 +57,9 @@ impl ConfigTemplate<'_> {
             StartMode::Database(_) => format!("\n[peer]\nlisten = \"{peers_at}\"\n"),
             StartMode::With(voters) => match voters.get(member) {
                 Some(own) => {
-                    format!("\n[peer]\nlisten = \"{}\"\nvoters = \"{}\"\n", peer_listen(own), listed(voters))
+                    let listen =
+                        if self.managed.is_some() { bindable_peer_listen(own) } else { peer_listen(own) };
+                    format!("\n[peer]\nlisten = \"{}\"\nvoters = \"{}\"\n", listen, listed(voters))
                 }
                 None => String::new(),
             },
@@ -72,6 +82,7 @@ impl ConfigTemplate<'_> {
              cert = \"node/server.crt\"\n\
              key = \"node/server.key\"\n\
              client_ca = \"ca/client.crt\"\n\
+             {managed}\
              {former}\
              {auth}\n\
              [audit]\n\
@@ -96,6 +107,16 @@ fn peer_listen(address: &str) -> String {
         Ok(_) => address.to_owned(),
         Err(_) if host == "localhost" => format!("127.0.0.1:{port}"),
         Err(_) => format!("0.0.0.0:{port}"),
+    }
+}
+
+/// Like [`peer_listen`], on the member's own machine. Behind NAT, that lacks its public address.
+pub(in crate::setup) fn bindable_peer_listen(address: &str) -> String {
+    match address.parse::<SocketAddr>() {
+        Ok(SocketAddr::V4(own)) if UdpSocket::bind((*own.ip(), 0)).is_err() => {
+            format!("0.0.0.0:{}", own.port())
+        }
+        _ => peer_listen(address),
     }
 }
 

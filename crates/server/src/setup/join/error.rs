@@ -16,6 +16,15 @@ pub enum JoinError {
     /// The configuration, the certificates or the data folder cannot be used.
     #[error(transparent)]
     Serve(#[from] ServeError),
+    /// The member's folder cannot be created.
+    #[error(transparent)]
+    Init(#[from] crate::setup::init::InitError),
+    /// The cluster is on other machines, but the new member's address is loopback.
+    #[error("the other members cannot reach {address}: give this machine's name or address as --host")]
+    Loopback {
+        /// The address.
+        address: String,
+    },
     /// The configuration has `store.url`.
     #[error("a server that uses the PostgreSQL store does not join: start it with `tenure serve`")]
     Database,
@@ -126,9 +135,11 @@ impl JoinError {
     pub fn exit_kind(&self) -> Option<ExitKind> {
         Some(match self {
             JoinError::Serve(error) => error.exit_kind(),
-            JoinError::Address { .. } | JoinError::InitialVoter | JoinError::NoCertificate { .. } => {
-                ExitKind::Usage
-            }
+            JoinError::Init(error) => error.exit_kind(),
+            JoinError::Loopback { .. }
+            | JoinError::Address { .. }
+            | JoinError::InitialVoter
+            | JoinError::NoCertificate { .. } => ExitKind::Usage,
             JoinError::Database | JoinError::ClusterWithoutTls | JoinError::NotListening { .. } => {
                 ExitKind::Usage
             }

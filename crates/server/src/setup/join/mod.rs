@@ -1,4 +1,5 @@
-//! `tenure join`: adds a new member to a cluster before the member starts.
+//! `tenure join`: adds a new member to a cluster before the member starts. `invited` does that with
+//! a secret invitation, and this module with a join token:
 //!
 //! ```text
 //!   operator                    new machine                        leader
@@ -21,6 +22,10 @@
 mod address;
 mod error;
 mod folder;
+mod invitation;
+mod invited;
+mod messages;
+mod request;
 mod token;
 
 use std::path::PathBuf;
@@ -32,6 +37,9 @@ use lease::Ttl;
 use replica::{JoinAttempt, MemberChangeError, Network as _, ask_to_join, is_address};
 
 pub use error::JoinError;
+pub use invitation::{INVITATION_START, InvitationText};
+pub use invited::InvitedJoin;
+pub(crate) use messages::{JoinRequest, JoinResponse};
 pub use token::{InvalidToken, JoinToken};
 
 use crate::config::Config;
@@ -90,10 +98,7 @@ pub fn join(join: Join) -> Result<JoinOutcome, JoinError> {
     let security = security(&token, &config)?;
     let folder = JoinFolder::open(&config, &token)?;
     let me = PeerIdentity { cluster: token.cluster, member: token.member };
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()
-        .map_err(|error| ServeError::System { what: "creating a runtime", error })?;
+    let runtime = runtime()?;
     let network = TcpNetwork::for_join(me, security);
     step("ask", &[&config.data]);
     let asked = runtime.block_on(ask(&network, &token, &address, folder.asks(), patience));
@@ -112,6 +117,11 @@ pub fn join(join: Join) -> Result<JoinOutcome, JoinError> {
         is_running,
         needs_forwarding: route == Route::Forwarded,
     })
+}
+
+fn runtime() -> Result<tokio::runtime::Runtime, ServeError> {
+    let built = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    built.map_err(|error| ServeError::System { what: "creating a runtime", error })
 }
 
 fn check(token: &JoinToken, address: &str, config: &Config) -> Result<(), JoinError> {

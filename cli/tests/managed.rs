@@ -1,0 +1,133 @@
+//! Invitations and `join`. tests/system/install has the system service and the renewals.
+
+use std::fs;
+use std::process::Command;
+
+use support::folder::{exits, until};
+use support::{Process, Server, done, serve};
+
+use crate::common::managed::Managed;
+use crate::common::steps::killed_at_each_step;
+
+#[track_caller]
+fn refuses(code: i32, command: Command, cause: &str) {
+    let output = exits(code, command);
+    assert!(output.contains(cause), "{output}");
+}
+
+#[test]
+fn cluster_grows_and_replaces_voters() {
+    let cluster = Managed::init("");
+    let _first = cluster.start(0);
+    cluster.invite("--voters 3");
+    done(cluster.join(1));
+    let second = cluster.start(1);
+    assert!(cluster.json("status").to_string().contains("voters_missing"));
+    // A new invitation counts the observer of the old one.
+    cluster.invite("--voters 3");
+    done(cluster.join(2));
+    refuses(1, cluster.join(3), "used up");
+    let _third = cluster.start(2);
+    cluster.await_voters(&["1", "2", "3"]);
+    until("the invitation is deleted", || done(cluster.operator("members invite --list")).is_empty());
+    done(cluster.operator("token create app --role app -n prod --access-file app.json"));
+    assert_eq!(cluster.read("app.json").matches("https://").count(), 3);
+
+    drop(second);
+    fs::remove_dir_all(cluster.folder.path("1")).unwrap();
+    cluster.invite("--servers 1");
+    refuses(1, cluster.join(1), "address of member 2");
+    cluster.invite("--replace 2");
+    done(cluster.join(1));
+    let _successor = cluster.start(1);
+    cluster.await_voters(&["1", "3", "4"]);
+
+    done(cluster.operator("members transfer-leadership 3"));
+    cluster.invite("--replace 3");
+    done(cluster.join(3));
+    let _successor = cluster.start(3);
+    cluster.await_voters(&["1", "4", "5"]);
+}
+
+#[test]
+fn racing_machines_get_only_the_stated_uses() {
+    let cluster = Managed::init("");
+    let _first = cluster.start(0);
+    cluster.invite("--voters 3");
+    let joins = [1, 2, 3].map(|machine| Process::spawn(&mut cluster.join(machine)));
+    let mut codes = joins.map(|mut join| join.wait().code());
+    codes.sort();
+    assert_eq!(codes, [0, 0, 1].map(Some));
+    assert_eq!(done(cluster.operator("members list")).lines().count(), 3);
+}
+
+#[test]
+fn ended_invitation_is_refused() {
+    let cluster = Managed::init("");
+    let first = cluster.start(0);
+    cluster.invite("--voters 3 --expires 1s");
+    until("it expires", || done(cluster.operator("members invite --list")).contains("expired"));
+    refuses(1, cluster.join(1), "the invitation has expired");
+    let id = cluster.invite("--voters 3");
+    done(cluster.operator("backup backup"));
+    done(cluster.operator(&format!("members invite --revoke {id}")));
+    refuses(1, cluster.join(1), "revoked");
+    for event in ["create invitation", "revoke invitation", "there is no invitation"] {
+        until(event, || cluster.read("0/audit.jsonl").contains(&format!("{event} {id}")));
+    }
+
+    drop(first);
+    done(cluster.folder.command(&format!(
+        "restore backup --from 0 --folder 2 --allow-volatile-data --address {}",
+        cluster.addresses(0)[1]
+    )));
+    let _restored = cluster.start(2);
+    refuses(1, cluster.join(1), "revoked");
+    cluster.invite("--voters 3");
+    let _others = [1, 3].map(|machine| {
+        done(cluster.join(machine));
+        cluster.start(machine)
+    });
+    cluster.await_voters(&["1", "2", "3"]);
+}
+
+#[test]
+fn secret_goes_only_to_the_cluster() {
+    let cluster = Managed::init("");
+    let first = cluster.start(0);
+    done(cluster.operator("token create team --role operator -n prod --out team"));
+    refuses(1, cluster.operator("members invite --voters 3 --token-file team"), "forbidden");
+    cluster.invite("--voters 3");
+    let text = cluster.read("invitation");
+    for flags in ["--address a:1 --token", "--host a --invitation-file"] {
+        let output = exits(2, cluster.folder.command(&format!("join {flags} {text}")));
+        assert!(output.contains("secret") && !output.contains(&text[18..50]), "{output}");
+    }
+
+    drop(first);
+    done(cluster.folder.command(&format!("init 2 --host 127.0.0.1 --listen {}", cluster.addresses(0)[0])));
+    // The real CA's certificate is public, so a chain may end with it.
+    for (extra, cause) in [(String::new(), "another CA"), (cluster.read("0/ca/client.crt"), "UnknownIssuer")]
+    {
+        fs::write(cluster.folder.path("2/node/server.crt"), cluster.read("2/node/server.crt") + &extra)
+            .unwrap();
+        let _other = cluster.start(2);
+        let mut join = cluster.join(1);
+        join.args(["--patience", "100ms"]);
+        refuses(3, join, cause);
+    }
+
+    let _open = Server::spawn(serve(&cluster.folder.path("0")).arg("--insecure-no-authentication"));
+    refuses(1, cluster.operator("members invite --voters 3"), "authentication");
+}
+
+#[test]
+fn interrupted_join_keeps_its_use_and_its_id() {
+    let cluster = Managed::init("");
+    let _first = cluster.start(0);
+    cluster.invite("--voters 3");
+    assert!(killed_at_each_step(|_| cluster.join(1), |_| ()) > 30);
+    done(cluster.join(2));
+    let _others = [1, 2].map(|machine| cluster.start(machine));
+    cluster.await_voters(&["1", "2", "3"]);
+}

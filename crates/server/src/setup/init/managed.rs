@@ -1,0 +1,180 @@
+//! Managed certificates: a member that has the CAs' keys renews its own. That needs no quorum.
+//!
+//! A renewal keeps the private key, so it replaces one file, atomically. A new key would protect
+//! nothing, because the same disk has the CA's.
+
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use input::pem;
+use nix::unistd::{AccessFlags, access};
+use rcgen::KeyPair;
+
+use super::authority::{Authority, Side, hosts_in};
+use crate::https::AnyError;
+use crate::os::clock::wall_seconds;
+use crate::os::files;
+use crate::tls::{Expiry, Fingerprint, Leaf, OwnCa, Reload, Role, TlsFiles};
+
+/// Renews the certificate of one port.
+pub(crate) struct Renewer {
+    files: TlsFiles,
+    ca: PathBuf,
+    ca_role: Role,
+    lifetime: Duration,
+    /// Held during a renewal, because a signal and the timer can both start one.
+    turn: Mutex<()>,
+    /// Why the last attempt failed.
+    error: Mutex<Option<String>>,
+}
+
+/// A port that is renewed before each reload.
+struct ManagedPort {
+    renewer: Renewer,
+    port: Arc<dyn Reload>,
+}
+
+impl Renewer {
+    /// Renews the certificate if it is due. Returns `None` for a port that is not managed.
+    pub(crate) fn start(
+        files: Option<&TlsFiles>,
+        ca_role: Role,
+        lifetime: Option<Duration>,
+    ) -> Option<Renewer> {
+        let ca = files?.ca.clone()?;
+        let renewer = Renewer {
+            files: files?.clone(),
+            ca,
+            ca_role,
+            lifetime: lifetime?,
+            turn: Mutex::default(),
+            error: Mutex::default(),
+        };
+        renewer.renew_and_log();
+        Some(renewer)
+    }
+
+    /// Ties a port to its renewer, if it has one.
+    pub(crate) fn attach(renewer: Option<Renewer>, port: Arc<dyn Reload>) -> Arc<dyn Reload> {
+        match renewer {
+            Some(renewer) => Arc::new(ManagedPort { renewer, port }),
+            None => port,
+        }
+    }
+
+    fn renew_and_log(&self) {
+        let _turn = self.turn.lock();
+        let path = self.files.cert.display();
+        let error =
+            self.renew().err().map(|cause| format!("{path} cannot be renewed (tls.managed): {cause}"));
+        let mut last = self.error.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(message) = error.as_ref().filter(|_| error != *last) {
+            tracing::error!("{message}");
+        }
+        *last = error;
+    }
+
+    /// Checks everything that a renewal needs even if none is due, so that a fault shows at once.
+    fn renew(&self) -> Result<(), AnyError> {
+        let path = &self.files.cert;
+        let mut authority = Authority::at(self.ca.clone(), &self.ca_role)?;
+        authority.managed = Some(self.lifetime);
+        access(files::above(path), AccessFlags::W_OK)
+            .map_err(|errno| format!("{}; let the service write to its folder", errno.desc()))?;
+        let chain = pem::certificates(&input::file::read(path)?)?;
+        let old = Leaf::read(&chain[0])?;
+        let name = old.name().ok_or("it is not from `tenure init`")?;
+        let key = pem::private_key(&input::file::read(&self.files.key)?)?;
+        let key = KeyPair::try_from(&key).map_err(|_| "its key is not in PKCS #8")?;
+        let is_fresh = (old.from..old.until - self.lifetime.as_secs() as i64 / 3).contains(&wall_seconds());
+        if is_fresh && chain.get(1).map(|ca| Fingerprint::of(ca)) == authority.fingerprint() {
+            return Ok(());
+        }
+        let side = if self.ca_role == Role::PeerCa { Side::Both } else { Side::Server };
+        files::replace(path, &authority.certify(&key, &name, &hosts_in(&old), side, Some(&old))?)?;
+        tracing::info!(path = %path.display(), "renewed a certificate");
+        Ok(())
+    }
+}
+
+impl Reload for ManagedPort {
+    fn reload_and_log(&self, asked: bool) {
+        self.renewer.renew_and_log();
+        self.port.reload_and_log(asked);
+    }
+
+    fn warn_of_expiry(&self) {
+        if self.expiries().iter().any(|it| it.until - wall_seconds() < it.notice()) {
+            self.port.warn_of_expiry();
+        }
+    }
+
+    /// A managed certificate is backdated, so its dates overstate its lifetime.
+    fn expiries(&self) -> Vec<Expiry> {
+        let lifetime = self.renewer.lifetime.as_secs() as i64;
+        let correct = |it: Expiry| if it.kind == "ca" { it } else { Expiry { lifetime, ..it } };
+        self.port.expiries().into_iter().map(correct).collect()
+    }
+
+    fn own_ca(&self) -> Option<OwnCa> {
+        self.port.own_ca()
+    }
+
+    fn renewal_error(&self) -> Option<String> {
+        self.renewer.error.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+}
+
+/// The URL with the first host in a client port's certificate.
+pub(crate) fn endpoint_in(cert: &Path, port: u16) -> Option<String> {
+    let chain = Leaf::read_all(&input::file::read(cert).ok()?);
+    Some(format!("https://{}:{port}", hosts_in(chain.first()?).first()?.in_url()))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use rcgen::{CertificateParams, SanType};
+    use time::OffsetDateTime;
+
+    use super::*;
+    use crate::config::MANAGED_LIFETIME_DEFAULT as YEAR;
+    use crate::setup::init::Init;
+
+    const DAY: i64 = 86_400;
+
+    #[test]
+    fn renewal_under_a_wrong_clock_covers_the_true_time() {
+        let parent = tempfile::tempdir().unwrap();
+        let init =
+            Init { folder: parent.path().join("a"), hosts: vec!["localhost".parse().unwrap()], listen: None };
+        init.managed_cluster("admin", None, None, YEAR).unwrap();
+        let [cert, key, ca] =
+            ["node/server.crt", "node/server.key", "ca/client.crt"].map(|it| init.folder.join(it));
+        let files = TlsFiles { cert, key, ca: Some(ca.clone()), binding_cas: Vec::new() };
+        let leaf = || Leaf::read_all(&fs::read(&files.cert).unwrap()).remove(0);
+        let renew =
+            || Renewer::start(Some(&files), Role::ClientCa, Some(YEAR)).unwrap().error.into_inner().unwrap();
+        for (days_ahead, is_due) in [(240, false), (245, true), (3_000, true), (-3_000, true)] {
+            let true_time = wall_seconds() - days_ahead * DAY;
+            let mut params = CertificateParams::default();
+            params.subject_alt_names = vec![SanType::URI(leaf().names[0].parse().unwrap())];
+            params.not_before = OffsetDateTime::from_unix_timestamp(true_time).unwrap();
+            params.not_after = params.not_before + YEAR;
+            let good = params.self_signed(&KeyPair::generate().unwrap()).unwrap().pem();
+            fs::write(&files.cert, good + &fs::read_to_string(&ca).unwrap()).unwrap();
+            let old = leaf();
+            assert_eq!(renew(), None);
+            let new = leaf();
+            assert_eq!(new != old, is_due, "{days_ahead}");
+            assert!(
+                new.from <= true_time.min(wall_seconds())
+                    && new.until > true_time.max(wall_seconds()) + 120 * DAY
+            );
+        }
+        fs::remove_file(ca.with_extension("key")).unwrap();
+        assert!(renew().unwrap().contains("client.key"), "a fault shows before the renewal is due");
+    }
+}
