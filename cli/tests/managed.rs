@@ -30,6 +30,9 @@ fn cluster_grows_and_replaces_voters() {
     let _third = cluster.start(2);
     cluster.await_voters(&["1", "2", "3"]);
     until("the invitation is deleted", || done(cluster.operator("members invite --list")).is_empty());
+    for event in ["as member 2", "Promote({2, 3})"] {
+        until(event, || cluster.read("0/audit.jsonl").contains(event));
+    }
     done(cluster.operator("token create app --role app -n prod --access-file app.json"));
     assert_eq!(cluster.read("app.json").matches("https://").count(), 3);
 
@@ -68,6 +71,10 @@ fn ended_invitation_is_refused() {
     cluster.invite("--voters 3 --expires 1s");
     until("it expires", || done(cluster.operator("members invite --list")).contains("expired"));
     refuses(1, cluster.join(1), "the invitation has expired");
+    let token = done(cluster.operator("token create bob --role operator --out bob"));
+    cluster.invite("--voters 3 --token-file bob");
+    done(cluster.operator(&format!("token revoke {token}")));
+    refuses(1, cluster.join(1), "the token that created");
     let id = cluster.invite("--voters 3");
     done(cluster.operator("backup backup"));
     done(cluster.operator(&format!("members invite --revoke {id}")));

@@ -42,7 +42,8 @@
 //!            u8 = 4: namespace text, longest cooldown of a release u64 ns
 //!            u8 = 5: id of the first operator's token u64
 //!            u8 = 6: id u64, option invitation
-//! invitation hash 32 bytes, expires u64 s, purpose u8 (0 servers; 1, voters u8; 2, replaced voter u64),
+//! invitation hash 32 bytes, creator's token: option u64, expires u64 s,
+//!            purpose u8 (0 servers; 1, voters u8; 2, replaced voter u64),
 //!            uses left u8, count u32, count x (public key 32 bytes, member u64)
 //! limits     ttl_min u64 ns, ttl_max u64 ns, cooldown u64 ns, leases_max u64, history_max u32
 //! credential hash 32 bytes, principal text, role, namespace: option text, lease: option text,

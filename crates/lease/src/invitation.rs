@@ -1,13 +1,15 @@
 //! Invitations of new members, as stored in the replicated settings. The server decides whom they
 //! admit, and the compare-and-set of the settings makes each use atomic.
 
-use crate::SecretHash;
+use crate::{CredentialId, SecretHash};
 
 /// An operator's permission for machines to join.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Invitation {
     /// The hash of its secret.
     pub hash: SecretHash,
+    /// The token that created it, whose revocation ends it too. `None` for other kinds of credential.
+    pub creator: Option<CredentialId>,
     /// When it stops admitting, in seconds since 1970.
     pub expires: u64,
     /// What the new members are for.

@@ -96,8 +96,14 @@ fn change() -> BoxedStrategy<Change> {
             use InvitationPurpose::{Replace, Servers, Voters};
             let purpose = [Servers, Voters(key[0]), Replace(member)].get(usize::from(uses_left % 4)).copied();
             let joiners = vec![Joiner { key, member }; usize::from(uses_left % 3)];
-            let invitation =
-                |purpose| Invitation { hash: SecretHash(key), expires: !member, purpose, uses_left, joiners };
+            let invitation = |purpose| Invitation {
+                hash: SecretHash(key),
+                creator: (member % 2 == 0).then_some(CredentialId(member / 2)),
+                expires: !member,
+                purpose,
+                uses_left,
+                joiners,
+            };
             Change::Invitation(CredentialId(member), purpose.map(invitation))
         }),
         any::<u64>().prop_map(|id| Change::FirstToken(CredentialId(id))),

@@ -75,7 +75,7 @@ pub use key_watches::{KeyPage, KeyWatchError};
 pub use member::{Member, start};
 pub use membership::bootstrap::WriteMark;
 pub use membership::members::{
-    MEMBERS_MAX, MemberChange, MemberChangeError, MemberView, UNDER_WAY, VOTERS_MAX, is_address,
+    MEMBERS_MAX, MemberChange, MemberChangeError, MemberView, VOTERS_MAX, is_address,
 };
 pub use membership::roster::Peer;
 pub use network::{Link, Network, NoNetwork, ReplyFuture, ResponseFuture, SendError};

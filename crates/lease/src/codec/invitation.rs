@@ -1,7 +1,7 @@
 //! Encodes and decodes invitations. The parent module describes the format.
 
 use crate::codec::{Reader, Writer};
-use crate::{DecodeError, Invitation, InvitationPurpose, Joiner, SecretHash};
+use crate::{CredentialId, DecodeError, Invitation, InvitationPurpose, Joiner, SecretHash};
 
 const SERVERS: u8 = 0;
 const VOTERS: u8 = 1;
@@ -10,6 +10,7 @@ const REPLACE: u8 = 2;
 impl Writer<'_> {
     pub(crate) fn invitation(&mut self, it: &Invitation) {
         self.bytes(&it.hash.0);
+        self.option(it.creator.map(|id| id.0), Writer::u64);
         self.u64(it.expires);
         match it.purpose {
             InvitationPurpose::Servers => self.u8(SERVERS),
@@ -31,6 +32,7 @@ impl Writer<'_> {
 impl Reader<'_> {
     pub(crate) fn invitation(&mut self) -> Result<Invitation, DecodeError> {
         let hash = SecretHash(self.array()?);
+        let creator = self.option(Reader::u64)?.map(CredentialId);
         let expires = self.u64()?;
         let purpose = match self.u8()? {
             SERVERS => InvitationPurpose::Servers,
@@ -41,6 +43,13 @@ impl Reader<'_> {
         let uses_left = self.u8()?;
         let joiners =
             (0..self.count(32 + 8)?).map(|_| Ok(Joiner { key: self.array()?, member: self.u64()? }));
-        Ok(Invitation { hash, expires, purpose, uses_left, joiners: joiners.collect::<Result<_, _>>()? })
+        Ok(Invitation {
+            hash,
+            creator,
+            expires,
+            purpose,
+            uses_left,
+            joiners: joiners.collect::<Result<_, _>>()?,
+        })
     }
 }

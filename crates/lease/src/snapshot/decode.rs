@@ -132,7 +132,7 @@ impl Decoder {
 
     fn invitations(&mut self, reader: &mut Reader<'_>) -> Result<(), DecodeError> {
         let all = &mut self.table.settings.invitations;
-        for _ in 0..reader.count(8 + 46)? {
+        for _ in 0..reader.count(8 + 47)? {
             let id = CredentialId(reader.u64()?);
             if all.len() == INVITATIONS_MAX || all.last_key_value().is_some_and(|(last, _)| *last >= id) {
                 return reader.damaged();

@@ -32,7 +32,7 @@ pub const VOTERS_MAX: usize = 7;
 /// The most members in a cluster.
 pub const MEMBERS_MAX: usize = 64;
 /// The refusal message while another change is in progress.
-pub const UNDER_WAY: &str = "another membership change is under way: wait until it has finished";
+pub(crate) const UNDER_WAY: &str = "another membership change is under way: wait until it has finished";
 /// A candidate for a leadership transfer must have responded within this time.
 pub(crate) const HEARD_LATELY: Duration = Duration::from_millis(500);
 /// The most log entries that an observer may lag at its promotion.
@@ -132,6 +132,13 @@ pub enum MemberChangeError {
     /// The change would break a rule. The message names the rule and the remedy.
     #[error("{0}")]
     Refused(String),
+}
+
+impl MemberChangeError {
+    /// Whether another change was in the way. Between members, a refusal has only its text.
+    pub fn is_busy(&self) -> bool {
+        matches!(self, MemberChangeError::Refused(why) if why == UNDER_WAY)
+    }
 }
 
 /// The Raft operation that implements a change.

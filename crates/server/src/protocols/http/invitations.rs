@@ -8,7 +8,9 @@ use axum::extract::{FromRequest, Request, State};
 use axum::response::Response;
 
 use super::body::Body;
-use crate::identity::{AuditOutcome, AuthFailure, CallPermit, Caller, Operation, Principal, Scope, Source};
+use crate::config::Config;
+use crate::https::AnyError;
+use crate::identity::{AuditOutcome, AuthFailure, CallPermit, Operation, Scope};
 use crate::protocols::RouterState;
 use crate::protocols::authentication::{ConnectionInfo, RequestContext};
 use crate::protocols::reply::{json_or_problem, problem};
@@ -26,7 +28,7 @@ use crate::setup::join::{JoinRequest, JoinResponse};
 pub(super) async fn list(State(protocols): State<RouterState>, context: RequestContext) -> Response {
     let listed = async {
         context.service.permit(&context.caller, Operation::Members, Scope::Cluster)?;
-        let ca = open(&protocols).await?.ca;
+        let ca = read_files(&protocols, own_ca).await?;
         context.service.barrier().await?;
         Ok(Invitations { invitations: invitations(&protocols).list(), ca })
     };
@@ -57,7 +59,11 @@ pub(super) async fn change(
         Err(error) => return problem(error),
     };
     let changed = async {
-        let ca = open(&protocols).await?.ca;
+        let ca = read_files(&protocols, own_ca).await?;
+        if matches!(change, InvitationChange::Create { .. }) {
+            // The operator should learn of a fault, not the joiner.
+            read_files(&protocols, JoinResponse::read).await?;
+        }
         invitations(&protocols).change(context.caller.credential(), change).await?;
         Ok(Invitations { invitations: invitations(&protocols).list(), ca })
     };
@@ -102,19 +108,17 @@ async fn admit(
             access.audit_auth_failure(peer, AuthFailure::NoInvitation(id));
         }
     })?;
-    // Only the audit log sees this principal.
-    let principal = Principal::certified(lease::Role::Operator, None, "invitation", 0);
-    let caller = Caller::new(Arc::new(Principal { source: Source::Token(id), ..principal }), peer);
-    let audit_entry = access.audit_entry(&caller, Operation::ChangeMembers, Scope::Cluster);
-    let permit =
-        CallPermit { audit_entry, ..CallPermit::default() }.about(format!("join at {}", request.address));
+    let about = format!("join at {}", request.address);
+    let permit = invitations.audit_permit(id, peer).about(&about);
     let admitted = async {
         // A member that cannot read its keys must not spend a use.
-        let mut response = open(protocols).await?;
+        let mut response = read_files(protocols, JoinResponse::read).await?;
         response.member = invitations.admit(Applicant { secret, key, address: request.address }).await?;
         Ok(response)
     };
-    audited(permit, admitted.await)
+    let result = admitted.await;
+    let member = result.as_ref().map_or(String::new(), |it| format!(" as member {}", it.member));
+    audited(permit.about(about + &member), result)
 }
 
 fn audited<T>(permit: CallPermit, result: Result<T, Problem>) -> Result<T, Problem> {
@@ -122,14 +126,28 @@ fn audited<T>(permit: CallPermit, result: Result<T, Problem>) -> Result<T, Probl
     result
 }
 
-/// Reads what a joiner would get. That fails unless this member can admit one.
-async fn open(protocols: &RouterState) -> Result<JoinResponse, Problem> {
+/// The fingerprint of the CA that follows the client port's certificate.
+fn own_ca(config: &Config) -> Result<String, AnyError> {
+    let chain = config
+        .tls
+        .as_ref()
+        .map(|files| crate::tls::fingerprints(&files.cert))
+        .transpose()?
+        .unwrap_or_default();
+    Ok(chain.get(1).ok_or("this member has not renewed its certificate: see `tenure status`")?.to_string())
+}
+
+/// Calls `read` on a blocking thread, if this member is managed.
+async fn read_files<T: Send + 'static>(
+    protocols: &RouterState,
+    read: fn(&Config) -> Result<T, AnyError>,
+) -> Result<T, Problem> {
     let config = protocols.managed.clone().ok_or_else(|| {
         let message = "invitations need a member with tls.managed and authentication: create the cluster with \
              `tenure init --managed`, or get a join token with `tenure members invite ID`";
         Problem::new(Code::Members, message)
     })?;
-    let read = tokio::task::spawn_blocking(move || JoinResponse::read(&config)).await;
+    let read = tokio::task::spawn_blocking(move || read(&config)).await;
     read.map_err(|_| unanswered(false))?.map_err(|error| Problem::new(Code::Members, error.to_string()))
 }
 

@@ -9,6 +9,7 @@
 mod rules;
 
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -27,7 +28,9 @@ use super::calls::settings::SettingsUpdate;
 use super::replies::refusals::version_too_low;
 use super::replies::responses::member_change_failed;
 use super::{CallResult, Service, unanswered};
-use crate::identity::{Secret, hash_of_hex};
+use crate::identity::{
+    AuditOutcome, CallPermit, Caller, Operation, Principal, Scope, Secret, Source, hash_of_hex,
+};
 use crate::os::clock::wall_millis;
 
 /// The pause between the leader's attempts to promote observers.
@@ -102,7 +105,7 @@ impl InvitationService {
         self.update(credential, move |settings| match settings.invitations.get(&id) {
             Some(stored) if stored.hash == hash => Ok(Vec::new()),
             Some(_) => Err(format!("another invitation has the id {id}: choose a random one")),
-            None => Ok(roster.store(settings, id, draft.clone())),
+            None => Ok(roster.store(settings, id, Invitation { creator: credential, ..draft.clone() })),
         })
         .await
     }
@@ -135,21 +138,24 @@ impl InvitationService {
             }
             _ => MemberChange::Add { id, address: address.clone() },
         };
-        let members = self.change_members(change).await.map_err(|problem| {
-            // Machines often join at the same time.
-            let is_busy = problem.message == replica::UNDER_WAY;
-            if is_busy {
-                Problem::new(Code::Overloaded, problem.message).retry_after_ms(500)
-            } else {
-                problem
-            }
-        })?;
+        let members = self.change_members(change).await?;
+        // Raft keeps the first of two concurrent additions of an id, and reports success for both.
         if members.iter().any(|member| member.id == id && member.address != address) {
             return Err(refused(format!(
                 "another member has just taken the id {id}: create another invitation"
             )));
         }
         Ok(id)
+    }
+
+    /// Starts the audit entry of a change that an invitation has authorized.
+    pub(crate) fn audit_permit(&self, id: CredentialId, peer: Option<SocketAddr>) -> CallPermit {
+        // Only the audit log sees this principal.
+        let principal = Principal::certified(lease::Role::Operator, None, "invitation", 0);
+        let caller = Caller::new(Arc::new(Principal { source: Source::Token(id), ..principal }), peer);
+        let audit_entry =
+            self.service.access_control.audit_entry(&caller, Operation::ChangeMembers, Scope::Cluster);
+        CallPermit { audit_entry, ..CallPermit::default() }
     }
 
     /// While this member leads, promotes invited members, and deletes finished invitations.
@@ -173,6 +179,9 @@ impl InvitationService {
             } else if let Some(change) = roster.next_change(&invitation) {
                 match self.change_members(change.clone()).await {
                     Ok(_) => {
+                        self.audit_permit(id, None)
+                            .about(format!("{change:?}"))
+                            .finish(AuditOutcome::Effective("done"), None);
                         tracing::info!(invitation = %id, ?change, "changed the members for an invitation");
                         // The roster is out of date now.
                         break;
@@ -208,10 +217,13 @@ impl InvitationService {
             DEADLINE_DEFAULT,
             Box::new(|it| drop(sender.send(it))),
         );
-        result
-            .await
-            .map_err(|_| unanswered(true))?
-            .map_err(|error| member_change_failed(error, rand::random()))
+        result.await.map_err(|_| unanswered(true))?.map_err(|error| {
+            // Machines often join at the same time.
+            if error.is_busy() {
+                return Problem::new(Code::Overloaded, error.to_string()).retry_after_ms(500);
+            }
+            member_change_failed(error, rand::random())
+        })
     }
 
     /// Applies the changes that `plan` derives from the current settings. The local state then has them.

@@ -42,6 +42,12 @@ impl Roster {
         self.member(joiner.member).filter(|member| !member.is_voter)
     }
 
+    /// An expiry far in the future comes from a wrong clock, and must not keep a secret valid for years.
+    fn has_expired(&self, invitation: &Invitation) -> bool {
+        let left_max = 2 * lease::JOIN_TOKEN_LIFE_MAX.as_millis() / 1_000;
+        !(1..=left_max).contains(&invitation.expires.saturating_sub(self.now))
+    }
+
     /// A new invitation, if its purpose can be reached.
     pub(super) fn draft(
         &self,
@@ -75,7 +81,14 @@ impl Roster {
             }
             Invitees::Replace(old) => Ok((Replace(old), 1)),
         }?;
-        Ok(Invitation { hash, expires: self.now + seconds, purpose, uses_left, joiners: Vec::new() })
+        Ok(Invitation {
+            hash,
+            creator: None,
+            expires: self.now + seconds,
+            purpose,
+            uses_left,
+            joiners: Vec::new(),
+        })
     }
 
     /// Stores a draft. It takes over the observers of an earlier invitation with the same purpose.
@@ -106,7 +119,15 @@ impl Roster {
             .filter(|it| secret.is_of(&it.hash))
             .ok_or(UNKNOWN)?
             .clone();
-        if invitation.expires <= self.now {
+        if invitation
+            .creator
+            .is_some_and(|id| settings.credentials.get(&id).is_none_or(|token| token.revoked))
+        {
+            return Err(
+                "the token that created the invitation was revoked: create another invitation".to_owned()
+            );
+        }
+        if self.has_expired(&invitation) {
             return Err("the invitation has expired: create another with `tenure members invite`".to_owned());
         }
         if let Some(Joiner { member, .. }) = invitation.joiners.iter().find(|joiner| joiner.key == *key) {
@@ -122,9 +143,10 @@ impl Roster {
         invitation.uses_left = invitation.uses_left.checked_sub(1).ok_or(used_up)?;
         let is_rival =
             |other: &&MemberView| other.address == *address && invitation.purpose != Replace(other.id);
-        if let Some(MemberView { id, .. }) = self.members.iter().find(is_rival) {
+        if let Some(MemberView { id, is_voter, .. }) = self.members.iter().find(is_rival) {
+            let remedy = if *is_voter { "invite --replace" } else { "remove" };
             return Err(format!(
-                "{address} is the address of member {id}: correct --host, or replace or remove that member"
+                "{address} is the address of member {id}: correct --host, or run `tenure members {remedy} {id}`"
             ));
         }
         let promised = settings.invitations.values().flat_map(|it| &it.joiners).map(|joiner| &joiner.member);
@@ -135,7 +157,7 @@ impl Roster {
 
     /// Whether an invitation can be deleted. A wish for voters outlives the secret.
     pub(super) fn is_finished(&self, invitation: &Invitation) -> bool {
-        let has_expired = invitation.expires <= self.now;
+        let has_expired = self.has_expired(invitation);
         match invitation.purpose {
             Servers => has_expired,
             Voters(count) => self.voters() >= count.into(),

@@ -121,7 +121,7 @@ impl Authority {
     }
 
     /// The fingerprint of its own certificate.
-    pub(in crate::setup) fn fingerprint(&self) -> Option<Fingerprint> {
+    pub(super) fn fingerprint(&self) -> Option<Fingerprint> {
         Some(Fingerprint::of(pem::certificates(self.cert.as_bytes()).ok()?.first()?))
     }
 

@@ -49,8 +49,6 @@ pub(crate) struct JoinRequest {
 pub(crate) struct JoinResponse {
     /// Its id.
     pub(crate) member: u64,
-    /// The hexadecimal SHA-256 of the CA that signs for client ports.
-    pub(crate) ca: String,
     /// The CA of clients and client ports.
     pub(super) client_ca: CaFiles,
     /// The CA of members.
@@ -103,7 +101,6 @@ impl JoinResponse {
         let files = |ca: &Authority| CaFiles { certificates: ca.trusted().to_owned(), key: ca.issued().key };
         Ok(JoinResponse {
             member: 0,
-            ca: clients.fingerprint().ok_or("the client CA is malformed")?.to_string(),
             client_ca: files(&clients),
             peer_ca: files(&Authority::at(peer_path, &Role::PeerCa)?),
             lifetime_ms: config.managed.unwrap_or_default().as_millis() as u64,
