@@ -146,7 +146,10 @@ pub(crate) trait Reload: Send + Sync {
     /// `None` if the certificate in use has no authority key identifier.
     fn own_ca(&self) -> Option<OwnCa>;
 
-    /// Why a managed certificate cannot be renewed.
+    /// Why the last reload failed.
+    fn reload_error(&self) -> Option<String>;
+
+    /// Why a managed certificate cannot be renewed, or would not be loaded.
     fn renewal_error(&self) -> Option<String> {
         None
     }
@@ -183,6 +186,10 @@ impl<T: Clone + Send> Reload for ReloadingCert<T> {
             lifetime: cert.until - cert.from,
         };
         state.leaf.iter().map(|leaf| expiry("leaf", leaf)).chain(ca.map(|ca| expiry("ca", ca))).collect()
+    }
+
+    fn reload_error(&self) -> Option<String> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner).last_error.as_ref().map(TlsError::to_string)
     }
 
     fn own_ca(&self) -> Option<OwnCa> {

@@ -26,6 +26,10 @@ const SPREAD_MEMBERS: u64 = 8;
 /// Certificates are backdated by this much, because another machine's clock may be behind.
 const BEFORE: Duration = Duration::hours(1);
 
+/// Managed certificates are backdated by this much, because their issuer's clock may be ahead. Apple's
+/// systems refuse a certificate that is valid for more than 825 days.
+const BEFORE_MANAGED: Duration = Duration::days(450);
+
 /// The host name that Juju's Go clients expect in every controller's certificate.
 const JUJU_HOST: &str = "juju-apiserver";
 
@@ -148,12 +152,16 @@ impl Authority {
         if side == Side::Server {
             params.subject_alt_names.push(SanType::DnsName(ia5(JUJU_HOST)?));
         }
+        let now = params.not_before + BEFORE;
         match self.managed {
-            Some(lifetime) => params.not_after = params.not_before + BEFORE + lifetime,
+            Some(lifetime) => {
+                params.not_before = now - BEFORE_MANAGED;
+                params.not_after = now + lifetime;
+            }
             None => params.not_after -= earlier(&name.role),
         }
         if let Some(old_end) = old.and_then(|old| OffsetDateTime::from_unix_timestamp(old.until).ok()) {
-            let span = params.not_after - params.not_before;
+            let span = params.not_after - now + BEFORE;
             params.not_before = params.not_before.min(old_end - span);
             params.not_after = params.not_after.max(old_end);
         }

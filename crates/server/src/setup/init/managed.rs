@@ -122,7 +122,16 @@ impl Reload for ManagedPort {
     }
 
     fn renewal_error(&self) -> Option<String> {
-        self.renewer.error.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.renewer
+            .error
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone()
+            .or_else(|| self.reload_error())
+    }
+
+    fn reload_error(&self) -> Option<String> {
+        self.port.reload_error()
     }
 }
 
@@ -157,6 +166,7 @@ mod tests {
         let leaf = || Leaf::read_all(&fs::read(&files.cert).unwrap()).remove(0);
         let renew =
             || Renewer::start(Some(&files), Role::ClientCa, Some(YEAR)).unwrap().error.into_inner().unwrap();
+        assert!(leaf().from < wall_seconds() - 365 * DAY, "the clock may be ahead from the start");
         for (days_ahead, is_due) in [(240, false), (245, true), (3_000, true), (-3_000, true)] {
             let true_time = wall_seconds() - days_ahead * DAY;
             let mut params = CertificateParams::default();
@@ -168,6 +178,7 @@ mod tests {
             let old = leaf();
             assert_eq!(renew(), None);
             let new = leaf();
+            assert!(!is_due || crate::tls::client_port(files.clone()).is_ok());
             assert_eq!(new != old, is_due, "{days_ahead}");
             assert!(
                 new.from <= true_time.min(wall_seconds())
