@@ -9,14 +9,14 @@ use crate::common::managed::Managed;
 
 const BINDINGS: &str = r#"
 [[auth.bindings]]
-ca = "../site.crt"
+ca = "site.crt"
 common_name = "patroni"
 role = "app-admin"
 namespace = "db"
 name = "patroni"
 
 [[auth.bindings]]
-ca = "../mesh.crt"
+ca = "ca/mesh.crt"
 spiffe = "spiffe://example.org/sa/*"
 role = "app"
 namespace = "prod"
@@ -27,11 +27,11 @@ type Ca = CertifiedIssuer<'static, KeyPair>;
 
 /// Starts the first member, and returns the CAs `site` and `mesh`. They have the same name.
 fn start(cluster: &Managed) -> (Server, [Ca; 2]) {
-    let cas = ["site.crt", "mesh.crt"].map(|name| {
+    let cas = ["0/site.crt", "0/ca/mesh.crt"].map(|name| {
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let ca = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
-        fs::write(cluster.folder.path(name), ca.pem()).unwrap();
+        fs::write(cluster.folder.path(name), ca.pem() + &ca.key().serialize_pem()).unwrap();
         ca
     });
     fs::write(cluster.folder.path("0/tenure.toml"), cluster.read("0/tenure.toml") + BINDINGS).unwrap();
@@ -82,6 +82,7 @@ fn member_with_other_bindings_is_reported() {
     let _first = start(&cluster);
     cluster.invite("--servers 1");
     done(cluster.join(1));
+    assert!(!cluster.read("1/site.crt").contains("KEY"));
     let second = cluster.start(1);
     until("both report", || cluster.json("status")["endpoints"]["2"].is_string());
     assert!(!cluster.json("status").to_string().contains("bindings"), "`join` has brought them");
@@ -91,4 +92,16 @@ fn member_with_other_bindings_is_reported() {
     let _second = cluster.start(1);
     until("status warns", || cluster.json("status").to_string().contains("bindings_differ"));
     until("doctor warns", || cluster.json("doctor").to_string().contains("member 2 has other auth.bindings"));
+}
+
+#[test]
+fn ca_of_a_binding_is_restored_and_its_loss_is_reported() {
+    let cluster = Managed::init("--certificate-lifetime 60s");
+    let first = start(&cluster);
+    done(cluster.operator("backup backup"));
+    drop(first);
+    done(cluster.folder.command("restore backup --from 0 --folder 1 --allow-volatile-data"));
+    let _restored = cluster.start(1);
+    fs::remove_file(cluster.folder.path("1/site.crt")).unwrap();
+    until("status warns", || cluster.json("status").to_string().contains("renewal_failed"));
 }

@@ -71,7 +71,7 @@ pub(super) fn join(args: &Join) -> Result<Exit, Failure> {
     say(if *start { "joined".to_owned() } else { format!("joined; start the member with `{command}`") });
     // The cluster's settings may name files that this machine lacks.
     for mistake in server::check_file(&file) {
-        say(format!("warning: {}", mistake.error));
+        say(format!("warning: {}. Copy a missing file from another member", mistake.error));
     }
     let config = Config::load(&Flags { config: Some(file), ..Flags::default() }).map_err(ServeError::from)?;
     if config.store.is_some() || config.mirror.is_some() {

@@ -199,7 +199,8 @@ fn keys_in(text: &str) -> Result<Vec<Arc<Key>>, AnyError> {
         signs.then(|| Arc::new(Key { jwk, public }))
     };
     let keys: Vec<_> = set["keys"].as_array().into_iter().flatten().filter_map(usable).collect();
-    if keys.is_empty() {
+    // An empty list withdraws all keys.
+    if keys.is_empty() && set["keys"] != serde_json::json!([]) {
         return Err(
             "`keys` must lead to a JSON Web Key Set with a public key, such as the issuer's jwks_uri".into(),
         );

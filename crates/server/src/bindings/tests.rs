@@ -83,6 +83,8 @@ fn unknown_key_is_pending_until_the_issuer_was_asked() {
     publish(&folder.path().join("a"), 3);
     support::until("the new key works", || error(3).is_none());
     support::until("the old key is refused", || matches!(error(1), Some(Mismatch::Invalid(_))));
+    std::fs::write(folder.path().join("a"), r#"{"keys": []}"#).unwrap();
+    support::until("all keys are withdrawn", || error(1).and(error(3)).is_some());
 }
 
 #[test]

@@ -66,6 +66,16 @@ impl StagedFolder {
         put().map_err(|error| io_error(&self.target.join(name), error))
     }
 
+    /// Like [`StagedFolder::write`] at any depth, but keeps a file that exists.
+    pub(crate) fn add(&self, name: &str, text: &str) -> Result<(), InitError> {
+        let path = self.staging.join(name);
+        if path.exists() {
+            return Ok(());
+        }
+        let written = files::make_folders(files::above(&path)).and_then(|()| files::replace(&path, text));
+        written.map_err(|error| io_error(&self.target.join(name), error))
+    }
+
     /// Writes a certificate and its key to `NAME.crt` and `NAME.key`.
     pub(crate) fn write_pair(&self, name: &str, issued: &PemPair) -> Result<(), InitError> {
         self.write(&format!("{name}.crt"), &issued.cert)?;

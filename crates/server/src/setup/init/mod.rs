@@ -29,6 +29,7 @@
 //! * The two CAs are independent: a certificate for one port is not accepted on the other.
 
 mod authority;
+mod binding_files;
 mod error;
 mod folder;
 mod host;
@@ -47,6 +48,7 @@ use std::time::Duration;
 use std::{fs, io};
 
 pub(super) use authority::Authority;
+pub(super) use binding_files::{FILE_FIELDS, binding_files};
 use database::Url;
 pub use error::InitError;
 pub(crate) use folder::StagedFolder;
@@ -55,6 +57,7 @@ use input::access::AccessFile;
 pub(crate) use managed::{Renewer, endpoint_in};
 pub use renew::Renew;
 pub use rotation::{Retirement, add_authorities, plan_retirement, retire_authorities, switch_authorities};
+pub(super) use system::DATA as SYSTEM_DATA;
 pub use system::{SYSTEM_FOLDER, SystemInstaller};
 pub(super) use templates::bindable_peer_listen;
 pub use templates::shell_quoted;

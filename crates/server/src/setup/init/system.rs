@@ -21,14 +21,14 @@ use std::os::unix::fs::{PermissionsExt, chown, lchown, symlink};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use super::{FOUNDER, InitError, config_in, templates};
+use super::{FILE_FIELDS, FOUNDER, InitError, binding_files, config_in, templates};
 use crate::config::PERMIT_FILE;
 use crate::data::{identity_of, names_in};
 use crate::os::files;
 
 /// The folder with the system service's configuration and certificates.
 pub const SYSTEM_FOLDER: &str = "/etc/tenure";
-const DATA: &str = "/var/lib/tenure";
+pub(in crate::setup) const DATA: &str = "/var/lib/tenure";
 const LOGS: &str = "/var/log/tenure";
 const USER: &str = "tenure";
 
@@ -103,6 +103,14 @@ impl SystemInstaller {
                 let (file, text) = (target.join(folder).join(&name), read(&source.join(folder).join(&name))?);
                 self.create(&file, &text, (0, group))?;
                 fs::set_permissions(&file, Permissions::from_mode(mode)).map_err(failure_at(&file))?;
+            }
+        }
+        for name in binding_files(&config_in(source)?, &FILE_FIELDS) {
+            let file = target.join(name);
+            if source.join(name).exists() && (self.overwrites || !file.exists()) {
+                make_folder(files::above(&file), (0, 0), 0o755)?;
+                self.create(&file, &read(&source.join(name))?, (0, self.group))?;
+                fs::set_permissions(&file, Permissions::from_mode(0o640)).map_err(failure_at(&file))?;
             }
         }
         if is_managed {

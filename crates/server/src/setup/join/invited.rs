@@ -20,7 +20,8 @@ use super::{InvitationText, JoinError, JoinRequest, JoinResponse, request, runti
 use crate::data::first_identity;
 use crate::os::files;
 use crate::setup::init::{
-    Host, Init, InitError, SYSTEM_FOLDER, StagedFolder, SystemInstaller, bindable_peer_listen, config_in,
+    FILE_FIELDS, Host, Init, InitError, SYSTEM_DATA, SYSTEM_FOLDER, StagedFolder, SystemInstaller,
+    bindable_peer_listen, binding_files, config_in,
 };
 use crate::tls::fingerprints;
 
@@ -73,6 +74,11 @@ impl InvitedJoin {
             resumes && (self.has_ca(system) || fingerprints(&system.join("ca/client.crt")).is_err());
         if is_used && !has_lost_disk && !is_unfinished {
             return Err(InitError::SystemInUse { path: system.to_owned() }.into());
+        }
+        let old_data = old.as_ref().and_then(|settings| settings.get("data")?.as_str());
+        if let Some(data) = old_data.filter(|data| Path::new(data) != Path::new(SYSTEM_DATA)) {
+            // Only the default folder was checked, so this member may still have its data.
+            return Err(InitError::SystemInUse { path: system.join(data) }.into());
         }
         let saved = system.join("tenure.toml.old");
         if old.is_some() && !resumes {
@@ -147,6 +153,11 @@ impl InvitedJoin {
             );
             peer.extend(store.map(|_| ("advertise".to_owned(), address.into())));
             own.insert("peer".to_owned(), peer.into());
+        }
+        for name in binding_files(&shared, &FILE_FIELDS) {
+            if let Some(text) = response.files.get(name).filter(|_| settings.is_none()) {
+                folder.add(name, text)?;
+            }
         }
         let inherited = settings.unwrap_or_else(|| with_own_etcd_address(shared, &own));
         let head = "# Made by `tenure join`. Paths are relative to the folder of this file.";

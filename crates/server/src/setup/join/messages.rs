@@ -1,6 +1,7 @@
 //! The messages of `POST /v1/join`. Both contain secrets, so neither has `Debug`.
 
-use std::path::PathBuf;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 
 use data_encoding::HEXLOWER;
 use ring::signature::{ED25519, Ed25519KeyPair, KeyPair, UnparsedPublicKey};
@@ -11,7 +12,7 @@ use utoipa::ToSchema;
 use crate::config::Config;
 use crate::https::AnyError;
 use crate::identity::Secret;
-use crate::setup::init::Authority;
+use crate::setup::init::{Authority, binding_files};
 use crate::tls::Role;
 
 /// The settings and tables that describe one machine, or that are set from the effective values.
@@ -57,6 +58,8 @@ pub(crate) struct JoinResponse {
     pub(super) lifetime_ms: u64,
     /// The settings that members share, in TOML.
     pub(super) settings: String,
+    /// The public files that their bindings name, by relative path.
+    pub(super) files: BTreeMap<String, String>,
 }
 
 /// One CA, in PEM.
@@ -99,23 +102,40 @@ impl JoinResponse {
         };
         let clients = Authority::at(path, &Role::ClientCa)?;
         let files = |ca: &Authority| CaFiles { certificates: ca.trusted().to_owned(), key: ca.issued().key };
+        let file =
+            config.source.config.clone().or_else(|| std::env::var_os("TENURE_CONFIG").map(PathBuf::from));
+        let settings = shared_settings(config, file.as_deref())?;
         Ok(JoinResponse {
             member: 0,
             client_ca: files(&clients),
             peer_ca: files(&Authority::at(peer_path, &Role::PeerCa)?),
             lifetime_ms: config.managed.unwrap_or_default().as_millis() as u64,
-            settings: shared_settings(config)?.to_string(),
+            settings: settings.to_string(),
+            files: file.map(|file| public_files(&settings, &file)).unwrap_or_default(),
         })
     }
 }
 
-fn shared_settings(config: &Config) -> Result<Table, AnyError> {
+fn public_files(settings: &Table, config_file: &Path) -> BTreeMap<String, String> {
+    let read = |name: &str| {
+        let bytes = input::file::read(&config_file.with_file_name(name)).ok()?;
+        // A CA's file may have its key too.
+        let text = match input::pem::certificate_texts(&bytes) {
+            Ok(certificates) => certificates.concat(),
+            Err(_) => {
+                input::text::read(&bytes).ok().filter(|text| text.trim_start().starts_with('{'))?.to_owned()
+            }
+        };
+        Some((name.to_owned(), text))
+    };
+    binding_files(settings, &["ca", "keys", "keys_ca"]).into_iter().filter_map(read).collect()
+}
+
+fn shared_settings(config: &Config, file: Option<&Path>) -> Result<Table, AnyError> {
     let mut settings = Table::new();
-    if let Some(path) =
-        config.source.config.clone().or_else(|| std::env::var_os("TENURE_CONFIG").map(PathBuf::from))
-    {
+    if let Some(path) = file {
         // The parser's error would quote a line, which may have a password.
-        let read = || input::text::read(&input::file::read(&path).ok()?).ok()?.parse().ok();
+        let read = || input::text::read(&input::file::read(path).ok()?).ok()?.parse().ok();
         settings = read().ok_or_else(|| {
             format!("{} is unreadable or invalid: run `tenure config check`", path.display())
         })?;

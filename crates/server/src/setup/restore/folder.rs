@@ -6,7 +6,7 @@
 //!   node/server.*    copied, because clients trust this certificate
 //!   ca/client.*      copied (the key if present), so clients keep their credentials
 //!   ca/peer.*        new, like node/peer.*, so old members cannot reach the new cluster
-//!   operator*        copied if present
+//!   operator*        copied if present, like the files of bindings
 //!   data/            filled by the restore or recovery, unless the store is a database
 //! ```
 //!
@@ -22,7 +22,7 @@ use toml::{Table, Value};
 
 use super::RestoreError;
 use crate::config::{Config, Flags, PEER_LISTEN_DEFAULT};
-use crate::setup::init::{StagedFolder, peer_authority};
+use crate::setup::init::{FILE_FIELDS, StagedFolder, binding_files, peer_authority};
 
 /// The member to replace, and the folder of its replacement.
 #[derive(Clone, Debug)]
@@ -109,6 +109,12 @@ impl NewFolder {
                 self.use_raft(cluster, member, self.peer_listen(listen, port))?
             }
             NewStore::Database(url) => self.use_database(cluster, url)?,
+        }
+        for name in binding_files(&self.settings, &FILE_FIELDS) {
+            // A missing file must not prevent a restore. The start reports it.
+            if let Ok(text) = fs::read_to_string(self.old.join(name)) {
+                self.folder.add(name, &text)?;
+            }
         }
         let text = toml::to_string(&self.settings)
             .map_err(|error| RestoreError::Old { path: self.old.clone(), cause: error.to_string() })?;
