@@ -108,6 +108,11 @@ pub(crate) fn init(args: &Init) -> Result<Exit, Failure> {
             if params.listen != args.listen {
                 say(format!("Without --host, this member serves only its own machine, at {LOOPBACK}."));
             }
+            if super::destination::is_managed(from) {
+                say(
+                    "warning: this member will not renew its certificates. One from `tenure members invite` would.",
+                );
+            }
             member(&made, further)
         }
         (Some(from), None, Some(name)) => {

@@ -146,6 +146,13 @@ impl Environment<'_> {
 
     fn namespace(&self) -> Result<Option<Namespace>, EnvError> {
         let variable = self.name(NAMESPACE, api::rules::Namespace::parse)?;
+        // The namespace cannot change, and the file may be half written now.
+        let path = (self.0)(ACCESS_FILE).and_then(|path| std::path::absolute(path).ok());
+        if let Some(first) = path.and_then(|path| input::access::first_content(&path))
+            && variable.as_ref().zip(first.namespace.as_ref()).is_none_or(|(set, own)| set == own)
+        {
+            return Ok(variable.or_else(|| first.namespace.clone()).map(Namespace));
+        }
         let in_file = self.access_file()?.and_then(|(_, file)| file.namespace);
         Ok(variable.or(in_file).map(Namespace))
     }

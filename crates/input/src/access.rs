@@ -126,7 +126,8 @@ pub fn read_ca(path: &Path) -> Result<Vec<u8>, String> {
     file::read(path).map_err(|error| format!("it cannot be read: {error}"))
 }
 
-fn first_content(path: &Path) -> Option<&'static AccessFile> {
+/// What this process first read from the file at this absolute path.
+pub fn first_content(path: &Path) -> Option<&'static AccessFile> {
     FIRST.get().filter(|(first, _)| first == path).map(|(_, access)| access)
 }
 

@@ -29,8 +29,8 @@ const JOB_CHILDREN_TIMEOUT: Duration = Duration::from_secs(30);
 ///
 /// The command's environment has TENURE_TOKEN (the fencing token), TENURE_LEASE, TENURE_NAMESPACE,
 /// TENURE_HOLDER and TENURE_ENDPOINTS. Present the token to the protected resource before the first
-/// read. If in use, TENURE_CA, TENURE_CERT, TENURE_KEY, TENURE_TOKEN_FILE and the secret
-/// TENURE_CREDENTIAL are set too, so `tenure check $TENURE_LEASE $TENURE_TOKEN` uses the same
+/// read. If in use, TENURE_CA, TENURE_CERT, TENURE_KEY, TENURE_TOKEN_FILE, TENURE_ACCESS_FILE and
+/// the secret TENURE_CREDENTIAL are set too, so `tenure check $TENURE_LEASE $TENURE_TOKEN` uses the same
 /// cluster and identity. With several names, TENURE_LEASES and TENURE_TOKENS list the names and
 /// tokens, one per line.
 ///

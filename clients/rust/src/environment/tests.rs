@@ -142,7 +142,8 @@ fn access_file_has_the_lowest_precedence() {
     assert_eq!(summary(options(&[file]).unwrap()), (2, "Bearer tenure-token-a".to_owned()));
     let overridden = options(&[file, (ENDPOINTS, "c:3"), (TOKEN, "tenure-token-b")]).unwrap();
     assert_eq!(summary(overridden), (1, "Bearer tenure-token-b".to_owned()));
+    assert_eq!(options(&[file, (NAMESPACE, "test")]).err().unwrap().variable(), ACCESS_FILE);
+    fs::write(&path, "{").unwrap();
     let namespace = Environment(&|name| (name == ACCESS_FILE).then(|| path.clone().into())).namespace();
     assert_eq!(namespace.unwrap().unwrap().as_str(), "prod");
-    assert_eq!(options(&[file, (NAMESPACE, "test")]).err().unwrap().variable(), ACCESS_FILE);
 }
