@@ -7,8 +7,11 @@ import { messageOf, warn, warnOnce } from "./errors.js";
 import { type FileCopy, isRegular, readLater, readNow } from "./files.js";
 import { Refreshed } from "./refreshed.js";
 
-const TOKEN_PREFIX = "tenure-token-";
-const COMPLETE_TOKEN = /^tenure-token-\w{16}-\w{64}-\w{8}$/;
+// A token is one that a cluster has issued, or a JWT.
+const TOKEN = /^(tenure-token-[A-Za-z0-9-]*|eyJ[\w-]*\.[\w-]+\.[\w-]+)$/;
+const TOKEN_IN_TEXT = /tenure-token-|\beyJ[\w-]*\.[\w-]+\.[\w-]/;
+/** The shortest signature of a JWT has 64 bytes, or 86 characters. */
+const COMPLETE_TOKEN = /^(tenure-token-\w{16}-\w{64}-\w{8}|eyJ[\w-]*\.[\w-]+\.[\w-]{86,})$/;
 const PEM_BLOCK = /-----BEGIN ([^-\r\n]+)-----(.*?)-----END \1-----/gs;
 
 /** Paths of PEM files, which are read for each new connection. */
@@ -43,7 +46,7 @@ export interface Field {
 
 /** Whether `text` contains a token or PEM data, and so must not be quoted. */
 export function isSecret(text: string): boolean {
-  return text.includes(TOKEN_PREFIX) || text.includes("-----BEGIN");
+  return TOKEN_IN_TEXT.test(text) || text.includes("-----BEGIN");
 }
 
 /**
@@ -58,8 +61,8 @@ export function loadToken(
   if (given !== undefined) return fixedToken("the option credential", given);
   if (TENURE_CREDENTIAL) return fixedToken("TENURE_CREDENTIAL", TENURE_CREDENTIAL);
   if (TENURE_TOKEN_FILE) return reloadingToken(TENURE_TOKEN_FILE);
-  // The prefix matters, because `tenure run` puts the fencing token in this variable.
-  return TENURE_TOKEN?.includes(TOKEN_PREFIX)
+  // The form matters, because `tenure run` puts the fencing token in this variable.
+  return TENURE_TOKEN && TOKEN_IN_TEXT.test(TENURE_TOKEN)
     ? fixedToken("TENURE_TOKEN", TENURE_TOKEN)
     : undefined;
 }
@@ -103,7 +106,7 @@ export function followToken({ source, first, read }: Field): TokenSource {
 /** @internal */
 export function parseToken(source: string, text: string): string {
   const token = String(text).trim();
-  if (token.startsWith(TOKEN_PREFIX) && /^[a-z0-9-]+$/i.test(token)) return token;
+  if (TOKEN.test(token)) return token;
   throw new Error(`${source} has no valid token: create one with \`tenure token create\``);
 }
 

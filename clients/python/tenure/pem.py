@@ -20,8 +20,12 @@ _BLOCK = re.compile(r"-----BEGIN ([^-\r\n]+)-----(.*?)-----END \1-----", re.DOTA
 _BREAKS = re.compile(r"(?:\s|\\r|\\n)+")
 _BASE64 = re.compile(r"[A-Za-z0-9+/]+={0,2}")
 _LINE = 64
-#: How every token begins.
-TOKEN_START = "tenure-token-"
+#: The prefix and the length of a token that a cluster has issued.
+_TOKEN_START = "tenure-token-"
+_TOKEN_LENGTH = 103
+_JWT = re.compile(r"\beyJ[\w-]*\.[\w-]+\.([\w-]+)", re.ASCII)
+#: The shortest signature of a JWT: 64 bytes in base64url.
+_SIGNATURE_LENGTH_MIN = 86
 
 _log = logging.getLogger("tenure")
 #: The secret files that a warning has named.
@@ -60,12 +64,25 @@ def warn_if_exposed(path: str) -> None:
         _log.warning("other users can %s %s (mode %04o): use chmod 600", verb, path, mode)
 
 
+def has_token(text: str) -> bool:
+    """Whether `text` contains a token or a JWT, and so must not be quoted."""
+    return _TOKEN_START in text or bool(_JWT.search(text))
+
+
+def is_cut_off(token: str, previous: str) -> bool:
+    """Whether a well-formed token is too short to replace `previous`."""
+    if jwt := _JWT.fullmatch(token):
+        return len(jwt[1]) < _SIGNATURE_LENGTH_MIN
+    return len(token) < min(len(previous), _TOKEN_LENGTH)
+
+
 def checked_token(text: str, where: str) -> str:
-    """The token in `text`. Raises ValueError if it is malformed."""
+    """The token or JWT in `text`. Raises ValueError if it is malformed."""
     text = text.removeprefix("\ufeff").strip()
-    if not (text.startswith(TOKEN_START) and text.isascii() and text.replace("-", "").isalnum()):
+    is_token = text.startswith(_TOKEN_START) and text.isascii() and text.replace("-", "").isalnum()
+    if not (is_token or _JWT.fullmatch(text)):
         raise ValueError(
-            f"{where} is not a token: tokens begin with {TOKEN_START}; "
+            f"{where} is not a token or a JWT: tokens begin with {_TOKEN_START}; "
             "`tenure token create` makes one"
         )
     return text

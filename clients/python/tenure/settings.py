@@ -31,6 +31,8 @@ def endpoints_of(given: Sequence[Endpoints], file: AccessFile | None = None) -> 
     for text in texts:
         if not isinstance(text, str):
             raise TypeError(f"an endpoint must be a string, not {text!r}: {_FORM}")
+        if pem.has_token(text):
+            raise ValueError(f"an endpoint contains a token: put the token in {tls.CREDENTIAL}")
         found += map(endpoint, text.split(","))
     if not found:
         raise ValueError(f"the list needs at least one endpoint: {_FORM}")
@@ -38,9 +40,8 @@ def endpoints_of(given: Sequence[Endpoints], file: AccessFile | None = None) -> 
 
 
 def _endpoints_in(file: AccessFile) -> list[str]:
-    if not any(pem.TOKEN_START in text for text in file.endpoints):
-        with contextlib.suppress(ValueError):  # The error quotes the endpoint.
-            return endpoints_of(file.endpoints)
+    with contextlib.suppress(ValueError):  # The error quotes the endpoint.
+        return endpoints_of(file.endpoints)
     raise ValueError(
         f'{access.VARIABLE} {file.path!r}: "endpoints" has a malformed entry: '
         "write HOST:PORT, or https://HOST:PORT for TLS"

@@ -161,10 +161,12 @@ def token(given: str | None = None) -> str | None:
     if text is None and os.environ.get(CREDENTIAL):
         text, where = os.environ[CREDENTIAL], f"the token in {CREDENTIAL}"
     if text is None and (path := os.environ.get(TOKEN_FILE)):
+        if pem.has_token(path) and not os.path.exists(path):
+            raise ValueError(f"{TOKEN_FILE} must be a path: put the token itself in {CREDENTIAL}")
         found = FileToken(_read_token(path))
         found.path = os.path.abspath(path)
         return found
-    if text is None and os.environ.get(TOKEN, "").startswith(pem.TOKEN_START):
+    if text is None and pem.has_token(os.environ.get(TOKEN, "")):
         text, where = os.environ[TOKEN], f"the token in {TOKEN}"
     return None if text is None else pem.checked_token(text, where)
 
@@ -190,7 +192,7 @@ class FileToken(str):
             raise ValueError("a pipe has its content only once")
         try:
             text = self.access.read_again().token if self.access else _read_token(self.path)
-            if len(text) < len(self):
+            if pem.is_cut_off(text, self):
                 raise ValueError(f"the token in {self.path!r} is cut off: copy all of it")
         except ValueError as error:
             warn_once(f"keeping the previous token, because {error}")

@@ -24,7 +24,7 @@ var (
 
 // IsSecret reports whether text contains a token or PEM data, and so must not be quoted.
 func IsSecret(text string) bool {
-	return strings.Contains(text, tokenPrefix) || strings.Contains(text, "-----BEGIN")
+	return hasToken(text) || strings.Contains(text, "-----BEGIN")
 }
 
 // readText reads a file in UTF-8 or, with a byte-order mark, UTF-16.

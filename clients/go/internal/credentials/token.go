@@ -14,9 +14,16 @@ import (
 	"tenure/internal/refresh"
 )
 
-const tokenPrefix = "tenure-token-"
+const (
+	tokenPrefix        = "tenure-token-"
+	tokenLength        = 103 // of a token that a cluster has issued
+	signatureLengthMin = 86  // of a JWT: 64 bytes in base64url
+)
 
-var tokenPattern = regexp.MustCompile("^" + tokenPrefix + "[A-Za-z0-9-]+$")
+var (
+	jwtPattern   = regexp.MustCompile(`\beyJ[\w-]*\.[\w-]+\.[\w-]+`)
+	tokenPattern = regexp.MustCompile("^(" + tokenPrefix + "[A-Za-z0-9-]+|" + jwtPattern.String() + ")$")
+)
 
 // Token is the source of a bearer token. The zero value has none.
 type Token struct {
@@ -40,8 +47,8 @@ func LoadToken(given string, log *slog.Logger) (t Token, err error) {
 		t.first, err = parseToken("TENURE_CREDENTIAL", text)
 	} else if path := os.Getenv("TENURE_TOKEN_FILE"); path != "" {
 		return followFile(path, log)
-	} else if text := os.Getenv("TENURE_TOKEN"); strings.Contains(text, tokenPrefix) {
-		// The prefix matters, because `tenure run` puts the fencing token in this variable.
+	} else if text := os.Getenv("TENURE_TOKEN"); hasToken(text) {
+		// The form matters, because `tenure run` puts the fencing token in this variable.
 		t.first, err = parseToken("TENURE_TOKEN", text)
 	}
 	return t, err
@@ -88,13 +95,26 @@ func (t Token) Read(waitMax time.Duration) string {
 
 func (t Token) reload() (string, error) {
 	token, err := t.file.read()
-	if err == nil && len(token) < len(t.first) { // All tokens have the same length.
+	if err == nil && isCutOff(token, t.first) {
 		err = fmt.Errorf("%s has only a part of a token", t.file.path)
 	}
 	if err != nil && !t.file.warned.Swap(true) {
 		t.file.log.Warn("tenure: the token file is unusable; keeping the previous token", "error", err)
 	}
 	return token, err
+}
+
+// isCutOff reports whether a well-formed token is too short to replace previous.
+func isCutOff(token, previous string) bool {
+	if parts := strings.Split(token, "."); len(parts) == 3 {
+		return len(parts[2]) < signatureLengthMin
+	}
+	return len(token) < min(len(previous), tokenLength)
+}
+
+// hasToken reports whether text contains a token or a JWT.
+func hasToken(text string) bool {
+	return strings.Contains(text, tokenPrefix) || jwtPattern.MatchString(text)
 }
 
 func readToken(path string, log *slog.Logger) (string, error) {
