@@ -1,8 +1,9 @@
 // The file in TENURE_ACCESS_FILE: endpoints, a CA, a namespace and a token, as one JSON object.
 // Every other setting overrides it. No error about an invalid file quotes its content.
 
+import { X509Certificate } from "node:crypto";
 import { resolve } from "node:path";
-import { type Field, isSecret, parseToken, secretOf } from "./credentials.js";
+import { type Field, isSecret, parseToken, repairPem, secretOf } from "./credentials.js";
 import { messageOf, usageError } from "./errors.js";
 import { type FileCopy, isRegular, readLater, readNow } from "./files.js";
 
@@ -48,6 +49,8 @@ function follow(source: string, file: FileCopy): AccessFile {
     try {
       const [copy] = await readLater([file.path]);
       const current = parse(copy!);
+      // This throws for a damaged CA, which also disqualifies the token.
+      if (current.ca && current.ca !== first.ca) new X509Certificate(repairPem('"ca"', current.ca));
       if (current.namespace === first.namespace) return current[name];
     } catch (error) {
       throw new Error(`${source}: ${messageOf(error)}`);

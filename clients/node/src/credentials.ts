@@ -169,8 +169,11 @@ function loadTls(files: FileCopy[], previous?: LoadedTls): LoadedTls {
   }
 }
 
-/** Restores the line breaks that secret stores drop or escape. */
-function repairPem(path: string, text: string): string {
+/**
+ * Restores the line breaks that secret stores drop or escape.
+ * @internal
+ */
+export function repairPem(path: string, text: string): string {
   const blocks = [...text.matchAll(PEM_BLOCK)].map(([block, label, body = ""]) => {
     if (block.includes("ENCRYPTED")) {
       throw new Error(`${path} is encrypted: store the key without a password, with mode 0600`);

@@ -34,6 +34,11 @@ class AccessFile:
         current = _read(self.path)
         if current.namespace != self.namespace:
             raise ValueError(f"{self.path!r} has another namespace: restart the program to use it")
+        if current.ca and current.ca != self.ca:
+            try:
+                pem.repair(current.ca, self.path)
+            except ValueError:  # The error can quote a PEM label.
+                raise ValueError(f'{VARIABLE} {self.path!r}: "ca" is not valid PEM') from None
         return current
 
     def default_namespace(self) -> str | None:

@@ -157,3 +157,20 @@ async def access_file_is_followed_only_while_valid(trial: Trial) -> None:
             write(trial, content)
         await relay.route(trial.secured.address)
         assert (await client.do("get"))["token"] == guard.token
+
+
+@row("rotate credentials")
+async def access_file_with_a_damaged_ca_supplies_no_token(trial: Trial) -> None:
+    revoked = await new_fields(trial)
+    await trial.secured.token("revoke", await token_id(trial))
+    relay = trial.new_relay()
+    await relay.route(trial.secured.address)
+    valid = await new_fields(trial) | {"endpoints": [f"https://{relay.address}"]}
+    ca = valid["ca"]
+    for damaged in (ca[:100], f"{ca[:100]}!{ca[101:]}"):
+        client = await trial.new_client(TENURE_ACCESS_FILE=str(write(trial, valid)))
+        write(trial, revoked | {"ca": damaged})
+        # A client may use its token for a moment before it reads the file again.
+        while not any("previous token" in line for line in client.logged):
+            await relay.route(trial.secured.address)
+            await client.do("get")

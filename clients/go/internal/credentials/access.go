@@ -70,6 +70,9 @@ func (a AccessFile) readAgain(log *slog.Logger) (AccessFile, error) {
 	if err == nil && current.Namespace != a.Namespace {
 		err = fmt.Errorf("%s has another namespace: restart the program to use it", a)
 	}
+	if err == nil && current.ca != "" && current.ca != a.ca {
+		_, err = readPEM(`"ca" in `+a.String(), func(string) (string, error) { return current.ca, nil })
+	}
 	return current, err
 }
 
