@@ -44,6 +44,10 @@ class CredentialRejected(ConnectionError):
     """The member has answered the upgrade with 401."""
 
 
+class MemberNotReady(ConnectionError):
+    """The upgrade got a 503, for example while the member fetches a JWT's new signing key."""
+
+
 class Socket(ClientConnection):
     """Remembers why its transport ended: a member rejects our certificate after the TLS
     handshake."""
@@ -150,6 +154,8 @@ class Link:
         except InvalidStatus as error:
             if error.response.status_code == HTTPStatus.UNAUTHORIZED:
                 raise CredentialRejected(str(error)) from None
+            if error.response.status_code == HTTPStatus.SERVICE_UNAVAILABLE:
+                raise MemberNotReady(str(error)) from None
             if error.response.status_code != HTTPStatus.BAD_REQUEST:
                 raise
             # The request was valid, so something on its way has removed the upgrade.

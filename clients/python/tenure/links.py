@@ -18,13 +18,15 @@ from .cluster import Belonging, ForeignCluster
 from .credentials import CredentialSource
 from .dial import Resolver
 from .fork import Process, process
-from .link import CredentialRejected, Link
+from .link import CredentialRejected, Link, MemberNotReady
 from .mistakes import warn_once
 from .outcome import OtherCluster, Refused, TenureError, Unavailable
 from .patience import ResponseTimes
 from .refresh import Refreshed
 
 CONNECT_SECONDS_MAX = 2.0
+#: The pauses before the first connection's retries after a 503, in seconds.
+NOT_READY_PAUSES = (0.5, 0.5, 1.0, 1.0, 2.0)
 #: While a grant could expire, an endpoint connects this long before the next one starts too.
 HEAD_START_SECONDS = 0.5
 #: Sessions that lose a member at the same time reconnect over this period, in seconds.
@@ -116,6 +118,8 @@ class Links:
         self.causes: dict[str, str] = {}
         #: The endpoints whose latest attempt in that time found another cluster or got a 401.
         self._rejections: dict[str, ForeignCluster | CredentialRejected] = {}
+        #: Whether an endpoint has responded with 503 in the latest round.
+        self._saw_not_ready = False
         #: One for each waiting call. Called after each round in which all endpoints have rejected
         #: the session.
         self.rejection_listeners: set[Callable[[TenureError], None]] = set()
@@ -164,7 +168,12 @@ class Links:
 
     async def first(self) -> bool:
         """Opens the first link. False if no endpoint can be reached."""
-        return await self._round()
+        pauses = list(NOT_READY_PAUSES)
+        while not await self._round():
+            if not (self._saw_not_ready and pauses):
+                return False
+            await timers.sleep(pauses.pop(0))
+        return True
 
     async def get(self) -> Link:
         """The current link. Waits until there is one."""
@@ -277,6 +286,7 @@ class Links:
     # Tries each endpoint once, starting after the last one. A lost region silences several
     # endpoints, and their timeouts in turn could outlast a lease.
     async def _round(self) -> bool:
+        self._saw_not_ready = False
         untried = len(self.endpoints)
         running: set[asyncio.Task[bool]] = set()
         try:
@@ -317,6 +327,7 @@ class Links:
 
     def _note_failure(self, address: str, error: Exception) -> None:
         self.causes[address] = tls.cause(error)
+        self._saw_not_ready |= isinstance(error, MemberNotReady)
         self._rejections.pop(address, None)
         if isinstance(error, CredentialRejected) or (
             isinstance(error, ForeignCluster) and error.cluster is not None
