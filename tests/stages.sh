@@ -82,7 +82,7 @@ part cuts "$faults" 'torture_optimized cuts --runs 3'
 # Aliases for tests that the parts above include.
 part python "$py" 'tests/pytest clients/python/tests'
 part conformance "$clients haproxy" 'tests/pytest tests/conformance/test_{rules,order}.py -m "not slow"'
-part contract "$clients" 'tests/pytest tests/conformance/test_{contract,tables}.py'
+part contract "$clients" 'tests/pytest tests/conformance/test_{contract,jwts,tables}.py'
 part proxies "$clients haproxy nginx" 'tests/pytest tests/conformance/test_proxies.py -m "not slow"'
 part clients "$clients haproxy nginx" 'tests/pytest tests/conformance -m slow; clients/node/run consumers'
 part released "$clients postgresql" 'tests/pytest tests/released -m "not slow"'

@@ -119,6 +119,9 @@ fn to_failure(error: &Error, args: &[OsString]) -> Failure {
 fn hint(arg: &str, args: &[OsString]) -> Option<String> {
     let command = args.get(1)?.to_str()?;
     match (command, flag_name(arg)) {
+        (_, "--access-file") => {
+            Some("unknown flag --access-file; name the file in TENURE_ACCESS_FILE".to_owned())
+        }
         ("revoke" | "pin", "--reason") => {
             Some("unknown flag --reason; give the reason with --why".to_owned())
         }

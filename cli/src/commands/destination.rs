@@ -64,7 +64,7 @@ impl Destination {
             (None, None) => {
                 return Err(Failure::usage(
                     "the new cluster needs a folder: give the folder of an old member (the one with \
-                     its tenure.toml), or use --data DIR to create only a data folder",
+                     its tenure.toml; for a restore, with --from), or use --data DIR to create only a data folder",
                 ));
             }
         };
@@ -109,6 +109,13 @@ impl Destination {
 
     /// Prints the steps that remain before other members can join.
     pub(crate) fn print_next_steps(&self, beginning: &RestoreTarget, made: &NewCluster) {
+        if made.address.is_none() {
+            let member = made.member;
+            say(format!(
+                "once the member is running, set its peer address: `tenure members set-address \
+                 {member} HOST:PORT`"
+            ));
+        }
         if let Some(Replacement { folder, .. }) = &beginning.whole {
             let further = format!("tenure init --node N --join --host HOST --from {}", quoted_path(folder));
             match made.has_ca {
@@ -124,13 +131,6 @@ impl Destination {
         } else if self.config.is_none() {
             say("to let other members join, add --peer-listen ADDRESS:PORT to the first start; later \
                  starts remember it");
-        }
-        if made.address.is_none() {
-            let member = made.member;
-            say(format!(
-                "once the member is running, set its peer address: `tenure members set-address \
-                 {member} HOST:PORT`"
-            ));
         }
     }
 }

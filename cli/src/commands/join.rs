@@ -36,7 +36,7 @@ pub(crate) struct Join {
     #[command(flatten)]
     invited: invited::InvitationArgs,
     /// The join token from `tenure members invite`.
-    #[arg(long, required_unless_present = "InvitationArgs", requires = "address", value_parser = parse::join_token())]
+    #[arg(long, requires = "address", value_parser = parse::join_token())]
     token: Option<server::JoinToken>,
     /// The address at which other members will reach this member's peer.listen [default with an
     /// invitation: the first --host, with port 7401].

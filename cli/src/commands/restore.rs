@@ -94,7 +94,8 @@ pub(crate) fn restore(args: &Restore) -> Result<Exit, Failure> {
     if restored.forgotten > 0 {
         say(format!(
             "the backup's bearer tokens ({}) were not restored: create new ones with `tenure token \
-             create`, or restore again with --keep-tokens",
+             create`, or restore again with --keep-tokens. The first operator's token still works, unless it \
+             was revoked. In a folder with the CA keys, `tenure init --operator NAME --from DIR` adds an operator",
             restored.forgotten
         ));
         if restored.lacks_first_token_record {

@@ -46,7 +46,9 @@ pub(super) fn join(args: &Join) -> Result<Exit, Failure> {
     let InvitationArgs { folder, invitation_file, hosts, listen, system, start } = &args.invited;
     let folder =
         folder.clone().unwrap_or_else(|| if *system { SYSTEM_FOLDER } else { FOLDER_DEFAULT }.into());
-    let source = invitation_file.clone().unwrap_or_default();
+    let source = invitation_file
+        .clone()
+        .ok_or_else(|| Failure::usage("give --host and --invitation-file, or --token and --address"))?;
     if [&folder, &source].iter().any(|path| input::secret::is_in(&path.to_string_lossy().to_lowercase())) {
         return Err(Failure::usage(
             "other users can see a secret in an argument: use `--invitation-file -`, and paste it",

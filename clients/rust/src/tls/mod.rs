@@ -231,6 +231,9 @@ impl LoadedConfig {
                             cert.display()
                         ),
                     ),
+                    error @ rustls::Error::InvalidCertificate(_) => {
+                        wrong(cert, format!("it must be X.509 version 3: {error}"))
+                    }
                     error => wrong(key, format!("it cannot be used: {error}")),
                 })?
             }

@@ -46,8 +46,8 @@ struct Fields(BTreeMap<String, String>);
 /// Parses an array in TOML's inline syntax. Paths are relative to `folder`.
 pub(crate) fn parse(text: &str, folder: &Path) -> Result<Vec<Binding>, String> {
     let entries: Option<Vec<_>> = text.trim().parse::<toml::Value>().ok().and_then(|it| it.try_into().ok());
-    let entries =
-        entries.ok_or("start each binding with [[auth.bindings]], and put every value in quotes")?;
+    let entries = entries
+        .ok_or("start each binding with [[auth.bindings]], and give each field one value, in quotes")?;
     let mut list: Vec<Binding> = Vec::new();
     for fields in entries {
         let number = list.len() + 1;
@@ -76,12 +76,12 @@ impl Fields {
 
     fn key_source(&mut self, folder: &Path) -> Result<KeySource, String> {
         let keys = self.required("keys")?;
-        if !keys.contains("://") {
+        if !keys.contains("://") && !self.0.contains_key("keys_ca") {
             return Ok(KeySource::File(folder.join(keys)));
         }
         Ok(KeySource::Url {
             url: crate::https::url(&keys)
-                .ok_or("`keys` must be a path, or an https:// URL without a user")?,
+                .ok_or("`keys` must be a path without keys_ca, or an https:// URL without a user")?,
             ca: self.optional("keys_ca").map(|path| folder.join(path)),
             token_file: self.optional("keys_token_file").map(|path| folder.join(path)),
         })
@@ -90,6 +90,9 @@ impl Fields {
     /// The kind of identity, and its pattern.
     fn identity(&mut self, folder: &Path) -> Result<(Proof, String), String> {
         if let Some(pattern) = self.optional("common_name") {
+            if pattern.to_uppercase().trim_start_matches('/').starts_with("CN=") {
+                return Err("write `common_name` without CN=".to_owned());
+            }
             return Ok((Proof::CommonName(folder.join(self.required("ca")?)), pattern));
         }
         if let Some(pattern) = self.optional("spiffe") {

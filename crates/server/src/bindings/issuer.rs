@@ -128,7 +128,7 @@ impl Issuer {
     pub(super) async fn follow(self: Arc<Issuer>) {
         loop {
             let error = self.refresh().await.err().map(|cause| {
-                format!("the keys of {} were not updated ({cause}): check the issuer, and `keys` in auth.bindings", self.name)
+                format!("the keys of {} were not updated ({cause}): check the issuer, and keys and keys_ca in auth.bindings", self.name)
             });
             if let Some(message) = error.as_ref().filter(|_| error != self.error()) {
                 tracing::warn!("{message}");

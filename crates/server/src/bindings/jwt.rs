@@ -22,7 +22,7 @@ pub(super) struct Claims {
     pub(super) iss: String,
     pub(super) sub: String,
     /// One audience, or a list.
-    aud: Value,
+    pub(super) aud: Value,
     exp: f64,
     nbf: Option<f64>,
     iat: Option<f64>,
@@ -53,7 +53,10 @@ pub(super) fn verify(
     let TokenData::<Claims> { header, claims } = insecure_decode(token).map_err(|_| {
         Invalid("the JWT is malformed, has an unknown algorithm, or lacks iss, sub, aud or exp")
     })?;
-    let issuer = issuers.get(&claims.iss).ok_or(Invalid("no binding has the JWT's issuer"))?;
+    let issuer = issuers.get(&claims.iss).ok_or_else(|| Mismatch::Matches {
+        count: 0,
+        identity: format!("the issuer {}", input::message::clean(&claims.iss)),
+    })?;
     if header.alg.family() == AlgorithmFamily::Hmac {
         return Err(Invalid("the JWT's algorithm is not asymmetric"));
     }

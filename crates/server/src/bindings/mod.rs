@@ -19,6 +19,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use input::message::clean;
 use lease::Role;
 
 use binding::Proof;
@@ -44,13 +45,15 @@ pub(crate) struct Match<'a> {
 }
 
 /// Why an identity has no role.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Mismatch {
     /// The request may succeed once the issuer's keys have been read again.
     #[error("the JWT's key is not known yet")]
     KeyPending,
     #[error("{0}")]
     Invalid(&'static str),
+    #[error("{count} bindings match {identity}, but exactly one must")]
+    Matches { count: usize, identity: String },
     #[error("the JWT lasts {seconds} s, and the limit is {max} s: shorten it, or raise lifetime_max")]
     Lifetime { seconds: u64, max: u64 },
 }
@@ -101,7 +104,9 @@ impl Bindings {
             }
             _ => None,
         });
-        let (found, max) = only(candidates, "no binding has the JWT's audience and subject")?;
+        let (found, max) = only(candidates, || {
+            format!("the audience {} and the subject {}", clean(&claims.aud.to_string()), clean(&claims.sub))
+        })?;
         let seconds = claims.lifetime(now);
         if seconds > max { Err(Mismatch::Lifetime { seconds, max }) } else { Ok((found, claims.until())) }
     }
@@ -113,15 +118,14 @@ impl Bindings {
             Proof::Spiffe(ca) if cas.contains(ca) => binding.apply(leaf.uri.as_deref()?),
             _ => None,
         });
-        only(candidates, "no binding has the certificate's CA and name")
+        let names = || Vec::from_iter(leaf.common_name.iter().chain(&leaf.uri).map(|name| clean(name)));
+        only(candidates, || format!("this CA and the names {:?}", names()))
     }
 }
 
-fn only<T>(mut candidates: impl Iterator<Item = T>, if_none: &'static str) -> Result<T, Mismatch> {
-    let first = candidates.next().ok_or(Mismatch::Invalid(if_none))?;
-    if candidates.next().is_some() {
-        Err(Mismatch::Invalid("two bindings match the identity"))
-    } else {
-        Ok(first)
+fn only<T>(candidates: impl Iterator<Item = T>, identity: impl FnOnce() -> String) -> Result<T, Mismatch> {
+    match <[T; 1]>::try_from(Vec::from_iter(candidates)) {
+        Ok([found]) => Ok(found),
+        Err(all) => Err(Mismatch::Matches { count: all.len(), identity: identity() }),
     }
 }

@@ -49,11 +49,11 @@ fn jwt_needs_every_part_to_fit() {
         assert_eq!(bindings.of_jwt(&token(1, &changes), NOW), Ok((found, NOW + 599)));
     }
     for (changes, cause) in [
-        (json!({"iss": "c"}), "issuer"),
+        (json!({"iss": "c"}), "issuer c"),
         (json!({"iss": "b", "kid": null}), "signature"),
         (json!({"aud": "other"}), "audience"),
         (json!({"aud": null}), "audience"),
-        (json!({"sub": "sa:twice"}), "two bindings"),
+        (json!({"sub": "sa:twice"}), "2 bindings"),
         (json!({"exp": null}), "lacks"),
         (json!({"exp": NOW}), "expired"),
         (json!({"exp": NOW + 86_401}), "lifetime_max"),

@@ -120,6 +120,8 @@ impl RawSettings {
                     // Users may guess this key from the flag `--store`.
                     let nearest = if key == "store" {
                         Some("store.url")
+                    } else if matches!(&*key, "backup.dir" | "backup.directory" | "backup.path") {
+                        Some("backup.folder")
                     } else {
                         nearest(&key, KEYS.iter().map(|setting| setting.key))
                     };

@@ -55,7 +55,7 @@ struct CacheState {
 const NEVER: u64 = u64::MAX;
 
 /// Why authentication failed. Only the audit log shows this; clients get one uniform error.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum AuthFailure {
     /// No credential was presented.
     #[error("neither a token nor a certificate")]

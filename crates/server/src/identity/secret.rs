@@ -33,7 +33,7 @@ pub enum InvalidBearer {
     #[error("it is not a token: it is empty")]
     Empty,
     /// The prefix is missing.
-    #[error("it is not a token: tokens begin with {START}")]
+    #[error("it is not a token: tokens begin with {START}, and a JWT with eyJ")]
     Start,
     /// The token is truncated or mistyped.
     #[error("the token was cut or mistyped: copy all of it")]

@@ -153,7 +153,7 @@ fn voters_missing(own: &Sample, entries: &[Entry]) -> Option<HealthReason> {
     let voters = entries.iter().filter(|(view, _)| view.is_voter).count();
     let (id, wanted) = own.voters_wanted.filter(|(_, wanted)| voters < usize::from(*wanted))?;
     let message = format!(
-        "{voters} of {wanted} voters exist, and observers are promoted in pairs: join and start the others, \
+        "{voters} of {wanted} voters exist, and invited members are promoted in pairs: join and start the others, \
          or run `tenure members invite --revoke {id}`"
     );
     Some(reason(Severity::Warning, "voters_missing", message))

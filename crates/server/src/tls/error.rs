@@ -10,7 +10,9 @@ use time::OffsetDateTime;
 #[non_exhaustive]
 pub enum TlsError {
     /// A file cannot be read.
-    #[error("{path} cannot be read: {cause}; `tenure init` creates these files")]
+    #[error(
+        "{path} cannot be read: {cause}; correct the path, or restore the file. `tenure init` creates a member's own"
+    )]
     Unreadable {
         /// The file.
         path: PathBuf,

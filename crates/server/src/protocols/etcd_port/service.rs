@@ -122,9 +122,9 @@ impl etcd::Service for EtcdService {
         let caller = match principal_of(&self.service, token, peer, presented).await {
             Ok(principal) => access.admit(principal, peer),
             Err(AuthError::Unknown(why)) => {
-                access.audit_auth_failure(peer, why);
                 let is_missing = matches!(why, AuthFailure::Nothing | AuthFailure::Nameless)
                     || (token.is_none() && matches!(why, AuthFailure::Unbound(_)));
+                access.audit_auth_failure(peer, why);
                 return Err(if is_missing { AccessError::Missing } else { AccessError::Invalid });
             }
             Err(AuthError::TooMany(_)) => return Err(OVERLOADED),

@@ -143,8 +143,8 @@ async fn read_files<T: Send + 'static>(
     read: fn(&Config) -> Result<T, AnyError>,
 ) -> Result<T, Problem> {
     let config = protocols.managed.clone().ok_or_else(|| {
-        let message = "invitations need a member with tls.managed and authentication: create the cluster with \
-             `tenure init --managed`, or get a join token with `tenure members invite ID`";
+        let message = "invitations need a member with tls.managed and authentication: opt in \
+             (docs/reference/certificates.md), or get a join token with `tenure members invite ID`";
         Problem::new(Code::Members, message)
     })?;
     let read = tokio::task::spawn_blocking(move || read(&config)).await;

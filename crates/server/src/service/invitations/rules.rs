@@ -57,7 +57,7 @@ impl Roster {
     ) -> Result<Invitation, String> {
         if let Some(MemberView { id, .. }) = self.members.iter().find(|member| !is_address(&member.address)) {
             return Err(format!(
-                "member {id} has no peer address: restart it with peer.listen, and run `tenure members \
+                "member {id} has no peer address: check that it has peer.listen, and run `tenure members \
                  set-address {id} HOST:PORT`"
             ));
         }

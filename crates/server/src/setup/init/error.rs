@@ -81,9 +81,8 @@ pub enum InitError {
     },
     /// A CA cannot be used.
     #[error(
-        "{path} cannot be used to issue certificates: {cause}; set --from to the first folder that \
-         `tenure init` created, which has the keys in ca/. After a recovery or restore, copy the CA's key \
-         from the old cluster's folder instead"
+        "{path} cannot be used to issue certificates: {cause}; the first folder from `tenure init` has the \
+         keys in ca/. Name it in --from, or copy the key to a managed, recovered or restored member"
     )]
     Authority {
         /// Its certificate or key.

@@ -112,7 +112,11 @@ impl InvitedJoin {
         if !is_remote(&address) && self.invitation.addresses.iter().all(is_remote) {
             return Err(JoinError::Loopback { address });
         }
-        let folder = StagedFolder::begin(&self.init.folder)?;
+        let folder = StagedFolder::begin(&self.init.folder).map_err(|error| match error {
+            // The advice for a member's folder fits only `tenure init`.
+            InitError::NotEmpty { folder, .. } => InitError::NotEmpty { folder, is_ours: false },
+            error => error,
+        })?;
         let key = key_in(&self.key_file()).map_err(failure_at(&self.key_file()))?;
         let request = JoinRequest::new(&self.invitation.secret, &address, &key);
         let response = runtime()?.block_on(request::send(&self.invitation, &request, self.patience))?;
