@@ -182,6 +182,9 @@ def reads(member: Member) -> dict[str, Any]:
         answers["jobs"] = member.http("GET", "/v1/jobs")[1]["jobs"]
     if has_keys(member):
         answers |= read_keys(member)
+    if member.ask("/v1/hello")["cluster_version"] >= 10:
+        # Without managed certificates, only the status names an invitation.
+        answers["invitations"] = re.findall(r"--revoke (\w+)", str(member.ask("/v1/status")))
     return answers
 
 
@@ -193,6 +196,22 @@ def init(folder: pathlib.Path, *flags: str) -> str:
     """Runs `tenure init`, and returns the operator's token."""
     run_tenure("init", folder, *flags)
     return (folder / "operator" / "admin.token").read_text().strip()
+
+
+def invite(folder: pathlib.Path) -> None:
+    """Leaves a partly used invitation in the log. That needs managed certificates."""
+    with contextlib.ExitStack() as stack:
+        variables = {"TENURE_TLS_MANAGED": "true"}
+        member = Member(stack, folder, ["--config=tenure.toml"], variables=variables)
+        member.start()
+        access = {
+            "TENURE_ACCESS_FILE": f"{folder}/operator/admin.json",
+            "TENURE_ENDPOINTS": f"https://{member.address}",
+        }
+        run_tenure("members", "set-address", "1", "127.83.0.8:7401", env=access)
+        (folder / "secret").write_text(run_tenure("members", "invite", "--voters=3", env=access))
+        run_tenure("join", "--host=127.83.0.9", "--invitation-file=secret", cwd=folder)
+        run_tenure("members", "remove", "2", env=access)
 
 
 def repeat_job(member: Member, app_token: str) -> int:
@@ -230,6 +249,8 @@ def lone(out: pathlib.Path, name: str, snapshot: str) -> dict[str, Any]:
         folder = new_folder(stack)
         made = folder / "made"
         token = init(made)
+        if "--managed" in run_tenure("init", "--help"):
+            invite(made)
         first_token = tomllib.loads((made / "tenure.toml").read_text())["auth"]["first_token"]
         # Use the cluster identity of the token. Omit the certificates: they would expire, and do
         # not affect the stored data.
