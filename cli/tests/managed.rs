@@ -27,13 +27,16 @@ fn cluster_grows_and_replaces_voters() {
     cluster.invite("--voters 3");
     done(cluster.join(2));
     refuses(1, cluster.join(3), "used up");
+    let mut create =
+        Process::spawn(&mut cluster.operator("token create app --role app -n prod --access-file app.json"));
+    assert!(cluster.json("status").to_string().contains("unreachable"));
     let _third = cluster.start(2);
+    assert!(create.wait().success());
     cluster.await_voters(&["1", "2", "3"]);
     until("the invitation is deleted", || done(cluster.operator("members invite --list")).is_empty());
     for event in ["as member 2", "Promote({2, 3})"] {
         until(event, || cluster.read("0/audit.jsonl").contains(event));
     }
-    done(cluster.operator("token create app --role app -n prod --access-file app.json"));
     assert_eq!(cluster.read("app.json").matches("https://").count(), 3);
 
     drop(second);

@@ -77,7 +77,7 @@ pub(super) fn join(args: &Join) -> Result<Exit, Failure> {
     }
     let config = Config::load(&Flags { config: Some(file), ..Flags::default() }).map_err(ServeError::from)?;
     if config.store.is_some() || config.mirror.is_some() {
-        say("The settings have no database password. If one is needed, add it to the URL in tenure.toml.");
+        say("The settings have no database password. If one is needed, provide it as on the other members.");
     }
     args.print(config.member, config.cluster.unwrap_or_default(), &config.data)?;
     if *start { start_service() } else { Ok(Exit::Done) }

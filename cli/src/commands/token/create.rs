@@ -4,7 +4,7 @@ use std::fs::OpenOptions;
 use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use api::rules::Quoted;
 use api::wire::{CreateToken, TokenChange, TokenView};
@@ -128,11 +128,21 @@ fn register(rights: CreateToken, out: &OutputArgs, admin: &AdminArgs) -> Result<
 /// Adds the members of a managed cluster, unless this command reaches them by other names, as through
 /// a proxy.
 fn add_members(endpoints: &mut Vec<String>, admin: &AdminArgs) -> Result<(), Failure> {
-    let overview = match runtime()?.block_on(status::fetch(&admin.cluster)) {
-        Ok(overview) if overview.endpoints.values().any(|url| endpoints.contains(url)) => overview,
-        Err(failure) if failure.exit == Exit::Unavailable => return Err(failure),
-        // An old member has no status, and the next request reports any other refusal.
-        _ => return Ok(()),
+    let began = Instant::now();
+    let overview = loop {
+        let overview = match runtime()?.block_on(status::fetch(&admin.cluster)) {
+            Ok(overview) if overview.endpoints.values().any(|url| endpoints.contains(url)) => overview,
+            Err(failure) if failure.exit == Exit::Unavailable => return Err(failure),
+            // An old member has no status, and the next request reports any other refusal.
+            _ => return Ok(()),
+        };
+        // The others need a moment to reach a member that has just started.
+        if overview.status.members.iter().all(|member| member.report.is_some())
+            || began.elapsed() >= admin.cluster.patience
+        {
+            break overview;
+        }
+        std::thread::sleep(Duration::from_millis(200));
     };
     for id in overview.status.members.iter().map(|member| member.id.to_string()) {
         match overview.endpoints.get(&id) {
