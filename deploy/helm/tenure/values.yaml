@@ -40,8 +40,8 @@ raft:
   # With 1, the first start needs replicas: 1. If you scale below this number, lower it too; members
   # with data ignore it.
   initialVoters: 3
-  # The member id of each pod that joins later, by the pod's number. With {"3": 6, "4": 4}, pod 3 has
-  # returned as member 6 after it lost its volume, and pod 4 was added as member 4.
+  # The member id of each pod that joins later, by the pod's number. With {"4": 7}, pod 4 was added as
+  # member 7. For a pod that has lost its volume, prefer `successor`, which survives a rollback.
   memberIds: {}
   # Kubernetes does not let this change after the installation.
   storage:
@@ -169,6 +169,10 @@ restore:
   file: ""
   # Keeps the bearer tokens, including those that were revoked after the backup.
   keepTokens: false
+
+# A new member id for a pod that has lost its volume, such as {pod: 3, member: 6}. It overrides
+# raft.memberIds. Set this only for `helm template -s templates/successor.yaml`.
+successor: {}
 
 # Two pods that compete for the lease example/leader, as a template for your own.
 example:

@@ -52,10 +52,25 @@ class IdleNodes:
             self.api.call("PATCH", path, {"status": status})
 
 
+class ProjectingKubelet(Kubelet):
+    """Adds the sources of projected volumes that only the chart uses."""
+
+    def project(self, volume: Manifest) -> Files:
+        files: Files = {}
+        for source in volume.get("sources") or [{"secret": volume}]:
+            (fields,) = source.values()
+            try:
+                files |= super().project({"sources": [source]})
+            except KeyError:
+                if not fields.get("optional"):
+                    raise
+        return files
+
+
 class RunningNodes(IdleNodes):
     def __init__(self, api: ControlPlane, folder: Path) -> None:
         super().__init__(api)
-        self.kubelet = Kubelet(folder, self.read)
+        self.kubelet = ProjectingKubelet(folder, self.read)
 
     def read(self, kind: str, name: str) -> Files:
         data = self.api.call("GET", f"{NAMESPACE}/{kind.lower()}s/{name}")["data"]

@@ -85,12 +85,51 @@ class Raft(RunningCase):
         self.until("the pod exits", container.runtime.poll)
         self.assertIn("this is member 6", container.log.read_text())
 
-        repair = documented("Replace a lost volume")[2].replace("tenure-3", "tenure-1")
-        for command in repair.splitlines():
-            self.alongside(command)
+        self.helm()
+        self.step()
+        self.alongside("kubectl -n tenure delete pod/tenure-1")
         self.await_servers()
         self.change_members("transfer-leadership 6")
         self.assert_held()
+
+    def replace_third_pod(self, lost: int, member: int) -> None:
+        others = {pod: self.kubelet.pods[pod] for pod in PODS[:2]}
+        self.sh(documented("Replace a lost volume")[0].replace("member=6", f"member={member}"))
+        self.step()
+        self.sh("kubectl -n tenure delete pvc/data-tenure-3 --wait=false")
+        self.lose_volumes("tenure-3")
+        self.join("tenure-3", member, "tenure-3.tenure-peers")
+        self.await_servers()
+        self.change_members(f"replace {lost} {member}")
+        self.change_members(f"set-address {member} tenure-3.tenure-peers.tenure.svc:7401")
+        self.assertEqual({pod: self.kubelet.pods[pod] for pod in others}, others)
+
+    def assert_third_pod_survives_rollback(self, revision: int, member: int) -> None:
+        self.sh(f"helm rollback tenure {revision} -n tenure")
+        self.step()
+        self.alongside("kubectl -n tenure delete pod/tenure-3")
+        self.await_servers()
+        self.change_members(f"transfer-leadership {member}")
+        self.assert_held()
+
+    def test_successors_survive_rollbacks_with_cert_manager(self) -> None:
+        self.install(*documented("Install with cert-manager"))
+        self.replace_third_pod(lost=3, member=6)
+        self.helm(raft={"memberIds": {"3": 6}})
+        self.assert_third_pod_survives_rollback(revision=1, member=6)
+        self.replace_third_pod(lost=6, member=7)
+        self.assert_third_pod_survives_rollback(revision=2, member=7)
+        self.kubelet.update_volumes("tenure-1")
+        keys = self.kubelet.visible_keys("tenure-3")
+        self.assertTrue(keys.isdisjoint(self.kubelet.visible_keys("tenure-1")))
+
+    def test_successor_survives_a_rollback_with_given_secrets(self) -> None:
+        keys, secrets, install = documented("Install with your own Secrets")
+        self.install(keys, secrets, install)
+        self.sh(secrets.replace("in 1 2 3", "in 3").replace("member=$pod", "member=6"))
+        self.replace_third_pod(lost=3, member=6)
+        self.helm(networkPolicy={"enabled": True})
+        self.assert_third_pod_survives_rollback(revision=1, member=6)
 
     def test_cluster_grows_to_five_voters(self) -> None:
         self.install(*documented("Install with cert-manager"))

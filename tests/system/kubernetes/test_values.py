@@ -20,6 +20,7 @@ EVERYTHING = {
     "backup": ENABLED | {"claimName": "backups"},
 }
 RESTORE: Manifest = {"restore": {"file": "a"}, "formerClusterIds": ["a" * 32]}
+SUCCESSOR: Manifest = {"successor": {"pod": 3, "member": 6}}
 MISTAKES: list[tuple[Manifest, str]] = [
     ({"clusterId": "abc"}, 'clusterId is "abc"'),
     ({"firstStartUntil": ""}, 'firstStartUntil is ""'),
@@ -54,6 +55,10 @@ MISTAKES: list[tuple[Manifest, str]] = [
     (RESTORE | {"formerClusterIds": []}, "formerClusterIds is empty"),
     (RESTORE, "backup.claimName is empty"),
     (RESTORE | {"backup": {"claimName": "a"}}, "set raft.initialVoters to 1"),
+    ({"successor": {"pod": 3}}, "/successor"),
+    ({"successor": {"pod": 4, "member": 6}}, "successor.pod is 4"),
+    ({"successor": {"pod": 3, "member": 3}}, "successor.member is 3, which is taken"),
+    (SUCCESSOR | {"raft": {"memberIds": {"2": 6}}}, "successor.member is 6, which is taken"),
     ({"podMonitor": ENABLED}, "podMonitor.tokenSecret is empty"),
     (
         {"certManager": {"clientIssuer": {"name": "a"}, "peerIssuer": {"name": "a"}}},
@@ -100,6 +105,16 @@ class Values(Case):
     def test_upgrade_refuses_a_restore(self) -> None:
         result = self.helm("template tenure --is-upgrade", RESTORE)
         self.assertIn("restore.file is set", result.stderr)
+
+    def test_upgrade_refuses_a_successor(self) -> None:
+        result = self.helm("template tenure --is-upgrade", SUCCESSOR)
+        self.assertIn("successor is set", result.stderr)
+
+    def test_another_cluster_ignores_a_successor(self) -> None:
+        (successor,) = self.render(SUCCESSOR, "tenure -s templates/successor.yaml")
+        name = successor["metadata"]["name"]
+        self.assertIn(name, str(self.render({})))
+        self.assertNotIn(name, str(self.render({"clusterId": "a" * 32})))
 
     def test_cas_outlast_two_restores(self) -> None:
         ids = {"clusterId": "b" * 32, "formerClusterIds": [self.required["clusterId"], "a" * 32]}

@@ -38,6 +38,14 @@ labels:
 {{ get (first .).Values.raft.memberIds (toString (last .)) | default (last .) | int64 }}
 {{- end }}
 
+{{/*
+The end of the names of a successor's objects. It has a hash of the cluster's id, so that a restored
+or new cluster ignores the successors of an earlier one. Takes (list $ NUMBER).
+*/}}
+{{- define "tenure.successorSuffix" -}}
+{{ last . }}-successor-{{ (first .).Values.clusterId | toString | sha256sum | trunc 8 }}
+{{- end }}
+
 {{/* TENURE_ENDPOINTS. A client that knows each member fails over before Kubernetes notices a failure. */}}
 {{- define "tenure.endpoints" -}}
 {{- if eq .Values.store "raft" -}}

@@ -64,7 +64,7 @@ topologySpreadConstraints:
   {{- $_ := set $settings $key (printf "/etc/tenure/%s-cas/ca.crt" $port) }}
 {{- end }}
 {{- $settings = mergeOverwrite $settings $root.Values.settings }}
-{{- $taken := list "POD" "TENURE_MEMBER" "TENURE_PEER_VOTERS" "TENURE_PEER_JOIN" "TENURE_STORE_URL" }}
+{{- $taken := list "POD" "TENURE_MEMBER" "TENURE_PEER_VOTERS" "TENURE_PEER_JOIN" "TENURE_PEER_TLS_CERT" "TENURE_PEER_TLS_KEY" "TENURE_STORE_URL" }}
 {{- range $key, $_ := $settings }}
   {{- $taken = append $taken (print "TENURE_" ($key | replace "." "_" | upper)) }}
 {{- end }}

@@ -65,6 +65,25 @@
   {{- end }}
 {{- end }}
 
+{{- if .successor }}
+  {{- $pod := int .successor.pod }}
+  {{- $member := int .successor.member }}
+  {{- if $.Release.IsUpgrade }}
+    {{- fail "successor is set, but a rollback would remove it from a release: set it only for `helm template -s templates/successor.yaml`" }}
+  {{- end }}
+  {{- if or (ne .store "raft") (gt $pod (int .replicas)) }}
+    {{- fail (printf "successor.pod is %d, but the release has no Raft pod with that number: name the pod that lost its volume" $pod) }}
+  {{- end }}
+  {{- $taken := untilStep 1 (add1 .raft.initialVoters | int) 1 }}
+  {{- /* The pod's own id is allowed, which protects an earlier replacement through raft.memberIds. */}}
+  {{- range omit .raft.memberIds (toString $pod) }}
+    {{- $taken = append $taken (int .) }}
+  {{- end }}
+  {{- if has $member $taken }}
+    {{- fail (printf "successor.member is %d, which is taken: use an id that the cluster has never used" $member) }}
+  {{- end }}
+{{- end }}
+
 {{- range $key, $labels := pick . "commonLabels" "podLabels" }}
   {{- range $label, $_ := $labels }}
     {{- if regexMatch `^app\.kubernetes\.io/(name|instance|component|version|managed-by)$` $label }}

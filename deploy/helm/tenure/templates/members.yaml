@@ -21,5 +21,11 @@ data:
     {{- else }}
     peer.voters = {{ join "," $voters | quote }}
     {{- end }}
+    peer.tls.cert = "/etc/tenure/members/{{ $name }}-{{ $n }}-peer.crt"
+    peer.tls.key = "/etc/tenure/peer.key"
+  {{- if $.Values.certManager.enabled }}
+  # A placeholder. If a subPath is missing, the kubelet creates a folder there, which hides a later key.
+  {{ $name }}-{{ $n }}-successor.key: ""
+  {{- end }}
   {{- end }}
 {{- end }}

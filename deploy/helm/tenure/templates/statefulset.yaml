@@ -42,8 +42,6 @@ spec:
               "tls.cert" "/etc/tenure/members/$(POD)-server.crt"
               "tls.key" "/etc/tenure/server.key"
               "tls.client_ca" "/etc/tenure/members/$(POD)-server-ca.crt"
-              "peer.tls.cert" "/etc/tenure/members/$(POD)-peer.crt"
-              "peer.tls.key" "/etc/tenure/peer.key"
               "peer.tls.ca" "/etc/tenure/members/$(POD)-peer-ca.crt"
             )) | trim | nindent 12 }}
           volumeMounts:
@@ -53,10 +51,14 @@ spec:
             # Kubernetes does not update such files, so a new key needs a restart.
             - {name: keys, mountPath: /etc/tenure/server.key, subPathExpr: $(POD)-server.key, readOnly: true}
             - {name: keys, mountPath: /etc/tenure/peer.key, subPathExpr: $(POD)-peer.key, readOnly: true}
+            {{- if .Values.certManager.enabled }}
+            - {name: keys, mountPath: /etc/tenure/successor.key, subPathExpr: $(POD)-successor.key, readOnly: true}
+            {{- end }}
             {{- with include "tenure.extraMounts" . }}{{ indent 12 . }}{{ end }}
       {{- with include "tenure.extraContainers" . }}{{ indent 6 . }}{{ end }}
       volumes:
         {{- with include "tenure.extraVolumes" . }}{{ indent 8 . }}{{ end }}
+        # A later source replaces the files of an earlier one, so successor.yaml overrides members.yaml.
         - name: members
           projected:
             defaultMode: 0440
@@ -69,6 +71,14 @@ spec:
                   name: {{ $secret }}
                   items: [{key: tls.crt, path: {{ $secret }}.crt}, {key: ca.crt, path: {{ $secret }}-ca.crt}]
               {{- end }}
+              {{- $successor := print $name "-" (include "tenure.successorSuffix" (list $ $n)) }}
+              - configMap: {name: {{ $successor }}, optional: true}
+              {{- if $.Values.certManager.enabled }}
+              - secret:
+                  name: {{ $successor }}
+                  optional: true
+                  items: [{key: tls.crt, path: {{ $name }}-{{ $n }}-successor.crt}]
+              {{- end }}
               {{- end }}
         - name: keys
           projected:
@@ -80,6 +90,15 @@ spec:
               - secret:
                   name: {{ $secret }}
                   items: [{key: tls.key, path: {{ $secret }}.key}]
+              {{- end }}
+              {{- end }}
+              {{- if .Values.certManager.enabled }}
+              - configMap: {name: {{ $name }}-members}
+              {{- range $n := $numbers }}
+              - secret:
+                  name: {{ $name }}-{{ include "tenure.successorSuffix" (list $ $n) }}
+                  optional: true
+                  items: [{key: tls.key, path: {{ $name }}-{{ $n }}-successor.key}]
               {{- end }}
               {{- end }}
   volumeClaimTemplates:
