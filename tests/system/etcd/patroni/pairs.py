@@ -89,10 +89,14 @@ class Pair:
     def check_one_primary(self) -> None:
         check_one_primary(*self.writers.values())
 
+    def post(self, path: str, body: Any) -> Any:
+        """Makes one call in Patroni's keyspace. Returns None if it fails."""
+        return post(self.store.leader(), path, body)
+
     def key(self, name: str) -> Any:
         """One of Patroni's keys, as the JSON gateway reports it. It is empty if it is missing."""
         request = {"key": base64.b64encode(f"/service/main/{name}".encode()).decode()}
-        response = until(f"key {name}", lambda: post(self.store.leader(), "/v3/kv/range", request))
+        response = until(f"key {name}", lambda: self.post("/v3/kv/range", request))
         return response.get("kvs", [{}])[0]
 
     def value(self, name: str) -> str:
@@ -104,7 +108,7 @@ class Pair:
 
         def has_risen() -> bool:
             nonlocal lowest
-            response = post(self.store.leader(), "/v3/lease/timetolive", request)
+            response = self.post("/v3/lease/timetolive", request)
             if response is None:
                 return False
             left = int(response.get("TTL", 0))
