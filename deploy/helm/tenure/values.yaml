@@ -72,6 +72,16 @@ caBundles:
   # Only for Raft.
   peer: ""
 
+# Gives roles to service accounts, other JWTs, and certificates of your own CAs. The fields are those
+# of docs/reference/bindings.md. A change restarts the pods one at a time. For example:
+#   - {subject: "system:serviceaccount:prod:*", role: app, namespace: prod, name: "*"}
+#   - {ca: /etc/tenure/bindings/site.crt, common_name: patroni, role: app-admin, namespace: db, name: patroni}
+# For a service account without `keys`, the servers fetch the keys from this cluster's API server.
+# `audience` then defaults to tenure, and `issuer` to https://kubernetes.default.svc.cluster.local.
+bindings: []
+# A ConfigMap with the CAs and JWKS files that `bindings` names. Its keys are files in /etc/tenure/bindings.
+bindingsConfigMap: ""
+
 # The Service for clients. Add an external name to the certificates, as with certManager.dnsNames.
 service:
   # ClusterIP, NodePort or LoadBalancer. Default: ClusterIP.
@@ -121,7 +131,8 @@ openShift: false
 podSecurityContext: {}
 securityContext: {}
 
-# The account of all pods. Its token is not mounted; a sidecar can project one with extraVolumes.
+# The account of all pods. Its token is mounted only in servers whose `bindings` need the API server.
+# A sidecar can project one with extraVolumes.
 serviceAccount:
   create: false
   # Default: the workload's name with `create`, and otherwise the namespace's default account.

@@ -9,8 +9,8 @@ import contextlib
 import datetime
 from pathlib import Path
 
-from ..install.kubelet import Files, Kubelet, Manifest
-from .control_plane import NAMESPACE, ControlPlane
+from ..install.kubelet import Files, Kubelet, Manifest, Reader
+from .control_plane import HOST, NAMESPACE, ControlPlane
 
 
 def is_ready(pod: Manifest) -> bool:
@@ -55,10 +55,25 @@ class IdleNodes:
 class ProjectingKubelet(Kubelet):
     """Adds the sources of projected volumes that only the chart uses."""
 
+    def __init__(self, folder: Path, read: Reader, api: ControlPlane) -> None:
+        super().__init__(folder, read)
+        self.api = api
+        # The service account of the pod whose volumes are being updated.
+        self.account = ""
+
+    def update_volumes(self, pod: str) -> None:
+        self.account = self.specs[pod]["serviceAccountName"]
+        super().update_volumes(pod)
+
     def project(self, volume: Manifest) -> Files:
         files: Files = {}
         for source in volume.get("sources") or [{"secret": volume}]:
-            (fields,) = source.values()
+            ((kind, fields),) = source.items()
+            if kind == "serviceAccountToken":
+                seconds = fields["expirationSeconds"]
+                token = self.api.new_token(self.account, fields.get("audience"), seconds)
+                files[fields["path"]] = token.encode()
+                continue
             try:
                 files |= super().project({"sources": [source]})
             except KeyError:
@@ -70,7 +85,10 @@ class ProjectingKubelet(Kubelet):
 class RunningNodes(IdleNodes):
     def __init__(self, api: ControlPlane, folder: Path) -> None:
         super().__init__(api)
-        self.kubelet = ProjectingKubelet(folder, self.read)
+        self.kubelet = ProjectingKubelet(folder, self.read, api)
+        #: The DNS names that belong to no Service of the namespace.
+        self.other_names = {HOST: "10.0.0.1"}
+        self.kubelet.publish(self.other_names)
 
     def read(self, kind: str, name: str) -> Files:
         data = self.api.call("GET", f"{NAMESPACE}/{kind.lower()}s/{name}")["data"]
@@ -102,7 +120,7 @@ class RunningNodes(IdleNodes):
 
     def names(self) -> dict[str, str]:
         """The DNS names from the EndpointSlices. A Service leads to one of its ready pods."""
-        names = {}
+        names = dict(self.other_names)
         for endpoints in self.api.items("endpointslices", "discovery.k8s.io"):
             service = endpoints["metadata"]["labels"]["kubernetes.io/service-name"]
             for endpoint in endpoints["endpoints"] or []:

@@ -29,6 +29,7 @@ class RunningCase(ClusterCase):
         super().setUp()
         self.nodes = nodes = RunningNodes(self.api, self.folder)
         self.kubelet, self.read = nodes.kubelet, nodes.read
+        self.other_names = nodes.other_names
         self.addCleanup(self.kubelet.close)
         self.cert_manager = CertManager(self.api, self.folder / "cert-manager")
         self.addCleanup(self.cert_manager.stop)

@@ -2,9 +2,10 @@
 
 from rig import Database, Postgres
 
+from .bindings import BindingsCase
 from .case import from_now
 from .prepare import WITH_KUBERNETES
-from .running import RunningCase, documented
+from .running import documented
 
 pytestmark = WITH_KUBERNETES
 
@@ -12,7 +13,7 @@ ADDRESS = "10.0.0.1"
 """The tests' own address on the pods' network."""
 
 
-class PostgreSql(RunningCase):
+class PostgreSql(BindingsCase):
     def setUp(self) -> None:
         super().setUp()
         self.sh(
@@ -75,3 +76,7 @@ class PostgreSql(RunningCase):
         self.assert_backups_work()
         self.assert_scrapes_work()
         self.assert_example_fails_over()
+
+    def test_bindings_admit_service_accounts_and_certificates(self) -> None:
+        self.install_with(self.script_with_bindings())
+        self.assert_bindings_work()

@@ -8,16 +8,17 @@ import ssl
 import yaml
 
 from ..install.support import output
+from .bindings import BindingsCase
 from .case import from_now
 from .prepare import WITH_KUBERNETES
-from .running import RunningCase, documented
+from .running import documented
 
 pytestmark = WITH_KUBERNETES
 
 PODS = ("tenure-1", "tenure-2", "tenure-3")
 
 
-class Raft(RunningCase):
+class Raft(BindingsCase):
     def lose_volumes(self, *pods: str) -> None:
         """Restarts the pods with empty volumes."""
         self.sh(f"kubectl -n tenure delete pods --wait=false {' '.join(pods)}")
@@ -202,3 +203,7 @@ class Raft(RunningCase):
         # Without the signal, the member would reload the files within a minute.
         os.kill(self.kubelet.pods["tenure-2"].pid, signal.SIGHUP)
         self.until("the renewed certificate is in use", lambda: served() != before)
+
+    def test_bindings_admit_service_accounts_and_certificates(self) -> None:
+        self.install(self.script_with_bindings())
+        self.assert_bindings_work()

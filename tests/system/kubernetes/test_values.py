@@ -1,6 +1,7 @@
 """What `helm template` makes of the values. These tests need no control plane."""
 
 import json
+import tomllib
 
 import yaml
 
@@ -21,6 +22,8 @@ EVERYTHING = {
 }
 RESTORE: Manifest = {"restore": {"file": "a"}, "formerClusterIds": ["a" * 32]}
 SUCCESSOR: Manifest = {"successor": {"pod": 3, "member": 6}}
+ROLE = {"role": "app", "namespace": "a", "name": "b"}
+ACCOUNT = ROLE | {"subject": "system:serviceaccount:a:b"}
 MISTAKES: list[tuple[Manifest, str]] = [
     ({"clusterId": "abc"}, 'clusterId is "abc"'),
     ({"firstStartUntil": ""}, 'firstStartUntil is ""'),
@@ -59,6 +62,12 @@ MISTAKES: list[tuple[Manifest, str]] = [
     ({"successor": {"pod": 4, "member": 6}}, "successor.pod is 4"),
     ({"successor": {"pod": 3, "member": 3}}, "successor.member is 3, which is taken"),
     (SUCCESSOR | {"raft": {"memberIds": {"2": 6}}}, "successor.member is 6, which is taken"),
+    ({"bindings": [ROLE]}, "bindings[0] needs exactly one"),
+    ({"bindings": [ROLE | {"commonName": "a"}]}, "'commonName' not allowed"),
+    ({"bindings": [ROLE | {"common_name": "a", "ca": "a.crt"}]}, "/bindings/0/ca"),
+    ({"bindings": [ACCOUNT, ROLE | {"subject": "repo:a"}]}, "bindings[1] needs issuer"),
+    ({"bindings": [ACCOUNT | {"keys_ca": "/etc/tenure/bindings/a"}]}, "bindingsConfigMap is empty"),
+    ({"bindings": [ACCOUNT], "settings": {"auth.bindings": "[]"}}, "settings has auth.bindings"),
     ({"podMonitor": ENABLED}, "podMonitor.tokenSecret is empty"),
     (
         {"certManager": {"clientIssuer": {"name": "a"}, "peerIssuer": {"name": "a"}}},
@@ -158,3 +167,14 @@ class Values(Case):
         env = {it["name"]: it.get("value") for it in pod["containers"][0]["env"]}
         names = ("LIMITS_CONNECTIONS", "TLS_RESUMPTION", "LOG_FORMAT")
         self.assertEqual([env[f"TENURE_{name}"] for name in names], ["1000000", "false", "text"])
+
+    def test_only_the_api_server_gets_the_pods_token(self) -> None:
+        other = ACCOUNT | {"issuer": 'a"\\', "audience": "b", "keys": "https://a.example/?b&c"}
+        self.assertNotIn("serviceAccountToken", str(self.render({"bindings": [other]})))
+        manifests = self.render({"bindings": [ACCOUNT | {"issuer": "own"}, other]})
+        pod = find(manifests, "StatefulSet")["spec"]["template"]["spec"]
+        env = {it["name"]: it.get("value") for it in pod["containers"][0]["env"]}
+        first, second = tomllib.loads(f"list = {env['TENURE_AUTH_BINDINGS']}")["list"]
+        self.assertEqual(first["issuer"], "own")
+        self.assertIn("keys_token_file", first)
+        self.assertEqual(second, other)

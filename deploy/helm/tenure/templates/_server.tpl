@@ -59,6 +59,13 @@ topologySpreadConstraints:
     {{- $_ := set $settings "etcd.client_urls" (printf "https://%s:2379" (include "tenure.serviceHost" $root)) }}
   {{- end }}
 {{- end }}
+{{- if $root.Values.bindings }}
+  {{- $_ := set $settings "auth.bindings" (include "tenure.bindings" $root) }}
+  {{- /* These servers have no data folder, and their root is read-only. */}}
+  {{- if eq $root.Values.store "postgresql" }}
+    {{- $_ := set $settings "auth.keys_cache" "/var/lib/tenure" }}
+  {{- end }}
+{{- end }}
 {{- range $port, $_ := include "tenure.caBundles" $root | fromYaml }}
   {{- $key := eq $port "client" | ternary "tls.client_ca" "peer.tls.ca" }}
   {{- $_ := set $settings $key (printf "/etc/tenure/%s-cas/ca.crt" $port) }}

@@ -98,6 +98,23 @@
   {{- end }}
 {{- end }}
 
+{{- range $index, $binding := .bindings }}
+  {{- if ne (len (pick . "subject" "common_name" "spiffe")) 1 }}
+    {{- fail (printf "bindings[%d] needs exactly one of subject, common_name and spiffe" $index) }}
+  {{- end }}
+  {{- if and .subject (not (include "tenure.isClusterBinding" .)) (not (and .issuer .audience .keys)) }}
+    {{- fail (printf "bindings[%d] needs issuer, audience and keys: they have defaults only for a subject system:serviceaccount:NAMESPACE:NAME without keys" $index) }}
+  {{- end }}
+  {{- range $field, $path := pick . "ca" "keys" "keys_ca" }}
+    {{- if and (hasPrefix "/etc/tenure/bindings/" $path) (not $.Values.bindingsConfigMap) }}
+      {{- fail (printf "bindings[%d].%s is %s, but bindingsConfigMap is empty: name the ConfigMap with that file" $index $field $path) }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+{{- if and .bindings (hasKey .settings "auth.bindings") }}
+  {{- fail "settings has auth.bindings, which would replace `bindings`: move its entries there" }}
+{{- end }}
+
 {{- $ports := dict "listen" ":7400" "peer.listen" ":7401" }}
 {{- if (.etcd).enabled }}
   {{- $_ := set $ports "etcd.listen" ":2379" }}

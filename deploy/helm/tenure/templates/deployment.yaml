@@ -39,9 +39,11 @@ spec:
             - {name: audit, mountPath: /var/lib/tenure}
             - {name: tls, mountPath: /etc/tenure/tls, readOnly: true}
             - {name: postgresql, mountPath: /etc/tenure/postgresql, readOnly: true}
+            {{- with include "tenure.bindingMounts" . }}{{ indent 12 . }}{{ end }}
             {{- with include "tenure.extraMounts" . }}{{ indent 12 . }}{{ end }}
       {{- with include "tenure.extraContainers" . }}{{ indent 6 . }}{{ end }}
       volumes:
+        {{- with include "tenure.bindingVolumes" . }}{{ indent 8 . }}{{ end }}
         {{- with include "tenure.extraVolumes" . }}{{ indent 8 . }}{{ end }}
         - name: audit
           emptyDir: {}

@@ -54,9 +54,11 @@ spec:
             {{- if .Values.certManager.enabled }}
             - {name: keys, mountPath: /etc/tenure/successor.key, subPathExpr: $(POD)-successor.key, readOnly: true}
             {{- end }}
+            {{- with include "tenure.bindingMounts" . }}{{ indent 12 . }}{{ end }}
             {{- with include "tenure.extraMounts" . }}{{ indent 12 . }}{{ end }}
       {{- with include "tenure.extraContainers" . }}{{ indent 6 . }}{{ end }}
       volumes:
+        {{- with include "tenure.bindingVolumes" . }}{{ indent 8 . }}{{ end }}
         {{- with include "tenure.extraVolumes" . }}{{ indent 8 . }}{{ end }}
         # A later source replaces the files of an earlier one, so successor.yaml overrides members.yaml.
         - name: members
