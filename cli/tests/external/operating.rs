@@ -6,12 +6,20 @@ use std::process::Output;
 use support::{Port, Server, init, program};
 use tempfile::TempDir;
 
-/// The step of a rolling restart that waits for a member, with this port in its URL.
+/// The step of a rolling restart that waits for a member, with this port in its URL, for the
+/// member of the folder `tenure`.
 fn readiness_script(port: u16) -> String {
     let page = include_str!("../../../docs/guide/operating.md");
     let mut scripts = page.split("```sh\n").skip(1).filter_map(|rest| rest.split("```").next());
     let script = scripts.find(|script| script.contains("b.example:7400/readyz")).expect("the step exists");
-    script.replace("b.example:7400", &format!("localhost:{port}"))
+    script.replace("b.example:7400", &format!("localhost:{port}")).replace("/etc/tenure", "tenure")
+}
+
+/// The same step with the credentials that docs/reference/certificates.md adds.
+fn authenticated(script: &str) -> String {
+    let page = include_str!("../../../docs/reference/certificates.md");
+    let flags = page.split('`').find(|code| code.starts_with("--cert ")).expect("the flags exist");
+    format!(". ./tenure/operator.env; {} {flags}", script.trim_end())
 }
 
 /// Runs a script in `folder`. The exit code is 124 if the script does not end.
@@ -26,7 +34,11 @@ fn run(script: &str, folder: &Path) -> Output {
 fn wait_for_readiness_authenticates_and_gives_up() {
     let (parent, closed) = (TempDir::new().expect("a temporary folder"), Port::reserve());
     let member = Server::of(&init(&parent.path().join("tenure"), &["--listen", "127.0.0.1:0"]));
-    let output = run(&readiness_script(member.port()), parent.path());
+    let script = readiness_script(member.port());
+    let output = run(&script, parent.path());
+    assert!(output.status.success(), "{output:?}");
+
+    let output = run(&authenticated(&script), parent.path());
     let body: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
     assert!(output.status.success() && body["ready"] == true && !body["member"].is_null(), "{output:?}");
 
