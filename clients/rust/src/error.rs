@@ -138,6 +138,10 @@ pub enum Unavailable {
     },
 }
 
+/// Ends the cause of an [`EndpointError`] whose member will probably serve in a moment, as after it has
+/// fetched a JWT's key. That struct is released, and cannot get another field.
+pub(crate) const NOT_READY: &str = " (not ready yet)";
+
 /// One endpoint that could not be reached.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EndpointError {

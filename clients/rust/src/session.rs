@@ -71,7 +71,21 @@ impl Session {
     /// # Errors
     /// See [`Session::connect`].
     pub async fn connect_in(options: Options, binding: ClusterBinding) -> Result<Session, Error> {
-        Session::open_in(options, binding)?.connected().await
+        const PAUSE: Duration = Duration::from_millis(200);
+        let session = Session::open_in(options, binding)?;
+        let until = session.now().after(session.deadline);
+        let left = || session.now().until(until);
+        loop {
+            match session.ask(Request::Ready, Some(left())).await {
+                Err(Error::Unavailable(Unavailable::Unreachable(tries)))
+                    if left() > 2 * PAUSE
+                        && tries.iter().any(|it| it.cause.ends_with(crate::error::NOT_READY)) =>
+                {
+                    tokio::time::sleep(PAUSE).await;
+                }
+                result => return result.map(|_| session.clone()),
+            }
+        }
     }
 
     pub(crate) async fn connected(self) -> Result<Session, Error> {

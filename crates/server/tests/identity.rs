@@ -191,7 +191,8 @@ const BULK: u64 = 1_000_000;
 
 /// Routes without authorization: the public paths, the caller's own identity, and the session, which
 /// authorizes each call.
-const WITHOUT_A_VERB: [&str; 6] = [
+const WITHOUT_A_VERB: [&str; 7] = [
+    "POST /v1/join",
     "GET /healthz",
     "GET /readyz",
     "GET /v1/openapi.json",

@@ -142,6 +142,9 @@ fn rejection(status: StatusCode, body: &[u8]) -> ConnectError {
         Ok(body) if status == StatusCode::NOT_FOUND => {
             format!("HTTP {status}: {}; a path in an endpoint needs a proxy that removes it", body.error)
         }
+        Ok(body) if body.error.code == api::wire::Code::NoLeader => {
+            format!("HTTP {status}: {}{}", body.error, crate::error::NOT_READY)
+        }
         Ok(body) => format!("HTTP {status}: {}", body.error),
         Err(_) => format!("HTTP {status} instead of a session: is it a Tenure member's client port?"),
     };
