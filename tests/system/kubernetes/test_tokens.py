@@ -163,7 +163,7 @@ class Tokens(ClusterCase):
         self.api.restart()
         replace(self.file, self.new_token(HOUR))
         variables = self.cluster.access(endpoints=1) | {"TENURE_TOKEN_FILE": str(self.file)}
-        run_tenure("run", "job", "--patience=60s", "--", "true", env=variables)
+        run_tenure("run", "billing", "--patience=60s", "--", "true", env=variables)
 
     def sign(self, text: str, key: Path) -> str:
         self.sh(f"printf %s {text} | openssl dgst -sha256 -sign {key} -out signature")
