@@ -80,8 +80,9 @@ class Managed(Site):
         lines = f"{FOUND}\n{JOINS}\n{CREATE_TOKEN}".splitlines()
         self.assertEqual(len([line for line in lines if not line.startswith("export ")]), 5)
         self.join(self.found())
-        wait_for_voters(self.admin)
+        # A script does not pause here, and its file must still name the last member.
         self.a(CREATE_TOKEN)
+        wait_for_voters(self.admin)
         shutil.copy(self.a.root / "billing.json", self.folder)
         self.assertEqual(self.sh(USE_TOKEN), "it works")
 
