@@ -110,7 +110,8 @@ impl Reader<'_> {
             return WaiterCounts::default();
         }
         let prefix = list.prefix.as_deref().map(|prefix| with_pool(prefix).to_owned());
-        let call = ListQueues { namespace: list.namespace.clone(), prefix, limit: Some(LIMIT_MAX) };
+        let call =
+            ListQueues { standbys: false, namespace: list.namespace.clone(), prefix, limit: Some(LIMIT_MAX) };
         let Some(Reply::Queues(found)) = self.read(Call::Queues(call)).await else {
             return WaiterCounts::default();
         };

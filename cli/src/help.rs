@@ -7,7 +7,7 @@ use clap::Command;
 /// Each heading, and its commands in the order in which they are shown.
 const GROUPS: [(&str, &[&str]); 8] = [
     ("Hold leases", &["run", "claim", "acquire", "extend", "release", "transfer", "wait"]),
-    ("Read leases", &["get", "list", "count", "queue", "jobs", "watch", "history", "check"]),
+    ("Read leases", &["get", "list", "count", "queue", "jobs", "schedule", "watch", "history", "check"]),
     ("Manage leases and clients", &["revoke", "pin", "unpin", "namespace", "token", "whoami"]),
     ("Set up a cluster", &["serve", "dev-cluster", "test-server", "init", "join", "config", "sql"]),
     ("Operate a cluster", &["status", "doctor", "members", "ca", "backup", "restore", "recover"]),

@@ -14,7 +14,7 @@ pub(crate) struct Listing {
     format: Format,
     table: Table,
     /// Whether an item has been printed.
-    is_started: bool,
+    pub(crate) is_started: bool,
 }
 
 impl Listing {

@@ -32,6 +32,7 @@ mod help;
 mod leading_flags;
 mod lease_row;
 mod listing;
+mod nothing_found;
 mod output;
 mod pages;
 mod parse;
@@ -100,6 +101,7 @@ enum Command {
     Count(read_commands::Count),
     Queue(queue::Queue),
     Jobs(jobs::Jobs),
+    Schedule(commands::schedule::Schedule),
     Status(status::Status),
     Doctor(doctor::Doctor),
     Members(members::Members),
@@ -192,6 +194,7 @@ impl Command {
             Command::Count(args) => read_commands::count(args),
             Command::Queue(args) => queue::queue(args),
             Command::Jobs(args) => jobs::jobs(args),
+            Command::Schedule(args) => commands::schedule::schedule(args),
             Command::Status(args) => status::status(args),
             Command::Doctor(args) => doctor::doctor(args),
             Command::Members(args) => members::members(args),

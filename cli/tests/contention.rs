@@ -103,7 +103,7 @@ fn pool_is_shown_while_its_first_slot_is_free() {
     let note = |args: &[&str]| streams(&mut node.command(args)).1;
     assert_eq!(note(&["get", "gpu"]), "pool \"gpu\": 2 slots held, 0 waiting\n");
     assert!(note(&["get", "gpu", "--stale"]).ends_with("2 slots held, waiters unknown\n"));
-    assert_eq!(note(&["get", "gp"]), "");
+    assert_eq!(note(&["get", "gp"]), "found no such lease in namespace \"default\"\n");
 }
 
 /// Relays sessions to `node`, but answers the newer reads with `reply`, or else not at all.
@@ -169,4 +169,27 @@ mod slow {
             }
         }
     }
+}
+
+#[test]
+fn empty_result_names_the_namespaces() {
+    let node = busy_node();
+    for args in [&["list"][..], &["jobs"], &["get", "db"]] {
+        let stderr = node.command(args).args(["-n", "typo"]).output().unwrap().stderr;
+        let stderr = String::from_utf8(stderr).unwrap();
+        assert!(
+            stderr.contains(r#"in namespace "typo"; --namespace selects another: "default""#),
+            "{stderr}"
+        );
+    }
+    assert_eq!(streams(&mut node.command(&["list"])).1, "");
+}
+
+#[test]
+fn history_ages_on_an_idle_server() {
+    let node = Server::start();
+    node.done(&["run", "db", "--", "true"]);
+    until("the end is three seconds old", || {
+        json_of(&node, &["history"])["ends"][0]["end"]["ago_ms"].as_u64() >= Some(3_000)
+    });
 }

@@ -205,10 +205,12 @@ async fn lead_outlasts_an_outage_and_a_cooldown() {
     let election = election(&session, "h").ttl(Duration::from_secs(2));
     let mut service = Service::start(&election);
     let (term, finish) = service.next_work().await;
+    assert!(election.health().connected);
     server.stop().unwrap();
     in_time(term.cancelled()).await;
     drop(finish);
     until(async || election.health().healthy && !election.health().leading).await;
+    until(async || !election.health().connected).await;
     server.resume().unwrap();
     assert!(service.next_work().await.0.token() > term.token());
 }
@@ -229,4 +231,16 @@ async fn kit_reports_a_missing_program_and_a_free_lease() {
     assert!(
         matches!(server.lose(NAME).await, Err(Error::Refused(problem)) if problem.code == Code::NotFound)
     );
+}
+
+#[tokio::test]
+async fn job_is_cancelled_at_its_max_time() {
+    let (_server, session) = start().await;
+    let options = OnceOptions::default().max_time(Duration::from_millis(50));
+    for _ in 0..2 {
+        let once = session.once_for(Acquire::new(NAME, "h"), "k", options).await.unwrap();
+        let tenure_client::Once::Due(job) = once else { panic!("it has not succeeded") };
+        in_time(job.cancelled()).await;
+        assert!(job.finish().await.unwrap_err().to_string().contains("max_time of 50ms"));
+    }
 }

@@ -138,6 +138,10 @@ def fill(member: Member) -> None:
         token = claim("long", "a", namespace="short")
         call("namespaces", change={"namespace": "short", "ttl_ms_max": 10_000})
         call("extend", namespace="short", name="long", token=token, value="above the limit")
+    if member.ask("/v1/hello")["cluster_version"] >= 10:
+        token = claim("cron", "a")
+        attempt |= {"name": "cron", "occurrence": "2026-12-26T03:00", "cron": "0 3 * * *", "zone": "UTC"}
+        call("report", **attempt, token=token, outcome="timed_out", ran_ms=61000)
 
 
 def has_jobs(member: Member) -> bool:
@@ -180,6 +184,10 @@ def reads(member: Member) -> dict[str, Any]:
         token.pop("open", None)
     if has_jobs(member):
         answers["jobs"] = member.http("GET", "/v1/jobs")[1]["jobs"]
+        for job in answers["jobs"]:
+            # The other fields depend on today's date.
+            if schedule := job.get("schedule"):
+                job["schedule"] = [schedule["cron"], schedule["zone"]]
     if has_keys(member):
         answers |= read_keys(member)
     if member.ask("/v1/hello")["cluster_version"] >= 10:

@@ -74,6 +74,7 @@ async fn acquire_and_confirm(args: &Acquire) -> Result<Reply, Failure> {
         ttl_ms: Some(millis(request.ttl)),
         value: request.value.clone(),
         timeout_ms: args.timeout.map(millis),
+        standby: None,
     };
     let deadline = match args.timeout {
         Some(Duration::ZERO) => args.cluster.patience,

@@ -19,22 +19,25 @@ use crate::selection::Selection;
 use view::View;
 
 /// Says which runs are reported, for a user who finds none.
-const ORIGIN: &str = "only runs with --once-each or --once-for are reported";
+const ORIGIN: &str = "only runs with --cron, --once-each or --once-for are reported";
 
 /// The most jobs that are forgotten concurrently.
 const FORGETS_MAX: usize = 256;
 
 /// Show what scheduled jobs ran, or check that one has succeeded.
 ///
-/// Jobs are the runs with --once-each or --once-for, and their equivalents in the client libraries.
+/// Jobs are the runs with --cron, --once-each or --once-for, and their equivalents in the libraries.
 ///
 /// Without a name, each job has a row for its last attempt. Columns: NAMESPACE (only with
 /// --all-namespaces); NAME; OCCURRENCE; STATE; HOLDER; STARTED; RAN FOR; LAST SUCCESS (its end).
+/// If a job has a schedule, a terminal adds SCHEDULE, NEXT RUN and OVERDUE (the occurrences missed
+/// since the last success).
 ///
 /// With a name, each recent attempt has a row, the newest first. Columns: OCCURRENCE; STATE;
 /// HOLDER; STARTED; RAN FOR; EXIT CODE; TOKEN.
 ///
-/// STATE is running, succeeded, failed, terminated (stopped or interrupted) or lost (the grant
+/// STATE is running, succeeded, failed, terminated (stopped or interrupted), timed_out (stopped at
+/// --max-time), wait_timed_out (an earlier run was in its way) or lost (the grant
 /// ended without a report, as after a crash). Times are in UTC; on a terminal, the list of
 /// jobs has ages instead. A dash means no value.
 /// Piped output is tab-separated, without a header.
@@ -54,6 +57,9 @@ pub(crate) struct Jobs {
     /// occurrences stay done.
     #[arg(long, requires = "subject", conflicts_with = "max_age")]
     forget: bool,
+    /// Include the columns of the schedule in piped output.
+    #[arg(long)]
+    wide: bool,
     #[command(flatten)]
     cluster: NamespaceArgs,
     #[command(flatten)]
@@ -73,7 +79,11 @@ pub(crate) fn jobs(args: &Jobs) -> Result<Exit, Failure> {
     };
     runtime()?.block_on(async {
         let session = args.cluster.connect().await?;
+        let is_one_namespace = call.namespace.is_some();
         let page = read(&session, call, args.cluster.patience).await?;
+        if page.jobs.is_empty() && is_one_namespace && !args.forget && args.max_age.is_none() {
+            crate::nothing_found::explain("matching jobs", &args.cluster).await;
+        }
         match &args.name {
             None if args.forget => forget_all(args, &session, &page.jobs).await,
             None => show_jobs(args, &page),
@@ -102,12 +112,15 @@ async fn read(session: &Session, mut call: ListJobs, patience: Duration) -> Resu
 fn show_jobs(args: &Jobs, page: &JobPage) -> Result<(), Failure> {
     let view = View { format: args.json.format(), now_ms: page.now_ms };
     if view.format == Format::Table && page.jobs.is_empty() {
-        say(format!("found no jobs; {ORIGIN}"));
+        say(format!("no jobs to show; {ORIGIN}"));
         return Ok(());
     }
-    let rows: Vec<_> =
-        page.jobs.iter().map(|job| args.selection.row(&job.namespace, view.job(job))).collect();
-    Ok(print(view.format, &args.selection.titles(&view::JOB_TITLES), &rows, page)?)
+    let is_wide =
+        args.wide || (view.format == Format::Table && page.jobs.iter().any(|job| job.schedule.is_some()));
+    let columns = if is_wide { view::JOB_TITLES.len() } else { view::NARROW_COLUMNS };
+    let row = |job: &JobView| args.selection.row(&job.namespace, view.job(job)[..columns].to_vec());
+    let rows: Vec<_> = page.jobs.iter().map(row).collect();
+    Ok(print(view.format, &args.selection.titles(&view::JOB_TITLES[..columns]), &rows, page)?)
 }
 
 fn show_job(args: &Jobs, name: &str, page: &JobPage) -> Result<(), Failure> {
@@ -122,6 +135,9 @@ fn show_job(args: &Jobs, name: &str, page: &JobPage) -> Result<(), Failure> {
             Failure::new(Exit::Refused, "overdue", format!("{} {finding}", subject(args, name)))
         })?;
         return show_jobs(args, page);
+    }
+    if let Some(schedule) = job.schedule.as_ref().filter(|_| view.format != Format::Json) {
+        say(view::summary(schedule));
     }
     let rows: Vec<_> = job.attempts.iter().map(|attempt| view.attempt(attempt)).collect();
     Ok(print(view.format, &view::ATTEMPT_TITLES, &rows, page)?)

@@ -37,6 +37,7 @@ pub(crate) mod recover;
 pub(crate) mod report;
 pub(crate) mod restore;
 pub(crate) mod run;
+pub(crate) mod schedule;
 pub(crate) mod serve;
 pub(crate) mod sql;
 pub(crate) mod status;

@@ -81,7 +81,7 @@ fn show_waiters(args: &Queue, name: &str) -> Result<(), Failure> {
 
 fn show_queues(args: &Queue) -> Result<(), Failure> {
     let (namespace, prefix) = (args.selection.namespace(&args.cluster)?, args.selection.prefix.clone());
-    let call = Call::Queues(ListQueues { namespace, prefix, limit: Some(args.limit) });
+    let call = Call::Queues(ListQueues { namespace, prefix, standbys: false, limit: Some(args.limit) });
     let reply = args.cluster.call(call);
     let reply = reply.map_err(|failure| failure.of_new_command("`tenure queue` without a name"))?;
     let Reply::Queues(found) = reply else { return Err(unexpected_reply()) };

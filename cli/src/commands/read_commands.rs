@@ -12,6 +12,7 @@ use crate::contention::{LeaseContention, Pool, Reader};
 use crate::exit::{Exit, Failure};
 use crate::lease_row::{STATE, key_lines, lease_row};
 use crate::listing::Listing;
+use crate::nothing_found;
 use crate::output::{Format, JsonFlag, cell, format_millis, print, say, write_out};
 use crate::pages::{for_each_page, report_stale};
 use crate::parse;
@@ -168,6 +169,13 @@ pub(crate) fn get(args: &Get) -> Result<Exit, Failure> {
         } else {
             LeaseContention::default()
         };
+        let is_in_use = lease.held.is_some()
+            || lease.cooldown.is_some()
+            || !lease.pins.is_empty()
+            || contention.pool.is_some();
+        if !is_in_use && lease.last_end.is_none() {
+            nothing_found::explain("such lease", &args.cluster).await;
+        }
         Ok((lease, contention))
     })?;
     report_stale(lease.stale);
@@ -214,6 +222,9 @@ pub(crate) fn list(args: &List) -> Result<Exit, Failure> {
     if let Err(failure) = listed {
         listing.abort();
         return Err(failure);
+    }
+    if !listing.is_started && call.namespace.is_some() {
+        runtime()?.block_on(nothing_found::explain("matching leases", &args.cluster));
     }
     listing.finish()?;
     Ok(Exit::Done)

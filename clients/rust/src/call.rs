@@ -79,6 +79,7 @@ impl Acquire {
 
     pub(crate) fn into_call(self) -> wire::Acquire {
         wire::Acquire {
+            standby: None,
             namespace: self.namespace,
             name: self.name,
             holder: self.holder,

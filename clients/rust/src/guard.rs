@@ -59,8 +59,22 @@ impl Session {
     /// session therefore queue for a lease like separate processes. A task that already holds the
     /// lease waits for itself.
     pub async fn hold_queued(&self, acquire: Acquire) -> Result<Guard, Error> {
+        self.queue_for(acquire, None).await
+    }
+
+    /// Like [`Session::hold_queued`], for a standby. The dashboard does not show its wait as contention.
+    pub async fn hold_as_standby(&self, acquire: Acquire) -> Result<Guard, Error> {
+        // The state machine fills in the field `agent`.
+        let hello =
+            wire::Call::Hello(wire::Hello { version: api::VERSION, agent: String::new(), needs: None });
+        let reply = self.reply(CallMode::Waiting, hello, self.wait_deadline(acquire.timeout)).await?;
+        let is_known = matches!(reply, wire::Reply::Welcome(it) if it.cluster_version >= Some(wire::SCHEDULES_CLUSTER_VERSION));
+        self.queue_for(acquire, is_known.then_some(true)).await
+    }
+
+    async fn queue_for(&self, acquire: Acquire, standby: Option<bool>) -> Result<Guard, Error> {
         let within = acquire.timeout.map(|timeout| timeout.saturating_add(WAIT_SLACK));
-        let request = Request::Call(wire::Call::Acquire(acquire.into_call()));
+        let request = Request::Call(wire::Call::Acquire(wire::Acquire { standby, ..acquire.into_call() }));
         let response = self.ask_as(CallMode::OwnInstance, request, within).await?;
         Ok(self.guard(self.grant_in(response, None)?))
     }

@@ -5,7 +5,7 @@
 //! sessions.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::task::Waker;
 
@@ -128,6 +128,8 @@ pub(crate) struct Mailbox {
     /// Wakes the session's task. A spawned task keeps its waker, so it is set only once.
     waker: OnceLock<Waker>,
     ops: AtomicU64,
+    /// Whether the session's task has a link that has been welcomed.
+    pub(crate) is_linked: AtomicBool,
     validities: Mutex<Validities>,
     /// The id of the cluster that the session belongs to, once it is known.
     cluster: Mutex<Option<Arc<str>>>,
@@ -173,6 +175,10 @@ pub(crate) struct Queue {
 }
 
 impl Mailbox {
+    pub(crate) fn is_connected(&self) -> bool {
+        self.is_linked.load(Ordering::Relaxed)
+    }
+
     /// The next operation's number, from 1.
     pub(crate) fn next_op(&self) -> OpId {
         OpId(self.ops.fetch_add(1, Ordering::Relaxed) + 1)

@@ -253,6 +253,7 @@ impl Task {
         for effect in effects {
             self.carry_out(effect, cx);
         }
+        self.mailbox.is_linked.store(self.machine.link().is_some(), std::sync::atomic::Ordering::Relaxed);
         if let Some(link) = self.machine.link().filter(|link| Some(*link) != linked) {
             self.rejections.clear();
             self.report_connected(link);

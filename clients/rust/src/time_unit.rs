@@ -40,8 +40,8 @@ enum Kind {
 /// A text or duration is not the unit of a schedule.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "{} is not the unit of a schedule; use day, week, month, or whole seconds that divide 24h, such as \
-     15m or 1h",
+    "{} is not the unit of a schedule; use minute, hour, day, week, month, or whole seconds that divide \
+     24h, such as 15m or 1h",
     Quoted(_0)
 )]
 pub struct InvalidTimeUnit(String);
@@ -148,6 +148,8 @@ impl FromStr for TimeUnit {
 
     fn from_str(text: &str) -> Result<TimeUnit, InvalidTimeUnit> {
         match text.to_ascii_lowercase().as_str() {
+            "minute" => "1m".parse(),
+            "hour" => "1h".parse(),
             "day" => Ok(TimeUnit::DAY),
             "week" => Ok(TimeUnit::WEEK),
             "month" => Ok(TimeUnit::MONTH),
@@ -167,7 +169,7 @@ mod tests {
 
     #[test]
     fn unit_is_a_word_or_divides_a_day() {
-        for text in ["day", "Week", "MONTH", "1s", "90s", "15m", "1h30m", "24h"] {
+        for text in ["Hour", "minute", "day", "Week", "MONTH", "1s", "90s", "15m", "1h30m", "24h"] {
             assert!(text.parse::<TimeUnit>().is_ok(), "{text}");
         }
         for text in ["", "daily", "0", "0s", "-1h", "500ms", "1500ms", "7m", "5h", "48h", "15"] {

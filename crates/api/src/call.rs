@@ -9,7 +9,7 @@ debug_without_instance! {
     Claim { namespace, name, holder, seq, ttl_ms, value, deadline_ms }
     Extend { namespace, name, token, ttl_ms, value, deadline_ms, patience_ms }
     Release { namespace, name, token, cooldown_ms, deadline_ms }
-    Acquire { namespace, name, slots, holder, seq, ttl_ms, value, timeout_ms }
+    Acquire { namespace, name, slots, holder, seq, ttl_ms, value, timeout_ms, standby }
     Transfer { namespace, name, token, to, force, ttl_ms, deadline_ms }
 }
 
@@ -155,6 +155,9 @@ pub struct Acquire {
     /// over HTTP. With `slots`, 0 tries once.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub timeout_ms: Option<u64>,
+    /// Whether the caller is a standby, whose long wait is normal. For display only.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub standby: Option<bool>,
 }
 
 /// Transfer a lease to another holder in one step. The caller must stop acting as the holder before

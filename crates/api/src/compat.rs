@@ -58,7 +58,7 @@ frozen_request! {
     Acquire {
         namespace: String, name: String, holder: String, instance: Option<u64>, seq: Option<u64>,
         ttl_ms: Option<u64>, value: Option<String>, timeout_ms: Option<u64>
-    } lacks slots
+    } lacks slots, standby
 }
 
 debug_without_instance! {
@@ -158,6 +158,7 @@ frozen_enum! {
         current::Call::Queues(_) => Err(NewerMessage("queues")),
         current::Call::Search(_) => Err(NewerMessage("search")),
         current::Call::Report(_) => Err(NewerMessage("report")),
+        current::Call::Schedule(_) => Err(NewerMessage("schedule")),
         current::Call::Jobs(_) => Err(NewerMessage("jobs")),
         current::Call::ForgetJob(_) => Err(NewerMessage("forget_job")),
         current::Call::Upgrade(_) => Err(NewerMessage("upgrade")),
@@ -177,6 +178,7 @@ frozen_enum! {
         current::Reply::Queue(_) => Err(NewerMessage("queue")),
         current::Reply::Queues(_) => Err(NewerMessage("queues")),
         current::Reply::Rows(_) => Err(NewerMessage("rows")),
+        current::Reply::Schedule(_) => Err(NewerMessage("schedule")),
         current::Reply::Jobs(_) => Err(NewerMessage("jobs")),
         current::Reply::Upgraded(_) => Err(NewerMessage("upgraded")),
     }

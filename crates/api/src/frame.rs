@@ -11,6 +11,7 @@ use crate::jobs::{ForgetJob, JobPage, ListJobs, Report};
 use crate::namespaces::{ChangeNamespaces, Namespaces};
 use crate::read::{Check, Count, Get, History, List, Wait, Watch};
 use crate::reply::{Checked, Counted, Ending, Ends, Free, Grant, Lease, Page, Released, Watching, Welcome};
+use crate::schedule::{GetSchedule, SchedulePlan};
 use crate::search::{Search, SearchPage};
 use crate::tokens::{ChangeTokens, Tokens};
 use crate::upgrade::{Upgrade, Upgraded};
@@ -76,6 +77,8 @@ pub enum Call {
     Report(Report),
     /// Answered by `jobs`.
     Jobs(ListJobs),
+    /// Answered by `schedule`.
+    Schedule(GetSchedule),
     /// Answered by `done`.
     ForgetJob(ForgetJob),
     /// Answered by `checked`. Refused with `stale_token` or `lost` if the token does not belong to
@@ -127,6 +130,7 @@ impl Call {
             | Call::Queues(_)
             | Call::Search(_)
             | Call::Jobs(_)
+            | Call::Schedule(_)
             | Call::Check(_)
             | Call::Cancel(_) => false,
         }
@@ -242,6 +246,8 @@ pub enum Reply {
     Rows(SearchPage),
     /// The reply to jobs.
     Jobs(JobPage),
+    /// The reply to schedule.
+    Schedule(SchedulePlan),
     /// The reply to members.
     Members(Members),
     /// The reply to tokens: the tokens after the change.

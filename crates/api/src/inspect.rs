@@ -95,6 +95,9 @@ pub struct ListQueues {
     /// The maximum number of results: 1 to 1,000. Default 100.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub limit: Option<u64>,
+    /// Whether to count the standbys, which asks every member.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub standbys: bool,
 }
 
 /// The leases and pools that have waiters.
@@ -128,6 +131,9 @@ pub struct QueueSummary {
     pub holder: Option<String>,
     /// The number of waiters.
     pub waiters: u64,
+    /// How many of them are standbys, if that was requested.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub standbys: Option<u64>,
     /// The waiter that has waited longest.
     pub first: QueuedWaiter,
 }

@@ -3,13 +3,14 @@
 use serde::{Deserialize, Serialize};
 
 use crate::debug::debug_without_instance;
+use crate::schedule::ScheduleView;
 use crate::{decimal, namespace_default};
 
 /// The cluster version that the reports of jobs need.
 pub const JOBS_CLUSTER_VERSION: u32 = lease::JOBS_SINCE;
 
 debug_without_instance! {
-    Report { namespace, name, token, occurrence, started_at_ms, ran_ms, outcome, exit_code, deadline_ms }
+    Report { namespace, name, token, occurrence, started_at_ms, ran_ms, outcome, exit_code, cron, zone, deadline_ms }
 }
 
 /// Report the start or the end of an attempt to run a job. Idempotent: the first reported end stays.
@@ -37,12 +38,19 @@ pub struct Report {
     /// How long it ran. Required with `outcome`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ran_ms: Option<u64>,
-    /// `succeeded`, `failed` or `terminated`. Omit it in the report of a start.
+    /// `succeeded`, `failed`, `terminated`, `timed_out` or `wait_timed_out`. Omit it in the report of a
+    /// start. With `wait_timed_out`, the token and the instance are those of the occurrence's marker.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outcome: Option<String>,
     /// The command's exit code.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub exit_code: Option<u8>,
+    /// The job's cron expression. Requires `zone`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cron: Option<String>,
+    /// The time zone of `cron`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub zone: Option<String>,
     /// The request timeout in milliseconds: 1 to 60,000. Default 5,000.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deadline_ms: Option<u64>,
@@ -114,6 +122,9 @@ pub struct JobView {
     /// Its newest attempt that succeeded, even if that is no longer among `attempts`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_success: Option<JobAttempt>,
+    /// Its schedule, if its runners have one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub schedule: Option<ScheduleView>,
 }
 
 /// One run of a job, as its runner reported it.
@@ -133,7 +144,7 @@ pub struct JobAttempt {
     /// How long it ran. Absent unless its end was reported.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ran_ms: Option<u64>,
-    /// `running`, `succeeded`, `failed`, `terminated`, or `lost` if its grant ended without a report.
+    /// `running`, the reported outcome, or `lost` if its grant ended without a report.
     pub state: String,
     /// The command's exit code, if it exited by itself.
     #[serde(default, skip_serializing_if = "Option::is_none")]

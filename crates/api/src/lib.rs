@@ -46,6 +46,7 @@ mod problem;
 mod read;
 mod recent;
 mod reply;
+mod schedule;
 mod search;
 mod span;
 mod status;

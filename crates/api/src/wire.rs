@@ -9,8 +9,8 @@
 pub use crate::compat::NewerMessage;
 pub use crate::{
     NAMESPACE_DEFAULT, Span, VERSION, call::*, claim_all::*, event::*, frame::*, inspect::*, invitations::*,
-    jobs::*, limit_usage::*, members::*, namespaces::*, problem::*, read::*, recent::*, reply::*, search::*,
-    status::*, timing::*, tokens::*, upgrade::*,
+    jobs::*, limit_usage::*, members::*, namespaces::*, problem::*, read::*, recent::*, reply::*,
+    schedule::*, search::*, status::*, timing::*, tokens::*, upgrade::*,
 };
 
 /// The header with which a session's handshake offers [`Extend::patience_ms`]. Without it, the

@@ -18,12 +18,13 @@ pub const CLIENT_VARIABLES: [&str; 10] = [
 ];
 
 /// The other variables that the program reads or sets, except for a server's settings.
-pub const OTHER_VARIABLES: [&str; 7] = [
+pub const OTHER_VARIABLES: [&str; 8] = [
     "TENURE_CONFIG",
     "TENURE_HELD",
     "TENURE_LEASE",
     "TENURE_LEASES",
     "TENURE_OCCURRENCE",
+    "TENURE_SCHEDULED_AT",
     "TENURE_SLOT",
     "TENURE_TOKENS",
 ];

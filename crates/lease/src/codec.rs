@@ -51,8 +51,9 @@
 //!            only if dated: creation u64 Unix ms; claims per second: option u32,
 //!            and only for an app: count u32, count x lease text
 //! role       u8: 0 unit, 1 app-admin, 2 reader, 3 operator, 4 auditor, 5 backup, 6 app
-//! report     occurrence text, start u64 Unix ms, option (outcome, ran u64 ms, exit code: option u8)
-//! outcome    u8: 0 succeeded, 1 failed, 2 terminated
+//! report     occurrence text, start u64 Unix ms, flags u8; with flag 1: outcome, ran u64 ms,
+//!            exit code: option u8; with flag 2: cron text, zone text
+//! outcome    u8: 0 succeeded, 1 failed, 2 terminated, 3 timed out, 4 wait timed out
 //! branch     count u32, count x compare; twice (success, failure): count u32, count x operation
 //! compare    key bytes, end bytes, relation u8 (0 =, 1 >, 2 <, 3 ≠), target u8, and its operand:
 //!            0 version i64, 1 create revision i64, 2 mod revision i64, 3 value bytes, 4 lease i64

@@ -180,7 +180,8 @@ impl Command {
                 LOCKS_SINCE
             }
             Command::GrantNext(grant) if grant.seq > Seq(0) => LATE_CLAIMS_SINCE,
-            Command::Report { .. } | Command::ForgetJob { .. } => JOBS_SINCE,
+            Command::Report { report, .. } => report.since(),
+            Command::ForgetJob { .. } => JOBS_SINCE,
             Command::Txn(_) => KEYS_SINCE,
             Command::EndCooldown { .. } => END_COOLDOWN_SINCE,
             Command::Reclaim(_) => RECLAIM_SINCE,

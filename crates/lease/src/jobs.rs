@@ -17,8 +17,8 @@ use std::sync::Arc;
 use crate::error::broken;
 use crate::record::{Lease, Slot};
 use crate::{
-    Filter, Holder, JOB_ATTEMPTS_MAX, JOBS_MAX, JOBS_RESERVE, Key, NAMESPACES_MAX, Name, Namespace, Outcome,
-    Refusal, Resource, Table, Token,
+    Filter, Holder, JOB_ATTEMPTS_MAX, JOBS_MAX, JOBS_RESERVE, JOBS_SINCE, Key, NAMESPACES_MAX, Name,
+    Namespace, Outcome, Refusal, Resource, SCHEDULES_SINCE, Table, Token,
 };
 
 /// What separates a job's name from an occurrence's key in the name of a marker.
@@ -33,6 +33,40 @@ pub struct Report {
     pub started_at_ms: u64,
     /// How it ended. `None` in the report of its start.
     pub end: Option<AttemptEnd>,
+    /// The job's schedule, if its runner has one.
+    pub schedule: Option<Box<ScheduleText>>,
+}
+
+/// A schedule as the server has normalized it. The table does not interpret it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ScheduleText {
+    /// The cron expression.
+    pub cron: Name,
+    /// The time zone.
+    pub zone: Name,
+}
+
+impl Report {
+    /// Whether its token is that of the occurrence's marker, because the runner never got the job's lease.
+    pub fn is_under_marker(&self) -> bool {
+        self.end.is_some_and(|end| end.outcome == AttemptOutcome::WaitTimedOut)
+    }
+
+    /// The first `cluster_version` that can store it.
+    pub(crate) fn since(&self) -> u32 {
+        let has_timed_out =
+            self.is_under_marker() || self.end.is_some_and(|end| end.outcome == AttemptOutcome::TimedOut);
+        if has_timed_out || self.schedule.is_some() { SCHEDULES_SINCE } else { JOBS_SINCE }
+    }
+
+    /// The name of its job, given the lease of its token.
+    fn job_name(&self, lease: &str) -> Name {
+        let job =
+            lease.strip_suffix(self.occurrence.as_str()).and_then(|rest| rest.strip_suffix(MARKER_INFIX));
+        job.filter(|_| self.is_under_marker())
+            .and_then(|job| Name::parse(job).ok())
+            .unwrap_or_else(|| Name::unchecked(lease))
+    }
 }
 
 /// How an attempt ended.
@@ -55,12 +89,21 @@ pub enum AttemptOutcome {
     Failed,
     /// It was stopped or interrupted.
     Terminated,
+    /// It was stopped at its longest run time.
+    TimedOut,
+    /// It never started, because its wait for the job's lease timed out.
+    WaitTimedOut,
 }
 
 impl AttemptOutcome {
     /// All outcomes. The position of each is its stored number.
-    pub const KNOWN: &[AttemptOutcome] =
-        &[AttemptOutcome::Succeeded, AttemptOutcome::Failed, AttemptOutcome::Terminated];
+    pub const KNOWN: &[AttemptOutcome] = &[
+        AttemptOutcome::Succeeded,
+        AttemptOutcome::Failed,
+        AttemptOutcome::Terminated,
+        AttemptOutcome::TimedOut,
+        AttemptOutcome::WaitTimedOut,
+    ];
 
     /// The outcome's name in the API.
     pub const fn as_str(self) -> &'static str {
@@ -68,6 +111,8 @@ impl AttemptOutcome {
             AttemptOutcome::Succeeded => "succeeded",
             AttemptOutcome::Failed => "failed",
             AttemptOutcome::Terminated => "terminated",
+            AttemptOutcome::TimedOut => "timed_out",
+            AttemptOutcome::WaitTimedOut => "wait_timed_out",
         }
     }
 }
@@ -213,20 +258,27 @@ impl Table {
     }
 
     /// A report needs a grant that is live, or whose end is retained.
-    pub(crate) fn validate_report(&self, lease: Option<&Lease>, token: Token) -> Result<(), Refusal> {
+    pub(crate) fn validate_report(
+        &self,
+        lease: Option<&Lease>,
+        token: Token,
+        report: &Report,
+    ) -> Result<(), Refusal> {
         let Some(lease) = lease.filter(|lease| self.holder_of(lease, token).is_some()) else {
             return Err(self.unknown_token(token));
         };
         let namespace = &self.spaces.get(lease.space).namespace;
-        let may_use_reserve = || self.has_reserves() && self.has_few_jobs(namespace, lease.name());
-        self.jobs.validate_capacity(namespace, lease.name(), may_use_reserve)
+        let name = report.job_name(lease.name());
+        let may_use_reserve = || self.has_reserves() && self.has_few_jobs(namespace, name.as_str());
+        self.jobs.validate_capacity(namespace, name.as_str(), may_use_reserve)
     }
 
     pub(crate) fn report(&mut self, slot: Slot, token: Token, report: &Report) -> Outcome {
         let Some(holder) = self.holder_of(self.lease(slot), token) else {
             broken("a validated report has no grant")
         };
-        let key = self.key(slot);
+        let mut key = self.key(slot);
+        key.name = report.job_name(key.name.as_str());
         self.jobs.add(key, Attempt { token, holder, report: report.clone() });
         Outcome::Done
     }

@@ -118,7 +118,7 @@ impl Table {
             Command::EndCooldown { token } => self.validate_end_cooldown(lease, *token),
             Command::Pin { key, entity, .. } => self.validate_pin(lease, key, entity),
             Command::Unpin { .. } | Command::ForgetJob { .. } => Ok(()),
-            Command::Report { token, .. } => self.validate_report(lease, *token),
+            Command::Report { token, report } => self.validate_report(lease, *token, report),
             Command::Reclaim(unused) => self.validate_reclaim(unused),
             Command::Set { version, changes } => self.validate_set(*version, changes).map(|_| ()),
             Command::Initialize { .. } if self.revision.0 == 0 => Ok(()),

@@ -33,6 +33,8 @@ pub const RECLAIM_SINCE: u32 = 9;
 pub const RESERVE_SINCE: u32 = 9;
 /// The first `cluster_version` that stores [invitations](crate::Invitation).
 pub const INVITATIONS_SINCE: u32 = 10;
+/// The first `cluster_version` whose reports of jobs can have a schedule, or tell of a timeout.
+pub const SCHEDULES_SINCE: u32 = 10;
 /// The newest `cluster_version` that this program supports.
 pub const CLUSTER_VERSION_KNOWN: u32 = INVITATIONS_SINCE;
 

@@ -134,8 +134,15 @@ fn numbered(claim: &Claim, count: u32) -> Vec<Claim> {
 fn report() -> BoxedStrategy<Report> {
     let end = (proptest::sample::select(AttemptOutcome::KNOWN), any::<u64>(), any::<Option<u8>>())
         .prop_map(|(outcome, ran_ms, exit_code)| AttemptEnd { outcome, ran_ms, exit_code });
-    (text(Name::parse), any::<u64>(), option::of(end))
-        .prop_map(|(occurrence, started_at_ms, end)| Report { occurrence, started_at_ms, end })
+    let schedule =
+        (text(Name::parse), text(Name::parse)).prop_map(|(cron, zone)| Box::new(ScheduleText { cron, zone }));
+    (text(Name::parse), any::<u64>(), option::of(end), option::of(schedule))
+        .prop_map(|(occurrence, started_at_ms, end, schedule)| Report {
+            occurrence,
+            started_at_ms,
+            end,
+            schedule,
+        })
         .boxed()
 }
 

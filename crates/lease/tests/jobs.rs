@@ -17,7 +17,7 @@ pub(crate) fn attempt(table: &mut Table, job: &str, outcome: Option<AttemptOutco
     let token = table.next_token();
     let claim = Claim { seq: Seq(token.as_u64()), ..claimed(job, 10).claims()[0].clone() };
     let end = outcome.map(|outcome| AttemptEnd { outcome, ran_ms: 3, exit_code: Some(1) });
-    let report = Report { occurrence: Name::parse("k").unwrap(), started_at_ms: 2, end };
+    let report = Report { occurrence: Name::parse("k").unwrap(), started_at_ms: 2, end, schedule: None };
     apply(
         table,
         0,

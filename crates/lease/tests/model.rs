@@ -143,6 +143,9 @@ fn report() -> impl Strategy<Value = Report> {
     (0..3u64, proptest::option::of(end)).prop_map(|(started_at_ms, end)| Report {
         occurrence: Name::parse("k").unwrap(),
         started_at_ms,
+        schedule: (started_at_ms == 2).then(|| {
+            Box::new(ScheduleText { cron: Name::parse("c").unwrap(), zone: Name::parse("z").unwrap() })
+        }),
         end,
     })
 }

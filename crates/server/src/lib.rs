@@ -23,6 +23,7 @@
 //! | `setup` | creates, joins or restores a cluster |
 //! | `metrics`, `log`, `lease_log` | metrics, the server's log, and the log of grants |
 //! | `diagnostics` | measurements for `tenure doctor` |
+//! | `schedule` | cron expressions, and the occurrences of jobs |
 //! | `spelling` | Unicode normalization of names |
 //! | `os` | files, clocks, memory, threads and systemd |
 //!
@@ -62,6 +63,7 @@ pub mod parsers;
 mod peers;
 mod protocols;
 mod rate_limit;
+mod schedule;
 mod service;
 mod setup;
 mod spelling;
@@ -83,6 +85,7 @@ pub use os::git_ignore::{ignore_in_git, is_own_git_ignore};
 pub use protocols::listener::listen::LISTEN_BACKLOG;
 pub use protocols::openapi_json;
 pub use replica::{Backup, BackupError, RestoreSummary};
+pub use schedule::Schedule;
 pub use setup::init::{
     FOLDER_DEFAULT, Host, Init, InitError, InvalidHost, MemberFolder, MemberKind, Renew, Retirement,
     SYSTEM_FOLDER, SystemInstaller, add_authorities, init_operator, operator_endpoints, plan_retirement,

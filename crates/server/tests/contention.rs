@@ -110,3 +110,20 @@ fn recent_status_has_past_counters_of_all_members() {
         members.len() == 3 && members.iter().filter_map(last_grants).sum::<u64>() == 1
     });
 }
+
+#[test]
+fn standbys_of_all_members_are_counted_while_they_wait() {
+    let (_ports, nodes) = three_with(|_| {});
+    claim(&nodes[0], "a");
+    let _blocked = wait(&nodes[0], "a", "blocked", None);
+    let mut sessions: Vec<_> = nodes.iter().map(Node::session).collect();
+    for (at, session) in sessions.iter_mut().enumerate() {
+        let mut request = acquire("a", &format!("standby-{at}"), None);
+        request["standby"] = true.into();
+        call(session, 1, "acquire", request);
+    }
+    let queue = |node: &Node| node.get("/v1/queues?standbys=true").json()["queues"][0].clone();
+    until("all wait", || nodes.iter().map(queue).all(|it| it["waiters"] == 4 && it["standbys"] == 3));
+    sessions.pop();
+    until("one has left", || queue(&nodes[0])["standbys"] == 2);
+}

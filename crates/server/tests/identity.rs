@@ -108,6 +108,9 @@ fn of_one(namespace: &'static str, name: &'static str) -> Vec<Case> {
         );
         put("claim", Some(holder), ("POST /v1/acquire".to_owned(), Some(claim.clone())), "acquire", claim);
     }
+    let schedule = with(json!({"cron": "@daily", "zone": "UTC", "now_ms": 0, "started_ms": 0}));
+    let line = format!("GET /v1/schedule?{query}&cron=@daily&zone=UTC&now_ms=0&started_ms=0");
+    put("read", None, (line, None), "schedule", schedule);
     let token = json!({"token": "999"});
     for verb in ["extend", "release"] {
         let body = with(token.clone());

@@ -66,6 +66,7 @@ fn every_route_is_described_and_every_reference_resolves() {
         "post /v1/release",
         "post /v1/report",
         "post /v1/revoke",
+        "get /v1/schedule",
         "get /v1/search",
         "get /v1/session",
         "get /v1/status",

@@ -135,6 +135,7 @@ impl Leases {
                 let command = Command::Report {
                     token: Token::from_u64(report.token),
                     report: lease::Report {
+                        schedule: None,
                         occurrence: parsed(Name::parse(&report.occurrence)),
                         started_at_ms: report.started_at_ms,
                         end: end.map(|(outcome, ran_ms)| AttemptEnd {

@@ -3,13 +3,25 @@
 //! A report has the wall clock of its runner, and "now" is that of a member. A time that is
 //! therefore slightly in the future has the age zero.
 
-use api::wire::{JobAttempt, JobView};
+use api::wire::{JobAttempt, JobView, ScheduleView};
 
 use crate::output::{Format, cell, format_millis, format_seconds};
 use crate::times::{ago, utc};
 
-pub(super) const JOB_TITLES: [&str; 7] =
-    ["NAME", "OCCURRENCE", "STATE", "HOLDER", "STARTED", "RAN FOR", "LAST SUCCESS"];
+pub(super) const JOB_TITLES: [&str; 10] = [
+    "NAME",
+    "OCCURRENCE",
+    "STATE",
+    "HOLDER",
+    "STARTED",
+    "RAN FOR",
+    "LAST SUCCESS",
+    "SCHEDULE",
+    "NEXT RUN",
+    "OVERDUE",
+];
+/// Scripts rely on this number of columns in a pipe.
+pub(super) const NARROW_COLUMNS: usize = 7;
 pub(super) const ATTEMPT_TITLES: [&str; 7] =
     ["OCCURRENCE", "STATE", "HOLDER", "STARTED", "RAN FOR", "EXIT CODE", "TOKEN"];
 
@@ -33,6 +45,9 @@ impl View {
             cell(last.map(|it| time(it.started_at_ms))),
             cell(last.and_then(|it| self.ran_for(it))),
             cell(job.last_success.as_ref().map(|it| time(ended_at_ms(it)))),
+            cell(job.schedule.as_ref().map(|it| format!("{} {}", it.cron, it.zone))),
+            cell(job.schedule.as_ref().map(|it| utc(it.next_at_ms))),
+            cell(job.schedule.as_ref().map(|it| it.overdue)),
         ]
     }
 
@@ -55,6 +70,13 @@ impl View {
         let millis = attempt.ran_ms.or(so_far)?;
         Some(if millis < 1_000 { format_millis(millis) } else { format_seconds(millis) })
     }
+}
+
+/// Describes the schedule of one job.
+pub(super) fn summary(ScheduleView { cron, zone, next_at_ms, missed, overdue }: &ScheduleView) -> String {
+    let label = if *overdue > 0 { "overdue; missed" } else { "missed earlier" };
+    let missed = if missed.is_empty() { String::new() } else { format!("\n{label}: {}", missed.join(", ")) };
+    format!("schedule: {cron} in {zone}; next run: {}{missed}", utc(*next_at_ms))
 }
 
 /// When an attempt ended, in Unix milliseconds.

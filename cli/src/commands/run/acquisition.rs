@@ -75,7 +75,11 @@ impl Request<'_> {
             describe_queue(lease, slots) + &warning.unwrap_or_default()
         };
         let leases = (self.session, self.args.cluster.namespace.as_str(), watched.as_slice());
-        let (acquisition, notice) = with_notice(self.acquire(), leases, Some(self.holder), text).await;
+        let (acquisition, notice) = if self.args.quiet {
+            (self.acquire().await, Notice::Omitted)
+        } else {
+            with_notice(self.acquire(), leases, Some(self.holder), text).await
+        };
         if let Ok(Acquisition::Held(held)) = &acquisition {
             for guard in held.named() {
                 if notice == Notice::Printed {
@@ -119,6 +123,7 @@ impl Request<'_> {
             }
             (None, Some(slots)) => session.hold_slot(acquire, slots).await?,
             (None, None) if args.timeout == Some(Duration::ZERO) => session.try_hold(acquire).await?,
+            (None, None) if args.standby => session.hold_as_standby(acquire).await?,
             (None, None) => session.hold(acquire).await?,
         };
         Ok(Acquisition::Held(Held::Leases(vec![guard])))

@@ -14,6 +14,9 @@ use crate::connect::NamespaceArgs;
 use crate::exit::{Exit, Failure, quoted_list};
 use crate::parse;
 
+/// The flags that make a run a job without a schedule.
+const OTHER_JOBS: [&str; 3] = ["once_each", "once_for", "once_per"];
+
 /// A job's default of `--wait-for-children`.
 const JOB_CHILDREN_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -55,14 +58,38 @@ pub(crate) struct Run {
     #[arg(long, value_parser = parse::value())]
     pub(super) value: Option<String>,
     /// How long to wait in the queue before giving up; 0 tries once [default: no limit; for
-    /// --once-each, one unit].
+    /// --once-each, one unit; for --cron, the gap to the next scheduled time].
     #[arg(long, visible_alias = "wait", value_name = "TIME", allow_hyphen_values = true, value_parser = parse::wait_timeout())]
     pub(super) timeout: Option<Duration>,
     /// The exit code (0 to 255) if the command is not run because the lease is taken [default: 1].
     #[arg(short = 'E', long, value_name = "N", allow_negative_numbers = true, value_parser = parse::exit_code())]
     pub(super) conflict_exit_code: Option<u8>,
+    /// Run the command once for each time of this schedule, such as '0 3 * * *' or @daily. The run
+    /// counts for the latest scheduled time. Skip it and exit with 0 if that has succeeded on any
+    /// machine. The command gets TENURE_OCCURRENCE (the local time) and TENURE_SCHEDULED_AT (UTC).
+    #[arg(long, value_name = "EXPRESSION", groups = ["job", "occurrence"], requires = "zone", conflicts_with = "remember", value_parser = parse::any_text())]
+    pub(super) cron: Option<String>,
+    /// The time zone of --cron, such as Europe/London or UTC.
+    #[arg(long, requires = "cron", conflicts_with_all = OTHER_JOBS, value_parser = parse::any_text())]
+    pub(super) zone: Option<String>,
+    /// Stay, and run the command at each time of --cron, also after a failure. A signal ends this
+    /// with exit code 0.
+    #[arg(long, requires = "cron", conflicts_with_all = OTHER_JOBS)]
+    pub(super) repeat: bool,
+    /// With --repeat: how late the latest missed occurrence may begin [default: 1h].
+    #[arg(long, value_name = "TIME", requires = "repeat", conflicts_with_all = OTHER_JOBS, value_parser = parse::span())]
+    pub(super) catch_up: Option<Duration>,
+    /// Terminate the command after this time, and exit with 124. Another machine may then run the job.
+    #[arg(long, value_name = "TIME", value_parser = parse::max_age())]
+    pub(super) max_time: Option<Duration>,
+    /// Say nothing about a skipped job, or about a wait in the queue.
+    #[arg(short, long)]
+    pub(super) quiet: bool,
+    /// Wait as the standby of a service. The dashboard does not show that as contention.
+    #[arg(long, conflicts_with_all = ["job", "slots"])]
+    pub(super) standby: bool,
     /// Run the command once for each day, week or month in local time, or for each interval from
-    /// midnight UTC, such as 15m or 1h. Skip it and exit with 0 if it has succeeded on any machine
+    /// midnight UTC, such as 15m or hour. Skip it and exit with 0 if it has succeeded on any machine
     /// for the current one. TENURE_OCCURRENCE is its key, such as 2026-12-26.
     #[arg(long, value_name = "UNIT", groups = ["job", "occurrence"], value_parser = parse::time_unit())]
     pub(super) once_each: Option<TimeUnit>,
@@ -78,16 +105,16 @@ pub(crate) struct Run {
     #[arg(long, value_name = "TIME", requires = "occurrence", allow_hyphen_values = true, value_parser = parse::remember())]
     pub(super) remember: Option<Duration>,
     /// Keep a minimum spacing between runs: skip the command and exit with 0 for 90% of this
-    /// period, counted from the start of the last successful run. For a schedule, use --once-each.
+    /// period, counted from the start of the last successful run. For a schedule, use --cron.
     #[arg(long, value_name = "TIME", group = "job", allow_hyphen_values = true, value_parser = parse::period())]
     pub(super) once_per: Option<Period>,
-    /// With --once-each, --once-for or --once-per: treat the job as done even if it fails, instead
+    /// With --cron or a --once option: treat the job as done even if it fails, instead
     /// of letting the next machine try.
     #[arg(long, requires = "job")]
     pub(super) count_failures: bool,
     /// After the command exits, keep the lease and wait this long for its descendants, except those
     /// that have left its session. If one is then killed, the run is reported as terminated
-    /// [default: 30s with --once-each, --once-for or --once-per; otherwise 0].
+    /// [default: 30s with --cron or a --once option; otherwise 0].
     #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = parse::wait_timeout())]
     wait_for_children: Option<Duration>,
     /// Hold any one of the leases NAME/0 to NAME/(N-1), so that at most N commands run at once.
@@ -132,7 +159,8 @@ impl Run {
     pub(super) fn job_flag(&self) -> Option<(&'static str, &'static str)> {
         let each = self.once_each.map(|_| ("--once-each", "UNIT"));
         let named = self.once_for.as_ref().map(|_| ("--once-for", "KEY"));
-        each.or(named).or(self.once_per.map(|_| ("--once-per", "TIME")))
+        let cron = self.cron.as_ref().map(|_| ("--cron", "EXPRESSION"));
+        cron.or(each).or(named).or(self.once_per.map(|_| ("--once-per", "TIME")))
     }
 }
 
@@ -172,6 +200,7 @@ fn incompatibility(args: &Run) -> Option<String> {
         None if args.slots.is_some() && args.names.len() > 1 => {
             (one_name("--slots"), "--slots N POOL".to_owned())
         }
+        None if args.standby && args.names.len() > 1 => (one_name("--standby"), "--standby NAME".to_owned()),
         _ => return None,
     };
     Some(format!("{problem}; nest two runs, as in `tenure run {outer} -- tenure run … -- COMMAND`"))

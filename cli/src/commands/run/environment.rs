@@ -26,6 +26,7 @@ pub(crate) fn variables(
         ("TENURE_HOLDER", first.map(|lease| lease.holder.clone())),
         ("TENURE_SLOT", first.and_then(|lease| lease.slot).map(|slot| slot.to_string())),
         ("TENURE_OCCURRENCE", report.occurrence.clone()),
+        ("TENURE_SCHEDULED_AT", report.scheduled_at_ms.map(crate::times::utc)),
         ("TENURE_TOKENS", Some(lines(leases.iter().map(|lease| lease.token)))),
         ("TENURE_LEASES", Some(lines(leases.iter().map(|lease| &lease.name)))),
         (HELD, Some(lines(grants(args, cluster, leases.iter().chain(&marker), guardian)))),

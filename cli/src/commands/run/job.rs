@@ -1,9 +1,9 @@
-//! What `--once-each`, `--once-for` and `--once-per` ask for, and the messages about a skipped or
+//! What `--cron`, `--once-each`, `--once-for` and `--once-per` ask for, and the messages about a skipped or
 //! failed job. The client library implements the jobs themselves.
 
 use std::time::Duration;
 
-use api::wire::Problem;
+use api::wire::{Problem, SchedulePlan};
 use tenure_client::{Acquire, Error, Once, OnceOptions, Period, Session, TimeUnit, marker_name};
 
 use super::args::Run;
@@ -21,6 +21,8 @@ pub(crate) enum JobRequest {
         /// The unit from which the key was derived, if it was.
         unit: Option<TimeUnit>,
         options: OnceOptions,
+        /// The cluster's response to `--cron`.
+        plan: Option<Box<SchedulePlan>>,
     },
 }
 
@@ -36,11 +38,23 @@ impl JobRequest {
             return Ok(args.once_per.map(JobRequest::Periodic));
         };
         let marker = marker_name(&args.names[0], &key)?;
-        Ok(Some(JobRequest::Occurrence { key, marker, unit, options }))
+        Ok(Some(JobRequest::Occurrence { key, marker, unit, options, plan: None }))
     }
 
-    pub(crate) fn key(&self) -> Option<&str> {
-        if let JobRequest::Occurrence { key, .. } = self { Some(key) } else { None }
+    pub(crate) fn scheduled(args: &Run, key: String, plan: SchedulePlan) -> Result<JobRequest, Failure> {
+        let options = OnceOptions::default()
+            .remember(Duration::from_millis(plan.remember_ms))
+            .at_most_once(args.at_most_once);
+        let marker = marker_name(&args.names[0], &key)?;
+        Ok(JobRequest::Occurrence { key, marker, unit: None, options, plan: Some(Box::new(plan)) })
+    }
+
+    /// Adds the occurrence to the report.
+    pub(crate) fn describe(&self, report: &mut Report) {
+        if let JobRequest::Occurrence { key, plan, .. } = self {
+            report.occurrence = Some(key.clone());
+            report.scheduled_at_ms = plan.as_ref().and_then(|plan| Some(plan.due.as_ref()?.scheduled_at_ms));
+        }
     }
 
     pub(crate) fn marker(&self) -> Option<&str> {
@@ -54,6 +68,9 @@ impl JobRequest {
             JobRequest::Periodic(period) => given
                 .filter(|(timeout, _)| *timeout <= period.counted())
                 .or(Some((period.counted(), "90% of --once-per"))),
+            JobRequest::Occurrence { plan: Some(plan), .. } => {
+                given.or(Some((Duration::from_millis(plan.timeout_ms), "the time until the next occurrence")))
+            }
             JobRequest::Occurrence { unit, .. } => {
                 given.or(unit.map(|unit| (unit.length(), "one unit of --once-each")))
             }
@@ -74,8 +91,15 @@ impl JobRequest {
         };
         let result = match self {
             JobRequest::Periodic(period) => session.once(with(args.timeout), *period).await,
-            JobRequest::Occurrence { key, options, .. } => {
-                session.once_for(with(self.timeout(args).map(|(timeout, _)| timeout)), key, *options).await
+            JobRequest::Occurrence { key, options, plan, .. } => {
+                session
+                    .once_in(
+                        plan.as_deref(),
+                        with(self.timeout(args).map(|(timeout, _)| timeout)),
+                        key,
+                        *options,
+                    )
+                    .await
             }
         };
         result.map_err(|error: Error| {
@@ -84,18 +108,23 @@ impl JobRequest {
     }
 
     /// Reports that the job is done.
-    pub(crate) fn skip(&self, name: &str, refusal: Problem, report: &mut Report) {
-        let (name, end) = (quoted(name), refusal.end.as_deref());
+    pub(crate) fn skip(&self, args: &Run, refusal: Problem, report: &mut Report) {
+        let (name, end) = (quoted(&args.names[0]), refusal.end.as_deref());
         let by =
             end.map(|end| format!(" ({} ran it {} ago)", quoted(&end.holder), format_seconds(end.ago_ms)));
         let by = by.unwrap_or_default();
+        let notice = |text: String| {
+            if !args.quiet {
+                say(text)
+            }
+        };
         match self {
             JobRequest::Occurrence { key, .. } => {
-                say(format!("skipped: {name} is done for {}{by}", quoted(key)))
+                notice(format!("skipped: {name} is done for {}{by}", quoted(key)))
             }
             JobRequest::Periodic(period) => {
                 let left = format_seconds(refusal.remaining_ms.unwrap_or_default());
-                say(format!("skipped: {name} is done for this period{by}, and can run again in {left}"));
+                notice(format!("skipped: {name} is done for this period{by}, and can run again in {left}"));
                 if period.may_drop_run(&refusal) {
                     say("warning: this skip probably drops a scheduled run, because --once-per counts from \
                          the last success, which ended more than a tenth of the period ago. For a \
@@ -112,7 +141,7 @@ impl JobRequest {
     /// After an occurrence has not succeeded, prints how to repeat it. Running `--once-each` again
     /// after midnight would use up the next day instead.
     pub(crate) fn print_repeat(&self, args: &Run, report: &Report) {
-        let JobRequest::Occurrence { key, marker, unit, .. } = self else { return };
+        let JobRequest::Occurrence { key, marker, unit, plan, .. } = self else { return };
         let exit = report.error.as_ref().map(|failure| failure.exit);
         if report.is_success() || report.outcome == Outcome::Skipped || exit == Some(Exit::Usage) {
             return;
@@ -121,6 +150,7 @@ impl JobRequest {
         let separator = if key.starts_with('-') { '=' } else { ' ' };
         // The default of `--once-for` is shorter than a month, and may exceed the namespace's limit.
         let remember = unit.filter(|_| args.remember.is_none()).map(TimeUnit::default_remember);
+        let remember = remember.or(plan.as_ref().map(|plan| Duration::from_millis(plan.remember_ms)));
         let remember = remember.map(|time| format!(" --remember {}", flag_value(time))).unwrap_or_default();
         say(format!(
             "to repeat this occurrence, use: --once-for{separator}{}{remember}",

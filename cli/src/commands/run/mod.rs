@@ -20,8 +20,8 @@
 //! `tenure run` itself goes through these stages:
 //!
 //! ```text
-//!   args, program, job ─▶ outage ─▶ nesting, reuse ─▶ acquisition, held ─▶ environment
-//!       ─▶ supervisor ─▶ release ─▶ report
+//!   args, program, job ─▶ outage, cron ─▶ nesting, reuse ─▶ acquisition, held ─▶ environment
+//!       ─▶ supervisor ─▶ release ─▶ report ─▶ with --repeat, back to outage
 //! ```
 //!
 //! A command can exit before its work is done, as `bash -c 'dump > >(xz >out)'` does. A job therefore
@@ -45,6 +45,7 @@
 mod acquisition;
 mod args;
 mod child;
+mod cron;
 mod drain;
 mod environment;
 mod forward;
@@ -86,6 +87,7 @@ use crate::output::say;
 
 use acquisition::Acquisition;
 pub(crate) use args::Run;
+use cron::Cron;
 use guardian_handle::GuardianHandle;
 use held::Held;
 use job::JobRequest;
@@ -142,35 +144,92 @@ fn misused() -> u8 {
 /// Runs the command, and reports the result. Prints its own error, which is part of the report.
 pub(crate) fn run(args: &Run) -> Result<Exit, Failure> {
     let file = args.report.as_deref().map(report::create_file).transpose()?;
-    let mut report = Report::default();
-    let (job, result) = match args::check(args).and_then(|()| JobRequest::of(args)) {
-        Ok(job) => {
-            report.occurrence = job.as_ref().and_then(JobRequest::key).map(str::to_owned);
-            let result = execute(args, job.as_ref(), &mut report);
-            (job, result)
+    let mut signals = Signals::block().map_err(cannot)?;
+    let mut cron = None;
+    let mut request = args::check(args).and_then(|()| {
+        cron = Cron::of(args)?;
+        JobRequest::of(args)
+    });
+    loop {
+        let mut report = Report::default();
+        let mut job = None;
+        let result = request.and_then(|requested| {
+            job = requested;
+            execute(args, cron.as_mut(), &mut job, &mut signals, &mut report)
+        });
+        let shuts_down = args.repeat && (signals.has_ended || report.interrupted);
+        if shuts_down && job.is_none() {
+            return Ok(Exit::Done);
         }
-        Err(failure) => (None, Err(failure)),
-    };
+        let exit = conclude(args, job.as_ref(), result, &mut report);
+        if let Err(error) = report.write(args.json, file.as_ref()) {
+            say(format!("warning: cannot write the report: {error}"));
+        }
+        if shuts_down {
+            return Ok(Exit::Done);
+        }
+        // The next run would be refused too, or could overlap with processes that are stuck.
+        let is_final = |error: &Failure| {
+            error.exit == Exit::Usage || [Code::Forbidden.as_str(), "stuck"].contains(&&*error.code)
+        };
+        if !args.repeat || job.is_none() || report.error.as_ref().is_some_and(is_final) {
+            return Ok(exit);
+        }
+        // Earlier guardians have exited.
+        while let Ok(Some(_)) = rustix::process::wait(rustix::process::WaitOptions::NOHANG) {}
+        request = Ok(None);
+    }
+}
+
+/// Prints how a run has ended, and completes its report.
+fn conclude(
+    args: &Run,
+    job: Option<&JobRequest>,
+    result: Result<Exit, Failure>,
+    report: &mut Report,
+) -> Exit {
     report.killed.print();
     let exit = result.unwrap_or_else(|failure| {
         say(&failure);
         report.error.insert(failure).exit
     });
     report.exit_code = exit.shell_code();
+    if args.repeat && report.outcome == Outcome::Failed {
+        say(format!("the command exited with {}", report.exit_code));
+    }
     if let Some(job) = job {
-        job.print_repeat(args, &report);
+        job.describe(report);
+        job.print_repeat(args, report);
     }
-    if let Err(error) = report.write(args.json, file) {
-        say(format!("warning: cannot write the report: {error}"));
-    }
-    Ok(exit)
+    exit
 }
 
-fn execute(args: &Run, job: Option<&JobRequest>, report: &mut Report) -> Result<Exit, Failure> {
-    let cannot = |error: std::io::Error| {
-        Failure::unavailable(format!("cannot set up the command's supervision: {error}"))
+fn cannot(error: std::io::Error) -> Failure {
+    Failure::unavailable(format!("cannot set up the command's supervision: {error}"))
+}
+
+/// Connects, and sets `job` to the next occurrence of `cron`. Also returns the part of the job's
+/// timeout that an outage has used up.
+async fn reach(
+    args: &Run,
+    cron: Option<&mut Cron>,
+    job: &mut Option<JobRequest>,
+) -> Result<(Session, Duration), Failure> {
+    let Some(cron) = cron else {
+        return outage::connect(args, job.as_ref().and_then(|job| Some(job.timeout(args)?.0))).await;
     };
-    let mut signals = Signals::block().map_err(cannot)?;
+    let (session, outage) = outage::connect(args, cron.patience).await?;
+    *job = Some(cron.next(args, &session, outage).await?);
+    Ok((session, if args.repeat { Duration::ZERO } else { outage }))
+}
+
+fn execute(
+    args: &Run,
+    cron: Option<&mut Cron>,
+    job: &mut Option<JobRequest>,
+    signals: &mut Signals,
+    report: &mut Report,
+) -> Result<Exit, Failure> {
     let guardian = GuardianHandle::start(args.pid_namespace).map_err(cannot)?;
     let relay = Relay::from_env();
     runtime()?.block_on(async {
@@ -178,15 +237,18 @@ fn execute(args: &Run, job: Option<&JobRequest>, report: &mut Report) -> Result<
         let guardian_id = guardian.ready().await.ok_or_else(|| guardian_failed(args))?;
         let wait = async {
             let (session, outage) = tokio::select! {
-                connected = outage::connect(args, job) => connected?,
+                connected = reach(args, cron, job) => connected?,
                 received = signals.interruption() => return Err(interrupted(args, received)),
             };
-            let held = wait_for_leases(args, job, (&session, outage), &mut signals, report).await?;
+            let held = wait_for_leases(args, job.as_ref(), (&session, outage), signals, report).await?;
             Ok((session, held))
         };
         let (session, Some(held)) = systemd::reset_watchdog_during(relay.as_ref(), wait).await? else {
             return Ok(Exit::Done);
         };
+        if let Some(job) = job {
+            job.describe(report);
+        }
         let cluster = session.cluster().unwrap_or_default();
         let marker = held.marker().map(Guard::grant);
         let mut environment = environment::variables(args, &cluster, report, marker, guardian_id);
@@ -222,7 +284,7 @@ async fn wait_for_leases(
         }
         Ok((Acquisition::Done(refusal), _)) => {
             if let Some(job) = job {
-                job.skip(&args.names[0], *refusal, report);
+                job.skip(args, *refusal, report);
             }
             Ok(None)
         }

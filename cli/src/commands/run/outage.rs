@@ -7,7 +7,6 @@ use input::duration::GoDuration;
 use tenure_client::Session;
 
 use super::args::Run;
-use super::job::JobRequest;
 use crate::exit::{Exit, Failure, escaped};
 use crate::output::say;
 use crate::usage::is_given;
@@ -15,15 +14,13 @@ use crate::usage::is_given;
 /// The pause between two attempts to reach the cluster.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
-/// Connects. For a job, retries for `--patience` if that is given, and otherwise for as long as the
-/// job would wait for its lease. Also returns the time that the failed attempts took.
-pub(crate) async fn connect(args: &Run, job: Option<&JobRequest>) -> Result<(Session, Duration), Failure> {
-    let Some(job) = job else { return Ok((args.cluster.connect_reporting_outages().await?, Duration::ZERO)) };
-    let patience = if is_given("--patience") {
-        Some(args.cluster.patience)
-    } else {
-        job.timeout(args).map(|(timeout, _)| timeout)
-    };
+/// Connects. For a job, retries for `--patience` if that is given, and otherwise for its
+/// `timeout`. Also returns the time that the failed attempts took.
+pub(crate) async fn connect(args: &Run, timeout: Option<Duration>) -> Result<(Session, Duration), Failure> {
+    if args.job_flag().is_none() {
+        return Ok((args.cluster.connect_reporting_outages().await?, Duration::ZERO));
+    }
+    let patience = if is_given("--patience") && !args.repeat { Some(args.cluster.patience) } else { timeout };
     let (began, mut spent) = (Instant::now(), Duration::ZERO);
     loop {
         let failure = match probe(args).await {

@@ -62,6 +62,7 @@ pub(crate) async fn end_job(
     let (grant, is_occurrence) = (job.grant().clone(), job.key().is_some());
     let end = match report.outcome {
         _ if report.is_success() => JobEnd::SUCCEEDED,
+        _ if matches!(why, Some(StopReason::MaxTime(_))) => JobEnd::TIMED_OUT,
         Outcome::Failed if !report.interrupted => JobEnd::FAILED,
         _ => JobEnd::TERMINATED,
     };

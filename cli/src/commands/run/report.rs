@@ -81,6 +81,9 @@ pub(crate) struct Report {
     /// The key of the occurrence, with `--once-each` or `--once-for`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) occurrence: Option<String>,
+    /// With `--cron`: the scheduled time, in Unix milliseconds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) scheduled_at_ms: Option<u64>,
     /// How long the run waited for its leases.
     pub(crate) waited_ms: u64,
     /// How long the process tree existed, if the command started.
@@ -111,7 +114,7 @@ impl Report {
     }
 
     /// Writes the report to stdout with `--json`, and to a file with `--report`.
-    pub(crate) fn write(&self, to_stdout: bool, file: Option<File>) -> io::Result<()> {
+    pub(crate) fn write(&self, to_stdout: bool, file: Option<&File>) -> io::Result<()> {
         let line = json_line(self)?;
         let saved = file.map_or(Ok(()), |mut file| file.write_all(line.as_bytes()));
         if to_stdout {

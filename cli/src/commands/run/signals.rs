@@ -37,7 +37,11 @@ impl ReceivedSignal {
 }
 
 /// A stream of the signals in [`FORWARDED`].
-pub(crate) struct Signals(UnboundedReceiver<ReceivedSignal>);
+pub(crate) struct Signals {
+    received: UnboundedReceiver<ReceivedSignal>,
+    /// Whether the stream has returned a signal that requests termination.
+    pub(crate) has_ended: bool,
+}
 
 impl Signals {
     /// Blocks the signals in this thread and in the threads that it starts later. Then starts a
@@ -55,13 +59,16 @@ impl Signals {
                 }
             }
         })?;
-        Ok(Signals(received))
+        Ok(Signals { received, has_ended: false })
     }
 
     /// Receives the next signal. Cancel-safe.
     pub(crate) async fn next(&mut self) -> ReceivedSignal {
-        match self.0.recv().await {
-            Some(received) => received,
+        match self.received.recv().await {
+            Some(received) => {
+                self.has_ended |= received.ends();
+                received
+            }
             None => std::future::pending().await,
         }
     }

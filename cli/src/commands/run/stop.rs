@@ -1,5 +1,6 @@
 //! The reasons for which `tenure run` stops its command, and the error and exit code of each.
 
+use input::duration::GoDuration;
 use tenure_client::LossReason;
 
 use crate::exit::{Exit, Failure, lease_names, quoted};
@@ -13,6 +14,8 @@ pub(crate) enum StopReason {
     Lost(String, LossReason),
     /// The health check failed.
     Unhealthy(String),
+    /// The command has run for this long, which is `--max-time`.
+    MaxTime(GoDuration),
     /// The guardian has died or does not respond.
     GuardianFailed,
 }
@@ -30,6 +33,10 @@ impl StopReason {
             StopReason::NotExtended => {
                 let why = "no extend succeeded in time, or this process was suspended";
                 (Exit::Unavailable, "lost", format!("{leases} ran out: {why}"))
+            }
+            // The exit code is that of timeout(1).
+            StopReason::MaxTime(limit) => {
+                (Exit::Command(124), "timed_out", format!("{gave_up}the run has reached --max-time {limit}"))
             }
             StopReason::Unhealthy(why) => (Exit::Unavailable, "unwell", format!("{gave_up}{why}")),
             StopReason::GuardianFailed => (

@@ -41,7 +41,7 @@ pub(crate) struct Supervisor<'a> {
     /// The leases that this run extends.
     held: Held,
     guardian: GuardianHandle,
-    signals: Signals,
+    signals: &'a mut Signals,
     report: &'a mut Report,
     /// The shortest hold time of the leases.
     hold: Duration,
@@ -63,7 +63,7 @@ impl<'a> Supervisor<'a> {
         session: Session,
         held: Held,
         guardian: GuardianHandle,
-        signals: Signals,
+        signals: &'a mut Signals,
         report: &'a mut Report,
     ) -> Supervisor<'a> {
         let ttl = held.guards().map(|guard| guard.grant().ttl()).min().unwrap_or(args.ttl);
@@ -136,6 +136,7 @@ impl<'a> Supervisor<'a> {
                     self.send_belief();
                     self.poll_health().await;
                     self.poll_drain();
+                    self.poll_max_time();
                     if self.acknowledged.is_some_and(|belief| self.session.now() >= belief.takeover_at()) {
                         return false;
                     }
@@ -207,6 +208,19 @@ impl<'a> Supervisor<'a> {
     fn on_interruption(&mut self) {
         self.report.interrupted |= !self.is_ending();
         self.abandon_drain("a signal ended the wait");
+    }
+
+    fn poll_max_time(&mut self) {
+        let Some(limit) =
+            self.args.max_time.filter(|limit| self.started_at.until(self.session.now()) >= *limit)
+        else {
+            return;
+        };
+        self.abandon_drain("they outlasted --max-time");
+        if !self.is_ending() {
+            self.set_reason(StopReason::MaxTime(limit.into()));
+            self.guardian.send(&Order::End);
+        }
     }
 
     fn poll_drain(&mut self) {
@@ -298,7 +312,7 @@ impl<'a> Supervisor<'a> {
     }
 
     /// Releases the leases, and returns the result. The process tree must be empty.
-    async fn end(mut self) -> Result<Exit, Failure> {
+    async fn end(self) -> Result<Exit, Failure> {
         let refusal = self.held.guards().find_map(|guard| Some((guard.grant().name(), guard.ending()?)));
         let why = match (self.why, refusal) {
             // Prefer the cluster's reason if it has arrived by now.
@@ -313,7 +327,7 @@ impl<'a> Supervisor<'a> {
             Held::Leases(guards) => {
                 release_all(self.args, &self.session, &guards, why.as_ref(), self.report).await
             }
-            Held::Job(job) => end_job(self.args, *job, why.as_ref(), &mut self.signals, self.report).await,
+            Held::Job(job) => end_job(self.args, *job, why.as_ref(), self.signals, self.report).await,
         }
         match (why, self.report.command_exit_code) {
             (Some(why), _) => Err(why.failure(&names)),

@@ -5,6 +5,7 @@ mod nested;
 mod occurrences;
 mod once;
 mod pools;
+mod schedules;
 mod scripting;
 mod several;
 mod units;

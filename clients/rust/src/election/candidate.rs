@@ -14,6 +14,8 @@ pub struct Health {
     pub healthy: bool,
     /// Whether the candidate holds the lease.
     pub leading: bool,
+    /// Whether the session has a connection to a member.
+    pub connected: bool,
     /// The state, for people.
     pub reason: String,
 }
@@ -71,16 +73,21 @@ impl Candidate {
         if state.activity == Some(Activity::Lead) { None } else { state.term.take() }
     }
 
-    pub(super) fn health(&self, now: Instant) -> Health {
+    pub(super) fn health(&self, now: Instant, connected: bool) -> Health {
         let state = self.state();
-        let not_leading = |healthy, reason| Health { healthy, leading: false, reason };
+        let not_leading = |healthy, reason| Health { healthy, leading: false, connected, reason };
         if let Some(failure) = &state.failure {
             return not_leading(false, format!("lead has failed: {failure}"));
         }
         let Some(term) = &state.term else { return not_leading(true, "not leading".to_owned()) };
         let token = term.token();
         match term.lost_at(now) {
-            None => Health { healthy: true, leading: true, reason: format!("leading with token {token}") },
+            None => Health {
+                healthy: true,
+                leading: true,
+                connected,
+                reason: format!("leading with token {token}"),
+            },
             Some(at) if state.activity == Some(Activity::Lead) && at.until(now) >= term.grant().ttl() => {
                 let reason =
                     format!("the work still runs one ttl after token {token} was lost; restart the program");

@@ -7,12 +7,10 @@
 //! | `lead` | campaigning and working for a service's whole life |
 //! | `observer` | following the leader |
 //! | `revocation` | a leader's watch of its own lease |
-//! | `retry` | which errors waiting can cure |
 
 mod candidate;
 mod lead;
 mod observer;
-mod retry;
 mod revocation;
 mod term;
 
@@ -25,9 +23,9 @@ use api::wire::{Code, Problem};
 pub use candidate::Health;
 use candidate::{Activity, Candidate};
 pub use observer::{Leader, Observer};
-use retry::Retry;
 pub use term::Term;
 
+use crate::retry::Retry;
 use crate::stop_margin::StopMargin;
 use crate::warning::warn;
 use crate::{Acquire, EnvError, Error, Namespace, Session};
@@ -148,8 +146,13 @@ impl Election {
     /// The state of this candidate, for a liveness probe. Makes no request.
     pub fn health(&self) -> Health {
         match self.session.shared.mailbox.origin.check() {
-            Ok(()) => self.candidate.health(self.session.now()),
-            Err(error) => Health { healthy: false, leading: false, reason: error.to_string() },
+            Ok(()) => self.candidate.health(
+                self.session.now(),
+                self.session.shared.mailbox.is_connected() && !self.session.shared.closing.is_requested(),
+            ),
+            Err(error) => {
+                Health { healthy: false, leading: false, connected: false, reason: error.to_string() }
+            }
         }
     }
 
@@ -224,6 +227,6 @@ impl Election {
             None => self.session.default_holder().await?,
         };
         let (name, ttl, value) = (self.name.clone(), self.ttl, self.value.clone());
-        self.session.hold_queued(Acquire { namespace, name, holder, ttl, value, timeout: None }).await
+        self.session.hold_as_standby(Acquire { namespace, name, holder, ttl, value, timeout: None }).await
     }
 }

@@ -3,7 +3,7 @@
 use api::wire;
 
 use super::Election;
-use super::retry::Retry;
+use crate::retry::Retry;
 use crate::{Error, Unavailable, Watcher};
 
 /// The leader of an election.

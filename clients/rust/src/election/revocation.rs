@@ -4,7 +4,7 @@
 
 use api::wire::{self, Code, Problem, What};
 
-use super::retry::Retry;
+use crate::retry::Retry;
 use crate::{Error, Grant, LossReason, Session};
 
 /// Records a revoke or the end of `grant`. Returns only if the endpoints belong to another cluster.

@@ -1,10 +1,12 @@
 //! Records that a job has seen its cancellation. Its work may then be incomplete, so it cannot succeed.
 
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use api::rules::Quoted;
 use api::wire::{Code, Problem};
 
+use super::end::JobEnd;
 use crate::{Error, LossReason, Unavailable};
 
 #[derive(Clone, Debug)]
@@ -12,6 +14,8 @@ pub(super) enum Cause {
     /// A lease is lost, or within the stop margin.
     Loss(LossReason),
     Close,
+    /// The job has run for this long, which is its limit.
+    MaxTime(Duration),
 }
 
 /// The first cause that the program has seen. Clones share it.
@@ -29,16 +33,28 @@ impl Cancellation {
 }
 
 impl Cause {
+    /// How a job with this cancellation is reported.
+    pub(super) fn end(&self) -> JobEnd {
+        if matches!(self, Cause::MaxTime(_)) { JobEnd::TIMED_OUT } else { JobEnd::TERMINATED }
+    }
+
     pub(super) fn reason(self) -> LossReason {
         match self {
             Cause::Loss(why) => why,
+            Cause::MaxTime(limit) => LossReason::Ended(Problem::new(
+                Code::Ending,
+                format!("it has reached its max_time of {limit:?}"),
+            )),
             Cause::Close => LossReason::Ended(Problem::new(Code::Ending, "the session is closing")),
         }
     }
 
     /// The error of a job that reports a success after its cancellation.
     pub(super) fn error(&self, name: &str) -> Error {
-        let Cause::Loss(why) = self else { return Error::Unavailable(Unavailable::Closed) };
+        if matches!(self, Cause::Close) {
+            return Error::Unavailable(Unavailable::Closed);
+        }
+        let why = self.clone().reason();
         let message = format!(
             "job {} was cancelled ({why}), so its work may be incomplete. This run does not count as a success",
             Quoted(name)

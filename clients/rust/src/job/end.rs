@@ -21,6 +21,8 @@ impl JobEnd {
     pub const FAILED: JobEnd = JobEnd { outcome: "failed", exit_code: None, is_done: false };
     /// The job was stopped before its end, so the next waiter runs it.
     pub const TERMINATED: JobEnd = JobEnd { outcome: "terminated", exit_code: None, is_done: false };
+    /// The job was stopped at its longest run time, so the next waiter runs it.
+    pub const TIMED_OUT: JobEnd = JobEnd { outcome: "timed_out", exit_code: None, is_done: false };
 
     /// Adds a process's exit code to the report of an occurrence.
     #[must_use]

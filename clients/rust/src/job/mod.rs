@@ -75,6 +75,8 @@ pub(crate) struct Attempt {
     pub(crate) marker: Option<Guard>,
     /// `None` if the cluster keeps no reports.
     pub(crate) reporter: Option<Reporter>,
+    /// The longest run time, and when the job reaches it.
+    pub(crate) max_time: Option<(Duration, Instant)>,
 }
 
 impl Job {
@@ -173,17 +175,21 @@ impl Job {
     }
 
     /// Resolves when the job must stop: a lease is lost, the
-    /// [stop margin](crate::OnceOptions::stop_margin) is reached, or the session is closing. Once it
+    /// [stop margin](crate::OnceOptions::stop_margin) or the [longest run time](crate::OnceOptions::max_time)
+    /// is reached, or the session is closing. Once it
     /// has resolved, [`Job::finish`] fails. The future is cancel safe and does not borrow the job.
     pub fn cancelled(&self) -> impl Future<Output = LossReason> + Send + use<> {
         let reached = |guard: &Guard| self.margin.reached(guard.grant().clone());
         let margin = first(reached(&self.guard), self.marker().map(reached));
         let lost = self.lost();
+        let overrun = self.overrun();
         let closing = self.session.shared.closing.clone();
         let cancellation = self.cancellation.clone();
         async move {
             // This needs no waker, because `lost` wakes the task at each check of the clock.
-            let delivered = poll_fn(|_| cancellation.cause().cloned().map_or(Poll::Pending, Poll::Ready));
+            let delivered = poll_fn(|_| {
+                cancellation.cause().cloned().or_else(&overrun).map_or(Poll::Pending, Poll::Ready)
+            });
             let cause = tokio::select! {
                 biased;
                 loss = lost => Cause::Loss(loss.why),
@@ -202,8 +208,17 @@ impl Job {
             self.deliver_loss();
         } else if self.session.shared.closing.is_requested() {
             self.cancellation.deliver(Cause::Close);
+        } else if let Some(cause) = self.overrun()() {
+            self.cancellation.deliver(cause);
         }
         self.cancellation.cause().is_some()
+    }
+
+    /// A check of the longest run time that does not borrow the job.
+    fn overrun(&self) -> impl Fn() -> Option<Cause> + Send + Sync + use<> {
+        let max_time = self.attempt().and_then(|attempt| attempt.max_time);
+        let clock = self.session.shared.clock.clone();
+        move || max_time.filter(|(_, end)| clock.now() >= *end).map(|(limit, _)| Cause::MaxTime(limit))
     }
 
     /// Records a success: starts the cooldown that marks the job as done, and releases its lease.
@@ -230,11 +245,12 @@ impl Job {
     /// The general form of [`Job::finish`] and [`Job::fail`].
     pub async fn end(mut self, end: JobEnd) -> JobReceipt {
         let Some(cause) = self.cancellation.cause() else { return self.record(end).await };
+        let stopped = cause.end();
         if end.outcome != JobEnd::SUCCEEDED.outcome {
-            return self.record(JobEnd { outcome: JobEnd::TERMINATED.outcome, ..end }).await;
+            return self.record(JobEnd { outcome: stopped.outcome, ..end }).await;
         }
         let cooldown = Err(cause.error(self.grant().name()));
-        JobReceipt { cooldown, ..self.record(JobEnd::TERMINATED.exit_code(end.exit_code)).await }
+        JobReceipt { cooldown, ..self.record(stopped.exit_code(end.exit_code)).await }
     }
 
     async fn record(&mut self, end: JobEnd) -> JobReceipt {

@@ -4,7 +4,7 @@
 //! changes the result of a call.
 
 use api::rules::Quoted;
-use api::wire::{self, Call, Code, JOBS_CLUSTER_VERSION};
+use api::wire::{self, Call, Code, JOBS_CLUSTER_VERSION, SCHEDULES_CLUSTER_VERSION};
 use chrono::Utc;
 use tokio::sync::oneshot;
 
@@ -22,6 +22,8 @@ pub(crate) struct Reporter {
     /// The grant of the job's name.
     grant: Grant,
     started: Instant,
+    /// Whether the cluster knows the outcomes of timeouts.
+    has_timeouts: bool,
     /// Shared with the job.
     pub(super) cancellation: Cancellation,
     /// The next report. `None` once the end has been sent.
@@ -31,33 +33,52 @@ pub(crate) struct Reporter {
 impl Reporter {
     /// Reports the start of a run. Returns `None` if the cluster keeps no reports: an old member could
     /// not parse the frame, and would fail the other calls in flight with it.
-    pub(crate) async fn start(welcome: &wire::Welcome, guard: &Guard, key: &str) -> Option<Reporter> {
+    pub(crate) async fn start(
+        welcome: &wire::Welcome,
+        guard: &Guard,
+        subject: wire::Report,
+    ) -> Option<Reporter> {
+        let reporter = Reporter::new(welcome, guard, subject)?;
+        reporter.send(reporter.report.clone()?).await;
+        Some(reporter)
+    }
+
+    /// Reports that the holder of a marker has waited for the job's lease in vain.
+    pub(crate) async fn wait_timed_out(welcome: &wire::Welcome, marker: &Guard, subject: wire::Report) {
+        let end = wire::Report { outcome: Some("wait_timed_out".to_owned()), ran_ms: Some(0), ..subject };
+        if welcome.cluster_version >= Some(SCHEDULES_CLUSTER_VERSION)
+            && let Some(reporter) = Reporter::new(welcome, marker, end)
+        {
+            reporter.report_end().await;
+        }
+    }
+
+    /// `subject` names the job, its occurrence and its schedule.
+    fn new(welcome: &wire::Welcome, guard: &Guard, subject: wire::Report) -> Option<Reporter> {
         welcome.cluster_version.filter(|version| *version >= JOBS_CLUSTER_VERSION)?;
         let (session, grant) = (guard.session.clone(), guard.grant().clone());
         let report = wire::Report {
             namespace: grant.namespace().to_owned(),
-            name: grant.name().to_owned(),
             token: grant.token(),
             instance: Some(grant.instance()),
-            occurrence: key.to_owned(),
             started_at_ms: Utc::now().timestamp_millis().try_into().unwrap_or_default(),
-            ..wire::Report::default()
+            ..subject
         };
-        let reporter = Reporter {
+        Some(Reporter {
+            has_timeouts: welcome.cluster_version >= Some(SCHEDULES_CLUSTER_VERSION),
             started: session.now(),
             session,
             grant,
             cancellation: Cancellation::default(),
-            report: Some(report.clone()),
-        };
-        reporter.send(report).await;
-        Some(reporter)
+            report: Some(report),
+        })
     }
 
     /// Records the end now, so that a slow release does not count as part of the run.
     pub(crate) fn stop(&mut self, end: JobEnd) {
         if let Some(report) = self.report.as_mut().filter(|report| report.outcome.is_none()) {
-            report.outcome = Some(end.outcome.to_owned());
+            let is_known = self.has_timeouts || end.outcome != JobEnd::TIMED_OUT.outcome;
+            report.outcome = Some(if is_known { end } else { JobEnd::TERMINATED }.outcome.to_owned());
             report.ran_ms = Some(millis(self.started.until(self.session.now())));
             report.exit_code = end.exit_code;
         }
@@ -87,8 +108,8 @@ impl Reporter {
 
 impl Drop for Reporter {
     fn drop(&mut self) {
-        let has_failed = self.grant.is_held() && self.cancellation.cause().is_none();
-        self.stop(if has_failed { JobEnd::FAILED } else { JobEnd::TERMINATED });
+        let end = if self.grant.is_held() { JobEnd::FAILED } else { JobEnd::TERMINATED };
+        self.stop(self.cancellation.cause().map_or(end, |cause| cause.end()));
         let Some(report) = self.report.take() else { return };
         let (session, mailbox) = (&self.session, &self.session.shared.mailbox);
         mailbox.post(Command::Ask {

@@ -84,6 +84,7 @@ pub(super) fn with_deadline(
         | Call::Queues(_)
         | Call::Search(_)
         | Call::Jobs(_)
+        | Call::Schedule(_)
         | Call::Check(_)
         | Call::Watch(_)
         | Call::Cancel(_) => {}

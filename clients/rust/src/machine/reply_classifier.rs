@@ -94,6 +94,7 @@ fn fits_whole(call: &Call, reply: &Reply) -> bool {
         | (Call::Queues(_), Reply::Queues(_))
         | (Call::Search(_), Reply::Rows(_))
         | (Call::Jobs(_), Reply::Jobs(_))
+        | (Call::Schedule(_), Reply::Schedule(_))
         | (Call::Pin(_) | Call::Unpin(_) | Call::Report(_) | Call::ForgetJob(_), Reply::Done)
         | (Call::Watch(_), Reply::Watching(_))
         | (Call::History(_), Reply::Ends(_))

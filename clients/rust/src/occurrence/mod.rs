@@ -68,8 +68,15 @@ impl Session {
     /// | `lost` | a lease was lost before the job could start, and the timeout has passed |
     ///
     /// With `at_most_once`, also see [`Error::may_count_as_done`].
-    pub async fn once_for(
+    pub async fn once_for(&self, acquire: Acquire, key: &str, options: OnceOptions) -> Result<Once, Error> {
+        self.once_in(None, acquire, key, options).await
+    }
+
+    /// Like [`Session::once_for`], and reports the schedule of `plan`. Only for the `tenure` command.
+    #[doc(hidden)]
+    pub async fn once_in(
         &self,
+        plan: Option<&wire::SchedulePlan>,
         mut acquire: Acquire,
         key: &str,
         options: OnceOptions,
@@ -87,7 +94,7 @@ impl Session {
             acquire.holder = self.default_holder().await?;
         }
         let marker = Acquire { name: marker, value: None, ..acquire.clone() };
-        let request = Request { wait, welcome, acquire, marker, key, remember, options };
+        let request = Request { wait, welcome, acquire, marker, key, remember, options, plan };
         // A close must leave this call time to release a lease that it has won.
         let _registration = self.shared.closing.register();
         loop {
@@ -119,6 +126,7 @@ struct Request<'a> {
     key: &'a str,
     remember: Duration,
     options: OnceOptions,
+    plan: Option<&'a wire::SchedulePlan>,
 }
 
 impl Request<'_> {
@@ -137,14 +145,18 @@ impl Request<'_> {
         let guard = match result {
             Ok(guard) => guard,
             Err(error) => {
+                let has_timed_out = matches!(&error, Error::Refused(it) | Error::Unknown(crate::Unknown { last: Some(it), .. }) if it.code == Code::StillHeld);
+                if has_timed_out {
+                    Reporter::wait_timed_out(&self.welcome, &marker, self.subject()).await;
+                }
                 // Wait for the response, because a program often exits after an error.
                 let _ = release::while_held(&marker).await;
                 return Err(self.explain_cooldown(error));
             }
         };
-        let reporter = Reporter::start(&self.welcome, &guard, self.key).await;
+        let reporter = Reporter::start(&self.welcome, &guard, self.subject()).await;
         let (key, remember) = (self.key.to_owned(), self.remember);
-        let mut attempt = Attempt { key, remember, marker: Some(marker), reporter };
+        let mut attempt = Attempt { key, remember, marker: Some(marker), reporter, max_time: None };
         let can_start =
             |guard: &Guard| !self.options.margin.is_reached(guard.grant()) && guard.ending().is_none();
         if guard.session.shared.closing.is_requested()
@@ -161,7 +173,19 @@ impl Request<'_> {
             let _ = Job::occurrence(guard, attempt, self.options.margin).end(JobEnd::TERMINATED).await;
             return Err(error);
         }
+        attempt.max_time = self.options.max_time.map(|limit| (limit, guard.session.now().after(limit)));
         Ok(Some(Once::Due(Job::occurrence(guard, attempt, self.options.margin))))
+    }
+
+    /// What all reports of this call have in common.
+    fn subject(&self) -> wire::Report {
+        wire::Report {
+            name: self.acquire.name.clone(),
+            occurrence: self.key.to_owned(),
+            cron: self.plan.map(|plan| plan.cron.clone()),
+            zone: self.plan.map(|plan| plan.zone.clone()),
+            ..wire::Report::default()
+        }
     }
 
     /// A cooldown of `NAME` says nothing about this occurrence, but its message says "done".

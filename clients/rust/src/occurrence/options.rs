@@ -21,6 +21,7 @@ pub struct OnceOptions {
     /// The unit from which the key was derived, if it was.
     pub(super) unit: Option<TimeUnit>,
     pub(super) margin: StopMargin,
+    pub(super) max_time: Option<Duration>,
 }
 
 impl OnceOptions {
@@ -36,6 +37,13 @@ impl OnceOptions {
     #[must_use]
     pub fn at_most_once(self, at_most_once: bool) -> OnceOptions {
         OnceOptions { at_most_once, ..self }
+    }
+
+    /// [Cancels](crate::Job::cancelled) the job when it has run for this long. The next waiter then
+    /// runs the occurrence.
+    #[must_use]
+    pub fn max_time(self, max_time: impl Into<Option<Duration>>) -> OnceOptions {
+        OnceOptions { max_time: max_time.into(), ..self }
     }
 
     /// Adds the checks and the default `remember` of `once_each`, for a program that passes a key

@@ -74,7 +74,13 @@ impl FakeLease {
     /// A job that is due, as [`Session::once_each`] and [`Session::once_for`] return it. It has no
     /// marker.
     pub fn occurrence(&self, key: impl Into<String>) -> Job {
-        let attempt = Attempt { key: key.into(), remember: Duration::ZERO, marker: None, reporter: None };
+        let attempt = Attempt {
+            key: key.into(),
+            remember: Duration::ZERO,
+            marker: None,
+            reporter: None,
+            max_time: None,
+        };
         Job::occurrence(self.guard(), attempt, StopMargin::default())
     }
 

@@ -32,7 +32,7 @@ tags! {
         List(List), Count(Count), History(History), Check(Check), Members(ChangeMembers),
         Tokens(ChangeTokens), Namespaces(ChangeNamespaces), Upgrade(Upgrade), Bulk(Vec<Step>),
         Cancel(Cancel), Queue(GetQueue), Queues(ListQueues), Search(Search), Report(Report),
-        Jobs(ListJobs), ForgetJob(ForgetJob);
+        Jobs(ListJobs), Schedule(GetSchedule), ForgetJob(ForgetJob);
     }
 }
 
@@ -41,7 +41,7 @@ tags! {
         Welcome(Welcome), Granted(Grant), Grants(Vec<Grant>), Released(Released), Ending(Ending),
         Free(Free), Lease(Box<Lease>), Page(Page), Counted(Counted), Watching(Watching), Ends(Ends),
         Members(Members), Tokens(Tokens), Namespaces(Namespaces), Upgraded(Upgraded), Checked(Checked),
-        Queue(LeaseQueue), Queues(Contention), Rows(SearchPage), Jobs(JobPage),
+        Queue(LeaseQueue), Queues(Contention), Rows(SearchPage), Jobs(JobPage), Schedule(SchedulePlan),
         Bulk(Vec<Reply>), Error(ErrorJson) => error_reply;
         Done, Cancelled
     }

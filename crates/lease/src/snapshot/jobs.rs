@@ -38,7 +38,8 @@ pub(super) fn decode(
                 .validate_capacity(&key.namespace, key.name.as_str(), || table.has_reserves())
                 .is_ok(),
         };
-        if !fits || token >= table.next_token || last.as_ref() > Some(&key) {
+        let is_supported = attempt.report.since() <= table.settings.cluster_version;
+        if !fits || !is_supported || token >= table.next_token || last.as_ref() > Some(&key) {
             return reader.damaged();
         }
         table.jobs.add(key.clone(), attempt);

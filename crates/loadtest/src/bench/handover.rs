@@ -258,6 +258,7 @@ impl Queue {
             ttl_ms: Some(TTL_MS),
             value: None,
             timeout_ms: None,
+            standby: None,
         });
         let sender = self.sender.clone();
         let task = tokio::spawn(async move {

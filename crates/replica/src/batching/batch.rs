@@ -454,7 +454,10 @@ fn size_of_command(command: &Command) -> usize {
         }
         Command::Pin { key, entity, why } => size_of_key(key) + entity.as_str().len() + why.as_str().len(),
         Command::Unpin { key, entity } => size_of_key(key) + entity.as_str().len(),
-        Command::Report { report, .. } => report.occurrence.as_str().len(),
+        Command::Report { report, .. } => {
+            report.occurrence.as_str().len()
+                + report.schedule.as_ref().map_or(0, |it| it.cron.as_str().len() + it.zone.as_str().len())
+        }
         Command::ForgetJob { key } => size_of_key(key),
         Command::Reclaim(_) => lease::NAMESPACE_BYTES_MAX,
         Command::Set { changes, .. } => FIXED * changes.len(),

@@ -3,7 +3,7 @@
 //! Names follow [Prometheus' conventions](https://prometheus.io/docs/practices/naming/), except for
 //! six counters that were released without `_total`. Metrics that Juju also has use Juju's names.
 
-use api::wire::LimitUsage;
+use api::wire::{LimitUsage, ScheduleView};
 use lease::Job;
 
 use super::limits::{is_nearly_full, ratio};
@@ -56,6 +56,14 @@ const JOBS: &[Metric] = &[
         "When the job's last attempt started, on its runner's wall clock.",
         |it| by_job(it, |job| Some(job.recent().first()?.report.started_at_ms)),
     ),
+    Gauge.of(
+        "tenure_job_overdue_occurrences",
+        "For a job with a schedule: the occurrences that it has missed since its last success, at most 64.",
+        |it| by_schedule(it, |schedule| schedule.overdue),
+    ),
+    Gauge.of("tenure_job_next_run_timestamp_seconds", "The next scheduled time of such a job.", |it| {
+        by_schedule(it, |schedule| schedule.next_at_ms / 1_000)
+    }),
 ];
 
 const LATENCY: &[Metric] = &[
@@ -299,6 +307,17 @@ fn by_job(sample: &Sample, unix_ms: fn(&Job) -> Option<u64>) -> Vec<Series> {
         Series::new(unix_ms(job).unwrap_or_default() / 1_000)
             .label("job_namespace", namespace.as_str())
             .label("job_name", name.as_str())
+    });
+    series.collect()
+}
+
+fn by_schedule(sample: &Sample, value: fn(&ScheduleView) -> u64) -> Vec<Series> {
+    let series = sample.schedules.iter().map(|(key, schedule)| {
+        Series::new(value(schedule))
+            .label("job_namespace", key.namespace.as_str())
+            .label("job_name", key.name.as_str())
+            .label("cron", schedule.cron.as_str())
+            .label("zone", schedule.zone.as_str())
     });
     series.collect()
 }

@@ -50,6 +50,8 @@ pub(crate) struct Sample {
     pub(crate) renewal_error: Option<String>,
     /// The id of an invitation for voters, and the number that it asks for.
     pub(crate) voters_wanted: Option<(lease::CredentialId, u8)>,
+    /// The jobs that have a schedule. Only a scrape reads them.
+    pub(crate) schedules: Vec<(lease::Key, api::wire::ScheduleView)>,
     /// The digest of `auth.bindings`.
     pub(crate) bindings: String,
     /// Why the keys of an issuer of JWTs are not current.

@@ -32,7 +32,12 @@ fn one_job() -> lease::Jobs {
         value: None,
     };
     let end = Some(AttemptEnd { outcome: AttemptOutcome::Succeeded, ran_ms: 60_000, exit_code: None });
-    let report = lease::Report { occurrence: Name::parse("1").unwrap(), started_at_ms: 1_000_000, end };
+    let report = lease::Report {
+        occurrence: Name::parse("1").unwrap(),
+        started_at_ms: 1_000_000,
+        end,
+        schedule: None,
+    };
     let commands = [
         Command::Initialize { cluster_version: lease::JOBS_SINCE },
         Command::Claim(claim),
@@ -99,6 +104,13 @@ fn sample() -> Sample {
         own_cas: Vec::new(),
         moved_voter: None,
         overrides_addresses: false,
+        schedules: vec![(
+            lease::Key {
+                namespace: lease::Namespace::parse("default").unwrap(),
+                name: lease::Name::parse("job").unwrap(),
+            },
+            Default::default(),
+        )],
         endpoint: None,
         renewal_error: None,
         voters_wanted: None,

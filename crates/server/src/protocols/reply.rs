@@ -34,6 +34,7 @@ pub(super) fn reply(reply: Reply) -> Response {
         Reply::Queue(queue) => Json(queue).into_response(),
         Reply::Queues(queues) => Json(queues).into_response(),
         Reply::Rows(rows) => Json(rows).into_response(),
+        Reply::Schedule(plan) => Json(plan).into_response(),
         Reply::Jobs(jobs) => Json(jobs).into_response(),
         Reply::Members(members) => Json(members).into_response(),
         Reply::Tokens(tokens) => Json(tokens).into_response(),

@@ -22,6 +22,7 @@ mod calls;
 mod describe;
 #[cfg(test)]
 pub(crate) mod fake;
+mod idle_time;
 mod invitations;
 mod legacy_spelling;
 mod monitoring;
@@ -33,6 +34,7 @@ mod replies;
 mod responder;
 mod rights;
 mod search;
+mod standbys;
 #[cfg(test)]
 mod tests;
 
@@ -91,6 +93,8 @@ pub(crate) struct Service {
     held: AtomicU64,
     legacy: LegacySpelling,
     scans: search::ScanThread,
+    idle: idle_time::IdleTime,
+    pub(crate) standbys: standbys::Standbys,
     cluster: u128,
     /// Whether this member joins, or has joined, an existing cluster.
     joins: bool,
@@ -126,6 +130,8 @@ impl Service {
             first_token: AtomicBool::new(false),
             held: AtomicU64::new(0),
             scans: search::ScanThread::default(),
+            idle: idle_time::IdleTime::default(),
+            standbys: standbys::Standbys::default(),
             cluster,
             joins: false,
             former: BTreeSet::new(),
@@ -149,7 +155,16 @@ impl Service {
 
     /// Converts the result of a call to its reply.
     pub(crate) fn reply_of(&self, result: CallResult) -> api::wire::Reply {
+        let idle = match &result {
+            CallResult::Ends { ends, .. } => self.idle.since_each(ends.iter().map(|(_, end)| end.at)),
+            _ => Vec::new(),
+        };
         let mut reply = result.reply(&mut rand::random);
+        if let api::wire::Reply::Ends(history) = &mut reply {
+            for (item, idle_ms) in history.ends.iter_mut().zip(idle) {
+                item.end.ago_ms += idle_ms;
+            }
+        }
         if let Some(max_ms) = self.extend_after_ms_max {
             replies::time::limit_extend_after(&mut reply, max_ms);
         }
@@ -179,6 +194,7 @@ impl Service {
     /// Periodic upkeep: tends to the legacy spellings, and records the number of held leases.
     pub(crate) fn run_upkeep(&self, status: &Status) {
         self.maintain_legacy_spellings();
+        self.idle.observe(status.reading.now, Instant::now());
         self.held.store(status.held, Ordering::Relaxed);
     }
 
@@ -243,10 +259,11 @@ impl Service {
             | Call::Watch(_)
             | Call::Cancel(_)
             | Call::Queue(_)
+            | Call::Schedule(_)
             | Call::Queues(_) => {
                 responder.reject(Problem::new(
                     Code::NotFound,
-                    "wait, acquire, watch, cancel, queue and queues cannot be submitted as ordinary calls",
+                    "wait, acquire, watch, cancel, schedule, queue and queues cannot be submitted as ordinary calls",
                 ));
             }
         }

@@ -39,6 +39,8 @@ pub(crate) enum PeerQuery {
     Samples,
     /// The response is a [`crate::identity::UsageReport`].
     TokenUsage,
+    /// The response has the number of standbys at the member, for each namespace and name.
+    Standbys(Vec<(String, String)>),
 }
 
 /// A list of queues, limited to the leases that its caller may see.

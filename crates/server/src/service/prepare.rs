@@ -202,8 +202,12 @@ pub(super) fn report(caller: &Caller, report: api::wire::Report) -> PrepareResul
         return Err(Problem::new(Code::BadRequest, message).in_field("instance"));
     }
     let token = parse::token(report.token)?;
-    let command = Command::Report { token, report: parse::report(&report)? };
-    let request = LeaseRequest::of(report.namespace, report.name, LeaseAction::Report(token));
+    let attempt = parse::report(&report)?;
+    let marker =
+        attempt.is_under_marker().then(|| [&report.name, lease::MARKER_INFIX, &report.occurrence].concat());
+    let command = Command::Report { token, report: attempt };
+    let request =
+        LeaseRequest::of(report.namespace, marker.unwrap_or(report.name), LeaseAction::Report(token));
     let draft = Draft::of(&request, report.instance, command, report.deadline_ms)?;
     Ok((request, draft))
 }

@@ -6,7 +6,8 @@ use super::Twin;
 
 impl Twin {
     pub(super) fn report(&mut self, token: Token, report: &Report) -> Result<Outcome, Refusal> {
-        self.require(6)?;
+        let is_new = report.schedule.is_some() || report.end.is_some_and(|end| end.outcome as u8 > 2);
+        self.require(if is_new { 10 } else { 6 })?;
         let (key, holder) = match self.live_grant(token) {
             Ok(key) => (key.clone(), self.leases[&key].grant.clone().unwrap().holder),
             Err(_) => {

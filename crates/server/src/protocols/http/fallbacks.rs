@@ -25,6 +25,7 @@ pub(super) async fn no_query(request: Request, next: Next) -> Response {
             | "/v1/queues"
             | "/v1/search"
             | "/v1/jobs"
+            | "/v1/schedule"
             | "/v1/hello"
     );
     let introspects = uri.path().strip_prefix("/introspection").unwrap_or(uri.path());

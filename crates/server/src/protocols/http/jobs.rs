@@ -1,12 +1,26 @@
 //! HTTP handlers for the reports of jobs.
 
-use api::wire::{Call, ErrorBody, ForgetJob, JobPage, ListJobs, Report};
+use api::wire::{Call, ErrorBody, ForgetJob, GetSchedule, JobPage, ListJobs, Report, SchedulePlan};
 use axum::http::Uri;
 use axum::response::Response;
 
 use super::body::Body;
-use super::respond::{answer, answer_query};
+use super::respond::{answer, answer_query, read_query};
 use crate::protocols::authentication::RequestContext;
+use crate::protocols::reply::json_or_problem;
+
+/// Ask which occurrence of a scheduled job is due.
+#[utoipa::path(
+    get, path = "/v1/schedule", tag = "jobs", params(GetSchedule),
+    responses(
+        (status = 200, description = "What the caller does next", body = SchedulePlan),
+        (status = 400, description = "`bad_request`, also for a wrong clock; `bad_name`, `bad_ttl`", body = ErrorBody),
+        (status = 409, description = "`version`", body = ErrorBody),
+    )
+)]
+pub(super) async fn schedule(context: RequestContext, uri: Uri) -> Response {
+    json_or_problem(async { context.service.schedule(&context.caller, read_query(&uri)?).await }.await)
+}
 
 /// Report the start or the end of an attempt to run a job. Idempotent.
 #[utoipa::path(

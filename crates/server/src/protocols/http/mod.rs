@@ -50,6 +50,7 @@ pub(super) fn routes() -> Router<RouterState> {
         .route("/v1/queues", get(inspect::queues))
         .route("/v1/search", get(inspect::search))
         .route("/v1/report", post(jobs::report))
+        .route("/v1/schedule", get(jobs::schedule))
         .route("/v1/jobs", get(jobs::jobs))
         .route("/v1/jobs/forget", post(jobs::forget_job))
         .route("/v1/whoami", get(inspect::whoami))

@@ -39,7 +39,8 @@ use crate::protocols::session;
         session::session, health::healthz, health::readyz, introspection::depengine, introspection::leases,
         introspection::revoke, introspection::metrics, status::status, inspect::queue, inspect::usage,
         inspect::whoami, status::diagnostics, openapi, inspect::queues, inspect::search, status::recent,
-        jobs::report, jobs::jobs, jobs::forget_job, invitations::list, invitations::change, invitations::join,
+        jobs::schedule, jobs::report, jobs::jobs, jobs::forget_job,
+        invitations::list, invitations::change, invitations::join,
     ),
     components(schemas(ClientFrame, ServerFrame)),
     tags(

@@ -91,6 +91,7 @@ pub(crate) async fn answer_queries(
             Ok(PeerQuery::Report) => serde_json::to_vec(&own_report(&protocols).await.1),
             Ok(PeerQuery::Queue(request)) => serde_json::to_vec(&protocols.service.local_queue(&request)),
             Ok(PeerQuery::Queues(query)) => serde_json::to_vec(&protocols.service.local_queues(query)),
+            Ok(PeerQuery::Standbys(leases)) => serde_json::to_vec(&protocols.service.standbys.of(&leases)),
             Ok(PeerQuery::Samples) => serde_json::to_vec(&protocols.monitor.local_samples()),
             Ok(PeerQuery::TokenUsage) => {
                 serde_json::to_vec(&protocols.service.access_control.token_usage.report())

@@ -75,6 +75,10 @@ fn begin_call(
             let (service, caller) = (Arc::clone(service), Arc::clone(caller));
             spawn(responder, async move { service.queue(&caller, request).await.map(Reply::Queue) });
         }
+        Call::Schedule(request) => {
+            let (service, caller) = (Arc::clone(service), Arc::clone(caller));
+            spawn(responder, async move { service.schedule(&caller, request).await.map(Reply::Schedule) });
+        }
         Call::Queues(request) => {
             let (service, caller) = (Arc::clone(service), Arc::clone(caller));
             spawn(responder, async move { service.queues(&caller, request).await.map(Reply::Queues) });

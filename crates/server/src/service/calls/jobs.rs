@@ -54,12 +54,14 @@ impl Service {
             responder,
             move |table| {
                 let (version, jobs) = look(table);
-                let is_short = jobs.len() <= 1;
+                let has_schedule =
+                    |(_, job, _): &ListedJob| job.recent().iter().any(|it| it.report.schedule.is_some());
+                let is_short = jobs.len() <= 1 && !jobs.iter().any(has_schedule);
                 let reply = move || match version {
                     JOBS_SINCE.. => Reply::Jobs(page_of(&jobs, limit, attempts)),
                     _ => Reply::Error(version_too_low(JOBS_SINCE, version)),
                 };
-                // Copying thousands of attempts would hold the table's lock for too long.
+                // Copying thousands of attempts, or searching a calendar, would hold the table's lock for too long.
                 if is_short { Found::Now(reply()) } else { Found::Later(Box::new(reply)) }
             },
             |reply, _| CallResult::Reply(reply),
@@ -89,6 +91,7 @@ fn page_of(jobs: &[ListedJob], limit: usize, attempts: usize) -> JobPage {
         namespace: key.namespace.as_str().to_owned(),
         name: key.name.as_str().to_owned(),
         attempts: job.recent().iter().take(attempts).map(|attempt| attempt_of(attempt, *live)).collect(),
+        schedule: crate::schedule::view(job, *live, wall_millis(), false),
         last_success: job.last_success().map(|attempt| attempt_of(attempt, *live)),
     };
     let next = (jobs.len() > limit).then(|| page::cursor(&jobs[limit - 1].0));

@@ -14,6 +14,7 @@ pub(super) mod members;
 pub(super) mod namespaces;
 mod queues;
 pub(super) mod reads;
+mod schedule;
 mod search;
 pub(super) mod settings;
 pub(super) mod timeouts;

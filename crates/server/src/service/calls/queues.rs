@@ -35,7 +35,25 @@ impl Service {
             rights::visible(caller, parse::filter(namespace.as_deref(), request.prefix.as_deref(), None)?);
         let limit = page::newest(request.limit)?;
         let query = QueuesQuery { namespace, prefix: filter.prefix, roots: filter.roots, limit };
-        self.at_leader(&PeerQuery::Queues(query.clone()), || self.local_queues(query)).await
+        let mut found =
+            self.at_leader(&PeerQuery::Queues(query.clone()), || self.local_queues(query)).await?;
+        if request.standbys && !found.queues.is_empty() {
+            self.count_standbys(&mut found.queues).await?;
+        }
+        Ok(found)
+    }
+
+    async fn count_standbys(&self, queues: &mut [QueueSummary]) -> Result<(), Problem> {
+        let _query = admit(&self.peers.queue_reads)?;
+        let leases: Vec<_> =
+            queues.iter().map(|queue| (queue.namespace.clone(), queue.name.clone())).collect();
+        let mut by_member = vec![self.standbys.of(&leases)];
+        by_member.extend(self.ask_others::<Vec<u64>>(&PeerQuery::Standbys(leases)).await);
+        for (index, queue) in queues.iter_mut().enumerate() {
+            let standbys = by_member.iter().filter_map(|counts| counts.get(index)).sum();
+            queue.standbys = Some(queue.waiters.min(standbys));
+        }
+        Ok(())
     }
 
     /// Returns the result of `local` if this member leads, and otherwise the leader's response to
@@ -130,6 +148,7 @@ impl Service {
             held,
             holder,
             waiters: view.waiters as u64,
+            standbys: None,
             first: waiter_of(&view.first, now),
         }
     }

@@ -104,6 +104,7 @@ impl Service {
         let api::wire::Acquire { namespace, name, holder, .. } = &acquire;
         let scope = Scope::Lease { namespace, name, holder: Some(holder) };
         let mut permit = self.permit(caller, identity::Operation::Claim, scope)?;
+        let is_standby = acquire.standby == Some(true);
         let what = WaitKind::Acquire { can_return: acquire.instance.is_some() };
         let prepared = caller.take(Resource::Acquires).map_err(rights::exhausted).and_then(|slot| {
             permit.share = slot;
@@ -119,11 +120,15 @@ impl Service {
         let responder = AuditedResponder::for_acquire(permit, responder);
         let key = claim.key.clone();
         let (service, asks) = (Arc::downgrade(self), key.clone());
-        let reply = move |answer| match (answer, service.upgrade()) {
-            (Answer::NotGranted { at }, Some(service)) => {
-                service.respond_timed_out(asks, pool.map(|pool| pool.slots), at, responder)
+        let standby = is_standby.then(|| Box::new(self.standbys.add(&key)));
+        let reply = move |answer| {
+            drop(standby);
+            match (answer, service.upgrade()) {
+                (Answer::NotGranted { at }, Some(service)) => {
+                    service.respond_timed_out(asks, pool.map(|pool| pool.slots), at, responder)
+                }
+                (answer, _) => responder.respond(CallResult::Answered { request, answer }),
             }
-            (answer, _) => responder.respond(CallResult::Answered { request, answer }),
         };
         let (credential, reply) = (caller.credential(), Box::new(reply));
         let registration = match pool {

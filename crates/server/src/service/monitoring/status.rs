@@ -73,6 +73,7 @@ impl Monitor {
             tokens: metrics::token_expiries(credentials.values(), now),
             limits: limits::of_member(&self.service),
             jobs: Jobs::default(),
+            schedules: Vec::new(),
             keyspaces,
             key_watches: self.service.backend.key_watches() as u64,
             etcd_calls: self.service.requests.etcd_calls(),
@@ -98,7 +99,8 @@ impl Monitor {
             let _turn = turn;
             sample.limits.extend(limits::of_table(&service));
             service.backend.peek(&mut |table, _| sample.jobs = table.jobs().clone());
-            metrics::encode(Sample { logins, ..sample })
+            let schedules = service.schedules(&sample.jobs);
+            metrics::encode(Sample { logins, schedules, ..sample })
         });
         text.await.unwrap_or_default()
     }

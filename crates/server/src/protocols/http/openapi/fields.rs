@@ -43,6 +43,7 @@ fn limits(owner: &str, field: &str) -> Value {
         ("TokenChange" | "CreateToken", "id") => json!({"pattern": "^[0-9a-fA-F]{16}$"}),
         ("NamespaceChange", "cooldown_ms") => range(0, COOLDOWN_MAX.as_millis()),
         ("Claim" | "ClaimAll" | "Acquire", "instance") | (_, "token") => positive_decimal(),
+        ("SchedulePlan", _) => Value::Null,
         ("Acquire", "timeout_ms") => range(0, WAIT_MAX.as_millis()),
         ("Upgrade", "to") | (_, "needs") => range(0, u32::MAX.into()),
         (_, "namespace") => name(NAMESPACE_BYTES_MAX),
@@ -64,7 +65,9 @@ fn limits(owner: &str, field: &str) -> Value {
         (_, "cooldown_ms" | "release_cooldown_ms_max") => range(0, RELEASE_COOLDOWN_MAX.as_millis()),
         (_, "deadline_ms") => range(1, DEADLINE_MAX.as_millis()),
         (_, "timeout_ms") => range(1, WAIT_MAX.as_millis()),
-        (_, "valid_for_ms" | "patience_ms") => range(0, u64::MAX),
+        (_, "valid_for_ms" | "patience_ms" | "now_ms" | "started_ms" | "after_ms" | "catch_up_ms") => {
+            range(0, u64::MAX)
+        }
         (_, "limit") => range(1, PAGE_LEASES_MAX as u64),
         (_, "slots") => range(1, POOL_SLOTS_MAX.into()),
         (_, "history_max") => range(0, HISTORY_MAX as u64),

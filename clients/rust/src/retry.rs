@@ -1,4 +1,4 @@
-//! Decides whether an election repeats a failed call, and when.
+//! Decides whether an election or a schedule repeats a failed call, and when.
 
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ const UNAUTHENTICATED_RETRIES: u32 = 2;
 
 /// The failures since a call last succeeded.
 #[derive(Debug, Default)]
-pub(super) struct Retry {
+pub(crate) struct Retry {
     tries: u32,
     /// How many of the latest failures in a row were `unauthenticated`.
     unauthenticated: u32,
@@ -25,9 +25,9 @@ pub(super) struct Retry {
 
 impl Retry {
     /// Sleeps until the call may be repeated. Returns the error if waiting cannot cure it.
-    pub(super) async fn pause(&mut self, error: Error) -> Result<(), Error> {
+    pub(crate) async fn pause(&mut self, error: Error) -> Result<(), Error> {
         let Some(pause) = self.next_pause(&error, &mut Rng::new(rand::random())) else { return Err(error) };
-        tracing::debug!(%error, ?pause, "the election retries");
+        tracing::debug!(%error, ?pause, "the call is repeated");
         tokio::time::sleep(pause).await;
         Ok(())
     }

@@ -1,0 +1,72 @@
+//! The search against a walk over every minute, and the rules of a plan.
+
+use api::wire::GetSchedule;
+
+use super::*;
+
+fn ms(time: &str) -> u64 {
+    format!("{time}Z").parse::<jiff::Timestamp>().unwrap().as_millisecond() as u64
+}
+
+#[test]
+fn both_searches_find_what_a_walk_finds() {
+    let changes = [
+        ("Europe/London", "2027-03-26"),
+        ("Europe/London", "2027-10-29"),
+        ("Australia/Lord_Howe", "2027-04-02"),
+        ("Pacific/Chatham", "2027-09-24"),
+        ("America/Santiago", "2027-09-02"),
+        ("America/Nuuk", "2027-03-25"),
+    ];
+    for (zone, day) in changes {
+        for cron in ["*/20 * * * *", "7,50 0-3 * * *", "30 23 * * sat", "0 0 * * 7"] {
+            let schedule = Schedule::parse(cron, zone).unwrap();
+            let start = ms(&format!("{day}T00:00"));
+            let end = start + 5 * DAY_MS;
+            let walk: Vec<_> =
+                (start..=end).step_by(MINUTE_MS as usize).filter_map(|at| schedule.at(at)).collect();
+            assert!(!walk.is_empty(), "{cron} {zone}");
+            assert!(schedule.after(start - 1).take(walk.len()).eq(walk.clone()), "{cron} {zone}");
+            assert!(schedule.until(end).take(walk.len()).eq(walk.into_iter().rev()), "{cron} {zone}");
+        }
+    }
+}
+
+#[test]
+fn start_may_be_early_but_not_stale() {
+    let at = ms("2027-01-05T03:00");
+    let due = |cron, started_ms, now_ms| {
+        let request = GetSchedule { started_ms, now_ms, ..GetSchedule::default() };
+        let plan = plan(&Schedule::parse(cron, "utc").unwrap(), &request, None, 30 * DAY_MS).ok()?;
+        Some((plan.due?.scheduled_at_ms, plan.warnings.len()))
+    };
+    assert_eq!(due("0 3 * * *", at - 60_000, at), Some((at, 0)));
+    assert_eq!(due("0 3 * * *", at - 60_001, at), Some((at - DAY_MS, 1)));
+    assert_eq!(due("* * * * *", at - 6_001, at), Some((at - MINUTE_MS, 0)));
+    assert_eq!(due("* * * * *", at, at + HOUR_MS), Some((at, 0)));
+    for started_ms in [0, at - 3 * HOUR_MS, at + HOUR_MS, u64::MAX] {
+        assert_eq!(due("* * * * *", started_ms, at), None);
+    }
+    assert_eq!(due("@monthly", at, at), None, "its gaps exceed the cooldown");
+}
+
+#[test]
+fn caller_that_stays_is_told_of_each_occurrence_once() {
+    let at = ms("2027-01-05T03:00");
+    let schedule = Schedule::parse("0 3 * * *", "UTC").unwrap();
+    let mut request = GetSchedule { started_ms: at + 1, repeat: true, ..GetSchedule::default() };
+    for (late, is_due, warnings) in [
+        (1, false, 1),
+        (DAY_MS - 1, false, 0),
+        (DAY_MS, true, 0),
+        (DAY_MS - 5, false, 0),
+        (DAY_MS + 5, false, 0),
+        (3 * DAY_MS + HOUR_MS, true, 1),
+        (4 * DAY_MS + HOUR_MS + 1, false, 1),
+    ] {
+        request.now_ms = at + late;
+        let plan = plan(&schedule, &request, None, u64::MAX).unwrap();
+        assert_eq!((plan.due.is_some(), plan.warnings.len()), (is_due, warnings), "{late}");
+        request.after_ms = Some(plan.after_ms);
+    }
+}
