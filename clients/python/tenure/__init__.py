@@ -14,6 +14,7 @@ Modules:
     session    the calls that take leases; `queries` has the reads, and `results` their types
     takes      the steps that those calls share
     jobs       the calls for jobs; `once` and `period` space the runs
+    schedule   asks the cluster which occurrence is due, and runs it
     once_for   starts a named occurrence, and `occurrence_guard` ends it; both send a `report`
     occurrence keys, markers and defaults; `zone` checks TZ
     job_guard  decides whether a job was interrupted, with `signals` and `sigterm_watch`

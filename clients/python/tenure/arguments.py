@@ -1,5 +1,6 @@
 """Checks of arguments, and the random instance."""
 
+import inspect
 import itertools
 import math
 import secrets
@@ -53,6 +54,22 @@ def margin_seconds(stop_margin: Duration, ttl: float) -> float:
             f"stop_margin is {margin:.12g} s, and ttl is {ttl:.12g} s: give 0 to half of the ttl"
         )
     return seconds("stop_margin", margin)
+
+
+def limit_seconds(max_time: Duration | None) -> float | None:
+    """Returns a valid limit of a job's run time in seconds, if there is one."""
+    limit = None if max_time is None else seconds("max_time", max_time)
+    if limit == 0:
+        raise ValueError("max_time is 0: give more than 0 seconds, or None for no limit")
+    return limit
+
+
+def check_work(call: str, work: object) -> None:
+    """Rejects work that cannot be called, such as a coroutine."""
+    if not callable(work):
+        if inspect.iscoroutine(work):
+            work.close()
+        raise TypeError(f"{call} needs an async function of the guard: pass it without calling it")
 
 
 def pool_size(slots: int) -> int:

@@ -30,6 +30,7 @@ class Lost:
     * `unheard`: no extend succeeded in time. The grant may last a little longer in the cluster.
     * `closed`: the session was closed while a thread, a job or `lead` used the lease.
     * `cancelled`: a signal or the caller cancelled a job.
+    * `timed_out`: a job has run for its `max_time`.
     * `forked`: this process is a child of the holder.
     * `revoked`: an operator revoked the grant.
     * `refused`: the cluster refused an extend; see `reason`.

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from typing import Protocol, TypeVar
 
 from . import blocks, observe
-from .arguments import Duration, margin_seconds
+from .arguments import Duration, check_work, margin_seconds
 from .blocks import Block
 from .channel import Channel
 from .fork import Process, process
@@ -131,10 +131,7 @@ class Election:
         A work that releases its lease or resigns is not cancelled, and so ends by itself. SIGTERM
         and the cancellation of this task act like `stop`, but their exception passes through. In a
         forked child that returns from the work, the call returns None."""
-        if not callable(work):
-            if inspect.iscoroutine(work):
-                work.close()
-            raise TypeError("lead needs an async function of the guard: pass it without calling it")
+        check_work("lead", work)
         with self._leading(stop_margin) as leadership:
             while True:
                 cancelled = asyncio.Event()
@@ -158,13 +155,14 @@ class Election:
         during an outage of the cluster, because a restart would not help."""
         own = self._own
         leadership, is_leading = own.leadership, own.guard is not None and not own.guard._error()
+        connected = self._host._channel.links.is_connected
         if leadership is not None and leadership.failure is not None:
-            return Health(False, is_leading, f"lead has failed: {leadership.failure!r}")
+            return Health(False, is_leading, f"lead has failed: {leadership.failure!r}", connected)
         term = own.term()
         if term is not None and (overrun := term.overrun()) >= term.guard.ttl:
             reason = f"the work still runs {overrun:.1f} s after its lease was lost"
-            return Health(False, False, reason)
-        return Health(True, is_leading, "leading" if is_leading else "not leading")
+            return Health(False, False, reason, connected)
+        return Health(True, is_leading, "leading" if is_leading else "not leading", connected)
 
     @property
     def _own(self) -> _Candidacy:

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Iterator, Mapping
+from datetime import datetime
 from unicodedata import normalize
 
 from .arguments import Duration, cooldown_ms
@@ -31,8 +32,10 @@ class Guard(Holding):
         self.instance = key.instance
         #: The number of the slot, if the lease came from a pool.
         self.slot = slot
-        #: The key of the occurrence, if the guard came from `once_each` or `once_for`.
+        #: The key of the occurrence, if the guard came from `schedule`, `once_each` or `once_for`.
         self.occurrence: str | None = None
+        #: The scheduled time in UTC, if the guard came from `schedule`.
+        self.scheduled_at: datetime | None = None
         self._grant = grant
         self._value_lock = asyncio.Lock()
 

@@ -1,11 +1,12 @@
 """What the guards of all jobs share: a job that has received a cancellation is no success.
 
-A close or the stop margin calls `Grant.stop_work`. The job receives that through `run`, `ending` or
-`wait_ending`. A job that ends without having received it has done all its work.
+A close, the stop margin or `max_time` calls `Grant.stop_work`. The job receives that through `run`,
+`ending` or `wait_ending`. A job that ends without having received it has done all its work.
 """
 
 import asyncio
 import contextlib
+import logging
 import threading
 from collections.abc import Callable, Iterator
 from typing import Self
@@ -22,6 +23,8 @@ from .period import Period
 from .results import Fields
 from .signals import is_clean_exit
 from .sigterm_watch import SigtermWatch
+
+_log = logging.getLogger("tenure")
 
 
 class JobGuard(Guard):
@@ -67,6 +70,19 @@ class JobGuard(Guard):
     async def _finish_job(self, block: Block, error: BaseException | None) -> TenureError | None:
         """Ends the job at the end of its outermost block."""
         return await super()._finish(block, error)
+
+    def _limit_time(self, max_time: float) -> None:
+        """Stops the job `max_time` seconds from now."""
+        ends = self._channel.after(max_time)
+
+        async def watch() -> None:
+            await self._channel.sleep_until(ends)
+            reason = f"it has run for its max_time of {max_time:.12g} s"
+            if not self._runs:
+                _log.warning("the job %r must stop, but is not in guard.run: %s", self.name, reason)
+            self._grant.stop_work("timed_out", reason)
+
+        self._grant.listeners.append(asyncio.create_task(watch()).cancel)
 
     def _is_running(self, closer: object) -> bool:
         """Whether a close by this task or thread must wait for the job. Thread-safe."""

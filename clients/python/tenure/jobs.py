@@ -4,7 +4,7 @@ import time
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
 
-from .arguments import Duration, cooldown_ms, margin_seconds, seconds
+from .arguments import Duration, cooldown_ms, limit_seconds, margin_seconds, seconds
 from .call import DEADLINE_SECONDS
 from .clock import MS
 from .guard import Guard
@@ -40,9 +40,11 @@ class Jobs(Takes):
         at_most_once: bool = False,
         count_failures: bool = False,
         stop_margin: Duration = 0,
+        max_time: Duration | None = None,
     ) -> Guard:
         """Like `once_for`, with the key of the current "day", "week" or "month" in local time.
-        `unit` can also be a duration that divides 24 hours, and counts from midnight UTC.
+        `unit` can also be "hour", "minute" or another duration that divides 24 hours. These count
+        from midnight UTC.
 
         `timeout` is one unit by default. `remember` is ten units, and at least an hour.
         """
@@ -67,6 +69,7 @@ class Jobs(Takes):
             at_most_once=at_most_once,
             count_failures=count_failures,
             stop_margin=stop_margin,
+            max_time=max_time,
         )
         try:
             return await job
@@ -91,6 +94,7 @@ class Jobs(Takes):
         at_most_once: bool = False,
         count_failures: bool = False,
         stop_margin: Duration = 0,
+        max_time: Duration | None = None,
     ) -> Guard:
         """Takes the lease of a job, to run the occurrence that `key` names. Raises Done if that
         occurrence has already run. It waits up to `timeout` for other runs and for the cluster.
@@ -99,19 +103,14 @@ class Jobs(Takes):
         After an exception, the next waiter runs it, unless `count_failures` is set. With
         `at_most_once`, it counts as done before the job starts, so not even a crash repeats it.
         If no extend succeeds, `guard.run` cancels the job `stop_margin` before the lease is lost.
+        It also cancels a job that has run for `max_time`, and then raises Interrupted.
 
         Raises BadCall if `remember` exceeds the namespace's limit for the cooldown of a release.
         """
         request = self._request(namespace, name, ttl, value)
         occurrence = Occurrence.of(request.name, key, remember, at_most_once, count_failures)
-        timeout_at = self._timeout_at(timeout)
-        return await self._take_job(
-            request,
-            holder,
-            stop_margin,
-            timeout_at,
-            lambda named: once_for(self._claimer, named, occurrence, timeout_at),
-        )
+        limit = limit_seconds(max_time)
+        return await self._take_occurrence(request, occurrence, holder, timeout, stop_margin, limit)
 
     @taking
     async def once(
@@ -129,7 +128,7 @@ class Jobs(Takes):
     ) -> Guard:
         """Takes the lease for a job whose successful runs start at least 0.9 * `per` seconds apart.
         Raises Done if the last one is more recent, or ends during this call. It waits for that long
-        at most, for another run and for the cluster. For a schedule, use `once_each`.
+        at most, for another run and for the cluster. For fixed times, use `schedule`.
 
         The run counts if the guard's block ends normally. After an exception, the next waiter runs
         the job, unless `count_failures` is set.
@@ -150,6 +149,27 @@ class Jobs(Takes):
             lambda named: once(self._claimer, named, began, timeout_at),
         )
 
+    async def _take_occurrence(
+        self,
+        request: Request,
+        occurrence: Occurrence,
+        holder: str | None,
+        timeout: Duration | None,
+        stop_margin: Duration,
+        max_time: float | None,
+    ) -> Guard:
+        timeout_at = self._timeout_at(timeout)
+        guard = await self._take_job(
+            request,
+            holder,
+            stop_margin,
+            timeout_at,
+            lambda named: once_for(self._claimer, named, occurrence, timeout_at),
+        )
+        if max_time is not None:
+            guard._limit_time(max_time)
+        return guard
+
     async def _take_job(
         self,
         request: Request,
@@ -157,7 +177,7 @@ class Jobs(Takes):
         stop_margin: Duration,
         wait_end: int | None,
         take: Callable[[Request], Awaitable[JobGuard]],
-    ) -> Guard:
+    ) -> JobGuard:
         """Waits for the cluster until `wait_end`, checks its version, and calls `take`."""
         margin = margin_seconds(stop_margin, request.ttl_ms / 1_000)
         ends = with_slack(wait_end)

@@ -11,7 +11,8 @@ import asyncio
 import contextlib
 import logging
 from collections.abc import Awaitable, Callable, Collection
-from dataclasses import dataclass
+from dataclasses import dataclass, field
+from typing import TypeVar
 
 from . import blocks, timers
 from .belief import Lost
@@ -33,6 +34,8 @@ from .outcome import (
     Unknown,
 )
 
+Result = TypeVar("Result")
+
 #: How long a closing session waits for work to end, in seconds.
 CLOSE_SECONDS = 3.0
 #: The longest pause during a cooldown, in seconds. An operator can end a cooldown early.
@@ -52,6 +55,9 @@ class Health:
     leading: bool
     #: The state in words, for people.
     reason: str
+    #: Whether the session has a connection to a member. `==` ignores it, because released programs
+    #: may compare with a value of three fields.
+    connected: bool = field(default=False, compare=False)
 
 
 class Term:
@@ -158,7 +164,7 @@ class Leadership:
         self._loop = asyncio.get_running_loop()
         with CancelScope() as scope:
             self._cancel = scope.cancel
-            if not self.is_stopped and (guard := await self._win()):
+            if not self.is_stopped and (guard := await retry(self.channel, self._campaign)):
                 self.term = Term(guard, cancel_work)
                 self._cancel = self.term.cancel
                 guard._grant.begin_work(self._stop_margin)
@@ -172,32 +178,38 @@ class Leadership:
             if term.failure is not None and not self.is_stopped:
                 raise term.failure
 
-    async def _win(self) -> Guard | None:
-        links, tries = self.channel.links, 0
-        #: The endpoints that have refused the credential in a row.
-        unauthenticated: set[str] = set()
-        while not self.channel.is_closing:
-            try:
-                return await self._campaign()
-            except (OtherCluster, NestedHold):
-                raise
-            except TenureError as error:
-                problem = refusal_of(error) or {"code": None}
-                if problem["code"] == "unauthenticated":
-                    # One member's wrong clock can cause this, so ask the others.
-                    unauthenticated.add(links.leave_member("it has refused the credential"))
-                    if links.rejection() or unauthenticated.issuperset(links.endpoints):
-                        raise
-                elif isinstance(error, Refused) and error.code in PERMANENT:
+
+def is_permanent(error: TenureError) -> bool:
+    """Whether this error ends `lead` and `schedule`."""
+    is_refused = isinstance(error, Refused) and error.code in PERMANENT
+    return is_refused or isinstance(error, OtherCluster | NestedHold)
+
+
+async def retry(channel: Channel, call: Callable[[], Awaitable[Result]]) -> Result | None:
+    """Repeats a call through every error that waiting can cure. None once the session closes."""
+    links, tries = channel.links, 0
+    #: The endpoints that have refused the credential in a row.
+    unauthenticated: set[str] = set()
+    while not channel.is_closing:
+        try:
+            return await call()
+        except TenureError as error:
+            problem = refusal_of(error) or {"code": None}
+            if problem["code"] == "unauthenticated":
+                # One member's wrong clock can cause this, so ask the others.
+                unauthenticated.add(links.leave_member("it has refused the credential"))
+                if links.rejection() or unauthenticated.issuperset(links.endpoints):
                     raise
-                else:
-                    unauthenticated.clear()
-            tries += 1
-            seconds = pause(tries, None)
-            if problem["code"] == "cooldown" and (ms := problem.get("remaining_ms")):
-                seconds = min(max(0.05, ms / 1_000), COOLDOWN_POLL_SECONDS)
-            await timers.sleep(seconds)
-        return None
+            elif is_permanent(error):
+                raise
+            else:
+                unauthenticated.clear()
+        tries += 1
+        seconds = pause(tries, None)
+        if problem["code"] == "cooldown" and (ms := problem.get("remaining_ms")):
+            seconds = min(max(0.05, ms / 1_000), COOLDOWN_POLL_SECONDS)
+        await timers.sleep(seconds)
+    return None
 
 
 def log_cancelled(name: str, error: BaseException) -> None:

@@ -41,6 +41,8 @@ OUTAGE_ROUNDS = 4
 OUTAGE_LOG_SECONDS = 60.0
 #: How often a connected session reads its token file, in seconds.
 TOKEN_POLL_SECONDS = 2.0
+#: The first cluster version with schedules, standbys, and reports of timeouts.
+SCHEDULES_SINCE = 10
 PORT_DEFAULT = 7400
 CLOSED = "this session is closed; open another"
 #: A path that needs no escaping, and that no proxy normalizes.
@@ -125,6 +127,8 @@ class Links:
         self.rejection_listeners: set[Callable[[TenureError], None]] = set()
         #: The only holder name that the credential may use, if a member has named one.
         self.holder: str | None = None
+        #: The cluster version in the latest response to `hello`, or 0.
+        self.cluster_version = 0
         self._resolver = Resolver()
         self.responses = ResponseTimes()
         self._at_stake = at_stake
@@ -158,6 +162,11 @@ class Links:
     def has_connected(self) -> bool:
         """Whether the session has ever had a link."""
         return self._belonging.cluster is not None
+
+    @property
+    def is_connected(self) -> bool:
+        """Whether the session has a link now. Thread-safe."""
+        return self._current is not None and not self.closed
 
     def check_open(self) -> None:
         """Raises Unavailable if the session is closed, or belongs to another process."""
@@ -408,6 +417,7 @@ class Links:
     def _use(self, link: Link, address: str, followed: bool) -> None:
         self._current, self._at = link, address
         self.holder = link.welcome.get("holder")
+        self.cluster_version = link.welcome.get("cluster_version", 0)
         if self._following is None and (tokens := self._credentials.tokens):
             self._following = asyncio.create_task(self._follow_token(tokens))
         if followed:

@@ -7,7 +7,7 @@ The wall clock only names an occurrence. It decides nothing about leases.
 """
 
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from unicodedata import normalize
 
@@ -21,6 +21,8 @@ CALENDAR = {
     "week": (7 * DAY_SECONDS, "%G-W%V"),
     "month": (31 * DAY_SECONDS, "%Y-%m"),
 }
+#: The durations that have a name, in seconds.
+DURATIONS = {"hour": 3_600, "minute": 60}
 #: A timer may fire early, so a key is that of a slightly later instant.
 LOOK_AHEAD_MS_MAX = 2_000
 NAME_BYTES_MAX = 256
@@ -42,11 +44,13 @@ class Unit:
         if isinstance(unit, str):
             if unit.lower() in CALENDAR:
                 return Unit(*CALENDAR[unit.lower()])
+            if unit.lower() in DURATIONS:
+                return Unit(DURATIONS[unit.lower()])
         elif (length := seconds("unit", unit)) >= 1 and length % 1 == DAY_SECONDS % length == 0:
             return Unit(int(length))
         raise ValueError(
-            f'unit is {unit!r}: give "day", "week", "month", or a number of whole seconds that '
-            "divides 24 hours, such as 900"
+            f'unit is {unit!r}: give "minute", "hour", "day", "week", "month", or a number of '
+            "whole seconds that divides 24 hours, such as 900"
         )
 
     @property
@@ -98,6 +102,8 @@ class Occurrence:
     at_most_once: bool
     #: Whether a run that raises an exception also counts.
     count_failures: bool
+    #: The fields `cron` and `zone` of the reports, if the job has a schedule.
+    schedule: dict[str, str] = field(default_factory=dict)
 
     @staticmethod
     def of(

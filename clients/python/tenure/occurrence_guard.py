@@ -7,7 +7,6 @@ steps are background tasks, which continue if the caller is cancelled.
 """
 
 import asyncio
-import time
 
 from . import timers
 from .blocks import Block
@@ -15,9 +14,10 @@ from .call import DEADLINE_SECONDS
 from .clock import MS
 from .grant import Grant, cooldown_fields, refusal_of, reported_loss
 from .job_guard import JobGuard
+from .links import SCHEDULES_SINCE
 from .occurrence import Occurrence
 from .outcome import TenureError, Unknown, explained
-from .report import report
+from .report import attempt_fields, report
 from .results import Fields
 
 #: How long a caller waits for the report and the plain releases together, in seconds.
@@ -35,7 +35,7 @@ class OccurrenceGuard(JobGuard):
         self._grants = (grant, marker)
         self._marker, self._rules = marker, occurrence
         #: The fields that all reports of this attempt share.
-        self._attempt = {"occurrence": occurrence.key, "started_at_ms": time.time_ns() // MS}
+        self._attempt = attempt_fields(occurrence)
         #: Whether the steps that end the job have begun.
         self._is_concluded = False
         marker.is_job = True
@@ -116,6 +116,9 @@ class OccurrenceGuard(JobGuard):
         self, outcome: str, after: asyncio.Task[TenureError | None] | None = None
     ) -> asyncio.Task[None]:
         ran_ms = (self._channel.clock.now() - self._grant.began) // MS
+        is_timed_out = self._received is not None and self._received.why == "timed_out"
+        if is_timed_out and self._channel.links.cluster_version >= SCHEDULES_SINCE:
+            outcome = "timed_out"
 
         async def send() -> None:
             if after is not None:

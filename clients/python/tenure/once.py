@@ -54,16 +54,22 @@ async def once(claimer: Claimer, request: Request, began: int, timeout_at: int |
     return job
 
 
-async def check_version(channel: Channel, ends: int | None) -> None:
+async def check_version(
+    channel: Channel,
+    ends: int | None,
+    needs: int = CLUSTER_VERSION,
+    feature: str = "a job that runs once",
+) -> None:
     """An old cluster must fail before the job runs, and not at the release after it."""
     try:
-        await channel.call("hello", dict(HELLO, needs=CLUSTER_VERSION), ends=ends).run()
+        welcome, _ = await channel.call("hello", dict(HELLO, needs=needs), ends=ends).run()
     except BadCall as no:
         message = (
-            f"a job that runs once needs cluster version {CLUSTER_VERSION}, and this server is "
+            f"{feature} needs cluster version {needs}, and this server is "
             "older: upgrade all members, then run `tenure members upgrade`"
         )
         raise Refused({"code": "version", "message": message}) from no
+    channel.links.cluster_version = welcome.get("cluster_version", 0)
 
 
 async def check_limit(

@@ -21,10 +21,12 @@ from .channel import Channel
 from .claimer import Claimer
 from .grant import Grant, refusal_of
 from .guard import Guard
+from .links import SCHEDULES_SINCE
 from .occurrence import Occurrence
 from .occurrence_guard import OccurrenceGuard
 from .once import check_limit
 from .outcome import Done, Refused, TenureError, Unavailable, Unknown, explained
+from .report import attempt_fields, report
 from .request import Request
 from .results import Fields, Lease
 
@@ -74,6 +76,12 @@ async def _try_to_start(
             return None
         is_ready = True
         return guard
+    except TenureError as error:
+        is_timed_out = (refusal_of(error) or {}).get("code") == "still_held"
+        if is_timed_out and claimer.channel.links.cluster_version >= SCHEDULES_SINCE:
+            end = {"outcome": "wait_timed_out", "ran_ms": 0}
+            await report(marker._grant, attempt_fields(occurrence) | end)
+        raise
     finally:
         if not is_ready:
             with contextlib.suppress(TenureError):  # The session continues to release them.

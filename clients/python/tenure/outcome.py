@@ -171,6 +171,7 @@ ANSWERS = {
     "check": "checked",
     "report": "done",
     "jobs": "jobs",
+    "schedule": "schedule",
 }
 #: Calls that change something.
 EFFECTS = frozenset(("claim", "acquire", "extend", "release", "transfer", "revoke", "report"))

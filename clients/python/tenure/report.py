@@ -5,11 +5,13 @@ Reports are only for display, so their failure never changes the result of a cal
 
 import contextlib
 import logging
+import time
 
 from .channel import Channel
+from .clock import MS
 from .grant import Grant, refusal_of
 from .mistakes import warn_once
-from .occurrence import Unit
+from .occurrence import Occurrence, Unit
 from .outcome import TenureError
 from .results import Fields
 
@@ -23,8 +25,14 @@ READ_SECONDS = 1.0
 _log = logging.getLogger("tenure")
 
 
+def attempt_fields(occurrence: Occurrence) -> Fields:
+    """The fields that all reports of an attempt share, if it starts now."""
+    fields = {"name": occurrence.name, "occurrence": occurrence.key, **occurrence.schedule}
+    return fields | {"started_at_ms": time.time_ns() // MS}
+
+
 async def report(grant: Grant, fields: Fields) -> None:
-    """Sends a report about this grant of the job's lease, within one request timeout."""
+    """Sends a report under this grant of the job's lease or marker, within one request timeout."""
     try:
         call = grant.channel.call("report", grant.key.body(grant.belief.token) | fields)
         if (await call.link()).welcome.get("cluster_version_max", 0) >= REPORTS_SINCE:
@@ -32,7 +40,7 @@ async def report(grant: Grant, fields: Fields) -> None:
     except TenureError as error:
         if (refusal_of(error) or {}).get("code") not in UNSUPPORTED:
             message = "a report of the job %r failed, which affects only `tenure jobs`: %s"
-            _log.warning(message, grant.key.name, error)
+            _log.warning(message, fields["name"], error)
 
 
 async def check_unit(channel: Channel, job: Fields, unit: Unit, key: str) -> None:

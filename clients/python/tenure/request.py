@@ -20,6 +20,8 @@ class Request:
     value: str | None
     slots: int | None = None
     period: Period | None = None
+    #: True for a candidate of an election. It is only for display.
+    standby: bool | None = None
     #: Drawn for each call. `key.py` describes when a claim uses another.
     instance: int = field(default_factory=random_instance)
 
@@ -45,5 +47,5 @@ class Request:
 
     def body(self) -> Fields:
         """The fields of a claim or acquire, without the instance and seq."""
-        names = ("namespace", "name", "holder", "ttl_ms", "value", "slots")
+        names = ("namespace", "name", "holder", "ttl_ms", "value", "slots", "standby")
         return {name: getattr(self, name) for name in names}

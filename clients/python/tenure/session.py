@@ -1,19 +1,23 @@
 """A session with a cluster, and its public calls that take leases."""
 
-from collections.abc import Awaitable, Iterable
+import logging
+from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import replace
 from ssl import SSLContext
 
 from . import access, several
-from .arguments import Duration, pool_size, sorted_names
+from .arguments import Duration, check_work, pool_size, sorted_names
 from .call import DEADLINE_SECONDS
 from .election import Election
 from .guard import Guard, Guards
 from .jobs import Jobs
 from .mistakes import check_variable_names
+from .schedule import Schedule
 from .settings import Endpoints, credentials_for, endpoints_of, reject_unused_certificates
 from .takes import TTL_SECONDS as TTL_SECONDS
 from .taking import taking
+
+_log = logging.getLogger("tenure")
 
 
 def connect(
@@ -182,6 +186,50 @@ class Session(Jobs):
             ),
         )
 
+    async def schedule(
+        self,
+        name: str,
+        work: Callable[[Guard], Awaitable[object]],
+        *,
+        cron: str,
+        zone: str,
+        catch_up: Duration | None = None,
+        max_time: Duration | None = None,
+        at_most_once: bool = False,
+        holder: str | None = None,
+        ttl: Duration = TTL_SECONDS,
+        value: str | None = None,
+        namespace: str | None = None,
+        stop_margin: Duration | None = None,
+    ) -> None:
+        """Runs `work(guard)` at each time of the expression `cron` in `zone`, in one of the
+        processes that make this call. The guard has `occurrence` and `scheduled_at`. After
+        downtime, the latest missed occurrence runs if it is within `catch_up` (default: an hour).
+
+        Each run is as with `once_for` and `guard.run`, but `stop_margin` is a fifth of the ttl by
+        default. The call logs a failed run or an outage, and continues. It raises the errors that
+        waiting cannot cure, such as BadCall for a wrong expression or zone.
+
+        The session's close cancels the work, and makes the call return. SIGTERM and the
+        cancellation of this task also end the work first, but their exception passes through."""
+        try:
+            check_work("schedule", work)
+            await Schedule(
+                self,
+                lambda: self._request(namespace, name, ttl, value),
+                cron=cron,
+                zone=zone,
+                catch_up=catch_up,
+                max_time=max_time,
+                at_most_once=at_most_once,
+                holder=holder,
+                stop_margin=stop_margin,
+            ).run(work)
+        except Exception as error:
+            # A service may never await this task, and would then run without its job unnoticed.
+            _log.error("the schedule of the job %r has ended: %s", name, error)
+            raise
+
     def election(
         self,
         name: str,
@@ -195,8 +243,9 @@ class Session(Jobs):
         request = self._request(namespace, name, ttl, value)
 
         def hold(value: str | None, timeout: Duration | None) -> Awaitable[Guard]:
-            return self.hold(
-                name, holder=holder, ttl=ttl, value=value, namespace=namespace, timeout=timeout
+            standby = replace(self._request(namespace, name, ttl, value), standby=True)
+            return self._take_waiting(
+                holder, timeout, lambda who, at: self._claimer.hold(standby.by(who), at)
             )
 
         return Election(self, request.namespace, request.name, value, hold, request.ttl_ms / 1_000)

@@ -9,7 +9,7 @@ asyncio API, which runs on the background thread.
 
 Modules:
     session, guard, watch  blocking wrappers of the asyncio classes
-    election               the same, and runs the work of `lead` in the calling thread
+    election, schedule     the same, and they run the work in the calling thread
     green                  reaches a thread, or a greenlet of gevent
     runner                 the background thread and its event loop
     interrupt              raises an exception in a thread, to cancel its work

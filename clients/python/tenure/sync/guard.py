@@ -176,8 +176,10 @@ class Guard(Holding):
         #: The fencing token, and the number of the slot if the lease came from a pool.
         self.token, self.slot = inner.token, inner.slot
         self.instance = inner.instance
-        #: The key of the occurrence, if the guard came from `once_each` or `once_for`.
+        #: The key of the occurrence, if the guard came from `schedule`, `once_each` or `once_for`.
         self.occurrence = inner.occurrence
+        #: The scheduled time in UTC, if the guard came from `schedule`.
+        self.scheduled_at = inner.scheduled_at
 
     @property
     def ttl(self) -> float:

@@ -12,10 +12,12 @@ from .. import guard, session, watch
 from ..arguments import Duration
 from ..fork import Process, process
 from ..holding import Holding
+from ..schedule import Schedule
 from ..settings import Endpoints
 from .election import Election
-from .guard import Guard, Guards
+from .guard import Guard, Guards, check_function
 from .runner import Runner, reject_event_loop
+from .schedule import run_schedule
 from .watch import Watcher
 
 Arguments = ParamSpec("Arguments")
@@ -135,6 +137,38 @@ class Session:
     queue = _blocking(session.Session.queue)
     check = _blocking(session.Session.check)
     revoke = _blocking(session.Session.revoke)
+
+    def schedule(
+        self,
+        name: str,
+        work: Callable[[Guard], object],
+        *,
+        cron: str,
+        zone: str,
+        catch_up: Duration | None = None,
+        max_time: Duration | None = None,
+        at_most_once: bool = False,
+        holder: str | None = None,
+        ttl: Duration = session.TTL_SECONDS,
+        value: str | None = None,
+        namespace: str | None = None,
+        stop_margin: Duration | None = None,
+    ) -> None:
+        """Calls `work(guard)` in this thread at each scheduled time, until the session closes. It
+        cancels the work as `guard.run` does. `tenure.Session.schedule` has the details."""
+        check_function("schedule", work)
+        schedule = Schedule(
+            self._inner,
+            lambda: self._inner._request(namespace, name, ttl, value),
+            cron=cron,
+            zone=zone,
+            catch_up=catch_up,
+            max_time=max_time,
+            at_most_once=at_most_once,
+            holder=holder,
+            stop_margin=stop_margin,
+        )
+        run_schedule(schedule, self._runner, self._wrap_guard, work)
 
     def election(
         self,

@@ -1,0 +1,41 @@
+"""The loop of a blocking `session.schedule`, which runs the work in the calling thread."""
+
+import asyncio
+import contextlib
+import sys
+from collections.abc import Callable
+
+from .. import guard, signals
+from ..outcome import Unavailable
+from ..schedule import Schedule
+from . import shutdown
+from .guard import Guard
+from .runner import Runner
+
+
+def run_schedule(
+    schedule: Schedule,
+    runner: Runner,
+    wrap: Callable[[guard.Guard], Guard],
+    work: Callable[[Guard], object],
+) -> None:
+    """Returns when the session closes, or the work has swallowed the exit of a shutdown."""
+    outer_error = sys.exception()
+    # Unavailable: the session is closed, or this process is a forked child of the work.
+    with contextlib.suppress(Unavailable):
+        while not shutdown.is_stopping():
+            inner = runner.call(schedule.next_guard, discard=_discard, connects=False)
+            if inner is None:
+                return
+            try:
+                with wrap(inner) as held:
+                    held.run(work, held)
+            except (Exception, asyncio.CancelledError) as error:
+                schedule.log_failure(inner, error)
+                if replaced := signals.exit_in(error, outer_error):
+                    raise replaced from None
+
+
+def _discard(unused: guard.Guard | None) -> None:
+    for grant in unused._grants if unused else ():
+        grant.give_up("release", {})
