@@ -76,16 +76,23 @@ class Schedule:
 
     async def run(self, work: Callable[[Guard], Awaitable[object]]) -> None:
         """The loop of the asyncio API."""
-        scope = CancelScope()
-        while guard := await self.next_guard():
+        caller = CancelScope()
+
+        async def run_next() -> bool:
+            if (guard := await self.next_guard()) is None:
+                return False
             try:
                 async with guard:
                     await guard.run(work, guard)
             except (Exception, asyncio.CancelledError) as error:
-                if isinstance(error, asyncio.CancelledError) and scope.is_ending():
-                    raise
-                self.log_failure(guard, error)
-            if scope.is_ending():  # The work has swallowed or replaced this task's cancellation.
+                if isinstance(error, Exception) or not caller.is_ending():
+                    self.log_failure(guard, error)
+            return True
+
+        # Each run has its own task. Some libraries implement a timeout by cancelling the current
+        # task, and that must not end the schedule.
+        while await asyncio.create_task(run_next()):
+            if caller.is_ending():
                 raise asyncio.CancelledError
 
     async def next_guard(self) -> Guard | None:
