@@ -32,6 +32,8 @@ class Keys(unittest.IsolatedAsyncioTestCase):
         at = datetime(2026, 12, 26, 3, 20, tzinfo=UTC)
         self.assertEqual(tenure.occurrence_key(timedelta(minutes=15), at), "2026-12-26T03:15Z")
         self.assertEqual(tenure.occurrence_key("Month", at), "2026-12")
+        self.assertEqual(tenure.occurrence_key("HOUR", at), "2026-12-26T03:00Z")
+        self.assertEqual(tenure.occurrence_key("minute", at), "2026-12-26T03:20Z")
 
     def test_default_memory_is_ten_units_and_at_least_an_hour(self) -> None:
         remembered = [Unit.of(unit).remember_seconds for unit in (60, 900, "day", "month")]
