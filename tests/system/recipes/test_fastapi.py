@@ -1,9 +1,10 @@
-"""examples/recipes/fastapi_app.py under uvicorn."""
+"""examples/recipes/fastapi_app.py and examples/python/scheduled.py under uvicorn."""
 
 import re
 import signal
+import subprocess
 
-from rig import Member, new_folder, request
+from rig import ROOT, TENURE_BIN, Member, new_folder, request, until
 
 from .machines import Machine, RecipeTest
 
@@ -75,3 +76,21 @@ class FastApiTest(RecipeTest):
         self.until("an unhealthy replica", lambda: self.health(failing) == UNHEALTHY)
         self.leader([self.start(UVICORN)])
         self.assertEqual(list(self.tenure.ends("billing/leader").values()), ["released"])
+
+    def test_replicas_run_each_scheduled_time_once(self) -> None:
+        # After a failed run with the same schedule, the replicas catch up at once.
+        seed = ("run", "--cron=* * * * *", "--zone=UTC", "billing/report", "--", "false")
+        failed = subprocess.run([TENURE_BIN, *seed], env=self.environment, check=False)
+        self.assertEqual(failed.returncode, 1)
+        self.environment["PYTHONPATH"] += f":{ROOT}/examples/python"
+        replicas = [self.start(UVICORN.replace("fastapi_app", "scheduled")) for _ in range(2)]
+        self.until("uvicorn", lambda: all("running on" in one.log() for one in replicas))
+        until("two runs", lambda: self.stdout().count("\n") >= 2, seconds=120)
+        for replica in replicas:
+            replica.process.terminate()
+            self.assertEqual(replica.exit_code(), -signal.SIGTERM)
+            self.assertIn("Application shutdown complete", replica.log())
+        self.assertNotIn("Traceback", self.logs())
+        runs = self.stdout().splitlines()
+        self.assertEqual(runs, sorted(set(runs)))
+        self.assertRegex(runs[0], r"^runs (\S+)T(\S+), scheduled at \1 \2:00\+00:00$")
