@@ -71,6 +71,7 @@ func (a *attempt) run(ctx context.Context, cluster *cluster, r request) error {
 	if r.path == pathAcquire {
 		timeout := r.waitLeft(a.sentAt).Milliseconds()
 		r.body.Timeout = &timeout
+		r.body.Standby = r.body.Standby && cluster.hasVersion(schedulesVersion)
 		go a.member.monitor(ctx, &a.remote, abort)
 		defer func() { a.notAfter = clock.Now() + acquireMargin }()
 	} else if r.body != nil {

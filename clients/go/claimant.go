@@ -56,6 +56,7 @@ func (c *claimant) win(ctx context.Context) (belief, error) {
 		r := c.claimRequest(deadline)
 		if c.timeout != 0 || c.slots != nil {
 			r.path, r.waitEnd = pathAcquire, c.waitEnd
+			r.body.Standby = c.isStandby
 		}
 		if c.slots != nil {
 			r.body.Slots, r.body.Value = *c.slots, nil
@@ -101,7 +102,7 @@ func (c *claimant) confirm(ctx context.Context, sentAt, deadline clock.Instant) 
 
 // waiting marks a request as part of the lock call.
 func (c *claimant) waiting(r request) request {
-	r.waits, r.triesAllMembers = c.timeout != 0, c.isTerm
+	r.waits, r.triesAllMembers = c.timeout != 0, c.isService
 	return r
 }
 

@@ -28,6 +28,7 @@ type cluster struct {
 	mu         sync.Mutex
 	current    int                // the index of the member in use
 	id         string             // the first cluster that responded, or one recovered from it
+	version    int                // the cluster version in the latest welcome
 	verified   map[*member]bool   // members that have named id since their last failure
 	holder     string             // the default holder; set once, with the first id
 	reported   map[*member]string // other clusters that the log has reported
@@ -50,6 +51,18 @@ func (c *cluster) defaultHolder() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.holder
+}
+
+func (c *cluster) hasVersion(version int) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.version >= version
+}
+
+func (c *cluster) isConnected() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.verified[c.members[c.current]]
 }
 
 func (c *cluster) isForeign(m *member) bool {
@@ -159,6 +172,7 @@ func (c *cluster) bind(m *member, w welcome) error {
 	}
 	if w.Cluster == c.id {
 		c.verified[m] = true
+		c.version = w.ClusterVersion
 		clear(c.foreign)
 		return nil
 	}

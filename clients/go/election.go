@@ -44,7 +44,7 @@ func (e *Election) Campaign(ctx context.Context, value string) (*Lease, error) {
 	}
 	defer e.campaigning.Store(false)
 	o, err := e.options()
-	if err = cmp.Or(err, o.rejectMargin()); err != nil {
+	if err = cmp.Or(err, o.rejectWorkOptions()); err != nil {
 		return nil, err
 	}
 	if lease := e.lease.Load(); lease != nil && lease.Held() {
@@ -70,7 +70,8 @@ func (e *Election) options() (options, error) {
 	if err == nil && o.slots != nil {
 		err = invalid("bad_request", "an election cannot use a pool: remove WithSlots")
 	}
-	return o, err
+	o.isStandby = true
+	return o, cmp.Or(err, o.rejectMaxTime())
 }
 
 // Proclaim publishes a new value without an election, or returns [ErrNotLeader].

@@ -31,6 +31,8 @@ var (
 	ErrReleased = errors.New("tenure: the lease was released")
 	// ErrRevoked is the cause of the work's context when [Election.Lead] learns of a revoke.
 	ErrRevoked = errors.New("tenure: the lease was revoked")
+	// ErrTimedOut matches the error of a job that [WithMaxTime] has cancelled, and its context's cause.
+	ErrTimedOut = errors.New("tenure: the job has timed out")
 	// ErrClosed matches the errors of calls and leases that [Client.Close] has ended.
 	ErrClosed = errors.New("tenure: the client is closed")
 	// ErrNoLeader means that no candidate leads the election.
@@ -106,6 +108,19 @@ func problemOf(err error) Problem {
 
 func isTransient(err error) bool {
 	return errors.Is(err, ErrUnavailable) || errors.Is(err, ErrUnknown)
+}
+
+// fatalError returns the error with which Lead or Schedule ends, or nil if waiting can cure err.
+func fatalError(err error) error {
+	switch problem := problemOf(err); {
+	case errors.Is(err, ErrInvalid) || errors.Is(err, ErrOtherCluster):
+		return err
+	case problem.kind() == ErrInvalid || problem.is("forbidden", "unauthenticated", "version"):
+		// The outcome may be unknown, but the client releases whatever the call has won.
+		return &Error{Kind: problem.kind(), Problem: problem}
+	default:
+		return nil
+	}
 }
 
 func (p Problem) kind() error {

@@ -42,7 +42,7 @@ func (g *Group) Unlock(ctx context.Context) error {
 // names' bytes, so calls with overlapping names do not deadlock.
 func (c *Client) LockAll(ctx context.Context, names []string, opts ...Option) (*Group, error) {
 	o, err := c.options(names, opts)
-	switch err = cmp.Or(err, o.rejectMargin()); {
+	switch err = cmp.Or(err, o.rejectWorkOptions()); {
 	case err != nil:
 		return nil, err
 	case len(names) == 0 || len(names) > groupMax:

@@ -66,19 +66,23 @@ func (r *jobRun) releaseMarker(call *jobCall) error {
 
 // finish reports the outcome, and releases the job's lease. A loss of that lease no longer matters.
 func (r *jobRun) finish(outcome string, ran time.Duration) {
-	r.report(context.Background(), outcome, ran)
+	if outcome == outcomeTimedOut && !r.canReportTimeouts {
+		outcome = outcomeTerminated
+	}
+	r.report(context.Background(), r.lease, outcome, ran)
 	_ = r.lease.Unlock(context.Background()) // A failed release continues in the background.
 }
 
 // report tells the cluster of the outcome, or of the start if outcome is empty. Reports are only for
 // display, so a failure changes nothing.
-func (r *jobRun) report(ctx context.Context, outcome string, ran time.Duration) {
+func (r *jobRun) report(ctx context.Context, held *Lease, outcome string, ran time.Duration) {
 	if !r.canReport {
 		return
 	}
 	ctx, cancel := r.client.untilClose(ctx)
 	defer cancel()
-	report := r.lease.claimant.grantRequest(pathReport)
+	report := held.claimant.grantRequest(pathReport)
+	report.body.Name, report.body.Cron, report.body.Zone = r.name, r.cron, r.zone
 	report.body.Occurrence, report.body.StartedAt = r.key, r.startedAt.UnixMilli()
 	if outcome != "" {
 		ms := ran.Milliseconds()

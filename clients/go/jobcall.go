@@ -4,13 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 )
 
 // The outcomes of a job, as in a report.
 const (
-	outcomeSucceeded  = "succeeded"
-	outcomeFailed     = "failed"
-	outcomeTerminated = "terminated" // the job was cancelled, or has lost a lease
+	outcomeSucceeded    = "succeeded"
+	outcomeFailed       = "failed"
+	outcomeTerminated   = "terminated"     // the job was cancelled, or has lost a lease
+	outcomeTimedOut     = "timed_out"      // WithMaxTime has cancelled the job
+	outcomeWaitTimedOut = "wait_timed_out" // the caller had the marker, but not the job's lease
 )
 
 // jobCall is a call of Once or OnceFor. It decides the outcome of the job.
@@ -35,14 +38,29 @@ func (c *Client) beginJob(caller context.Context) (_ *jobCall, end func(), _ err
 // execute runs the job, which gets the first of the leases. A job that returns nil after its
 // cancellation may have stopped early, so execute then returns an error.
 func (j *jobCall) execute(job Work, leases ...*Lease) (err error) {
-	working, ended := supervise(j.ctx, leases...)
+	limited, cancel := context.WithCancelCause(j.ctx)
+	defer cancel(nil)
+	maxTime := leases[0].claimant.maxTime
+	timedOut := fmt.Errorf("%w: WithMaxTime limits a run to %v", ErrTimedOut, maxTime)
+	if maxTime > 0 {
+		// With a deadline, a socket could fail the job before the context has its cause.
+		timer := time.AfterFunc(maxTime, func() { cancel(timedOut) })
+		defer timer.Stop()
+	}
+	working, ended := supervise(limited, leases...)
 	defer ended()
 	defer func() {
 		cause := j.interruption(working, leases)
-		if cause == nil {
+		if context.Cause(working) == timedOut {
+			j.outcome = outcomeTimedOut
+			if !errors.Is(err, timedOut) {
+				err = errors.Join(timedOut, err)
+			}
+		} else if cause != nil {
+			j.outcome = outcomeTerminated
+		} else {
 			return
 		}
-		j.outcome = outcomeTerminated
 		if err == nil || errors.Is(cause, ErrLost) && !errors.Is(err, cause) {
 			err = errors.Join(err, cause)
 		}

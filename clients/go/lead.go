@@ -19,7 +19,7 @@ type leadState struct {
 
 var errResigned = errors.New("tenure: the candidate has resigned")
 
-// Health is the result of [Election.Health].
+// Health is the result of [Election.Health]. See also [Election.Connected].
 type Health struct {
 	// Healthy is false if the process should be restarted.
 	Healthy bool
@@ -64,7 +64,7 @@ func (e *Election) runTerms(ctx context.Context, work Work) error {
 		return invalid("bad_request", "this candidate already leads %q after Campaign: call Resign before Lead", e.name)
 	}
 	o.timeout, o.waitEnd = clock.Never, clock.Never
-	o.isTerm = true
+	o.isService = true
 	for nextAt := clock.Now(); clock.SleepUntil(ctx, nextAt); {
 		nextAt = clock.Now() + backoffMin
 		lease, err := e.client.lock(ctx, e.name, o)
@@ -75,11 +75,8 @@ func (e *Election) runTerms(ctx context.Context, work Work) error {
 			}
 		case ctx.Err() != nil || errors.Is(err, ErrClosed):
 			return nil
-		case errors.Is(err, ErrInvalid) || errors.Is(err, ErrOtherCluster):
-			return err
-		case problem.kind() == ErrInvalid || problem.is("forbidden", "unauthenticated"):
-			// The outcome may be unknown, but the client releases whatever the campaign has won.
-			return &Error{Kind: problem.kind(), Problem: problem}
+		case fatalError(err) != nil:
+			return fatalError(err)
 		case problem.is("cooldown"):
 			nextAt = max(nextAt, clock.Now()+min(problem.Remaining.Duration(), campaignPauseMax))
 		default:
@@ -168,6 +165,13 @@ func (e *Election) Health() Health {
 	}
 	health.Healthy = health.Reason == ""
 	return health
+}
+
+// Connected reports whether the client is in contact with a member, and makes no request. It is false
+// from a failed request until the next response. Show it on a status page, not in a liveness probe.
+func (e *Election) Connected() bool {
+	// This is no field of Health, because programs compare that struct with ==.
+	return e.client.open.Err() == nil && e.client.cluster.isConnected()
 }
 
 // lostFor returns the time since the lease was lost, or 0.

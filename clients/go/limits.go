@@ -19,8 +19,10 @@ const (
 	holderMax    = 256 // bytes
 	nameMax      = 256 // bytes
 
-	// The first cluster version that keeps the reports of jobs.
-	reportsVersion = 6
+	// The first cluster version with each feature.
+	cooldownsVersion = 3
+	reportsVersion   = 6
+	schedulesVersion = 10 // also standbys, and the outcomes for timeouts
 
 	confirmationMin = 500 * time.Millisecond
 	confirmationMax = 2 * time.Second
@@ -94,6 +96,10 @@ const (
 	rememberDefault = 30 * 24 * time.Hour
 	// How long OnceEach waits for the reports that can show another unit.
 	reportsWaitMax = time.Second
+	// How long Schedule repeats a request with one reading of the wall clock.
+	scheduleAgeMax = 30 * time.Second
+	// The pause of Schedule after that request has failed.
+	schedulePause = time.Second
 	// How far OnceEach reads the wall clock ahead.
 	lookAheadMax = 2 * time.Second
 	// A success of Once leaves a cooldown of at least this, or a tenth of the period if that is less.

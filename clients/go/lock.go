@@ -16,7 +16,7 @@ type Work func(ctx context.Context, lease *Lease) error
 // [ErrInvalid] instead of waiting forever. An independent task needs an unrelated context.
 func (c *Client) Lock(ctx context.Context, name string, opts ...Option) (*Lease, error) {
 	o, err := c.options([]string{name}, opts)
-	if err = cmp.Or(err, o.rejectMargin()); err != nil {
+	if err = cmp.Or(err, o.rejectWorkOptions()); err != nil {
 		return nil, err
 	}
 	return c.lock(ctx, name, o)

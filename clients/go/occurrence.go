@@ -81,11 +81,12 @@ func (c *Client) OnceFor(ctx context.Context, name, key string, job Job, opts ..
 	}
 	defer end()
 	ctx = call.ctx
-	w, err := c.requireCooldowns(ctx, o)
+	w, err := c.requireVersion(ctx, o, cooldownsVersion)
 	if err != nil {
 		return result, err
 	}
 	r.canReport = max(w.ClusterVersion, w.ClusterVersionMax) >= reportsVersion
+	r.canReportTimeouts = w.ClusterVersion >= schedulesVersion
 	done, err := r.prepare(ctx)
 	if done != nil {
 		result.DoneBy, result.DoneAgo = done.Holder, done.Ago.Duration()
@@ -104,6 +105,8 @@ type jobRun struct {
 	name, key string
 	cooldown  time.Duration // how long the marker remembers the occurrence
 	canReport bool          // the server may know reports
+
+	canReportTimeouts bool // the cluster knows their outcomes
 
 	marker    *Lease
 	lease     *Lease    // of name
@@ -170,13 +173,17 @@ func (r *jobRun) lockName(ctx context.Context) (err error) {
 		return fmt.Errorf("tenure: occurrence %q has not started, because lease %q is in a cooldown, as after Once "+
 			"or `tenure run --once-per`. Use another name, or end it with `tenure revoke --now`: %w", r.key, r.name, err)
 	} else if err != nil {
+		if problemOf(err).is("still_held") && r.canReportTimeouts {
+			r.startedAt = time.Now()
+			r.report(ctx, r.marker, outcomeWaitTimedOut, 0)
+		}
 		return err
 	}
 	if err := r.client.checkCooldownLimit(ctx, r.lease, "WithRemember", r.cooldown); err != nil {
 		return err
 	}
 	r.startedAt = time.Now()
-	r.report(ctx, "", 0)
+	r.report(ctx, r.lease, "", 0)
 	if ctx.Err() != nil {
 		return &Error{Kind: ErrUnavailable, cause: contextError(ctx)}
 	}

@@ -2,6 +2,7 @@ package tenure
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"tenure/internal/clock"
@@ -34,8 +35,8 @@ func (c *Client) Once(ctx context.Context, name string, period time.Duration, jo
 		return false, invalid("bad_request", "Once needs a function, but got nil")
 	case o.slots != nil:
 		return false, invalid("bad_request", "Once cannot use a pool: remove WithSlots")
-	case o.atMostOnce || o.remember != nil:
-		return false, invalid("bad_request", "Once cannot use AtMostOnce or WithRemember: use OnceEach or OnceFor")
+	case o.atMostOnce || o.remember != nil || o.maxTime != 0:
+		return false, invalid("bad_request", "Once cannot use AtMostOnce, WithRemember or WithMaxTime: use OnceEach or OnceFor")
 	}
 	if o.waitEnd == clock.Never {
 		o.waitEnd = began + validity
@@ -46,7 +47,7 @@ func (c *Client) Once(ctx context.Context, name string, period time.Duration, jo
 	}
 	defer end()
 	ctx = call.ctx
-	if _, err := c.requireCooldowns(ctx, o); err != nil {
+	if _, err := c.requireVersion(ctx, o, cooldownsVersion); err != nil {
 		return false, err
 	}
 	lease, err := c.lockUnlessDone(ctx, name, period, began, o)
@@ -64,12 +65,13 @@ func (c *Client) Once(ctx context.Context, name string, period time.Duration, jo
 	return true, call.execute(job, lease)
 }
 
-// requireCooldowns rejects an old cluster before the job runs, instead of at the release after it.
+// requireVersion rejects an old cluster before the job runs, instead of at the release after it.
 // It waits for the cluster as long as the call would wait for a lease.
-func (c *Client) requireCooldowns(ctx context.Context, o options) (w welcome, err error) {
-	hello := request{path: pathHello + "?needs=3", deadline: max(c.deadline(), o.waitEnd), waits: o.timeout != 0}
+func (c *Client) requireVersion(ctx context.Context, o options, version int) (w welcome, err error) {
+	hello := request{path: fmt.Sprint(pathHello, "?needs=", version), deadline: max(c.deadline(), o.waitEnd)}
+	hello.waits, hello.triesAllMembers = o.timeout != 0, o.isService
 	if err = c.fetchWith(ctx, hello, &w); problemOf(err).is("not_found") {
-		message := "jobs need cluster version 3: upgrade all servers, then run `tenure members upgrade`"
+		message := fmt.Sprintf("this job needs cluster version %d: upgrade all servers, then run `tenure members upgrade`", version)
 		return w, &Error{Kind: ErrRefused, Problem: Problem{Code: "version", Message: message}}
 	}
 	return w, err

@@ -20,8 +20,12 @@ type options struct {
 	countFailures bool
 	atMostOnce    bool
 	remember      *time.Duration
+	maxTime       time.Duration // 0 for no limit
+	catchUp       *time.Duration
 	waitEnd       clock.Instant // the start of the call plus timeout, or Never
-	isTerm        bool          // the call is Lead
+	isService     bool          // the call is Lead or Schedule
+	isStandby     bool          // the call is a campaign
+	cron, zone    string        // for the reports of Schedule
 }
 
 // WithTTL sets how long the lease lasts after its last extend. The default is 15 s. The minimum is
@@ -46,7 +50,7 @@ func WithTimeout(timeout time.Duration) Option {
 
 // WithStopMargin gives a job or the work of [Election.Lead] time to stop. If no extend succeeds, its
 // context is cancelled this long before its lease is lost, with a [*LostError] as the cause. The
-// default is 0, and the maximum is half of the ttl. Other calls reject a margin.
+// default is 0, except in [Client.Schedule]. The maximum is half of the ttl. Other calls reject it.
 func WithStopMargin(d time.Duration) Option { return func(o *options) { o.stopMargin = d } }
 
 // CountFailures makes [Client.OnceEach], [Client.OnceFor] and [Client.Once] treat a failed job as
@@ -62,13 +66,29 @@ func WithRemember(d time.Duration) Option { return func(o *options) { o.remember
 // job starts. No failure or crash then repeats the job, but the job may never run.
 func AtMostOnce() Option { return func(o *options) { o.atMostOnce = true } }
 
+// WithMaxTime cancels a job of [Client.Schedule], [Client.OnceEach] or [Client.OnceFor] this long
+// after its start; 0 means no limit. The leases stay held until the job returns. The run then fails
+// with [ErrTimedOut], and the next caller repeats it. Other calls reject a limit.
+func WithMaxTime(d time.Duration) Option { return func(o *options) { o.maxTime = d } }
+
+// WithCatchUp makes [Client.Schedule] run the latest missed occurrence only if it is at most this
+// old. The default is one hour.
+func WithCatchUp(d time.Duration) Option { return func(o *options) { o.catchUp = &d } }
+
 // canWait reports whether the call may start another wait.
 func (o options) canWait() bool { return o.timeout != 0 && clock.Now() < o.waitEnd }
 
-// rejectMargin is for calls that do not apply a stop margin.
-func (o options) rejectMargin() error {
+// rejectWorkOptions is for calls that apply neither a stop margin nor a time limit.
+func (o options) rejectWorkOptions() error {
 	if o.stopMargin != 0 {
 		return invalid("bad_request", "only jobs and Lead have a stop margin: remove WithStopMargin")
+	}
+	return o.rejectMaxTime()
+}
+
+func (o options) rejectMaxTime() error {
+	if o.maxTime != 0 {
+		return invalid("bad_request", "only Schedule, OnceEach and OnceFor limit the time of a run: remove WithMaxTime")
 	}
 	return nil
 }
@@ -91,6 +111,9 @@ func (c *Client) options(names []string, opts []Option) (options, error) {
 	if o.stopMargin < 0 || o.stopMargin > o.ttl/2 {
 		return o, invalid("bad_request", "the stop margin %v is out of range: use 0 to %v, which is half of the ttl %v",
 			o.stopMargin, o.ttl/2, o.ttl)
+	}
+	if o.maxTime != 0 && o.maxTime < time.Millisecond {
+		return o, invalid("bad_request", "WithMaxTime(%v) is below the minimum of 1ms: give a unit, as in 10*time.Minute", o.maxTime)
 	}
 	if o.slots != nil && (*o.slots < 1 || *o.slots > slotsMax) {
 		return o, invalid("bad_request", "a pool has 1 to %d slots, not %d", slotsMax, *o.slots)

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Unit is the interval of a schedule: [Day], [Week] or [Month] in any letter case, or a duration
-// such as "15m". A duration has whole seconds, and divides 24 hours.
+// Unit is the interval of a schedule: [Minute], [Hour], [Day], [Week] or [Month] in any letter case,
+// or a duration such as "15m". A duration has whole seconds, and divides 24 hours.
 type Unit string
 
 // These units follow the local calendar. Weeks are those of ISO 8601, and begin on Monday.
@@ -17,6 +17,14 @@ const (
 	Week  Unit = "week"
 	Month Unit = "month"
 )
+
+// These units equal "1m" and "1h".
+const (
+	Minute Unit = "minute"
+	Hour   Unit = "hour"
+)
+
+var namedDurations = map[Unit]time.Duration{Minute: time.Minute, Hour: time.Hour}
 
 const dayLength = 24 * time.Hour
 
@@ -83,13 +91,13 @@ func (u Unit) isCalendar() bool { return calendarLengths[u.lower()] != 0 }
 func (u Unit) lower() Unit { return Unit(strings.ToLower(string(u))) }
 
 func (u Unit) length() (time.Duration, error) {
-	if length, ok := calendarLengths[u.lower()]; ok {
+	if length := max(calendarLengths[u.lower()], namedDurations[u.lower()]); length != 0 {
 		return length, nil
 	}
 	length, err := time.ParseDuration(string(u))
 	if err != nil || length < time.Second || length%time.Second != 0 || dayLength%length != 0 {
-		return 0, invalid("bad_request", "unit %q is invalid: use Day, Week, Month, or whole seconds that "+
-			"divide 24 hours, as in Every(15*time.Minute). For another schedule, use OnceFor", u)
+		return 0, invalid("bad_request", "unit %q is invalid: use Minute, Hour, Day, Week, Month, or whole seconds that "+
+			"divide 24 hours, as in Every(15*time.Minute). For another schedule, use Schedule or OnceFor", u)
 	}
 	return length, nil
 }

@@ -36,12 +36,15 @@ type command struct {
 	Cooldown  int64    `json:"cooldown_ms,omitempty"`
 	Deadline  int64    `json:"deadline_ms,omitempty"`
 	Timeout   *int64   `json:"timeout_ms,omitempty"`
+	Standby   bool     `json:"standby,omitempty"`
 
 	// The fields of a report.
 	Occurrence string `json:"occurrence,omitempty"`
 	StartedAt  int64  `json:"started_at_ms,omitempty"`
 	Ran        *int64 `json:"ran_ms,omitempty"`
 	Outcome    string `json:"outcome,omitempty"`
+	Cron       string `json:"cron,omitempty"`
+	Zone       string `json:"zone,omitempty"`
 }
 
 // reply is the successful response to a command.

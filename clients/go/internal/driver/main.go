@@ -172,7 +172,7 @@ func (d *driver) handle(ctx context.Context, r request) (response, error) {
 		return d.lead(ctx, r)
 	case "health":
 		health := d.election(r.Call).Health()
-		return response{"healthy": health.Healthy, "leading": health.Leading}, nil
+		return response{"healthy": health.Healthy, "leading": health.Leading, "connected": d.election(r.Call).Connected()}, nil
 	case "stop":
 		stop, _ := d.stops.Load(r.Call)
 		stop.(context.CancelFunc)()
