@@ -24,6 +24,8 @@ export interface Request extends Patience {
   isKeepAlive?: boolean;
   /** Marks a part of a waiting call, which fails if every endpoint belongs to another cluster. */
   isWaiting?: boolean;
+  /** Marks the acquire of a campaign. */
+  standby?: boolean;
   /** Set for claims and acquires. The default holder is known only once a member has responded. */
   holder?: () => string;
   /** Set for claims and acquires. */
@@ -122,7 +124,7 @@ export class Attempt {
     this.sentAt = now();
     if (this.sentAt >= deadline) throw new Error("no connection before the deadline");
     if (command && "holder" in command.body && holder) command.body.holder = holder();
-    const body = command && this.#withTimeLeft(command);
+    const body = command && this.#bodyOf(command, cluster);
     const delayMax = allowedDelay(this.request, this.sentAt);
     const response = await this.member
       .exchange<object>({
@@ -146,13 +148,14 @@ export class Attempt {
     return response;
   }
 
-  #withTimeLeft({ path, body }: Command): Command["body"] {
-    const { deadline, waitEnd = Infinity } = this.request;
+  #bodyOf({ path, body }: Command, { version }: Cluster): Command["body"] {
+    const { deadline, waitEnd = Infinity, standby } = this.request;
     if (path === "/v1/acquire") {
       // 0 tries a pool once. Other acquires need at least 1 ms.
       const least = body.slots ? 0 : 1;
       return {
         ...body,
+        ...(standby && version >= limits.SCHEDULES_VERSION && { standby }),
         timeout_ms: limits.clamp(Math.ceil(waitEnd - this.sentAt), least, limits.WAIT_MAX),
       };
     }

@@ -56,12 +56,12 @@ export class Claimant {
 
   /** Claims or acquires a lease until it has a confirmed grant. */
   async win(name: string, signal: AbortSignal): Promise<Belief> {
-    const { timeoutMs, waitEnd, slots } = this.terms;
+    const { timeoutMs, waitEnd, slots, standby } = this.terms;
     const deadline = timeoutMs === 0 ? this.session.deadline() : waitEnd + WAIT_SLACK;
     for (;;) {
       const body = { ...this.#claimFields(), name, ...(slots && { slots, value: undefined }) };
       const path = timeoutMs === 0 && !slots ? "/v1/claim" : "/v1/acquire";
-      const timing = { deadline, waitEnd, isWaiting: timeoutMs !== 0 };
+      const timing = { deadline, waitEnd, standby, isWaiting: timeoutMs !== 0 };
       const belief = this.#note(await this.#send({ path, body }, timing, signal));
       try {
         return await this.#confirm(belief, deadline, signal);

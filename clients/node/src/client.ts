@@ -26,6 +26,7 @@ import {
   parseName,
   parseTerms,
 } from "./options.js";
+import { type ScheduleOptions, type ScheduledJob, Scheduler } from "./schedule.js";
 import { Session } from "./session.js";
 import { type WatchOptions, watch } from "./watch.js";
 import {
@@ -95,6 +96,20 @@ export class Client implements AsyncDisposable {
     options: Omit<LeaseOptions, "timeoutMs"> = {},
   ): Promise<LeaseGroup | null> {
     return this.lockAll(names, { ...options, timeoutMs: 0 }).catch(nullIfLocked);
+  }
+
+  /**
+   * Runs a job on a schedule, for a service's whole life. Each occurrence runs on one of the callers,
+   * as with `onceFor`. The default stop margin is a fifth of the ttl. Needs cluster version 10.
+   *
+   * `options.signal` and `close()` shut it down: it aborts `lease.signal`, waits for the job,
+   * releases, and resolves. After a failed run or an outage, it warns and continues. It rejects only
+   * with errors that waiting cannot cure, such as a wrong expression.
+   */
+  schedule(name: string, options: ScheduleOptions, job: ScheduledJob): Promise<void> {
+    return this.session.call(() =>
+      new Scheduler(this.session, parseName("name", name), options, job).run(),
+    );
   }
 
   /**

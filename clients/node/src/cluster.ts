@@ -20,6 +20,8 @@ export class Cluster {
   readonly responses = new ResponseTimes();
   /** The only holder name that the credential may use, if the first welcome has named one. */
   holder: string | undefined;
+  /** The cluster version in the latest welcome. */
+  version = 0;
   #index = 0;
   /** The first cluster that responded, or one recovered from it. */
   #id: string | undefined;
@@ -40,6 +42,10 @@ export class Cluster {
 
   get current(): Member {
     return this.members[this.#index]!;
+  }
+
+  get isConnected(): boolean {
+    return this.#verified.has(this.current);
   }
 
   /** Whether every endpoint rejects the credential, or belongs to another cluster. */
@@ -106,7 +112,10 @@ export class Cluster {
     return Math.min(BACKOFF_MIN * 2 ** (rounds - 1), BACKOFF_MAX) * (1 - Math.random() / 2);
   }
 
-  #bind(member: Member, { cluster, predecessors, holder }: ClusterIdentity): string {
+  #bind(
+    member: Member,
+    { cluster, predecessors, holder, cluster_version }: ClusterIdentity,
+  ): string {
     if (!cluster)
       throw new Error("the response names no cluster: check that this is a Tenure server");
     if (!this.#id) this.holder = holder?.normalize();
@@ -116,6 +125,7 @@ export class Cluster {
     }
     if (cluster === this.#id) {
       this.#verified.add(member);
+      this.version = cluster_version ?? 0;
       for (const [other, why] of this.#rejections)
         if (why instanceof ForeignEndpoint) this.#rejections.delete(other);
       return cluster;

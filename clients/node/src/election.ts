@@ -56,9 +56,9 @@ export class Election {
    * the cluster is down, because a restart would not help.
    */
   health(): Health {
-    return (
-      this.leadership?.health() ?? { healthy: true, leading: false, reason: "lead has not started" }
-    );
+    const idle = { healthy: true, leading: false, reason: "lead has not started" };
+    const connected = this.session.cluster.isConnected && !this.session.open.signal.aborted;
+    return { ...(this.leadership?.health() ?? idle), connected };
   }
 
   /**
@@ -67,7 +67,7 @@ export class Election {
    */
   campaign(options: LeaseOptions = {}): Promise<Lease> {
     return this.session.call(async () => {
-      const terms = parseTerms(options);
+      const terms = { ...parseTerms(options), standby: true };
       const current = this.lease;
       if (current?.held) {
         if (terms.value !== undefined) await current.setValue(terms.value);

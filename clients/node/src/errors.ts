@@ -50,6 +50,9 @@ export class OtherClusterError extends TenureError {
   }
 }
 
+/** `maxTimeMs` has cancelled a job. If the job then threw an error of its own, that is `cause`. */
+export class TimedOutError extends TenureError {}
+
 /** A lease ended before its holder released it. */
 export class LeaseLostError extends TenureError {
   /**

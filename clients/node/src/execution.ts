@@ -1,7 +1,8 @@
 // What all kinds of job share: how they are cancelled, and which runs count.
 
 import { Cancellation } from "./cancellation.js";
-import { LeaseLostError, isError } from "./errors.js";
+import { now, sleepUntil } from "./clock.js";
+import { LeaseLostError, TimedOutError, isError } from "./errors.js";
 import { HeldLease } from "./held.js";
 import type { Keeper } from "./keeper.js";
 import type { Work } from "./lease.js";
@@ -12,7 +13,8 @@ import type { Session } from "./session.js";
 
 /** `terminated` means that the job was cancelled, even if it has then returned without an error. */
 export type JobEnd<T> =
-  { outcome: "succeeded"; result: T } | { outcome: "failed" | "terminated"; error: unknown };
+  | { outcome: "succeeded"; result: T }
+  | { outcome: "failed" | "terminated" | "timed_out"; error: unknown };
 
 /** Runs the whole call of a job, with terms whose signal also aborts when `close` begins. */
 export async function superviseJob<T>(
@@ -50,13 +52,27 @@ export function jobSignal(keeper: Keeper, { signal }: Terms, marker?: Keeper): A
   return cancellation.signal;
 }
 
+/** Returns a signal that also aborts after `ms`. */
+function withMaxTime(signal: AbortSignal, ms: number): AbortSignal {
+  const end = now() + ms;
+  const scope = new Scope(signal);
+  const check = (): void => {
+    if (!signal.aborted && now() >= end)
+      scope.abort(new TimedOutError(`the job has timed out: maxTimeMs limits a run to ${ms} ms`));
+  };
+  scope.checkOnRead(check);
+  void sleepUntil(end, signal).then(check);
+  return scope.signal;
+}
+
 /** Runs a job with its `jobSignal`. The caller must then give up the leases. */
 export async function execute<T>(
   keeper: Keeper,
   terms: Terms,
-  signal: AbortSignal,
+  cancellation: AbortSignal,
   job: Work<T>,
 ): Promise<JobEnd<T>> {
+  const signal = terms.maxTimeMs ? withMaxTime(cancellation, terms.maxTimeMs) : cancellation;
   const ending = new Scope(keeper.ending.signal, signal);
   ending.checkOnRead(() => signal.aborted);
   // Unlike `aborted`, `reason` does not read the clock: a margin that the job has not seen does not
@@ -69,6 +85,11 @@ export async function execute<T>(
     if (wasCancelled()) throw signal.reason;
     return { outcome: "succeeded", result };
   } catch (error) {
+    const reason: unknown = signal.reason;
+    if (reason instanceof TimedOutError && reason !== cancellation.reason) {
+      if (error !== reason && !isAbort(error)) reason.cause = error;
+      return { outcome: "timed_out", error: reason };
+    }
     const wasAborted = isAbort(error) || terms.signal?.aborted;
     const outcome = wasCancelled() || wasAborted ? "terminated" : "failed";
     return { outcome, error: unwrapLoss(error) };

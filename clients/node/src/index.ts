@@ -10,6 +10,7 @@ export {
   OtherClusterError,
   RefusedError,
   TenureError,
+  TimedOutError,
   UnavailableError,
   UnknownOutcomeError,
   UsageError,
@@ -31,6 +32,7 @@ export type {
   PageOptions,
   RevokeOptions,
 } from "./options.js";
+export type { ScheduleOptions, ScheduledJob } from "./schedule.js";
 export { type Unit, occurrenceKey } from "./unit.js";
 export type { WatchOptions } from "./watch.js";
 export type { LeaseEvent, LeaseState, Problem, Schemas } from "./wire.js";

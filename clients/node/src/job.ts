@@ -33,6 +33,11 @@ interface Plan {
   countFailures?: boolean;
   /** Whether the server may know reports. */
   canReport: boolean;
+  /** Whether the cluster knows their outcomes. */
+  canReportTimeouts: boolean;
+  /** For the reports of `schedule`. */
+  cron?: string;
+  zone?: string;
 }
 
 type Outcome = JobEnd<unknown>["outcome"];
@@ -60,6 +65,10 @@ export async function prepare(
       await run.reportStart();
       return run;
     } catch (error) {
+      if (hasCode(problemOf(error), "still_held") && plan.canReportTimeouts) {
+        const run = { started_at_ms: Date.now(), outcome: "wait_timed_out", ran_ms: 0 } as const;
+        await report(plan, marker, run, terms.signal);
+      }
       const lostOne = marker.isEnding || keeper?.isEnding;
       // A failed release continues in the background.
       await Promise.allSettled([marker.giveUp(), keeper?.giveUp()]);
@@ -98,7 +107,7 @@ export class JobRun {
   async reportStart(): Promise<void> {
     const { terms, marker, keeper } = this;
     using scope = new Scope(terms.signal, marker.scope.signal, keeper.scope.signal);
-    await this.#report({}, scope.signal);
+    await report(this.plan, keeper, { started_at_ms: this.#startedAt }, scope.signal);
     terms.signal?.throwIfAborted();
     if (marker.isEnding || keeper.isEnding) {
       const fault = `lease "${this.plan.name}" or its marker ended before the job started`;
@@ -177,26 +186,31 @@ export class JobRun {
 
   /** Reports the outcome, and releases NAME. A loss of NAME no longer matters. */
   async #finish(outcome: Outcome, ranMs: number): Promise<void> {
-    await this.#report({ outcome, ran_ms: Math.floor(ranMs) });
+    if (outcome === "timed_out" && !this.plan.canReportTimeouts) outcome = "terminated";
+    const run = { started_at_ms: this.#startedAt, outcome, ran_ms: Math.floor(ranMs) };
+    await report(this.plan, this.keeper, run);
     await this.keeper.giveUp().catch(() => {}); // A failed release continues in the background.
   }
+}
 
-  /** Reports are only for display, so a failure changes nothing. */
-  async #report(end: { outcome?: Outcome; ran_ms?: number }, signal?: AbortSignal): Promise<void> {
-    const { name, key, canReport } = this.plan;
-    if (!canReport) return;
-    const { claimant, grant } = this.keeper;
-    using scope = claimant.session.scope(signal);
-    try {
-      const fields = { occurrence: key, started_at_ms: this.#startedAt, ...end };
-      await claimant.report(grant, fields, scope.signal);
-    } catch (error) {
-      const isOldCluster = hasCode(problemOf(error), "version", "bad_request", "not_found");
-      if (isOldCluster || scope.signal.aborted) return;
-      warn(
-        "TENURE_REPORT_FAILED",
-        `\`tenure jobs\` may not show the run of "${name}" for "${key}": ${messageOf(error)}`,
-      );
-    }
+/** Reports with the grant of NAME or of the marker. Reports are only for display, so none rejects. */
+async function report(
+  { name, key, cron, zone, canReport }: Plan,
+  { claimant, grant }: Keeper,
+  run: { started_at_ms: number; outcome?: string; ran_ms?: number },
+  signal?: AbortSignal,
+): Promise<void> {
+  if (!canReport) return;
+  using scope = claimant.session.scope(signal);
+  try {
+    const fields = { occurrence: key, cron, zone, ...run };
+    await claimant.report({ name, token: grant.token }, fields as never, scope.signal);
+  } catch (error) {
+    const isOldCluster = hasCode(problemOf(error), "version", "bad_request", "not_found");
+    if (isOldCluster || scope.signal.aborted) return;
+    warn(
+      "TENURE_REPORT_FAILED",
+      `\`tenure jobs\` may not show the run of "${name}" for "${key}": ${messageOf(error)}`,
+    );
   }
 }

@@ -5,13 +5,13 @@
 // One loop awaits each step, so two works never overlap, and no release precedes the end of a work.
 
 import { now, sleepUntil } from "./clock.js";
-import { RefusedError, hasCode, isDone, isTransient, messageOf, problemOf } from "./errors.js";
+import { hasCode, isDone, messageOf, problemOf } from "./errors.js";
 import type { Keeper } from "./keeper.js";
 import type { Work } from "./lease.js";
 import { BACKOFF_MIN, CAMPAIGN_PAUSE_MAX } from "./limits.js";
 import { lock } from "./lock.js";
 import { type JobOptions, type Terms, checkCallback, checkKeys, parseTerms } from "./options.js";
-import { Scope } from "./scope.js";
+import { SERVICE_OPTIONS, canOutlast, untilShutdown } from "./service.js";
 import type { Session } from "./session.js";
 import { Term } from "./term.js";
 
@@ -25,6 +25,8 @@ export interface Health {
   healthy: boolean;
   /** Whether the work runs, and its lease is held. */
   leading: boolean;
+  /** Whether the client is in contact with a member: false from a failure to the next response. */
+  connected: boolean;
   /** The state in words, for people. */
   reason: string;
 }
@@ -37,14 +39,14 @@ export class Leadership {
   /** Set while the work runs. */
   term: Term | undefined;
   /** The health after the call has ended. */
-  #outcome: Health | undefined;
+  #outcome: Omit<Health, "connected"> | undefined;
 
   constructor(
     private readonly session: Session,
     private readonly name: string,
   ) {}
 
-  health(): Health {
+  health(): Omit<Health, "connected"> {
     if (!this.term)
       return this.#outcome ?? { healthy: true, leading: false, reason: "campaigning" };
     const { keeper, lease } = this.term;
@@ -61,8 +63,11 @@ export class Leadership {
   async run<T>(options: LeadOptions, work: Work<T>): Promise<T | undefined> {
     try {
       checkCallback(work);
-      checkKeys(options, ["ttlMs", "holder", "value", "signal", "independent", "stopMarginMs"]);
-      const result = await this.#runUntilShutdown(parseTerms(options, "stopMarginMs"), work);
+      checkKeys(options, SERVICE_OPTIONS);
+      const terms = parseTerms(options, "stopMarginMs");
+      const result = await untilShutdown(this.session, "lead", terms.signal, (signal) =>
+        this.#loop({ ...terms, signal, standby: true }, work, signal),
+      );
       this.#outcome = { healthy: true, leading: false, reason: "lead has returned" };
       return result;
     } catch (error) {
@@ -73,20 +78,6 @@ export class Leadership {
       };
       throw error;
     }
-  }
-
-  async #runUntilShutdown<T>(terms: Terms, work: Work<T>): Promise<T | undefined> {
-    const { session } = this;
-    session.open.signal.throwIfAborted();
-    using shutdown = new Scope();
-    const shutDown = (): void =>
-      shutdown.abort(new DOMException("lead is shutting down", "AbortError"));
-    // The caller's reason can be any value, but the work gets an AbortError.
-    using caller = new Scope(terms.signal, session.closing.signal);
-    if (caller.signal.aborted) return undefined;
-    caller.signal.addEventListener("abort", shutDown);
-    const loop = this.#loop({ ...terms, signal: shutdown.signal }, work, shutdown.signal);
-    return await session.supervise(loop);
   }
 
   async #loop<T>(terms: Terms, work: Work<T>, shutdown: AbortSignal): Promise<T | undefined> {
@@ -118,18 +109,11 @@ export class Leadership {
         return await lock(this.session, this.name, terms);
       } catch (error) {
         if (shutdown.aborted) break;
-        if (!this.#canOutlast(error)) throw error;
+        if (!canOutlast(this.session, error)) throw error;
         await sleepUntil(now() + pauseAfter(error, pause), shutdown);
       }
     }
     return undefined;
-  }
-
-  #canOutlast(error: unknown): boolean {
-    if (!(error instanceof RefusedError)) return isTransient(error);
-    // One member with a wrong clock can reject a valid credential.
-    if (error.code === "unauthenticated") return !this.session.cluster.isLockedOut;
-    return !hasCode(error.problem, "forbidden", "version");
   }
 }
 

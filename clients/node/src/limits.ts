@@ -6,8 +6,12 @@ export const DEADLINE_MAX = 60_000;
 export const WAIT_MAX = 86_400_000;
 export const DAY = 86_400_000;
 export const PERIOD_MAX = 366 * DAY;
+/** The first cluster version with the cooldowns that jobs need. */
+export const COOLDOWNS_VERSION = 3;
 /** The first cluster version that keeps the reports of jobs. */
 export const REPORTS_VERSION = 6;
+/** The first cluster version with schedules, standbys, and the outcomes for timeouts. */
+export const SCHEDULES_VERSION = 10;
 export const SLOTS_MAX = 1024;
 export const GROUP_MAX = 16;
 /** In bytes. */
@@ -103,6 +107,10 @@ export const COOLDOWN_RETRY_MAX = 1_000;
 export const REMEMBER_DEFAULT = 30 * DAY;
 /** The lower bound of that default for `onceEach`. */
 export const REMEMBER_EACH_MIN = 3_600_000;
+/** How long `schedule` repeats a request with one reading of the wall clock. */
+export const SCHEDULE_AGE_MAX = 30_000;
+/** The pause of `schedule` after that request has failed. */
+export const SCHEDULE_PAUSE = 1_000;
 /** How far `onceEach` reads the wall clock ahead. */
 export const LOOK_AHEAD_MAX = 2_000;
 /** How long `onceEach` waits for the reports of a job that is already done. */

@@ -44,7 +44,10 @@ interface HttpRequest {
   onConnection?: (socket: net.Socket) => void;
 }
 
-export type ClusterIdentity = Pick<Schemas["Welcome"], "cluster" | "predecessors" | "holder">;
+export type ClusterIdentity = Pick<
+  Schemas["Welcome"],
+  "cluster" | "predecessors" | "holder" | "cluster_version"
+>;
 
 /** Sends HTTP requests to one endpoint. It throws a TenureError only for an error response. */
 export class Member {

@@ -13,9 +13,10 @@ import {
   REMEMBER_EACH_MIN,
   REPORTS_VERSION,
   REPORTS_WAIT,
+  SCHEDULES_VERSION,
 } from "./limits.js";
 import { rejectNested } from "./lock.js";
-import { requireCooldowns } from "./once.js";
+import { requireVersion } from "./once.js";
 import {
   type JobOptions,
   type Terms,
@@ -25,7 +26,7 @@ import {
   parseTerms,
 } from "./options.js";
 import type { Session } from "./session.js";
-import { type Unit, isOfAnotherUnit, lengthOf, occurrenceKey } from "./unit.js";
+import { type Unit, isOfAnotherUnit, lengthOf, occurrenceKey, resolveUnit } from "./unit.js";
 import { withQuery } from "./wire.js";
 import { zoneFault } from "./zone.js";
 
@@ -43,6 +44,11 @@ export interface OccurrenceOptions extends JobOptions {
   atMostOnce?: boolean;
   /** Treats the occurrence as done even if the job throws, unless it was aborted. */
   countFailures?: boolean;
+  /**
+   * Aborts `lease.signal` this long after the job's start. The leases stay held until the job ends.
+   * The run then fails with a `TimedOutError`, and the next caller repeats it.
+   */
+  maxTimeMs?: number;
 }
 
 export interface OnceEachOptions extends OccurrenceOptions {
@@ -63,7 +69,7 @@ interface Reports {
   jobs: { attempts: { occurrence: string }[] }[];
 }
 
-const OPTIONS = ["rememberMs", "atMostOnce", "countFailures", "stopMarginMs"];
+const OPTIONS = ["rememberMs", "atMostOnce", "countFailures", "stopMarginMs", "maxTimeMs"];
 
 /** @internal */
 export async function runOnceEach<T>(
@@ -74,9 +80,9 @@ export async function runOnceEach<T>(
 ): Promise<OccurrenceResult<T>> {
   checkCallback(job);
   const terms = parseTerms(options, "unit", ...OPTIONS);
-  const { unit, atMostOnce } = options;
+  const unit = resolveUnit(options.unit);
   const length = lengthOf(unit);
-  const fault = atMostOnce && typeof unit === "string" && zoneFault();
+  const fault = options.atMostOnce && typeof unit === "string" && zoneFault();
   if (fault) throw usageError(`a job with atMostOnce does not start, because ${fault}`);
   const key = occurrenceKey(unit, Date.now());
   if (terms.timeoutMs === undefined) terms.waitEnd = now() + length;
@@ -131,21 +137,24 @@ export function runOnceFor<T>(
   return superviseJob(session, terms, (terms) => runOccurrence(session, name, terms, options, job));
 }
 
-async function runOccurrence<T>(
+/** @internal */
+export async function runOccurrence<T>(
   session: Session,
   name: string,
   terms: Terms,
-  { key, rememberMs = REMEMBER_DEFAULT, atMostOnce, countFailures }: OnceForOptions,
+  options: OnceForOptions & { cron?: string; zone?: string },
   job: Job<T>,
 ): Promise<OccurrenceResult<T>> {
+  const { key, rememberMs = REMEMBER_DEFAULT } = options;
   const markerName = parseMarker(name, key);
   checkRange("rememberMs", rememberMs, 1000, PERIOD_MAX);
   // A nested call would otherwise wait for the marker that its own caller holds.
   if (terms.timeoutMs !== 0 && !terms.independent) rejectNested(session, name);
-  const welcome = await requireCooldowns(session, terms);
+  const welcome = await requireVersion(session, terms);
   const version = Math.max(welcome.cluster_version ?? 0, welcome.cluster_version_max ?? 0);
   const canReport = version >= REPORTS_VERSION;
-  const plan = { name, key, markerName, rememberMs, atMostOnce, countFailures, canReport };
+  const canReportTimeouts = (welcome.cluster_version ?? 0) >= SCHEDULES_VERSION;
+  const plan = { ...options, name, markerName, rememberMs, canReport, canReportTimeouts };
   const run = await prepare(session, terms, plan);
   return run instanceof JobRun
     ? { ran: true, key, result: await run.run(job) }

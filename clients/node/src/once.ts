@@ -3,7 +3,7 @@ import { errorFor, isDone, problemOf, usageError } from "./errors.js";
 import { execute, jobSignal, superviseJob } from "./execution.js";
 import type { Keeper } from "./keeper.js";
 import type { Work } from "./lease.js";
-import { COOLDOWN_FLOOR, PERIOD_MAX } from "./limits.js";
+import { COOLDOWNS_VERSION, COOLDOWN_FLOOR, PERIOD_MAX } from "./limits.js";
 import { lock } from "./lock.js";
 import {
   type JobOptions,
@@ -74,7 +74,7 @@ async function lockUnlessDone(
 ): Promise<Keeper | undefined> {
   const began = now();
   using scope = session.scope(terms.signal);
-  await requireCooldowns(session, terms);
+  await requireVersion(session, terms);
   for (;;) {
     let keeper: Keeper | undefined;
     try {
@@ -129,21 +129,21 @@ export async function checkCooldownLimit(
  *
  * @internal
  */
-export async function requireCooldowns(
+export async function requireVersion(
   session: Session,
   terms: Terms,
+  version = COOLDOWNS_VERSION,
 ): Promise<Schemas["Welcome"]> {
   using scope = session.scope(terms.signal);
   const deadline = Math.max(session.deadline(), terms.waitEnd);
   try {
     const timing = { deadline, isWaiting: terms.timeoutMs !== 0 };
-    return await session.read("/v1/hello?needs=3", scope.signal, timing);
+    return await session.read(`/v1/hello?needs=${version}`, scope.signal, timing);
   } catch (error) {
     if (problemOf(error)?.code !== "not_found") throw error;
     throw errorFor({
       code: "version",
-      message:
-        "jobs need cluster version 3: upgrade all servers, then run `tenure members upgrade`",
+      message: `this job needs cluster version ${version}: upgrade all servers, then run \`tenure members upgrade\``,
     });
   }
 }

@@ -56,7 +56,7 @@ export interface JobOptions extends LeaseOptions {
   signal?: AbortSignal;
   /**
    * The time that the work needs to stop. If no extend succeeds, `lease.signal` aborts this long
-   * before the lease is lost. Default: 0. The maximum is half of the ttl.
+   * before the lease is lost. Default: 0, except in `schedule`. The maximum is half of the ttl.
    */
   stopMarginMs?: number;
 }
@@ -66,10 +66,13 @@ export interface Terms extends LockOptions, JobOptions {
   ttlMs: number;
   /** The start of the call plus `timeoutMs`, or Infinity. */
   waitEnd: number;
+  maxTimeMs?: number;
+  /** The call is a campaign. */
+  standby?: boolean;
 }
 
 /** `extra` lists the valid options besides those of `LeaseOptions`. */
-export function parseTerms(options: LockOptions & JobOptions, ...extra: string[]): Terms {
+export function parseTerms(options: Partial<Terms>, ...extra: string[]): Terms {
   checkKeys(options, ["ttlMs", "holder", "value", "timeoutMs", "signal", "independent", ...extra]);
   const { ttlMs = TTL_DEFAULT, holder, timeoutMs = Infinity, slots, stopMarginMs = 0 } = options;
   if (!isInRange(ttlMs, TTL_MIN, TTL_MAX)) {
@@ -81,6 +84,7 @@ export function parseTerms(options: LockOptions & JobOptions, ...extra: string[]
   }
   checkRange("timeoutMs", timeoutMs, 0, Infinity);
   checkRange(`with ttlMs ${ttlMs}, stopMarginMs`, stopMarginMs, 0, ttlMs / 2);
+  checkRange("maxTimeMs", options.maxTimeMs ?? Infinity, 1, Infinity);
   if (slots !== undefined) checkRange("slots", slots, 1, SLOTS_MAX);
   return {
     ...options,

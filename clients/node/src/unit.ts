@@ -7,9 +7,10 @@ import { zoneFault } from "./zone.js";
 
 /**
  * The interval of a schedule. Days, ISO weeks and months are local (`TZ`). A number is a duration in
- * milliseconds: whole seconds that divide 24 hours. Durations count from midnight UTC.
+ * milliseconds: whole seconds that divide 24 hours. Durations count from midnight UTC. `minute`
+ * and `hour` are durations too.
  */
-export type Unit = "day" | "week" | "month" | number;
+export type Unit = "minute" | "hour" | "day" | "week" | "month" | number;
 
 /** The nominal lengths, from which the defaults of `onceEach` derive. */
 const CALENDAR_LENGTHS = new Map([
@@ -24,6 +25,7 @@ const CALENDAR_LENGTHS = new Map([
  * because timers can fire early.
  */
 export function occurrenceKey(unit: Unit, at: Date | number): string {
+  unit = resolveUnit(unit);
   const length = lengthOf(unit);
   const ahead = new Date(Number(at) + Math.min(length / 100, LOOK_AHEAD_MAX));
   if (Number.isNaN(ahead.getTime()))
@@ -37,14 +39,25 @@ export function occurrenceKey(unit: Unit, at: Date | number): string {
   return word === "week" ? isoWeek(date) : date.toISOString().slice(0, word === "day" ? 10 : 7);
 }
 
+/**
+ * Replaces the name of a duration by its length.
+ * @internal
+ */
+export function resolveUnit(unit: Unit): Unit {
+  const word = typeof unit === "string" && unit.toLowerCase();
+  if (word === "minute") return 60_000;
+  return word === "hour" ? 3_600_000 : unit;
+}
+
 /** @internal */
 export function lengthOf(unit: unknown): number {
   const length = typeof unit === "string" && CALENDAR_LENGTHS.get(unit.toLowerCase());
   if (length) return length;
   if (typeof unit === "number" && unit > 0 && unit % 1000 === 0 && DAY % unit === 0) return unit;
   throw usageError(
-    `unit ${inspect(unit)} is invalid: use "day", "week", "month", or a number of milliseconds that ` +
-      "makes whole seconds and divides 24 hours, such as 900_000. For another schedule, use onceFor",
+    `unit ${inspect(unit)} is invalid: use "minute", "hour", "day", "week", "month", or a number ` +
+      "of milliseconds that makes whole seconds and divides 24 hours, such as 900_000. For other " +
+      "times, use schedule or onceFor",
   );
 }
 

@@ -1,0 +1,136 @@
+// Runs a job on a schedule. The cluster computes the times, so this file has no calendar code.
+
+import { now, sleepUntil } from "./clock.js";
+import { LeaseLostError, TimedOutError, isError, messageOf, usageError, warn } from "./errors.js";
+import type { Lease } from "./lease.js";
+import { PERIOD_MAX, SCHEDULES_VERSION, SCHEDULE_AGE_MAX, SCHEDULE_PAUSE } from "./limits.js";
+import { isAbort } from "./lock.js";
+import { type OccurrenceOptions, runOccurrence } from "./occurrence.js";
+import { requireVersion } from "./once.js";
+import { type Terms, checkCallback, checkKeys, checkRange, parseTerms } from "./options.js";
+import { Scope } from "./scope.js";
+import { SERVICE_OPTIONS, canOutlast, untilShutdown } from "./service.js";
+import type { Session } from "./session.js";
+import { withQuery } from "./wire.js";
+
+export interface ScheduleOptions extends Omit<OccurrenceOptions, "timeoutMs" | "rememberMs"> {
+  /** A cron expression, such as `0 3 * * *` or `@daily`. */
+  cron: string;
+  /** The time zone of `cron`, such as `Europe/London` or `UTC`. */
+  zone: string;
+  /** The latest missed occurrence still runs if it is at most this old. Default: one hour. */
+  catchUpMs?: number;
+  /** Shuts `schedule` down. */
+  signal?: AbortSignal;
+}
+
+/** A `Job` that also gets the scheduled time of its occurrence. */
+export type ScheduledJob = (lease: Lease, key: string, scheduledAt: Date) => unknown;
+
+/** The cluster's instruction to run an occurrence, or else to sleep. */
+interface Step {
+  cron: string;
+  zone: string;
+  due?: { key: string; scheduled_at_ms: number };
+  remember_ms: number;
+  timeout_ms: number;
+  wait_ms: number;
+  after_ms: number;
+  warnings?: string[];
+}
+
+const OPTIONS = ["cron", "zone", "catchUpMs", "maxTimeMs", "atMostOnce", "countFailures"];
+
+/**
+ * One call of `schedule`.
+ * @internal
+ */
+export class Scheduler {
+  readonly #terms: Terms;
+  readonly #startedMs = Date.now();
+  /** From the latest response. */
+  #afterMs: number | undefined;
+
+  constructor(
+    private readonly session: Session,
+    private readonly name: string,
+    private readonly options: ScheduleOptions,
+    private readonly job: ScheduledJob,
+  ) {
+    checkCallback(job);
+    checkKeys(options, [...OPTIONS, ...SERVICE_OPTIONS]);
+    if (typeof options.cron !== "string" || typeof options.zone !== "string")
+      throw usageError('schedule needs cron and zone, as in { cron: "0 3 * * *", zone: "UTC" }');
+    checkRange("catchUpMs", options.catchUpMs ?? 0, 0, PERIOD_MAX);
+    this.#terms = parseTerms(options, "stopMarginMs", ...OPTIONS);
+    this.#terms.stopMarginMs ??= this.#terms.ttlMs / 5;
+  }
+
+  run(): Promise<void> {
+    return untilShutdown(this.session, "schedule", this.options.signal, async (shutdown) => {
+      while (!shutdown.aborted) {
+        try {
+          await this.#step(shutdown);
+        } catch (error) {
+          if (shutdown.aborted) return;
+          if (!canOutlast(this.session, error)) throw error;
+          this.#warn("TENURE_SCHEDULE", `still trying to read the schedule: ${messageOf(error)}`);
+          await sleepUntil(now() + SCHEDULE_PAUSE, shutdown);
+        }
+      }
+    });
+  }
+
+  /** Asks the cluster what to do, and does it. */
+  async #step(signal: AbortSignal): Promise<void> {
+    const { session, name } = this;
+    const { cron, zone, catchUpMs } = this.options;
+    // This read waits through an outage. The next one cannot, because its now_ms would grow old.
+    await requireVersion(session, { ...this.#terms, signal }, SCHEDULES_VERSION);
+    const path = withQuery("/v1/schedule", {
+      namespace: session.namespace,
+      name,
+      cron,
+      zone,
+      repeat: "true",
+      now_ms: Date.now(),
+      started_ms: this.#startedMs,
+      after_ms: this.#afterMs,
+      catch_up_ms: catchUpMs && Math.round(catchUpMs),
+    });
+    const askedAt = now();
+    const timing = { deadline: askedAt + SCHEDULE_AGE_MAX, isWaiting: true };
+    const step = await session.read<Step>(path, signal, timing);
+    this.#afterMs = step.after_ms;
+    for (const warning of step.warnings ?? []) this.#warn("TENURE_SCHEDULE", warning);
+    if (step.due) await this.#runDue(step, signal);
+    else await sleepUntil(askedAt + step.wait_ms, signal);
+  }
+
+  /** Tries the due occurrence once. Rejects only if `schedule` must end. */
+  async #runDue(step: Step, shutdown: AbortSignal): Promise<void> {
+    const { cron, zone, remember_ms: rememberMs, timeout_ms: timeoutMs } = step;
+    const { key, scheduled_at_ms } = step.due!;
+    using scope = new Scope(shutdown); // A run must leave no listener on the long-lived signal.
+    const terms = { ...this.#terms, signal: scope.signal, timeoutMs, waitEnd: now() + timeoutMs };
+    const options = { ...this.options, key, rememberMs, cron, zone };
+    let hasStarted = false;
+    try {
+      await runOccurrence(this.session, this.name, terms, options, (lease) => {
+        hasStarted = true;
+        return this.job(lease, key, new Date(scheduled_at_ms));
+      });
+    } catch (error) {
+      const isLoss = error instanceof LeaseLostError;
+      if (shutdown.aborted && (isAbort(error) || (isLoss && error.why === "closed"))) return;
+      const isAboutRun = hasStarted || isLoss || error instanceof TimedOutError;
+      if (!isAboutRun && !canOutlast(this.session, error)) throw error;
+      const detail = (hasStarted && isError(error) && error.stack) || messageOf(error);
+      this.#warn("TENURE_WORK_FAILED", `the run for ${key} has failed: ${detail}`);
+    }
+  }
+
+  #warn(code: string, message: string): void {
+    warn(code, `job "${this.name}": ${message}`);
+  }
+}
