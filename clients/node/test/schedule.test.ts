@@ -1,0 +1,222 @@
+// Schedules, time limits, and what a candidate shows of itself.
+
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { readFile, writeFile } from "node:fs/promises";
+import { after, describe, it } from "node:test";
+import { fileURLToPath } from "node:url";
+import {
+  type Client,
+  type Job,
+  TimedOutError,
+  UsageError,
+  connect,
+  occurrenceKey,
+  open,
+} from "tenure-client";
+import ts from "typescript";
+import { startRelay } from "./network.js";
+import { LONG, Namespace, PATIENCE, start, testsOn, until } from "./servers.js";
+
+const servers = await start(1);
+const test = testsOn(servers);
+const endpoint = servers.members[0].clients;
+
+const SCHEDULE = { cron: "* * * * *", zone: "UTC" };
+const OPTIONS = { ...LONG, ...SCHEDULE };
+const succeed = (): void => {};
+const warnings: string[] = [];
+process.on("warning", ({ message }) => warnings.push(message));
+
+/** Reports an old run, so that `schedule` catches up at once. */
+async function seed(client: Client, { options }: Namespace, name = "a"): Promise<void> {
+  await using lease = await client.lock(name, LONG);
+  const at = new Date(Date.now() - 300_000);
+  const body = JSON.stringify({
+    ...SCHEDULE,
+    namespace: options.namespace,
+    name,
+    token: String(lease.token),
+    occurrence: at.toISOString().slice(0, 16),
+    started_at_ms: at.getTime(),
+    ran_ms: 1,
+    outcome: "succeeded",
+  });
+  const headers = { "content-type": "application/json" };
+  const response = await fetch(`http://${endpoint}/v1/report`, { method: "POST", headers, body });
+  assert(response.ok, await response.text());
+}
+
+async function read<T>({ options }: Namespace, path: string): Promise<T> {
+  const response = await fetch(`http://${endpoint}${path}&namespace=${options.namespace}`);
+  return (await response.json()) as T;
+}
+
+interface Reports {
+  jobs: { schedule?: { cron: string }; attempts: { occurrence: string; state: string }[] }[];
+}
+
+/** The state of the latest attempt for a key, and the job's expression. */
+async function reported(namespace: Namespace, key?: string, name = "a"): Promise<string> {
+  const [job] = (await read<Reports>(namespace, `/v1/jobs?name=${name}`)).jobs;
+  const attempt = job?.attempts.find(({ occurrence }) => occurrence === key);
+  return [attempt?.state, job?.schedule?.cron].join(" ").trim();
+}
+
+describe("schedules", { concurrency: true, timeout: PATIENCE }, () => {
+  after(() => servers[Symbol.asyncDispose]());
+
+  test("a failed run is left to another replica", async (client, namespace) => {
+    await seed(client, namespace);
+    const failures: string[] = [];
+    const first = client.schedule("a", OPTIONS, (_, key) => {
+      failures.push(key);
+      throw new UsageError("the job's own error"); // From the client, it would end the call.
+    });
+    await until(() => warnings.some((text) => text.includes("the job's own error")));
+    assert.equal(await reported(namespace, failures[0]), "failed * * * * *");
+    let done: string | undefined;
+    const second = client.schedule("a", OPTIONS, (_, key, scheduledAt) => {
+      assert.deepEqual(scheduledAt, new Date(`${key}Z`));
+      done ??= key;
+    });
+    await until(async () => (await reported(namespace, done)) === "succeeded * * * * *");
+    assert(!(await client.onceFor("a", { key: done! }, succeed)).ran);
+    assert.equal(new Set(failures).size, failures.length);
+    assert.equal(await Promise.race([first, Promise.resolve("running")]), "running");
+    await Promise.all([client.close(), first, second]);
+  });
+
+  for (const how of ["a signal", "close"]) {
+    test(`${how} terminates the run`, async (client, namespace) => {
+      await seed(client, namespace);
+      await using replica = await connect(namespace.options);
+      const caller = new AbortController();
+      let started = "";
+      await replica.schedule(
+        "a",
+        { ...OPTIONS, signal: caller.signal },
+        async ({ signal }, key) => {
+          started = key;
+          const aborted = once(signal, "abort");
+          if (how === "close") void replica.close();
+          else caller.abort(new DOMException("timed out", "TimeoutError"));
+          await aborted;
+        },
+      );
+      assert.equal(await reported(namespace, started), "terminated * * * * *");
+      for (const name of ["a", `a/for/${started}`]) assert(await client.tryLock(name));
+    });
+  }
+
+  test("wrong options end the call", async (client) => {
+    for (const wrong of [
+      { cron: "0 0 30 2 *" },
+      { zone: "Mars" },
+      { zone: undefined },
+      { timeoutMs: 1 },
+      { catchUpMs: -1 },
+      { maxTimeMs: "1m" },
+    ])
+      await assert.rejects(
+        client.schedule("a", { ...OPTIONS, ...wrong } as never, succeed),
+        UsageError,
+      );
+  });
+
+  test("maxTimeMs cancels the job, but keeps its leases", async (client, namespace) => {
+    const options = { ...LONG, key: "k", maxTimeMs: 500, countFailures: true };
+    const waiting: Job<void> = async ({ signal }) => {
+      await once(signal, "abort");
+      for (const name of ["a", "a/for/k"]) assert((await client.get(name)).held);
+    };
+    const blocking: Job<void> = ({ signal }) => {
+      for (;;) signal.throwIfAborted();
+    };
+    for (const job of [waiting, blocking]) {
+      await assert.rejects(
+        client.onceFor("a", options, job),
+        (error) => error instanceof TimedOutError && !error.cause,
+      );
+      assert.equal(await reported(namespace, "k"), "timed_out");
+    }
+    assert((await client.onceFor("a", { ...options, maxTimeMs: PATIENCE }, succeed)).ran);
+  });
+
+  test("a wait that times out is reported", async (client, namespace) => {
+    await client.lock("a", LONG);
+    const call = client.onceFor("a", { ...LONG, key: "k", timeoutMs: 3000 }, succeed);
+    await assert.rejects(call, { code: "still_held" });
+    assert.equal(await reported(namespace, "k"), "wait_timed_out");
+    assert(await client.tryLock("a/for/k"));
+  });
+
+  test("hour and minute are durations", async (client) => {
+    const at = new Date("2027-01-01T06:40:30Z");
+    assert.equal(occurrenceKey("HOUR" as never, at), "2027-01-01T06:00Z");
+    assert.equal(occurrenceKey("minute", at), "2027-01-01T06:40Z");
+    assert.match((await client.onceEach("a", { unit: "hour" }, succeed)).key, /:00Z$/);
+  });
+
+  test("only candidates are standbys", async (client, namespace) => {
+    await client.lock("a", LONG);
+    await using replica = open(namespace.options);
+    void Promise.allSettled([
+      replica.election("a").lead(succeed),
+      replica.election("a").campaign(),
+      replica.lock("a"),
+    ]);
+    await namespace.awaitWaiters("a", 3);
+    const page = await read<{ queues: { standbys: number }[] }>(
+      namespace,
+      "/v1/queues?standbys=true",
+    );
+    assert.equal(page.queues[0]?.standbys, 2);
+  });
+
+  it("a follower without contact is healthy, but not connected", async (context) => {
+    const namespace = new Namespace(servers);
+    await using leader = await connect(namespace.options);
+    await leader.lock("a", LONG);
+    const relay = await startRelay(context, "127.0.0.1", servers);
+    const endpoints = `127.0.0.1:${relay.port}`;
+    await using client = open({ ...namespace.options, endpoints, requestTimeoutMs: 300 });
+    const election = client.election("a");
+    assert(!election.health().connected);
+    void election.lead(succeed);
+    await namespace.awaitWaiters("a", 1);
+    assert(election.health().connected);
+    relay.close();
+    relay.cut();
+    await until(() => !election.health().connected);
+    assert(election.health().healthy);
+  });
+
+  test("the example runs its job in five lines, and exits on SIGTERM", async (client, namespace) => {
+    const source = await readFile(
+      new URL("../../../examples/node/scheduled.ts", import.meta.url),
+      "utf8",
+    );
+    assert(source.slice(source.indexOf("await using client")).trim().split("\n").length <= 5);
+    // The build of all examples would need their PostgreSQL driver.
+    const program = fileURLToPath(new URL("scheduled.js", import.meta.url));
+    await writeFile(
+      program,
+      ts.transpile(source, { target: ts.ScriptTarget.ES2022, module: ts.ModuleKind.ES2022 }),
+    );
+    await seed(client, namespace, "report");
+    const env = {
+      PORT: "0",
+      TENURE_ENDPOINTS: endpoint,
+      TENURE_NAMESPACE: namespace.options.namespace,
+    };
+    using child = spawn(process.execPath, [program], { env, timeout: PATIENCE });
+    child.stderr.pipe(process.stderr);
+    const exit = once(child, "exit");
+    const key = String(await once(child.stdout, "data")).split(" ")[2];
+    await until(async () => (await reported(namespace, key, "report")) === "succeeded * * * * *");
+    child.kill();
+    assert.deepEqual(await exit, [0, null]);
+  });
+});
