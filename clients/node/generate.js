@@ -25,6 +25,7 @@ const RESPONSES = [
   "Page",
   "Released",
   "RevokeResponse",
+  "SchedulePlan",
   "Welcome",
 ];
 // These are decimal strings in JSON. src/wire.ts converts them.

@@ -197,14 +197,14 @@ export class JobRun {
 async function report(
   { name, key, cron, zone, canReport }: Plan,
   { claimant, grant }: Keeper,
-  run: { started_at_ms: number; outcome?: string; ran_ms?: number },
+  run: Pick<Schemas["Report"], "started_at_ms" | "outcome" | "ran_ms">,
   signal?: AbortSignal,
 ): Promise<void> {
   if (!canReport) return;
   using scope = claimant.session.scope(signal);
   try {
     const fields = { occurrence: key, cron, zone, ...run };
-    await claimant.report({ name, token: grant.token }, fields as never, scope.signal);
+    await claimant.report({ name, token: grant.token }, fields, scope.signal);
   } catch (error) {
     const isOldCluster = hasCode(problemOf(error), "version", "bad_request", "not_found");
     if (isOldCluster || scope.signal.aborted) return;

@@ -11,7 +11,7 @@ import { type Terms, checkCallback, checkKeys, checkRange, parseTerms } from "./
 import { Scope } from "./scope.js";
 import { SERVICE_OPTIONS, canOutlast, untilShutdown } from "./service.js";
 import type { Session } from "./session.js";
-import { withQuery } from "./wire.js";
+import { type Schemas, withQuery } from "./wire.js";
 
 export interface ScheduleOptions extends Omit<OccurrenceOptions, "timeoutMs" | "rememberMs"> {
   /** A cron expression, such as `0 3 * * *` or `@daily`. */
@@ -28,16 +28,7 @@ export interface ScheduleOptions extends Omit<OccurrenceOptions, "timeoutMs" | "
 export type ScheduledJob = (lease: Lease, key: string, scheduledAt: Date) => unknown;
 
 /** The cluster's instruction to run an occurrence, or else to sleep. */
-interface Step {
-  cron: string;
-  zone: string;
-  due?: { key: string; scheduled_at_ms: number };
-  remember_ms: number;
-  timeout_ms: number;
-  wait_ms: number;
-  after_ms: number;
-  warnings?: string[];
-}
+type Step = Schemas["SchedulePlan"];
 
 const OPTIONS = ["cron", "zone", "catchUpMs", "maxTimeMs", "atMostOnce", "countFailures"];
 
@@ -74,7 +65,10 @@ export class Scheduler {
         } catch (error) {
           if (shutdown.aborted) return;
           if (!canOutlast(this.session, error)) throw error;
-          this.#warn("TENURE_SCHEDULE", `still trying to read the schedule: ${messageOf(error)}`);
+          warn(
+            "TENURE_SCHEDULE",
+            `still reading the schedule of "${this.name}": ${messageOf(error)}`,
+          );
           await sleepUntil(now() + SCHEDULE_PAUSE, shutdown);
         }
       }
@@ -102,7 +96,7 @@ export class Scheduler {
     const timing = { deadline: askedAt + SCHEDULE_AGE_MAX, isWaiting: true };
     const step = await session.read<Step>(path, signal, timing);
     this.#afterMs = step.after_ms;
-    for (const warning of step.warnings ?? []) this.#warn("TENURE_SCHEDULE", warning);
+    for (const warning of step.warnings) warn("TENURE_SCHEDULE", warning);
     if (step.due) await this.#runDue(step, signal);
     else await sleepUntil(askedAt + step.wait_ms, signal);
   }
@@ -126,11 +120,7 @@ export class Scheduler {
       const isAboutRun = hasStarted || isLoss || error instanceof TimedOutError;
       if (!isAboutRun && !canOutlast(this.session, error)) throw error;
       const detail = (hasStarted && isError(error) && error.stack) || messageOf(error);
-      this.#warn("TENURE_WORK_FAILED", `the run for ${key} has failed: ${detail}`);
+      warn("TENURE_WORK_FAILED", `the run of "${this.name}" for ${key} has failed: ${detail}`);
     }
-  }
-
-  #warn(code: string, message: string): void {
-    warn(code, `job "${this.name}": ${message}`);
   }
 }

@@ -38,6 +38,8 @@ export interface components {
              *     to `NAME/(slots - 1)`. A slot is always granted unconfirmed.
              */
             slots?: number | null;
+            /** @description Whether the caller is a standby, whose long wait is normal. For display only. */
+            standby?: boolean | null;
             /**
              * Format: int64
              * @description How long to wait, in milliseconds: 1 to 86,400,000. Default: no limit on a session, 30,000
@@ -436,6 +438,16 @@ export interface components {
             /** @description The first waiters, in the order in which they get the lease. */
             waiters: components["schemas"]["QueuedWaiter"][];
         };
+        /** @description One scheduled time. */
+        Occurrence: {
+            /** @description The local time, such as `2026-12-26T03:00`. */
+            key: string;
+            /**
+             * Format: int64
+             * @description The instant.
+             */
+            scheduled_at_ms: number;
+        };
         /** @description A page of a list. */
         Page: {
             /** @description The leases, ordered by namespace and name. */
@@ -560,6 +572,8 @@ export interface components {
         };
         /** @description Report the start or the end of an attempt to run a job. Idempotent: the first reported end stays. */
         Report: {
+            /** @description The job's cron expression. Requires `zone`. */
+            cron?: string | null;
             /**
              * Format: int64
              * @description The request timeout in milliseconds: 1 to 60,000. Default 5,000.
@@ -579,10 +593,11 @@ export interface components {
             /** @description The occurrence's key, 1 to 256 bytes. */
             occurrence: string;
             /**
-             * @description `succeeded`, `failed` or `terminated`. Omit it in the report of a start.
+             * @description `succeeded`, `failed`, `terminated`, `timed_out` or `wait_timed_out`. Omit it in the report of a
+             *     start. With `wait_timed_out`, the token and the instance are those of the occurrence's marker.
              * @enum {string|null}
              */
-            outcome?: "succeeded" | "failed" | "terminated" | null;
+            outcome?: "succeeded" | "failed" | "terminated" | "timed_out" | "wait_timed_out" | null;
             /**
              * Format: int64
              * @description How long it ran. Required with `outcome`.
@@ -595,6 +610,8 @@ export interface components {
             started_at_ms: number;
             /** @description The token of that lease's grant, which may have ended recently. */
             token: bigint;
+            /** @description The time zone of `cron`. */
+            zone?: string | null;
         };
         /** @description Revoke a grant, as an operator. The grant can no longer be extended, and ends at its deadline. */
         Revoke: {
@@ -645,6 +662,39 @@ export interface components {
             remaining_ms?: number;
             /** @description The grant's token. */
             token: bigint;
+        };
+        /** @description What a caller with a schedule does next. */
+        SchedulePlan: {
+            /**
+             * Format: int64
+             * @description The last scheduled time that the caller has been told of.
+             */
+            after_ms: number;
+            /** @description The normalized expression, for the reports. */
+            cron: string;
+            /** @description The occurrence to run now, unless its marker says that it is done. Always present without `repeat`. */
+            due?: components["schemas"]["Occurrence"];
+            /** @description The following occurrences. */
+            next: components["schemas"]["Occurrence"][];
+            /**
+             * Format: int64
+             * @description The cooldown of the marker.
+             */
+            remember_ms: number;
+            /**
+             * Format: int64
+             * @description How long to wait for the leases.
+             */
+            timeout_ms: number;
+            /**
+             * Format: int64
+             * @description If nothing is due: how long to sleep before asking again.
+             */
+            wait_ms: number;
+            /** @description Messages for the caller's log. */
+            warnings: string[];
+            /** @description The normalized zone. */
+            zone: string;
         };
         /** @description The source and age of a stale read. */
         Stale: {
