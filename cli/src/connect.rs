@@ -52,7 +52,7 @@ pub(crate) struct ClusterArgs {
     endpoints: Endpoints,
     /// How long to retry if the cluster does not respond. This does not limit the wait for a held
     /// lease: `run`, `acquire` and `wait` have --timeout for that. By default, `run` with
-    /// --once-each, --once-for or --once-per waits for the cluster as long as for its lease.
+    /// --cron or a --once option waits for the cluster as long as for its lease; --repeat never gives up.
     #[arg(long, value_name = "TIME", default_value = PATIENCE_DEFAULT, value_parser = parse::patience())]
     pub(crate) patience: Duration,
     #[command(flatten)]

@@ -80,7 +80,12 @@ pub(crate) fn jobs(args: &Jobs) -> Result<Exit, Failure> {
     runtime()?.block_on(async {
         let session = args.cluster.connect().await?;
         let is_one_namespace = call.namespace.is_some();
-        let page = read(&session, call, args.cluster.patience).await?;
+        let mut page = read(&session, call.clone(), args.cluster.patience).await?;
+        // The run that blocks the others is an older attempt.
+        let is_blocked = |job: &JobView| job.attempts.first().is_some_and(|it| it.state == "wait_timed_out");
+        if args.name.is_none() && args.json.format() != Format::Json && page.jobs.iter().any(is_blocked) {
+            page = read(&session, ListJobs { attempts: None, ..call }, args.cluster.patience).await?;
+        }
         if page.jobs.is_empty() && is_one_namespace && !args.forget && args.max_age.is_none() {
             crate::nothing_found::explain("matching jobs", &args.cluster).await;
         }
@@ -118,6 +123,12 @@ fn show_jobs(args: &Jobs, page: &JobPage) -> Result<(), Failure> {
     let is_wide =
         args.wide || (view.format == Format::Table && page.jobs.iter().any(|job| job.schedule.is_some()));
     let columns = if is_wide { view::JOB_TITLES.len() } else { view::NARROW_COLUMNS };
+    if !is_wide
+        && view.format != Format::Json
+        && page.jobs.iter().flat_map(|job| &job.schedule).any(|it| it.overdue > 0)
+    {
+        say("a job is overdue; --wide shows which");
+    }
     let row = |job: &JobView| args.selection.row(&job.namespace, view.job(job)[..columns].to_vec());
     let rows: Vec<_> = page.jobs.iter().map(row).collect();
     Ok(print(view.format, &args.selection.titles(&view::JOB_TITLES[..columns]), &rows, page)?)

@@ -19,7 +19,7 @@ pub(crate) struct Schedule {
     #[arg(value_parser = parse::any_text())]
     expression: String,
     /// The time zone, such as Europe/London or UTC.
-    #[arg(long, value_parser = parse::any_text())]
+    #[arg(long, aliases = ["tz", "timezone"], value_parser = parse::any_text())]
     zone: String,
     /// How many runs to show.
     #[arg(long, value_name = "N", default_value = "5", value_parser = parse::limit(1_000_000))]
@@ -42,7 +42,7 @@ pub(crate) fn schedule(args: &Schedule) -> Result<Exit, Failure> {
     let after = args.after.as_deref().map_or_else(|| Some(OffsetDateTime::now_utc()), read);
     let seconds = after.and_then(|time| u64::try_from(time.unix_timestamp()).ok());
     let seconds = seconds.ok_or_else(|| {
-        Failure::usage("--after is not a time since 1970: write it as 2027-01-01T00:00:00Z")
+        Failure::usage("--after needs a date from 1970 on, or a time with seconds and a zone, such as 2027-01-01T00:00:00Z")
     })?;
     let runs: Vec<_> = schedule.after(seconds * 1_000).take(args.count as usize).collect();
     let rows: Vec<_> = runs.iter().map(|run| vec![run.key.clone(), utc(run.scheduled_at_ms)]).collect();

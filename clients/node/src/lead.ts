@@ -26,7 +26,7 @@ export interface Health {
   /** Whether the work runs, and its lease is held. */
   leading: boolean;
   /** Whether the client is in contact with a member: false from a failure to the next response. */
-  connected: boolean;
+  connected?: boolean;
   /** The state in words, for people. */
   reason: string;
 }

@@ -9,6 +9,7 @@ Each request repeats the last response's `after_ms`, so a call tries each occurr
 
 import asyncio
 import contextlib
+import inspect
 import logging
 import time
 from collections.abc import Awaitable, Callable
@@ -78,12 +79,20 @@ class Schedule:
         """The loop of the asyncio API."""
         caller = CancelScope()
 
+        async def call(guard: Guard) -> None:
+            started: object = work(guard)
+            if inspect.isawaitable(started):
+                await started
+            else:
+                # Its work is done. After an error, every other replica would repeat it.
+                _log.warning("the job %r blocks the event loop: use `async def`", self._name)
+
         async def run_next() -> bool:
             if (guard := await self.next_guard()) is None:
                 return False
             try:
                 async with guard:
-                    await guard.run(work, guard)
+                    await guard.run(call, guard)
             except (Exception, asyncio.CancelledError) as error:
                 if isinstance(error, Exception) or not caller.is_ending():
                     self.log_failure(guard, error)
@@ -102,7 +111,7 @@ class Schedule:
             channel.check_usable()  # A forked child of the work must not continue the schedule.
             while response := await retry(channel, self._ask):
                 for warning in response.get("warnings", ()):
-                    _log.warning("the job %r: %s", self._name, warning)
+                    _log.warning("%s", warning)
                 self._body["after_ms"] = response["after_ms"]
                 if not response.get("due"):
                     with channel.waiting():

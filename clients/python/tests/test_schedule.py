@@ -105,6 +105,14 @@ class Schedules(FreshServerTest):
         self.assertEqual(run.scheduled_at, self.due)
         self.assertEqual(self.job()["schedule"]["zone"], "UTC")
 
+    async def test_plain_function_is_not_repeated(self) -> None:
+        await self.seed()
+        with self.assertLogs("tenure") as logs:
+            self.start(self.runs.append)  # type: ignore[arg-type]
+            await until(lambda: self.states() not in ([], ["running"]))
+        self.assertEqual(self.states(), ["succeeded"])
+        self.assertIn("async def", logs.output[0])
+
     async def test_next_caller_repeats_a_hung_run(self) -> None:
         await self.seed()
         with self.assertLogs("tenure") as logs:

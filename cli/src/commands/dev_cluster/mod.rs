@@ -59,7 +59,7 @@ pub(crate) struct DevCluster {
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
     listen_from: Option<u16>,
     /// Create certificates for a new cluster as `tenure init` does, and use TLS for clients and
-    /// peers.
+    /// peers. Tokens are still not checked.
     #[arg(long)]
     tls: bool,
     /// Also serve etcd's v3 API, on a third port of each member.

@@ -36,7 +36,7 @@ impl View {
     /// The cells of [`JOB_TITLES`].
     pub(super) fn job(&self, job: &JobView) -> Vec<String> {
         let time = |at_ms| if self.format == Format::Table { ago(at_ms, self.now_ms) } else { utc(at_ms) };
-        let last = job.attempts.first();
+        let last = job.attempts.iter().find(|it| it.state == "running").or(job.attempts.first());
         vec![
             job.name.clone(),
             cell(last.map(|it| &it.occurrence)),

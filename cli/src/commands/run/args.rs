@@ -70,7 +70,7 @@ pub(crate) struct Run {
     #[arg(long, value_name = "EXPRESSION", groups = ["job", "occurrence"], requires = "zone", conflicts_with = "remember", value_parser = parse::any_text())]
     pub(super) cron: Option<String>,
     /// The time zone of --cron, such as Europe/London or UTC.
-    #[arg(long, requires = "cron", conflicts_with_all = OTHER_JOBS, value_parser = parse::any_text())]
+    #[arg(long, aliases = ["tz", "timezone"], requires = "cron", conflicts_with_all = OTHER_JOBS, value_parser = parse::any_text())]
     pub(super) zone: Option<String>,
     /// Stay, and run the command at each time of --cron, also after a failure. A signal ends this
     /// with exit code 0.
@@ -79,13 +79,14 @@ pub(crate) struct Run {
     /// With --repeat: how late the latest missed occurrence may begin [default: 1h].
     #[arg(long, value_name = "TIME", requires = "repeat", conflicts_with_all = OTHER_JOBS, value_parser = parse::span())]
     pub(super) catch_up: Option<Duration>,
-    /// Terminate the command after this time, and exit with 124. Another machine may then run the job.
+    /// Terminate the command after this time as after a failed health check, and exit with 124.
+    /// Another machine may then run the job.
     #[arg(long, value_name = "TIME", value_parser = parse::max_age())]
     pub(super) max_time: Option<Duration>,
     /// Say nothing about a skipped job, or about a wait in the queue.
     #[arg(short, long)]
     pub(super) quiet: bool,
-    /// Wait as the standby of a service. The dashboard does not show that as contention.
+    /// Wait as the standby of a service, not of a job or pool. The dashboard does not show that as contention.
     #[arg(long, conflicts_with_all = ["job", "slots"])]
     pub(super) standby: bool,
     /// Run the command once for each day, week or month in local time, or for each interval from
@@ -108,8 +109,8 @@ pub(crate) struct Run {
     /// period, counted from the start of the last successful run. For a schedule, use --cron.
     #[arg(long, value_name = "TIME", group = "job", allow_hyphen_values = true, value_parser = parse::period())]
     pub(super) once_per: Option<Period>,
-    /// With --cron or a --once option: treat the job as done even if it fails, instead
-    /// of letting the next machine try.
+    /// With --cron or a --once option: treat the job as done even if it fails or times out,
+    /// instead of letting the next machine try.
     #[arg(long, requires = "job")]
     pub(super) count_failures: bool,
     /// After the command exits, keep the lease and wait this long for its descendants, except those

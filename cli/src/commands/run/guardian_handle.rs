@@ -111,12 +111,15 @@ fn guardian() -> Command {
 /// Starts the guardian in a PID namespace through `unshare`. Our dependencies have no safe API to
 /// mount a private `/proc` without root.
 fn isolated_guardian() -> io::Result<Command> {
+    // After an upgrade, the current path is that of a deleted file.
+    static PROGRAM: std::sync::OnceLock<std::path::PathBuf> = std::sync::OnceLock::new();
+    let program = std::env::current_exe()?;
     let mut command = Command::new("unshare");
     command.args(["--pid", "--fork", "--kill-child", "--mount-proc", "--propagation=slave"]);
     if !getuid().is_root() {
         command.args(["--user", "--map-current-user"]);
     }
     // `/proc/self/exe` would refer to `unshare`. A parent outside the namespace has pid 0.
-    command.arg("--").arg(std::env::current_exe()?).args([super::GUARDIAN, "0"]);
+    command.arg("--").arg(PROGRAM.get_or_init(|| program)).args([super::GUARDIAN, "0"]);
     Ok(command)
 }

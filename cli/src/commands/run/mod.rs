@@ -146,8 +146,9 @@ pub(crate) fn run(args: &Run) -> Result<Exit, Failure> {
     let file = args.report.as_deref().map(report::create_file).transpose()?;
     let mut signals = Signals::block().map_err(cannot)?;
     let mut cron = None;
-    let mut request = args::check(args).and_then(|()| {
-        cron = Cron::of(args)?;
+    let mut request = Cron::of(args).and_then(|of_args| {
+        cron = of_args;
+        args::check(args)?;
         JobRequest::of(args)
     });
     loop {
@@ -197,6 +198,9 @@ fn conclude(
     if args.repeat && report.outcome == Outcome::Failed {
         say(format!("the command exited with {}", report.exit_code));
     }
+    if args.repeat && report.interrupted && report.command_exit_code == Some(0) {
+        say("a signal interrupted the command, so this run is no success");
+    }
     if let Some(job) = job {
         job.describe(report);
         job.print_repeat(args, report);
@@ -230,16 +234,24 @@ fn execute(
     signals: &mut Signals,
     report: &mut Report,
 ) -> Result<Exit, Failure> {
-    let guardian = GuardianHandle::start(args.pid_namespace).map_err(cannot)?;
+    let start = || GuardianHandle::start(args.pid_namespace).map_err(cannot);
+    let ready = async |process| {
+        let mut guardian = GuardianHandle::register(process).map_err(cannot)?;
+        guardian.ready().await.ok_or_else(|| guardian_failed(args)).map(|id| (guardian, id))
+    };
+    let process = start()?;
     let relay = Relay::from_env();
     runtime()?.block_on(async {
-        let mut guardian = GuardianHandle::register(guardian).map_err(cannot)?;
-        let guardian_id = guardian.ready().await.ok_or_else(|| guardian_failed(args))?;
+        let (mut guardian, mut guardian_id) = ready(process).await?;
         let wait = async {
             let (session, outage) = tokio::select! {
                 connected = reach(args, cron, job) => connected?,
                 received = signals.interruption() => return Err(interrupted(args, received)),
             };
+            // An idle guardian sends nothing, unless it has died during the sleep.
+            if args.repeat && tokio::time::timeout(Duration::ZERO, guardian.next()).await.is_ok() {
+                (guardian, guardian_id) = ready(start()?).await?;
+            }
             let held = wait_for_leases(args, job.as_ref(), (&session, outage), signals, report).await?;
             Ok((session, held))
         };

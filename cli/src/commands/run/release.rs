@@ -60,9 +60,10 @@ pub(crate) async fn end_job(
     report: &mut Report,
 ) {
     let (grant, is_occurrence) = (job.grant().clone(), job.key().is_some());
+    let has_timed_out = matches!(why, Some(StopReason::MaxTime(_)));
     let end = match report.outcome {
         _ if report.is_success() => JobEnd::SUCCEEDED,
-        _ if matches!(why, Some(StopReason::MaxTime(_))) => JobEnd::TIMED_OUT,
+        _ if has_timed_out => JobEnd::TIMED_OUT,
         Outcome::Failed if !report.interrupted => JobEnd::FAILED,
         _ => JobEnd::TERMINATED,
     };
@@ -71,7 +72,7 @@ pub(crate) async fn end_job(
     let has_failed = report.outcome != Outcome::NotStarted && !is_lost;
     // Killed descendants change only the report. Otherwise a job that leaves a helper behind would
     // run on every machine.
-    let has_exited_well = report.command_exit_code == Some(0) && !report.interrupted;
+    let has_exited_well = report.command_exit_code == Some(0) && !report.interrupted && !has_timed_out;
     let counts = has_exited_well || (args.count_failures && has_failed);
     let end = if counts { end.count_as_done() } else { end }.exit_code(report.command_exit_code);
     let starts_cooldown = counts && !args.at_most_once;

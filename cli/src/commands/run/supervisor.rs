@@ -216,7 +216,10 @@ impl<'a> Supervisor<'a> {
         else {
             return;
         };
-        self.abandon_drain("they outlasted --max-time");
+        if self.drain.is_some() {
+            self.why.get_or_insert(StopReason::MaxTime(limit.into()));
+            self.abandon_drain("they outlasted --max-time");
+        }
         if !self.is_ending() {
             self.set_reason(StopReason::MaxTime(limit.into()));
             self.guardian.send(&Order::End);

@@ -29,7 +29,7 @@ impl Daily {
         RunProcess::of(command.args(words(flags)).args(["--", "sh", "-c", script]))
     }
 
-    fn report_success(&self, node: &Server, days_ago: i64) {
+    fn report(&self, node: &Server, days_ago: i64, outcome: &str) {
         let post = |path, body| {
             let answer = support::http(node.clients(), &post_request(path, &body));
             assert!(answer.status < 300, "{answer:?}");
@@ -39,7 +39,7 @@ impl Daily {
         let started_at_ms = (self.0 - Duration::days(days_ago)).unix_timestamp() * 1_000;
         let report = json!({
             "name": "job", "token": token, "occurrence": self.key(days_ago), "cron": self.cron(), "zone": "UTC",
-            "started_at_ms": started_at_ms, "outcome": "succeeded", "ran_ms": 1,
+            "started_at_ms": started_at_ms, "outcome": outcome, "ran_ms": 1,
         });
         post("/v1/report", report);
         post("/v1/release", json!({"name": "job", "token": token}));
@@ -49,7 +49,7 @@ impl Daily {
 #[test]
 fn stopped_job_is_overdue_until_it_succeeds() {
     let (node, daily) = (Server::start(), Daily::new());
-    daily.report_success(&node, 2);
+    daily.report(&node, 2, "succeeded");
     let is_overdue = |count: u64, missed: &[String]| {
         let schedule = &json(&node, "jobs", 0)["jobs"][0]["schedule"];
         assert_eq!(json!([schedule["overdue"], schedule["missed"]]), json!([count, missed]));
@@ -59,6 +59,7 @@ fn stopped_job_is_overdue_until_it_succeeds() {
         assert_eq!(series.unwrap().rsplit(' ').next().unwrap().parse(), Ok(count as f64));
     };
     daily.run(&node, "job", "false").ends_as("failed", 1);
+    start(&node, "--once-for manual job", "false").ends_as("failed", 1);
     is_overdue(2, &[daily.key(0), daily.key(1)]);
     let late =
         daily.run(&node, "job", "echo $TENURE_OCCURRENCE $TENURE_SCHEDULED_AT").ends_as("succeeded", 0);
@@ -67,6 +68,35 @@ fn stopped_job_is_overdue_until_it_succeeds() {
     is_overdue(0, &[daily.key(1)]);
     start(&node, &format!("--once-for {} job", daily.key(1)), "true").ends_as("succeeded", 0);
     is_overdue(0, &[]);
+    start(&node, "--once-each hour job", "true").ends_as("succeeded", 0);
+    assert!(json(&node, "jobs", 0)["jobs"][0]["schedule"].is_null());
+    assert!(daily.run(&node, "job", "true").ends_as("skipped", 0).stderr.contains("keys of --once-each"));
+}
+
+#[test]
+fn only_other_times_make_another_schedule() {
+    let (node, daily) = (Server::start(), Daily::new());
+    daily.report(&node, 1, "succeeded");
+    for (zone, differs) in [("Etc/UTC", false), ("Asia/Tokyo", true)] {
+        let mut run = node.command(&["run", "--cron", &daily.cron(), "--zone", zone, "job", "--", "true"]);
+        assert_eq!(RunProcess::of(&mut run).end().stderr.contains("keys may differ"), differs);
+    }
+}
+
+#[test]
+fn many_failures_hide_no_missed_occurrence() {
+    let (node, daily) = (Server::start(), Daily::new());
+    daily.report(&node, 3, "succeeded");
+    for _ in 0..api::rules::JOB_ATTEMPTS_MAX {
+        daily.report(&node, 0, "failed");
+    }
+    assert_eq!(json(&node, "jobs", 0)["jobs"][0]["schedule"]["overdue"], 3);
+}
+
+#[test]
+fn name_without_room_for_a_key_is_refused_before_the_sleep() {
+    let node = Server::start();
+    Daily::new().run(&node, &format!("--repeat {}", "n".repeat(250)), "true").ends_as("not_started", 2);
 }
 
 #[test]
@@ -80,7 +110,7 @@ fn catching_up_needs_an_earlier_report_and_has_a_limit() {
         assert_eq!(run.end().code, Some(0));
     };
     stays("--catch-up 3h job", "true", "it has not run with this schedule before");
-    daily.report_success(&node, 2);
+    daily.report(&node, 2, "succeeded");
     stays("job", "true", "the limit for catching up is 1h");
     stays("--catch-up 3h job", "exit 7", "the command exited with 7");
     stays("--catch-up 3h job", "echo began; sleep 600", "began");
@@ -101,6 +131,7 @@ fn timeouts_are_reported_and_leave_the_occurrence_due() {
         let run = start(&node, &format!("--max-time 1s {flags}"), "trap 'exit 0' TERM; sleep 600 & wait");
         assert!(run.ends_as("terminated", 124).stderr.contains("--max-time") && is_free(&node, "job"));
     }
+    start(&node, "--once-for v1 --max-time 1s job", "sleep 600 &").ends_as("terminated", 124);
     assert_eq!(last_state(), "timed_out");
     start(&node, "--once-for v1 --max-time 1h job", "true").ends_as("succeeded", 0);
     assert_eq!(start(&node, "--once-for v1 --quiet job", "true").ends_as("skipped", 0).stderr, "");
@@ -109,6 +140,7 @@ fn timeouts_are_reported_and_leave_the_occurrence_due() {
     start(&node, "--once-for v3 --timeout 1s job", "true").ends_as("conflict", 1);
     assert_eq!(last_state(), "wait_timed_out");
     assert!(is_free(&node, "job/for/v3"));
+    assert!(node.done(&["jobs"]).starts_with("job\tv2\trunning"));
 }
 
 #[test]

@@ -49,7 +49,11 @@ impl Schedule {
     /// # Errors
     /// `bad_request`, in the field `cron` or `zone`.
     pub fn parse(cron: &str, zone: &str) -> Result<Schedule, Problem> {
-        let mut normal = Vec::from_iter(unquoted(cron).split_whitespace()).join(" ").to_ascii_lowercase();
+        let mut normal = Vec::from_iter(unquoted(cron).split_whitespace())
+            .join(" ")
+            .to_ascii_lowercase()
+            .replace(", ", ",")
+            .replace('–', "-");
         let fields: Vec<_> = normal.split(' ').collect();
         let names = ["@hourly", "@daily", "@midnight", "@weekly", "@monthly", "@yearly", "@annually"];
         if fields.len() != 5 && !names.contains(&&*normal) {
@@ -57,8 +61,8 @@ impl Schedule {
             return Err(invalid(
                 cron,
                 format!(
-                    "needs 5 fields, not {count}: minute, hour, day of month, month and day of week, without seconds, \
-                 a year or a zone. Or use one of {}",
+                    "needs 5 fields, not {count}: minute, hour, day of month, month and day of week, in quotes and \
+                     without seconds, a year or a zone. Or use one of {}",
                     names.join(", ")
                 ),
             ));
@@ -72,7 +76,9 @@ impl Schedule {
         let normal = Name::parse(&normal).map_err(|why| invalid(cron, format!("is invalid: {why}")))?;
         let parser = CronParser::builder().dom_and_dow(needs_both_days).sloppy_ranges(true).build();
         let pattern = parser.parse(normal.as_str()).map_err(|why| {
-            invalid(cron, format!("is invalid ({why}): use minutes 0-59, hours 0-23, days 1-31, months 1-12 and weekdays 0-7"))
+            let remedy = "use minutes 0-59, hours 0-23, days 1-31, months 1-12 and weekdays 0-7, and write a \
+                          range that wraps as two, such as 22-23,0-2";
+            invalid(cron, format!("is invalid ({why}): {remedy}"))
         })?.pattern;
         let found = TimeZoneDatabase::bundled().get(unquoted(zone)).ok();
         let Some((name, zone)) = found.and_then(|zone| Some((Name::parse(zone.iana_name()?).ok()?, zone)))
@@ -96,8 +102,8 @@ impl Schedule {
     /// # Errors
     /// The schedule never fires, or no marker could outlast its gaps.
     pub fn longest_gap_ms(&self) -> Result<u64, Problem> {
-        let dates =
-            (0..CYCLE_DAYS).zip(successors(Some(Date::constant(2024, 1, 1)), |date| date.tomorrow().ok()));
+        let cycle = if self.text.cron.as_str().ends_with(" * * *") { 2 } else { CYCLE_DAYS };
+        let dates = (0..cycle).zip(successors(Some(Date::constant(2024, 1, 1)), |date| date.tomorrow().ok()));
         let days: Vec<u64> =
             dates.filter(|(_, date)| self.has_day(*date)).map(|(day, _)| day * DAY_MS).collect();
         let minutes =
@@ -155,6 +161,13 @@ impl Schedule {
     /// No occurrence lies strictly between the two multiples of the result that enclose `at`.
     fn stride(&self, at: u64) -> Option<u64> {
         let local = self.zone.to_datetime(instant(at)?);
+        let has_month = |days: i64| {
+            let month = local.saturating_add(SignedDuration::from_hours(24 * days)).month();
+            self.pattern.month_match(month as u32).unwrap_or(false)
+        };
+        if !has_month(-8) && !has_month(8) {
+            return Some(7 * DAY_MS);
+        }
         let days = [local.date().yesterday().ok()?, local.date(), local.date().tomorrow().ok()?];
         Some(match days.map(|day| self.has_day(day)) {
             [false, false, false] => 20 * HOUR_MS,

@@ -1,20 +1,25 @@
 //! Compares a job's reports with its schedule.
 
 use api::wire::ScheduleView;
-use lease::{Attempt, Job, ScheduleText, Token};
+use lease::{Attempt, JOB_ATTEMPTS_MAX, Job, ScheduleText, Token};
 
-use super::{SKEW_MAX_MS, Schedule, grace_ms};
+use super::{DAY_MS, SKEW_MAX_MS, Schedule, grace_ms};
 
 /// How many past occurrences are examined.
 const OCCURRENCES_MAX: usize = 64;
+/// Nor is any examined beyond the first one of this age.
+const AGE_MS_MAX: u64 = 366 * DAY_MS;
 
-/// The attempts without those that repeat a scheduled occurrence by hand, with `--once-for`.
-fn regular(job: &Job) -> impl Iterator<Item = &Attempt> {
-    let is_scheduled_key =
-        |key: &str| matches!(key.trim_end_matches("_2").as_bytes(), [.., b'T', _, _, b':', _, _]);
-    job.recent()
-        .iter()
-        .filter(move |it| it.report.schedule.is_some() || !is_scheduled_key(it.report.occurrence.as_str()))
+/// The kept attempts, newest first.
+fn kept(job: &Job) -> impl Iterator<Item = &Attempt> {
+    let oldest = job.recent().last().map(|it| it.token);
+    job.recent().iter().chain(job.last_success().filter(|it| Some(it.token) < oldest))
+}
+
+/// The attempts of a scheduler: those with a schedule, or with a key of `--once-each`.
+pub(super) fn regular(job: &Job) -> impl Iterator<Item = &Attempt> {
+    let is_of_unit = |key: &str| matches!(key.as_bytes(), [b'2', _, _, _, b'-', rest @ ..] if rest.len() <= 5 || key.ends_with('Z'));
+    kept(job).filter(move |it| it.report.schedule.is_some() || is_of_unit(it.report.occurrence.as_str()))
 }
 
 /// The schedule in the job's last report.
@@ -23,7 +28,7 @@ pub(super) fn reported(job: &Job) -> Option<&ScheduleText> {
 }
 
 pub(super) fn has_succeeded(job: &Job, key: &str) -> bool {
-    job.recent().iter().any(|it| it.has_succeeded() && it.report.occurrence.as_str() == key)
+    kept(job).any(|it| it.has_succeeded() && it.report.occurrence.as_str() == key)
 }
 
 /// `None` for a job without a schedule. `live` is the token of the current grant of its lease. With
@@ -40,6 +45,8 @@ pub(crate) fn view(job: &Job, live: Option<Token>, now_ms: u64, only_overdue: bo
         next_at_ms,
         ..ScheduleView::default()
     };
+    // Many replicas that fail can fill the history in less than the grace.
+    let always_fails = job.recent().iter().filter(|it| !it.has_succeeded()).count() == JOB_ATTEMPTS_MAX;
     let mut following = next_at_ms;
     let mut has_recovered = false;
     for occurrence in schedule.until(now_ms).take(OCCURRENCES_MAX) {
@@ -53,11 +60,14 @@ pub(crate) fn view(job: &Job, live: Option<Token>, now_ms: u64, only_overdue: bo
                 break;
             }
             has_recovered = true;
-        } else if now_ms > at + grace_ms(following - at)
+        } else if (always_fails || now_ms > at + grace_ms(following - at))
             && running.is_none_or(|it| it.report.occurrence.as_str() != occurrence.key)
         {
             view.missed.push(occurrence.key);
             view.overdue += u64::from(!has_recovered);
+        }
+        if now_ms - at > AGE_MS_MAX {
+            break;
         }
         following = at;
     }

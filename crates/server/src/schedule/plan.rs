@@ -3,7 +3,7 @@
 use api::wire::{Code, GetSchedule, Occurrence, Problem, SchedulePlan, Span};
 use lease::{Job, Quoted};
 
-use super::health::{has_succeeded, reported};
+use super::health::{has_succeeded, regular, reported};
 use super::{HOUR_MS, MINUTE_MS, SKEW_MAX_MS, Schedule, grace_ms};
 
 const CATCH_UP_DEFAULT_MS: u64 = HOUR_MS;
@@ -11,6 +11,8 @@ const CATCH_UP_DEFAULT_MS: u64 = HOUR_MS;
 const SLEEP_MAX_MS: u64 = 5 * MINUTE_MS;
 /// How many following occurrences a plan lists.
 const NEXT_COUNT: usize = 3;
+/// Two schedules count as the same if this many of their latest occurrences are.
+const COMPARED_COUNT: usize = 32;
 
 fn seconds(millis: u64) -> Span {
     Span(millis / 1_000 * 1_000)
@@ -39,6 +41,15 @@ pub(crate) fn plan(
     job: Option<&Job>,
     cooldown_max_ms: u64,
 ) -> Result<SchedulePlan, Problem> {
+    if request.after_ms > Some(request.now_ms + SKEW_MAX_MS) {
+        let mut plan =
+            plan(schedule, &GetSchedule { after_ms: Some(0), ..request.clone() }, job, cooldown_max_ms)?;
+        let name = Quoted(&request.name);
+        plan.warnings.push(format!(
+            "the clock was set back: check with `tenure jobs` that job {name} has used no future key"
+        ));
+        return Ok(plan);
+    }
     let longest_gap = schedule.longest_gap_ms()?;
     if longest_gap > cooldown_max_ms {
         let message = format!(
@@ -81,21 +92,31 @@ pub(crate) fn plan(
     };
     let name = Quoted(&request.name);
     let last = job.and_then(reported);
+    // Another spelling, such as `@daily`, is the same schedule.
+    let recent = |it: &Schedule| it.until(at + gap).take(COMPARED_COUNT).collect::<Vec<_>>();
+    let is_same = last.is_some_and(|last| {
+        last == text
+            || Schedule::parse(last.cron.as_str(), last.zone.as_str())
+                .is_ok_and(|it| recent(&it) == recent(schedule))
+    });
     if request.repeat {
         if request.after_ms >= Some(at) {
             return Ok(plan);
         }
-        let omission = omission(request, at, catch_up, last == Some(text));
+        let omission = omission(request, at, catch_up, is_same);
         let is_open = |it: &Occurrence| !job.is_some_and(|job| has_succeeded(job, &it.key));
         if let Some(why) = omission.as_ref().filter(|_| is_open(&current)) {
-            plan.warnings.push(format!("job {name} leaves out {}: {why}", current.key));
+            plan.warnings.push(format!(
+                "job {name} leaves out {}: {why}. Its next run is {}",
+                current.key, plan.next[0].key
+            ));
         }
         let passed =
             request.after_ms.filter(|after| *after > 0).and_then(|after| schedule.after(after).next());
         if let Some(passed) = passed.filter(|it| it.scheduled_at_ms < at && is_open(it)) {
             plan.warnings.push(format!(
-                "job {name} leaves out {}: only the latest occurrence is caught up",
-                passed.key
+                "job {name} leaves out {} and any others before {}: only the latest is caught up",
+                passed.key, current.key
             ));
         }
         plan.due = omission.is_none().then_some(current);
@@ -114,12 +135,15 @@ pub(crate) fn plan(
         }
         plan.due = Some(current);
     }
-    if let Some(last) = last.filter(|last| *last != text) {
+    if let Some(last) = last.filter(|_| !is_same) {
         plan.warnings.push(format!(
             "job {name} last ran with the schedule \"{}\" in {}, whose keys may differ: give all its runners \
              the same one",
             last.cron, last.zone
         ));
+    } else if last.is_none() && job.is_some_and(|job| regular(job).next().is_some()) {
+        plan.warnings
+            .push(format!("job {name} last ran with the keys of --once-each, so its work may be repeated"));
     }
     Ok(plan)
 }
@@ -130,7 +154,7 @@ fn omission(request: &GetSchedule, at: u64, catch_up: u64, is_reported: bool) ->
     let was_awake = request.after_ms.map_or(request.started_ms <= at, |after| after > 0);
     let late = request.now_ms - at;
     if !was_awake && !is_reported {
-        return Some("it has not run with this schedule before, so it waits for the next time".to_owned());
+        return Some("it has not run with this schedule before".to_owned());
     }
     // Every timer fires a little late.
     let limit = if was_awake { catch_up.max(MINUTE_MS) } else { catch_up };

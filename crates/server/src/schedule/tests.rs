@@ -63,6 +63,9 @@ fn caller_that_stays_is_told_of_each_occurrence_once() {
         (DAY_MS + 5, false, 0),
         (3 * DAY_MS + HOUR_MS, true, 1),
         (4 * DAY_MS + HOUR_MS + 1, false, 1),
+        // The clock was days ahead.
+        (DAY_MS + 5, false, 2),
+        (2 * DAY_MS, true, 0),
     ] {
         request.now_ms = at + late;
         let plan = plan(&schedule, &request, None, u64::MAX).unwrap();

@@ -20,6 +20,10 @@ impl Service {
         let scope = Scope::Lease { namespace: &request.namespace, name: &request.name, holder: None };
         let _permit = self.permit(caller, Operation::Get, scope)?;
         let key = parse::key(&request.namespace, &request.name)?;
+        parse::name(&format!("{}/for/2000-01-01T00:00_2", request.name)).map_err(|problem| Problem {
+            message: format!("the job's name leaves no room for its keys: {}", problem.message),
+            ..problem
+        })?;
         let schedule = Schedule::parse(&request.cron, &request.zone)?;
         self.barrier().await?;
         if self.cluster_version() < SCHEDULES_SINCE {
