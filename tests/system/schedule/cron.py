@@ -8,15 +8,15 @@ import contextlib
 import re
 import shlex
 import shutil
-from datetime import date, timedelta
+from datetime import date, datetime, time, timedelta
 from pathlib import Path
+from zoneinfo import ZoneInfo
 
 from rig import ROOT, TENURE_BIN, Process, run, until
 
 from .cluster import Cluster
 from .judge import check_completeness, check_reports
-from .machines import ZONE, Machines, faketime
-from .nights import at
+from .machines import Machines, faketime
 from .schedule import JOB, SUCCESS, Journal
 
 UNPACKED = ROOT / "target/tools/cron"
@@ -24,7 +24,7 @@ CRON = Path(shutil.which("cron") or UNPACKED / "usr/sbin/cron")
 DUE = date(2024, 6, 1)
 LEAD = timedelta(seconds=5)
 LINE = re.compile(
-    r"^(?P<minute>\d+) (?P<hour>\d+) \* \* \* .*tenure run --once-each day .*?"
+    r"^(?P<minute>\d+) (?P<hour>\d+) \* \* \* .*tenure run --cron .* --zone (?P<zone>\S+) .*?"
     r"(?P<name>\S+) -- (?P<program>/usr/local/bin/\S+).*$",
     re.MULTILINE,
 )
@@ -70,8 +70,10 @@ def write_files(folder: Path, line: re.Match[str], variables: dict[str, str], lo
     (folder / "code").touch()
 
 
-def start_daemon(stack: contextlib.ExitStack, folder: Path, clock: str, log: Path) -> None:
-    variables = [f"{name}={value}" for name, value in (faketime() | {"FAKETIME": clock}).items()]
+def start_daemon(stack: contextlib.ExitStack, folder: Path, start: datetime, log: Path) -> None:
+    # The daemon's clock counts from the daemon's own start, so that a slow start misses nothing.
+    clock = {"FAKETIME": start.strftime("@%Y-%m-%d %H:%M:%S"), "TZ": str(start.tzinfo)}
+    variables = [f"{name}={value}" for name, value in (faketime() | clock).items()]
     command = ["unshare", "--pid", "--kill-child", "--mount-proc", "sh", "-ec", SANDBOX, "sh"]
     command += [str(folder), "env", "-i", *variables, str(CRON), "-f"]
     Process(stack, log).spawn(command)
@@ -80,15 +82,20 @@ def start_daemon(stack: contextlib.ExitStack, folder: Path, clock: str, log: Pat
 def run_crontab(stack: contextlib.ExitStack, cluster: Cluster, journal: Journal) -> None:
     line = LINE.search((ROOT / "docs/guide/jobs.md").read_text())
     assert line, f"docs/guide/jobs.md has no crontab line that matches {LINE.pattern}"
-    start = at(DUE, int(line["hour"]), int(line["minute"])) - LEAD
+    due = datetime.combine(DUE, time(int(line["hour"]), int(line["minute"])))
+    key = due.isoformat(timespec="minutes")
+    start = due.replace(tzinfo=ZoneInfo(line["zone"])) - LEAD
     machines = Machines(journal.folder, cluster.addresses, start)
-    # The daemon's clock counts from the daemon's own start, so that a slow start misses nothing.
-    clock = start.astimezone(ZONE).strftime("@%Y-%m-%d %H:%M:%S")
+    # A member refuses a caller whose clock is far from its own.
+    cluster.kill()
+    for member, machine in zip(cluster.members, machines.all, strict=True):
+        member.variables = faketime() | {"FAKETIME_TIMESTAMP_FILE": str(machine.clock_file)}
+    cluster.start()
     folders = [journal.folder / machine.name for machine in machines.all]
     for number, (machine, folder) in enumerate(zip(machines.all, folders, strict=True)):
         log = folder.with_suffix(".log")
-        write_files(folder, line, machine.variables | journal.variables(number, str(DUE)), log)
-        start_daemon(stack, folder, clock, log)
+        write_files(folder, line, machine.variables | journal.variables(number, key), log)
+        start_daemon(stack, folder, start, log)
 
     def codes() -> list[str]:
         return [code for folder in folders for code in (folder / "code").read_text().split()]
@@ -101,5 +108,5 @@ def run_crontab(stack: contextlib.ExitStack, cluster: Cluster, journal: Journal)
     journal.order(journal.runs()[0].caller, SUCCESS)
     until("the callers to exit", lambda: journal.runs() and len(codes()) == len(folders))
     assert codes() == ["0"] * len(folders), codes()
-    check_completeness(journal.runs(), [str(DUE)], at_most_once=False)
+    check_completeness(journal.runs(), [key], at_most_once=False)
     check_reports(journal.runs(), cluster.job(line["name"]))
