@@ -2,6 +2,7 @@
 
 import os
 import re
+import time
 import unicodedata
 from typing import Any
 
@@ -16,6 +17,7 @@ WAIT_MS_MAX = 86_400_000
 DEADLINE_MS_MAX = 60_000
 SHORT_WAIT_MS = 20
 U64_MAX = 2**64 - 1
+SCHEDULE = {"cron": "0 3 * * *", "zone": "Europe/London"}
 
 
 def with_own_address(value: Any, in_address: bool = False) -> Any:
@@ -47,6 +49,7 @@ def before_call(context: HookContext, case: Case[Any], kwargs: dict[str, Any]) -
         # With a short deadline, the call would time out before the table checks it.
         replace_valid(case.body, "deadline_ms", range(1, DEADLINE_MS_MAX), DEADLINE_MS_MAX)
     waits = range(SHORT_WAIT_MS, WAIT_MS_MAX + 1)
+    is_valid = case.meta is not None and case.meta.generation.mode.is_positive
     match case.path:
         case "/v1/members":
             case.body = with_own_address(case.body)
@@ -55,6 +58,13 @@ def before_call(context: HookContext, case: Case[Any], kwargs: dict[str, Any]) -
             case.body = {}
         case "/v1/acquire":
             replace_valid(case.body, "timeout_ms", waits, SHORT_WAIT_MS)
+        case "/v1/schedule" if is_valid:
+            # Random values would never get past the parser and the check of the clock.
+            now_ms = time.time_ns() // 1_000_000
+            case.query.update(SCHEDULE, now_ms=now_ms, started_ms=now_ms)
+        case "/v1/report" if is_valid and isinstance(case.body, dict):
+            if any(case.body.get(field) is not None for field in SCHEDULE):
+                case.body.update(SCHEDULE)
         case "/v1/wait":
             replace_valid(case.query, "timeout_ms", waits, SHORT_WAIT_MS)
         case "/v1/watch":
@@ -74,6 +84,9 @@ def breaks_unstated_rule(case: Case[Any], error: dict[str, Any]) -> bool:
         case _, "bad_request", _ if isinstance(value, float):
             # JSON Schema takes 5.0 for an integer.
             return True
+        case "/v1/schedule", "bad_ttl", "cron":
+            # An earlier request may have lowered the namespace's longest cooldown.
+            return True
         case _, "bad_ttl", _:
             # Only the table knows a namespace's range, and its refusals have a revision.
             return "revision" in error
@@ -83,6 +96,9 @@ def breaks_unstated_rule(case: Case[Any], error: dict[str, Any]) -> bool:
             return exceeds_bytes(field, value)
         case "/v1/leases" | "/v1/jobs" | "/v1/search", "bad_request", "after":
             # A cursor must come from a page.
+            return True
+        case "/v1/join", "unauthenticated", _:
+            # The secret must come from an invitation.
             return True
         case "/v1/watch", "bad_request", "prefix":
             return "name" in fields
