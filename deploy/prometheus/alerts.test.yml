@@ -417,6 +417,31 @@ tests:
               runbook_url: docs/reference/monitoring.md#overdue-job
       - { alertname: TenureJobOverdue, eval_time: 20m, exp_alerts: [] }
 
+  - name: a job with a schedule stops, and later succeeds
+    interval: 1m
+    input_series:
+      - series: tenure_job_overdue_occurrences{job="tenure",instance="a",job_namespace="default",job_name="stopped",cron="0 3 * * *",zone="UTC"}
+        values: 0 1 2x7 0
+      - series: tenure_job_overdue_occurrences{job="tenure",instance="b",job_namespace="default",job_name="stopped",cron="0 3 * * *",zone="UTC"}
+        values: 0 1 2x7 0
+      - series: tenure_job_next_run_timestamp_seconds{job="tenure",instance="a",job_namespace="default",job_name="stopped",cron="0 3 * * *",zone="UTC"}
+        values: 10800x10
+      # A lagging member knows neither the new schedule nor its success.
+      - series: tenure_job_overdue_occurrences{job="tenure",instance="a",job_namespace="default",job_name="moved",cron="0 4 * * *",zone="UTC"}
+        values: 0x10
+      - series: tenure_job_overdue_occurrences{job="tenure",instance="b",job_namespace="default",job_name="moved",cron="0 3 * * *",zone="UTC"}
+        values: 1x10
+    alert_rule_test:
+      - { alertname: TenureJobOverdue, eval_time: 5m, exp_alerts: [] }
+      - alertname: TenureJobOverdue
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: tenure, job_namespace: default, job_name: stopped, cron: 0 3 * * *, zone: UTC }
+            exp_annotations:
+              summary: Job stopped in namespace default of cluster tenure has missed 2 of its runs (0 3 * * *, UTC). The next is due at 1970-01-01 03:00:00 +0000 UTC.
+              runbook_url: docs/reference/monitoring.md#overdue-job
+      - { alertname: TenureJobOverdue, eval_time: 10m, exp_alerts: [] }
+
   - name: a job has only failed, and another never ran
     interval: 1m
     input_series:

@@ -39,9 +39,13 @@ groups:
           summary: Leases of cluster {{ $labels.job }} expired in the last 5 minutes.
           runbook_url: docs/reference/monitoring.md#leases-lost
 
-      # The ages are in job-ages.yml. With `unless`, a job that has no metric fires too: it never ran.
+      # A job with a schedule needs no configuration. All members must agree, because one may lag.
+      # Other jobs need an age in job-ages.yml. With `unless`, one without a metric fires too: it never ran.
       - alert: TenureJobOverdue
         expr: |
+          min by (job, job_namespace, job_name, cron, zone) (tenure_job_overdue_occurrences)
+          unless on (job, job_namespace, job_name) tenure_job_overdue_occurrences == 0
+          or on (job, job_namespace, job_name)
           tenure:job_max_age_seconds unless on (job, job_namespace, job_name) (
             time() - max by (job, job_namespace, job_name) (tenure_job_last_success_timestamp_seconds)
             <= max by (job, job_namespace, job_name) (tenure:job_max_age_seconds)
@@ -50,7 +54,12 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Job {{ $labels.job_name }} in namespace {{ $labels.job_namespace }} of cluster {{ $labels.job }} has reported no success for {{ $value | humanizeDuration }}.
+          summary: >-
+            Job {{ $labels.job_name }} in namespace {{ $labels.job_namespace }} of cluster {{ $labels.job }}
+            {{ if $labels.cron }}has missed {{ $value }} of its runs ({{ $labels.cron }}, {{ $labels.zone }}).
+            {{- range printf "max(tenure_job_next_run_timestamp_seconds{job=%q,job_namespace=%q,job_name=%q})" $labels.job $labels.job_namespace $labels.job_name | query }}
+            The next is due at {{ .Value | humanizeTimestamp }}.{{ end }}
+            {{- else }}has reported no success for {{ $value | humanizeDuration }}.{{ end }}
           runbook_url: docs/reference/monitoring.md#overdue-job
 
       - alert: TenureSlowExtends

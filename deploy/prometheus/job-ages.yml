@@ -1,6 +1,6 @@
-# For the alert TenureJobOverdue: the longest time that each scheduled job may go without a success.
-# A job without a rule here has no alert. Uncomment the example, and copy it for each job. The label
-# `job` names the cluster's scrape job in prometheus.yml. See docs/guide/jobs.md.
+# For the alert TenureJobOverdue: the longest time that a job may go without a success. A job that
+# has run with --cron needs no rule here. Uncomment the example, and copy it for each other job. The
+# label `job` names the cluster's scrape job in prometheus.yml. See docs/guide/jobs.md.
 groups:
   - name: tenure-job-ages
     rules:

@@ -7,6 +7,7 @@ import { BOARD, BOARD_FILE } from "./grafana/board.js";
 import { ROWS } from "./grafana/panels.js";
 import { initCluster } from "./support/cluster.js";
 import { Prometheus } from "./support/prometheus.js";
+import { DAY_MS, runJob } from "./support/scene.js";
 import { eventually, run, stopAll } from "./support/system.js";
 
 const CASES_FILE = "deploy/prometheus/alerts.test.yml";
@@ -73,6 +74,11 @@ describe("deploy", () => {
       outcome: "succeeded",
     });
     await eventually(async () => assert.ok(!(await isOverdue()), "the job has succeeded"));
+    const lastRun = { holder: "alice", startedAt: Date.now() - 1.5 * DAY_MS, state: "succeeded" };
+    await runJob(members[0], "stopped", { ...lastRun, daily: true });
+    await eventually(async () =>
+      assert.ok(await isOverdue(), "a schedule needs no configured age"),
+    );
 
     for (const metric of (rules + JSON.stringify(BOARD.templating)).match(/tenure_\w+/g) ??
       assert.fail()) {

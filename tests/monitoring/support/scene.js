@@ -5,7 +5,7 @@ import { numbered } from "./cluster.js";
 import { eventually } from "./system.js";
 
 const MINUTE_MS = 60_000;
-const DAY_MS = 24 * 60 * MINUTE_MS;
+export const DAY_MS = 24 * 60 * MINUTE_MS;
 const PODS = 24;
 
 /**
@@ -17,22 +17,42 @@ export function dayOf(time) {
 }
 
 /**
+ * The key of a scheduled occurrence in UTC.
+ * @param {number} time
+ */
+export function minuteOf(time) {
+  return new Date(time).toISOString().slice(0, "YYYY-MM-DDThh:mm".length);
+}
+
+/**
  * Makes the calls of one run of a job, as a client library does.
  * @param {Member} member
  * @param {string} name
- * @param {{holder: string, startedAt: number, state: string, namespace?: string}} run
+ * @param {{holder: string, startedAt: number, state: string, namespace?: string, daily?: boolean}} run
+ *   A `daily` job reports a schedule, with the time of day of `startedAt`.
  */
-export async function runJob(member, name, { holder, startedAt, state, namespace }) {
-  const occurrence = dayOf(startedAt);
+export async function runJob(member, name, { holder, startedAt, state, namespace, daily }) {
+  const start = new Date(startedAt);
+  const cron = `${start.getUTCMinutes()} ${start.getUTCHours()} * * *`;
+  const occurrence = daily ? minuteOf(startedAt) : dayOf(startedAt);
   const marker = await member.claim(`${name}/for/${occurrence}`, holder, { namespace });
   const grant = await member.claim(name, holder, { namespace });
-  const report = { ...grant, occurrence, started_at_ms: startedAt };
+  const report = {
+    ...grant,
+    occurrence,
+    started_at_ms: startedAt,
+    ...(daily && { cron, zone: "UTC" }),
+  };
   await member.call("/v1/report", report);
   if (state === "running") return;
   const succeeded = state === "succeeded";
   await member.call("/v1/release", { ...marker, cooldown_ms: succeeded ? 10 * DAY_MS : 0 });
   if (state !== "lost") {
-    const end = { outcome: state, ran_ms: 14 * MINUTE_MS, exit_code: succeeded ? 0 : 3 };
+    const end = {
+      outcome: state,
+      ran_ms: 14 * MINUTE_MS,
+      exit_code: { succeeded: 0, failed: 3 }[state],
+    };
     await member.call("/v1/report", { ...report, ...end });
   }
   await member.call("/v1/release", grant);
