@@ -1,11 +1,29 @@
-// Asks for a token.
+// Asks for a token, and saves it for the tab if the user wishes.
 
 import { hasCode } from "./api.js";
 import { html, render } from "./dom.js";
 import { errorMessage } from "./format.js";
-import { banner, field, heading, note } from "./widgets.js";
+import { banner, checkbox, field, heading, note } from "./widgets.js";
 
 const INVALID_TOKEN = "This token is not valid. It may be incomplete, expired or revoked.";
+const TOKEN_KEY = "tenure-token";
+
+/** A browser that blocks cookies also refuses access to the storage. */
+function tabStorage() {
+  try {
+    return sessionStorage;
+  } catch {
+    return undefined;
+  }
+}
+
+export function savedToken() {
+  return tabStorage()?.getItem(TOKEN_KEY) ?? undefined;
+}
+
+export function forgetToken() {
+  tabStorage()?.removeItem(TOKEN_KEY);
+}
 
 /**
  * @param {(token: string) => Promise<void>} signIn Fails if the member does not accept the token.
@@ -18,14 +36,17 @@ export function loginForm(signIn, reason) {
     autocomplete: "off",
     placeholder: "tenure-token-…",
   });
+  const stay = html("input", { type: "checkbox", disabled: !tabStorage() });
   const problem = html("div", { role: "alert" }, reason && banner("warning", reason));
   const form = html(
     "form",
     { class: "card login" },
     heading("Sign in"),
-    note("Paste a token of this cluster. The page forgets it when you close or reload the tab."),
+    note("Paste a token of this cluster."),
     problem,
     field("Token", input),
+    checkbox("Stay signed in for this tab", stay),
+    note("The token then survives a reload, and the browser may write it to disk."),
     html("button", { class: "primary" }, "Sign in"),
     note(
       "An operator creates a read-only token with ",
@@ -38,12 +59,16 @@ export function loginForm(signIn, reason) {
     // `fetch` would report other characters in a header like a network failure.
     if (!/^[!-~]+$/.test(token)) return render(problem, banner("bad", INVALID_TOKEN));
     render(problem);
-    signIn(token).catch((error) => {
-      render(
-        problem,
-        banner("bad", hasCode(error, "unauthenticated") ? INVALID_TOKEN : errorMessage(error)),
-      );
-    });
+    signIn(token)
+      .then(() => {
+        if (stay.checked) tabStorage()?.setItem(TOKEN_KEY, token);
+      })
+      .catch((error) => {
+        render(
+          problem,
+          banner("bad", hasCode(error, "unauthenticated") ? INVALID_TOKEN : errorMessage(error)),
+        );
+      });
   };
   return form;
 }

@@ -12,7 +12,7 @@ import { jobsView } from "./jobs.js";
 import { leaseView } from "./lease.js";
 import { LeaseList } from "./leases.js";
 import { keepFresh } from "./live.js";
-import { loginForm } from "./login.js";
+import { forgetToken, loginForm, savedToken } from "./login.js";
 import { overview } from "./overview.js";
 import { address, currentRoute } from "./route.js";
 import { banner, button, heading, userText } from "./widgets.js";
@@ -51,7 +51,7 @@ function restart() {
 /** @param {unknown} [error] The outcome of a refresh. */
 function report(error) {
   if (hasCode(error, "unauthenticated")) {
-    return signOut(context && "Your credential has expired or was revoked.");
+    return signOut((context ?? savedToken()) && "Your credential has expired or was revoked.");
   }
   // At its connection limit, a member serves only operators and auditors that identify themselves.
   if (!context && hasCode(error, "overloaded")) return signOut(errorMessage(error));
@@ -126,6 +126,7 @@ async function signIn(api) {
 /** @param {string} [reason] */
 function signOut(reason) {
   context = undefined;
+  forgetToken();
   render(navigationBar);
   render(sessionBar);
   const element = loginForm((token) => signIn(new Api(location.href, token)), reason);
@@ -138,5 +139,5 @@ document.addEventListener("visibilitychange", restart);
 show({
   title: "Connecting",
   element: html("div", {}, heading("Connecting…")),
-  feeds: () => [{ refresh: () => signIn(anonymous) }],
+  feeds: () => [{ refresh: () => signIn(new Api(location.href, savedToken())) }],
 });
