@@ -51,6 +51,24 @@ describe("access", () => {
     await shows(page.getByRole("heading"), ["Sign in"]);
   });
 
+  it("stays signed in on request, until a sign-out or a revocation", async () => {
+    const token = await member.createToken("visitor", "auditor");
+    const page = await open(member, "lease?name=other", "");
+    const revoke = () => member.cli("token", "revoke", token.split("-")[2]);
+    for (const end of [() => click(page, "Sign out"), revoke]) {
+      await page.getByLabel("Stay signed in").check();
+      await signIn(page, token);
+      await shows(fact(page, "Holder"), ["alice"]);
+      await page.reload();
+      await shows(fact(page, "Holder"), ["alice"]);
+      assert.deepEqual(await page.context().storageState(), { cookies: [], origins: [] });
+      await end();
+      await page.reload();
+      await shows(page.getByRole("heading"), ["Sign in"]);
+      assert.equal(await page.evaluate(() => sessionStorage.length), 0);
+    }
+  });
+
   it("shows a reader its namespace without actions, until its token is revoked", async () => {
     const token = await member.createToken("guest", "reader", "--namespace", "shop");
     const page = await open(member, "", token);
@@ -88,12 +106,11 @@ describe("access", () => {
     }
     const token = await member.createToken("billing", "app", "--namespace", "prod");
     const page = await open(member, "", token);
-    await shows(column(card(page, "Current leases"), "Name"), ["billing/"]);
+    await shows(column(card(page, "Current leases"), "Name"), ["billing/leader"]);
     await follow(page, "Jobs");
     await shows(column(card(page, "Last runs"), "Job"), ["billing/leader/report"]);
     await page.goBack();
-    await follow(page, "1 waiting");
-    await follow(page, "All names");
+    await follow(page, "Contended");
     await shows(column(card(page, "Contended leases"), "Name"), ["billing/leader"]);
     await follow(page, "billing/leader");
     await shows(fact(page, "Holder"), ["pod-7"]);

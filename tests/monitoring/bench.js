@@ -16,6 +16,7 @@ import { watch } from "../../crates/server/dashboard/events.js";
 import { parseFilter } from "../../crates/server/dashboard/filters.js";
 import { readPage, readQueues } from "../../crates/server/dashboard/listing.js";
 import { keepFresh } from "../../crates/server/dashboard/live.js";
+import { readAllJobs } from "../../crates/server/dashboard/runs.js";
 import { numbered, startDevCluster } from "./support/cluster.js";
 import { bench, median } from "./support/measure.js";
 import { stopAll } from "./support/system.js";
@@ -61,8 +62,8 @@ async function dashboardClient(member, signal) {
   const highlights = {
     restMs: () => 5000,
     async refresh() {
-      await api.get("v1/queues", { limit: 4 });
-      await api.get("v1/jobs", { limit: 200, attempts: 1 });
+      await readQueues(api, filter);
+      await readAllJobs(api);
       await api.get("v1/search", { state: "lost", limit: 200 });
     },
   };

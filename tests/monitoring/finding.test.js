@@ -35,7 +35,7 @@ async function withinTwoClicks(answer) {
   await page.addInitScript(`window.clicks = 0;
     addEventListener("pointerdown", () => window.clicks++, true);`);
   await page.goto(member.url);
-  await shows(fact(page, "Waiters"), ["60"]);
+  await shows(fact(page, "Waiters and standbys"), ["60"]);
   await shows(fact(page, "Leases held"), /^30\d$/);
   await answer(page);
   const clicks = Number(await page.evaluate("window.clicks"));
@@ -59,7 +59,7 @@ describe("from the overview, two clicks show", () => {
     withinTwoClicks(async (page) => {
       const first = card(page, "Longest waits").getByRole("listitem").first();
       await shows(first, /^deploy.*ci-runner-8 has waited \d/);
-      await follow(page, "Waiters: 60");
+      await follow(page, "Waiters and standbys: 60");
       const queues = card(page, "Contended leases");
       await shows(queues, /60 waiters in 15 queues/);
       await shows(column(queues, "Name").first(), ["deploy"]);
@@ -81,8 +81,11 @@ describe("from the overview, two clicks show", () => {
       const jobs = card(page, "Jobs").getByRole("listitem");
       await shows(jobs, /^invoices.*failed.*\nbackup.*succeeded.*Last success: 8 h \d+ min ago/);
       await follow(page, "Jobs");
-      await shows(row(page, "backup"), new RegExp(`${dayOf(lastNight)}succeededcron-1.*14 min`));
-      await shows(column(page.getByRole("main"), "Outcome"), [
+      await shows(
+        row(page, "backup"),
+        new RegExp(`succeeded${dayOf(lastNight)} by cron-1.*14 min`),
+      );
+      await shows(column(page.getByRole("main"), "Status"), [
         "succeeded",
         "failed, exit 3",
         "running",
@@ -116,7 +119,9 @@ describe("the list", () => {
 
   it("has folders, pools, values, waiters and cooldowns, but no markers", async () => {
     const page = await open(member, "leases");
-    const top = "builders deploy gpu migration reindex scheduler/ shards/ tenants/".split(" ");
+    const top = "builders deploy gpu migration reindex scheduler/leader shards/ tenants/".split(
+      " ",
+    );
     await shows(names(page), top);
     await shows(row(page, "gpu"), /pool 4 of 4.*7 waiting/);
     await shows(row(page, "builders"), /pool 5 held/);
@@ -127,6 +132,7 @@ describe("the list", () => {
     await assertAccessible(page);
 
     await follow(page, "tenants/");
+    await shows(card(page, "Current leases").locator("th"), ["Name", "State"]);
     await follow(page, "tenants/us/");
     await shows(names(page), numbered("tenants/us/", 12));
     await page.setViewportSize(PHONE);
@@ -134,9 +140,7 @@ describe("the list", () => {
     assert.ok(box && box.height < 70, `a row on a phone is ${box?.height} px high`);
     await follow(page, "All names");
     await page.getByLabel("Job markers").check();
-    await follow(page, "backup/");
-    await follow(page, "backup/for/");
-    await shows(names(page).last(), [`backup/for/${dayOf(lastNight)}`]);
+    await shows(names(page).nth(3), [`backup/for/${dayOf(lastNight)}`]);
   });
 
   it("filters by state", async () => {
@@ -145,7 +149,11 @@ describe("the list", () => {
     await shows(names(page), ["migration"]);
     await follow(page, "Recently lost");
     await shows(column(page.getByRole("main"), "Lost by"), /^scheduler-a revoked .*its node$/);
-    await follow(page, "Contended");
+    await follow(page, "All");
+    await follow(page, "52 waiting");
+    await shows(card(page, "Contended leases"), /52 waiters in 13 queues/);
+    await follow(page, "All names");
+    await shows(card(page, "Contended leases"), /60 waiters/);
     await searchFor(page, "trainer");
     await shows(column(card(page, "Contended leases"), "Holder"), ["pool 4 of 4"]);
   });

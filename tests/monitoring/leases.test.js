@@ -196,7 +196,10 @@ describe("leases", () => {
     await shows(column(card(page, "Contended leases"), "First waiter"), texts);
     await assertAccessible(page);
     await follow(page, "Jobs");
-    await shows(column(card(page, "Last runs"), "Occurrence"), texts);
+    await shows(
+      column(card(page, "Last runs"), "Last run"),
+      texts.map((text) => `${text} by ${text}`),
+    );
     await assertAccessible(page);
     await follow(page, "Overview");
     for (const title of ["Longest waits", "Jobs", "Recently lost"])

@@ -34,7 +34,7 @@ describe("overview", () => {
     const page = await open(first, "");
     await shows(column(card(page, "Members"), "Role"), /leader/);
     await shows(fact(page, "Leases held"), ["1"]);
-    await shows(fact(page, "Waiters"), ["1"]);
+    await shows(fact(page, "Waiters and standbys"), ["1"]);
     await eventually(async () => {
       await second.call("/v1/extend", grant);
       assert.match(await card(page, "Rates").innerText(), /Extends\s+[\d.]*[1-9]/);
@@ -46,6 +46,7 @@ describe("overview", () => {
     await assertAccessible(page);
     await second.kill();
     await shows(fact(page, "Leader"), ["none"]);
+    await shows(card(page, "Needs attention"), /Not all .* checked/);
     await follow(page, "Leases");
     await shows(page.getByRole("main"), /out of date.*busy.*waiters are unknown/);
   });
@@ -92,7 +93,6 @@ describe("overview", () => {
     await follow(page, "Jobs");
     await shows(page.getByRole("main"), /^Jobs.*need cluster version 6/);
     await follow(page, "Leases");
-    await follow(page, "db/");
     await follow(page, "db/primary");
     await shows(card(page, "Queue"), /No waiters/);
     assert.ok(!(await old.status()).members[0].report?.rejections.version);

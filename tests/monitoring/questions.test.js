@@ -134,7 +134,7 @@ describe("the twelve questions", () => {
     await member.claim("wanted", "alice");
     for (const holder of numbered("waiter", 90)) await member.enqueue("wanted", holder);
     await panel("Waiters", "in queues", (waiters) => waiters === 90);
-    await shows(fact(page, "Waiters"), ["90"]);
+    await shows(fact(page, "Waiters and standbys"), ["90"]);
     await panel("Connections against the limit", member.address, (share) => share > 0.9);
     await alert("TenureConnectionsRunningOut");
     await reason("connections_high");

@@ -50,12 +50,14 @@ export class Api {
   #headers;
   /** @type {Map<string, number>} When each path was last refused as unsupported. */
   #unsupported = new Map();
+  /** It is never lowered, so it is read again only while it is too low. */
+  #clusterVersion = 0;
   /** The shortest time that a read has taken. It estimates the network's round trip. */
   roundTripMs = Infinity;
 
   /**
    * @param {string} base The URL of the dashboard's page. Paths are relative to it.
-   * @param {string} [token] Kept only here, because browsers write even session storage to disk.
+   * @param {string} [token]
    */
   constructor(base, token) {
     this.#base = base;
@@ -73,6 +75,16 @@ export class Api {
     const response = await this.send(path + queryString(query), AbortSignal.timeout(TIMEOUT_MS));
     this.roundTripMs = Math.min(this.roundTripMs, performance.now() - started);
     return response.json().catch(() => Promise.reject(unreachable()));
+  }
+
+  /**
+   * Whether the cluster has this version. Trying a new call instead would count as a rejection.
+   * @param {number} version
+   */
+  async hasVersion(version) {
+    if (this.#clusterVersion < version)
+      this.#clusterVersion = (await this.get("v1/hello")).cluster_version;
+    return this.#clusterVersion >= version;
   }
 
   /**

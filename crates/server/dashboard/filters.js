@@ -10,6 +10,7 @@ import { checkbox, field, searchInput, userText } from "./widgets.js";
 const STATES = {
   "": "All",
   held: "Held",
+  leaders: "Leaders",
   contended: "Contended",
   cooldown: "Cooling down",
   lost: "Recently lost",

@@ -1,39 +1,28 @@
-// The overview's cards about leases: the longest waits, the jobs, and recently lost leases.
+// The overview's cards about leases: problems, waits, leaders, jobs, and recently lost leases.
 //
-// These reads need a leader, and the status does not. Each card therefore has its own feed, so that
-// it cannot delay the status during an outage.
+// These reads need a leader, and the status does not. They therefore have their own feeds, so that
+// they cannot delay the status during an outage.
 
 /** @import { Api } from "./api.js" */
-/** @import { Child } from "./dom.js" */
-/** @import { Contention, Feed, LeaseKey, Matches, Status } from "./types.js" */
+/** @import { Contention, Feed, JobPage, Matches, Status } from "./types.js" */
+import { attentionCard } from "./attention.js";
 import { html, render } from "./dom.js";
-import { count, plural } from "./format.js";
+import { plural } from "./format.js";
 import { endSummary } from "./history.js";
+import { item, jobItem, queueItem } from "./items.js";
 import { noJobsNote } from "./jobs.js";
-import { idOf } from "./names.js";
+import { readQueues } from "./listing.js";
 import { SearchPace } from "./pace.js";
-import { NO_QUEUES, waiterName, waitingTime } from "./queues.js";
-import { address, leaseLink } from "./route.js";
-import { isFailing, keepsReports, lastSuccess, outcome, readJobs, upgradeNote } from "./runs.js";
+import { NO_QUEUES, QUEUE_LISTS } from "./queues.js";
+import { address } from "./route.js";
+import { isFailing, isOverdue, keepsReports, readAllJobs, upgradeNote } from "./runs.js";
 import { stateBadges } from "./state.js";
-import { NO_ANSWER, badge, card, loading, note, userText } from "./widgets.js";
+import { NO_ANSWER, card, loading, note } from "./widgets.js";
 
 const ITEMS = 4;
-/** A card chooses its items from this many, in the order of names. */
+/** The lost leases are chosen from this many, in the order of names. */
 const CANDIDATES = 200;
 const REST_MS = 5000;
-
-/**
- * @param {LeaseKey} key
- * @param {Child} status
- * @param {Child[]} details
- */
-function item(key, status, ...details) {
-  const namespace = key.namespace !== "default" && [" in ", userText(key.namespace)];
-  const name = html("span", {}, leaseLink(key), ...(namespace || []));
-  const title = html("div", { class: "title" }, name, status);
-  return html("li", { "data-key": idOf(key) }, title, note(...details));
-}
 
 /**
  * @param {HTMLElement[]} items
@@ -44,33 +33,25 @@ function shortList(items, href, label) {
   return [html("ul", { class: "items" }, ...items), html("a", { href, class: "more" }, label)];
 }
 
-/** @param {Api} api */
-async function longestWaits(api) {
-  /** @type {Contention | undefined} */
-  const contention = await api.getOptional("v1/queues", { limit: ITEMS });
-  if (!contention?.total) return [note(contention ? "No client is waiting." : NO_QUEUES)];
-  const items = contention.queues.map((queue) => {
-    const time = waitingTime(queue.first);
-    const waiters = badge("warning", `${count(queue.waiters)} waiting`);
-    return item(queue, waiters, waiterName(queue.first), time && `has waited ${time}`);
-  });
-  const all = address("leases", { state: "contended" });
-  return shortList(items, all, `Show ${plural(contention.total, "queue")}`);
+/**
+ * @param {Contention | undefined} contention
+ * @param {string} state A key of `QUEUE_LISTS`.
+ */
+function queueList(contention, state) {
+  const { includes, noun, empty } = QUEUE_LISTS[state];
+  const queues = contention?.queues.filter(includes);
+  if (!queues?.length) return [note(queues ? empty : NO_QUEUES)];
+  const items = queues.slice(0, ITEMS).map(queueItem);
+  return shortList(items, address("leases", { state }), `Show ${plural(queues.length, noun)}`);
 }
 
-/** @param {Api} api */
-async function jobs(api) {
-  if (!(await keepsReports(api))) return [upgradeNote()];
-  const page = await readJobs(api, { limit: CANDIDATES, attempts: 1 });
+/** @param {JobPage | undefined} page */
+function jobList(page) {
   if (!page?.jobs.length) return [page ? noJobsNote() : note(NO_ANSWER)];
-  const items = [...page.jobs.filter(isFailing), ...page.jobs.filter((job) => !isFailing(job))]
-    .slice(0, ITEMS)
-    .map((job) => {
-      const [last] = job.attempts;
-      return item(job, last && outcome(last), `Last success: ${lastSuccess(job, page.now_ms)}`);
-    });
-  const label = page.next ? "Show all jobs" : `Show ${plural(page.jobs.length, "job")}`;
-  return shortList(items, address("jobs"), label);
+  const { jobs, now_ms: now } = page;
+  const ordered = new Set([...jobs.filter(isOverdue), ...jobs.filter(isFailing), ...jobs]);
+  const items = [...ordered].slice(0, ITEMS).map((job) => jobItem(job, now));
+  return shortList(items, address("jobs"), `Show ${plural(jobs.length, "job")}`);
 }
 
 /** @param {Api} api */
@@ -90,34 +71,52 @@ async function recentlyLost(api) {
 /**
  * @param {Api} api
  * @param {() => Status | undefined} status The last status, once one has arrived.
- * @returns {{element: HTMLElement, feeds: Feed[]}}
+ * @returns {{attention: HTMLElement, element: HTMLElement, feeds: Feed[]}}
  */
 export function highlights(api, status) {
-  const cards = [
-    { title: "Longest waits", read: longestWaits, scans: false },
-    { title: "Jobs", read: jobs, scans: false },
-    { title: "Recently lost", read: recentlyLost, scans: true },
-  ].map(({ title, read, scans }) => {
-    const content = html("div", { class: "stack" }, loading());
-    const pace = new SearchPace();
-    let scanned = false;
-    /** @type {Feed} */
-    const feed = {
-      restMs: () => Math.max(REST_MS, scanned ? pace.restMs(status()?.held ?? 0) : 0),
-      async refresh(signal) {
-        const isLeaderless = status() !== undefined && !status()?.leader;
-        scanned = scans && !isLeaderless;
-        if (isLeaderless) return render(content, note("Not available without a leader."));
-        const started = performance.now();
-        const children = await read(api);
-        pace.record(performance.now() - started, api.roundTripMs);
-        if (!signal.aborted) render(content, ...children);
-      },
-    };
-    return { element: card(title, content), feed };
-  });
+  const attention = attentionCard();
+  const titles = ["Leaders", "Jobs", "Longest waits", "Recently lost"];
+  const contents = titles.map(() => html("div", { class: "stack" }, loading()));
+  const [leaders, jobs, waits, lost] = contents;
+  const isLeaderless = () => status() !== undefined && !status()?.leader;
+  const noLeaderNote = () => note("Not available without a leader.");
+  const pace = new SearchPace();
+  let scanned = false;
+
+  /** @param {AbortSignal} signal */
+  async function refreshQueuesAndJobs(signal) {
+    if (isLeaderless()) {
+      for (const content of [waits, leaders, jobs]) render(content, noLeaderNote());
+      return attention.draw(undefined, undefined);
+    }
+    const page = await readAllJobs(api);
+    const needsUpgrade = !page && !(await keepsReports(api));
+    const contention = await readQueues(api, { namespace: "", prefix: "" });
+    if (signal.aborted) return;
+    attention.draw(contention, page);
+    render(waits, ...queueList(contention, "contended"));
+    render(leaders, ...queueList(contention, "leaders"));
+    render(jobs, ...(needsUpgrade ? [upgradeNote()] : jobList(page)));
+  }
+
+  /** @param {AbortSignal} signal */
+  async function refreshLost(signal) {
+    scanned = !isLeaderless();
+    if (!scanned) return render(lost, noLeaderNote());
+    const started = performance.now();
+    const children = await recentlyLost(api);
+    pace.record(performance.now() - started, api.roundTripMs);
+    if (!signal.aborted) render(lost, ...children);
+  }
+
+  const scanRestMs = () => Math.max(REST_MS, scanned ? pace.restMs(status()?.held ?? 0) : 0);
+  const cards = titles.map((title, index) => card(title, contents[index]));
   return {
-    element: html("div", { class: "columns narrow" }, ...cards.map(({ element }) => element)),
-    feeds: cards.map(({ feed }) => feed),
+    attention: attention.element,
+    element: html("div", { class: "columns highlights" }, ...cards),
+    feeds: [
+      { refresh: refreshQueuesAndJobs, restMs: () => REST_MS },
+      { refresh: refreshLost, restMs: scanRestMs },
+    ],
   };
 }

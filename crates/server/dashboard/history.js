@@ -72,6 +72,6 @@ export function historyTable(ends, { withNames }) {
     },
     { title: "Token", numeric: true, phone: "hidden", cell: ({ end }) => end.token },
   ]);
-  const clock = note("These times are on the lease clock, which stops while no lease is held.");
+  const clock = note("These ages omit any time without leases before this member started.");
   return html("div", { class: "stack" }, rows, clock);
 }

@@ -12,29 +12,31 @@ const PAGE_JOBS = 50;
 const RECENT_RUNS = 7;
 
 export function noJobsNote() {
-  const [each, once] = ["--once-each", "--once-for"].map((flag) => html("code", {}, flag));
-  return note("No job has reported a run. Jobs that use ", each, " or ", once, " appear here.");
+  const [cron, once] = ["--cron", "--once-for"].map((flag) => html("code", {}, flag));
+  return note("No job has reported a run. Jobs that use ", cron, " or ", once, " appear here.");
+}
+
+/** @param {Job} job */
+function lastRun({ attempts: [last] }) {
+  return (
+    last && html("span", {}, userText(last.occurrence), " ", note("by ", userText(last.holder)))
+  );
 }
 
 /** @param {JobPage} page */
 function jobsTable({ jobs, now_ms: now }) {
-  const lastRun = runs.attemptColumns(now).map((column) => ({
-    ...column,
-    cell: (/** @type {Job} */ { attempts: [last] }) => last && column.cell(last),
-  }));
+  const ranFor = runs.ranForColumn(now);
   return table(jobs, idOf, [
     { title: "Job", phone: "lead", cell: leaseLink },
     jobs.some(({ namespace }) => namespace !== "default") && {
       title: "Namespace",
       cell: ({ namespace }) => userText(namespace),
     },
-    { title: "Occurrence", cell: ({ attempts: [last] }) => last && userText(last.occurrence) },
-    {
-      title: "Outcome",
-      phone: "status",
-      cell: ({ attempts: [last] }) => last && runs.outcome(last),
-    },
-    ...lastRun,
+    { title: "Status", phone: "status", cell: runs.jobStatus },
+    { title: "Schedule", cell: runs.scheduleOf },
+    { title: "Next run", numeric: true, phone: "labelled", cell: (job) => runs.nextRun(job, now) },
+    { title: "Last run", phone: "labelled", cell: lastRun },
+    { ...ranFor, cell: ({ attempts: [last] }) => last && ranFor.cell(last) },
     {
       title: "Last success",
       numeric: true,

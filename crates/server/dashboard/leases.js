@@ -11,7 +11,7 @@ import * as listing from "./listing.js";
 import { REFRESH_EVERY_MS } from "./live.js";
 import { withoutMarkers } from "./names.js";
 import { SearchPace } from "./pace.js";
-import { NO_QUEUES, queuesTable } from "./queues.js";
+import { NO_QUEUES, QUEUE_LISTS, queuesTable } from "./queues.js";
 import { address, leaseLink } from "./route.js";
 import { leaseTable } from "./rows.js";
 import { sum } from "./samples.js";
@@ -64,7 +64,7 @@ export class LeaseList {
       this.#namespaces = namespaces;
       this.#filterBar.showNamespaces(namespaces.map(({ namespace }) => namespace));
       if (watched !== this.#soleNamespace()) return this.#context.restart();
-      const results = await (this.#filter.state === "contended" ? this.#queues() : this.#leases());
+      const results = await (this.#filter.state in QUEUE_LISTS ? this.#queues() : this.#leases());
       if (!signal.aborted) render(this.#results, this.#slowUpdatesNote(), ...results);
     };
     const watch = watched ? { namespace: watched, prefix: this.#filter.prefix } : undefined;
@@ -87,7 +87,7 @@ export class LeaseList {
 
   #restMs() {
     // This list needs no search, but a read of the queues holds the leader's lock.
-    if (this.#filter.state === "contended") return REFRESH_EVERY_MS;
+    if (this.#filter.state in QUEUE_LISTS) return REFRESH_EVERY_MS;
     const held = sum(this.#namespaces.map(({ held }) => held));
     return this.#pace.restMs(Math.max(held, this.#matches));
   }
@@ -116,16 +116,18 @@ export class LeaseList {
   async #queues() {
     const [filter, pages] = [this.#filter, this.#pages];
     const contention = await listing.readQueues(this.#context.api, filter);
-    if (!contention) return [card("Contended leases", note(NO_QUEUES))];
-    const queues = listing.matchingQueues(contention, filter);
+    const { title, noun, includes } = QUEUE_LISTS[filter.state];
+    if (!contention) return [card(title, note(NO_QUEUES))];
+    const queues = listing.matchingQueues(contention, filter).filter(includes);
     const { offset } = pages[pages.length - 1];
     const end = offset + listing.PAGE_ROWS;
     const waiters = plural(sum(queues.map(({ waiters }) => waiters)), "waiter");
     return [
       contention.truncated && banner("accent", SOME_QUEUES),
       card(
-        "Contended leases",
-        note(`${waiters} in ${plural(queues.length, "queue")}, the longest wait first`),
+        title,
+        note(`${waiters} in ${plural(queues.length, noun)}, the longest wait first`),
+        filter.state === "contended" && note("Queues with only standbys are not listed here."),
         queues.length > 0 && queuesTable(queues.slice(offset, end), !this.#soleNamespace()),
         pager(pages, end < queues.length ? { offset: end } : undefined, this.#turnTo),
       ),

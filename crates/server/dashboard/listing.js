@@ -6,11 +6,14 @@
 
 /** @import { Api } from "./api.js" */
 /** @import { Contention, Filter, Lease, Matches, Page, Row } from "./types.js" */
-import { withoutMarkers } from "./names.js";
+import { MARKER_INFIX, idOf, isMarker, withoutMarkers } from "./names.js";
+import { readAllJobs } from "./runs.js";
 
 export const PAGE_ROWS = 50;
 /** The largest limit that the API accepts. A search may return fewer rows. */
 const BATCH_ROWS = 1000;
+const SMALL_FOLDER_LEASES = 5;
+const STANDBYS_VERSION = 10;
 
 /** @type {Record<string, (lease: Partial<Lease>) => string | number | bigint>} */
 const SORT_KEYS = {
@@ -59,6 +62,27 @@ async function readBatch(api, filter, range) {
 }
 
 /**
+ * Replaces each small folder by its leases, if the first batch of a flat search has them all.
+ * @param {Api} api
+ * @param {Filter} filter
+ * @param {Row[]} rows
+ */
+async function openSmallFolders(api, filter, rows) {
+  const small = rows.filter(
+    ({ folder }) => folder && !folder.pool && folder.leases <= SMALL_FOLDER_LEASES,
+  );
+  if (small.length === 0) return rows;
+  const flat = await readBatch(api, { ...filter, flat: true }, { limit: BATCH_ROWS });
+  return rows.flatMap((row) => {
+    if (!small.includes(row)) return row;
+    const leases = flat.rows.filter(
+      ({ namespace, name }) => namespace === row.namespace && name.startsWith(row.name),
+    );
+    return leases.length === row.folder?.leases ? leases : row;
+  });
+}
+
+/**
  * @param {Api} api
  * @param {Filter} filter
  * @param {Position} position
@@ -75,10 +99,13 @@ export async function readPage(api, filter, { after, offset }) {
   if (descending) batch.rows.reverse();
 
   const end = offset + PAGE_ROWS;
+  const rows = batch.rows.slice(offset, end);
+  // A second search is too slow in a large table, or without a quorum.
+  const opensFolders = !batch.stale && !descending && (batch.matches ?? 0) <= BATCH_ROWS;
   const nextBatch = batch.next ? { after: batch.next, offset: 0 } : undefined;
   return {
     ...batch,
-    rows: batch.rows.slice(offset, end),
+    rows: opensFolders ? await openSmallFolders(api, filter, rows) : rows,
     next: end < batch.rows.length ? { after, offset: end } : nextBatch,
     partlySorted: reorders && Boolean(after ?? batch.next),
   };
@@ -87,13 +114,22 @@ export async function readPage(api, filter, { after, offset }) {
 /**
  * The queues under the filter's prefix, or `undefined` if the leader does not provide them.
  * @param {Api} api
- * @param {Filter} filter
- * @returns {Promise<Contention | undefined>}
+ * @param {Pick<Filter, "namespace" | "prefix">} filter
  */
-export function readQueues(api, { namespace, prefix }) {
+export async function readQueues(api, { namespace, prefix }) {
   // The queue of the slots in `gpu/` has the name `gpu`.
   const start = prefix.replace(/\/\d*$/, "");
-  return api.getOptional("v1/queues", { namespace, prefix: start, limit: BATCH_ROWS });
+  const standbys = await api.hasVersion(STANDBYS_VERSION);
+  const query = { namespace, prefix: start, standbys, limit: BATCH_ROWS };
+  /** @type {Contention | undefined} */
+  const contention = await api.getOptional("v1/queues", query);
+  if (!contention?.queues.some(({ name }) => name.includes(MARKER_INFIX))) return contention;
+  // Replicas wait for a job's marker only to take over if its run fails.
+  const jobIds = new Set((await readAllJobs(api))?.jobs.map(idOf));
+  const queues = contention.queues.map((queue) =>
+    isMarker(queue, jobIds) ? { ...queue, marker: true, standbys: queue.waiters } : queue,
+  );
+  return { ...contention, queues };
 }
 
 /**

@@ -3,7 +3,7 @@
 /** @import { LeaseKey } from "./types.js" */
 
 const SLOTS_MAX = 1024;
-const MARKER_INFIX = "/for/";
+export const MARKER_INFIX = "/for/";
 
 /**
  * A string that identifies a name across namespaces.
@@ -23,17 +23,24 @@ export function parseSlot(name) {
 }
 
 /**
- * Leaves out each marker whose job's lease is among the items. The name alone proves nothing: an
- * ordinary lease may be called `waiting/for/godot`.
+ * Whether the lease is a marker of one of these jobs. The name alone proves nothing: an ordinary
+ * lease may be called `waiting/for/godot`.
+ * @param {LeaseKey} key
+ * @param {Set<string>} jobIds
+ */
+export function isMarker({ namespace, name }, jobIds) {
+  const infixes = [...name.matchAll(new RegExp(`(?=${MARKER_INFIX})`, "g"))];
+  return infixes.some(({ index }) => jobIds.has(idOf({ namespace, name: name.slice(0, index) })));
+}
+
+/**
+ * Leaves out each marker whose job's lease is among the items.
  * @template {LeaseKey} Item
  * @param {Item[]} items
  */
 export function withoutMarkers(items) {
   const ids = new Set(items.map(idOf));
-  return items.filter(({ namespace, name }) => {
-    const infixes = [...name.matchAll(new RegExp(`(?=${MARKER_INFIX})`, "g"))];
-    return !infixes.some(({ index }) => ids.has(idOf({ namespace, name: name.slice(0, index) })));
-  });
+  return items.filter((item) => !isMarker(item, ids));
 }
 
 /**

@@ -33,7 +33,7 @@ function tiles(status) {
     Leader: status.leader ? `Member ${status.leader}` : "none",
     "Healthy members": `${healthy.length} of ${status.members.length}`,
     ...linkedTile("Leases held", status.held, "held"),
-    ...linkedTile("Waiters", status.waiters, "contended"),
+    ...linkedTile("Waiters and standbys", status.waiters, "contended"),
   });
 }
 
@@ -58,6 +58,7 @@ export function overview({ api }) {
   let status;
   const health = html("span", { role: "status" });
   const summary = html("div", { class: "stack" }, loading());
+  const counts = html("div");
   const leases = highlights(api, () => status);
   const cluster = html("div", { class: "stack" });
   const totals = html("div", { class: "columns" });
@@ -78,8 +79,8 @@ export function overview({ api }) {
         `Cluster ${status.cluster} on ${STORES[status.store]}, as member ${status.member} sees it`,
       ),
       ...healthReasons(status),
-      tiles(status),
     );
+    render(counts, tiles(status));
     render(cluster, membersCard(status), charts(status, samples.withPast()));
     const total =
       period.value === "start" ? totalSinceStart(status) : totalDuring(samples.intervals);
@@ -113,6 +114,8 @@ export function overview({ api }) {
     { class: "stack" },
     html("div", { class: "title" }, title, searchForm()),
     summary,
+    leases.attention,
+    counts,
     leases.element,
     cluster,
     html("div", { class: "title" }, field("Period of the figures below", period)),

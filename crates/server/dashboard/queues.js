@@ -1,15 +1,62 @@
-// Shows waiters: those of one queue, and the first of each contended lease or pool.
+// Shows waiters: those of one queue, and the first of each lease or pool that has any.
+// A standby waits by design, so it does not count as contention.
 
 /** @import { QueueSummary, Waiter, Waiters } from "./types.js" */
 import { html } from "./dom.js";
-import { count, duration } from "./format.js";
+import { count, duration, plural } from "./format.js";
 import { occupancy } from "./pool.js";
 import { holderLink, leaseLink } from "./route.js";
+import { sum } from "./samples.js";
 import { table } from "./table.js";
 import { NO_ANSWER, badge, card, note, userText } from "./widgets.js";
 
 export const NO_QUEUES =
   "The waiters are unknown: the cluster has no leader, or its leader runs an earlier release.";
+/** A shorter wait is the ordinary use of a lock or pool. */
+const LONG_WAIT_MS = 30_000;
+
+/**
+ * The lists of queues, by the filter's state.
+ * @type {Record<string, {title: string, noun: string, empty: string, includes(queue: QueueSummary): boolean}>}
+ */
+export const QUEUE_LISTS = {
+  contended: {
+    title: "Contended leases",
+    noun: "queue",
+    empty: "No lock or pool is contended.",
+    includes: isContended,
+  },
+  leaders: {
+    title: "Leaders",
+    noun: "election",
+    empty: "No leader has a standby. Those of earlier releases count as waiters.",
+    includes: ({ standbys, marker }) => Boolean(standbys) && !marker,
+  },
+};
+
+/** @param {QueueSummary} queue */
+export function isContended({ waiters, standbys = 0 }) {
+  return waiters > standbys;
+}
+
+/** @param {QueueSummary} queue */
+export function isBlocked(queue) {
+  return isContended(queue) && (queue.first.waited_ms ?? 0) >= LONG_WAIT_MS;
+}
+
+/** @param {QueueSummary[]} queues */
+export function waiterBadges(queues) {
+  const standbys = sum(queues.map((queue) => queue.standbys ?? 0));
+  const others = sum(queues.map((queue) => queue.waiters)) - standbys;
+  const tone = queues.some(isBlocked) ? "warning" : "neutral";
+  return html(
+    "span",
+    {},
+    others > 0 && badge(tone, `${count(others)} waiting`),
+    " ",
+    standbys > 0 && badge("neutral", plural(standbys, "standby")),
+  );
+}
 
 /**
  * A leader of an earlier release does not report the time.
@@ -60,11 +107,7 @@ export function queuesTable(queues, withNamespaces) {
     { title: "Name", phone: "lead", cell: leaseLink },
     withNamespaces && { title: "Namespace", cell: ({ namespace }) => userText(namespace) },
     { title: "Holder", phone: "labelled", cell: heldBy },
-    {
-      title: "Waiters",
-      phone: "status",
-      cell: ({ waiters }) => badge("warning", `${count(waiters)} waiting`),
-    },
+    { title: "Waiters", phone: "status", cell: (queue) => waiterBadges([queue]) },
     { title: "First waiter", phone: "labelled", cell: ({ first }) => waiterName(first) },
     { title: "Waited", numeric: true, phone: "labelled", cell: ({ first }) => waitingTime(first) },
   ]);

@@ -7,8 +7,8 @@ import { count, duration, plural } from "./format.js";
 import { endSummary } from "./history.js";
 import { idOf, parseSlot } from "./names.js";
 import { occupancy } from "./pool.js";
+import { isContended, waiterBadges } from "./queues.js";
 import { address, holderLink, leaseLink } from "./route.js";
-import { sum } from "./samples.js";
 import { stateBadges, timeLeft } from "./state.js";
 import { table } from "./table.js";
 import { badge, userText } from "./widgets.js";
@@ -16,7 +16,7 @@ import { badge, userText } from "./widgets.js";
 /**
  * @typedef {object} Queues The queues that concern a row.
  * @property {QueueSummary} [pool] The queue of the pool that the row is, or is a slot of.
- * @property {number} waiters All waiters, including those of `pool`.
+ * @property {QueueSummary[]} own The queue of the lease, or those in the folder.
  */
 
 /**
@@ -29,9 +29,9 @@ function queuesOf({ namespace, name, folder }, all) {
   const near = all.filter((queue) => queue.namespace === namespace);
   const pool = near.find((queue) => queue.slots && queue.name === poolName);
   const own = near.filter((queue) =>
-    folder ? queue.name.startsWith(name) : !queue.slots && queue.name === name,
+    folder ? queue.name.startsWith(name) && !queue.marker : !queue.slots && queue.name === name,
   );
-  return { pool, waiters: sum([pool, ...own].map((queue) => queue?.waiters ?? 0)) };
+  return { pool, own };
 }
 
 /**
@@ -54,13 +54,15 @@ function stateCell({ lease, folder, pool }) {
 }
 
 /** @param {Row & Queues} row */
-function waitersCell({ namespace, name, folder, pool, waiters }) {
-  if (waiters === 0) return undefined;
+function waitersCell({ namespace, name, folder, pool, own }) {
+  const queues = pool ? [pool, ...own] : own;
+  if (queues.length === 0) return undefined;
+  const state = queues.some(isContended) ? "contended" : "leaders";
   const href =
     folder && !folder.pool
-      ? address("leases", { namespace, prefix: name, state: "contended" })
-      : address("lease", { namespace, name: pool?.waiters === waiters ? pool.name : name });
-  return html("a", { href, class: "badge warning" }, `${count(waiters)} waiting`);
+      ? address("leases", { namespace, prefix: name, state })
+      : address("lease", { namespace, name: pool && own.length === 0 ? pool.name : name });
+  return html("a", { href, class: "badges" }, waiterBadges(queues));
 }
 
 /** @param {Row} row */
@@ -96,7 +98,7 @@ export function leaseTable(rows, { queues, filter, withNamespaces, onSort }) {
       cell: ({ lease }) => lease?.held && holderLink(lease.held.holder),
     },
     { title: "State", phone: "status", cell: stateCell },
-    queues !== undefined && { title: "Waiters", cell: waitersCell },
+    { title: "Waiters", cell: waitersCell },
     lost && {
       title: "Lost by",
       phone: "labelled",

@@ -7,7 +7,7 @@ import { badge, banner } from "./widgets.js";
 
 /** @param {Lease} lease */
 function mainBadge({ held, cooldown }) {
-  if (!held) return cooldown ? badge("warning", "cooldown") : badge("neutral", "free");
+  if (!held) return badge("neutral", cooldown ? "cooldown" : "free");
   if (held.ending !== undefined) return badge("bad", "ending");
   return held.confirmed ? badge("good", "held") : badge("warning", "unconfirmed");
 }

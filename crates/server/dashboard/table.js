@@ -23,15 +23,16 @@ function classes(...names) {
 
 /**
  * A table. On a narrow screen, each row becomes a block of labelled values. On a phone, the rows
- * are compact if a column is the `lead`.
+ * are compact if a column is the `lead`. Such a table also omits its empty columns.
  * @template Row
  * @param {Row[]} rows
  * @param {(row: Row, index: number) => string} keyOf Identifies a row across refreshes.
  * @param {(Column<Row> | false)[]} optionalColumns
  */
 export function table(rows, keyOf, optionalColumns) {
-  const columns = optionalColumns.filter((column) => column !== false);
-  const isCompact = columns.some(({ phone }) => phone === "lead");
+  const offered = optionalColumns.filter((column) => column !== false);
+  const isCompact = offered.some(({ phone }) => phone === "lead");
+  const columns = offered.filter(({ cell, order }) => !isCompact || order || rows.some(cell));
   const headers = columns.map(({ title, numeric, phone, onSort, order }) => {
     const style = classes(numeric && "numeric", phone);
     const attributes = { scope: "col", class: style, "aria-sort": order };

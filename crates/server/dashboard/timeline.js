@@ -94,10 +94,7 @@ export function timelineCard(lease, ends) {
     const own = spans.filter((span) => span.holder === holder);
     const bars = own.map(({ exact, from = range, to }) => bar(exact, x(from), x(to)));
     const marks = own.map(({ why, to }) => why && mark(toneOf(why), x(to)));
-    return [
-      html("span", { class: "clipped" }, userText(holder)),
-      svg("svg", { class: "lane" }, ...bars, ...marks),
-    ];
+    return [html("span", {}, userText(holder)), svg("svg", { class: "lane" }, ...bars, ...marks)];
   });
   const labels = [`${duration(range)} ago`, "now"].map((label) => html("span", {}, label));
   const reasons = [...new Set(spans.flatMap(({ why }) => why ?? []))];

@@ -84,7 +84,7 @@ export interface Filter {
   text: string;
   /** The whole name of the holder. If it is set, `text` and `state` are empty. */
   holder: string;
-  /** A state of `/v1/search`, or `contended`. */
+  /** A state of `/v1/search`, or a key of `QUEUE_LISTS`. */
   state: string;
   markers: boolean;
   /** Set if the user has turned folders off. */
@@ -157,6 +157,10 @@ export interface QueueSummary extends LeaseKey {
   held: number;
   holder?: string;
   waiters: number;
+  /** How many of the waiters only stand by to take over. */
+  standbys?: number;
+  /** Set by the page if the lease is a job's marker. */
+  marker?: boolean;
   first: Waiter;
 }
 
@@ -179,6 +183,7 @@ export interface Attempt {
 export interface Job extends LeaseKey {
   attempts: Attempt[];
   last_success?: Attempt;
+  schedule?: { cron: string; zone: string; next_at_ms: number; missed: string[]; overdue: number };
 }
 
 export interface JobPage {

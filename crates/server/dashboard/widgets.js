@@ -6,6 +6,8 @@ import { html } from "./dom.js";
 /** @typedef {"good" | "warning" | "bad" | "neutral" | "accent"} Tone */
 
 export const NO_ANSWER = "Not available: the leader did not provide it.";
+/** This many characters fit any column. */
+const WORD_MAX = 20;
 
 /**
  * A view's heading. It takes the focus after a navigation, so that screen readers announce it.
@@ -16,11 +18,16 @@ export function heading(title) {
 }
 
 /**
- * Text that a user chose. It wraps anywhere, and its direction cannot affect the text around it.
+ * Text that a user chose. Its direction cannot affect the text around it. It wraps after
+ * punctuation, and inside a word only if that word could be wider than its column.
  * @param {string} text
  */
 export function userText(text) {
-  return html("bdi", {}, text);
+  if (text.length <= WORD_MAX) return html("bdi", { class: "short" }, text);
+  const parts = text.split(/(?<=[/_.@])/);
+  const hasLongWord = text.split(/[/_.@ -]/).some((word) => word.length > WORD_MAX);
+  const children = parts.flatMap((part) => [html("wbr"), part]).slice(1);
+  return html("bdi", { class: hasLongWord && "long" }, ...children);
 }
 
 /**
