@@ -149,9 +149,9 @@ export class Member {
    * Returns once `holder` is in the queue. The waiter confirms its grant if it gets one.
    * @param {string} name
    * @param {string} holder
-   * @param {{namespace?: string, slots?: number}} [fields]
+   * @param {{namespace?: string, slots?: number, standby?: boolean}} [fields]
    */
-  async enqueue(name, holder, { namespace = "default", slots } = {}) {
+  async enqueue(name, holder, { namespace = "default", slots, standby } = {}) {
     const length = async () => {
       const queue = await this.call(`/v1/queue?${new URLSearchParams({ namespace, name })}`);
       return (slots ? queue.pool : queue)?.total ?? 0;
@@ -162,6 +162,7 @@ export class Member {
       name,
       holder,
       slots,
+      standby,
       ttl_ms: HOUR_MS,
       timeout_ms: HOUR_MS,
     })
