@@ -13,7 +13,7 @@ import {
   shutDown,
 } from "./support/browser.js";
 import { startCluster } from "./support/cluster.js";
-import { populate } from "./support/scene.js";
+import { addFleet, addProblems } from "./support/fleet.js";
 import { eventually } from "./support/system.js";
 
 /** Long enough to fill the charts. */
@@ -28,9 +28,9 @@ function save(page, name) {
 }
 
 const [member] = await startCluster(3);
-await member.call("/v1/members", { change: { drain: { id: "3" } } });
 await eventually(() => member.exercise("warm-up"));
-await populate(member);
+await addFleet(member);
+await addProblems(member);
 const name = "db/orders";
 
 /** Hands a lease from holder to holder, with pauses that spread the ends over its timeline. */
@@ -44,7 +44,8 @@ async function changeHolders() {
   await sleep(LOAD_MS / 4);
   await member.call("/v1/revoke", { ...revoked, now: true, why: "replacing its disk" });
   await member.claim(name, "postgres/2", { ttl_ms: 180_000, value: "10.0.0.7:5432" });
-  for (const holder of ["postgres/1", "postgres/0"]) await member.enqueue(name, holder);
+  for (const holder of ["postgres/1", "postgres/0"])
+    await member.enqueue(name, holder, { standby: true });
   await member.call("/v1/pin", { name, entity: "admin", why: "kernel upgrade" });
 }
 
@@ -66,7 +67,19 @@ await Promise.all([changeHolders(), sleep(LOAD_MS)]);
 const page = await open(member, "");
 await shows(card(page, "Rates"), /Extends \d/);
 await shows(card(page, "Recently lost"), /db\/orders/);
+await shows(card(page, "Needs attention"), /overdue/);
 await save(page, "overview");
+const leaders = await card(page, "Leaders").boundingBox();
+const top = {
+  x: 0,
+  y: 0,
+  width: DESKTOP.width,
+  height: (leaders?.y ?? 0) + (leaders?.height ?? 0) + 10,
+};
+await page.screenshot({ path: "docs/images/dashboard-readme.png", fullPage: true, clip: top });
+
+await page.setViewportSize(PHONE);
+await page.screenshot({ path: "docs/images/dashboard-phone.png" });
 
 await page.setViewportSize({ ...DESKTOP, height: 400 });
 await follow(page, "Jobs");
@@ -76,11 +89,6 @@ await save(page, "jobs");
 await page.goto(`${member.url}/#/leases?namespace=default`);
 await card(page, "Current leases").waitFor();
 await save(page, "leases");
-const top = { x: 0, y: 0, width: 1280, height: 766 };
-await page.screenshot({ path: "docs/images/dashboard-readme.png", fullPage: true, clip: top });
-
-await page.setViewportSize(PHONE);
-await page.screenshot({ path: "docs/images/dashboard-phone.png" });
 
 await page.emulateMedia({ colorScheme: "dark" });
 await page.setViewportSize(DESKTOP);
