@@ -99,7 +99,7 @@ part juju "$py" 'tests/pytest tests/system/juju'
 part openapi "$py" 'tests/pytest tests/system/openapi'
 part peers "$peers" 'tests/pytest tests/system/peers'
 part recipes "$py postgresql redis-server" 'tests/pytest tests/system/recipes'
-part schedule "$py root:faketime root:iproute2 root:tzdata" 'tests/pytest tests/system/schedule'
+part schedule "$clients root:faketime root:iproute2 root:tzdata" 'tests/pytest tests/system/schedule'
 part services "$clients" 'tests/pytest tests/system/services'
 
 # All stages use the binaries of the test build. Another build would compile the dependencies again, with other features.

@@ -92,6 +92,8 @@ def breaks_unstated_rule(case: Case[Any], error: dict[str, Any]) -> bool:
             return "revision" in error
         case "/v1/acquire", "bad_name", "name" if body.get("slots"):
             return exceeds_bytes("name", f"{value}/{body['slots'] - 1}")
+        case "/v1/schedule", "bad_name", "name":
+            return exceeds_bytes("name", f"{value}/for/2000-01-01T00:00_2")
         case _, "bad_name" | "too_large", str(field):
             return exceeds_bytes(field, value)
         case "/v1/leases" | "/v1/jobs" | "/v1/search", "bad_request", "after":

@@ -40,7 +40,10 @@ fn limits(owner: &str, field: &str) -> Value {
         }
         ("MemberChange", "id" | "old" | "new" | "to") => decimal(),
         ("MemberChange", "ids") => json!({"items": string(decimal())}),
-        ("TokenChange" | "CreateToken", "id") => json!({"pattern": "^[0-9a-fA-F]{16}$"}),
+        ("Invitees", "replace") => decimal(),
+        ("Invitees", _) => range(0, u8::MAX.into()),
+        ("InvitationChange", "valid_for_ms") => range(1_000, lease::JOIN_TOKEN_LIFE_MAX.as_millis()),
+        ("TokenChange" | "CreateToken" | "InvitationChange", "id") => json!({"pattern": "^[0-9a-fA-F]{16}$"}),
         ("NamespaceChange", "cooldown_ms") => range(0, COOLDOWN_MAX.as_millis()),
         ("Claim" | "ClaimAll" | "Acquire", "instance") | (_, "token") => positive_decimal(),
         ("SchedulePlan", _) => Value::Null,
