@@ -64,11 +64,13 @@ impl Session {
 
     /// Like [`Session::hold_queued`], for a standby. The dashboard does not show its wait as contention.
     pub async fn hold_as_standby(&self, acquire: Acquire) -> Result<Guard, Error> {
-        // The state machine fills in the field `agent`.
-        let hello =
-            wire::Call::Hello(wire::Hello { version: api::VERSION, agent: String::new(), needs: None });
-        let reply = self.reply(CallMode::Waiting, hello, self.wait_deadline(acquire.timeout)).await?;
-        let is_known = matches!(reply, wire::Reply::Welcome(it) if it.cluster_version >= Some(wire::SCHEDULES_CLUSTER_VERSION));
+        let version = || self.shared.mailbox.cluster_version.load(std::sync::atomic::Ordering::Relaxed);
+        if version() == 0 {
+            let hello = wire::Hello { version: api::VERSION, agent: String::new(), needs: None };
+            self.reply(CallMode::Waiting, wire::Call::Hello(hello), self.wait_deadline(acquire.timeout))
+                .await?;
+        }
+        let is_known = version() >= wire::SCHEDULES_CLUSTER_VERSION;
         self.queue_for(acquire, is_known.then_some(true)).await
     }
 

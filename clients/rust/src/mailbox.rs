@@ -5,7 +5,7 @@
 //! sessions.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::task::Waker;
 
@@ -130,6 +130,8 @@ pub(crate) struct Mailbox {
     ops: AtomicU64,
     /// Whether the session's task has a link that has been welcomed.
     pub(crate) is_linked: AtomicBool,
+    /// The cluster version in the last welcome, or 0 before the first.
+    pub(crate) cluster_version: AtomicU32,
     validities: Mutex<Validities>,
     /// The id of the cluster that the session belongs to, once it is known.
     cluster: Mutex<Option<Arc<str>>>,

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
@@ -244,16 +245,21 @@ impl Task {
             self.machine.retire_link(self.now, *link, &mut effects);
         }
         self.machine.step(self.now, input, &mut effects);
-        if let Some((link, cluster)) = &welcome
+        if let Some((link, cluster, _)) = &welcome
             && self.machine.cluster().is_some_and(|own| own != cluster)
             && let Some(transport) = self.transport(*link)
         {
             transport.rejection = Some(Rejection::Foreign(cluster.clone()));
         }
+        if let Some((_, cluster, version)) = &welcome
+            && self.machine.cluster() == Some(cluster)
+        {
+            self.mailbox.cluster_version.store(*version, Ordering::Relaxed);
+        }
         for effect in effects {
             self.carry_out(effect, cx);
         }
-        self.mailbox.is_linked.store(self.machine.link().is_some(), std::sync::atomic::Ordering::Relaxed);
+        self.mailbox.is_linked.store(self.machine.link().is_some(), Ordering::Relaxed);
         if let Some(link) = self.machine.link().filter(|link| Some(*link) != linked) {
             self.rejections.clear();
             self.report_connected(link);
@@ -386,11 +392,11 @@ impl Task {
     }
 }
 
-/// The connection and the cluster id of a welcome.
-fn welcome_of(input: &Input) -> Option<(LinkId, String)> {
+/// The connection, the cluster id and the cluster version of a welcome.
+fn welcome_of(input: &Input) -> Option<(LinkId, String, u32)> {
     let Input::Answer { link, frame } = input else { return None };
     let Some(wire::Reply::Welcome(welcome)) = &frame.reply else { return None };
-    Some((*link, welcome.cluster.clone()))
+    Some((*link, welcome.cluster.clone(), welcome.cluster_version.unwrap_or(1)))
 }
 
 impl Future for Task {

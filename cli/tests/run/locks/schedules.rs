@@ -1,11 +1,11 @@
-//! `tenure run --cron`, `--repeat`, `--max-time` and `--quiet`.
+//! `tenure run --cron`, `--repeat`, `--max-time`, `--standby` and `--quiet`.
 
 use nix::sys::signal::Signal;
 use serde_json::json;
 use support::{Server, post_request, until};
 use time::{Duration, OffsetDateTime};
 
-use crate::common::locks::{holder, is_free, json, start, words};
+use crate::common::locks::{holder, is_free, json, start, waiter, words};
 use crate::common::runs::RunProcess;
 
 /// A daily schedule in UTC, whose last time was two hours ago.
@@ -149,5 +149,28 @@ fn hour_and_minute_are_units() {
     for (word, remember_ms) in [("Hour", 36_000_000), ("minute", 3_600_000)] {
         let ended = start(&node, &format!("--once-each {word} {word}"), "true").ends_as("succeeded", 0);
         assert_eq!(ended.report()["cooldown_ms"], remember_ms);
+    }
+}
+
+#[test]
+fn standby_is_counted() {
+    let node = Server::start();
+    let _runs = [holder(&node, "a"), waiter(&node, "--standby a", "true"), waiter(&node, "a", "true")];
+    assert_eq!(support::get(node.clients(), "/v1/queues?standbys=true").json()["queues"][0]["standbys"], 1);
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn guardian_that_dies_during_the_sleep_is_replaced() {
+        let node = Server::start();
+        let due = OffsetDateTime::now_utc() + Duration::seconds(75);
+        let run = Daily(due).run(&node, "--repeat job", "true");
+        until("it sleeps", || run.stderr().contains("leaves out"));
+        nix::sys::signal::kill(run.guardian(), Signal::SIGKILL).unwrap();
+        std::thread::sleep((due.replace_second(0).unwrap() - OffsetDateTime::now_utc()).unsigned_abs());
+        until("it has run", || run.stdout().ends_with('\n'));
+        assert!(run.stdout().contains("\"succeeded\""), "{}", run.stderr());
     }
 }
