@@ -23,6 +23,8 @@ async fn term_of_an_earlier_campaign_is_released_only_after_the_work() {
 
 async fn expire_during_the_work(campaigns_first: bool) {
     let (clock, _member, mut peer, session) = connected_with_manual_clock().await;
+    peer.welcome("c", None).await;
+    peer.ping().await;
     let election = session.election("a").namespace("default").holder("h").ttl(TTL);
     let ((cancelled, mut cancellations), finish) = (mpsc::unbounded_channel(), Notify::new());
     let work = async |term: Term| {
@@ -71,6 +73,8 @@ async fn expire_during_the_work(campaigns_first: bool) {
 #[tokio::test]
 async fn campaign_releases_a_term_that_its_margin_has_cancelled() {
     let (clock, _member, mut peer, session) = connected_with_manual_clock().await;
+    peer.welcome("c", None).await;
+    peer.ping().await;
     let election = session.election("a").namespace("default").holder("h").ttl(TTL).stop_margin(TTL / 2);
     let old = tokio::join!(election.campaign(), peer.grant(7)).0.unwrap();
     clock.pass(TTL / 2);
@@ -86,6 +90,8 @@ async fn campaign_releases_a_term_that_its_margin_has_cancelled() {
 #[tokio::test]
 async fn watch_reports_a_revoke_before_the_next_extend() {
     let (_member, mut peer, session) = connected().await;
+    peer.welcome("c", None).await;
+    peer.ping().await;
     let election = session.election("a").namespace("default").holder("h").ttl(TTL);
     let work = async |term: Term| {
         assert_eq!(term.until_ending().await.reason(), Some("drill"));

@@ -93,6 +93,7 @@ async fn calls_in_flight_end_after_a_restore() {
 async fn leader_fails_before_its_lease_expires() {
     let (member, mut peer, session) = connected().await;
     peer.welcome("old-id", None).await;
+    peer.ping().await;
     let election = session.election("a").namespace("default").holder("h").ttl(Duration::from_secs(600));
     let (outcome, ()) = tokio::join!(in_time(election.lead(pending::<()>(), idle)), async {
         peer.grant(7).await;
