@@ -140,7 +140,12 @@ def fill(member: Member) -> None:
         call("extend", namespace="short", name="long", token=token, value="above the limit")
     if member.ask("/v1/hello")["cluster_version"] >= 10:
         token = claim("cron", "a")
-        attempt |= {"name": "cron", "occurrence": "2026-12-26T03:00", "cron": "0 3 * * *", "zone": "UTC"}
+        attempt |= {
+            "name": "cron",
+            "occurrence": "2026-12-26T03:00",
+            "cron": "0 3 * * *",
+            "zone": "UTC",
+        }
         call("report", **attempt, token=token, outcome="timed_out", ran_ms=61000)
 
 
