@@ -77,6 +77,7 @@ def breaks_unstated_rule(case: Case[Any], error: dict[str, Any]) -> bool:
     body: dict[str, Any] = case.body if isinstance(case.body, dict) else {}
     change = body.get("change") or {}
     fields = {**case.query, **case.path_parameters, **body, **change, **change.get("create", {})}
+    fields |= body.get("create", {}) | body.get("create", {}).get("invitees", {})
     value = fields.get(error.get("field", "").split(".")[-1])
     match case.path, error["code"], error.get("field"):
         case _, "index_ahead", _:
