@@ -27,7 +27,7 @@ PROGRAMS = {
     "rust": [f"{Path(TENURE_BIN).parent}/examples/scheduled", *ARGUMENTS],
     "python": [sys.executable, str(Path(__file__).with_name("scheduled.py")), *ARGUMENTS],
     "go": [f"{ROOT}/target/go/bin/scheduled", *ARGUMENTS],
-    "node": ["node", f"{ROOT}/clients/node/build/scheduled.js", *ARGUMENTS],
+    "node": ["node", f"{ROOT}/clients/node/build/replica.js", *ARGUMENTS],
 }
 #: In the journal, a run's number is its pid, and its own clock says which occurrence is due.
 WORK = ["sh", "-c", 'exec env JOB_CALLER=$$ JOB_DUE=$(date -u +%FT%R) TENURE_TOKEN= "$@"', "sh"]
