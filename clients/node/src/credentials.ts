@@ -7,7 +7,7 @@ import { messageOf, warn, warnOnce } from "./errors.js";
 import { type FileCopy, isRegular, readLater, readNow } from "./files.js";
 import { Refreshed } from "./refreshed.js";
 
-// A token is one that a cluster has issued, or a JWT.
+// Both Tenure tokens and JWTs are accepted.
 const TOKEN = /^(tenure-token-[A-Za-z0-9-]*|eyJ[\w-]*\.[\w-]+\.[\w-]+)$/;
 const TOKEN_IN_TEXT = /tenure-token-|\beyJ[\w-]*\.[\w-]+\.[\w-]/;
 /** The shortest signature of a JWT has 64 bytes, or 86 characters. */

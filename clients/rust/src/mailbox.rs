@@ -128,7 +128,7 @@ pub(crate) struct Mailbox {
     /// Wakes the session's task. A spawned task keeps its waker, so it is set only once.
     waker: OnceLock<Waker>,
     ops: AtomicU64,
-    /// Whether the session's task has a link that has been welcomed.
+    /// Whether the session's task has a connection to a member.
     pub(crate) is_linked: AtomicBool,
     /// The cluster version in the last welcome, or 0 before the first.
     pub(crate) cluster_version: AtomicU32,

@@ -7,7 +7,7 @@ use super::{DAY_MS, SKEW_MAX_MS, Schedule, grace_ms};
 
 /// How many past occurrences are examined.
 const OCCURRENCES_MAX: usize = 64;
-/// Nor is any examined beyond the first one of this age.
+/// The search also ends at the first occurrence that is older than this.
 const AGE_MS_MAX: u64 = 366 * DAY_MS;
 
 /// The kept attempts, newest first.

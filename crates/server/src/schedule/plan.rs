@@ -18,7 +18,7 @@ fn seconds(millis: u64) -> Span {
     Span(millis / 1_000 * 1_000)
 }
 
-/// The response to a caller whose clock agrees with no member's. One that stays waits for a correction.
+/// The response to a caller with a wrong clock. With `repeat`, it waits for a correction.
 pub(crate) fn wrong_clock(request: &GetSchedule, member_ms: u64) -> Result<SchedulePlan, Problem> {
     let message = format!(
         "this machine's clock is {} {} the cluster's, and the limit is {}. Job {} was not started; correct the clock",
@@ -148,7 +148,7 @@ pub(crate) fn plan(
     Ok(plan)
 }
 
-/// Why a caller that stays does not run the occurrence at `at`.
+/// Why a repeating caller does not run the occurrence at `at`.
 fn omission(request: &GetSchedule, at: u64, catch_up: u64, is_reported: bool) -> Option<String> {
     // A start under a wrong clock says nothing, but the first plan after its correction does.
     let was_awake = request.after_ms.map_or(request.started_ms <= at, |after| after > 0);

@@ -178,7 +178,7 @@ impl Authority {
     }
 }
 
-/// The hosts in a member's certificate, except the one that all have for Juju.
+/// The hosts in a member's certificate, without the fixed name for Juju.
 pub(super) fn hosts_in(leaf: &Leaf) -> Vec<Host> {
     leaf.names.iter().filter(|name| *name != JUJU_HOST).filter_map(|name| name.parse().ok()).collect()
 }
