@@ -190,7 +190,7 @@ build_simulations() { sim_tests list --list-type binaries-only --cargo-quiet >/d
 
 # Each store and workload, with the number of seeds that two cores run in about 4 s.
 simulated=(ideal:4000 ideal+locks:600 ideal+stops:300 raft:6 raft+locks:5 raft+stops:8 postgres:12 postgres+locks:12 postgres+stops:22
-  raft+slow:6 postgres+slow:8 ideal+jobs:500 raft+jobs:2 postgres+jobs:5 raft+keys:2 postgres+keys:4)
+  raft+slow:6 postgres+slow:8 ideal+jobs:500 raft+jobs:2 postgres+jobs:5 raft+keys:2 postgres+keys:4 ideal+direct:400 both+direct:8)
 simulate() { # first seed, multiple of those numbers
   local entry program
   for entry in "${simulated[@]}"; do

@@ -202,7 +202,8 @@ impl ClusterArgs {
         };
         let on_foreign: OnForeign = Arc::new(|foreign| say(escaped(&foreign.to_string())));
         let binding = ClusterBinding { on_foreign: Some(on_foreign), ..ClusterBinding::default() };
-        Ok(Session::connect_in(options, binding).await?)
+        // A command may exit before it can release a late grant.
+        Ok(Session::connect_in(options, binding).await?.without_direct_acquires())
     }
 }
 

@@ -75,6 +75,7 @@ async fn acquire_and_confirm(args: &Acquire) -> Result<Reply, Failure> {
         value: request.value.clone(),
         timeout_ms: args.timeout.map(millis),
         standby: None,
+        direct: None,
     };
     let deadline = match args.timeout {
         Some(Duration::ZERO) => args.cluster.patience,

@@ -77,9 +77,9 @@ impl Acquire {
         Acquire { namespace, name, holder, ttl, value, timeout: None }
     }
 
-    pub(crate) fn into_call(self) -> wire::Acquire {
+    pub(crate) fn into_call(self, is_direct: bool) -> wire::Acquire {
         wire::Acquire {
-            standby: None,
+            direct: is_direct.then_some(true),
             namespace: self.namespace,
             name: self.name,
             holder: self.holder,

@@ -39,6 +39,12 @@ pub struct Guard {
 }
 
 impl Session {
+    /// A handle whose acquires take a free lease in two log entries instead of one. If the process
+    /// dies during the first, it blocks the lease for 2 s instead of its ttl.
+    pub fn without_direct_acquires(&self) -> Session {
+        Session { is_direct: false, ..self.clone() }
+    }
+
     /// Claims a lease, or waits for it in a first-in, first-out queue. The position in the queue
     /// survives a reconnect.
     ///
@@ -46,7 +52,7 @@ impl Session {
     /// releases any grant that arrives later.
     pub async fn acquire(&self, acquire: Acquire) -> Result<Grant, Error> {
         let within = acquire.timeout.map(|timeout| timeout.saturating_add(WAIT_SLACK));
-        self.grant(wire::Call::Acquire(acquire.into_call()), within, None).await
+        self.grant(wire::Call::Acquire(acquire.into_call(self.is_direct)), within, None).await
     }
 
     /// Acquires a lease, and extends it automatically until the guard is dropped. Refused with
@@ -76,7 +82,10 @@ impl Session {
 
     async fn queue_for(&self, acquire: Acquire, standby: Option<bool>) -> Result<Guard, Error> {
         let within = acquire.timeout.map(|timeout| timeout.saturating_add(WAIT_SLACK));
-        let request = Request::Call(wire::Call::Acquire(wire::Acquire { standby, ..acquire.into_call() }));
+        let request = Request::Call(wire::Call::Acquire(wire::Acquire {
+            standby,
+            ..acquire.into_call(self.is_direct)
+        }));
         let response = self.ask_as(CallMode::OwnInstance, request, within).await?;
         Ok(self.guard(self.grant_in(response, None)?))
     }

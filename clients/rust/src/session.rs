@@ -35,6 +35,8 @@ pub struct Session {
     pub(crate) deadline: Duration,
     /// This handle's default holder, if the program has set one.
     pub(crate) holder: Option<Arc<str>>,
+    /// Whether this handle takes a free lease in one log entry.
+    pub(crate) is_direct: bool,
 }
 
 pub(crate) struct SessionState {
@@ -147,7 +149,7 @@ impl Session {
             closing: Arc::default(),
             implicit_endpoints,
         };
-        Session { shared: Arc::new(state), deadline, holder: None }
+        Session { shared: Arc::new(state), deadline, holder: None, is_direct: true }
     }
 
     /// Returns a handle to the same session with a different timeout for its calls.

@@ -9,7 +9,7 @@ debug_without_instance! {
     Claim { namespace, name, holder, seq, ttl_ms, value, deadline_ms }
     Extend { namespace, name, token, ttl_ms, value, deadline_ms, patience_ms }
     Release { namespace, name, token, cooldown_ms, deadline_ms }
-    Acquire { namespace, name, slots, holder, seq, ttl_ms, value, timeout_ms, standby }
+    Acquire { namespace, name, slots, holder, seq, ttl_ms, value, timeout_ms, standby, direct }
     Transfer { namespace, name, token, to, force, ttl_ms, deadline_ms }
 }
 
@@ -127,7 +127,7 @@ pub struct Acquire {
     /// The lease's name, 1 to 256 bytes.
     pub name: String,
     /// Treats `name` as a pool of 1 to 1,024 slots, and requests the lowest free lease of `NAME/0`
-    /// to `NAME/(slots - 1)`. A slot is always granted unconfirmed.
+    /// to `NAME/(slots - 1)`. Without `direct`, a slot is always granted unconfirmed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub slots: Option<u32>,
     /// The holder's name, 1 to 256 bytes.
@@ -158,6 +158,11 @@ pub struct Acquire {
     /// Whether the caller is a standby, whose long wait is normal. For display only.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub standby: Option<bool>,
+    /// Takes a free lease or slot in one log entry, confirmed, if the ttl is at most 30,000 and the
+    /// request need not wait. The caller must release a grant that it no longer wants, so on a
+    /// session the acquire is answered even after its cancel. Needs cluster version 11.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub direct: Option<bool>,
 }
 
 /// Transfer a lease to another holder in one step. The caller must stop acting as the holder before

@@ -58,7 +58,7 @@ frozen_request! {
     Acquire {
         namespace: String, name: String, holder: String, instance: Option<u64>, seq: Option<u64>,
         ttl_ms: Option<u64>, value: Option<String>, timeout_ms: Option<u64>
-    } lacks slots, standby
+    } lacks slots, standby, direct
 }
 
 debug_without_instance! {

@@ -29,6 +29,9 @@ pub const POOL_SLOTS_MAX: u32 = 1_024;
 pub const CONFIRM_MIN: Ttl = Ttl::from_millis(500);
 /// The longest confirmation timeout. Within these bounds, the timeout equals the grant's ttl.
 pub const CONFIRM_MAX: Ttl = Ttl::from_millis(2_000);
+/// The longest ttl that a direct acquire gets in one entry. A caller that has gone blocks the lease
+/// for that ttl.
+pub const DIRECT_TTL_MAX: Ttl = Ttl::from_millis(30_000);
 /// Pins on one lease.
 pub const PINS_MAX: usize = 16;
 /// Commands in one batch.

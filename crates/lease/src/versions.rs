@@ -35,8 +35,10 @@ pub const RESERVE_SINCE: u32 = 9;
 pub const INVITATIONS_SINCE: u32 = 10;
 /// The first `cluster_version` whose reports of jobs can have a schedule, or tell of a timeout.
 pub const SCHEDULES_SINCE: u32 = 10;
+/// The first `cluster_version` with direct acquires, which take a free lease in one entry.
+pub const DIRECT_SINCE: u32 = 11;
 /// The newest `cluster_version` that this program supports.
-pub const CLUSTER_VERSION_KNOWN: u32 = INVITATIONS_SINCE;
+pub const CLUSTER_VERSION_KNOWN: u32 = DIRECT_SINCE;
 
 /// The format version of a batch or snapshot section that sets `cluster_version`.
 ///
@@ -44,6 +46,7 @@ pub const CLUSTER_VERSION_KNOWN: u32 = INVITATIONS_SINCE;
 /// The higher format version makes them stop instead.
 pub(crate) const fn format_for(cluster_version: u32) -> u8 {
     match cluster_version {
+        DIRECT_SINCE.. => 10,
         INVITATIONS_SINCE.. => 9,
         RECLAIM_SINCE.. => 8,
         END_COOLDOWN_SINCE.. => 7,

@@ -21,7 +21,7 @@ use crate::membership::members::{MemberChange, MemberChangeError, MemberView};
 use crate::metrics::{GrantAge, Metrics};
 use crate::network::{ResponseFuture, SendError};
 use crate::queue::{Absence, Contention, PoolView, WaiterView};
-use crate::request::{PoolRequest, Proposal, Read, WaitId};
+use crate::request::{AcquireOptions, PoolRequest, Proposal, Read, WaitId};
 use crate::response::{Answer, Reading, ReplyFn, WaitOutcome};
 use crate::shared::Shared;
 use crate::status::{Age, Status};
@@ -88,13 +88,13 @@ impl Handle {
     /// none. There is no deadline: the caller ends the wait with [`Handle::give_up`] or
     /// [`Handle::leave`].
     pub fn acquire(&self, claim: Claim, reply: ReplyFn<Answer>) -> WaitId {
-        self.acquire_as(None, claim, None, reply)
+        self.acquire_as(None, claim, AcquireOptions::default(), reply)
     }
 
     /// Like [`Handle::acquire`], for the lowest free slot of the pool `claim.key`. The grant
     /// arrives as [`Answer::Slot`]. A holder and instance that already have a slot get that one.
     pub fn acquire_slot(&self, claim: Claim, pool: PoolRequest, reply: ReplyFn<Answer>) -> WaitId {
-        self.acquire_as(None, claim, Some(pool), reply)
+        self.acquire_as(None, claim, AcquireOptions { pool: Some(pool), is_direct: false }, reply)
     }
 
     /// An acquire of a lease or of a slot, which ends as [`Answer::Unauthenticated`] once
@@ -103,11 +103,13 @@ impl Handle {
         &self,
         credential: Option<CredentialId>,
         claim: Claim,
-        pool: Option<PoolRequest>,
+        options: AcquireOptions,
         reply: ReplyFn<Answer>,
     ) -> WaitId {
-        let pool = pool.map(|pool| PoolRequest { slots: pool.slots.clamp(1, lease::POOL_SLOTS_MAX), ..pool });
-        self.shared.acquire(claim, pool, credential, reply)
+        let pool = options
+            .pool
+            .map(|pool| PoolRequest { slots: pool.slots.clamp(1, lease::POOL_SLOTS_MAX), ..pool });
+        self.shared.acquire(claim, AcquireOptions { pool, ..options }, credential, reply)
     }
 
     /// Cancels an acquire and frees its position. The acquire is still answered. If a grant is in

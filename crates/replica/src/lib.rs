@@ -86,7 +86,9 @@ pub use peer::join::{JoinAttempt, ask_to_join};
 pub use queue::{Absence, Arrival, Contention, PoolView, QueueView, TICKET_RETENTION, WaiterView};
 pub use raft::{Connection, Peers};
 pub use raft_types::{Data, Types};
-pub use request::{GrantIdentity, PoolRequest, Proposal, Read, ReadFn, TransferPolicy, WaitId};
+pub use request::{
+    AcquireOptions, GrantIdentity, PoolRequest, Proposal, Read, ReadFn, TransferPolicy, WaitId,
+};
 pub use response::{Answer, Reading, ReplyFn, TokenMismatch, Unavailable, WaitOutcome};
 pub use snapshot::{
     Backup, BackupError, FrozenState, MemberStorage, RestoreSummary, SnapshotError, SnapshotFile,

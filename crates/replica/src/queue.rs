@@ -33,6 +33,7 @@
 
 mod cancellation;
 mod credentials;
+mod direct;
 mod grants;
 mod lease_queue;
 mod places;
@@ -83,8 +84,8 @@ pub(crate) struct Queue {
     placed: usize,
     /// The queues of leases and pools. A follower has only absent waiters, from a handover.
     queues: Queues,
-    /// The queued acquires that do not want to wait for a slot. Some may have been answered since.
-    single_attempts: Vec<u64>,
+    /// The acquires of pools that have not had to wait yet. Some may have been answered since.
+    arrivals: Vec<u64>,
     /// When each absent waiter expires, in order of time.
     absent: BTreeSet<(Mono, QueueId, Ticket)>,
     /// `Some` only at the start of a term that this member leads.
@@ -115,7 +116,11 @@ struct Acquire {
     given_up: bool,
     /// The acquire may take effect: a claim was made for it, or another member may know of it.
     is_begun: bool,
-    /// The grant of the short first claim, while the claim for the full ttl is pending.
+    /// See `direct`.
+    is_direct: bool,
+    /// The slot that a claim in flight takes for this acquire.
+    claimed_slot: Option<u32>,
+    /// The grant of the short first claim, or of `claimed_slot`, while a claim is pending.
     won: Option<GrantInfo>,
     /// The credential that authorized the acquire.
     credential: Option<CredentialId>,
@@ -142,7 +147,7 @@ impl Default for Queue {
             acquires: BTreeMap::new(),
             placed: 0,
             queues: Queues::default(),
-            single_attempts: Vec::new(),
+            arrivals: Vec::new(),
             absent: BTreeSet::new(),
             handover_window: None,
             last_ticket: 0,
@@ -188,6 +193,8 @@ impl Queue {
                 via,
                 given_up,
                 is_begun,
+                is_direct: false,
+                claimed_slot: None,
                 won,
                 credential: None,
             },
@@ -212,8 +219,12 @@ impl Queue {
     pub(crate) fn follow(&mut self, led_at: Mono) -> Vec<DueAnswer> {
         let places = self.places(led_at);
         self.forget_places();
-        self.single_attempts.clear();
+        self.arrivals.clear();
         self.acquires.retain(|_, acquire| acquire.via.is_none());
+        for acquire in self.acquires.values_mut().filter(|acquire| acquire.claimed_slot.is_some()) {
+            acquire.claimed_slot = None;
+            acquire.won = None;
+        }
         let due = self.resend_all();
         self.restore_places(places, led_at);
         due
@@ -255,6 +266,7 @@ impl Queue {
         if self.acquires.get(&id)?.given_up {
             return self.take(id).map(|reply| (reply, Answer::Unknown));
         }
+        self.set_direct(id, false);
         self.note(AcquireChange::Added(id));
         None
     }
@@ -303,6 +315,7 @@ impl Queue {
     pub(crate) fn placed(&mut self, id: u64, ticket: Ticket) {
         if let Some(acquire) = self.acquires.get_mut(&id) {
             self.placed += usize::from(acquire.place.replace(ticket).is_none());
+            acquire.is_direct = false;
         }
     }
 
@@ -347,12 +360,14 @@ impl Queue {
         }
         let Queue { acquires, placed, queues, last_ticket, .. } = self;
         let queue_id = acquires.get(&id)?.queue_id();
-        let Acquire { claim, pool, place, is_begun, .. } = acquires.get_mut(&id)?;
+        let Acquire { claim, pool, place, is_begun, is_direct, .. } = acquires.get_mut(&id)?;
         *is_begun = true;
         let identity = (claim.holder.clone(), claim.instance);
         let queue = queues.open(&claim.key, *pool);
         let kept = place.filter(|place| !queue.waiters.contains_key(place));
         let is_new = place.is_none() && !queue.tickets.contains_key(&identity);
+        // A pool's acquire joins even if a slot is free.
+        *is_direct &= is_new && pool.is_some();
         let ticket = *queue.tickets.entry(identity.clone()).or_insert_with(|| {
             kept.unwrap_or_else(|| {
                 *last_ticket += 1;

@@ -67,6 +67,16 @@ pub struct GrantIdentity {
     pub holder: Option<Holder>,
 }
 
+/// How an acquire differs from a plain one.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct AcquireOptions {
+    /// Set if the claim's key names a pool.
+    pub pool: Option<PoolRequest>,
+    /// Whether a free lease is taken for its whole ttl in one entry. Ignored for a ttl above
+    /// [`lease::DIRECT_TTL_MAX`], and below cluster version [`lease::DIRECT_SINCE`].
+    pub is_direct: bool,
+}
+
 /// Which slots of a pool an acquire may get, and whether it waits for one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PoolRequest {

@@ -9,6 +9,7 @@ mod any_member;
 mod cluster;
 mod common;
 mod cuts;
+mod direct;
 mod keys;
 mod locks;
 mod log_append_and_reopen;

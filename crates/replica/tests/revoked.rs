@@ -52,7 +52,12 @@ async fn lagging_member_serves_only_valid_credentials(cluster_version: u32) {
     let (sender, waited) = oneshot::channel();
     let Command::Claim(waiter) = claim("a", "w", 1, TTL) else { unreachable!() };
     let other = cluster.handle(cluster.others(id)[1]);
-    other.acquire_as(Some(REVOKED), waiter, None, Box::new(move |answer| _ = sender.send(answer)));
+    other.acquire_as(
+        Some(REVOKED),
+        waiter,
+        Default::default(),
+        Box::new(move |answer| _ = sender.send(answer)),
+    );
 
     cluster.switch.cut_one_way(id, follower);
     ask(&leader, Command::Set { version: 1, changes: vec![store(REVOKED, true)] }).await;

@@ -48,6 +48,7 @@ impl Caller<'_> {
                 holder,
                 ttl_ms,
                 timeout_ms,
+                direct: Some(true),
                 ..api::wire::Acquire::default()
             }),
             _ => Call::Wait(api::wire::Wait { namespace, name, after: None, timeout_ms }),

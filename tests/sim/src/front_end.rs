@@ -9,7 +9,7 @@ use lease::{
     Seq, Successor, TTL_DEFAULT, Token, Ttl, Value,
 };
 use replica::{
-    Absence, Answer, GrantIdentity, Handle, Patience, PoolRequest, Reading, ReplyFn, TransferPolicy,
+    Absence, AcquireOptions, Answer, GrantIdentity, Handle, Patience, PoolRequest, Reading, TransferPolicy,
     Unavailable, WaitId, WaitOutcome,
 };
 
@@ -19,7 +19,7 @@ pub(crate) use replies::{Subject, confirmed_grants, error_reply, reply};
 /// A request to a replica.
 pub(crate) enum ReplicaRequest {
     Command(Command, Option<GrantIdentity>, TransferPolicy, Ttl),
-    Acquire(lease::Claim, Option<PoolRequest>, Option<u64>),
+    Acquire(lease::Claim, AcquireOptions, Option<u64>),
     Wait(Key, Option<lease::Revision>, Option<u64>),
     Get(Key),
     Cancel(u64),
@@ -73,7 +73,7 @@ impl Leases {
                 let tries_once = pool.is_some_and(|pool| !pool.waits);
                 ReplicaRequest::Acquire(
                     claim,
-                    pool,
+                    AcquireOptions { pool, is_direct: acquire.direct == Some(true) },
                     if tries_once { Some(DEADLINE_DEFAULT.as_millis()) } else { acquire.timeout_ms },
                 )
             }
@@ -189,18 +189,6 @@ impl Leases {
 pub(crate) fn patience(call: &Call) -> Option<Patience> {
     let Call::Extend(extend) = call else { return None };
     extend.patience_ms.map(|millis| Patience::new(Ttl::from_millis(millis)))
-}
-
-pub(crate) fn acquire(
-    handle: &Handle,
-    claim: lease::Claim,
-    pool: Option<PoolRequest>,
-    reply: ReplyFn<Answer>,
-) -> WaitId {
-    match pool {
-        Some(pool) => handle.acquire_slot(claim, pool, reply),
-        None => handle.acquire(claim, reply),
-    }
 }
 
 /// Ends an acquire as the server does: at a closed connection, or for an awaited waiter at a stop.

@@ -139,6 +139,7 @@ impl LockUser {
                 holder,
                 ttl_ms,
                 slots,
+                direct: Some(true),
                 timeout_ms: Some(timeout_ms),
                 ..Default::default()
             }))

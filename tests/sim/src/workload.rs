@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use lease::Namespace;
+use tenure_client::machine::{Config, Machine};
 
 use crate::rng::Rng;
 
@@ -30,10 +31,28 @@ pub(crate) enum Workload {
     Basic,
     /// Also those of cluster versions 3 and 4.
     Locks,
+    /// The same in cluster version 11, where most acquires are direct.
+    Direct,
     /// Those of a job with named occurrences.
     Jobs,
     /// Also those of etcd's clients.
     Keys,
+}
+
+impl Workload {
+    pub(crate) fn has_locks(self) -> bool {
+        matches!(self, Workload::Locks | Workload::Direct)
+    }
+
+    /// A client's session. Only some of the workload `Direct` know that they may send direct acquires.
+    pub(crate) fn machine(self, config: Config) -> Machine {
+        let is_direct = self == Workload::Direct && !config.seed.is_multiple_of(5);
+        let mut machine = Machine::new(config);
+        if is_direct {
+            machine.assume_cluster_version(lease::DIRECT_SINCE);
+        }
+        machine
+    }
 }
 
 /// The newest cluster version of the locks workload. A newer one has other snapshots, and
@@ -77,7 +96,10 @@ pub(crate) fn pick_leases(rng: &mut Rng) -> Range<usize> {
 }
 
 /// Picks the first cluster version of a locks run. The operator upgrades an older cluster later.
-pub(crate) fn pick_version(rng: &mut Rng) -> u32 {
+pub(crate) fn pick_version(rng: &mut Rng, workload: Workload) -> u32 {
+    if workload == Workload::Direct {
+        return lease::DIRECT_SINCE;
+    }
     if rng.one_in(4) { 0 } else { NATIVE_VERSION }
 }
 

@@ -128,7 +128,7 @@ impl JobRequest {
                 if period.may_drop_run(&refusal) {
                     say("warning: this skip probably drops a scheduled run, because --once-per counts from \
                          the last success, which ended more than a tenth of the period ago. For a \
-                         schedule, use --once-each");
+                         schedule, use --cron or --once-each");
                 }
             }
         }

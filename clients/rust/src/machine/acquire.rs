@@ -14,8 +14,8 @@
 //!   from the send time of that call.
 //! * When an acquire ends, its open attempts are cancelled and a grant that is still being
 //!   confirmed is released. The session then checks whether an unanswered attempt has won a grant.
-//! * An acquire from a pool learns its lease from the response. Every slot is granted unconfirmed,
-//!   so a slot that an unanswered attempt has won ends by itself and needs no check.
+//! * An acquire from a pool learns its lease from the response. If that response is lost and the
+//!   call has ended, the slot ends by itself: after its ttl if the acquire was direct.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -75,6 +75,7 @@ impl Machine {
             op.slot = Part::from(&call).lease(self.instances);
         }
         op.stage = Stage::Confirming { by, token: grant.token };
+        op.has_won = true;
         self.arm_op(id);
         let window = Duration::from_millis(grant.ttl_ms).clamp(WINDOW_MIN, WINDOW_MAX);
         if let Call::Claim(claim) = &mut call {

@@ -20,6 +20,8 @@ use crate::Instant;
 pub(super) struct Clusters {
     /// `None` until the session is bound.
     cluster: Option<Box<str>>,
+    /// The cluster version in the last welcome, or 0 before the first.
+    pub(super) version: u32,
     /// Foreign endpoints that `take_foreign` has not returned yet.
     unreported: Vec<ForeignEndpoint>,
     /// All foreign endpoints found so far.
@@ -49,10 +51,11 @@ impl Clusters {
     /// Checks a member's cluster, and updates the binding. Returns `None` if the session may use
     /// the member.
     fn classify(&mut self, endpoint: &str, welcome: Welcome) -> Option<ForeignEndpoint> {
-        let Welcome { cluster, predecessors, .. } = welcome;
+        let Welcome { cluster, predecessors, cluster_version, .. } = welcome;
         let is_foreign = |own: &&str| *own != cluster && !predecessors.iter().any(|it| it == own);
         let Some(own) = self.cluster.as_deref().filter(is_foreign) else {
             self.cluster = Some(cluster.into());
+            self.version = cluster_version.unwrap_or(0);
             return None;
         };
         let foreign = ForeignEndpoint { endpoint: endpoint.to_owned(), cluster, own: own.to_owned() };
@@ -75,6 +78,11 @@ impl Machine {
     /// Binds the session to a cluster. Call this before the session connects.
     pub fn belong_to(&mut self, cluster: &str) {
         self.clusters.cluster = Some(cluster.into());
+    }
+
+    /// Sets the cluster version for a session that sends no hello, and so cannot learn it.
+    pub fn assume_cluster_version(&mut self, version: u32) {
+        self.clusters.version = version;
     }
 
     /// Returns each endpoint of another cluster once.

@@ -74,6 +74,7 @@ impl Machine {
             names,
             is_own_pool,
             slot: None,
+            has_won: false,
             purpose,
             began: now,
             ends,
@@ -210,6 +211,11 @@ impl Machine {
             extend.patience_ms = wanted.filter(|_| self.connections.accepts_patience());
             patience = Duration::from_millis(extend.patience_ms.unwrap_or(0));
         }
+        let mut is_direct = false;
+        if let Call::Acquire(acquire) = &mut call {
+            acquire.direct.take_if(|_| self.clusters.version < api::rules::DIRECT_SINCE);
+            is_direct = acquire.direct == Some(true);
+        }
         let not_after = match call {
             Call::Acquire(_) => NEVER,
             _ => not_after(now, deadline),
@@ -217,7 +223,7 @@ impl Machine {
         if !call.has_effect() {
             op.attempts.clear();
         }
-        op.attempts.push(Attempt { frame, sent_at: now, not_after, patience });
+        op.attempts.push(Attempt { frame, sent_at: now, not_after, patience, is_direct });
         let give_up_at =
             op.attempt_timeout(&self.response_times, self.config.endpoints.len()).map(|it| now.after(it));
         op.stage = Stage::InFlight { frame, link, give_up_at };

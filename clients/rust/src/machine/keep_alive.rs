@@ -122,6 +122,9 @@ impl Machine {
             }
             self.settle(name);
         }
+        if let (Some(slot), true, Some(token)) = (&op.slot, op.abandoned, granted(result, 0)) {
+            self.release_unwanted(now, slot, token);
+        }
         match &op.purpose {
             Purpose::Caller => {}
             Purpose::HoldAll(request) => self.record_hold_all_call(now, *request, id, result),

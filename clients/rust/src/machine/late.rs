@@ -13,8 +13,8 @@
 //! A late response never starts or extends a belief.
 //!
 //! No outcome arrives if the link is lost, the response is `unknown`, or the member confirms the
-//! cancel of an acquire. The attempt may then have arrived only just before, so the session checks
-//! the lease once the attempt's lifetime has passed again.
+//! cancel of an acquire that is not direct. The attempt may then have arrived only just before, so
+//! the session checks the lease once the attempt's lifetime has passed again.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -36,7 +36,7 @@ use crate::belief::Belief;
 pub(super) struct LateAttempt {
     /// The connection on which the response can still arrive.
     link: LinkId,
-    /// The frame id of the `cancel`, if the attempt is an acquire.
+    /// The frame id of the `cancel`, if its confirmation ends the attempt.
     cancel: Option<u64>,
     /// How long after its arrival at a member a claim can take effect. Unused for an acquire.
     lifetime: Duration,
@@ -56,6 +56,7 @@ impl Machine {
             return;
         }
         let Some(attempt) = op.attempts.iter().find(|attempt| attempt.frame == frame) else { return };
+        let cancel = cancel.filter(|_| !attempt.is_direct);
         let lifetime = attempt.sent_at.until(attempt.not_after);
         for name in op.names.iter().flatten() {
             self.leases.entry(name.clone()).or_default().pending_calls += 1;
@@ -66,7 +67,7 @@ impl Machine {
     }
 
     /// Whether an unanswered claim, or a late attempt, can still report a grant on this connection.
-    /// A pending acquire does not count: it wins no lasting grant once its connection is closed.
+    /// A pending acquire does not count: it leaves the queue when its connection is closed.
     pub(super) fn may_report_grant(&self, link: LinkId) -> bool {
         let ops = self.frames.values().filter(|(_, on)| *on == link).filter_map(|(id, _)| self.ops.get(id));
         self.expects_late_response(link) || ops.filter(|op| !op.is_acquire()).any(|op| takes_lease(&op.ask))
@@ -87,7 +88,7 @@ impl Machine {
 
     /// Handles a reply that belongs to no pending call.
     pub(super) fn late_response(&mut self, now: Instant, frame: u64, reply: &Reply) {
-        // A member never answers an acquire that it has cancelled. If the acquire had completed,
+        // A member answers a cancelled acquire only if it is direct. If the acquire had completed,
         // the cancel fails as `not_found`, and the acquire's own response ends the attempt.
         if matches!(reply, Reply::Cancelled) {
             let cancelled = self.late.extract_if(.., |_, attempt| attempt.cancel == Some(frame)).next();
@@ -151,7 +152,7 @@ impl Machine {
     }
 
     /// The slot in `grant`, if `call` is an acquire from a pool.
-    fn slot_of(&self, call: &Call, grant: &wire::Grant) -> Option<LeaseName> {
+    pub(super) fn slot_of(&self, call: &Call, grant: &wire::Grant) -> Option<LeaseName> {
         let Call::Acquire(acquire) = call else { return None };
         let slot = wire::Acquire { name: grant.name.clone(), slots: None, ..acquire.clone() };
         Part::Acquire(&slot).lease(self.instances)

@@ -35,8 +35,11 @@ pub(super) struct Op {
     pub(super) names: Names,
     /// Whether the call acquires from a pool, with an instance of this session.
     pub(super) is_own_pool: bool,
-    /// For an acquire from a pool: the slot that it is confirming.
+    /// For an acquire from a pool: the slot that it has won.
     pub(super) slot: Option<LeaseName>,
+    /// Whether the acquire has begun a confirmation. It may have released that slot since, and an
+    /// older attempt may still report the slot as confirmed.
+    pub(super) has_won: bool,
     /// Determines where the outcome goes.
     pub(super) purpose: Purpose,
     /// When the call was requested.
@@ -99,6 +102,8 @@ pub(super) struct Attempt {
     pub(super) not_after: Instant,
     /// How long the member may hold the attempt back.
     pub(super) patience: Duration,
+    /// Whether it is a direct acquire, which is answered even after its cancel.
+    pub(super) is_direct: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

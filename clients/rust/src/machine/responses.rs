@@ -123,7 +123,7 @@ impl Machine {
             (call, Reply::Granted(grant)) if self.is_ended_grant(Part::from(call), of_call, &grant) => {
                 NextStep::LetGo(of_call.map(|name| (name.clone(), grant.token)).into_iter().collect())
             }
-            (_, Reply::Granted(grant)) if is_own_pool => NextStep::Unconfirmed(grant),
+            (_, Reply::Granted(grant)) if is_own_pool => self.won_slot(now, id, attempt, call, grant),
             (_, Reply::Grants(grants)) => self.claimed_all(now, attempt, call, &names, grants, others_since),
             (Call::Acquire(_), Reply::Granted(grant))
                 if of_call.is_some() && Self::must_confirm(now, attempt, &grant) =>
@@ -149,6 +149,24 @@ impl Machine {
             NextStep::Unconfirmed(grant) => self.confirm(now, id, &grant),
             NextStep::Done(done) => self.finish(now, id, Ok(done)),
         }
+    }
+
+    fn won_slot(
+        &mut self,
+        now: Instant,
+        id: OpId,
+        attempt: &Attempt,
+        call: &Call,
+        grant: wire::Grant,
+    ) -> NextStep {
+        let is_confirmed = attempt.is_direct && !Self::must_confirm(now, attempt, &grant);
+        let slot = self.slot_of(call, &grant).filter(|_| is_confirmed);
+        let Some((slot, op)) = slot.zip(self.ops.get_mut(&id).filter(|op| !op.has_won)) else {
+            return NextStep::Unconfirmed(grant);
+        };
+        op.slot = Some(slot.clone());
+        self.leases.entry(slot.clone()).or_default();
+        NextStep::Done(self.believe(now, attempt, Some(&slot), Reply::Granted(grant)))
     }
 
     // Handles the grants of a claim of several leases. The session believes in all of them, or

@@ -10,7 +10,7 @@ use super::op::{Purpose, Stage};
 use super::{Effect, Machine, OpId};
 use crate::Instant;
 
-/// An acquire of a free lease is usually answered within this time. A cancel would suppress that
+/// An acquire of a free lease is usually answered within this time. A cancel could suppress that
 /// answer, and the check after it could be faster than the grant.
 const ANSWER_WAIT: Duration = Duration::from_millis(250);
 

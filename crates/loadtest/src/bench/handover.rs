@@ -259,6 +259,7 @@ impl Queue {
             value: None,
             timeout_ms: None,
             standby: None,
+            direct: None,
         });
         let sender = self.sender.clone();
         let task = tokio::spawn(async move {

@@ -237,7 +237,7 @@ impl Batcher {
         stamp: Time,
         sweep: u32,
         mono: Mono,
-        grants: Vec<GrantNext>,
+        grants: Vec<Command>,
         mut placement: impl FnMut(&Command) -> GrantPlacement,
     ) -> SealedBatch {
         let mut later = Vec::new();
@@ -263,10 +263,12 @@ impl Batcher {
                 GrantPlacement::None => builder.push(next),
                 GrantPlacement::After(grant) => {
                     builder.push(next);
-                    builder.push(pending_grant(grant));
+                    builder.push(pending_grant(Command::GrantNext(grant)));
                 }
                 GrantPlacement::Before(grants) => {
-                    grants.into_iter().for_each(|grant| builder.push(pending_grant(grant)));
+                    grants
+                        .into_iter()
+                        .for_each(|grant| builder.push(pending_grant(Command::GrantNext(grant))));
                     builder.push(next);
                 }
                 GrantPlacement::Defer => later.push(next),
@@ -390,9 +392,12 @@ impl BatchBuilder {
 }
 
 /// Wraps the leader's own `GrantNext`, which has no caller and therefore no deadline.
-fn pending_grant(grant: GrantNext) -> PendingCommand {
-    let origin = Origin::Queue(grant.key.clone());
-    let request = Request { not_after: None, command: Command::GrantNext(grant) };
+fn pending_grant(command: Command) -> PendingCommand {
+    let (Command::GrantNext(GrantNext { key, .. }) | Command::Claim(Claim { key, .. })) = &command else {
+        unreachable!("the queue grants by no other command")
+    };
+    let origin = Origin::Queue(key.clone());
+    let request = Request { not_after: None, command };
     let (received, due) = (Mono(0), Mono(u64::MAX));
     PendingCommand {
         request,
@@ -443,7 +448,7 @@ const FIXED: usize = 40;
 const SCANS_MAX: usize = 4;
 
 /// The approximate size of a command in the log, in bytes.
-fn size_of_command(command: &Command) -> usize {
+pub(crate) fn size_of_command(command: &Command) -> usize {
     let strings = match command {
         Command::Claim(_) | Command::ClaimAll(_) => return command.claims().iter().map(size_of_claim).sum(),
         Command::ExtendWithValue { value, .. } => value.as_str().len(),
@@ -474,7 +479,7 @@ fn size_of_command(command: &Command) -> usize {
 }
 
 /// The approximate size of a `GrantNext` in the log, in bytes.
-pub(crate) fn size_of_grant_next(grant: &GrantNext) -> usize {
+fn size_of_grant_next(grant: &GrantNext) -> usize {
     FIXED + size_of::<lease::Seq>() + size_of_key(&grant.key) + grant.to.holder.as_str().len()
 }
 

@@ -14,6 +14,9 @@ impl<E: Engine> Driver<E> {
     pub(super) fn start_acquires(&mut self, acquires: Vec<u64>, now: Mono) {
         for id in acquires {
             self.dismiss_if_revoked(id);
+            if self.role.leads() && self.grace_ends().is_none_or(|at| now < at) {
+                self.shared.state().queue.set_direct(id, false);
+            }
             let is_pool = self.shared.state().queue.pool_request(id).is_some();
             if is_pool {
                 if self.admit_to_pool(id).is_err() {

@@ -279,7 +279,7 @@ fn check_claim(state: &State, lease_now: Time, in_grace: bool, claim: &mut Claim
             {
                 return Check::Joins(*id);
             }
-            claim.ttl = first_claim_ttl(state, claim);
+            claim.ttl = first_claim_ttl(state, *id, claim);
         }
         Origin::Client(_) | Origin::Follower(_) if queue.would_overtake(claim) && is_open() => {
             return Check::Queued;
@@ -301,7 +301,12 @@ fn note_begun(state: &mut State, pending: &PendingCommand) {
 /// The caller may be gone before the grant is applied, which would leave the lease orphaned for a
 /// whole ttl. The first claim is therefore short, and [`Driver::on_claim_granted`] claims the full
 /// ttl afterwards. It cannot be shorter than the namespace's minimum ttl.
-pub(super) fn first_claim_ttl(state: &State, claim: &Claim) -> Ttl {
+///
+/// A direct acquire accepts that risk.
+pub(super) fn first_claim_ttl(state: &State, id: u64, claim: &Claim) -> Ttl {
+    if state.queue.is_direct(id) {
+        return claim.ttl;
+    }
     let least = state.table.settings().of(&claim.key.namespace).ttl_min;
     confirm(claim.ttl).max(least).min(claim.ttl)
 }

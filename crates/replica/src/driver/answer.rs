@@ -44,12 +44,14 @@ impl<E: Engine> Driver<E> {
             },
             Origin::Queue(key) => {
                 let mut state = self.shared.state();
-                let (refusal, at) = match answer {
-                    Answer::Decided { outcome: Outcome::Refused(refusal), at } => (Some(refusal), at),
-                    _ => (None, state.reading()),
+                let (granted, refusal, at) = match answer {
+                    Answer::Decided { outcome: Outcome::Granted(grant), at } => (Some(grant), None, at),
+                    Answer::Decided { outcome: Outcome::Refused(refusal), at } => (None, Some(refusal), at),
+                    _ => (None, None, state.reading()),
                 };
                 let State { table, queue, .. } = &mut *state;
-                let due = queue.settle(&key, refusal, table, at);
+                let mut due = Vec::from_iter(queue.settle_claim(&key, granted, at));
+                due.extend(queue.settle(&key, refusal, table, at));
                 drop(state);
                 return send_all(due);
             }
@@ -57,8 +59,8 @@ impl<E: Engine> Driver<E> {
         send_all(due);
     }
 
-    /// Handles a granted claim of acquire `id`. The first claim lasts only for the confirmation
-    /// timeout:
+    /// Handles a granted claim of acquire `id`. Unless the acquire is direct, the first claim lasts
+    /// only for the confirmation timeout:
     ///
     /// * If the caller still waits, the lease is claimed again for the full ttl before it is
     ///   answered.

@@ -11,23 +11,21 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use lease::{
-    BATCH_BYTES_SEAL, BATCH_COMMANDS_MAX, Command, GrantNext, Key, RevokeWhen, SWEEP_MAX, Table, Token,
-};
+use lease::{BATCH_BYTES_SEAL, BATCH_COMMANDS_MAX, Command, Key, RevokeWhen, SWEEP_MAX, Table, Token};
 
 use super::Driver;
 use super::admit::first_claim_ttl;
-use crate::batching::batch::{GrantPlacement, Origin, SealedBatch, size_of_grant_next};
+use crate::batching::batch::{GrantPlacement, Origin, SealedBatch, size_of_command};
 use crate::clock::{Mono, TICK};
 use crate::engine::Engine;
 use crate::response::{Answer, send_all};
 use crate::shared::State;
 
-/// The `GrantNext` commands for leases that are already free or that the batch's sweep frees. They
+/// The grants of leases that are already free or that the batch's sweep frees. They
 /// fill at most half of the batch.
 #[derive(Default)]
 struct WaiterGrants {
-    grants: Vec<GrantNext>,
+    grants: Vec<Command>,
     bytes: usize,
 }
 
@@ -36,8 +34,8 @@ impl WaiterGrants {
         self.grants.len() < BATCH_COMMANDS_MAX / 2 && self.bytes < BATCH_BYTES_SEAL / 2
     }
 
-    fn push(&mut self, grant: GrantNext) {
-        self.bytes += size_of_grant_next(&grant);
+    fn push(&mut self, grant: Command) {
+        self.bytes += size_of_command(&grant);
         self.grants.push(grant);
     }
 }
@@ -92,7 +90,7 @@ impl<E: Engine> Driver<E> {
         let mut grants = WaiterGrants::default();
         while over && grants.has_room() {
             let Some(grant) = queue.next_ready_grant(table) else { break };
-            grants.push(grant);
+            grants.push(queue.command_for(grant));
         }
         let due = queue.end_single_attempts(at);
         drop(state);
@@ -124,7 +122,7 @@ impl<E: Engine> Driver<E> {
                     break;
                 }
                 if let Some(grant) = freed.and_then(|key| queue.grant_next(&key)) {
-                    grants.push(grant);
+                    grants.push(Command::GrantNext(grant));
                 }
             }
         }
@@ -150,7 +148,7 @@ impl<E: Engine> Driver<E> {
     fn shorten_new_grants(&self, sealed: &mut SealedBatch, ending: &BTreeSet<Token>) {
         let stamp = sealed.batch.stamp;
         for (request, pending) in sealed.batch.requests.iter_mut().zip(&sealed.pending) {
-            let (Command::Claim(claim), Origin::Acquire(_)) = (&mut request.command, &pending.origin) else {
+            let (Command::Claim(claim), Origin::Acquire(id)) = (&mut request.command, &pending.origin) else {
                 continue;
             };
             let state = self.shared.state();
@@ -161,7 +159,7 @@ impl<E: Engine> Driver<E> {
                     && !self.proposed.may_end(grant.token)
             });
             if !extends {
-                claim.ttl = first_claim_ttl(&state, claim);
+                claim.ttl = first_claim_ttl(&state, *id, claim);
             }
         }
     }

@@ -16,7 +16,7 @@ use crate::network::ResponseFuture;
 use crate::peer::peer_messages::{
     PeerRequest, PeerResponse, SyncRequest, SyncResponse, WaiterChange, decode_response, encode_request,
 };
-use crate::queue::{DueAnswer, Queue};
+use crate::queue::{DueAnswer, Queue, TICKET_RETENTION};
 use crate::response::{Answer, ReplyFn, Unavailable, send_all};
 use crate::shared::RETRY_AFTER;
 use crate::waiter_sync::follower::WaiterSync;
@@ -27,6 +27,9 @@ const PAUSE: Ttl = Ttl::from_millis(20);
 /// The timeout of a sync request. It must outlast the long poll, but one lost request must not make
 /// this member seem silent.
 const TIMEOUT: Duration = Duration::from_nanos(2 * LONG_POLL.as_nanos());
+/// An idle follower gives up its session before the leader drops it. Its next acquire would
+/// otherwise be rejected once, and wait for [`PAUSE`].
+const IDLE_AFTER: Ttl = Ttl::from_nanos(TICKET_RETENTION.as_nanos() / 2);
 
 pub(super) struct Waiters {
     sync: WaiterSync,
@@ -34,6 +37,8 @@ pub(super) struct Waiters {
     syncs: Vec<InFlightSync>,
     completed: Vec<CompletedSync>,
     not_before: Mono,
+    /// When this member last sent a sync request, unless it has given up that session as idle.
+    last_sent: Option<Mono>,
 }
 
 /// A sync request in flight, with its registration and the acquires that it announces.
@@ -61,12 +66,14 @@ impl Waiters {
             syncs: Vec::new(),
             completed: Vec::new(),
             not_before: Mono(0),
+            last_sent: None,
         }
     }
 
     /// Registers all local waiters again after a change of leader or term.
     pub(super) fn register(&mut self, term: u64, queue: &mut Queue) -> Vec<DueAnswer> {
         self.mark_announced(queue);
+        queue.end_direct();
         self.syncs.clear();
         self.completed.clear();
         self.sync.register(term, queue)
@@ -193,7 +200,16 @@ impl<E: Engine> Driver<E> {
         for command in commands {
             let mut state = self.shared.state();
             match command {
-                QueueCommand::Acquire { id, via, registration, claim, pool, ticket, credential } => {
+                QueueCommand::Acquire {
+                    id,
+                    via,
+                    registration,
+                    claim,
+                    pool,
+                    ticket,
+                    credential,
+                    is_direct,
+                } => {
                     if !state.queue.has_room(&state.table, &claim.key, ACQUIRES_MAX) {
                         drop(state);
                         let full = Unavailable::Overloaded { retry_after: RETRY_AFTER };
@@ -208,6 +224,7 @@ impl<E: Engine> Driver<E> {
                     };
                     state.queue.add(id, claim, pool, Some(via), ticket, Box::new(reply));
                     state.queue.set_credential(id, credential);
+                    state.queue.set_direct(id, is_direct);
                     drop(state);
                     self.start_acquires(vec![id], now);
                     // The next step checks the claim.
@@ -273,8 +290,12 @@ impl<E: Engine> Driver<E> {
     }
 
     fn send_sync_requests(&mut self, leader: u64, now: Mono) {
-        let state = self.shared.state();
+        let mut state = self.shared.state();
         let is_idle = state.queue.len() == 0 && self.waiters.sync.is_acknowledged(&state.queue);
+        if is_idle && self.waiters.last_sent.take_if(|at| at.after(IDLE_AFTER) <= now).is_some() {
+            let due = self.waiters.register(self.leadership.term, &mut state.queue);
+            debug_assert!(due.is_empty(), "an idle member has no acquires");
+        }
         drop(state);
         while !is_idle && self.waiters.not_before <= now {
             let Some(checks_credentials) = self.leader_checks_credentials(leader, now) else {
@@ -290,6 +311,7 @@ impl<E: Engine> Driver<E> {
             let announced = request.changes.iter().filter_map(joins).collect();
             let future = self.engine.ask(leader, encode_request(&PeerRequest::Sync(request)), TIMEOUT);
             self.waiters.syncs.push(InFlightSync { registration, announced, future });
+            self.waiters.last_sent = Some(now);
         }
     }
 }

@@ -26,6 +26,7 @@
 //!          2 given up  id u64        3 left  id u64
 //!          4 joins a pool  as 1 │ slots u32 │ waits u8
 //!          65, 68      id u64 │ credential u64 │ the rest of 1 or 4
+//!          + 32        the acquire of 1, 4, 65 or 68 is direct; from cluster version 11 on
 //! update   1 ticket    id u64 │ ticket
 //!          2 answer    id u64 │ length u32 │ answer
 //! ticket   term u64 │ number u64
@@ -139,6 +140,7 @@ pub(crate) enum WaiterChange {
         pool: Option<PoolRequest>,
         ticket: Option<Ticket>,
         credential: Option<CredentialId>,
+        is_direct: bool,
     },
     /// The acquire was cancelled.
     GivenUp(u64),

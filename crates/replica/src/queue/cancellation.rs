@@ -67,7 +67,7 @@ impl Queue {
             answer,
             Answer::Unavailable(_) | Answer::NotBegun(_) | Answer::Unknown | Answer::Unauthenticated
         );
-        let answer = match acquire.won.filter(|_| is_open) {
+        let answer = match acquire.won.filter(|_| is_open && acquire.pool.is_none()) {
             Some(granted) => {
                 let outcome = Outcome::Granted(GrantInfo { confirmed: false, ..granted });
                 Answer::Decided { outcome, at }

@@ -97,6 +97,13 @@ impl Queue {
         let identity = (view.holder, view.instance);
         let id =
             self.queues.get(queue)?.waiter(&identity).filter(|waiter| waiter.accepts(slot))?.acquire_id();
+        if let Some(acquire) = id.and_then(|id| self.acquires.get_mut(&id))
+            && acquire.claimed_slot == Some(slot)
+        {
+            // `settle_claim` answers it.
+            acquire.won = Some(grant);
+            return None;
+        }
         let reply = id.and_then(|id| self.take(id));
         self.stop_awaiting(queue, &identity);
         let answer = match queue {

@@ -1,5 +1,5 @@
 //! Admits the acquires of pools. Unlike other acquires, they never begin with a claim: every slot
-//! is granted from the queue, even if it is free.
+//! is chosen by the queue, even if it is free.
 
 use lease::{LOCKS_SINCE, Refusal, Table};
 
@@ -50,8 +50,8 @@ impl Queue {
                 Ok(self.take(id).map(|reply| (reply, Answer::Slot { slot, grant: unconfirmed(&grant), at })))
             }
             None => {
-                if !pool.waits {
-                    self.single_attempts.push(id);
+                if !pool.waits || acquire.is_direct {
+                    self.arrivals.push(id);
                 }
                 Ok(self.join(id, term, at))
             }
@@ -59,15 +59,19 @@ impl Queue {
     }
 
     /// Once all free slots are assigned, answers the acquires that got none and do not want to
-    /// wait.
+    /// wait. The others stop being direct.
     pub(crate) fn end_single_attempts(&mut self, at: Reading) -> Vec<DueAnswer> {
         let mut due = Vec::new();
         if self.has_ready() {
             return due;
         }
-        for id in std::mem::take(&mut self.single_attempts) {
+        for id in std::mem::take(&mut self.arrivals) {
+            self.set_direct(id, false);
+            if self.pool_request(id).is_some_and(|pool| pool.waits) {
+                continue;
+            }
             if self.waiter_mut(id).is_some_and(|waiter| waiter.has_offer) {
-                self.single_attempts.push(id);
+                self.arrivals.push(id);
             } else {
                 due.extend(self.take(id).map(|reply| (reply, Answer::NotGranted { at })));
             }

@@ -12,7 +12,7 @@ use crate::events::{Wake, WatchError, WatchTarget};
 use crate::inbox::{PendingChange, PendingWatch, Stage};
 use crate::membership::members::{ChangeResult, MemberChange, MemberChangeError};
 use crate::queue::{Absence, RemoteAcquire};
-use crate::request::{PoolRequest, Proposal, Read, WaitId};
+use crate::request::{AcquireOptions, Proposal, Read, WaitId};
 use crate::response::{Answer, ReplyFn, Unavailable, WaitOutcome, send_all};
 use crate::waiter_sync::leader::Registration;
 use crate::waits::notify_free;
@@ -112,7 +112,7 @@ impl Shared {
     pub(crate) fn acquire(
         &self,
         claim: Claim,
-        pool: Option<PoolRequest>,
+        options: AcquireOptions,
         credential: Option<CredentialId>,
         reply: ReplyFn<Answer>,
     ) -> WaitId {
@@ -126,7 +126,11 @@ impl Shared {
             reply(Answer::NotBegun(why));
             return WaitId(id);
         }
-        state.queue.add(id, claim, pool, None, None, reply);
+        let is_direct = options.is_direct
+            && claim.ttl <= lease::DIRECT_TTL_MAX
+            && state.table.settings().cluster_version >= lease::DIRECT_SINCE;
+        state.queue.add(id, claim, options.pool, None, None, reply);
+        state.queue.set_direct(id, is_direct);
         state.queue.set_credential(id, credential);
         drop(state);
         inbox.has_client_request = true;

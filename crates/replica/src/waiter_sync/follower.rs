@@ -112,6 +112,12 @@ impl WaiterSync {
         let Some(response) = response else {
             // Resend all unacknowledged changes.
             self.sent = self.from;
+            queue.end_direct();
+            for change in &mut self.unacknowledged {
+                if let WaiterChange::Joins { is_direct, .. } = change {
+                    *is_direct = false;
+                }
+            }
             return Default::default();
         };
         if !response.known {
@@ -167,6 +173,7 @@ fn change(changed: AcquireChange, queue: &Queue) -> Option<WaiterChange> {
                 pool: queue.pool_request(id),
                 ticket,
                 credential: queue.credential(id),
+                is_direct: queue.is_direct(id),
             }
         }
         AcquireChange::GivenUp(id) => WaiterChange::GivenUp(id),

@@ -82,6 +82,7 @@ pub(crate) enum QueueCommand {
         pool: Option<PoolRequest>,
         ticket: Option<Ticket>,
         credential: Option<CredentialId>,
+        is_direct: bool,
     },
     GiveUp(u64),
     Leave(u64),
@@ -231,7 +232,7 @@ impl Session {
         new_id: impl FnOnce() -> u64,
     ) -> Option<QueueCommand> {
         match change {
-            WaiterChange::Joins { id, claim, pool, ticket, credential } => {
+            WaiterChange::Joins { id, claim, pool, ticket, credential, is_direct } => {
                 let ours = new_id();
                 self.acquires.insert(id, ours);
                 let via = RemoteAcquire { member, id };
@@ -243,6 +244,7 @@ impl Session {
                     pool,
                     ticket,
                     credential,
+                    is_direct,
                 })
             }
             // Keep the id: the acquire will still be answered.

@@ -5,9 +5,9 @@ use std::time::Duration;
 use lease::{Claim, CredentialId, Key, Revision, Table, Token, Ttl};
 use replica::metrics::{GrantAge, Metrics};
 use replica::{
-    Absence, Age, Answer, Contention, EventPage, FrozenState, Handle, MemberChange, MemberChangeError,
-    MemberView, PoolRequest, PoolView, Proposal, Read, Reading, ReplyFn, ResponseFuture, Status, Unavailable,
-    WaitId, WaitOutcome, WaiterView, Wake, WatchError, WatchTarget,
+    Absence, AcquireOptions, Age, Answer, Contention, EventPage, FrozenState, Handle, MemberChange,
+    MemberChangeError, MemberView, PoolView, Proposal, Read, Reading, ReplyFn, ResponseFuture, Status,
+    Unavailable, WaitId, WaitOutcome, WaiterView, Wake, WatchError, WatchTarget,
 };
 
 /// A replica as the service sees it.
@@ -27,7 +27,7 @@ pub(crate) trait Backend: Send + Sync + 'static {
         &self,
         credential: Option<CredentialId>,
         claim: Claim,
-        pool: Option<PoolRequest>,
+        options: AcquireOptions,
         reply: ReplyFn<Answer>,
     ) -> WaitId;
     /// As [`Handle::give_up`].
@@ -139,10 +139,10 @@ impl Backend for Handle {
         &self,
         credential: Option<CredentialId>,
         claim: Claim,
-        pool: Option<PoolRequest>,
+        options: AcquireOptions,
         reply: ReplyFn<Answer>,
     ) -> WaitId {
-        self.acquire_as(credential, claim, pool, reply)
+        self.acquire_as(credential, claim, options, reply)
     }
 
     fn give_up(&self, id: WaitId) {

@@ -221,10 +221,10 @@ impl Backend for Fake {
         &self,
         _: Option<lease::CredentialId>,
         mut claim: lease::Claim,
-        pool: Option<replica::PoolRequest>,
+        options: replica::AcquireOptions,
         reply: ReplyFn<Answer>,
     ) -> WaitId {
-        if pool.is_some() {
+        if options.pool.is_some() {
             claim.key = claim.key.pool_slot(0).unwrap();
         }
         let proposal = Proposal::new(Command::Claim(claim), lease::DEADLINE_DEFAULT, reply);

@@ -98,7 +98,13 @@ fn new_client(
     let (inbox, inputs) = unbounded_channel();
     let client = Client {
         number,
-        machine: Machine::new(Config { endpoints, home_after, instance, seed, agent: None }),
+        machine: cluster.parameters.workload.machine(Config {
+            endpoints,
+            home_after,
+            instance,
+            seed,
+            agent: None,
+        }),
         rate,
         holder,
         instance,

@@ -65,7 +65,7 @@ impl Parameters {
     pub(crate) fn keys(self) -> impl Iterator<Item = usize> {
         PLAIN.chain(match self.workload {
             Workload::Basic | Workload::Keys => 0..0,
-            Workload::Locks => JOB..POOL,
+            Workload::Locks | Workload::Direct => JOB..POOL,
             Workload::Jobs => NIGHTLY_LEASES,
         })
     }

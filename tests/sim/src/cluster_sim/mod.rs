@@ -146,6 +146,12 @@ pub fn run_locks(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>)
     on_a_thread(seed, || run_here(seed, trace, END, random_scenario(Store::Raft, Workload::Locks)))
 }
 
+/// Like [`run_locks`], with direct acquires. Odd seeds use PostgreSQL.
+pub fn run_direct(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) {
+    let store = if seed.is_multiple_of(2) { Store::Raft } else { Store::Postgres };
+    on_a_thread(seed, || run_here(seed, trace, END, random_scenario(store, Workload::Direct)))
+}
+
 /// Like [`run_postgres`], with the requests of cluster version 3.
 pub fn run_postgres_locks(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) {
     on_a_thread(seed, || run_here(seed, trace, END, random_scenario(Store::Postgres, Workload::Locks)))
@@ -264,8 +270,8 @@ async fn random_scenario(store: Store, workload: Workload) {
         checker::trace_event(|| format!("{parameters:?}, synchronous standby: {is_synchronous}"));
         SimDatabase::new(is_synchronous)
     });
-    let lock_keys = (workload == Workload::Locks).then(|| {
-        FIRST_VERSION.set(executor::with_rng(workload::pick_version));
+    let lock_keys = workload.has_locks().then(|| {
+        FIRST_VERSION.set(executor::with_rng(|rng| workload::pick_version(rng, workload)));
         executor::with_rng(workload::pick_leases)
     });
     let schedule = (workload == Workload::Jobs).then(|| {
@@ -283,7 +289,7 @@ async fn random_scenario(store: Store, workload: Workload) {
     // Two basic clients run beside the lock users, the job users or etcd's clients.
     let count = match workload {
         Workload::Basic => count,
-        Workload::Locks | Workload::Jobs => count + 3,
+        Workload::Locks | Workload::Direct | Workload::Jobs => count + 3,
         Workload::Keys => 2,
     };
     let mut clients: Vec<_> = (0..count)

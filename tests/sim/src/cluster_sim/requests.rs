@@ -60,10 +60,10 @@ pub(crate) fn submit(
                 ..Proposal::new(command, deadline, reply)
             });
         }
-        ReplicaRequest::Acquire(claim, pool, timeout_ms) => {
+        ReplicaRequest::Acquire(claim, options, timeout_ms) => {
             let responder = Arc::new(Mutex::new(Some(responder(None))));
             let answer = Arc::clone(&responder);
-            let (waiters, keys) = match pool {
+            let (waiters, keys) = match options.pool {
                 Some(pool) => (&cluster.pool_acquires, SLOTS.start..SLOTS.start + pool.slots as usize),
                 None => (&cluster.acquires, key..key + 1),
             };
@@ -77,7 +77,7 @@ pub(crate) fn submit(
                     responder.respond(ReplicaResponse::Answer(response));
                 }
             });
-            let wait = front_end::acquire(handle, claim, pool, reply);
+            let wait = handle.acquire_as(None, claim, options, reply);
             let (handle, sessions) = (handle.clone(), cluster.sessions.clone());
             let (connection, responder) = ((to.client, to.link), Arc::downgrade(&responder));
             sessions

@@ -157,6 +157,11 @@ impl Invariants {
         dead_waiter::committed(&self.ledger, entry).map_err(named("unconfirmed grants end"))
     }
 
+    /// Whether the claim takes a slot for the direct acquire of a pool.
+    pub(crate) fn is_of_pool(&self, claim: &lease::Claim) -> bool {
+        self.pool_slots.sizes.contains_key(&claim.instance)
+    }
+
     /// Observes an input that a `LockUser` or `JobUser` gives to its session.
     pub(crate) fn lock_input(&mut self, client: usize, instance: u64, rate: Rate, input: &Input, now: u64) {
         match input {

@@ -1,5 +1,5 @@
 //! An acquire of a free lease is first granted for at most the confirmation timeout. It gets the
-//! full ttl only after its member has seen that the caller is still there.
+//! full ttl only after its member has seen that the caller is still there. Direct acquires are exempt.
 
 use std::collections::BTreeSet;
 

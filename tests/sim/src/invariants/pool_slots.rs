@@ -22,17 +22,19 @@ impl PoolSlots {
             return Ok(());
         }
         for (request, outcome) in entry.outcomes() {
-            if let (Command::GrantNext(GrantNext { to, .. }), Outcome::Granted(grant)) =
-                (&request.command, outcome)
-                && self.sizes.contains_key(&to.instance)
-                && let Some((key, _)) = self
-                    .granted
-                    .insert(to.instance, grant.token)
-                    .and_then(|earlier| entry.table.grant(earlier))
+            let (holder, instance) = match &request.command {
+                Command::GrantNext(GrantNext { to, .. }) => (&to.holder, to.instance),
+                Command::Claim(claim) => (&claim.holder, claim.instance),
+                _ => continue,
+            };
+            if let Outcome::Granted(grant) = outcome
+                && self.sizes.contains_key(&instance)
+                && let Some((key, _)) =
+                    self.granted.insert(instance, grant.token).and_then(|earlier| entry.table.grant(earlier))
             {
                 return Err(format!(
                     "{} has {key}, and got another slot under token {}",
-                    to.holder, grant.token
+                    holder, grant.token
                 ));
             }
         }

@@ -67,7 +67,7 @@ impl World {
         Client {
             job_user: self.schedule.map(job_user),
             has_exited: false,
-            machine: Machine::new(config),
+            machine: self.workload.machine(config),
             rate,
             holder: format!("h{holder}"),
             instance,
@@ -82,7 +82,9 @@ impl World {
             todo: Vec::new(),
             wake: (0, 0),
             beliefs: Vec::new(),
-            lock_user: (self.workload == Workload::Locks)
+            lock_user: self
+                .workload
+                .has_locks()
                 .then(|| LockUser::new(&format!("h{holder}"), instance, self.keys.clone(), self.ttl_ms())),
         }
     }

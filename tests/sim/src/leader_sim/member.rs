@@ -54,7 +54,7 @@ pub(crate) struct PendingRequest {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Kind {
     Wait,
-    Acquire,
+    Acquire { is_direct: bool },
 }
 
 impl World {
@@ -152,6 +152,7 @@ impl World {
             .filter_map(|entry| entry.batch.as_ref());
         let recipient = |request: &lease::Request| match &request.command {
             Command::GrantNext(grant) => Some(grant.to.instance),
+            Command::Claim(claim) if self.invariants.is_of_pool(claim) => Some(claim.instance),
             _ => None,
         };
         batches.flat_map(|batch| &batch.requests).filter_map(recipient).collect()
@@ -171,6 +172,7 @@ impl World {
                 // The claim may have been forwarded, and a direct retry must not count as its first
                 // arrival.
                 self.invariants.queue_head.record_arrival(m, self.now, batch.term, claim, &[]);
+                in_flight.extend(self.invariants.is_of_pool(claim).then_some(claim.instance));
             }
             let Command::GrantNext(succeed) = &request.command else { continue };
             let Some(leader) = &self.members[m].leader else { continue };
@@ -252,16 +254,18 @@ impl World {
                     ..Proposal::new(command, deadline, reply)
                 });
             }
-            ReplicaRequest::Acquire(claim, pool, timeout_ms) => {
+            ReplicaRequest::Acquire(claim, options, timeout_ms) => {
                 self.note_claim(m, &claim);
-                self.invariants.no_absent_holder.acquires(&claim);
-                let wait = front_end::acquire(
-                    &handle,
+                if !options.is_direct {
+                    self.invariants.no_absent_holder.acquires(&claim);
+                }
+                let wait = handle.acquire_as(
+                    None,
                     claim,
-                    pool,
+                    options,
                     Box::new(move |answer| tell(ReplicaResponse::Answer(answer))),
                 );
-                pending.wait = Some((wait, Kind::Acquire));
+                pending.wait = Some((wait, Kind::Acquire { is_direct: options.is_direct }));
                 self.timeout_later(m, id, timeout_ms);
             }
             ReplicaRequest::Wait(key, after, timeout_ms) => {
@@ -353,7 +357,7 @@ impl World {
         let from = pending.from;
         match (self.give_up(m, wait, kind), kind) {
             // The replica still sends the response.
-            (_, Kind::Acquire) | (false, Kind::Wait) => self.drain(m),
+            (_, Kind::Acquire { .. }) | (false, Kind::Wait) => self.drain(m),
             (true, Kind::Wait) => {
                 self.members[m].requests.remove(&id);
                 self.answer(m, from, front_end::error_reply(Code::StillHeld, None));
@@ -368,7 +372,7 @@ impl World {
         self.invariants.queue_head.left(m, self.now);
         self.step_soon(m);
         match kind {
-            Kind::Acquire => {
+            Kind::Acquire { .. } => {
                 handle.give_up(wait);
                 false
             }
@@ -382,7 +386,9 @@ impl World {
         let found = self.members[m].requests.iter().find(|(_, pending)| of(pending));
         let found = found.and_then(|(id, pending)| Some((*id, pending.wait?)));
         if let Some((id, (wait, kind))) = found {
-            self.members[m].requests.remove(&id);
+            if kind != (Kind::Acquire { is_direct: true }) {
+                self.members[m].requests.remove(&id);
+            }
             self.give_up(m, wait, kind);
         }
         self.answer(m, from, Reply::Cancelled);
@@ -409,7 +415,7 @@ impl World {
             let handle = leader.handle();
             match kind {
                 Kind::Wait => drop(handle.cancel(wait)),
-                Kind::Acquire => front_end::leave(&handle, wait, absence),
+                Kind::Acquire { .. } => front_end::leave(&handle, wait, absence),
             }
             self.invariants.queue_head.left(m, self.now);
             senders.push(pending.from);

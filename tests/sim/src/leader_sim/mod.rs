@@ -58,6 +58,12 @@ pub fn run_locks(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>)
     run_workload(Workload::Locks, FaultMix::Harsh, seed, trace)
 }
 
+/// Like [`run_locks`], with direct acquires. Every third seed has only clean stops.
+pub fn run_direct(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) {
+    let faults = if seed.is_multiple_of(3) { FaultMix::Gentle } else { FaultMix::Harsh };
+    run_workload(Workload::Direct, faults, seed, trace)
+}
+
 /// Runs one seed with a job that has named occurrences.
 pub fn run_jobs(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) {
     run_workload(Workload::Jobs, FaultMix::Harsh, seed, trace)
@@ -243,9 +249,9 @@ impl World {
             trace,
             rng,
         };
-        if workload == Workload::Locks {
+        if workload.has_locks() {
             world.keys = workload::pick_leases(&mut world.rng);
-            world.first_version = workload::pick_version(&mut world.rng);
+            world.first_version = workload::pick_version(&mut world.rng, workload);
             world.interval_ms /= 2;
             // The liveness checks start only after the recovery from the last fault.
             world.faults_end += 2 * SECOND;
@@ -286,7 +292,7 @@ impl World {
             let table = self.first_table();
             self.begin_member(m, table);
         }
-        let most = if self.workload == Workload::Locks { 7 } else { 4 };
+        let most = if self.workload.has_locks() { 7 } else { 4 };
         // An order needs a holder and several waiters.
         let (least, most) = if self.fault_mix.keeps_order() { (5, 8) } else { (2, most) };
         for c in 0..self.rng.between(least, most) as usize {

@@ -25,7 +25,7 @@ impl World {
             let after = if self.rng.one_in(2) { self.rng.millis(0, 5) } else { self.rng.millis(0, 1_500) };
             self.after(after, Event::OperatorCommand { key, command: Box::new(command) });
         }
-        let next = self.rng.millis(100, if self.workload == Workload::Locks { 500 } else { 1_200 });
+        let next = self.rng.millis(100, if self.workload.has_locks() { 500 } else { 1_200 });
         self.after(next, Event::Operator);
     }
 

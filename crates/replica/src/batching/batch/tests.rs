@@ -177,7 +177,8 @@ fn grant_next_is_adjacent_to_its_command() {
         it if *it == claim("c") => GrantPlacement::Defer,
         _ => GrantPlacement::None,
     };
-    let sealed = batcher.seal(1, Time::ZERO, SWEEP_MAX, Mono(0), vec![grant.clone()], placement);
+    let sealed =
+        batcher.seal(1, Time::ZERO, SWEEP_MAX, Mono(0), vec![Command::GrantNext(grant.clone())], placement);
     let next = || Command::GrantNext(grant.clone());
     assert_eq!(
         commands(&sealed),

@@ -320,7 +320,12 @@ fn acquire_after_a_release_in_its_batch_makes_a_short_claim() {
     let mut rig = Rig::holding();
     let token = rig.shared.state().table.get(&claim().key).unwrap().grant.unwrap().token;
     submit(&rig.shared, Command::Release { token });
-    rig.shared.acquire(Claim { ttl: WANTED, seq: Seq(2), ..claim() }, None, None, Box::new(drop));
+    rig.shared.acquire(
+        Claim { ttl: WANTED, seq: Seq(2), ..claim() },
+        Default::default(),
+        None,
+        Box::new(drop),
+    );
     rig.step();
     assert_eq!(rig.take_claims(), [lease::CONFIRM_MAX]);
 }
@@ -331,7 +336,7 @@ fn next_waiter_precedes_the_claim_of_the_holder() {
     let mut rig = Rig::holding();
     rig.shared.acquire(
         Claim { holder: Holder::parse("waiter").unwrap(), ..claim() },
-        None,
+        Default::default(),
         None,
         Box::new(drop),
     );

@@ -50,6 +50,7 @@ pub(super) fn as_sync(places: &[Place]) -> SyncRequest {
         claim: place.claim.clone(),
         pool: place.pool,
         ticket: Some(place.ticket),
+        is_direct: false,
         credential: None,
     };
     SyncRequest {

@@ -9,10 +9,14 @@ use crate::peer::frame::{option, put_option, put_sized, put_u32, put_u64, sized}
 use crate::queue::Ticket;
 use crate::request::PoolRequest;
 
+/// The flag in the kind of a join.
+const DIRECT: u8 = 32;
+
 pub(super) fn put_change(change: &WaiterChange, to: &mut Vec<u8>) {
     match change {
-        WaiterChange::Joins { id, claim, pool, ticket, credential } => {
-            to.push(if pool.is_some() { 4 } else { 1 } + if credential.is_some() { 64 } else { 0 });
+        WaiterChange::Joins { id, claim, pool, ticket, credential, is_direct } => {
+            let kind = if pool.is_some() { 4 } else { 1 } + if credential.is_some() { 64 } else { 0 };
+            to.push(if *is_direct { kind | DIRECT } else { kind });
             put_u64(*id, to);
             put_credential(*credential, to);
             put_option(ticket.as_ref(), to, put_ticket);
@@ -37,6 +41,8 @@ pub(super) fn put_change(change: &WaiterChange, to: &mut Vec<u8>) {
 
 pub(super) fn change(from: &mut Reader<'_>) -> Result<WaiterChange, DecodeError> {
     let (kind, id) = (from.u8()?, from.u64()?);
+    let is_direct = kind & DIRECT != 0;
+    let kind = kind & !DIRECT;
     Ok(match kind {
         1 | 4 | 65 | 68 => {
             let credential = credential(from, kind > 64)?;
@@ -45,13 +51,13 @@ pub(super) fn change(from: &mut Reader<'_>) -> Result<WaiterChange, DecodeError>
             match Request::decode(from.take(length)?)? {
                 Request { not_after: None, command: Command::Claim(claim) } => {
                     let pool = matches!(kind, 4 | 68).then(|| pool_request(from)).transpose()?;
-                    WaiterChange::Joins { id, claim, pool, ticket, credential }
+                    WaiterChange::Joins { id, claim, pool, ticket, credential, is_direct }
                 }
                 _ => return Err(from.damaged()),
             }
         }
-        2 => WaiterChange::GivenUp(id),
-        3 => places::left(id),
+        2 if !is_direct => WaiterChange::GivenUp(id),
+        3 if !is_direct => places::left(id),
         _ => return Err(from.damaged()),
     })
 }

@@ -19,7 +19,7 @@ fn claim() -> Claim {
 }
 
 fn joins(id: u64) -> WaiterChange {
-    WaiterChange::Joins { id, claim: claim(), pool: None, ticket: None, credential: None }
+    WaiterChange::Joins { id, claim: claim(), pool: None, ticket: None, is_direct: false, credential: None }
 }
 
 fn at(millis: u64) -> Mono {

@@ -7,7 +7,7 @@ use api::wire::{Call, Cancel, ClientFrame, Code, Problem, Reply, ServerFrame, St
 
 use super::outbox::{Kind, Outbox};
 use crate::identity::Caller;
-use crate::service::{CallResult, PendingWait, Responder, Service, response_timeout};
+use crate::service::{CANCEL_SLACK, CallResult, PendingWait, Responder, Service, response_timeout};
 
 /// Timeout for starting a watch.
 const WATCH_BEGINS_WITHIN: Duration = Duration::from_millis(5_500);
@@ -27,7 +27,11 @@ pub(super) fn begin(
         Call::Hello(hello) if hello.needs.is_none() => {
             return Some(ServerFrame::reply(id, service.hello(caller, &hello)));
         }
-        Call::Cancel(cancel) => return Some(ServerFrame::reply(id, give_up(outbox, cancel))),
+        Call::Cancel(cancel) => {
+            let answer_by = now + CANCEL_SLACK;
+            *due = Some(due.map_or(answer_by, |due| due.min(answer_by)));
+            return Some(ServerFrame::reply(id, give_up(outbox, cancel, answer_by)));
+        }
         Call::Wait(wait) => outbox.begin(id, Kind::Wait, None).and_then(|serial| {
             begin_wait(outbox, (id, serial), now, |responder| service.wait(caller, &wait, responder))
         }),
@@ -165,11 +169,11 @@ fn begin_watch(
     }
 }
 
-fn give_up(outbox: &Outbox, cancel: Cancel) -> Reply {
+fn give_up(outbox: &Outbox, cancel: Cancel, answer_by: Instant) -> Reply {
     if outbox.end_watch(cancel.id) {
         return Reply::Cancelled;
     }
-    match outbox.cancel(cancel.id) {
+    match outbox.cancel_direct(cancel.id, answer_by).or_else(|| outbox.cancel(cancel.id)) {
         Some(waiting) => {
             if let Some(waiting) = waiting {
                 waiting.cancel();

@@ -75,6 +75,8 @@ struct PendingCall {
     id: u64,
     serial: u64,
     due: Option<Instant>,
+    /// Whether it is a direct acquire, which is answered even after its cancel.
+    is_direct: bool,
     what: CallState,
 }
 
@@ -172,7 +174,7 @@ impl Outbox {
             Kind::Watch => CallState::Call { kind: CallKind::Watch, steps: 0 },
             Kind::Command { steps } => CallState::Call { kind: CallKind::Command, steps: steps as u32 },
         };
-        inner.flights.insert(at, PendingCall { id, serial, due, what });
+        inner.flights.insert(at, PendingCall { id, serial, due, is_direct: false, what });
         Ok(serial)
     }
 
@@ -181,6 +183,7 @@ impl Outbox {
         let mut inner = self.inner();
         if let Some(flight) = inner.find(id, serial).and_then(|at| inner.flights.get_mut(at)) {
             flight.due = due;
+            flight.is_direct = waiting.is_direct();
             flight.what = CallState::Wait(Some(Box::new(waiting)));
         }
     }
@@ -210,6 +213,19 @@ impl Outbox {
                 CallState::Call { .. } => None,
             },
         }
+    }
+
+    /// Like [`Outbox::cancel`], for a direct acquire. It stays registered until `due`, so that its
+    /// client learns of a grant in flight.
+    pub(super) fn cancel_direct(&self, id: u64, due: Instant) -> Option<Option<Box<PendingWait>>> {
+        let mut inner = self.inner();
+        let at = inner.flights.binary_search_by_key(&id, |flight| flight.id).ok()?;
+        let flight = inner.flights.get_mut(at).filter(|flight| flight.is_direct)?;
+        let CallState::Wait(waiting) = &mut flight.what else { return None };
+        if waiting.is_some() {
+            flight.due = Some(due);
+        }
+        Some(waiting.take())
     }
 
     /// Stores the watch of call `id`. It may already have been marked ready.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use api::wire::Problem;
 use lease::{Claim, DEADLINE_DEFAULT, Key, Revision};
 use replica::shares::Resource;
-use replica::{Absence, Answer, PoolRequest};
+use replica::{Absence, AcquireOptions, Answer, PoolRequest};
 
 use super::timeouts;
 use crate::identity::{self, Caller, Scope};
@@ -28,7 +28,7 @@ enum WaitKind {
     Wait { after: Option<Revision> },
     /// Completes when the lease is granted to the caller. A caller without an instance of its own
     /// cannot return to its queue position.
-    Acquire { can_return: bool },
+    Acquire { can_return: bool, is_direct: bool },
 }
 
 /// A validated acquire.
@@ -104,8 +104,9 @@ impl Service {
         let api::wire::Acquire { namespace, name, holder, .. } = &acquire;
         let scope = Scope::Lease { namespace, name, holder: Some(holder) };
         let mut permit = self.permit(caller, identity::Operation::Claim, scope)?;
+        let is_direct = acquire.direct == Some(true);
         let is_standby = acquire.standby == Some(true);
-        let what = WaitKind::Acquire { can_return: acquire.instance.is_some() };
+        let what = WaitKind::Acquire { can_return: acquire.instance.is_some(), is_direct };
         let prepared = caller.take(Resource::Acquires).map_err(rights::exhausted).and_then(|slot| {
             permit.share = slot;
             PreparedAcquire::of(acquire)
@@ -136,7 +137,12 @@ impl Service {
                 self.legacy.acquire_slot(credential, claim, pool, reply)
             }
             None if self.legacy.may_affect_acquire(&claim) => self.legacy.acquire(credential, claim, reply),
-            _ => Registration::Begun(self.backend.acquire(credential, claim, pool, reply)),
+            _ => Registration::Begun(self.backend.acquire(
+                credential,
+                claim,
+                AcquireOptions { pool, is_direct },
+                reply,
+            )),
         };
         Ok((PendingWait { service: Arc::clone(self), registration, key, what }, timeout))
     }
@@ -157,7 +163,7 @@ impl PendingWait {
     /// Lets an acquire keep its queue position for a while, however it ends. Call it directly before
     /// ending the call.
     pub(crate) fn keep_place(&self, absence: Absence) {
-        if let (WaitKind::Acquire { can_return: true }, Registration::Begun(id)) =
+        if let (WaitKind::Acquire { can_return: true, .. }, Registration::Begun(id)) =
             (self.what, &self.registration)
         {
             self.service.backend.keep_place(*id, absence);
@@ -190,6 +196,11 @@ impl PendingWait {
             self.service
                 .problem_from_view(&self.key, |view, at| timeouts::wait(&self.key, after, trouble, view, at)),
         )
+    }
+
+    /// Whether this is an acquire with the field `direct`.
+    pub(crate) fn is_direct(&self) -> bool {
+        matches!(self.what, WaitKind::Acquire { is_direct: true, .. })
     }
 
     /// Whether this is an acquire rather than a wait.

@@ -13,7 +13,7 @@ use lease::{
     Claim, Command, CredentialId, DEADLINE_DEFAULT, Key, Name, Namespace, Outcome, RETRY_AFTER_MIN, Refusal,
     Revision, Table,
 };
-use replica::{Answer, PoolRequest, Proposal, Reading, ReplyFn, Unavailable, WaitOutcome};
+use replica::{AcquireOptions, Answer, PoolRequest, Proposal, Reading, ReplyFn, Unavailable, WaitOutcome};
 
 use super::LegacySpelling;
 use super::legacy_keys::{self, LegacyKeys};
@@ -198,7 +198,7 @@ impl LegacySpelling {
             if is_spelt {
                 take_over(&backend, &known, credential, &claim.key, None);
             }
-            backend.acquire(credential, claim, None, reply)
+            backend.acquire(credential, claim, AcquireOptions::default(), reply)
         })
     }
 
@@ -227,7 +227,7 @@ impl LegacySpelling {
             if is_spelt {
                 take_over(&backend, &known, credential, &claim.key, Some(pool.slots));
             }
-            backend.acquire(credential, claim, Some(pool), reply)
+            backend.acquire(credential, claim, AcquireOptions { pool: Some(pool), is_direct: false }, reply)
         })
     }
 

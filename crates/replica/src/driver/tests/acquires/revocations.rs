@@ -49,7 +49,12 @@ fn submit_claim(rig: &Rig, name: &str) -> oneshot::Receiver<Answer> {
 fn acquire(rig: &Rig, pool: Option<crate::PoolRequest>) -> oneshot::Receiver<Answer> {
     let (sender, answered) = oneshot::channel();
     let claim = Claim { holder: Holder::parse("waiter").unwrap(), ..claim() };
-    rig.shared.acquire(claim, pool, Some(ID), Box::new(move |answer| _ = sender.send(answer)));
+    rig.shared.acquire(
+        claim,
+        crate::AcquireOptions { pool, is_direct: false },
+        Some(ID),
+        Box::new(move |answer| _ = sender.send(answer)),
+    );
     answered
 }
 
