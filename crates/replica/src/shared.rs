@@ -157,8 +157,16 @@ impl Shared {
         let notifications = state.on_applied(id.term, &applied, reading, self.clock.now());
         drop(state);
         let only_extends = batch.requests.iter().all(|it| matches!(it.command, Command::Extend { .. }));
-        if !(only_extends && applied.events.is_empty() && applied.freed.is_empty()) {
+        let only_locks = batch.requests.iter().all(|it| {
+            matches!(
+                it.command,
+                Command::Claim(_) | Command::GrantNext(_) | Command::Extend { .. } | Command::Release { .. }
+            )
+        });
+        if !only_locks {
             self.commit_demand.raise(id.index);
+        } else if !(only_extends && applied.events.is_empty() && applied.freed.is_empty()) {
+            self.commit_demand.raise_soon(id.index);
         }
         notifications.send(reading);
         (applied, reading)

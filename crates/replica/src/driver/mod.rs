@@ -255,7 +255,8 @@ impl<E: Engine> Driver<E> {
             self.engine.snapshot().await;
         }
         self.publish(now);
-        self.wake_at(now, tick_at)
+        let notice_at = if self.role.leads() { self.shared.commit_demand.advance(now) } else { None };
+        notice_at.into_iter().fold(self.wake_at(now, tick_at), Mono::min)
     }
 
     fn reclaim_unused(&mut self, now: Mono) {
