@@ -15,6 +15,7 @@
 //! suffix `+stops` checks the order of waiters across clean stops and closed requests. The suffix
 //! `+slow` counts the needless elections of far, paused and slowly writing members. The suffix
 //! `+jobs` calls a job with named occurrences. The suffix `+keys` locks through etcd's API.
+//! `ideal+direct` and `both+direct` are `+locks` with direct acquires.
 
 use std::collections::BTreeMap;
 use std::fmt;

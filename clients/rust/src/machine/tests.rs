@@ -7,6 +7,7 @@ mod cluster;
 mod cluster_binding;
 mod connections;
 mod cooldowns;
+mod direct;
 mod late_responses;
 mod lease_sets;
 mod model;

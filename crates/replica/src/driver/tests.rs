@@ -22,7 +22,9 @@ use crate::log::DiskFull;
 use crate::membership::contact::Contact;
 use crate::membership::members::{MemberChange, MemberChangeError, MemberView};
 use crate::network::{ResponseFuture, SendError};
-use crate::peer::peer_messages::{PeerRequest, decode_request};
+use crate::peer::peer_messages::{
+    PeerRequest, PeerResponse, SyncResponse, WaiterChange, WaiterUpdate, decode_request, encode_response,
+};
 use crate::request::{Proposal, Read};
 
 /// An engine that records requests and never responds.
@@ -32,6 +34,8 @@ struct SilentEngine {
     asked: Arc<Mutex<Vec<Vec<u8>>>>,
     /// Whether `forward_extends` fails at once, instead of acting like `ask`.
     refuses_extends: bool,
+    /// Whether it responds to a sync request, and ends the acquire in it.
+    ends_acquires: bool,
 }
 
 impl Engine for SilentEngine {
@@ -60,7 +64,21 @@ impl Engine for SilentEngine {
     }
 
     fn ask(&self, _: u64, frame: Vec<u8>, _: Duration) -> ResponseFuture {
-        self.asked.lock().unwrap().push(frame);
+        self.asked.lock().unwrap().push(frame.clone());
+        if self.ends_acquires
+            && let Ok(PeerRequest::Sync(request)) = decode_request(&frame)
+            && let [WaiterChange::Joins { id, .. }] = request.changes[..]
+        {
+            let updates = vec![WaiterUpdate::Answer(id, Answer::Unknown)];
+            let response = SyncResponse {
+                known: true,
+                session_id: 7,
+                next_change: request.from + 1,
+                from: request.next_update,
+                updates,
+            };
+            return Box::pin(ready(Ok(encode_response(&PeerResponse::Sync(response)))));
+        }
         Box::pin(pending())
     }
 
@@ -141,6 +159,31 @@ fn expired_absent_waiter_does_not_spin_the_driver() {
     assert!(shared.state().queue.next_absent().is_some(), "the waiter stays until the next scan");
     step_at(wake_at);
     assert_eq!(shared.state().queue.next_absent(), None);
+}
+
+/// The leader drops an idle session, and would reject the next request of its registration.
+#[test]
+fn idle_follower_registers_again_before_its_next_acquire() {
+    let clock = Arc::new(ManualClock(Mutex::new(Mono(0))));
+    let shared =
+        Arc::new(Shared::new(Arc::clone(&clock) as Arc<dyn Clock>, Table::new(0), Window::default()));
+    let leadership = Leadership { term: 1, leader: Some(2), ..Leadership::default() };
+    let engine = SilentEngine { leadership, ends_acquires: true, ..SilentEngine::default() };
+    let asked = Arc::clone(&engine.asked);
+    let me = MemberIdentity { member: 1, incarnation: 1 };
+    let mut driver = Driver::new(Arc::clone(&shared), engine, me, SnapshotTrigger::never());
+    let sessions = [0, 1_000, 4_000].map(|at_ms| {
+        *clock.0.lock().unwrap() = Mono(0).after(Ttl::from_millis(at_ms));
+        step(&mut driver);
+        shared.acquire(claim(), Default::default(), None, Box::new(drop));
+        step(&mut driver);
+        driver.poll_outcomes(&mut Context::from_waker(std::task::Waker::noop()));
+        step(&mut driver);
+        let frame = asked.lock().unwrap().pop().unwrap();
+        let Ok(PeerRequest::Sync(request)) = decode_request(&frame) else { panic!() };
+        request.session_id
+    });
+    assert_eq!(sessions, [0, 7, 0]);
 }
 
 fn step(driver: &mut Driver<SilentEngine>) -> Mono {

@@ -155,6 +155,23 @@ fn overdue_acquire_is_cancelled_once_and_still_answered() {
     assert_eq!(next, None);
 }
 
+#[test]
+fn direct_acquire_is_answered_after_its_cancel() {
+    let (service, outbox, now) = (mute(), Outbox::new(), Instant::now());
+    let [namespace, name, holder] = ["default", "a", "h"].map(str::to_owned);
+    let direct = api::wire::Acquire { namespace, name, holder, direct: Some(true), ..Default::default() };
+    let direct = service.acquire(&crate::identity::Caller::anyone(), direct, |_| {}).unwrap().0;
+    let serial = outbox.begin(1, Kind::Wait, None).unwrap();
+    outbox.attach(1, serial, direct, None);
+    outbox.attach(2, outbox.begin(2, Kind::Wait, None).unwrap(), acquire(&service), None);
+    assert!(outbox.cancel_direct(2, now).is_none());
+    assert!(matches!(outbox.cancel_direct(1, now + CANCEL_SLACK), Some(Some(_))));
+    assert!(matches!(outbox.cancel_direct(1, now), Some(None)));
+    assert_eq!(outbox.overdue(now).1, Some(now + CANCEL_SLACK));
+    outbox.finish(1, serial, done());
+    assert!(outbox.pop().is_some());
+}
+
 /// A claim that may be in flight must not be reported as failed.
 #[test]
 fn closing_session_awaits_its_cancelled_acquires() {
