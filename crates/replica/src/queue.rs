@@ -118,9 +118,9 @@ struct Acquire {
     is_begun: bool,
     /// See `direct`.
     is_direct: bool,
-    /// The slot that a claim in flight takes for this acquire.
-    claimed_slot: Option<u32>,
-    /// The grant of the short first claim, or of `claimed_slot`, while a claim is pending.
+    /// Set only on the leader, while the waiter has an offer.
+    slot_claim: Option<Box<direct::SlotClaim>>,
+    /// The grant of the short first claim, while the claim for the full ttl is pending.
     won: Option<GrantInfo>,
     /// The credential that authorized the acquire.
     credential: Option<CredentialId>,
@@ -194,7 +194,7 @@ impl Queue {
                 given_up,
                 is_begun,
                 is_direct: false,
-                claimed_slot: None,
+                slot_claim: None,
                 won,
                 credential: None,
             },
@@ -221,9 +221,8 @@ impl Queue {
         self.forget_places();
         self.arrivals.clear();
         self.acquires.retain(|_, acquire| acquire.via.is_none());
-        for acquire in self.acquires.values_mut().filter(|acquire| acquire.claimed_slot.is_some()) {
-            acquire.claimed_slot = None;
-            acquire.won = None;
+        for acquire in self.acquires.values_mut() {
+            acquire.slot_claim = None;
         }
         let due = self.resend_all();
         self.restore_places(places, led_at);

@@ -19,7 +19,7 @@ pub enum Answer {
     Slot {
         /// The slot's number.
         slot: u32,
-        /// The grant of the slot's lease. It is always reported as unconfirmed.
+        /// The grant of the slot's lease. Only a direct acquire can get it confirmed.
         grant: GrantInfo,
         /// The state that the answer is based on.
         at: Reading,

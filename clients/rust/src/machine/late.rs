@@ -67,7 +67,7 @@ impl Machine {
     }
 
     /// Whether an unanswered claim, or a late attempt, can still report a grant on this connection.
-    /// A pending acquire does not count: it leaves the queue when its connection is closed.
+    /// A pending acquire does not count: its next attempt returns any grant that it has won.
     pub(super) fn may_report_grant(&self, link: LinkId) -> bool {
         let ops = self.frames.values().filter(|(_, on)| *on == link).filter_map(|(id, _)| self.ops.get(id));
         self.expects_late_response(link) || ops.filter(|op| !op.is_acquire()).any(|op| takes_lease(&op.ask))

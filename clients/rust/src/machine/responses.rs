@@ -159,11 +159,11 @@ impl Machine {
         call: &Call,
         grant: wire::Grant,
     ) -> NextStep {
-        let is_confirmed = attempt.is_direct && !Self::must_confirm(now, attempt, &grant);
-        let slot = self.slot_of(call, &grant).filter(|_| is_confirmed);
-        let Some((slot, op)) = slot.zip(self.ops.get_mut(&id).filter(|op| !op.has_won)) else {
+        let Some(slot) = self.slot_of(call, &grant) else { return NextStep::Unconfirmed(grant) };
+        let Some(op) = self.ops.get_mut(&id) else { return NextStep::Unconfirmed(grant) };
+        if op.has_won || !attempt.is_direct || Self::must_confirm(now, attempt, &grant) {
             return NextStep::Unconfirmed(grant);
-        };
+        }
         op.slot = Some(slot.clone());
         self.leases.entry(slot.clone()).or_default();
         NextStep::Done(self.believe(now, attempt, Some(&slot), Reply::Granted(grant)))

@@ -266,9 +266,9 @@ impl Batcher {
                     builder.push(pending_grant(Command::GrantNext(grant)));
                 }
                 GrantPlacement::Before(grants) => {
-                    grants
-                        .into_iter()
-                        .for_each(|grant| builder.push(pending_grant(Command::GrantNext(grant))));
+                    for grant in grants {
+                        builder.push(pending_grant(Command::GrantNext(grant)));
+                    }
                     builder.push(next);
                 }
                 GrantPlacement::Defer => later.push(next),
@@ -391,7 +391,7 @@ impl BatchBuilder {
     }
 }
 
-/// Wraps the leader's own `GrantNext`, which has no caller and therefore no deadline.
+/// Wraps the leader's own grant to a waiter, which has no caller and therefore no deadline.
 fn pending_grant(command: Command) -> PendingCommand {
     let (Command::GrantNext(GrantNext { key, .. }) | Command::Claim(Claim { key, .. })) = &command else {
         unreachable!("the queue grants by no other command")

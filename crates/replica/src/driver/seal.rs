@@ -90,9 +90,9 @@ impl<E: Engine> Driver<E> {
         let mut grants = WaiterGrants::default();
         while over && grants.has_room() {
             let Some(grant) = queue.next_ready_grant(table) else { break };
-            grants.push(queue.command_for(grant));
+            grants.push(queue.command_for(grant, table));
         }
-        let due = queue.end_single_attempts(at);
+        let due = queue.settle_arrivals(at);
         drop(state);
         send_all(due);
         grants

@@ -67,7 +67,7 @@ impl Queue {
             answer,
             Answer::Unavailable(_) | Answer::NotBegun(_) | Answer::Unknown | Answer::Unauthenticated
         );
-        let answer = match acquire.won.filter(|_| is_open && acquire.pool.is_none()) {
+        let answer = match acquire.won.filter(|_| is_open) {
             Some(granted) => {
                 let outcome = Outcome::Granted(GrantInfo { confirmed: false, ..granted });
                 Answer::Decided { outcome, at }
@@ -117,7 +117,9 @@ impl Queue {
         let due = |acquire: Acquire| match acquire {
             Acquire { is_begun: false, .. } => (acquire.reply, Answer::NotBegun(why)),
             // Its claim may be in flight or applied.
-            Acquire { given_up: true, .. } | Acquire { place: None, .. } => (acquire.reply, Answer::Unknown),
+            Acquire { given_up: true, .. }
+            | Acquire { place: None, .. }
+            | Acquire { slot_claim: Some(_), .. } => (acquire.reply, Answer::Unknown),
             _ => (acquire.reply, Answer::Unavailable(why)),
         };
         acquires.map(due).collect()

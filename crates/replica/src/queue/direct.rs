@@ -6,11 +6,27 @@
 //! For a lease, the driver only leaves the first claim at its whole ttl. A pool's acquire joins the
 //! queue as usual, which chooses its slot. A claim of that slot then replaces the `GrantNext`.
 
-use lease::{Claim, Command, GrantInfo, GrantNext, Key};
+use lease::{Claim, Command, GrantInfo, GrantNext, Key, Table};
 
 use super::queues::QueueId;
 use super::{DueAnswer, Queue};
 use crate::response::{Answer, Reading};
+
+/// A claim in flight, which takes a slot for a direct acquire.
+pub(super) struct SlotClaim {
+    slot: u32,
+    /// A slot that its waiter was granted meanwhile, as unconfirmed. A transfer can add a second one.
+    applied: Option<(u32, GrantInfo)>,
+}
+
+impl SlotClaim {
+    /// Prefers the claim's own slot, because any other ends at its confirmation timeout.
+    pub(super) fn note_applied(&mut self, slot: u32, grant: GrantInfo) {
+        if slot == self.slot || self.applied.is_none() {
+            self.applied = Some((slot, grant));
+        }
+    }
+}
 
 impl Queue {
     /// Marks the new acquire `id` as direct, or ends that.
@@ -33,15 +49,18 @@ impl Queue {
     }
 
     /// The command that makes `grant`, which the queue has just offered.
-    pub(crate) fn command_for(&mut self, grant: GrantNext) -> Command {
-        let offered = self.offered_slot(&grant.key).filter(|(id, _)| self.is_direct(*id));
-        let Some((acquire, slot)) = offered.and_then(|(id, slot)| Some((self.acquires.get_mut(&id)?, slot)))
-        else {
-            return Command::GrantNext(grant);
-        };
-        acquire.is_direct = false;
-        acquire.claimed_slot = Some(slot);
-        Command::Claim(Claim { key: grant.key, ..acquire.claim.clone() })
+    pub(crate) fn command_for(&mut self, grant: GrantNext, table: &Table) -> Command {
+        // A confirmed grant of a pinned slot would never end if its response were lost.
+        if let Some((id, slot)) = self.offered_slot(&grant.key)
+            && self.is_direct(id)
+            && table.get(&grant.key).is_none_or(|lease| lease.pins.is_empty())
+            && let Some(acquire) = self.acquires.get_mut(&id)
+        {
+            acquire.is_direct = false;
+            acquire.slot_claim = Some(Box::new(SlotClaim { slot, applied: None }));
+            return Command::Claim(Claim { key: grant.key, ..acquire.claim.clone() });
+        }
+        Command::GrantNext(grant)
     }
 
     /// Completes the claim of the slot `key`, if one is in flight. Call it before [`Queue::settle`].
@@ -56,8 +75,8 @@ impl Queue {
     ) -> Option<DueAnswer> {
         let (id, _) = self.offered_slot(key)?;
         let acquire = self.acquires.get_mut(&id)?;
-        let slot = acquire.claimed_slot.take()?;
-        let grant = granted.or(acquire.won)?;
+        let claim = acquire.slot_claim.take()?;
+        let (slot, grant) = granted.map(|grant| (claim.slot, grant)).or(claim.applied)?;
         Some((self.take(id)?, Answer::Slot { slot, grant, at }))
     }
 

@@ -98,10 +98,10 @@ impl Queue {
         let id =
             self.queues.get(queue)?.waiter(&identity).filter(|waiter| waiter.accepts(slot))?.acquire_id();
         if let Some(acquire) = id.and_then(|id| self.acquires.get_mut(&id))
-            && acquire.claimed_slot == Some(slot)
+            && let Some(claim) = &mut acquire.slot_claim
         {
             // `settle_claim` answers it.
-            acquire.won = Some(grant);
+            claim.note_applied(slot, grant);
             return None;
         }
         let reply = id.and_then(|id| self.take(id));

@@ -60,7 +60,7 @@ impl Queue {
 
     /// Once all free slots are assigned, answers the acquires that got none and do not want to
     /// wait. The others stop being direct.
-    pub(crate) fn end_single_attempts(&mut self, at: Reading) -> Vec<DueAnswer> {
+    pub(crate) fn settle_arrivals(&mut self, at: Reading) -> Vec<DueAnswer> {
         let mut due = Vec::new();
         if self.has_ready() {
             return due;

@@ -76,10 +76,10 @@ fn single_attempt_ends_only_if_no_slot_is_left() {
     rig.finish("a/1", 0);
     rig.join_pool(1, claim("h2", 1, 1), PoolRequest { waits: false, ..TWO });
     rig.join_pool(2, claim("h3", 1, 1), PoolRequest { waits: false, ..TWO });
-    assert!(rig.queue.end_single_attempts(at).is_empty(), "the pool has not been served yet");
+    assert!(rig.queue.settle_arrivals(at).is_empty(), "the pool has not been served yet");
     let grant = rig.queue.next_ready_grant(&rig.table).unwrap();
     assert!(rig.turns().is_empty());
-    send_all(rig.queue.end_single_attempts(at));
+    send_all(rig.queue.settle_arrivals(at));
     assert_eq!(rig.answers(), [(2, Answer::NotGranted { at })]);
     rig.commit(grant);
     assert_eq!(slots(&rig), [(1, 1)]);
@@ -99,4 +99,38 @@ fn full_namespace_refuses_the_waiter() {
         rig.answers()[..],
         [(1, Answer::Decided { outcome: Outcome::Refused(Refusal::Full { .. }), .. })]
     ));
+}
+
+/// Admits a direct acquire of h1, and returns the command for its slot.
+fn offer_direct(rig: &mut Rig) -> Command {
+    rig.add(1, claim("h1", 1, 1), Some(TWO));
+    rig.queue.set_direct(1, true);
+    assert!(rig.queue.admit_to_pool(1, 1, &rig.table, Reading::default()).unwrap().is_none());
+    let grant = rig.queue.next_ready_grant(&rig.table).unwrap();
+    rig.queue.command_for(grant, &rig.table)
+}
+
+#[test]
+fn direct_acquire_learns_of_its_claimed_slot_despite_another_grant() {
+    let mut rig = Rig::upgraded();
+    let own = offer_direct(&mut rig);
+    rig.apply(vec![Command::Claim(Claim { key: key("a/1"), ..claim("h1", 1, 1) }), own]);
+    send_all(rig.queue.settle_claim(&key("a/0"), None, Reading::default()));
+    assert_eq!(slots(&rig), [(1, 0)]);
+}
+
+#[test]
+fn stop_during_the_claim_of_a_slot_is_unknown() {
+    let mut rig = Rig::upgraded();
+    offer_direct(&mut rig);
+    send_all(rig.queue.drain(Unavailable::Stopping));
+    assert_eq!(rig.answers(), [(1, Answer::Unknown)]);
+}
+
+#[test]
+fn pinned_slot_needs_a_confirmation() {
+    let mut rig = Rig::upgraded();
+    let entity = lease::Entity::parse("machine-0").unwrap();
+    rig.apply(vec![Command::Pin { key: key("a/0"), entity, why: lease::Reason::parse("repair").unwrap() }]);
+    assert!(matches!(offer_direct(&mut rig), Command::GrantNext(_)));
 }
