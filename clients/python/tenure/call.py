@@ -19,7 +19,7 @@ from . import timers
 from .cancel import CancelScope
 from .clock import MS, SECOND, Clock
 from .link import Link, Reply
-from .links import SCHEDULES_SINCE, Links, pause, waiter_pause
+from .links import DIRECT_SINCE, SCHEDULES_SINCE, Links, pause, waiter_pause
 from .outcome import (
     EFFECTS,
     TenureError,
@@ -208,6 +208,8 @@ class Call:
         body, not_after = self._timed(sent_at)
         if self.verb != "acquire" or self._links.cluster_version < SCHEDULES_SINCE:
             body.pop("standby", None)  # The member would refuse the field.
+        if self.verb == "acquire" and self._links.cluster_version >= DIRECT_SINCE:
+            body["direct"] = True
         if delay_ms := self._allowed_delay_ms(link, sent_at):
             body["patience_ms"] = delay_ms
         attempt = Attempt(sent_at, not_after, delay_ms * MS)

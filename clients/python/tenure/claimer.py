@@ -112,8 +112,7 @@ class Claimer:
             if no.code != "still_held" or body.get("timeout_ms") != TIMEOUT_MS_MAX:
                 raise
         finally:
-            if body.get("slots") is None:
-                self.keys.listen(keys, call)
+            self.keys.listen(keys, call)
             for key in keys:
                 key.asked = body
                 key.loose = max(key.loose, call.loose)
@@ -159,7 +158,7 @@ class Claimer:
             key = await self.keys.reserve(request, ends)
         else:
             # The cluster gives each instance at most one slot.
-            key = Key(request.namespace, request.name, request.instance, request.holder)
+            key = Key(request.namespace, request.name, request.instance, request.holder, busy=True)
         release = None
         try:
             while True:
@@ -207,7 +206,9 @@ class Claimer:
     async def _check_pool_size(self, request: Request) -> None:
         namespace, name = beyond = (request.namespace, f"{request.name}/{request.slots}")
         with contextlib.suppress(TenureError):
-            held = (await self.channel.ask("get", namespace=namespace, name=name)).get("held")
+            # The warning is only advice, so the read needs no quorum.
+            lease = await self.channel.ask("get", namespace=namespace, name=name, stale=True)
+            held = lease.get("held")
             if held and beyond not in self._reported:
                 self._reported.add(beyond)
                 _log.warning(

@@ -56,6 +56,8 @@ class Key:
     token: int = 0
     #: The highest token that a late reply has reported, until the cleanup releases it.
     late_token: int = 0
+    #: The lease of that token. In a pool, each attempt can win another slot.
+    late_name: str = ""
     #: Whether a late reply has reported a grant since the latest claim or acquire.
     has_late_grant: bool = False
     #: The number of abandoned attempts that can still get a reply.
@@ -154,6 +156,8 @@ class Keys:
             if verdict is Verdict.DONE:
                 grant = answer["grants"][index] if "names" in call.body else answer
                 key.late_token = max(key.late_token, grant["token"])
+                if key.late_token == grant["token"]:
+                    key.late_name = grant["name"]
                 key.has_late_grant = True
             elif call.verb == "claim" and verdict in (Verdict.DOUBT, Verdict.NONSENSE):
                 # The claim may have arrived only now, after the search for its grant.
@@ -187,10 +191,10 @@ class Keys:
                 await self._insist("release", release)
             token, key.late_token = key.late_token, 0
             if token > key.token:
-                release = key.body(token)
+                release = key.body(token) | {"name": key.late_name}
                 continue
             key.released.set()
-            # A slot is never granted confirmed, so a lost one soon ends by itself.
+            # A slot whose reply is lost ends by itself: it is unconfirmed, or has a short ttl.
             if key.asked.get("slots") is not None:
                 await self._channel.sleep_until(key.loose)
                 break

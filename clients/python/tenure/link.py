@@ -89,6 +89,8 @@ class Link:
         self._listeners: dict[int, asyncio.Future[Reply]] = {}
         #: The frames of unanswered claims.
         self._claims: set[int] = set()
+        #: The frames of unanswered direct acquires. They get a reply even after `cancelled`.
+        self._direct: set[int] = set()
         #: The frame that each unanswered `cancel` names, by the frame of the `cancel`.
         self._cancels: dict[int, int] = {}
         self._outbox: asyncio.Queue[str] = asyncio.Queue()
@@ -183,6 +185,8 @@ class Link:
             self._streams[frame] = Stream()
         if verb == "claim":
             self._claims.add(frame)
+        if body.get("direct"):
+            self._direct.add(frame)
         return frame, future
 
     def listen(self, frame: int) -> asyncio.Future[Reply]:
@@ -323,6 +327,7 @@ class Link:
 
     def _notify_listener(self, frame: int, reply: Reply) -> None:
         self._claims.discard(frame)
+        self._direct.discard(frame)
         if (listener := self._listeners.pop(frame, None)) is not None:
             listener.set_result(reply)
 
@@ -330,7 +335,7 @@ class Link:
         if reply is not None:
             self._notify_listener(frame, reply)
             cancelled = self._cancels.pop(frame, None)
-            if cancelled is not None and "cancelled" in reply:
+            if cancelled is not None and "cancelled" in reply and cancelled not in self._direct:
                 self._notify_listener(cancelled, None)
         future, stream = self._pending.pop(frame, None), self._streams.get(frame)
         if future is not None and not future.done():

@@ -43,6 +43,8 @@ OUTAGE_LOG_SECONDS = 60.0
 TOKEN_POLL_SECONDS = 2.0
 #: The first cluster version with schedules, standbys, and reports of timeouts.
 SCHEDULES_SINCE = 10
+#: The first cluster version with direct acquires, which can take a free lease in one log entry.
+DIRECT_SINCE = 11
 PORT_DEFAULT = 7400
 CLOSED = "this session is closed; open another"
 #: A path that needs no escaping, and that no proxy normalizes.

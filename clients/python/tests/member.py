@@ -27,6 +27,7 @@ class ReceivedCall:
         ttl_ms: int | None = None,
         confirmed: bool = True,
         extend_after_ms: int = 0,
+        slot: int | None = None,
     ) -> None:
         ttl_ms = ttl_ms or self.body["ttl_ms"]
         hold_ms = ttl_ms * 98 // 100 if confirmed else 0
@@ -35,6 +36,8 @@ class ReceivedCall:
             "name": self.body["name"],
             "token": str(token),
         }
+        if slot is not None:
+            where |= {"name": f"{where['name']}/{slot}", "slot": slot}
         times = {
             "ttl_ms": ttl_ms,
             "hold_ms": hold_ms,

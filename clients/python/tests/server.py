@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import functools
+import itertools
 import os
 import pathlib
 import signal
@@ -129,6 +130,16 @@ class SessionTest(ServerTest, unittest.IsolatedAsyncioTestCase):
 
     async def queued(self, name: str, waiters: int = 1) -> None:
         await asyncio.to_thread(self.server.wait_for_queue, name, waiters)
+
+    async def grants_directly(self) -> None:
+        """Waits for the end of the new leader's grace, in which no acquire is direct."""
+        async with asyncio.timeout(30):
+            for number in itertools.count():
+                pool = {"namespace": "default", "name": f"{self.name}/probe/{number}", "slots": 1}
+                owner = {"holder": "probe", "instance": "1", "seq": "1", "ttl_ms": 1_000}
+                if (await self.other._channel.ask("acquire", **pool, **owner))["confirmed"]:
+                    return
+                await asyncio.sleep(0.05)
 
     async def revoke(self, guard: tenure.Guard) -> None:
         await self.other.revoke(guard.name, guard.token, now=True)

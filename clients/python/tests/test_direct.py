@@ -1,0 +1,114 @@
+"""A direct acquire takes a free lease or slot without a confirmation."""
+
+import asyncio
+import time
+import unittest
+from unittest import mock
+
+from member import Member, ReceivedCall
+from server import SessionTest
+from test_session import session_with
+
+import tenure
+
+
+def member_of(cluster_version: int) -> Member:
+    member = Member()
+    member.welcome["cluster_version"] = cluster_version
+    return member
+
+
+async def released(member: Member) -> ReceivedCall:
+    release = await member.asked("release")
+    await release.reply({"released": release.body})
+    return release
+
+
+class Rules(unittest.IsolatedAsyncioTestCase):
+    async def test_direct_needs_cluster_version_11(self) -> None:
+        for version, expected in ((10, None), (11, True)):
+            async with session_with(member := member_of(version)) as session:
+                hold = asyncio.create_task(session.hold("a"))
+                acquire = await member.asked("acquire")
+                await acquire.grant()
+                await hold
+                self.assertIs(acquire.body.get("direct"), expected)
+
+    async def test_confirmed_slot_needs_only_a_stale_read(self) -> None:
+        async with session_with(member := member_of(11)) as session:
+            hold = asyncio.create_task(session.hold("a", slots=2, value="v"))
+            first = await member.asked("acquire")
+            await first.refuse("late")
+            again = await member.asked("acquire")
+            self.assertGreater(int(again.body["seq"]), int(first.body["seq"]))
+            self.assertEqual(again.body["value"], "v")
+            await again.grant(slot=1)
+            self.assertTrue((await hold).is_held())
+            self.assertIs((await member.asked("get")).body.get("stale"), True)
+
+    async def test_grant_after_cancelled_is_released(self) -> None:
+        for slots, slot, name in ((None, None, "a"), (2, 1, "a/1")):
+            async with session_with(member := member_of(11)) as session:
+                hold = asyncio.create_task(session.hold("a", slots=slots))
+                acquire = await member.asked("acquire")
+                hold.cancel()
+                await (await member.asked("cancel")).reply({"cancelled": {}})
+                await acquire.grant(slot=slot)
+                body = (await released(member)).body
+                self.assertEqual((body["name"], body["instance"]), (name, acquire.body["instance"]))
+
+    async def test_late_slot_is_released_after_the_held_one(self) -> None:
+        async with session_with(member := member_of(11)) as session:
+            hold = asyncio.create_task(session.hold("a", slots=2))
+            first = await member.asked("acquire")
+            link = await session._channel.links.get()
+            link.send("claim", {})  # An unanswered claim keeps the link open.
+            await member.asked("claim")
+            link.leave("the test has replaced it")
+            await (await member.asked("acquire")).grant(token=7, slot=0)
+            guard = await hold
+            await member.asked("get")
+            await first.grant(token=8, slot=1)
+            await link.await_listeners()
+            release = asyncio.create_task(guard.release())
+            for expected in (("a/0", "7"), ("a/1", "8")):
+                body = (await released(member)).body
+                self.assertEqual((body["name"], body["token"]), expected)
+            await release
+
+
+class RealServer(SessionTest):
+    async def asyncSetUp(self) -> None:
+        await super().asyncSetUp()
+        await self.grants_directly()
+
+    async def test_free_lease_needs_no_confirmation(self) -> None:
+        link = await self.session._channel.links.get()
+        for slots in (None, 2):
+            with mock.patch.object(link, "send", wraps=link.send) as send:
+                async with self.session.hold(self.name, slots=slots, value="v", ttl=30) as guard:
+                    held = (await self.other.get(guard.name)).held
+            self.assertEqual(held and held.value, "v")
+            verbs = [call.args[0] for call in send.call_args_list if call.args[0] != "get"]
+            self.assertEqual(verbs, ["acquire", "release"])
+
+    async def test_cancelled_call_leaves_no_lease(self) -> None:
+        # Only the late reply may find the grant, not the search.
+        self.enterContext(mock.patch("tenure.call.NOT_AFTER_MARGIN_MS", 3_600_000))
+        for step in range(80):
+            name, slots = f"{self.name}/{step}", step % 2 or None
+            hold = asyncio.create_task(self.session.hold(name, slots=slots, ttl=30))
+            await asyncio.sleep(0)
+            time.sleep(step / 20_000)  # Blocks the loop, so that the call cannot complete.
+            hold.cancel()
+            await asyncio.wait([hold])
+            await (await self.other.hold(name, slots=slots, timeout=20)).release()
+
+    async def test_close_during_a_call_leaves_no_slot(self) -> None:
+        for step in range(20):
+            async with tenure.connect(self.server.address) as closing:
+                hold = asyncio.create_task(closing.hold(self.name, slots=1, ttl=30))
+                await asyncio.sleep(0)
+                time.sleep(step / 5_000)
+            await asyncio.gather(hold, return_exceptions=True)
+            await (await self.other.claim(f"{self.name}/0")).release()
