@@ -13,15 +13,16 @@ from collections.abc import Callable
 from http import HTTPStatus
 from typing import Any
 
-from websockets.asyncio.client import ClientConnection
 from websockets.asyncio.client import connect as connect_websocket
-from websockets.exceptions import InvalidStatus, WebSocketException
+from websockets.exceptions import ConnectionClosedOK, InvalidStatus, WebSocketException
 
 from . import native, timers
 from .credentials import Credentials
 from .dial import Resolver, dial
+from .fork import process
 from .outcome import STANDING
 from .tickets import keep_ticket
+from .websocket import Socket
 
 AGENT = "tenure-python 0.1.2"
 HELLO = {"version": 1, "agent": AGENT}
@@ -48,16 +49,6 @@ class MemberNotReady(ConnectionError):
     """The upgrade got a 503, for example while the member fetches a JWT's new signing key."""
 
 
-class Socket(ClientConnection):
-    """Remembers why its transport ended: a member rejects our certificate after the TLS
-    handshake."""
-
-    def connection_lost(self, exc: Exception | None) -> None:
-        super().connection_lost(exc)
-        if exc is not None and self.protocol.handshake_exc is not None:
-            self.protocol.handshake_exc.__cause__ = exc
-
-
 class Stream:
     """What a watch receives: lists of events, then the reply that ended it."""
 
@@ -72,7 +63,7 @@ class Link:
 
     def __init__(
         self,
-        socket: ClientConnection,
+        socket: Socket,
         credentials: Credentials,
         lost: Callable[["Link"], None],
         going: Callable[["Link", float], None],
@@ -93,10 +84,8 @@ class Link:
         self._direct: set[int] = set()
         #: The frame that each unanswered `cancel` names, by the frame of the `cancel`.
         self._cancels: dict[int, int] = {}
-        self._outbox: asyncio.Queue[str] = asyncio.Queue()
-        self._tasks = [
-            asyncio.create_task(run()) for run in (self._read, self._write, self._keep_alive)
-        ]
+        self._process = process()
+        self._tasks = [asyncio.create_task(run()) for run in (self._await_close, self._keep_alive)]
         self._probe: asyncio.Task[None] | None = None
         self._closing: asyncio.Task[None] | None = None
         #: The delay in seconds after which the session should use another member, if this one asked
@@ -124,8 +113,8 @@ class Link:
         authority, slash, prefix = address.removeprefix("https://").partition("/")
         host, _, port = authority.rpartition(":")
 
-        async def upgrade(connection: sockets.socket) -> ClientConnection:
-            return await connect_websocket(
+        async def upgrade(connection: sockets.socket) -> Socket:
+            socket = await connect_websocket(
                 f"{'wss' if secured else 'ws'}://{authority}{slash}{prefix}/v1/session",
                 sock=connection,
                 additional_headers={"Authorization": f"Bearer {token}"} if token else None,
@@ -138,6 +127,8 @@ class Link:
                 proxy=None,
                 create_connection=Socket,
             )
+            assert isinstance(socket, Socket)
+            return socket
 
         try:
             async with timers.timeout(within):
@@ -165,7 +156,9 @@ class Link:
 
     # No call may be sent before the member has identified its cluster.
     async def _greet(self) -> None:
-        reply = await self.send("hello", HELLO)[1]
+        _, welcome = self.send("hello", HELLO)
+        self._socket.deliver_to(self._receive)
+        reply = await welcome
         if reply is None:
             raise ConnectionError(self.cause)
         if "welcome" not in reply:
@@ -206,7 +199,8 @@ class Link:
         self._pending.pop(frame, None)
         if stream := self._streams.pop(frame, None):
             stream.queue.put_nowait(None)  # Wakes its reader.
-        if frame in self._standing:
+        # A forked child must not write to its parent's connection.
+        if frame in self._standing and self._process == process():
             self._standing.discard(frame)
             self._cancels[self._post({"cancel": {"id": frame}})] = frame
 
@@ -273,23 +267,22 @@ class Link:
 
     def _post(self, call: dict[str, Any]) -> int:
         self._last += 1
-        self._outbox.put_nowait(json.dumps({"id": self._last, "call": call}))
+        self._socket.post(json.dumps({"id": self._last, "call": call}))
         return self._last
 
-    async def _write(self) -> None:
+    async def _await_close(self) -> None:
         try:
-            while True:
-                await self._socket.send(await self._outbox.get())
-        except (OSError, WebSocketException) as error:
-            self.lose(str(error))
-
-    async def _read(self) -> None:
-        try:
-            async for text in self._socket:
-                self._take(json.loads(text, object_hook=u64s_read))
+            # The socket delivers all messages by itself, so this only reports the close.
+            await self._socket.recv()
+        except ConnectionClosedOK:
             self.lose(f"closed by the server {self._socket.close_reason or ''}".strip())
         except (OSError, WebSocketException) as error:
             self.lose(str(error))
+
+    def _receive(self, message: bytearray) -> None:
+        try:
+            if self.is_open():
+                self._take(_decoder.decode(message.decode()))
         except (ValueError, KeyError, TypeError, AttributeError, RecursionError) as error:
             self.lose(f"a frame that cannot be read: {error!r}")
 
@@ -370,3 +363,6 @@ def u64s_read(fields: dict[str, Any]) -> dict[str, Any]:
         if isinstance(fields.get(field), str):
             fields[field] = int(fields[field])
     return fields
+
+
+_decoder = json.JSONDecoder(object_hook=u64s_read)
