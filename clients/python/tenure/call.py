@@ -56,7 +56,7 @@ class Attempt:
     delay_max: int = 0
 
 
-@dataclass(frozen=True)
+@dataclass
 class Abandoned:
     """An attempt of a claim or acquire whose reply the call has not used."""
 
@@ -99,6 +99,7 @@ class Call:
             if verb == "extend":
                 self._slow_patience = ttl / 4
         self._patience = min(PATIENCE_MAX, patience or math.inf)
+        #: Oldest first.
         self._unanswered: list[Attempt] = []
         #: The frames of overdue attempts on earlier links. Their success still counts.
         self._overdue: list[tuple[Link, int]] = []
@@ -124,7 +125,8 @@ class Call:
         finally:
             for link, frame in self._overdue:
                 link.forget(frame)
-            self.loose = max([self.loose, *(one.not_after for one in self._unanswered)])
+            for attempt in self._unanswered:
+                self.loose = max(self.loose, attempt.not_after)
 
     def abandoned(self) -> list[Abandoned]:
         """The attempts that can still report a grant, once `run` has ended."""
@@ -195,6 +197,8 @@ class Call:
 
     async def link(self) -> Link:
         """Waits for a connection, until the deadline."""
+        if link := self._links.current():
+            return link
         while True:
             try:
                 async with timers.timeout(self._left()):
@@ -219,12 +223,12 @@ class Call:
         self.frame = (link, frame)
         if "seq" in body:
             self._unjudged[attempt] = Abandoned(link.listen(frame), not_after - sent_at)
-        timeout = attempt.delay_max + self._timeout()
-        overdue = NEVER if self.verb in ("acquire", "wait") else sent_at + timeout
+        delayed = sent_at + attempt.delay_max
+        overdue = NEVER if self.verb in ("acquire", "wait") else delayed + self._timeout()
         try:
             while not reply.done():
                 self._check_time()
-                await timers.wait([reply], self._left(overdue))
+                await link.await_reply(frame, self._left(overdue))
                 if not reply.done() and self._clock.now() >= overdue:
                     overdue = self._clock.now() + int(self._patience * SECOND)
                     if len(self._links.endpoints) > 1:
@@ -264,7 +268,7 @@ class Call:
     # Forgets the expired attempts of an acquire. If one of them has won a grant, the next attempt
     # returns it.
     def _settle(self, now: int) -> None:
-        if self.verb == "acquire":
+        if self.verb == "acquire" and self.frame is not None:
             self.loose = max(
                 [self.loose, *(one.not_after for one in self._unanswered if one.not_after <= now)]
             )
@@ -280,7 +284,7 @@ class Call:
         now = self._clock.now()
         self._unjudged.pop(attempt, None)
         others = [one for one in self._unanswered if one is not attempt]
-        since = min((one.sent_at for one in others), default=None)
+        since = others[0].sent_at if others else None
         verdict, answer = judge(self.verb, self.body, reply, since, now)
         if verdict is Verdict.NONSENSE:
             # The reply is unusable, so the attempt still counts as unanswered.

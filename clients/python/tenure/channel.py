@@ -32,6 +32,8 @@ class Channel:
         self.stepping_down_since: int | None = None
         self._generated_holder = generated()
         self._seq = 0
+        #: Starts the tasks that extend the grants.
+        self.timer = timers.SharedTimer()
         #: The loop that has used the channel last.
         self.loop: asyncio.AbstractEventLoop | None = None
 
@@ -111,4 +113,4 @@ class Channel:
     async def sleep_until(self, instant: int) -> None:
         """Sleeps in short steps, because the loop's clock can be slower, or stop in a suspend."""
         while left := self.until(instant):
-            await timers.sleep(min(left, 1.0))
+            await timers.sleep(min(left, timers.STEP_SECONDS))

@@ -57,6 +57,8 @@ class Grant:
         self._keys = keys
         self._has_ended = False
         self._extend_started = 0
+        #: The task that extends the grant. A short hold ends before a timer starts that task.
+        self._keeper: asyncio.Task[None] | None = None
         self._start()
 
     @property
@@ -101,7 +103,7 @@ class Grant:
         self._has_ended = True
         self.ended_at = self.key.stood_until = min(self.safe_until, self.channel.clock.now())
         self.belief.end(lost)
-        self._keeper.cancel()
+        self._stop_extends()
         for listener in list(self.listeners):
             listener()
 
@@ -132,7 +134,7 @@ class Grant:
             self._margin = int(stop_margin * SECOND)
             watch = asyncio.create_task(self._watch_margin())
             self.listeners.append(watch.cancel)
-            self._keeper.cancel()
+            self._stop_extends()
             self._start()
 
     def give_up(
@@ -176,7 +178,16 @@ class Grant:
         self.belief.extended(sent_at, self.channel.clock.now(), grant)
 
     def _start(self) -> None:
+        seconds = self.channel.until(min(self._extend_at(), self.safe_until))
+        self._cancel_start = self.channel.timer.call_within(seconds, self._start_keeper)
+
+    def _start_keeper(self) -> None:
         self._keeper = asyncio.create_task(self._keep())
+
+    def _stop_extends(self) -> None:
+        self._cancel_start()
+        if self._keeper is not None:
+            self._keeper.cancel()
 
     def _announce_doom(self) -> None:
         for listener in list(self.doom_listeners):
@@ -216,15 +227,15 @@ class Grant:
     async def _call_end(self, verb: str, fields: Fields, cooldown_end: int) -> None:
         body, ttl = self.key.body(self.belief.token) | fields, self.ttl
         ends = self.channel.after(DEADLINE_SECONDS)
-        with contextlib.ExitStack() as stack:
-            if fields.get("cooldown_ms"):
-                # If a job's release fails, the job runs again. The lease clock stands still in an
-                # outage, so the grant can outlast the belief by any time.
-                ends = max(ends, cooldown_end + SECOND if self.is_job else self.safe_until)
-                ttl = min(ttl, COOLDOWN_TTL_MAX)
-                stack.enter_context(self.channel.links.urging(ttl))
-                if self.is_job:
-                    stack.enter_context(self.channel.waiting())
+        if fields.get("cooldown_ms"):
+            # If a job's release fails, the job runs again. The lease clock stands still in an
+            # outage, so the grant can outlast the belief by any time.
+            ends = max(ends, cooldown_end + SECOND if self.is_job else self.safe_until)
+            ttl = min(ttl, COOLDOWN_TTL_MAX)
+            waiting = self.channel.waiting() if self.is_job else contextlib.nullcontext()
+            with self.channel.links.urging(ttl), waiting:
+                await self.channel.call(verb, body, ttl=ttl, ends=ends).run()
+        else:
             await self.channel.call(verb, body, ttl=ttl, ends=ends).run()
 
     async def _watch_margin(self) -> None:

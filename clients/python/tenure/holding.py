@@ -3,6 +3,7 @@ loss, cancellation of work, and the end of a `with` block."""
 
 import asyncio
 import contextlib
+import functools
 import inspect
 import logging
 import threading
@@ -10,7 +11,7 @@ from collections.abc import Awaitable, Callable, Coroutine, Iterator
 from types import TracebackType
 from typing import Any, Self, TypeVar
 
-from . import blocks
+from . import blocks, timers
 from .belief import Lost
 from .blocks import Block
 from .cancel import CancelScope
@@ -208,8 +209,10 @@ class Holding:
     async def _give_up(self, verb: str, fields: Fields) -> list[tuple[Grant, TenureError]]:
         """Ends all beliefs at once, and returns the failures. The calls survive a cancellation."""
         calls = {grant: call for grant in self._grants if (call := grant.give_up(verb, fields))}
-        if calls:
-            await asyncio.wait(calls.values())
+        for call in calls.values():
+            ended = call.get_loop().create_future()
+            call.add_done_callback(functools.partial(timers.wake, ended))
+            await ended
         return [(grant, error) for grant, call in calls.items() if (error := call.result())]
 
     async def _end(self, verb: str, fields: Fields) -> None:

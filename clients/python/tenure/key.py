@@ -108,8 +108,11 @@ class Keys:
     async def reserve(self, request: Request, ends: int | None) -> Key:
         """A key for a new claim, which must end with `leave`."""
         namespace, name, holder = request.namespace, request.name, request.holder
-        fresh = Key(namespace, name, request.instance, holder)
-        key = self._shared.setdefault((namespace, name), fresh)
+        key = self._shared.get((namespace, name))
+        if key is None:
+            key = Key(namespace, name, self._fixed or request.instance, holder, busy=True)
+            self._shared[namespace, name] = key
+            return key
         # The cleanup finds stray grants by holder name, so a claim with another name needs another
         # key.
         if key.busy or ((key.loose or key.abandoned) and key.holder != holder):
@@ -136,6 +139,9 @@ class Keys:
         key.busy = False
         if key.loose <= key.stood_until:
             key.loose = 0
+        if release is None and key.cleanup is None and not key.is_in_doubt():
+            self._forget(key)
+            return
         key.released.clear()
         key.cleanup = asyncio.create_task(self._clean_up(key, release))
         self.cleanups[key.cleanup] = key
@@ -207,6 +213,9 @@ class Keys:
             # the release, which names our instance.
             held = composed((lease or {}).get("held", {}))
             release = key.body(held["token"]) if held.get("holder") == key.holder else None
+        self._forget(key)
+
+    def _forget(self, key: Key) -> None:
         is_idle = not key.busy and not key.abandoned
         if is_idle and self._shared.get((key.namespace, key.name)) is key:
             del self._shared[key.namespace, key.name]

@@ -7,6 +7,7 @@ only sign of the grant, so a link stays open while a claim on it is unanswered.
 """
 
 import asyncio
+import functools
 import json
 import socket as sockets
 from collections.abc import Callable
@@ -74,6 +75,9 @@ class Link:
         self._socket, self._lost, self._going = socket, lost, going
         self._last = 0
         self._pending: dict[int, asyncio.Future[Reply]] = {}
+        #: Wakes the task that is in `await_reply`, by frame.
+        self._waiters: dict[int, asyncio.Future[None]] = {}
+        self._timer = timers.SharedTimer()
         self._standing: set[int] = set()
         self._streams: dict[int, Stream] = {}
         #: The futures of `listen`, by frame.
@@ -169,7 +173,7 @@ class Link:
 
     def send(self, verb: str, body: dict[str, Any]) -> tuple[int, asyncio.Future[Reply]]:
         """Sends a call. Returns its number and its future reply."""
-        future: asyncio.Future[Reply] = asyncio.get_running_loop().create_future()
+        future: asyncio.Future[Reply] = self._socket.loop.create_future()
         frame = self._post({verb: body})
         self._pending[frame] = future
         if verb in STANDING:
@@ -182,10 +186,21 @@ class Link:
             self._direct.add(frame)
         return frame, future
 
+    async def await_reply(self, frame: int, seconds: float) -> None:
+        """Waits for a pending reply for at most `seconds`, and may return earlier without it.
+        `asyncio.wait` would resume the caller one iteration of the loop later."""
+        waiter = self._waiters[frame] = self._socket.loop.create_future()
+        cancel = self._timer.call_within(seconds, functools.partial(timers.wake, waiter))
+        try:
+            await waiter
+        finally:
+            cancel()
+            del self._waiters[frame]
+
     def listen(self, frame: int) -> asyncio.Future[Reply]:
         """The reply to a call that was just sent, even if it comes after `forget` or `leave`. None
         means that no reply can come any more."""
-        self._listeners[frame] = asyncio.get_running_loop().create_future()
+        self._listeners[frame] = self._socket.loop.create_future()
         return self._listeners[frame]
 
     async def await_listeners(self) -> None:
@@ -333,6 +348,8 @@ class Link:
         future, stream = self._pending.pop(frame, None), self._streams.get(frame)
         if future is not None and not future.done():
             future.set_result(reply)
+            if frame in self._waiters:
+                timers.wake(self._waiters[frame])
         if reply is not None and "watching" in reply:
             return
         self._standing.discard(frame)
@@ -360,7 +377,7 @@ class Link:
 def u64s_read(fields: dict[str, Any]) -> dict[str, Any]:
     """On the wire a u64 is a decimal string; here it is an int."""
     for field in ("token", "revision", "member"):
-        if isinstance(fields.get(field), str):
+        if field in fields and isinstance(fields[field], str):
             fields[field] = int(fields[field])
     return fields
 

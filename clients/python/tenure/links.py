@@ -186,14 +186,17 @@ class Links:
             await timers.sleep(pauses.pop(0))
         return True
 
+    def current(self) -> Link | None:
+        """The current link, if there is one. Raises as `check_open` does."""
+        self.check_open()
+        return self._current
+
     async def get(self) -> Link:
         """The current link. Waits until there is one."""
-        while True:
-            self.check_open()
-            if self._current is not None:
-                return self._current
+        while (link := self.current()) is None:
             # Cancelling this caller must not cancel the reconnect, which other calls need.
             await asyncio.wait([self._seek_soon()])
+        return link
 
     def rejection(self) -> TenureError | None:
         """The error for waiting calls if every endpoint rejects the session. An endpoint that cannot

@@ -6,11 +6,20 @@ timer then waits on a thread instead.
 
 import asyncio
 import contextlib
-import inspect
+import functools
 import threading
 import time
 from collections.abc import AsyncIterator, Callable, Iterable
+from contextvars import Context, copy_context
+from types import BuiltinFunctionType
 from typing import Any
+
+#: The longest timer of a wait for a holder time, in seconds.
+STEP_SECONDS = 1.0
+#: The most callbacks that share a timer. Thousands at one instant would delay the extends.
+SHARED_MAX = 64
+
+Batch = dict[Callable[[], object], Context]
 
 
 def call_later(
@@ -35,6 +44,32 @@ def call_later(
     return cancelled.set
 
 
+class SharedTimer:
+    """Timers that may fire early, for one loop. Most are cancelled within milliseconds, so they
+    share one timer of the loop."""
+
+    def __init__(self) -> None:
+        #: The callbacks of the latest timer, until it fires.
+        self._batch: Batch | None = None
+
+    def call_within(self, seconds: float, callback: Callable[[], object]) -> Callable[[], object]:
+        """Like `call_later`, but waits at most STEP_SECONDS. The callback must not be pending."""
+        if seconds < STEP_SECONDS or not _is_real():
+            return call_later(min(seconds, STEP_SECONDS), callback)
+        if self._batch is None or len(self._batch) >= SHARED_MAX:
+            self._batch = {}
+            call_later(STEP_SECONDS, self._fire, self._batch)
+        self._batch[callback] = copy_context()
+        return functools.partial(self._batch.pop, callback, None)
+
+    def _fire(self, batch: Batch) -> None:
+        if batch is self._batch:
+            self._batch = None
+        while batch:
+            callback, context = batch.popitem()
+            context.run(callback)
+
+
 def timeout(seconds: float | None) -> contextlib.AbstractAsyncContextManager[object]:
     """Like `asyncio.timeout`."""
     return asyncio.timeout(seconds) if seconds is None or _is_real() else _timeout(seconds)
@@ -57,8 +92,14 @@ async def sleep(seconds: float) -> None:
     await (asyncio.sleep(seconds) if _is_real() else wait([asyncio.Future()], seconds))
 
 
+def wake(waiter: asyncio.Future[None], *_: object) -> None:
+    """Resumes the task that awaits `waiter`, unless that is already resumed or cancelled."""
+    if not waiter.done():
+        waiter.set_result(None)
+
+
 def _is_real() -> bool:
-    return inspect.isbuiltin(time.monotonic)
+    return type(time.monotonic) is BuiltinFunctionType
 
 
 @contextlib.asynccontextmanager

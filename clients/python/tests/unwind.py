@@ -30,7 +30,7 @@ async def hold_and_fork(endpoint: str) -> None:
         is_awake = True
         try:
             # The keeper wakes the loop within a second, even if the wake-up socket is broken.
-            guard._grant._keeper.cancel()
+            guard._grant._stop_extends()
             async with asyncio.timeout(5):
                 await asyncio.to_thread(int)
         except TimeoutError:
