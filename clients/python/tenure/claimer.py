@@ -83,8 +83,10 @@ class Claimer:
         guard, lease = Guard(grant, slot), (key.namespace, key.name)
         self._guards.setdefault(lease, []).append(guard)
 
+        # A reference to the grant would be a cycle, which only the garbage collector frees.
         def forget() -> None:
-            self._guards[lease] = [one for one in self._guards[lease] if one._grant is not grant]
+            guards = self._guards[lease]
+            self._guards[lease] = [one for one in guards if one._grant.belief is not belief]
             if not self._guards[lease]:
                 del self._guards[lease]
 
@@ -138,6 +140,8 @@ class Claimer:
 
     # The caller's enclosing guards for the requested lease or pool.
     def _own(self, request: Request) -> list[Guard]:
+        if request.slots is None and (request.namespace, request.name) not in self._guards:
+            return []
         enclosing = blocks.enclosing_grants()
         if request.slots is None:
             held = self._held(request.namespace, request.name)
@@ -165,12 +169,14 @@ class Claimer:
                 grant, sent_at = await self.send([key], verb, request.body(), ends)
                 key.name = grant["name"]
                 release = key.body(grant["token"])
-                belief = Belief(sent_at, clock.now(), grant)
-                if not belief.is_held(clock.now()):
+                now = clock.now()
+                belief = Belief(sent_at, now, grant)
+                if not belief.is_held(now):
                     # The grant came from the queue at an unknown time, or its response was slow.
                     belief = await self._confirm(key, request, belief.token, ends) or belief
                     release = key.body(belief.token)
-                if belief.is_held(clock.now()):
+                    now = clock.now()
+                if belief.is_held(now):
                     return self.adopt(key, belief, grant.get("slot"))
         except BaseException:
             self.keys.leave(key, release)

@@ -53,7 +53,8 @@ class Clock:
             pair = self._read()
             boottime, raw = pair[0] - self._from[0], pair[1] - self._from[1]
             counted = max(boottime, raw)
-            self._elapsed = max(self._elapsed, self._before + counted)
+            if self._before + counted > self._elapsed:
+                self._elapsed = self._before + counted
             if abs(boottime - raw) > APART and pair[2] <= counted // QUICK:
                 self._from, self._before = pair, self._elapsed
             return self._elapsed

@@ -12,10 +12,12 @@ from unicodedata import normalize
 NAMES = frozenset(("namespace", "name", "holder", "prefix", "to"))
 
 
+def nfc(value: Any) -> Any:
+    """The composed form of a name."""
+    # The server rejects values that are not strings, and names the field.
+    return normalize("NFC", value) if isinstance(value, str) else value
+
+
 def composed(fields: dict[str, Any]) -> dict[str, Any]:
     """The fields of a call or an answer, with their names composed."""
-    return {
-        # The server rejects values that are not strings, and names the field.
-        field: normalize("NFC", value) if field in NAMES and isinstance(value, str) else value
-        for field, value in fields.items()
-    }
+    return {field: nfc(value) if field in NAMES else value for field, value in fields.items()}

@@ -151,6 +151,14 @@ UNAVAILABLE = frozenset(
 )
 #: Codes that mean that the grant is gone.
 GONE = frozenset(("lost", "stale_token", "not_yours"))
+#: The fields that every grant must have.
+GRANT_TYPES = {
+    "token": int,
+    "ttl_ms": int,
+    "hold_ms": int,
+    "extend_after_ms": int,
+    "confirmed": bool,
+}
 
 #: The reply that fits each call.
 ANSWERS = {
@@ -248,15 +256,14 @@ def fits(verb: str, body: dict[str, Any], reply: dict[str, Any]) -> tuple[Verdic
         if "token" in body and verb != "report"
         else ()
     )
-    whole = kind != "granted" or (
-        all(
-            type(answer.get(field)) is int
-            for field in ("token", "ttl_ms", "hold_ms", "extend_after_ms")
-        )
-        and type(answer.get("confirmed")) is bool
-    )
-    same = all(str(answer.get(field)) == str(body[field]) for field in told)
-    return (Verdict.DONE if whole and same else Verdict.NONSENSE), answer
+    for field in told:
+        if str(answer.get(field)) != str(body[field]):
+            return Verdict.NONSENSE, answer
+    if kind == "granted":
+        for field, expected in GRANT_TYPES.items():
+            if type(answer.get(field)) is not expected:
+                return Verdict.NONSENSE, answer
+    return Verdict.DONE, answer
 
 
 def _fits_all(body: dict[str, Any], grants: list[Any]) -> bool:

@@ -1,9 +1,9 @@
 """A request for a lease, with checked arguments and normalized names."""
 
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 
 from .arguments import Duration, random_instance, seconds
-from .names import composed
+from .names import nfc
 from .period import Period
 from .results import Fields
 
@@ -30,12 +30,11 @@ class Request:
         """From the arguments of a call. `by` adds the holder, which may need a connection."""
         if isinstance(name, list | set):
             raise TypeError(f"name is {name!r}: give one string, or use hold_all or claim_all")
-        names = composed({"namespace": namespace, "name": name, "holder": ""})
-        return Request(**names, ttl_ms=round(seconds("ttl", ttl) * 1_000), value=value)
+        return Request(nfc(namespace), nfc(name), "", round(seconds("ttl", ttl) * 1_000), value)
 
     def by(self, holder: str) -> "Request":
         """The same request with this holder name."""
-        return replace(self, **composed({"holder": holder}))
+        return Request(**vars(self) | {"holder": nfc(holder)})
 
     def is_satisfied_by(self, namespace: str, name: str) -> bool:
         """Whether this lease is the requested one, or a slot of the requested pool."""

@@ -63,7 +63,7 @@ def _wrapped(
     `connects`."""
 
     def call(self: "Session", /, *args: Arguments.args, **kwargs: Arguments.kwargs) -> Result:
-        inner, began = self._runner.session, 0
+        inner, began = self._inner, 0
 
         async def work() -> Inner:
             nonlocal began
