@@ -10,7 +10,7 @@ import (
 
 // Once runs a job on only one of the machines that call it, and reports whether it ran here. After
 // a success, Once returns false and nil for 90% of the period, counted from the start of that run.
-// That is a minimum spacing: a late run cancels the next one. For a schedule, use [Client.OnceEach].
+// That is a minimum spacing: a late run cancels the next one. For a schedule, use [Client.Schedule].
 //
 // While the job runs elsewhere or the cluster is unreachable, Once waits for at most 0.9 periods. If
 // that job succeeds, Once returns false and nil. If it fails, panics or returns after its context

@@ -144,7 +144,7 @@ export class Client implements AsyncDisposable {
   /**
    * Runs a job on only one of the machines that call this. After a success, the job is skipped for
    * 90% of the period, counted from the start of that run. That is a minimum spacing: a late run
-   * cancels the next one. For a schedule, use `onceEach`. Needs cluster version 3.
+   * cancels the next one. For a schedule, use `schedule`. Needs cluster version 3.
    *
    * While the job runs elsewhere or the cluster is unreachable, the call waits for at most 0.9
    * periods. If that job throws or loses its lease, the next caller runs it. A crash between the
