@@ -72,6 +72,10 @@ func (a *attempt) run(ctx context.Context, cluster *cluster, r request) error {
 		timeout := r.waitLeft(a.sentAt).Milliseconds()
 		r.body.Timeout = &timeout
 		r.body.Standby = r.body.Standby && cluster.hasVersion(schedulesVersion)
+		r.body.Direct = cluster.allowsDirect(r.body.Slots != 0)
+		if r.body.Slots != 0 && !r.body.Direct {
+			r.body.Value = nil // The confirmation sets it.
+		}
 		go a.member.monitor(ctx, &a.remote, abort)
 		defer func() { a.notAfter = clock.Now() + acquireMargin }()
 	} else if r.body != nil {

@@ -21,7 +21,8 @@ var errLateGrant = &Error{Kind: ErrUnknown, cause: errors.New("the grant ended b
 type claimant struct {
 	options
 	client     *Client
-	name       string // the lease or pool
+	name       string        // the lease or pool
+	began      clock.Instant // no grant of this claimant is older
 	instance   uint64
 	seq        uint64
 	grant      reply         // the latest grant; its token is 0 if there was none
@@ -35,7 +36,8 @@ func (c *Client) newClaimant(name string, o options) *claimant {
 	if _, err := rand.Read(random[:]); err != nil {
 		panic(err) // A predictable instance could give a lease two holders.
 	}
-	return &claimant{options: o, client: c, name: name, instance: max(binary.BigEndian.Uint64(random[:]), 1)}
+	instance := max(binary.BigEndian.Uint64(random[:]), 1)
+	return &claimant{options: o, client: c, name: name, began: clock.Now(), instance: instance}
 }
 
 // holderName is empty if the default holder applies, and no member has responded yet.
@@ -59,7 +61,7 @@ func (c *claimant) win(ctx context.Context) (belief, error) {
 			r.body.Standby = c.isStandby
 		}
 		if c.slots != nil {
-			r.body.Slots, r.body.Value = *c.slots, nil
+			r.body.Slots = *c.slots
 		}
 		a, err := c.send(ctx, c.waiting(r))
 		if err != nil {
@@ -107,8 +109,7 @@ func (c *claimant) waiting(r request) request {
 }
 
 func (c *claimant) send(ctx context.Context, r request) (*attempt, error) {
-	// A stray slot needs no cleanup: its grant is unconfirmed, and ends within 2 s.
-	needsCleanup := r.nextSeq != nil && c.slots == nil
+	needsCleanup := r.nextSeq != nil
 	if needsCleanup {
 		// Clip, because the claimants of a group start with copies of one slice.
 		r.abandon = func(a *attempt) { c.abandoned = append(slices.Clip(c.abandoned), a) }

@@ -11,6 +11,12 @@ import (
 	"tenure/internal/clock"
 )
 
+// grantID identifies a grant in the client's namespace.
+type grantID struct {
+	name  string
+	token uint64
+}
+
 // abandon releases whatever a failed lock call has won, in the background.
 func (c *claimant) abandon() {
 	if c.grant.Token != 0 {
@@ -36,11 +42,11 @@ func (c *claimant) releaseLateGrant(a *attempt) {
 	c.listen(a, seek)
 	switch {
 	case a.err == nil:
-		token := a.reply.Token
+		grant := a.reply
 		if len(a.reply.Grants) > c.index {
-			token = a.reply.Grants[c.index].Token
+			grant = a.reply.Grants[c.index]
 		}
-		c.client.schedule(clock.Now(), func() { c.releaseIfNewer(token) })
+		c.client.schedule(clock.Now(), func() { c.releaseIfNewer(grantID{grant.Name, grant.Token}) })
 	case a.lifetime != 0 && a.mayHaveEffect():
 		seek()
 	}
@@ -81,7 +87,8 @@ func (c *claimant) listen(a *attempt, seek func()) {
 // it. Only the look at doubtUntil is certain. Earlier looks keep the grant from blocking the lease
 // until then.
 func (c *claimant) seekStrayGrant(doubtUntil clock.Instant) {
-	if doubtUntil != 0 {
+	// Without a direct acquire, a stray slot is unconfirmed, and ends within 2 s.
+	if doubtUntil != 0 && (c.slots == nil || c.client.cluster.allowsDirect(true)) {
 		c.scheduleLook(firstLook, doubtUntil)
 	}
 }
@@ -92,15 +99,15 @@ func (c *claimant) scheduleLook(pause time.Duration, doubtUntil clock.Instant) {
 		// A read can overtake the command, so even a closing client repeats an early look.
 		isEarly := pause == firstLook || slices.ContainsFunc(c.abandoned, isRecent)
 		isLast := clock.Now() >= doubtUntil || isClosing && !isEarly
-		var state State
-		c.insist(func() error { return c.client.fetch(c.client.cleanup, c.client.leasePath(c.name), &state) })
-		if state.Held != nil && mayEqual(c.holderName(), state.Held.Holder) {
-			// The cluster refuses this release if the grant belongs to another instance.
-			c.releaseIfNewer(state.Held.Token)
+		var isDecided bool
+		if c.slots == nil {
+			isDecided = c.searchLease()
+		} else {
+			isDecided = c.searchPool() || !isEarly
 		}
 		switch {
 		case isLast:
-		case state.Held == nil:
+		case !isDecided:
 			c.scheduleLook(4*min(pause, deadlineMax), doubtUntil)
 		case !isClosing:
 			// The attempt has most likely been decided, so spare the cluster further early looks.
@@ -109,24 +116,40 @@ func (c *claimant) scheduleLook(pause time.Duration, doubtUntil clock.Instant) {
 	})
 }
 
+// searchLease releases the lease if this claimant has won it. It reports whether the lease was held.
+func (c *claimant) searchLease() bool {
+	var state State
+	c.insist(func() error { return c.client.fetch(c.client.cleanup, c.client.leasePath(c.name), &state) })
+	if state.Held != nil && mayEqual(c.holderName(), state.Held.Holder) {
+		c.releaseIfNewer(grantID{c.name, state.Held.Token})
+	}
+	return state.Held != nil
+}
+
 // isRecent reports whether a healthy member may still be committing an acquire. Its request is
 // closed, so only a search finds its grant.
 func isRecent(a *attempt) bool { return a.lifetime == 0 && clock.Now() < a.sentAt+listenMin }
 
 // releaseIfNewer releases a grant that came after c.grant. The program may still hold c.grant, and
-// earlier grants have ended.
-func (c *claimant) releaseIfNewer(token uint64) {
-	if token > c.grant.Token {
-		stray := *c
-		stray.grant = reply{Name: c.name, Token: token}
-		c.insist(stray.release)
+// earlier grants have ended. The cluster refuses the release if the grant belongs to another
+// instance. The result is true if it has accepted the release.
+func (c *claimant) releaseIfNewer(grant grantID) bool {
+	if grant.token <= c.grant.Token {
+		return false
 	}
+	stray := *c
+	stray.grant = reply{Name: grant.name, Token: grant.token}
+	return c.insist(stray.release)
 }
 
-// insist repeats a call until the cluster has decided it, or the client has closed.
-func (c *claimant) insist(call func() error) {
-	for isUndecided(call()) && clock.SleepUntil(c.client.cleanup, clock.Now()+backoffMin) {
+// insist repeats a call until the cluster has decided it, or the client has closed. It reports
+// whether the call has succeeded.
+func (c *claimant) insist(call func() error) bool {
+	err := call()
+	for isUndecided(err) && clock.SleepUntil(c.client.cleanup, clock.Now()+backoffMin) {
+		err = call()
 	}
+	return err == nil
 }
 
 func isUndecided(err error) bool { return err != nil && !problemOf(err).isRefusal() }

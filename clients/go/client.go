@@ -32,6 +32,7 @@ type Client struct {
 	tasks       sync.WaitGroup // calls, leases and cleanups
 	chores      chores
 	warnedPools sync.Map // names of pools whose size the log has reported
+	heldSlots   sync.Map // the grantID of each slot that a Lease has, until its release
 
 	shutdownBudget shutdownBudget
 }

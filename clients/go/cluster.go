@@ -29,6 +29,7 @@ type cluster struct {
 	current    int                // the index of the member in use
 	id         string             // the first cluster that responded, or one recovered from it
 	version    int                // the cluster version in the latest welcome
+	isUnit     bool               // the latest welcome was for the credential of a unit
 	verified   map[*member]bool   // members that have named id since their last failure
 	holder     string             // the default holder; set once, with the first id
 	reported   map[*member]string // other clusters that the log has reported
@@ -57,6 +58,14 @@ func (c *cluster) hasVersion(version int) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.version >= version
+}
+
+// allowsDirect reports whether an acquire may ask for a grant that needs no confirmation. A unit
+// cannot list leases, so it could not find the slot of a cancelled call.
+func (c *cluster) allowsDirect(isPool bool) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.version >= directVersion && !(isPool && c.isUnit)
 }
 
 func (c *cluster) isConnected() bool {
@@ -173,6 +182,7 @@ func (c *cluster) bind(m *member, w welcome) error {
 	if w.Cluster == c.id {
 		c.verified[m] = true
 		c.version = w.ClusterVersion
+		c.isUnit = w.Holder != ""
 		clear(c.foreign)
 		return nil
 	}

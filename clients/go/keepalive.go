@@ -10,6 +10,11 @@ import (
 func startLease(ctx context.Context, c *claimant, b belief) *Lease {
 	l := newLease(ctx, c, b)
 	c.client.spawn(func() {
+		if c.slots != nil {
+			slot := grantID{l.Name(), l.Token()}
+			c.client.heldSlots.Store(slot, nil)
+			defer c.client.heldSlots.Delete(slot)
+		}
 		l.keepAlive()
 		l.cancelDependents()
 		if !l.awaitWork() {

@@ -23,6 +23,7 @@ const (
 	cooldownsVersion = 3
 	reportsVersion   = 6
 	schedulesVersion = 10 // also standbys, and the outcomes for timeouts
+	directVersion    = 11
 
 	confirmationMin = 500 * time.Millisecond
 	confirmationMax = 2 * time.Second

@@ -92,15 +92,3 @@ func (c *Client) enclosingLease(ctx context.Context, name string, o options) (ou
 	}
 	return outer
 }
-
-// checkPoolSize warns, once for each pool, if the first slot beyond the pool is held.
-func (c *Client) checkPoolSize(pool string, slots int) {
-	var state State
-	if c.fetch(c.cleanup, c.leasePath(slotName(pool, slots)), &state) != nil || state.Held == nil {
-		return
-	}
-	if _, warned := c.warnedPools.LoadOrStore(pool, true); !warned {
-		c.log.Warn("tenure: another caller uses a larger pool; give all callers the same number of slots",
-			"pool", pool, "slots", slots, "lease", state.Name, "holder", state.Held.Holder)
-	}
-}

@@ -19,7 +19,13 @@ func (c *Client) Get(ctx context.Context, name string) (State, error) {
 // List reads the leases whose names start with prefix. It reads them in pages, and returns the
 // revision of the first page: a watch after that revision misses no change.
 func (c *Client) List(ctx context.Context, prefix string) (leases []State, revision uint64, err error) {
-	query := c.query("prefix", prefix)
+	ctx, cancel := c.untilClose(ctx)
+	defer cancel()
+	return c.fetchPages(ctx, c.query("prefix", prefix))
+}
+
+// fetchPages is a list that also works while the client closes. It changes query.
+func (c *Client) fetchPages(ctx context.Context, query url.Values) (leases []State, revision uint64, err error) {
 	query.Set("limit", fmt.Sprint(pageMax))
 	for {
 		var page struct {
@@ -27,7 +33,7 @@ func (c *Client) List(ctx context.Context, prefix string) (leases []State, revis
 			Next     string
 			Revision uint64 `json:"revision,string"`
 		}
-		if err := c.read(ctx, "/v1/leases?"+query.Encode(), &page); err != nil {
+		if err := c.fetch(ctx, "/v1/leases?"+query.Encode(), &page); err != nil {
 			return nil, 0, err
 		}
 		if !query.Has("after") {

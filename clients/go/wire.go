@@ -37,6 +37,7 @@ type command struct {
 	Deadline  int64    `json:"deadline_ms,omitempty"`
 	Timeout   *int64   `json:"timeout_ms,omitempty"`
 	Standby   bool     `json:"standby,omitempty"`
+	Direct    bool     `json:"direct,omitempty"`
 
 	// The fields of a report.
 	Occurrence string `json:"occurrence,omitempty"`

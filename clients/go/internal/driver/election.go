@@ -47,11 +47,7 @@ func describeLeader(leader tenure.Leader) response {
 
 // prepareLead runs before the next request is read, because that can refer to this one.
 func (d *driver) prepareLead(r request) {
-	opts := r.options()
-	if r.Value != "" {
-		opts = append(opts, tenure.WithValue(r.Value))
-	}
-	d.leads.Store(r.ID, tenure.NewElection(d.client, r.Name, opts...))
+	d.leads.Store(r.ID, tenure.NewElection(d.client, r.Name, r.options()...))
 }
 
 func (d *driver) election(id int) *tenure.Election {

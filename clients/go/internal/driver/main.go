@@ -112,6 +112,9 @@ func (r request) options() []tenure.Option {
 	if r.Holder != nil {
 		opts = append(opts, tenure.WithHolder(*r.Holder))
 	}
+	if r.Value != "" {
+		opts = append(opts, tenure.WithValue(r.Value))
+	}
 	if r.Timeout != nil {
 		opts = append(opts, tenure.WithTimeout(r.Timeout.Duration()))
 	}
