@@ -148,14 +148,18 @@ export class Attempt {
     return response;
   }
 
-  #bodyOf({ path, body }: Command, { version }: Cluster): Command["body"] {
+  #bodyOf({ path, body }: Command, cluster: Cluster): Command["body"] {
     const { deadline, waitEnd = Infinity, standby } = this.request;
     if (path === "/v1/acquire") {
+      const isPool = Boolean(body.slots);
+      const direct = cluster.allowsDirect({ isPool });
       // 0 tries a pool once. Other acquires need at least 1 ms.
-      const least = body.slots ? 0 : 1;
+      const least = isPool ? 0 : 1;
       return {
         ...body,
-        ...(standby && version >= limits.SCHEDULES_VERSION && { standby }),
+        ...(direct && { direct }),
+        ...(isPool && !direct && { value: undefined }), // The confirmation sets it.
+        ...(standby && cluster.version >= limits.SCHEDULES_VERSION && { standby }),
         timeout_ms: limits.clamp(Math.ceil(waitEnd - this.sentAt), least, limits.WAIT_MAX),
       };
     }

@@ -14,10 +14,10 @@ import {
   clamp,
 } from "./limits.js";
 import type { Terms } from "./options.js";
+import { findPossibleSlots } from "./pool.js";
 import type { Session } from "./session.js";
-import type { Command, Grant, Schemas } from "./wire.js";
+import type { Command, Grant, GrantId, Schemas } from "./wire.js";
 
-type GrantId = Pick<Grant, "name" | "token">;
 type RunFields = Omit<Schemas["Report"], keyof GrantId | "namespace" | "instance">;
 
 export type ExtendOptions = { value?: string } & Pick<Request, "isKeepAlive">;
@@ -36,6 +36,8 @@ export function canRetry(error: unknown): boolean {
 export class Claimant {
   /** Until when an unanswered claim can win a grant, or -Infinity. */
   doubtUntil = -Infinity;
+  /** No grant of this claimant is older. */
+  readonly beganAt = now();
   readonly #instance = drawInstance();
   #seq = 0n;
   /** By when a responsive cluster has applied or dropped an aborted acquire. */
@@ -59,7 +61,7 @@ export class Claimant {
     const { timeoutMs, waitEnd, slots, standby } = this.terms;
     const deadline = timeoutMs === 0 ? this.session.deadline() : waitEnd + WAIT_SLACK;
     for (;;) {
-      const body = { ...this.#claimFields(), name, ...(slots && { slots, value: undefined }) };
+      const body = { ...this.#claimFields(), name, ...(slots && { slots }) };
       const path = timeoutMs === 0 && !slots ? "/v1/claim" : "/v1/acquire";
       const timing = { deadline, waitEnd, standby, isWaiting: timeoutMs !== 0 };
       const belief = this.#note(await this.#send({ path, body }, timing, signal));
@@ -143,7 +145,9 @@ export class Claimant {
       this.#settledAt = Math.max(now(), acquire.sentAt + EARLY_LOOKS[1]) + EARLY_LOOKS[0];
     for (const pause of wasAborted && acquire ? EARLY_LOOKS : []) {
       if (this.session.open.signal.aborted) break;
-      await Promise.all(names.map((name) => this.releaseStrayGrant(name, now() + pause)));
+      // A direct grant would outlast a program that ends without `close` by its whole ttl.
+      const ref = pause === EARLY_LOOKS[0] && this.session.cluster.allowsDirect({ isPool: false });
+      await Promise.all(names.map((name) => this.releaseStrayGrant(name, now() + pause, { ref })));
     }
     await Promise.all(names.map((name) => this.releaseStrayGrant(name)));
   }
@@ -169,19 +173,27 @@ export class Claimant {
     );
   }
 
-  /** Looks for a grant that an unanswered attempt has won, and releases it. */
-  async releaseStrayGrant(name: string, doubtUntil = this.doubtUntil): Promise<void> {
+  /** Releases the grant that an unanswered attempt has won on a lease or pool, if any. */
+  async releaseStrayGrant(
+    name: string,
+    doubtUntil = this.doubtUntil,
+    { ref = false } = {},
+  ): Promise<void> {
     if (doubtUntil === -Infinity) return;
+    // Without a direct acquire, a stray slot is unconfirmed, and ends within 2 s.
+    if (this.terms.slots && !this.session.cluster.allowsDirect({ isPool: true })) return;
     // A closing client cannot wait that long, but its read must not overtake the acquire.
-    if (!(await sleepUntil(doubtUntil, this.session.open.signal, { ref: false })))
+    if (!(await sleepUntil(doubtUntil, this.session.open.signal, { ref })))
       await sleepUntil(this.#settledAt, this.session.cleanup.signal);
-    const held = (
-      await this.session.janitor.insist(() => this.session.get(name, this.session.cleanup.signal))
-    )?.held;
-    if (held?.holder.normalize() === this.holder) {
-      // The cluster refuses this release if the grant belongs to another instance.
-      await this.#releaseIfNewer({ name, token: held.token });
-    }
+    const grants = await this.session.janitor.insist(() => this.#findPossibleGrants(name));
+    // The cluster refuses a release if the grant belongs to another instance.
+    for (const grant of grants ?? []) await this.#releaseIfNewer(grant);
+  }
+
+  async #findPossibleGrants(name: string): Promise<GrantId[]> {
+    if (this.terms.slots) return findPossibleSlots(this.session, name, this);
+    const { held } = await this.session.get(name, this.session.cleanup.signal);
+    return held?.holder.normalize() === this.holder ? [{ name, token: held.token }] : [];
   }
 
   /** The program may still hold the latest grant of the lock call, and earlier ones have ended. */
@@ -244,9 +256,8 @@ export class Claimant {
     try {
       return await call.run(signal);
     } finally {
-      // A stray slot needs no cleanup: its grant is unconfirmed, and ends within 2 s.
       const { body } = command;
-      if ("seq" in body && !this.terms.slots) {
+      if ("seq" in body) {
         this.doubtUntil = Math.max(this.doubtUntil, call.doubtUntil);
         const names = "names" in body ? body.names : [body.name];
         for (const attempt of call.open) this.#abandoned.push({ attempt, names });

@@ -178,19 +178,10 @@ export class Client implements AsyncDisposable {
     prefix = "",
     options: CallOptions = {},
   ): Promise<{ leases: LeaseState[]; revision: bigint }> {
-    return this.session.call(async (signal) => {
-      const { namespace } = this.session;
-      const filter = { namespace, prefix: prefix.normalize() || undefined, limit: 1000 };
-      const readPage = (after?: string): Promise<Schemas["Page"]> =>
-        this.session.read(withQuery("/v1/leases", { ...filter, after }), signal);
-      let page = await readPage();
-      const { leases, revision } = page;
-      while (page.next) {
-        page = await readPage(page.next);
-        leases.push(...page.leases);
-      }
-      return { leases, revision };
-    }, options);
+    return this.session.call(
+      (signal) => this.session.list({ prefix: prefix.normalize() || undefined }, signal),
+      options,
+    );
   }
 
   /** Rejects unless `token` belongs to the lease's current grant. Resources use it for fencing. */

@@ -1,7 +1,13 @@
 import { now } from "./clock.js";
 import { OtherClusterError, problemOf, refusalOf, warn } from "./errors.js";
 import { checkIsolation } from "./isolation.js";
-import { BACKOFF_MAX, BACKOFF_MIN, CONNECT_TIMEOUT, OUTAGE_WARNING_INTERVAL } from "./limits.js";
+import {
+  BACKOFF_MAX,
+  BACKOFF_MIN,
+  CONNECT_TIMEOUT,
+  DIRECT_VERSION,
+  OUTAGE_WARNING_INTERVAL,
+} from "./limits.js";
 import type { ClusterIdentity, Member, Remote } from "./member.js";
 import { ResponseTimes } from "./patience.js";
 
@@ -22,6 +28,8 @@ export class Cluster {
   holder: string | undefined;
   /** The cluster version in the latest welcome. */
   version = 0;
+  /** Whether the latest welcome was for the credential of a unit. */
+  #isUnit = false;
   #index = 0;
   /** The first cluster that responded, or one recovered from it. */
   #id: string | undefined;
@@ -51,6 +59,14 @@ export class Cluster {
   /** Whether every endpoint rejects the credential, or belongs to another cluster. */
   get isLockedOut(): boolean {
     return this.#rejections.size === this.members.length;
+  }
+
+  /**
+   * Whether an acquire may ask for a grant that needs no confirmation. A unit cannot list leases,
+   * so it could not find the slot of an aborted call.
+   */
+  allowsDirect({ isPool }: { isPool: boolean }): boolean {
+    return this.version >= DIRECT_VERSION && !(isPool && this.#isUnit);
   }
 
   /** The error for waiting calls, if every endpoint belongs to another cluster. */
@@ -126,6 +142,7 @@ export class Cluster {
     if (cluster === this.#id) {
       this.#verified.add(member);
       this.version = cluster_version ?? 0;
+      this.#isUnit = Boolean(holder);
       for (const [other, why] of this.#rejections)
         if (why instanceof ForeignEndpoint) this.#rejections.delete(other);
       return cluster;

@@ -50,6 +50,7 @@ export class Keeper {
     this.#belief = belief;
     this.scope.checkOnRead(() => this.check());
     this.ending.checkOnRead(() => this.check());
+    if (claimant.terms.slots) claimant.session.heldSlots.set(this.grant.name, this.grant.token);
     void claimant.session.track(this.#keepAlive());
   }
 
@@ -181,7 +182,11 @@ export class Keeper {
       if (!isGone(problemOf(error)))
         await this.claimant.session.janitor.insist(() => releaser.release());
     }
-    if (mayHaveStray) await this.claimant.releaseStrayGrant(this.grant.name);
+    const { name, token } = this.grant;
+    const { session, terms } = this.claimant;
+    if (session.heldSlots.get(name) === token) session.heldSlots.delete(name);
+    const requested = terms.slots ? name.slice(0, name.lastIndexOf("/")) : name;
+    if (mayHaveStray) await this.claimant.releaseStrayGrant(requested);
   }
 
   #loss(reason: Problem | "closed" | "unheard"): LeaseLostError {

@@ -12,6 +12,8 @@ export const COOLDOWNS_VERSION = 3;
 export const REPORTS_VERSION = 6;
 /** The first cluster version with schedules, standbys, and the outcomes for timeouts. */
 export const SCHEDULES_VERSION = 10;
+/** The first cluster version that grants a free lease to an acquire without a confirmation. */
+export const DIRECT_VERSION = 11;
 export const SLOTS_MAX = 1024;
 export const GROUP_MAX = 16;
 /** In bytes. */

@@ -2,11 +2,12 @@
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import { Claimant } from "./claimant.js";
-import { LeaseLostError, isError, usageError, warn } from "./errors.js";
+import { LeaseLostError, isError, usageError } from "./errors.js";
 import { Keeper } from "./keeper.js";
 import { HeldLease, throwIfLost } from "./held.js";
 import type { Lease, Work } from "./lease.js";
 import type { Terms } from "./options.js";
+import { checkPoolSize } from "./pool.js";
 import type { Session } from "./session.js";
 
 /** The leases of the callbacks that enclose the current task. */
@@ -83,16 +84,4 @@ export function rejectNested(session: Session, name: string, slots?: number): vo
       "for this call, as with the handler of a socket, set the option independent";
     throw usageError(`${fault}: ${remedy}`, "held");
   }
-}
-
-/** Warns, once for each pool, if the first slot beyond the pool is held. */
-async function checkPoolSize(session: Session, pool: string, slots: number): Promise<void> {
-  const { name, held } = await session.get(`${pool}/${slots}`, session.cleanup.signal);
-  if (!held || session.warnedPools.has(pool)) return;
-  session.warnedPools.add(pool);
-  warn(
-    "TENURE_POOL_SIZE",
-    `this call gives pool "${pool}" the size ${slots}, but "${held.holder}" holds "${name}": ` +
-      "give all callers the same number of slots",
-  );
 }

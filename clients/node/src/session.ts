@@ -11,7 +11,7 @@ import type { Member } from "./member.js";
 import type { CallOptions } from "./options.js";
 import { Scope } from "./scope.js";
 import { ShutdownBudget } from "./shutdown.js";
-import type { LeaseState } from "./wire.js";
+import { type LeaseState, type Schemas, withQuery } from "./wire.js";
 
 /** The checked configuration of a client. */
 export interface Settings {
@@ -41,6 +41,8 @@ export class Session {
   readonly cleanup = new Scope();
   /** Pools whose size a warning has reported. */
   readonly warnedPools = new Set<string>();
+  /** The token of each slot that a lock call has returned, by name, until its release. */
+  readonly heldSlots = new Map<string, bigint>();
   /** The running jobs and calls of `lead`. */
   readonly #supervised = new Set<Promise<unknown>>();
   readonly #tasks = new Set<Promise<unknown>>();
@@ -121,11 +123,28 @@ export class Session {
   }
 
   get(name: string, signal: AbortSignal, options?: ReadOptions): Promise<LeaseState> {
-    return this.read(
-      `/v1/leases/${encodeURIComponent(this.namespace)}/${encodeURIComponent(name)}`,
-      signal,
-      options,
-    );
+    return this.read(this.leasePath(name), signal, options);
+  }
+
+  leasePath(name: string): string {
+    return `/v1/leases/${encodeURIComponent(this.namespace)}/${encodeURIComponent(name)}`;
+  }
+
+  /** Reads all pages. The revision is that of the first. */
+  async list(
+    filter: { prefix?: string; holder?: string },
+    signal: AbortSignal,
+  ): Promise<{ leases: LeaseState[]; revision: bigint }> {
+    const query = { namespace: this.namespace, ...filter, limit: 1000 };
+    const readPage = (after?: string): Promise<Schemas["Page"]> =>
+      this.read(withQuery("/v1/leases", { ...query, after }), signal);
+    let page = await readPage();
+    const { leases, revision } = page;
+    while (page.next) {
+      page = await readPage(page.next);
+      leases.push(...page.leases);
+    }
+    return { leases, revision };
   }
 
   close(): Promise<void> {

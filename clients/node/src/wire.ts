@@ -11,6 +11,7 @@ export type LeaseState = Schemas["Lease"];
 /** A change of a lease. */
 export type LeaseEvent = Schemas["Event"];
 export type Grant = Schemas["Grant"];
+export type GrantId = Pick<Grant, "name" | "token">;
 
 /** A call that changes state. */
 export type Command =

@@ -92,7 +92,7 @@ function keep(
   return { token: String(lease.token), slot: lease.slot };
 }
 
-/** The options with which `stop` and the margin cancel a job or `lead`. */
+/** The options with which `stop` and the margin cancel a call. */
 function stopOptions({ id, stop_margin_ms: stopMarginMs }: Request): object {
   const shutdown = new AbortController();
   shutdowns.set(id, shutdown);
@@ -193,8 +193,13 @@ async function handle(request: Request): Promise<object> {
     case "claim":
       return keep(id, await client.lock(name, { ...options, timeoutMs: 0 }));
     case "acquire":
-    case "slot":
-      return keep(id, await client.lock(name, { ...options, slots: request.slots }));
+    case "slot": {
+      const { slots, value } = request;
+      return keep(
+        id,
+        await client.lock(name, { ...options, ...stopOptions(request), slots, value }),
+      );
+    }
     case "once":
     case "occurrence":
       return startJob(request, options);
