@@ -56,13 +56,13 @@ func (c *cluster) send(ctx context.Context, r request) (_ *attempt, doubtUntil c
 }
 
 func (c *call) run(ctx context.Context) *attempt {
-	for ctx.Err() == nil && clock.Now() < c.deadline {
-		if clock.Now() >= c.startAt() {
-			c.start(deadlineOf(ctx))
+	for now := clock.Now(); ctx.Err() == nil && now < c.deadline; now = clock.Now() {
+		if now >= c.startAt() {
+			c.start(now, deadlineOf(ctx))
 		}
 		select {
 		case <-ctx.Done():
-		case <-clock.Wake(min(c.startAt(), c.deadline)):
+		case <-clock.WakeAfter(min(c.startAt(), c.deadline) - now):
 		case a := <-c.finished:
 			c.inFlight = slices.DeleteFunc(c.inFlight, func(other *attempt) bool { return other == a })
 			if a.err == nil {
@@ -113,24 +113,24 @@ func (c *call) startAt() clock.Instant {
 	return min(c.nextAt, c.connectBy)
 }
 
-func (c *call) start(callerDeadline clock.Instant) {
+func (c *call) start(now, callerDeadline clock.Instant) {
 	if c.newest != nil {
 		c.faults[c.newest.member] = errors.New("no response in time")
 		c.cluster.avoid(c.newest.member, c.newest.remote.Address())
-		if clock.Now() >= c.nextAt {
+		if now >= c.nextAt {
 			c.timeouts++
 		}
 	}
 	c.connectBy = 0
 	if c.path == pathExtend && c.timeouts+c.failures > 0 && len(c.inFlight)+1 < len(c.cluster.members) {
-		c.connectBy = clock.Now() + headStart
+		c.connectBy = now + headStart
 	}
-	c.nextAt = clock.Now() + c.timeout(c.cluster.responses.usual(), c.timeouts/len(c.cluster.members))
-	c.nextAt += c.allowedDelay(clock.Now())
+	c.nextAt = now + c.timeout(c.cluster.responses.usual(), c.timeouts/len(c.cluster.members))
+	c.nextAt += c.allowedDelay(now)
 	if c.path == pathAcquire {
 		c.nextAt = clock.Never
 		// Forget the expired attempts. If one of them has won a grant, the new attempt returns it.
-		c.unanswered = slices.DeleteFunc(c.unanswered, func(a *attempt) bool { return a.notAfter <= clock.Now() })
+		c.unanswered = slices.DeleteFunc(c.unanswered, func(a *attempt) bool { return a.notAfter <= now })
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	a, r := &attempt{member: c.cluster.pick(), cancel: cancel, done: make(chan struct{})}, c.request

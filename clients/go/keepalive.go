@@ -22,7 +22,7 @@ func startLease(ctx context.Context, c *claimant, b belief) *Lease {
 			return
 		}
 		// An attempt that expired while we held the lease cannot have won a second grant.
-		mayHaveStray := c.doubtUntil > min(clock.Now(), l.belief.safeUntil)
+		mayHaveStray := c.doubtUntil != 0 && c.doubtUntil > min(clock.Now(), l.belief.safeUntil)
 		l.handOver()
 		if mayHaveStray {
 			c.seekStrayGrant(c.doubtUntil)

@@ -77,16 +77,21 @@ func SimulateSuspend(d time.Duration) {
 }
 
 // Wake returns a channel that fires at t or earlier. The caller must read the clock again.
-func Wake(t Instant) <-chan time.Time {
-	return time.After(min(t-Now(), pollInterval))
-}
+func Wake(t Instant) <-chan time.Time { return WakeAfter(t - Now()) }
+
+// WakeAfter is Wake for a caller that has just read the clock. A reading costs two system calls.
+func WakeAfter(d time.Duration) <-chan time.Time { return time.After(min(d, pollInterval)) }
 
 // SleepUntil waits until t, and returns false if ctx ends first.
 func SleepUntil(ctx context.Context, t Instant) bool {
-	for ctx.Err() == nil && Now() < t {
+	for ctx.Err() == nil {
+		left := t - Now()
+		if left <= 0 {
+			break
+		}
 		select {
 		case <-ctx.Done():
-		case <-Wake(t):
+		case <-WakeAfter(left):
 		}
 	}
 	return ctx.Err() == nil

@@ -21,6 +21,7 @@ func read() (sample, bool) {
 		ok = ok && errno == 0
 		return time.Duration(t.Nano())
 	}
-	raw, boot, end := get(monotonicRaw), get(boottime), get(monotonicRaw)
-	return sample{boot: boot, raw: raw, cost: end - raw}, ok
+	start := time.Now() // Go's own clock needs no system call.
+	raw, boot := get(monotonicRaw), get(boottime)
+	return sample{boot: boot, raw: raw, cost: time.Since(start)}, ok
 }
