@@ -56,7 +56,8 @@ type attempt struct {
 }
 
 func (a *attempt) run(ctx context.Context, cluster *cluster, r request) error {
-	id, err := cluster.verify(a.remote.Track(ctx), a.member)
+	ctx = a.remote.Track(ctx)
+	id, err := cluster.verify(ctx, a.member)
 	if err != nil || r.path == "" {
 		return err
 	}
@@ -76,7 +77,8 @@ func (a *attempt) run(ctx context.Context, cluster *cluster, r request) error {
 		if r.body.Slots != 0 && !r.body.Direct {
 			r.body.Value = nil // The confirmation sets it.
 		}
-		go a.member.monitor(ctx, &a.remote, abort)
+		firstPing := time.AfterFunc(pingInterval, func() { a.member.monitor(ctx, &a.remote, abort) })
+		defer firstPing.Stop()
 		defer func() { a.notAfter = clock.Now() + acquireMargin }()
 	} else if r.body != nil {
 		left := min(max(r.deadline-a.sentAt, time.Millisecond), deadlineMax)
@@ -85,7 +87,7 @@ func (a *attempt) run(ctx context.Context, cluster *cluster, r request) error {
 		a.notAfter = a.sentAt + a.lifetime
 	}
 	a.delayMax = r.allowedDelay(a.sentAt)
-	err = a.member.exchange(a.remote.Track(ctx), httpRequest{
+	err = a.member.exchange(ctx, httpRequest{
 		clusterID: id, path: r.path, body: r.body, isKeepAlive: r.isKeepAlive, delayMax: a.delayMax,
 		onConnection: func() { a.sent.Store(true) },
 	}, &a.data)

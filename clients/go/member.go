@@ -11,7 +11,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"net/http/httptrace"
 	"net/url"
 	"strings"
 	"time"
@@ -108,18 +107,18 @@ func (m *member) open(ctx context.Context, r httpRequest, used *identity) (io.Re
 func (m *member) roundTrip(ctx context.Context, r httpRequest, used *identity) (*http.Response, error) {
 	for {
 		isStale := false
-		trace := &httptrace.ClientTrace{GotConn: func(info httptrace.GotConnInfo) {
-			if secured, ok := dial.Unwrap(info.Conn).(securedConn); ok {
+		traced := dial.Trace(ctx, func(connection net.Conn) {
+			if secured, ok := dial.Unwrap(connection).(securedConn); ok {
 				used.tls = secured.config
 			}
-			isStale = !r.isKeepAlive && dial.Silence(info.Conn) > staleAfter
+			isStale = !r.isKeepAlive && dial.Silence(connection) > staleAfter
 			if isStale {
-				info.Conn.Close()
+				connection.Close()
 			} else if r.onConnection != nil {
 				r.onConnection()
 			}
-		}}
-		request, err := m.newRequest(httptrace.WithClientTrace(ctx, trace), r, used.token)
+		})
+		request, err := m.newRequest(traced, r, used.token)
 		if err != nil {
 			return nil, err
 		}
@@ -193,20 +192,19 @@ func (m *member) hello(ctx context.Context, timeout time.Duration) (welcome, err
 	return w, err
 }
 
-// monitor pings the member until ctx ends, and calls abort if the member stops responding. It
-// then sets failed to the address of the ping.
+// monitor pings the member from now until ctx ends, and calls abort if the member stops responding.
+// It then sets failed to the address of the ping.
 func (m *member) monitor(ctx context.Context, failed *dial.Remote, abort context.CancelCauseFunc) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(pingInterval):
-		}
+	for ctx.Err() == nil {
 		var ping dial.Remote
 		_, err := m.hello(ping.Track(ctx), pingTimeout)
 		if err != nil && problemOf(err).Code == "" && ctx.Err() == nil {
 			failed.Set(ping.Address())
 			abort(fmt.Errorf("ping: %v", err))
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(pingInterval):
 		}
 	}
 }

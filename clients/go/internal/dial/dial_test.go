@@ -59,7 +59,7 @@ func TestAvoidedAddressIsTriedLast(t *testing.T) {
 
 func TestAddressIsKnownBeforeTheHandshake(t *testing.T) {
 	var remote Remote
-	ctx := remote.Track(context.Background())
+	ctx := Trace(remote.Track(context.Background()), func(net.Conn) {})
 	httptrace.ContextClientTrace(ctx).GetConn("host:1")
 	_, err := fake(time.Hour, "refusing", "frozen").Dial(ctx, "tcp", "host:1")
 	if err != nil || remote.Address() != "frozen" {

@@ -15,12 +15,24 @@ type Remote struct {
 type remoteKey struct{}
 
 // Track returns a context whose requests record their address in r, each replacing the previous.
+// Each request must use Trace.
 func (r *Remote) Track(ctx context.Context) context.Context {
-	return httptrace.WithClientTrace(context.WithValue(ctx, remoteKey{}, r), &httptrace.ClientTrace{
+	return context.WithValue(ctx, remoteKey{}, r)
+}
+
+// Trace returns the context for one request, which passes its connection to onConnection. One trace
+// also serves Track, because httptrace combines two traces by reflection, which is slow.
+func Trace(ctx context.Context, onConnection func(net.Conn)) context.Context {
+	r, isTracked := ctx.Value(remoteKey{}).(*Remote)
+	if !isTracked {
+		r = &Remote{}
+	}
+	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GetConn: func(string) { r.Set("") },
 		GotConn: func(info httptrace.GotConnInfo) {
 			address, _, _ := net.SplitHostPort(info.Conn.RemoteAddr().String())
 			r.Set(address)
+			onConnection(info.Conn)
 		},
 	})
 }
