@@ -58,7 +58,9 @@ export class Attempt {
   readonly ended: Promise<void>;
   /** The address to avoid if the attempt fails. */
   readonly remote: Remote = {};
+  /** Aborts the request and its pings. */
   readonly #scope = new Scope();
+  #isClosed = false;
   #socket: Socket | undefined;
 
   /** Sends the request. */
@@ -85,6 +87,7 @@ export class Attempt {
   }
 
   close(): void {
+    this.#isClosed = true;
     this.#scope[Symbol.dispose]();
   }
 
@@ -106,7 +109,8 @@ export class Attempt {
       this.error = await this.member.recheck(error, this.remote);
     }
     this.endedAt = now();
-    if (!this.#scope.signal.aborted) cluster.record(this.member, this.error);
+    this.#scope[Symbol.dispose]();
+    if (!this.#isClosed) cluster.record(this.member, this.error);
   }
 
   async #send(cluster: Cluster): Promise<object> {
@@ -115,12 +119,11 @@ export class Attempt {
     const clusterId = await cluster.verify(this.member, signal, this.remote);
     const path = command?.path ?? read;
     if (!path) return {};
-    using scope = new Scope(signal);
     // A failed ping closes the request, but a claim must stay open for its response.
     using pings =
       path === "/v1/claim"
         ? undefined
-        : timers.setInterval(() => this.#ping(scope), limits.PING_INTERVAL);
+        : timers.setInterval(() => this.#ping(), limits.PING_INTERVAL);
     this.sentAt = now();
     if (this.sentAt >= deadline) throw new Error("no connection before the deadline");
     if (command && "holder" in command.body && holder) command.body.holder = holder();
@@ -131,7 +134,7 @@ export class Attempt {
         path,
         body,
         clusterId,
-        signal: scope.signal,
+        signal,
         remote: this.remote,
         isKeepAlive,
         delayMax,
@@ -168,7 +171,8 @@ export class Attempt {
     return { ...body, deadline_ms: left };
   }
 
-  #ping(scope: Scope): void {
+  #ping(): void {
+    const scope = this.#scope;
     const ping: Remote = {};
     this.member.hello(limits.PING_TIMEOUT, scope.signal, ping).catch((error: unknown) => {
       if (error instanceof TenureError || scope.signal.aborted) return;

@@ -1,5 +1,5 @@
 import { Attempt, type Request, allowedDelay } from "./attempt.js";
-import { now, sleepUntil } from "./clock.js";
+import { POLL_INTERVAL, now, timers } from "./clock.js";
 import type { Cluster } from "./cluster.js";
 import {
   type OtherClusterError,
@@ -14,7 +14,6 @@ import {
 import { OUTAGE_ROUNDS, PATIENCE_MAX, PLACE_KEPT, RETURN_MAX, WAIT_SLACK } from "./limits.js";
 import { type Member, OutdatedCredential } from "./member.js";
 import { isConclusive, judgeRetry } from "./outcome.js";
-import { Scope } from "./scope.js";
 import type { Problem } from "./wire.js";
 
 /**
@@ -58,7 +57,8 @@ export class Call {
   #otherCluster: OtherClusterError | undefined;
   /** The error of the latest attempt at each member. */
   readonly #faults = new Map<Member, unknown>();
-  #wake: Scope | undefined;
+  /** Ends the latest pause. */
+  #wake: (() => void) | undefined;
 
   constructor(
     private readonly cluster: Cluster,
@@ -87,10 +87,11 @@ export class Call {
   }
 
   async #repeat(signal: AbortSignal): Promise<Attempt | undefined> {
-    while (!signal.aborted && now() < this.#deadline && !this.#isDecided()) {
-      if (now() >= this.#startAt()) this.#start();
-      using wake = (this.#wake = new Scope(signal));
-      await sleepUntil(Math.min(this.#startAt(), this.#deadline), wake.signal);
+    while (!signal.aborted && !this.#isDecided()) {
+      const time = now();
+      if (time >= this.#deadline) break;
+      if (time >= this.#startAt()) this.#start(time);
+      await this.#pause(Math.min(this.#startAt(), this.#deadline) - time, signal);
       for (const attempt of this.open) {
         if (attempt.endedAt === undefined) continue;
         this.open.delete(attempt);
@@ -99,6 +100,20 @@ export class Call {
       }
     }
     return undefined;
+  }
+
+  /** Waits for at most `ms`, until an attempt ends or `signal` aborts. */
+  #pause(ms: number, signal: AbortSignal): Promise<void> {
+    return new Promise((resolve) => {
+      const wake = (): void => {
+        timers.clearTimeout(timer);
+        signal.removeEventListener("abort", wake);
+        resolve();
+      };
+      const timer = timers.setTimeout(wake, Math.min(ms, POLL_INTERVAL));
+      signal.addEventListener("abort", wake);
+      this.#wake = wake;
+    });
   }
 
   #isDecided(): boolean {
@@ -115,29 +130,29 @@ export class Call {
     return isConnecting ? Math.min(this.#nextAt, this.#connectBy) : this.#nextAt;
   }
 
-  #start(): void {
+  #start(time: number): void {
     if (this.#newest) {
       this.#faults.set(this.#newest.member, "no response in time");
       this.cluster.avoid(this.#newest.member, this.#newest.remote);
-      if (now() >= this.#nextAt) this.#timeouts += 1;
+      if (time >= this.#nextAt) this.#timeouts += 1;
     }
     this.#connectBy = Infinity;
     const hasOtherMember = this.open.size + 1 < this.cluster.members.length;
     const isFailover = this.#timeouts + this.#failures > 0 && hasOtherMember;
     if (isFailover && this.request.command?.path === "/v1/extend")
-      this.#connectBy = now() + HEAD_START;
+      this.#connectBy = time + HEAD_START;
     const rounds = Math.floor(this.#timeouts / this.cluster.members.length);
-    this.#nextAt = now() + this.cluster.responses.timeout(this.request, rounds);
-    this.#nextAt += allowedDelay(this.request, now());
+    this.#nextAt = time + this.cluster.responses.timeout(this.request, rounds);
+    this.#nextAt += allowedDelay(this.request, time);
     if (this.request.command?.path === "/v1/acquire") {
       this.#nextAt = Infinity;
       // Forget the expired attempts. If one of them has won a grant, the new attempt returns it.
-      this.#unanswered = this.#unanswered.filter((attempt) => attempt.notAfter > now());
+      this.#unanswered = this.#unanswered.filter((attempt) => attempt.notAfter > time);
     }
     this.#newest = new Attempt(this.cluster, this.cluster.current, this.request);
     this.request = { ...this.request, isKeepAlive: false };
     this.open.add(this.#newest);
-    void this.#newest.ended.then(() => this.#wake?.[Symbol.dispose]());
+    void this.#newest.ended.then(() => this.#wake?.());
   }
 
   #noteDoubt(attempt: Attempt): void {

@@ -167,7 +167,7 @@ export class Client implements AsyncDisposable {
 
   /** Reads a lease. A lease that was never claimed is free. */
   get(name: string, options: CallOptions = {}): Promise<LeaseState> {
-    return this.session.call(
+    return this.session.callInScope(
       (signal) => this.session.get(parseName("name", name), signal),
       options,
     );
@@ -178,7 +178,7 @@ export class Client implements AsyncDisposable {
     prefix = "",
     options: CallOptions = {},
   ): Promise<{ leases: LeaseState[]; revision: bigint }> {
-    return this.session.call(
+    return this.session.callInScope(
       (signal) => this.session.list({ prefix: prefix.normalize() || undefined }, signal),
       options,
     );
@@ -216,7 +216,7 @@ export class Client implements AsyncDisposable {
     token: bigint,
     options: RevokeOptions = {},
   ): Promise<Schemas["RevokeResponse"]> {
-    return this.session.call(async (signal) => {
+    return this.session.callInScope(async (signal) => {
       checkKeys(options, ["now", "why", "heir", "signal"]);
       if (typeof token !== "bigint")
         throw usageError(`token must be a bigint, not ${typeof token}: use the token from get`);
@@ -261,7 +261,7 @@ export class Client implements AsyncDisposable {
   /** `query` is a function, so that a wrong argument rejects the call instead of throwing. */
   private read<T>(path: string, query: () => Query, options: CallOptions): Promise<T> {
     const { namespace } = this.session;
-    return this.session.call(
+    return this.session.callInScope(
       (signal) => this.session.read<T>(withQuery(path, { namespace, ...query() }), signal),
       options,
     );

@@ -13,12 +13,12 @@ export const timers = { clearTimeout, setImmediate, setInterval, setTimeout };
  */
 export const RATE_MIN = 0.9;
 /** Timers stop during a suspend, so a sleeper reads the clock at least this often. */
-const POLL_INTERVAL = 250;
+export const POLL_INTERVAL = 250;
 
 /** The largest value of uptime minus monotonic time so far. It grows with each suspend. */
 let lead = -Infinity;
 
-/** Milliseconds since an arbitrary instant. Never decreases. */
+/** Milliseconds since an arbitrary instant. Never decreases. On Linux, each call reads a file. */
 export function now(): number {
   // On macOS and Windows, the monotonic clock itself counts during a suspend.
   if (process.platform !== "linux") return performance.now();
@@ -43,8 +43,8 @@ export function sleepUntil(
     let timer: NodeJS.Timeout | undefined;
     const poll = (): void => {
       timers.clearTimeout(timer);
-      const left = instant - now();
-      if (left > 0 && !signal.aborted) {
+      const left = signal.aborted ? 0 : instant - now();
+      if (left > 0) {
         timer = timers.setTimeout(poll, Math.min(left, POLL_INTERVAL));
         if (!ref) timer.unref();
       } else {

@@ -100,7 +100,7 @@ export class Election {
 
   /** The current leader, or null. */
   leader(options: CallOptions = {}): Promise<Leader | null> {
-    return this.session.call(
+    return this.session.callInScope(
       async (signal) => leaderOf(await this.session.get(this.name, signal)),
       options,
     );

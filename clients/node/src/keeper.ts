@@ -174,8 +174,9 @@ export class Keeper {
   }
 
   async #cleanUp(releaser: Releaser): Promise<void> {
+    const { doubtUntil } = this.claimant;
     // An attempt that expired while we held the lease cannot have won a second grant.
-    const mayHaveStray = this.claimant.doubtUntil > Math.min(now(), this.safeUntil);
+    const mayHaveStray = doubtUntil !== -Infinity && doubtUntil > Math.min(now(), this.safeUntil);
     try {
       await this.#result;
     } catch (error) {

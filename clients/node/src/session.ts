@@ -81,17 +81,21 @@ export class Session {
     return new Scope(signal, this.open.signal);
   }
 
-  /** Runs a call of the program. `body` gets the signal of a `scope`. */
-  async call<T>(
-    body: (signal: AbortSignal) => Promise<T>,
-    { signal }: CallOptions = {},
-  ): Promise<T> {
+  /** Runs a call of the program. */
+  async call<T>(body: () => Promise<T>): Promise<T> {
     try {
-      using scope = this.scope(signal);
-      return await body(scope.signal);
+      return await body();
     } catch (error) {
       return this.#rethrow(error);
     }
+  }
+
+  /** Like `call`, but `body` gets the signal of a `scope`. */
+  callInScope<T>(body: (signal: AbortSignal) => Promise<T>, options: CallOptions = {}): Promise<T> {
+    return this.call(async () => {
+      using scope = this.scope(options.signal);
+      return await body(scope.signal);
+    });
   }
 
   /** Like `call`, for an iterator. */
