@@ -17,6 +17,8 @@ from .fake.table import Json
 
 #: So long that no grant is extended or lost during a test, unless the test causes it.
 LONG_TTL_MS = 600_000
+#: The longest ttl that a direct acquire gets without a confirmation.
+DIRECT_TTL_MS = 30_000
 
 
 @dataclass(frozen=True)

@@ -126,10 +126,10 @@ class Table:
         for slot in range(body["slots"]):
             name = f"{body['name']}/{slot}"
             if not self._conflict(name, body):
-                unconfirmed = {"confirmed": False, "hold_ms": 0, "extend_after_ms": 0}
-                return {
-                    "granted": self._grant(name, body)["granted"] | unconfirmed | {"slot": slot}
-                }
+                grant = self._grant(name, body)["granted"] | {"slot": slot}
+                if not body.get("direct"):
+                    grant |= {"confirmed": False, "hold_ms": 0, "extend_after_ms": 0}
+                return {"granted": grant}
         return error("held")
 
     def _extend_or_release(self, verb: str, body: Json) -> Json:
