@@ -6,6 +6,7 @@ It uses the asyncio API or, with `--sync`, `tenure.sync` with one thread for eac
 import asyncio
 import concurrent.futures
 import contextlib
+import functools
 import importlib
 import json
 import os
@@ -144,6 +145,33 @@ class Job:
             self._guard.run(self._work, self._guard)
 
 
+class LockCall:
+    """An `acquire` or `slot`, which `stop` cancels in the same way as a job."""
+
+    def __init__(self, hold: Callable[[], Any]) -> None:
+        self._outer = testing().FakeSyncGuard() if IS_SYNC else None
+        self._guards: list[Any] = []
+        self._task = asyncio.create_task(self._run(hold))
+
+    async def guard(self) -> Any:
+        """None if the call was cancelled before it returned."""
+        with contextlib.suppress(asyncio.CancelledError, tenure.LeaseLost):
+            await self._task
+        return self._guards[0] if self._guards else None
+
+    async def stop(self) -> None:
+        if self._outer is None:
+            self._task.cancel()
+        else:
+            await call(self._outer.lose)
+
+    async def _run(self, hold: Callable[[], Any]) -> None:
+        if self._outer is None:
+            self._guards.append(await hold())
+        else:
+            await call(self._outer.run, lambda: self._guards.append(hold()))
+
+
 def testing() -> Any:
     """The kit may import pytest, which would slow down every driver's start."""
     return importlib.import_module("tenure.testing")
@@ -157,6 +185,7 @@ class Driver:
         #: The election of each `campaign` and `lead`, by its id.
         self.elections: dict[int, Any] = {}
         self.jobs: dict[int, Job] = {}
+        self.lock_calls: dict[int, LockCall] = {}
         self.stack = contextlib.AsyncExitStack()
 
     async def respond(self, request: Fields) -> None:
@@ -188,7 +217,14 @@ class Driver:
     async def take(self, request: Fields) -> Fields:
         op = request["op"]
         names = request["names" if op == "all" else "name"]
-        guard = await call(getattr(self.session, METHODS[op]), names, **options_of(request))
+        hold = functools.partial(getattr(self.session, METHODS[op]), names, **options_of(request))
+        if request.get("stoppable"):
+            lock_call = self.lock_calls[request["id"]] = LockCall(hold)
+            guard = await lock_call.guard()
+            if guard is None:
+                return {"error": "interrupted"}
+        else:
+            guard = await call(hold)
         await self.keep(request, guard)
         if op == "all":
             return {"tokens": {name: str(guard[name].token) for name in names}}
@@ -238,6 +274,8 @@ class Driver:
                 return {"endpoint": self.stack.enter_context(testing().Server()).endpoint}
             case "stop" if request["call"] in self.jobs:
                 await self.jobs[request["call"]].stop()
+            case "stop" if request["call"] in self.lock_calls:
+                await self.lock_calls[request["call"]].stop()
             case "stop":
                 self.elections[request["call"]].stop()
             case "health":

@@ -17,6 +17,7 @@ use tenure_client::{
     Acquire, Error, GetQueue, Grant, Guard, Guards, History, Job, List, Loss, LossReason, Namespace, Once,
     Options, Period, Revoke, Session, Transfer, Watch,
 };
+use tokio_util::sync::CancellationToken;
 
 use crate::elections::Candidate;
 use crate::lingering::Lingering;
@@ -45,6 +46,7 @@ struct Driver {
     handles: Mutex<BTreeMap<u64, Handle>>,
     candidates: Mutex<BTreeMap<u64, Candidate>>,
     lingering: Mutex<BTreeMap<u64, Lingering>>,
+    stops: Mutex<BTreeMap<u64, CancellationToken>>,
     kits: Mutex<Vec<TestServer>>,
 }
 
@@ -53,8 +55,8 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     // This constructor does not connect, so DRIVER_OPEN changes nothing.
     let session = Session::open(Options::from_env()?)?;
     let namespace = Namespace::from_env()?;
-    let (locks, handles, candidates, lingering, kits) = Default::default();
-    let driver = Arc::new(Driver { session, namespace, locks, handles, candidates, lingering, kits });
+    let (locks, handles, candidates, lingering, stops, kits) = Default::default();
+    let driver = Arc::new(Driver { session, namespace, locks, handles, candidates, lingering, stops, kits });
     while let Some(line) = tokio::task::spawn_blocking(|| std::io::stdin().lines().next()).await? {
         let (driver, request): (_, Value) = (driver.clone(), serde_json::from_str(&line?)?);
         tokio::spawn(async move {
@@ -69,6 +71,18 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
 impl Driver {
     async fn perform(&self, request: &Value) -> Result<Value, Failure> {
         match text(&request["op"]) {
+            "acquire" | "slot" if request["stoppable"] == true => {
+                let stop = CancellationToken::new();
+                self.stops.lock().unwrap().insert(number(&request["id"]), stop.clone());
+                tokio::select! {
+                    lock = self.take(request) => Ok(self.store(request, lock?)),
+                    () = stop.cancelled() => Err(Failure::Interrupted),
+                }
+            }
+            "stop" if self.stops.lock().unwrap().contains_key(&number(&request["call"])) => {
+                self.stops.lock().unwrap()[&number(&request["call"])].cancel();
+                Ok(json!({}))
+            }
             "claim" | "acquire" | "slot" | "once" | "all" => {
                 Ok(self.store(request, self.take(request).await?))
             }
@@ -106,7 +120,8 @@ impl Driver {
         let holder = self.holder(request).await?;
         let (ttl, timeout) =
             (duration(&request["ttl_ms"]).unwrap_or_default(), duration(&request["timeout_ms"]));
-        Ok(Acquire { ttl, timeout, ..self.namespace.acquire(text(&request["name"]), holder) })
+        let value = request["value"].as_str().map(str::to_owned);
+        Ok(Acquire { ttl, timeout, value, ..self.namespace.acquire(text(&request["name"]), holder) })
     }
 
     async fn take(&self, request: &Value) -> Result<Lock, Error> {
