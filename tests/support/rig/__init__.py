@@ -4,6 +4,7 @@ Importing it removes the shell's settings from this process: see `environment`.
 """
 
 from .cluster import Cluster, Tenure
+from .delay import delayed
 from .environment import PROXIES, ROOT, TENURE_BIN, attempt_tenure, run, run_tenure
 from .member import Member, request
 from .postgres import Database, Postgres
@@ -24,6 +25,7 @@ __all__ = [
     "Relay",
     "Tenure",
     "attempt_tenure",
+    "delayed",
     "eventually",
     "new_folder",
     "request",

@@ -6,6 +6,7 @@ import ssl
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
+from .delay import delayed
 from .environment import TENURE_BIN, run_tenure
 from .member import Member
 from .postgres import Postgres
@@ -14,11 +15,13 @@ from .waiting import until
 
 
 class Cluster:
-    """What a cluster of Tenure has in common with one of etcd."""
+    """What a cluster of Tenure has in common with one of etcd.
 
-    def __init__(self, stack: contextlib.ExitStack) -> None:
-        # These tests cut no power, so they need not wait for a disk.
-        self.folder = new_folder(stack, in_memory=True)
+    Tests cut no power, so the members wait for a disk only with `on_disk`.
+    """
+
+    def __init__(self, stack: contextlib.ExitStack, *, on_disk: bool = False) -> None:
+        self.folder = new_folder(stack, in_memory=not on_disk)
         self.members: list[Member] = []
 
     def running(self) -> list[Member]:
@@ -57,6 +60,7 @@ class Tenure(Cluster):
     """A serving cluster, on Raft or, with `on_postgres`, on a PostgreSQL of its own.
 
     With `secure`, the members have certificates for `hosts`, and authenticate their clients.
+    `round_trip` adds that many seconds between the members of a Raft cluster.
     Member N has its files in `folder / "N"`. The other options are those of `Member`.
     """
 
@@ -66,6 +70,8 @@ class Tenure(Cluster):
         size: int = 1,
         *,
         on_postgres: bool = False,
+        on_disk: bool = False,
+        round_trip: float = 0,
         secure: bool = False,
         hosts: str = "127.0.0.1",
         etcd: bool = False,
@@ -74,7 +80,7 @@ class Tenure(Cluster):
         program: Sequence[str] = (TENURE_BIN,),
     ) -> None:
         self.database = Postgres(stack) if on_postgres else None
-        super().__init__(stack)
+        super().__init__(stack, on_disk=on_disk)
         self.members = [
             Member(
                 stack, self.folder, flags, number=n, etcd=etcd, variables=variables, program=program
@@ -87,7 +93,10 @@ class Tenure(Cluster):
         self.certificate = self.folder / "1/operator/admin.crt"
         self.key = self.folder / "1/operator/admin.key"
         self.token_file = self.folder / "1/operator/admin.token"
-        voters = ",".join(f"{member.number}={member.peer_address}" for member in self.members)
+        voters = ",".join(
+            f"{member.number}={delayed(stack, member.peer_address, round_trip)}"
+            for member in self.members
+        )
         identity = secrets.token_hex(16)
         for member in self.members:
             member.flags.append(f"--peer-listen={member.peer_address}")

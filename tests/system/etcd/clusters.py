@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
-from rig import ROOT, Cluster, Member, Tenure, run
+from rig import ROOT, Cluster, Member, Tenure, delayed, run
 
 
 def install_etcd() -> None:
@@ -18,6 +18,8 @@ def install_etcd() -> None:
         commands = [("etcd", "--version"), ("etcdctl", "version")]
         return all(shutil.which(each[0]) and "ersion: 3.5." in run(*each) for each in commands)
 
+    if is_installed():
+        return
     folder = ROOT / "target/etcd"
     os.environ["PATH"] = f"{folder}/usr/bin:{os.environ['PATH']}"
     if not is_installed():
@@ -54,23 +56,33 @@ class EtcdMember(Member):
 
 
 class Etcd(Cluster):
-    """A serving cluster of the etcd in PATH."""
+    """A serving cluster of the etcd in PATH. The options are those of `Tenure`."""
 
-    def __init__(self, stack: contextlib.ExitStack, size: int = 1) -> None:
-        super().__init__(stack)
+    def __init__(
+        self,
+        stack: contextlib.ExitStack,
+        size: int = 1,
+        *,
+        on_disk: bool = False,
+        round_trip: float = 0,
+    ) -> None:
+        super().__init__(stack, on_disk=on_disk)
         self.members = [
             EtcdMember(stack, self.folder, number=n + 1, etcd=True) for n in range(size)
         ]
-        peers = ",".join(f"m{each.number}=http://{each.peer_address}" for each in self.members)
+        advertised = {each: delayed(stack, each.peer_address, round_trip) for each in self.members}
+        peers = ",".join(f"m{each.number}=http://{advertised[each]}" for each in self.members)
         for member in self.members:
             url = member.etcd_url
-            peer = f"http://{member.peer_address}"
             member.flags = [
                 *(f"--name=m{member.number}", f"--data-dir={member.number}"),
                 *(f"--listen-client-urls={url}", f"--advertise-client-urls={url}"),
-                *(f"--listen-peer-urls={peer}", f"--initial-advertise-peer-urls={peer}"),
-                *(f"--initial-cluster={peers}", "--unsafe-no-fsync", "--log-level=warn"),
+                f"--listen-peer-urls=http://{member.peer_address}",
+                f"--initial-advertise-peer-urls=http://{advertised[member]}",
+                *(f"--initial-cluster={peers}", "--log-level=warn"),
             ]
+            if not on_disk:
+                member.flags.append("--unsafe-no-fsync")
         self.start()
 
 
