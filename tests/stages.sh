@@ -72,7 +72,7 @@ part planted cargo-nextest 'build_simulations; target/checked/leader_sim --plant
 part seeds cargo-nextest 'build_simulations; simulate $(($(date +%s) * 100000)) 25'
 part upgrade build tests/released/upgrade
 part guard 'python3-venv valgrind' 'build_optimized; tests/pytest tests/system/guard'
-part exclusive-suites "$clients $packaging lintian postgresql root:tzdata" 'suites exclusive'
+part exclusive-suites "$clients $packaging debian-archive-keyring lintian postgresql redis-server root:tzdata" 'suites exclusive'
 part monitoring "$browser postgresql prometheus" 'tests/monitoring/run --quick'
 part benches 'build etcd-server postgresql procps redis-server strace' benches
 part database "$faults root:postgresql" 'torture_optimized postgres --full'
@@ -149,7 +149,7 @@ lints() {
   git ls-files -z '*.py' | xargs -0 target/venv/bin/ruff check --quiet --force-exclude
   target/venv/bin/mypy
   git grep -zlE '^(#!.*\b(ba)?sh$|# shellcheck shell=)' -- ':!*.'{md,py,rs} | xargs -0 shellcheck --external-sources
-  for script in clients/{go,node}/run tests/monitoring/run tests/system/etcd/programs/tools; do "$script" lint; done
+  for script in clients/{go,node}/run tests/monitoring/run tests/system/{etcd/programs,locks}/tools; do "$script" lint; done
 }
 
 package_crates() { cargo package --quiet --allow-dirty --package=tenure-{lease,api,input,clock,client} "$@"; }
