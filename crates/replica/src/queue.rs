@@ -118,6 +118,8 @@ struct Acquire {
     is_begun: bool,
     /// See `direct`.
     is_direct: bool,
+    /// Whether it arrived as direct, so that a leader may have claimed a slot for it.
+    was_direct: bool,
     /// Set only on the leader, while the waiter has an offer.
     slot_claim: Option<Box<direct::SlotClaim>>,
     /// The grant of the short first claim, while the claim for the full ttl is pending.
@@ -194,6 +196,7 @@ impl Queue {
                 given_up,
                 is_begun,
                 is_direct: false,
+                was_direct: false,
                 slot_claim: None,
                 won,
                 credential: None,

@@ -119,7 +119,7 @@ impl Queue {
             // Its claim may be in flight or applied.
             Acquire { given_up: true, .. }
             | Acquire { place: None, .. }
-            | Acquire { slot_claim: Some(_), .. } => (acquire.reply, Answer::Unknown),
+            | Acquire { was_direct: true, pool: Some(_), .. } => (acquire.reply, Answer::Unknown),
             _ => (acquire.reply, Answer::Unavailable(why)),
         };
         acquires.map(due).collect()

@@ -15,7 +15,7 @@ use crate::response::{Answer, Reading};
 /// A claim in flight, which takes a slot for a direct acquire.
 pub(super) struct SlotClaim {
     slot: u32,
-    /// A slot that its waiter was granted meanwhile, as unconfirmed. A transfer can add a second one.
+    /// A grant to its waiter that was applied meanwhile. A transfer can add a second one.
     applied: Option<(u32, GrantInfo)>,
 }
 
@@ -29,10 +29,11 @@ impl SlotClaim {
 }
 
 impl Queue {
-    /// Marks the new acquire `id` as direct, or ends that.
+    /// Sets whether acquire `id` is direct.
     pub(crate) fn set_direct(&mut self, id: u64, is_direct: bool) {
         if let Some(acquire) = self.acquires.get_mut(&id) {
             acquire.is_direct = is_direct;
+            acquire.was_direct |= is_direct;
         }
     }
 

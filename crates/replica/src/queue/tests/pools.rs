@@ -123,6 +123,7 @@ fn direct_acquire_learns_of_its_claimed_slot_despite_another_grant() {
 fn stop_during_the_claim_of_a_slot_is_unknown() {
     let mut rig = Rig::upgraded();
     offer_direct(&mut rig);
+    rig.queue.follow(Mono(0));
     send_all(rig.queue.drain(Unavailable::Stopping));
     assert_eq!(rig.answers(), [(1, Answer::Unknown)]);
 }
