@@ -15,6 +15,12 @@ export interface components {
          *     position, and the newest request gets the response.
          */
         Acquire: {
+            /**
+             * @description Takes a free lease or slot in one log entry, confirmed, if the ttl is at most 30,000 and the
+             *     request need not wait. The caller must release a grant that it no longer wants, so on a
+             *     session the acquire is answered even after its cancel. Needs cluster version 11.
+             */
+            direct?: boolean | null;
             /** @description The holder's name, 1 to 256 bytes. */
             holder: string;
             /**
@@ -35,7 +41,7 @@ export interface components {
             /**
              * Format: int64
              * @description Treats `name` as a pool of 1 to 1,024 slots, and requests the lowest free lease of `NAME/0`
-             *     to `NAME/(slots - 1)`. A slot is always granted unconfirmed.
+             *     to `NAME/(slots - 1)`. Without `direct`, a slot is always granted unconfirmed.
              */
             slots?: number | null;
             /** @description Whether the caller is a standby, whose long wait is normal. For display only. */

@@ -46,7 +46,7 @@ fn slot_that_arrives_after_the_cancel_is_released() {
 #[test]
 fn slot_that_arrives_during_the_close_is_released() {
     let (mut rig, _) = asking(DIRECT_SINCE);
-    rig.machine.withdraw(rig.now, &mut Vec::new());
+    rig.machine.withdraw(crate::Instant::ZERO, &mut Vec::new());
     rig.respond(slot(true));
     assert!(rig.held().is_empty() && matches!(rig.sent_one().2, Call::Release(it) if it.token == 5));
 }
