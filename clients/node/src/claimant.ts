@@ -18,6 +18,9 @@ import { findPossibleSlots } from "./pool.js";
 import type { Session } from "./session.js";
 import type { Command, Grant, GrantId, Schemas } from "./wire.js";
 
+/** A healthy cluster answers a direct acquire within this many milliseconds. */
+const DIRECT_WITHIN = 2_000;
+
 type RunFields = Omit<Schemas["Report"], keyof GrantId | "namespace" | "instance">;
 
 export type ExtendOptions = { value?: string } & Pick<Request, "isKeepAlive">;
@@ -143,10 +146,15 @@ export class Claimant {
     )?.attempt;
     if (acquire)
       this.#settledAt = Math.max(now(), acquire.sentAt + EARLY_LOOKS[1]) + EARLY_LOOKS[0];
+    // An acquire that has waited has no direct grant.
+    const mayBeDirect =
+      this.session.cluster.allowsDirect({ isPool: false }) &&
+      acquire !== undefined &&
+      now() < acquire.sentAt + DIRECT_WITHIN;
     for (const pause of wasAborted && acquire ? EARLY_LOOKS : []) {
       if (this.session.open.signal.aborted) break;
       // A direct grant would outlast a program that ends without `close` by its whole ttl.
-      const ref = pause === EARLY_LOOKS[0] && this.session.cluster.allowsDirect({ isPool: false });
+      const ref = pause === EARLY_LOOKS[0] && mayBeDirect;
       await Promise.all(names.map((name) => this.releaseStrayGrant(name, now() + pause, { ref })));
     }
     await Promise.all(names.map((name) => this.releaseStrayGrant(name)));

@@ -60,6 +60,8 @@ class Key:
     late_name: str = ""
     #: Whether a late reply has reported a grant since the latest claim or acquire.
     has_late_grant: bool = False
+    #: Whether an abandoned attempt has ended with an unknown outcome.
+    has_lost_reply: bool = False
     #: The number of abandoned attempts that can still get a reply.
     abandoned: int = 0
     #: Set while the cleanup has no token to release.
@@ -159,6 +161,7 @@ class Keys:
         verdict, answer = judge(call.verb, call.body, attempt.reply.result() or {}, None, now)
         for index, key in enumerate(keys):
             key.abandoned -= 1
+            key.has_lost_reply |= verdict in (Verdict.DOUBT, Verdict.NONSENSE)
             if verdict is Verdict.DONE:
                 grant = answer["grants"][index] if "names" in call.body else answer
                 key.late_token = max(key.late_token, grant["token"])
@@ -200,7 +203,7 @@ class Keys:
                 release = key.body(token) | {"name": key.late_name}
                 continue
             key.released.set()
-            # A slot whose reply is lost ends by itself: it is unconfirmed, or has a short ttl.
+            # A slot whose reply is lost ends by itself, within 30 s.
             if key.asked.get("slots") is not None:
                 await self._channel.sleep_until(key.loose)
                 break

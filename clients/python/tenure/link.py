@@ -187,7 +187,7 @@ class Link:
         return frame, future
 
     async def await_reply(self, frame: int, seconds: float) -> None:
-        """Waits for a pending reply for at most `seconds`, and may return earlier without it.
+        """Waits for a pending reply for at most `seconds`, and at most `timers.STEP_SECONDS`.
         `asyncio.wait` would resume the caller one iteration of the loop later."""
         waiter = self._waiters[frame] = self._socket.loop.create_future()
         cancel = self._timer.call_within(seconds, functools.partial(timers.wake, waiter))

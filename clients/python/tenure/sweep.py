@@ -49,4 +49,9 @@ async def _find_grant(channel: Channel, key: Key) -> dict[str, int]:
 async def _find_slots(channel: Channel, key: Key) -> dict[str, int]:
     pool = {"namespace": key.namespace, "prefix": f"{key.asked['name']}/", "holder": key.holder}
     leases = map(Lease, (await channel.ask("list", **pool, limit=1_000))["leases"])
-    return {one.name: one.held.token for one in leases if one.held and not one.held.confirmed}
+    # A direct acquire wins a confirmed slot.
+    return {
+        one.name: one.held.token
+        for one in leases
+        if one.held and (key.has_lost_reply or not one.held.confirmed)
+    }

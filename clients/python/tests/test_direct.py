@@ -57,6 +57,19 @@ class Rules(unittest.IsolatedAsyncioTestCase):
                 body = (await released(member)).body
                 self.assertEqual((body["name"], body["instance"]), (name, acquire.body["instance"]))
 
+    async def test_close_finds_a_slot_whose_outcome_is_unknown(self) -> None:
+        async with session_with(member := member_of(11)) as session:
+            hold = asyncio.create_task(session.hold("a", slots=2, holder="h"))
+            acquire = await member.asked("acquire")
+            hold.cancel()
+            await member.asked("cancel")
+            await acquire.refuse("unknown")
+            close = asyncio.create_task(session.close())
+            slot = {"name": "a/1", "held": {"holder": "h", "token": "7", "confirmed": True}}
+            await (await member.asked("list")).reply({"page": {"leases": [slot]}})
+            self.assertEqual((await released(member)).body["name"], "a/1")
+            await close
+
     async def test_late_slot_is_released_after_the_held_one(self) -> None:
         async with session_with(member := member_of(11)) as session:
             hold = asyncio.create_task(session.hold("a", slots=2))

@@ -16,6 +16,8 @@ SLOT: Json = {"op": "slot", "ttl_ms": DIRECT_TTL_MS, "slots": 2}
 
 
 async def expect_direct_grant(trial: Trial, fields: Json, lease: str) -> None:
+    # No acquire is direct in a new leader's grace, and this call outlasts that.
+    await trial.client.do("release", guard=(await trial.client.take(**fields)).id)
     for value in [{}, {"value": "v"}] * 5:
         guard = await trial.client.take(**fields, **value)
         held = await trial.home.held(lease)

@@ -32,12 +32,12 @@ async def expect_no_confirmation(rig: Rig, op: str, **fields: int) -> None:
 
 
 @rule(7, needs="direct")
-async def direct_grant_is_not_confirmed(rig: Rig) -> None:
+async def direct_grant_needs_no_confirmation(rig: Rig) -> None:
     await expect_no_confirmation(rig, "acquire")
 
 
 @rule(21, needs="direct-slot")
-async def direct_slot_is_not_confirmed(rig: Rig) -> None:
+async def direct_slot_needs_no_confirmation(rig: Rig) -> None:
     await expect_no_confirmation(rig, "slot", slots=2)
 
 
