@@ -105,5 +105,8 @@ impl Machine {
             }
             _ => {}
         }
+        if self.connections.current() == Some(link) {
+            self.dispatch_all(now);
+        }
     }
 }

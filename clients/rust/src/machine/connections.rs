@@ -104,6 +104,11 @@ impl Connections {
         self.current.as_ref().is_some_and(|link| link.accepts_patience)
     }
 
+    /// Whether a pending welcome may allow direct acquires. A member without patience is too old.
+    pub(super) fn awaits_version(&self) -> bool {
+        self.current.as_ref().is_some_and(|link| link.accepts_patience && link.hello.is_some())
+    }
+
     /// The index of the current endpoint, or of the next one to try.
     pub(super) fn endpoint(&self) -> usize {
         self.current.as_ref().map_or(self.cursor, |link| link.endpoint)

@@ -112,6 +112,7 @@ impl Machine {
             return;
         }
         match current.filter(|link| op.avoid != Some(*link)) {
+            Some(_) if self.connections.awaits_version() && op.needs_version() => op.stage = Stage::Unsent,
             Some(link) => self.send(now, id, link),
             None => {
                 op.stage = Stage::Unsent;
