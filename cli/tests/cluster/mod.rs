@@ -94,7 +94,8 @@ fn report_shows_leader_workers_stopped_on_followers() {
     cluster.end(Signal::SIGTERM);
 }
 
-#[tokio::test]
+// The rig's calls block this thread, so the session needs another one for its extends.
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn lease_survives_two_leader_crashes() {
     let folder = tempfile::tempdir().unwrap();
     let mut cluster = Cluster::start(folder.path(), &[]);
