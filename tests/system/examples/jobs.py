@@ -47,6 +47,9 @@ class Trial:
 
     def stop_holder(self, steps: int | None = None) -> Event:
         step = self._catch(steps)
+        # The stop can come before the first step of a grant.
+        held = self.member.ask(f"/v1/leases?holder={step.holder}")["leases"]
+        self.excused |= {int(lease["held"]["token"]) for lease in held}
         self._expect_takeover(step)
         self.excused |= {event.token for event in self.fleet.events(holder=step.holder)}
         self.fleet.workers[step.holder].resume()
