@@ -4,7 +4,9 @@
 //! |---|---|
 //! | plain extends without an event | with the next entry or heartbeat |
 //! | grants and releases, which may end a wait or feed a watch | at once, but at most every [`INTERVAL`] |
-//! | any other, or one that a follower's read waits for | at once |
+//! | all other entries | at once |
+//!
+//! A follower's linearizable read ends any delay.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};

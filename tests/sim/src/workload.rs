@@ -44,7 +44,7 @@ impl Workload {
         matches!(self, Workload::Locks | Workload::Direct)
     }
 
-    /// A client's session. Only some of the workload `Direct` know that they may send direct acquires.
+    /// A client's session. In the workload `Direct`, four of five send direct acquires.
     pub(crate) fn machine(self, config: Config) -> Machine {
         let is_direct = self == Workload::Direct && !config.seed.is_multiple_of(5);
         let mut machine = Machine::new(config);
@@ -103,8 +103,7 @@ pub(crate) fn pick_version(rng: &mut Rng, workload: Workload) -> u32 {
     if rng.one_in(4) { 0 } else { NATIVE_VERSION }
 }
 
-/// Picks the first cluster version of a jobs run. Jobs need version 3. Only this workload covers
-/// the newest version.
+/// Picks the first cluster version of a jobs run. Jobs need version 3.
 pub(crate) fn pick_jobs_version(rng: &mut Rng) -> u32 {
     if rng.one_in(4) { lease::LOCKS_SINCE } else { lease::CLUSTER_VERSION_KNOWN }
 }

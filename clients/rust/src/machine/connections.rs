@@ -104,7 +104,8 @@ impl Connections {
         self.current.as_ref().is_some_and(|link| link.accepts_patience)
     }
 
-    /// Whether a pending welcome may allow direct acquires. A member without patience is too old.
+    /// Whether a pending welcome may allow direct acquires. A member that does not accept
+    /// `patience_ms` is too old for them.
     pub(super) fn awaits_version(&self) -> bool {
         self.current.as_ref().is_some_and(|link| link.accepts_patience && link.hello.is_some())
     }
