@@ -122,4 +122,4 @@ __all__ = [
     "occurrence_key",
     "sync",
 ]
-__version__ = "0.1.2"
+__version__ = "0.1.3"

@@ -25,7 +25,7 @@ from .outcome import STANDING
 from .tickets import keep_ticket
 from .websocket import Socket
 
-AGENT = "tenure-python 0.1.2"
+AGENT = "tenure-python 0.1.3"
 HELLO = {"version": 1, "agent": AGENT}
 #: The longest reply, in bytes, that a member may send.
 REPLY_BYTES_MAX = 16 * 1024 * 1024

@@ -7,7 +7,7 @@ resources:
 images:
   - name: tenure
     newName: registry.example/tenure
-    newTag: 0.1.2
+    newTag: 0.1.3
 replicas:
   - name: tenure
     count: 3
