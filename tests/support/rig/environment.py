@@ -18,6 +18,8 @@ PROXIES = {name: value for name, value in SHELL.items() if name.lower().endswith
 TENURE_BIN = os.path.abspath(SHELL.get("TENURE_BIN") or ROOT / "target/debug/tenure")
 # The clients' test kits find the binary there.
 os.environ["TENURE_BIN"] = TENURE_BIN
+# Otherwise gRPC starts threads in each forked child, which can crash it before its exec.
+os.environ["GRPC_ENABLE_FORK_SUPPORT"] = "0"
 
 
 def run(*command: str | Path, cwd: Path | None = None, env: dict[str, str] | None = None) -> str:

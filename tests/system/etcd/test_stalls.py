@@ -1,6 +1,7 @@
 """Streams, locks and probes while a member stalls or stops. The cases `etcd` test etcd itself."""
 
 import contextlib
+import os
 import re
 import ssl
 from concurrent.futures import Future, ThreadPoolExecutor
@@ -220,3 +221,11 @@ def test_etcdctl_lock_waits_through_a_switchover(stack: contextlib.ExitStack) ->
     waiter.wait_until(is_watching)
     write(client, "Unlock", {"key": b"job/1"})
     waiter.wait_until(lambda output: re.search("^job/", output, re.MULTILINE))
+
+
+def test_grpc_starts_no_thread_in_a_fork(stack: contextlib.ExitStack) -> None:
+    """The rig forks to start PostgreSQL as another user. Such a thread can crash before the exec."""
+    watch(stack, Grpc(stack, Tenure(stack, etcd=True).leader().etcd_address))
+    if (child := os.fork()) == 0:
+        os._exit(len(os.listdir("/proc/self/task")))
+    assert os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]) == 1
