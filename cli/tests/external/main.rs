@@ -1,4 +1,4 @@
-//! The tests of the binary that need PostgreSQL, PgBouncer, etcd, Redis, curl, OpenSSL or util-linux.
+//! The tests of the binary that need PostgreSQL, PgBouncer, etcd, Redis, curl, OpenSSL, strace or util-linux.
 //! Run them with `cargo test --test external`.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test stops at its first failure")]

@@ -4,7 +4,7 @@
 //!
 //! Guarantees:
 //! * Only descendants of the root are signalled. A pidfd is opened before the ancestry is checked,
-//!   so pid reuse cannot redirect a signal.
+//!   so pid reuse cannot redirect a signal. Without pidfds, it could between that check and the signal.
 //! * A scan can miss a process that is being created or reparented; the next scan finds it. The
 //!   tree is known to be empty only when the root has no children.
 
@@ -14,7 +14,8 @@ use std::fs;
 use std::io;
 
 use nix::sys::signal::Signal;
-use rustix::process::{Pid, PidfdFlags, WaitOptions, pidfd_open, pidfd_send_signal, wait};
+use rustix::io::Errno;
+use rustix::process::{Pid, PidfdFlags, WaitOptions, kill_process, pidfd_open, pidfd_send_signal, wait};
 use serde::{Deserialize, Serialize};
 
 use super::killed::KillList;
@@ -97,6 +98,7 @@ impl Tree {
     /// If `/proc` cannot be read.
     pub(crate) fn of_this_process() -> io::Result<Tree> {
         let root = own_pid();
+        stat(root).ok_or_else(|| io::Error::other(format!("cannot read /proc/{root}/stat; mount /proc")))?;
         let children = all()?.into_iter().filter(|(_, stat)| stat.parent == root);
         let preexisting = children.map(|(pid, stat)| (pid, stat.start_time)).collect();
         Ok(Tree::new(root, preexisting))
@@ -197,9 +199,17 @@ impl Tree {
     /// exited, or shows up in the next scan.
     pub(crate) fn signal_one(&self, pid: i32, signal: Signal) -> bool {
         let Some(raw) = Pid::from_raw(pid) else { return false };
-        let Ok(held) = pidfd_open(raw, PidfdFlags::empty()) else { return false };
-        let signal = rustix::process::Signal::from_named_raw(signal as i32);
-        self.has(pid, stat) && signal.is_some_and(|signal| pidfd_send_signal(held, signal).is_ok())
+        let Some(signal) = rustix::process::Signal::from_named_raw(signal as i32) else { return false };
+        let held = pidfd_open(raw, PidfdFlags::empty());
+        if !self.has(pid, stat) {
+            return false;
+        }
+        match held.and_then(|held| pidfd_send_signal(held, signal)) {
+            Ok(()) => true,
+            Err(Errno::SRCH) => false,
+            // Linux before 5.3 has no pidfds, and older containers forbid them.
+            Err(_) => kill_process(raw, signal).is_ok(),
+        }
     }
 
     fn has<S: Borrow<Stat>>(&self, pid: i32, stat: impl Fn(i32) -> Option<S>) -> bool {

@@ -24,6 +24,23 @@ fn descendants_are_killed_before_the_release() {
     assert_eq!(journal.entries().len(), before, "no writer survives");
 }
 
+/// As on Linux before 5.3, and in a container whose seccomp profile is that old.
+#[test]
+fn descendants_are_killed_without_pidfds() {
+    let node = Server::start();
+    for fault in ["--inject=pidfd_open:error=ENOSYS", "--inject=pidfd_send_signal:error=EPERM"] {
+        let mut strace = node.program("strace");
+        strace.args(["--follow-forks", "--trace=/^pidfd", fault, binary(), "run", "job", "--"]);
+        let ended = RunProcess::of(strace.args(sh("sleep 60 &"))).end();
+        assert_eq!(ended.code, Some(0), "{}", ended.stderr);
+        assert!(
+            ended.stderr.contains("(INJECTED)") && ended.stderr.contains("killed by SIG"),
+            "{}",
+            ended.stderr
+        );
+    }
+}
+
 #[test]
 fn ignoring_sigterm_or_calling_setsid_does_not_escape() {
     let node = Server::start();
