@@ -275,8 +275,8 @@ pub(crate) async fn holder_default(cluster: &ClusterArgs, session: &Session) -> 
 
 /// The host name, reduced to the characters and length that are valid in a name.
 pub(crate) fn host() -> String {
-    let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
-    let host: String = host.trim().chars().filter(|c| c.is_ascii_graphic()).take(64).collect();
+    let host = nix::unistd::gethostname().unwrap_or_default();
+    let host: String = host.to_string_lossy().chars().filter(|c| c.is_ascii_graphic()).take(64).collect();
     if host.is_empty() { "localhost".to_owned() } else { host }
 }
 

@@ -12,6 +12,7 @@
 //!   pages, listing, lease_row  long lists, a page at a time; the row of a lease
 //!   output, shell              tables, plain text and JSON; paths in suggested commands
 //!   exit, signals              exit codes and errors; SIGINT and SIGTERM
+//!   system                     what differs between Linux (linux.rs) and macOS (portable.rs)
 //!   process_one                signals and orphans in a container
 //!   wait_notice, still_held    messages during a wait, and after its timeout
 //!   unknown_outcome            how to retry a claim that may have succeeded
@@ -20,6 +21,9 @@
 //! Data goes to stdout, and messages to stderr. A command returns an [`Exit`] or a [`Failure`], and
 //! `main` exits. The process exits elsewhere only on a signal, or when a server has a log failure
 //! or a broken invariant.
+
+// Some shared code serves only the commands for Linux.
+#![cfg_attr(any(not(target_os = "linux"), feature = "portable"), allow(dead_code))]
 
 mod access_file;
 mod claim_args;
@@ -36,12 +40,19 @@ mod nothing_found;
 mod output;
 mod pages;
 mod parse;
+#[cfg(all(target_os = "linux", not(feature = "portable")))]
 mod process_one;
 mod queue_view;
 mod selection;
 mod shell;
 mod signals;
 mod still_held;
+#[cfg(all(target_os = "linux", not(feature = "portable")))]
+#[path = "linux.rs"]
+mod system;
+#[cfg(any(not(target_os = "linux"), feature = "portable"))]
+#[path = "portable.rs"]
+mod system;
 mod times;
 mod unknown_outcome;
 mod usage;
@@ -55,8 +66,8 @@ use input::variables;
 
 use crate::commands::{
     acquire, admin_commands, backup, ca, config, dev_cluster, docs, doctor, init, jobs, join, juju,
-    lease_commands, load, members, namespace, queue, read_commands, recover, report, restore, run, serve,
-    sql, status, test_server, token, wait, watch_commands, whoami,
+    lease_commands, members, namespace, queue, read_commands, recover, report, restore, serve, sql, status,
+    test_server, token, wait, watch_commands, whoami,
 };
 use crate::exit::{Exit, Failure};
 use crate::output::{say, write_out};
@@ -77,11 +88,7 @@ pub(crate) struct Cli {
 enum Command {
     Serve(serve::Serve),
     DevCluster(dev_cluster::DevCluster),
-    /// Run a temporary server for a program's tests, until stdin closes.
-    ///
-    /// It prints "listening on 127.0.0.1:PORT" on stdout, and ignores the TENURE_… variables. Holders
-    /// extend every 100 ms, so they soon learn of a revoke. The data is deleted at the end.
-    TestServer,
+    TestServer(test_server::TestServer),
     Init(init::Init),
     Ca(ca::Ca),
     Config(config::Config),
@@ -108,7 +115,7 @@ enum Command {
     Token(token::Token),
     Whoami(whoami::Whoami),
     Namespace(namespace::Namespace),
-    Run(Box<run::Run>),
+    Run(Box<system::Run>),
     Watch(watch_commands::Watch),
     History(watch_commands::History),
     Check(watch_commands::Check),
@@ -119,7 +126,7 @@ enum Command {
     Juju(juju::Juju),
     Report(report::Report),
     #[command(flatten)]
-    Load(load::Command),
+    Load(system::Load),
     Completions(docs::Completions),
     Man(docs::Man),
     /// Print the version of this program.
@@ -128,11 +135,8 @@ enum Command {
 
 fn main() -> ExitCode {
     let mut args: Vec<OsString> = std::env::args_os().collect();
-    if let Some(code) = run::run_internal(&args) {
+    if let Some(code) = system::run_internal(&args) {
         return code;
-    }
-    if std::process::id() == 1 {
-        return end(process_one::supervise(&args), false);
     }
     signals::unblock();
     leading_flags::move_behind_command::<Cli>(&mut args);
@@ -155,7 +159,7 @@ fn main() -> ExitCode {
 /// Warns of likely mistakes in the environment. `serve` rejects misspelt variables instead, because
 /// a server could run misconfigured for months. `test-server` reads none.
 fn warn_of_variables(command: &Command) {
-    if matches!(command, Command::Serve(_) | Command::TestServer) {
+    if matches!(command, Command::Serve(_) | Command::TestServer(_)) {
         return;
     }
     for name in std::env::vars_os().filter_map(|(name, _)| name.into_string().ok()) {
@@ -175,7 +179,7 @@ impl Command {
         match self {
             Command::Serve(args) => serve::serve(args),
             Command::DevCluster(args) => dev_cluster::dev_cluster(args),
-            Command::TestServer => test_server::test_server(),
+            Command::TestServer(args) => test_server::test_server(args),
             Command::Init(args) => init::init(args),
             Command::Ca(args) => ca::ca(args),
             Command::Config(args) => config::config(args),
@@ -201,7 +205,7 @@ impl Command {
             Command::Token(args) => token::token(args),
             Command::Whoami(args) => whoami::whoami(args),
             Command::Namespace(args) => namespace::namespace(args),
-            Command::Run(args) => run::run(args),
+            Command::Run(args) => system::run(args),
             Command::Watch(args) => watch_commands::watch(args),
             Command::History(args) => watch_commands::history(args),
             Command::Check(args) => watch_commands::check(args),

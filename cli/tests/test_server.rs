@@ -1,7 +1,10 @@
 //! `tenure test-server`, on which the clients' test kits rely.
 
+use std::time::Duration;
+
 use serde_json::Value;
 use support::{Server, done, tenure};
+use tenure_client::testing::TestServer;
 
 #[test]
 fn test_server_asks_for_frequent_extends_and_leaves_nothing_behind() {
@@ -21,4 +24,35 @@ fn test_server_asks_for_frequent_extends_and_leaves_nothing_behind() {
     server.child.stdin = None;
     assert!(server.wait().success());
     assert_eq!(folder.path().read_dir().unwrap().count(), 0);
+}
+
+#[tokio::test]
+async fn attached_tests_have_their_own_namespaces() {
+    let mut shared = Server::spawn(tenure(&["test-server", "--listen", "127.0.0.1:0"]));
+    // A container has no stdin.
+    shared.child.stdin = None;
+    let lead = async || {
+        let server = TestServer::attach(&format!(" http://{}/ ", shared.address)).unwrap();
+        let session = server.session().await.unwrap();
+        let term = session.election("leader").campaign().await.unwrap();
+        assert!(session.get(server.namespace().unwrap().as_str(), "leader").await.unwrap().held.is_some());
+        (server, term)
+    };
+    let (first, term) = lead().await;
+    let (second, _term) = tokio::time::timeout(Duration::from_secs(30), lead()).await.unwrap();
+    first.lose("leader").await.unwrap();
+    term.cancelled().await;
+    assert!(first.stop().unwrap_err().to_string().contains("other tests share it"));
+    drop(first);
+    second.lose("leader").await.unwrap();
+}
+
+#[test]
+fn attach_names_a_bad_address() {
+    let closed = tokio::net::TcpSocket::new_v4().unwrap();
+    closed.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    let closed = closed.local_addr().unwrap().to_string();
+    let error = |address: &str| TestServer::attach(address).unwrap_err().to_string();
+    assert!(error(&closed).starts_with(&format!("cannot reach {closed}")));
+    assert!(error(&format!("https://{closed}")).contains("not one endpoint without TLS"));
 }

@@ -28,6 +28,7 @@ pub(crate) mod jobs;
 pub(crate) mod join;
 pub(crate) mod juju;
 pub(crate) mod lease_commands;
+#[cfg(all(target_os = "linux", not(feature = "portable")))]
 pub(crate) mod load;
 pub(crate) mod members;
 pub(crate) mod namespace;
@@ -36,6 +37,7 @@ pub(crate) mod read_commands;
 pub(crate) mod recover;
 pub(crate) mod report;
 pub(crate) mod restore;
+#[cfg(all(target_os = "linux", not(feature = "portable")))]
 pub(crate) mod run;
 pub(crate) mod schedule;
 pub(crate) mod serve;

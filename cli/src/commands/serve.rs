@@ -19,7 +19,7 @@ use crate::shell::quoted_path;
 #[derive(Debug, Args)]
 pub(crate) struct Serve {
     /// Development mode: local clients only, no TLS, and data in ./tenure-data unless --data or
-    /// --store is given.
+    /// --store is given. In a container, add --listen 0.0.0.0:7400 --insecure-plain-listener.
     #[arg(long)]
     dev: bool,
     /// The data folder, which is created if it is missing.

@@ -3,16 +3,32 @@
 use std::io;
 use std::path::PathBuf;
 
+use clap::Args;
 use server::{Config, ServeError};
 
 use crate::exit::{Exit, Failure};
 
-pub(crate) fn test_server() -> Result<Exit, Failure> {
+/// Run a temporary server for a program's tests, until stdin closes.
+///
+/// It prints "listening on 127.0.0.1:PORT" on stdout, and ignores the TENURE_… variables. Holders
+/// extend every 100 ms, so they soon learn of a revoke. The data is deleted at the end.
+#[derive(Debug, Args)]
+pub(crate) struct TestServer {
+    /// Serve at this address until SIGTERM or Ctrl-C, as in a container. Anyone who can reach it has
+    /// full access. The test kits use the server if TENURE_TEST_SERVER has its address.
+    #[arg(long, value_name = "ADDRESS:PORT")]
+    listen: Option<String>,
+}
+
+pub(crate) fn test_server(args: &TestServer) -> Result<Exit, Failure> {
     let folder = tempfile::Builder::new().prefix("tenure-test-").tempdir().map_err(|error| {
         Failure::usage(format!("cannot create a temporary folder: {error}; set TMPDIR to a writable folder"))
     })?;
-    let config = Config::of_test_server(folder.path().join("data")).map_err(ServeError::from)?;
-    exit_when_stdin_ends(folder.path().to_owned());
+    let config =
+        Config::of_test_server(folder.path().join("data"), args.listen.clone()).map_err(ServeError::from)?;
+    if args.listen.is_none() {
+        exit_when_stdin_ends(folder.path().to_owned());
+    }
     server::serve(config)?;
     Ok(Exit::Done)
 }

@@ -28,6 +28,8 @@ pub struct Endpoint {
 pub(crate) struct Source {
     /// Whether it came from `TENURE_ENDPOINTS` or its default.
     pub(crate) is_environment: bool,
+    /// For a server that tests share: the random number of this test's namespace.
+    pub(crate) test: Option<u64>,
 }
 
 impl PartialEq for Source {

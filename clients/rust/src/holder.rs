@@ -58,8 +58,8 @@ impl Session {
 }
 
 fn generate() -> Box<str> {
-    let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
-    let host: String = host.chars().filter(char::is_ascii_graphic).take(64).collect();
+    let host = nix::unistd::gethostname().unwrap_or_default();
+    let host: String = host.to_string_lossy().chars().filter(char::is_ascii_graphic).take(64).collect();
     let host = if host.is_empty() { "localhost" } else { &host };
     format!("{host}:{}:{:08x}", std::process::id(), rand::random::<u32>()).into()
 }

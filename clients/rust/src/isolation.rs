@@ -8,17 +8,26 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use api::wire::{Code, Problem};
 
-use crate::{Endpoint, Error};
+use crate::{Endpoint, EnvError, Error, Namespace};
 
-/// The loopback ports of this process's test servers.
+/// The loopback ports of this process's test servers. A shared server counts as port 0: a session from
+/// the environment would miss the test's namespace.
 pub(crate) fn test_ports() -> MutexGuard<'static, Vec<u16>> {
     static PORTS: Mutex<Vec<u16>> = Mutex::new(Vec::new());
     PORTS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// The endpoints that [`check`] can refuse.
+/// The endpoints that [`check`] can refuse, or that have a [`namespace`].
 pub(crate) fn implicit(endpoints: &[Endpoint]) -> impl Iterator<Item = &Endpoint> {
-    endpoints.iter().filter(|endpoint| cfg!(feature = "testing") && endpoint.source.is_environment)
+    endpoints
+        .iter()
+        .filter(|it| cfg!(feature = "testing") && (it.source.is_environment || it.source.test.is_some()))
+}
+
+/// The test's namespace on a shared server, and otherwise that of the environment.
+pub(crate) fn namespace(endpoints: &[Endpoint]) -> Result<Namespace, EnvError> {
+    let test = endpoints.iter().find_map(|endpoint| endpoint.source.test);
+    test.map_or_else(Namespace::from_env, |test| Ok(Namespace(format!("test-{test:016x}"))))
 }
 
 pub(crate) fn check(endpoints: &[Endpoint]) -> Result<(), Error> {
@@ -38,5 +47,5 @@ fn is_outside_the_test(endpoint: &Endpoint) -> bool {
     let is_local = host == "localhost" || host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback());
     let ports = test_ports();
     let is_test_server = is_local && ports.contains(&endpoint.port());
-    !ports.is_empty() && !is_test_server
+    endpoint.source.is_environment && !ports.is_empty() && !is_test_server
 }

@@ -48,8 +48,8 @@ pub(crate) struct SessionState {
     pub(crate) credential_holder: OnceLock<Option<Box<str>>>,
     pub(crate) generated_holder: OnceLock<Box<str>>,
     pub(crate) closing: Arc<Closing>,
-    /// The endpoints that a test must not reach by accident.
-    implicit_endpoints: Box<[Endpoint]>,
+    /// The endpoints that a test must not reach by accident, or that name its namespace.
+    pub(crate) implicit_endpoints: Box<[Endpoint]>,
 }
 
 impl Drop for SessionState {

@@ -22,6 +22,9 @@
 //! * A thread that is preempted while it takes a sample causes an error on the safe side only. Such
 //!   errors add up to less than 0.1%, because a slow sample never starts an interval.
 //!
+//! macOS needs no comparison, because it has a raw clock for each user: `CLOCK_UPTIME_RAW` stops in
+//! sleep, and `CLOCK_MONOTONIC_RAW` continues (Apple's clock_gettime(3)).
+//!
 //! All times are in nanoseconds.
 
 use nix::time::{ClockId, clock_gettime};
@@ -34,6 +37,25 @@ pub const DRIFT_MAX: u64 = 100_000;
 
 /// An interval must be at least this many times as long as the `spread` of the sample that ends it.
 const INTERVAL_PER_SPREAD: u64 = 1_000;
+
+/// The two clocks of a sample.
+struct Clocks {
+    slewed: ClockId,
+    raw: ClockId,
+}
+
+cfg_select! {
+    target_os = "macos" => {
+        const UPTIME_RAW: ClockId = ClockId::from_raw(nix::libc::CLOCK_UPTIME_RAW);
+        const MONOTONIC_RAW: ClockId = ClockId::from_raw(nix::libc::CLOCK_MONOTONIC_RAW);
+        const SERVER: Clocks = Clocks { slewed: UPTIME_RAW, raw: UPTIME_RAW };
+        const HOLDER: Clocks = Clocks { slewed: MONOTONIC_RAW, raw: MONOTONIC_RAW };
+    }
+    _ => {
+        const SERVER: Clocks = Clocks { slewed: ClockId::CLOCK_MONOTONIC, raw: ClockId::CLOCK_MONOTONIC_RAW };
+        const HOLDER: Clocks = Clocks { slewed: ClockId::CLOCK_BOOTTIME, raw: ClockId::CLOCK_MONOTONIC_RAW };
+    }
+}
 
 /// A reading of both clocks.
 #[derive(Clone, Copy, Debug)]
@@ -52,7 +74,7 @@ impl Sample {
     /// # Errors
     /// A clock cannot be read.
     pub fn monotonic() -> nix::Result<Sample> {
-        let (slewed, raw, spread) = read_both(ClockId::CLOCK_MONOTONIC, ClockId::CLOCK_MONOTONIC_RAW)?;
+        let (slewed, raw, spread) = read_both(SERVER.slewed, SERVER.raw)?;
         Ok(Sample { slewed, raw, spread })
     }
 
@@ -61,7 +83,7 @@ impl Sample {
     /// # Errors
     /// A clock cannot be read.
     pub fn boottime() -> nix::Result<Sample> {
-        let (raw, slewed, spread) = read_both(ClockId::CLOCK_MONOTONIC_RAW, ClockId::CLOCK_BOOTTIME)?;
+        let (raw, slewed, spread) = read_both(HOLDER.raw, HOLDER.slewed)?;
         Ok(Sample { slewed, raw, spread })
     }
 }
@@ -108,7 +130,7 @@ impl Stopwatch {
     /// # Errors
     /// A clock cannot be read.
     pub fn advance_boottime(&mut self) -> nix::Result<u64> {
-        let raw = read(ClockId::CLOCK_MONOTONIC_RAW)?;
+        let raw = read(HOLDER.raw)?;
         let sample = Sample { raw, slewed: boottime()?, spread: u64::MAX };
         let (slewed, raw) = self.since_start(sample);
         Ok(self.advance(if slewed.abs_diff(raw) > DRIFT_MAX { Sample::boottime()? } else { sample }))
@@ -136,7 +158,7 @@ impl Stopwatch {
 /// # Errors
 /// The clock cannot be read.
 pub fn boottime() -> nix::Result<u64> {
-    read(ClockId::CLOCK_BOOTTIME)
+    read(HOLDER.slewed)
 }
 
 /// Returns both readings, and how long it took to read them.

@@ -11,7 +11,7 @@ use replica::shares::{Exhausted, Resource, Slot, with_reserve};
 use tokio::sync::Notify;
 
 use crate::identity::Caller;
-use crate::os::memory;
+use crate::os::{memory, system};
 
 /// File descriptors reserved for the log, snapshots, peers and the process itself.
 pub(crate) const RESERVED_FILES: usize = 256;
@@ -143,13 +143,14 @@ impl Drop for Permit {
 /// The default of `limits.connections`. It is computed once, so that a reload sees no change.
 pub(crate) fn connections_default() -> usize {
     static DEFAULT: OnceLock<usize> = OnceLock::new();
-    let files = || getrlimit(RLIMIT_NOFILE).ok().map(|(_, hard)| hard);
+    let files = || getrlimit(RLIMIT_NOFILE).ok().map(|(_, hard)| hard.min(system::OPEN_FILES_MAX));
     *DEFAULT.get_or_init(|| default_for(files(), memory::limit()))
 }
 
 /// The default for a limit on open files and a number of bytes of memory. `None` means unknown.
 fn default_for(files: Option<u64>, memory: Option<u64>) -> usize {
-    let by_files = files.map_or(0, fitting_files).max(CONNECTIONS_EXPECTED);
+    let expected = CONNECTIONS_EXPECTED.min(fitting_files(system::OPEN_FILES_MAX));
+    let by_files = files.map_or(0, fitting_files).max(expected);
     let by_memory = memory.and_then(|bytes| usize::try_from(bytes / MEMORY_PER_CONNECTION).ok());
     by_files.min(by_memory.unwrap_or(usize::MAX)).clamp(1, lease::CONNECTIONS_MAX)
 }
@@ -188,10 +189,11 @@ pub(crate) fn reserve(limit: usize, ceiling: usize) -> (usize, usize) {
 
 fn raise_files() -> nix::Result<u64> {
     let (soft, hard) = getrlimit(RLIMIT_NOFILE)?;
-    if soft < hard {
-        setrlimit(RLIMIT_NOFILE, hard, hard)?;
+    let highest = hard.min(system::OPEN_FILES_MAX).max(soft);
+    if soft < highest {
+        setrlimit(RLIMIT_NOFILE, highest, hard)?;
     }
-    Ok(hard)
+    Ok(highest)
 }
 
 #[cfg(test)]

@@ -4,16 +4,15 @@
 //! differ from those of the operator's shell. Before a start, [`Diagnostics::of_config`] measures
 //! the calling process instead.
 
-use std::fs::{self, File};
+use std::fs;
 use std::io;
 use std::net::{TcpStream, ToSocketAddrs};
-use std::os::unix::fs::{FileExt, OpenOptionsExt};
+use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
 use ::clock::{DRIFT_MAX, Sample};
 use api::wire::DiskUsage;
-use nix::fcntl::OFlag;
 use nix::sys::resource::{Resource, getrlimit};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -22,6 +21,7 @@ use crate::config::Config;
 use crate::connection_limit::RESERVED_FILES;
 use crate::metrics::file_system_usage;
 use crate::os::clock::wall_seconds;
+use crate::os::system;
 use crate::store::{DatabaseProbe, DatabaseState};
 use crate::tls::{self, Expiry, Reload};
 
@@ -228,7 +228,7 @@ fn clock_slew_ppm() -> Option<u64> {
 /// Overwrites and syncs an allocated block repeatedly, as the log does.
 fn slowest_sync(folder: &Path) -> io::Result<Duration> {
     // The file has no name. A leftover file would keep a new member from using the folder.
-    let file = File::options().write(true).mode(0o600).custom_flags(OFlag::O_TMPFILE.bits()).open(folder)?;
+    let file = system::unnamed_file(folder)?;
     let sync = || -> io::Result<Duration> {
         let start = Instant::now();
         file.write_all_at(&rand::random::<[u8; 4_096]>(), 0)?;

@@ -110,6 +110,9 @@ impl Plan {
         if options.etcd {
             ports.extend(manifest.reserve_etcd_ports(options.listen_from)?);
         }
+        if !crate::system::SHARES_BOUND_PORTS {
+            ports.clear();
+        }
         let (extra_settings, serves_etcd) = (options.juju(), options.etcd);
         let plan =
             Plan { folder, shown, manifest, extra_settings, serves_etcd, _ports: ports, _default_ports };

@@ -5,26 +5,24 @@
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
-use std::os::linux::net::SocketAddrExt as _;
-use std::os::unix::net::{self, UnixDatagram};
+use std::os::unix::net::UnixDatagram;
 
 use tokio::net::TcpSocket;
 
 use crate::exit::Failure;
+use crate::system;
 
 /// A lock on the consecutive ports that start at the default client port. Two reservations of one
 /// port do not exclude each other, so clusters that start together need this lock.
 #[derive(Debug)]
 pub(super) struct DefaultPorts {
-    /// An abstract socket. Like a port, its name is unique in the network namespace.
-    _lock: UnixDatagram,
+    _lock: Option<UnixDatagram>,
 }
 
 impl DefaultPorts {
     /// Takes the lock if `count` consecutive ports are free.
     pub(super) fn take(count: u16) -> Option<DefaultPorts> {
-        let name = net::SocketAddr::from_abstract_name("tenure dev-cluster").ok()?;
-        let _lock = UnixDatagram::bind_addr(&name).ok()?;
+        let _lock = system::lock_name("tenure dev-cluster").ok()?;
         (0..count).all(|at| reserve(api::PORT_DEFAULT + at).is_ok()).then_some(DefaultPorts { _lock })
     }
 }

@@ -1,16 +1,19 @@
-//! Runs `tenure test-server` as a child process.
+//! Runs `tenure test-server` as a child process, or attaches to one that runs already.
 
 use std::ffi::OsStr;
 use std::io::{self, BufRead as _, BufReader};
+use std::net::{TcpStream, ToSocketAddrs as _};
 use std::process::{Child, Command, Stdio};
+use std::time::Duration;
 
 use api::wire::{Code, Problem, Revoke};
-use nix::sys::signal::{Signal, kill};
-use nix::sys::wait::{Id, WaitPidFlag, waitid};
-use nix::unistd::Pid;
+use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 use tempfile::TempDir;
 
-use crate::{Endpoint, Error, Namespace, Options, Session, isolation};
+use crate::{Endpoint, EnvError, Error, Namespace, Options, Session, isolation};
+
+const SHARED: &str = "TENURE_TEST_SERVER";
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A server with temporary data, on a free loopback port. Holders extend every 100 ms, so they
 /// learn of a loss at once, whatever their ttl.
@@ -21,22 +24,32 @@ use crate::{Endpoint, Error, Namespace, Options, Session, isolation};
 /// Dropping it stops the server and deletes the data. So does the end of the test's process.
 #[derive(Debug)]
 pub struct TestServer {
-    process: Process,
+    /// `None` for a shared server.
+    process: Option<Process>,
     endpoint: Endpoint,
-    /// Contains the server's data. Declared after `process`, so that it is deleted after the kill.
+}
+
+#[derive(Debug)]
+struct Process {
+    /// It is reaped only on drop, so its id cannot be reused before.
+    child: Child,
+    /// Contains the server's data, which is deleted after the kill.
     _folder: TempDir,
 }
 
-/// The child is reaped only on drop, so its id cannot be reused before.
-#[derive(Debug)]
-struct Process(Child);
-
 impl TestServer {
     /// Starts the program in `TENURE_BIN`, or else `tenure` from `PATH`. Blocks until it serves.
+    /// If `TENURE_TEST_SERVER` is set, [attaches](TestServer::attach) to that server instead.
     ///
     /// # Errors
     /// The program is missing, or ends without serving.
     pub fn start() -> io::Result<TestServer> {
+        let shared = std::env::var_os(SHARED).unwrap_or_default();
+        let shared = shared.to_string_lossy();
+        if !shared.trim().is_empty() {
+            return TestServer::attach(&shared)
+                .map_err(|error| io::Error::new(error.kind(), format!("{SHARED}: {error}")));
+        }
         let program = std::env::var_os("TENURE_BIN").filter(|path| !path.is_empty());
         TestServer::start_program(program.unwrap_or_else(|| "tenure".into()))
     }
@@ -51,12 +64,14 @@ impl TestServer {
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn();
-        let mut process = Process(child.map_err(|error| {
+        let child = child.map_err(|error| {
             let message =
                 format!("cannot start {shown}: {error}; put tenure on PATH, or its path in TENURE_BIN");
             io::Error::new(error.kind(), message)
-        })?);
-        let lines = process.0.stdout.as_mut().into_iter().flat_map(|stdout| BufReader::new(stdout).lines());
+        })?;
+        let mut process = Process { child, _folder: folder };
+        let lines =
+            process.child.stdout.as_mut().into_iter().flat_map(|stdout| BufReader::new(stdout).lines());
         let endpoint =
             lines.map_while(Result::ok).find_map(|line| line.strip_prefix("listening on ")?.parse().ok());
         let endpoint: Endpoint = endpoint.ok_or_else(|| {
@@ -64,8 +79,46 @@ impl TestServer {
                 "{shown} ended without serving; see its stderr, and use a version that has `tenure test-server`"
             ))
         })?;
-        isolation::test_ports().push(endpoint.port());
-        Ok(TestServer { process, endpoint, _folder: folder })
+        Ok(TestServer::register(Some(process), endpoint))
+    }
+
+    /// Uses a running `tenure test-server --listen`, with a new [namespace](TestServer::namespace).
+    /// Other tests share that server, so it keeps running, and [`TestServer::stop`] fails.
+    ///
+    /// # Errors
+    /// `address` is not one endpoint without TLS, or nothing listens there.
+    pub fn attach(address: &str) -> io::Result<TestServer> {
+        let invalid = |message: String| io::Error::new(io::ErrorKind::InvalidInput, message);
+        let endpoints = Endpoint::parse_list(address).map_err(|error| invalid(error.to_string()))?;
+        let mut endpoint = match endpoints.as_slice() {
+            [endpoint] if !endpoint.is_tls() => endpoint.clone(),
+            _ => {
+                return Err(invalid(format!("{address:?} is not one endpoint without TLS; write HOST:PORT")));
+            }
+        };
+        probe(&endpoint).map_err(|error| {
+            let message =
+                format!("cannot reach {endpoint}: {error}; start `tenure test-server --listen` there");
+            io::Error::new(error.kind(), message)
+        })?;
+        endpoint.source.test = Some(rand::random());
+        Ok(TestServer::register(None, endpoint))
+    }
+
+    fn register(process: Option<Process>, endpoint: Endpoint) -> TestServer {
+        let server = TestServer { process, endpoint };
+        isolation::test_ports().push(server.own_port());
+        server
+    }
+
+    fn own_port(&self) -> u16 {
+        if self.process.is_some() { self.endpoint.port() } else { 0 }
+    }
+
+    /// This test's namespace: a new one on a shared server, and otherwise [`Namespace::from_env`].
+    /// The elections and schedules of this server's sessions use it by default. Build claims with it.
+    pub fn namespace(&self) -> Result<Namespace, EnvError> {
+        isolation::namespace(std::slice::from_ref(&self.endpoint))
     }
 
     /// The server's address, for example for `TENURE_ENDPOINTS` of a child process.
@@ -83,12 +136,12 @@ impl TestServer {
         Session::connect(self.options()).await
     }
 
-    /// Ends the current grant of `name` now, in the namespace of `TENURE_NAMESPACE`.
+    /// Ends the current grant of `name` now, in the [test's namespace](TestServer::namespace).
     ///
     /// # Errors
     /// `not_found` if the lease is not held.
     pub async fn lose(&self, name: &str) -> Result<(), Error> {
-        self.lose_in(Namespace::from_env().map_err(|error| error.refusal())?.as_str(), name).await
+        self.lose_in(self.namespace().map_err(|error| error.refusal())?.as_str(), name).await
     }
 
     /// Like [`TestServer::lose`], in this namespace.
@@ -107,35 +160,52 @@ impl TestServer {
 
     /// Freezes the server with SIGSTOP. Its connections stay open, and get no responses.
     pub fn stop(&self) -> io::Result<()> {
-        kill(self.process.pid(), Signal::SIGSTOP)?;
+        let Some(pid) = self.pid() else {
+            let message = format!(
+                "{} was not stopped, because other tests share it; unset {SHARED} for this test",
+                self.endpoint
+            );
+            return Err(io::Error::new(io::ErrorKind::Unsupported, message));
+        };
+        kill_process(pid, Signal::STOP)?;
         // The signal is asynchronous. Without this wait, the server could answer one more call.
-        let stopped = WaitPidFlag::WSTOPPED | WaitPidFlag::WEXITED | WaitPidFlag::WNOWAIT;
-        waitid(Id::Pid(self.process.pid()), stopped)?;
+        let stopped = WaitIdOptions::STOPPED | WaitIdOptions::EXITED | WaitIdOptions::NOWAIT;
+        waitid(WaitId::Pid(pid), stopped)?;
         Ok(())
     }
 
     /// Continues the server after [`TestServer::stop`].
     pub fn resume(&self) -> io::Result<()> {
-        Ok(kill(self.process.pid(), Signal::SIGCONT)?)
+        Ok(self.pid().map_or(Ok(()), |pid| kill_process(pid, Signal::CONT))?)
     }
+
+    fn pid(&self) -> Option<Pid> {
+        self.process.as_ref().map(|process| Pid::from_child(&process.child))
+    }
+}
+
+/// Checks that one of the endpoint's addresses accepts connections.
+fn probe(endpoint: &Endpoint) -> io::Result<()> {
+    let mut result = Err(io::ErrorKind::AddrNotAvailable.into());
+    for address in (endpoint.host(), endpoint.port()).to_socket_addrs()? {
+        result = result.or_else(|_| TcpStream::connect_timeout(&address, CONNECT_TIMEOUT).map(drop));
+    }
+    result
 }
 
 impl Drop for TestServer {
     fn drop(&mut self) {
-        isolation::test_ports().retain(|port| *port != self.endpoint.port());
-    }
-}
-
-impl Process {
-    fn pid(&self) -> Pid {
-        Pid::from_raw(self.0.id().cast_signed())
+        let mut ports = isolation::test_ports();
+        if let Some(at) = ports.iter().position(|port| *port == self.own_port()) {
+            ports.swap_remove(at);
+        }
     }
 }
 
 impl Drop for Process {
     fn drop(&mut self) {
         // A clean stop would wait for the sessions, which cannot respond while this thread blocks.
-        let _ = self.0.kill();
-        let _ = self.0.wait();
+        let _ = self.child.kill();
+        let _ = self.child.wait();
     }
 }

@@ -206,7 +206,11 @@ impl ConfigError {
             ConfigError::DevBeyondLoopback { key, listen } => write!(
                 f,
                 "--dev listens on loopback only, but {key} is {listen}: use 127.0.0.1 or [::1], or \
-                 omit --dev"
+                 omit --dev{}",
+                match *key {
+                    "peer.listen" => "",
+                    _ => ". In a container, pass --insecure-plain-listener, and set no tls or auth keys",
+                }
             ),
             ConfigError::PlainBeyondLoopback { key, listen } => write!(
                 f,

@@ -73,7 +73,7 @@ const DEV_DATA: &str = "tenure-data";
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Config {
-    /// Development mode: loopback only, no TLS required, and a torn log tail is truncated.
+    /// Development mode: no authentication, no TLS required, and a torn log tail is truncated.
     pub dev: bool,
     /// The data folder. Empty if `store` is set.
     pub data: PathBuf,
@@ -253,11 +253,12 @@ impl Config {
     /// store of a real cluster.
     ///
     /// # Errors
-    /// `data` is not a valid path.
-    pub fn of_test_server(data: PathBuf) -> Result<Config, ConfigError> {
+    /// `data` or `listen` is invalid.
+    pub fn of_test_server(data: PathBuf, listen: Option<String>) -> Result<Config, ConfigError> {
         let flags = Flags {
             data: Some(data),
-            listen: Some("127.0.0.1:0".to_owned()),
+            listen: listen.or_else(|| Some("127.0.0.1:0".to_owned())),
+            insecure_plain_listener: true,
             allow_volatile_data: true,
             log_level: Some("error".to_owned()),
             ..Flags::default()
@@ -389,8 +390,11 @@ impl Config {
     /// Whether the client port authenticates callers. By default it does if TLS, a first token or a
     /// binding is configured.
     pub(crate) fn authenticates(&self) -> bool {
-        let has_means = self.tls.is_some() || self.first_token.is_some() || !self.bindings.is_empty();
-        has_means && !self.dev && !self.insecure_no_authentication
+        self.has_credentials() && !self.dev && !self.insecure_no_authentication
+    }
+
+    fn has_credentials(&self) -> bool {
+        self.tls.is_some() || self.first_token.is_some() || !self.bindings.is_empty()
     }
 
     /// Which events are kept for watches.

@@ -111,6 +111,8 @@ fn reach(config: &Config, key: &'static str, listen: SocketAddr, has_tls: bool) 
         return Ok(());
     }
     match (config.dev, config.insecure_plain_listener, has_tls) {
+        // For a container. `--dev` ignores credentials, so it must not open a member that has some.
+        (true, true, _) if key != "peer.listen" && !config.has_credentials() => Ok(()),
         (true, _, _) => Err(ConfigError::DevBeyondLoopback { key, listen }),
         (false, false, false) => Err(ConfigError::PlainBeyondLoopback { key, listen }),
         (false, _, _) => Ok(()),

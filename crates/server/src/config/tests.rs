@@ -297,9 +297,14 @@ fn plain_non_loopback_listener_needs_a_flag() {
         let error = load(flags.clone(), &[]).unwrap_err().to_string();
         assert!(error.contains(listen) && error.contains("--insecure-plain-listener"), "{error}");
         assert!(load(Flags { insecure_plain_listener: true, ..flags.clone() }, &[]).is_ok());
-        let error =
-            load(Flags { dev: true, insecure_plain_listener: true, ..flags }, &[]).unwrap_err().to_string();
-        assert!(error.contains("--dev listens on loopback only"), "{error}");
+        let container = Flags { dev: true, insecure_plain_listener: true, ..flags.clone() };
+        assert!(load(container.clone(), &[]).is_ok());
+        let token = format!("{}-{}-admin", "0".repeat(16), "ab".repeat(32));
+        for refused in
+            [load(Flags { dev: true, ..flags }, &[]), load(container, &[("TENURE_AUTH_FIRST_TOKEN", &token)])]
+        {
+            assert!(refused.unwrap_err().to_string().contains("--dev listens on loopback only"));
+        }
     }
     for listen in ["127.0.0.1:0", "127.9.9.9:1", "[::1]:7400"] {
         assert!(load(Flags { listen: Some(listen.into()), ..dev() }, &[]).is_ok());
@@ -341,7 +346,8 @@ fn plain_non_loopback_peer_listener_needs_a_flag() {
         "{error}"
     );
     assert!(load(Flags { insecure_plain_listener: true, ..flags.clone() }, &[]).is_ok());
-    let error = load(Flags { dev: true, ..flags }, &[]).unwrap_err().to_string();
+    let error =
+        load(Flags { dev: true, insecure_plain_listener: true, ..flags }, &[]).unwrap_err().to_string();
     assert!(error.contains("loopback only, but peer.listen is"), "{error}");
 }
 

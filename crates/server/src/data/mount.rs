@@ -2,16 +2,15 @@
 
 use std::path::Path;
 
-use nix::sys::statfs::{FsType, NFS_SUPER_MAGIC, SMB_SUPER_MAGIC, TMPFS_MAGIC, statfs};
-
 use super::DataError;
+use crate::os::system;
 
 /// Rejects a folder on tmpfs, NFS or SMB. If `allowed` is true, only logs a warning. The folder
 /// need not exist.
 pub(super) fn check(folder: &Path, allowed: bool) -> Result<(), DataError> {
-    let found = statfs(nearest(folder))
-        .map_err(|errno| DataError::io("determining its file system", folder, errno.into()))?;
-    let Some((kind, why)) = weakness(found.filesystem_type()) else { return Ok(()) };
+    let found = system::weak_file_system(nearest(folder))
+        .map_err(|error| DataError::io("determining its file system", folder, error))?;
+    let Some((kind, why)) = found else { return Ok(()) };
     if !allowed {
         return Err(DataError::Volatile { path: folder.to_owned(), kind, why });
     }
@@ -25,17 +24,10 @@ fn nearest(path: &Path) -> &Path {
     there.filter(|above| !above.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
-fn weakness(kind: FsType) -> Option<(&'static str, &'static str)> {
-    match kind {
-        TMPFS_MAGIC => Some(("tmpfs", "which loses all grants on a reboot")),
-        NFS_SUPER_MAGIC => Some(("NFS", "which has weaker sync and lock guarantees than a local disk")),
-        SMB_SUPER_MAGIC => Some(("SMB", "which has weaker sync and lock guarantees than a local disk")),
-        _ => None,
-    }
-}
-
 #[cfg(test)]
 mod tests {
+    use nix::sys::statfs::{TMPFS_MAGIC, statfs};
+
     use super::*;
 
     #[test]
@@ -48,9 +40,6 @@ mod tests {
 
     #[test]
     fn volatile_file_systems_are_detected() {
-        assert_eq!(weakness(TMPFS_MAGIC).map(|(kind, _)| kind), Some("tmpfs"));
-        assert_eq!(weakness(NFS_SUPER_MAGIC).map(|(kind, _)| kind), Some("NFS"));
-        assert_eq!(weakness(nix::sys::statfs::EXT4_SUPER_MAGIC), None);
         // `/dev/shm` is usually tmpfs. Skip the rest if it is not.
         let shm = Path::new("/dev/shm");
         if statfs(shm).is_ok_and(|found| found.filesystem_type() == TMPFS_MAGIC) {

@@ -3,8 +3,9 @@
 use std::io;
 use std::thread::available_parallelism;
 
-use rustix::process::{getpriority_process, setpriority_process};
 use tokio::runtime::{Builder, Runtime};
+
+use crate::os::system;
 
 /// The `nice` increment of a client thread. Each gets a third of the CPU share that the replica
 /// thread or the log thread gets.
@@ -22,16 +23,8 @@ pub(crate) fn runtime() -> io::Result<Runtime> {
     Builder::new_multi_thread()
         .worker_threads(workers.max(1))
         .thread_name("clients")
-        .on_thread_start(move || yield_to_the_replica(increment))
+        // Raft must run first when the CPU is saturated.
+        .on_thread_start(move || system::lower_thread_priority(increment))
         .enable_all()
         .build()
-}
-
-/// Lowers this thread's priority, so that Raft runs first when the CPU is saturated.
-fn yield_to_the_replica(increment: i32) {
-    // On Linux, `None` means the calling thread.
-    if let Err(error) = getpriority_process(None).and_then(|nice| setpriority_process(None, nice + increment))
-    {
-        tracing::debug!(%error, "could not lower the priority of a client thread");
-    }
 }

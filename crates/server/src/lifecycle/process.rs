@@ -9,6 +9,7 @@ use super::startup_message::{self as welcome, Greeting};
 use crate::config::Config;
 use crate::error::ServeError;
 use crate::log::{self, SetLevel};
+use crate::os::system;
 use crate::os::systemd::Notifier;
 use crate::store::replica_thread::EXIT_BROKEN;
 
@@ -22,6 +23,9 @@ use crate::store::replica_thread::EXIT_BROKEN;
 pub fn serve(config: Config) -> Result<(), ServeError> {
     let set_level = log::start(config.log_level, config.log_format);
     exit_on_replica_panic();
+    if !system::SUPPORTS_PRODUCTION && !config.dev {
+        tracing::warn!("this system is for development only: run production members on Linux");
+    }
     let (notifier, watchdog) = (Notifier::from_env(), Notifier::from_env());
     let server = Server::start(&config)?;
     let runtime = server.runtime();

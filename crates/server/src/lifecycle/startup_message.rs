@@ -23,7 +23,9 @@ pub(crate) fn announce(config: &Config, address: SocketAddr) {
         return;
     }
     let data = config.store.as_ref().map_or_else(|| config.data.display().to_string(), ToString::to_string);
-    eprintln!("tenure is listening on {address}, for this machine only; its data is in {data}");
+    let is_local = config.etcd_listen.iter().chain([&address]).all(|it| it.ip().is_loopback());
+    let audience = if is_local { "this machine only" } else { "anyone who can reach it" };
+    eprintln!("tenure is listening on {address}, for {audience}; its data is in {data}");
     if let Some(spare) = config.spare_listen.iter().position(|spare| *spare == address) {
         let spares: String = config.spare_listen[..=spare].iter().map(|it| format!(",{it}")).collect();
         eprintln!(
@@ -50,7 +52,11 @@ pub(crate) struct Greeting {
 }
 
 impl Greeting {
-    pub(crate) fn of(config: &Config, address: SocketAddr) -> Greeting {
+    pub(crate) fn of(config: &Config, mut address: SocketAddr) -> Greeting {
+        // Browsers refuse the unspecified address.
+        if config.dev && address.ip().is_unspecified() {
+            address.set_ip([127, 0, 0, 1].into());
+        }
         let url = format!("{}://{address}", if config.tls.is_some() { "https" } else { "http" });
         let examples = config.dev.then(|| examples(config, address, &url));
         Greeting { url, examples }

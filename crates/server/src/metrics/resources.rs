@@ -93,8 +93,8 @@ fn measure(log: &Path, snapshots: &Path) -> Option<DiskUsage> {
 pub(crate) fn file_system_usage(path: &Path) -> Option<DiskUsage> {
     let system = nix::sys::statvfs::statvfs(path).ok()?;
     Some(DiskUsage {
-        free_bytes: system.blocks_available().saturating_mul(system.fragment_size()),
-        size_bytes: system.blocks().saturating_mul(system.fragment_size()),
+        free_bytes: (system.blocks_available() as u64).saturating_mul(system.fragment_size()),
+        size_bytes: (system.blocks() as u64).saturating_mul(system.fragment_size()),
         ..DiskUsage::default()
     })
 }

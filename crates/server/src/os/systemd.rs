@@ -11,7 +11,6 @@
 
 use std::ffi::OsString;
 use std::io;
-use std::os::linux::net::SocketAddrExt;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::time::Duration;
@@ -32,7 +31,7 @@ impl Notifier {
     pub(crate) fn from_env() -> Notifier {
         let open = |name: OsString| -> io::Result<_> {
             let address = match name.as_bytes() {
-                [b'@', name @ ..] => SocketAddr::from_abstract_name(name)?,
+                [b'@', name @ ..] => super::system::abstract_address(name)?,
                 _ => SocketAddr::from_pathname(&name)?,
             };
             let socket = UnixDatagram::unbound()?;

@@ -12,6 +12,7 @@ use tokio::time::timeout;
 use super::secure::{Proof, Security};
 use super::stream::Stream;
 use super::{CONNECT_WITHIN, HELLO_WITHIN};
+use crate::os::system;
 
 /// How long an address is tried alone. It is well below the election timeout.
 const HEAD_START: Duration = Duration::from_millis(250);
@@ -87,7 +88,7 @@ pub(super) async fn inbound(tcp: TcpStream, security: &Security) -> io::Result<(
 fn tune(tcp: &TcpStream) -> io::Result<()> {
     tcp.set_nodelay(true)?;
     let socket = SockRef::from(tcp);
-    socket.set_tcp_user_timeout(Some(UNACKNOWLEDGED_FOR))?;
+    system::set_user_timeout(&socket, UNACKNOWLEDGED_FOR)?;
     let tries = TcpKeepalive::new().with_time(TRY_AFTER).with_interval(TRY_AFTER).with_retries(TRIES);
     socket.set_tcp_keepalive(&tries)
 }

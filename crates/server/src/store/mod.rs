@@ -25,6 +25,7 @@ use crate::config::Config;
 use crate::data::DataFolder;
 use crate::error::ServeError;
 use crate::os::clock::MachineClock;
+use crate::os::system;
 use crate::peers::{self, TcpNetwork};
 use crate::tls::{PeerConfigs, ReloadingCert};
 pub(crate) use health::DatabaseProbe;
@@ -44,10 +45,8 @@ impl World for Process {
     // `TokioRuntime` starts a new thread for each blocking call, so no other work is affected.
     fn on_snapshot_thread() {
         // Otherwise profiles count it as the replica's thread, whose name it inherits.
-        let _ = nix::sys::prctl::set_name(c"snapshot");
-        if let Err(error) = rustix::process::nice(SNAPSHOT_THREAD_NICE) {
-            tracing::debug!(%error, "could not lower the priority of the snapshot thread");
-        }
+        system::rename_thread(c"snapshot");
+        system::lower_thread_priority(SNAPSHOT_THREAD_NICE);
     }
 }
 

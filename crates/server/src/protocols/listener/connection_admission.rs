@@ -20,6 +20,7 @@ use tokio::net::TcpStream;
 use super::connection::PortLimits;
 use super::handshake::Handshakes;
 use crate::connection_limit::ConcurrencyLimit;
+use crate::os::system;
 use crate::protocols::SessionTimeouts;
 use crate::service::Service;
 
@@ -106,7 +107,7 @@ impl Keepalive {
 
     fn set(self, stream: &TcpStream) -> io::Result<()> {
         let socket = SockRef::from(stream);
-        socket.set_tcp_user_timeout(Some(self.gone_after()))?;
+        system::set_user_timeout(&socket, self.gone_after())?;
         let tries = TcpKeepalive::new().with_time(self.after).with_interval(self.every).with_retries(TRIES);
         socket.set_tcp_keepalive(&tries)
     }

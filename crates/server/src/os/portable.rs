@@ -1,0 +1,40 @@
+//! Replaces `linux.rs` on macOS, with what a development server needs.
+//!
+//! Syncs need nothing here. Apple's fsync(2) leaves data in the drive's cache, but Rust's standard
+//! library uses `F_FULLFSYNC` instead, and fails if the file system lacks that.
+
+use std::ffi::CStr;
+use std::fs::File;
+use std::io;
+use std::os::unix::net::SocketAddr;
+use std::path::Path;
+use std::time::Duration;
+
+use socket2::Socket;
+
+pub(crate) const SUPPORTS_PRODUCTION: bool = false;
+
+/// `OPEN_MAX`. The hard limit is usually infinite, which Apple's setrlimit(2) rejects as a soft one.
+pub(crate) const OPEN_FILES_MAX: u64 = 10_240;
+
+/// Pings and TCP keepalive still detect a dead connection.
+pub(crate) fn set_user_timeout(_: &Socket, _: Duration) -> io::Result<()> {
+    Ok(())
+}
+
+pub(crate) fn abstract_address(_: &[u8]) -> io::Result<SocketAddr> {
+    Err(io::ErrorKind::Unsupported.into())
+}
+
+pub(crate) fn rename_thread(_: &CStr) {}
+
+/// A `nice` value would apply to the whole process.
+pub(crate) fn lower_thread_priority(_: i32) {}
+
+pub(crate) fn unnamed_file(_: &Path) -> io::Result<File> {
+    Err(io::ErrorKind::Unsupported.into())
+}
+
+pub(crate) fn weak_file_system(_: &Path) -> io::Result<Option<(&'static str, &'static str)>> {
+    Ok(None)
+}
