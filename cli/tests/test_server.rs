@@ -36,6 +36,8 @@ async fn attached_tests_have_their_own_namespaces() {
         let session = server.session().await.unwrap();
         let term = session.election("leader").campaign().await.unwrap();
         assert!(session.get(server.namespace().unwrap().as_str(), "leader").await.unwrap().held.is_some());
+        let refused = session.claim(tenure_client::Claim::new("lock", "me")).await.unwrap_err();
+        assert!(refused.to_string().contains("TestServer::namespace"), "{refused}");
         (server, term)
     };
     let (first, term) = lead().await;

@@ -73,6 +73,12 @@ impl Namespace {
         let namespace = Environment(&|name| std::env::var_os(name)).namespace()?;
         Ok(namespace.unwrap_or_else(|| Namespace(api::NAMESPACE_DEFAULT.to_owned())))
     }
+
+    /// The test's namespace if these are a shared test server, and otherwise that of the environment.
+    pub(crate) fn default_for(endpoints: &[Endpoint]) -> Result<Namespace, EnvError> {
+        let test = endpoints.iter().find_map(|endpoint| endpoint.source.test);
+        test.map_or_else(Namespace::from_env, |test| Ok(Namespace(format!("test-{test:016x}"))))
+    }
 }
 
 /// Reads `TENURE_HOLDER`.

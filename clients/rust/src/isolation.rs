@@ -8,7 +8,9 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use api::wire::{Code, Problem};
 
-use crate::{Endpoint, EnvError, Error, Namespace};
+use crate::machine::Request;
+use crate::namespace_warning::taken_namespace;
+use crate::{Endpoint, Error};
 
 /// The loopback ports of this process's test servers. A shared server counts as port 0: a session from
 /// the environment would miss the test's namespace.
@@ -17,17 +19,11 @@ pub(crate) fn test_ports() -> MutexGuard<'static, Vec<u16>> {
     PORTS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// The endpoints that [`check`] can refuse, or that have a [`namespace`].
+/// The endpoints that [`check`] can refuse, or that name a test's namespace.
 pub(crate) fn implicit(endpoints: &[Endpoint]) -> impl Iterator<Item = &Endpoint> {
     endpoints
         .iter()
         .filter(|it| cfg!(feature = "testing") && (it.source.is_environment || it.source.test.is_some()))
-}
-
-/// The test's namespace on a shared server, and otherwise that of the environment.
-pub(crate) fn namespace(endpoints: &[Endpoint]) -> Result<Namespace, EnvError> {
-    let test = endpoints.iter().find_map(|endpoint| endpoint.source.test);
-    test.map_or_else(Namespace::from_env, |test| Ok(Namespace(format!("test-{test:016x}"))))
 }
 
 pub(crate) fn check(endpoints: &[Endpoint]) -> Result<(), Error> {
@@ -40,6 +36,17 @@ pub(crate) fn check(endpoints: &[Endpoint]) -> Result<(), Error> {
          another cluster with Options::new"
     );
     Err(Error::Refused(Problem::new(Code::BadRequest, message).in_field("TENURE_ENDPOINTS")))
+}
+
+/// On a shared server, refuses to take a lease in `default`, where parallel tests would collide.
+pub(crate) fn check_namespace(endpoints: &[Endpoint], request: &Request) -> Result<(), Error> {
+    let is_shared = endpoints.iter().any(|endpoint| endpoint.source.test.is_some());
+    if !is_shared || taken_namespace(request, |used| *used == api::NAMESPACE_DEFAULT).is_none() {
+        return Ok(());
+    }
+    let message = "other tests share the namespace \"default\" of this server. Nothing was done; build the \
+                   claim with TestServer::namespace";
+    Err(Error::Refused(Problem::new(Code::BadRequest, message).in_field("namespace")))
 }
 
 fn is_outside_the_test(endpoint: &Endpoint) -> bool {

@@ -1,6 +1,6 @@
 //! Builds claims in the namespace that `TENURE_NAMESPACE` names.
 
-use crate::{Acquire, Claim, EnvError, LeaseSet, Session, isolation};
+use crate::{Acquire, Claim, LeaseSet};
 
 /// The namespace that the `tenure` command uses in this environment. See [`Namespace::from_env`].
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,12 +29,5 @@ impl Namespace {
         holder: impl Into<String>,
     ) -> LeaseSet {
         LeaseSet::new(names, holder).namespace(&self.0)
-    }
-}
-
-impl Session {
-    /// The namespace of an election or a schedule that names none.
-    pub(crate) fn default_namespace(&self) -> Result<String, EnvError> {
-        isolation::namespace(&self.shared.implicit_endpoints).map(|namespace| namespace.0)
     }
 }

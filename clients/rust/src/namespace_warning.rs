@@ -40,6 +40,13 @@ pub(crate) fn set_expected(namespace: &str) {
 pub(crate) fn warn_if_unexpected(request: &Request) {
     let Some(expected) = EXPECTED.get().filter(|_| !WARNING.is_completed()) else { return };
     let differs = |used: &&String| *used != expected && normalized(used) != normalized(expected);
+    if let Some(used) = taken_namespace(request, differs) {
+        WARNING.call_once(|| warn(expected, used));
+    }
+}
+
+/// The first matching namespace in which the request takes a lease.
+pub(crate) fn taken_namespace(request: &Request, matches: impl Fn(&&String) -> bool) -> Option<&String> {
     let used = match request {
         Request::Call(Call::Claim(claim)) => Some(&claim.namespace),
         Request::Call(Call::Acquire(acquire)) => Some(&acquire.namespace),
@@ -47,12 +54,10 @@ pub(crate) fn warn_if_unexpected(request: &Request) {
         Request::Call(Call::Bulk(steps)) => steps
             .iter()
             .filter_map(|step| if let Step::Claim(claim) = step { Some(&claim.namespace) } else { None })
-            .find(differs),
+            .find(&matches),
         _ => None,
     };
-    if let Some(used) = used.filter(differs) {
-        WARNING.call_once(|| warn(expected, used));
-    }
+    used.filter(matches)
 }
 
 fn warn(expected: &str, used: &str) {

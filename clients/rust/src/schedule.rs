@@ -22,7 +22,7 @@ use crate::mailbox::CallMode;
 use crate::retry::Retry;
 use crate::stop_margin::StopMargin;
 use crate::warning::warn;
-use crate::{Acquire, Error, Job, JobEnd, Once, OnceOptions, Session};
+use crate::{Acquire, Error, Job, JobEnd, Namespace, Once, OnceOptions, Session};
 
 /// The timeout of one request. The time in it must still be current when it arrives.
 const ASK_WITHIN: Duration = Duration::from_secs(10);
@@ -175,7 +175,11 @@ impl Schedule {
     {
         let namespace = match &self.namespace {
             Some(namespace) => namespace.clone(),
-            None => self.session.default_namespace().map_err(|error| error.refusal())?,
+            None => {
+                Namespace::default_for(&self.session.shared.implicit_endpoints)
+                    .map_err(|error| error.refusal())?
+                    .0
+            }
         };
         let mut request = GetSchedule { namespace, started_ms: wall_ms(), ..self.request.clone() };
         let mut stop = pin!(async {

@@ -368,6 +368,7 @@ impl Session {
     ) -> Result<Response, Error> {
         let origin = &self.shared.mailbox.origin;
         self.check_usable()?;
+        isolation::check_namespace(&self.shared.implicit_endpoints, &ask)?;
         warn_if_unexpected(&ask);
         let ends = within.map(|within| self.shared.clock.now().after(within));
         let (answer, answered) = oneshot::channel();

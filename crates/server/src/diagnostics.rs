@@ -160,7 +160,9 @@ impl Diagnostics {
     pub(crate) fn of_process(connections: usize) -> Diagnostics {
         let somaxconn = fs::read_to_string("/proc/sys/net/core/somaxconn").unwrap_or_default();
         Diagnostics {
-            open_files_max: getrlimit(Resource::RLIMIT_NOFILE).ok().map(|(_, hard)| hard),
+            open_files_max: getrlimit(Resource::RLIMIT_NOFILE)
+                .ok()
+                .map(|(soft, hard)| hard.min(system::OPEN_FILES_MAX).max(soft)),
             open_files_needed: (connections + RESERVED_FILES) as u64,
             somaxconn: somaxconn.trim().parse().ok(),
             clock_slew_ppm: clock_slew_ppm(),

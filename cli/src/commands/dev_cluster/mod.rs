@@ -26,6 +26,7 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use nix::sys::signal::{SigSet, Signal, kill};
 use nix::unistd::Pid;
+use tokio::signal::unix::{SignalKind, signal};
 
 use crate::exit::{Exit, Failure};
 use crate::output::{Format, JsonFlag, print, print_line, say};
@@ -82,6 +83,8 @@ pub(crate) struct DevCluster {
 }
 
 pub(crate) fn dev_cluster(args: &DevCluster) -> Result<Exit, Failure> {
+    // macOS discards a SIGCHLD that has no handler, even if it is blocked. tokio never removes this one.
+    crate::connect::runtime()?.block_on(async { drop(signal(SignalKind::child())) });
     // Block SIGCHLD before any member can exit. SIGINT and SIGTERM are blocked only after startup,
     // so that they can abort it; the members then exit by themselves.
     let mut signals = SigSet::empty();

@@ -102,7 +102,10 @@ fn open_files(machine: &Diagnostics) -> Finding {
 
 fn somaxconn(machine: &Diagnostics) -> Finding {
     let Some(limit) = machine.somaxconn else {
-        return Finding::unmeasured("somaxconn", "let the member read /proc/sys/net/core/somaxconn");
+        return Finding::unmeasured(
+            "somaxconn",
+            "let the member read /proc/sys/net/core/somaxconn, on Linux",
+        );
     };
     Finding::new(
         "somaxconn",

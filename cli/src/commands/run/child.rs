@@ -47,13 +47,20 @@ pub(crate) fn run(args: &[OsString]) -> u8 {
     while getsid(None).is_ok_and(|own| getsid(Some(getppid())) == Ok(own)) {
         std::thread::sleep(POLL_INTERVAL);
     }
-    let mut command = Command::new(program);
+    let mut error = exec(Command::new(program).args(&args[2..]));
+    // For a script without `#!`, glibc starts the shell by itself, but musl does not.
+    if error.raw_os_error() == Some(nix::libc::ENOEXEC) {
+        error = exec(Command::new("/bin/sh").args(["-c", r#"exec "$0" "$@""#]).args(&args[1..]));
+    }
+    say(format!("error[usage]: cannot execute {}: {error}", quoted(&program.to_string_lossy())));
+    CANNOT_RUN
+}
+
+fn exec(command: &mut Command) -> std::io::Error {
     for name in PID_VARIABLES {
         if std::env::var_os(name).is_some_and(|value| value == OWN_PID) {
             command.env(name, std::process::id().to_string());
         }
     }
-    let error = command.args(&args[2..]).exec();
-    say(format!("error[usage]: cannot execute {}: {error}", quoted(&program.to_string_lossy())));
-    CANNOT_RUN
+    command.exec()
 }

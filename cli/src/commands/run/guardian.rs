@@ -66,6 +66,8 @@ struct Guardian {
     signals: SignalFd,
     forwarder: Forwarder,
     timer: TimerFd,
+    /// Before Linux 3.15, the timer stops during a suspend, so the guardian must poll its clock.
+    misses_suspend: bool,
     environment: Vec<(String, Option<String>)>,
     stdin: Option<OwnedFd>,
     belief: Option<Belief>,
@@ -126,6 +128,8 @@ impl Guardian {
         let stdin = receive_file(&socket)?;
         socket.set_nonblocking(true)?;
         let heard: SigSet = FORWARDED.into_iter().chain([Signal::SIGCHLD, Signal::SIGCONT]).collect();
+        let timer = |clock| TimerFd::new(clock, TimerFlags::TFD_CLOEXEC | TimerFlags::TFD_NONBLOCK);
+        let boottime = timer(ClockId::CLOCK_BOOTTIME);
         let guardian = Guardian {
             tenure,
             tree: Tree::of_this_process()?,
@@ -135,7 +139,8 @@ impl Guardian {
             lines: LineBuffer::default(),
             signals: SignalFd::with_flags(&heard, SfdFlags::SFD_CLOEXEC | SfdFlags::SFD_NONBLOCK)?,
             forwarder: Forwarder::default(),
-            timer: TimerFd::new(ClockId::CLOCK_BOOTTIME, TimerFlags::TFD_CLOEXEC | TimerFlags::TFD_NONBLOCK)?,
+            misses_suspend: boottime.is_err(),
+            timer: boottime.or_else(|_| timer(ClockId::CLOCK_MONOTONIC))?,
             environment: Vec::new(),
             stdin: Some(stdin),
             belief: None,
@@ -406,7 +411,7 @@ impl Guardian {
             (Phase::Waiting, _) | (Phase::Running, None) => None,
         };
         let forward = self.forwarder.next().map(|at| now.until(at));
-        let scan = self.drain.as_ref().map(|_| POLL_INTERVAL);
+        let scan = (self.drain.is_some() || self.misses_suspend && wake.is_some()).then_some(POLL_INTERVAL);
         match wake.into_iter().chain(forward).chain(scan).min() {
             // A zero timeout would disarm the timer.
             Some(wake) => {

@@ -323,7 +323,7 @@ fn is_conflict(failure: &Failure) -> bool {
 /// cause.
 fn guardian_failed(args: &Run) -> Failure {
     let remedy = if args.pid_namespace {
-        ". This machine may not allow PID namespaces: run as root, or omit --pid-namespace"
+        ". This machine may not allow PID namespaces, or lack util-linux 2.35: run as root, or omit --pid-namespace"
     } else {
         ""
     };

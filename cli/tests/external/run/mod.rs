@@ -24,13 +24,25 @@ fn descendants_are_killed_before_the_release() {
     assert_eq!(journal.entries().len(), before, "no writer survives");
 }
 
-/// As on Linux before 5.3, and in a container whose seccomp profile is that old.
+/// As on Linux before 5.3, under a seccomp profile of that age, and on Linux before 3.15.
 #[test]
-fn descendants_are_killed_without_pidfds() {
+fn descendants_are_killed_on_old_kernels() {
     let node = Server::start();
-    for fault in ["--inject=pidfd_open:error=ENOSYS", "--inject=pidfd_send_signal:error=EPERM"] {
+    for fault in [
+        "--inject=pidfd_open:error=ENOSYS",
+        "--inject=pidfd_send_signal:error=EPERM",
+        "--inject=timerfd_create:error=EINVAL:when=1",
+    ] {
         let mut strace = node.program("strace");
-        strace.args(["--follow-forks", "--trace=/^pidfd", fault, binary(), "run", "job", "--"]);
+        strace.args([
+            "--follow-forks",
+            "--trace=/^pidfd,timerfd_create",
+            fault,
+            binary(),
+            "run",
+            "job",
+            "--",
+        ]);
         let ended = RunProcess::of(strace.args(sh("sleep 60 &"))).end();
         assert_eq!(ended.code, Some(0), "{}", ended.stderr);
         assert!(

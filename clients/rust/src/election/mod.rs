@@ -28,7 +28,7 @@ pub use term::Term;
 use crate::retry::Retry;
 use crate::stop_margin::StopMargin;
 use crate::warning::warn;
-use crate::{Acquire, EnvError, Error, Session};
+use crate::{Acquire, EnvError, Error, Namespace, Session};
 
 /// How often a waiting candidate checks that it has a connection. The check sends nothing.
 const OUTAGE_CHECK_INTERVAL: Duration = Duration::from_secs(5);
@@ -57,7 +57,7 @@ impl Session {
     pub fn election(&self, name: impl Into<String>) -> Election {
         Election {
             session: self.clone(),
-            namespace: self.default_namespace(),
+            namespace: Namespace::default_for(&self.shared.implicit_endpoints).map(|namespace| namespace.0),
             name: name.into(),
             holder: None,
             ttl: Duration::from_millis(api::rules::TTL_DEFAULT.as_millis()),

@@ -118,10 +118,11 @@ impl TestServer {
     /// This test's namespace: a new one on a shared server, and otherwise [`Namespace::from_env`].
     /// The elections and schedules of this server's sessions use it by default. Build claims with it.
     pub fn namespace(&self) -> Result<Namespace, EnvError> {
-        isolation::namespace(std::slice::from_ref(&self.endpoint))
+        Namespace::default_for(std::slice::from_ref(&self.endpoint))
     }
 
-    /// The server's address, for example for `TENURE_ENDPOINTS` of a child process.
+    /// The server's address, for example for `TENURE_ENDPOINTS` of a child process. That also needs
+    /// [`TestServer::namespace`] in `TENURE_NAMESPACE`.
     pub fn endpoint(&self) -> &Endpoint {
         &self.endpoint
     }

@@ -24,6 +24,11 @@ pub(crate) fn set_user_timeout(socket: &Socket, timeout: Duration) -> io::Result
     socket.set_tcp_user_timeout(Some(timeout))
 }
 
+/// `bind` detects every conflict by itself.
+pub(crate) fn check_port_is_free(_: std::net::SocketAddr) -> io::Result<()> {
+    Ok(())
+}
+
 pub(crate) fn abstract_address(name: &[u8]) -> io::Result<SocketAddr> {
     SocketAddr::from_abstract_name(name)
 }

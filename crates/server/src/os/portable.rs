@@ -6,6 +6,7 @@
 use std::ffi::CStr;
 use std::fs::File;
 use std::io;
+use std::net::TcpStream;
 use std::os::unix::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
@@ -19,6 +20,16 @@ pub(crate) const OPEN_FILES_MAX: u64 = 10_240;
 
 /// Pings and TCP keepalive still detect a dead connection.
 pub(crate) fn set_user_timeout(_: &Socket, _: Duration) -> io::Result<()> {
+    Ok(())
+}
+
+/// With SO_REUSEADDR, `bind` lets a loopback listener take the clients of another process that listens
+/// on all addresses, such as a container's server.
+pub(crate) fn check_port_is_free(address: std::net::SocketAddr) -> io::Result<()> {
+    let is_served = || TcpStream::connect_timeout(&address, Duration::from_secs(1)).is_ok();
+    if address.ip().is_loopback() && address.port() != 0 && is_served() {
+        return Err(io::ErrorKind::AddrInUse.into());
+    }
     Ok(())
 }
 

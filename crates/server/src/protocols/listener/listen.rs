@@ -37,6 +37,7 @@ pub(crate) fn bind(address: SocketAddr) -> std::io::Result<TcpListener> {
     let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
     // A restart must not wait for old connections to leave `TIME_WAIT`.
     socket.set_reuseaddr(true)?;
+    crate::os::system::check_port_is_free(address)?;
     socket.bind(address)?;
     socket.listen(LISTEN_BACKLOG)
 }
