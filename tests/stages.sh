@@ -39,7 +39,7 @@ faults='build root:e2fsprogs root:faketime root:iproute2 root:nftables root:proc
 part quick '' 'cargo test --tests --no-fail-fast -- --quiet --skip slow::'
 part lints 'golang-github-lib-pq-dev npm python3-venv shellcheck' lints
 part book 'build mdbook' docs/build
-part clippy '' 'cargo clippy --workspace "${test_targets[@]}" --examples --benches --quiet -- -D warnings'
+part clippy '' clippy
 part doctests '' 'cargo test "${workspace[@]}" --doc --quiet'
 part rust 'build ca-certificates curl etcd-server iproute2 openssl pgbouncer postgresql procps prometheus redis-server strace' \
   'rust_tests "(binary(external) + test(slow::) + package(torture)) - ($benchmarks)"'
@@ -150,6 +150,12 @@ lints() {
   target/venv/bin/mypy
   git grep -zlE '^(#!.*\b(ba)?sh$|# shellcheck shell=)' -- ':!*.'{md,py,rs} | xargs -0 shellcheck --external-sources
   for script in clients/{go,node}/run tests/monitoring/run tests/system/{etcd/programs,locks}/tools; do "$script" lint; done
+}
+
+clippy() {
+  cargo clippy --workspace "${test_targets[@]}" --examples --benches --quiet -- -D warnings
+  # The code for macOS. With the examples, the dependencies are not checked again.
+  cargo clippy --workspace --bins --examples --features tenure/portable --quiet -- -D warnings
 }
 
 package_crates() { cargo package --quiet --allow-dirty --package=tenure-{lease,api,input,clock,client} "$@"; }

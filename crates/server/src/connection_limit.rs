@@ -143,13 +143,13 @@ impl Drop for Permit {
 /// The default of `limits.connections`. It is computed once, so that a reload sees no change.
 pub(crate) fn connections_default() -> usize {
     static DEFAULT: OnceLock<usize> = OnceLock::new();
-    let files = || getrlimit(RLIMIT_NOFILE).ok().map(|(_, hard)| hard.min(system::OPEN_FILES_MAX));
+    let files = || getrlimit(RLIMIT_NOFILE).ok().map(|(_, hard)| system::open_files_max(hard));
     *DEFAULT.get_or_init(|| default_for(files(), memory::limit()))
 }
 
 /// The default for a limit on open files and a number of bytes of memory. `None` means unknown.
 fn default_for(files: Option<u64>, memory: Option<u64>) -> usize {
-    let expected = CONNECTIONS_EXPECTED.min(fitting_files(system::OPEN_FILES_MAX));
+    let expected = CONNECTIONS_EXPECTED.min(fitting_files(system::open_files_max(u64::MAX)));
     let by_files = files.map_or(0, fitting_files).max(expected);
     let by_memory = memory.and_then(|bytes| usize::try_from(bytes / MEMORY_PER_CONNECTION).ok());
     by_files.min(by_memory.unwrap_or(usize::MAX)).clamp(1, lease::CONNECTIONS_MAX)
@@ -189,7 +189,7 @@ pub(crate) fn reserve(limit: usize, ceiling: usize) -> (usize, usize) {
 
 fn raise_files() -> nix::Result<u64> {
     let (soft, hard) = getrlimit(RLIMIT_NOFILE)?;
-    let highest = hard.min(system::OPEN_FILES_MAX).max(soft);
+    let highest = system::open_files_max(hard).max(soft);
     if soft < highest {
         setrlimit(RLIMIT_NOFILE, highest, hard)?;
     }

@@ -162,7 +162,7 @@ impl Diagnostics {
         Diagnostics {
             open_files_max: getrlimit(Resource::RLIMIT_NOFILE)
                 .ok()
-                .map(|(soft, hard)| hard.min(system::OPEN_FILES_MAX).max(soft)),
+                .map(|(soft, hard)| system::open_files_max(hard).max(soft)),
             open_files_needed: (connections + RESERVED_FILES) as u64,
             somaxconn: somaxconn.trim().parse().ok(),
             clock_slew_ppm: clock_slew_ppm(),

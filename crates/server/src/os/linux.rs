@@ -16,8 +16,10 @@ use socket2::Socket;
 
 pub(crate) const SUPPORTS_PRODUCTION: bool = true;
 
-/// The highest soft limit on open files, whatever the hard limit is.
-pub(crate) const OPEN_FILES_MAX: u64 = u64::MAX;
+/// The highest soft limit on open files under this hard limit.
+pub(crate) fn open_files_max(hard: u64) -> u64 {
+    hard
+}
 
 /// Closes the connection once data has been unacknowledged for this long.
 pub(crate) fn set_user_timeout(socket: &Socket, timeout: Duration) -> io::Result<()> {

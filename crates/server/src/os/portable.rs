@@ -15,8 +15,11 @@ use socket2::Socket;
 
 pub(crate) const SUPPORTS_PRODUCTION: bool = false;
 
-/// `OPEN_MAX`. The hard limit is usually infinite, which Apple's setrlimit(2) rejects as a soft one.
-pub(crate) const OPEN_FILES_MAX: u64 = 10_240;
+/// The hard limit is usually infinite, which Apple's setrlimit(2) rejects as a soft one.
+pub(crate) fn open_files_max(hard: u64) -> u64 {
+    const OPEN_MAX: u64 = 10_240;
+    hard.min(OPEN_MAX)
+}
 
 /// Pings and TCP keepalive still detect a dead connection.
 pub(crate) fn set_user_timeout(_: &Socket, _: Duration) -> io::Result<()> {
