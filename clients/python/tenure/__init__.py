@@ -41,6 +41,7 @@ Modules:
     cluster    binds a session to one cluster (pure)
     tls, pem   certificates, bearer tokens and their files; `credentials` follows their changes
     refresh    reads files and resolves names on threads of its own
+    system     the clocks and fork hooks of each operating system
     native     real threads under gevent
     timers     real time under freezegun
     fork       keeps a child process from using its parent's leases and connections

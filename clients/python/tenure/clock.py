@@ -8,13 +8,13 @@ Comparing totals is not enough. After one suspend, CLOCK_BOOTTIME is always ahea
 daemon slows it down. So the clock divides time into intervals, and adds the larger advance in
 each. A new interval starts when the two clocks have drifted apart.
 
-macOS has no CLOCK_BOOTTIME. Its CLOCK_MONOTONIC runs during a suspend, and takes that place.
+`system.py` has the clocks that take their places on macOS and Windows.
 """
 
-import time
 from collections.abc import Callable
 
 from .native import RLock
+from .system import Pair, read_clocks
 
 MS = 1_000_000
 SECOND = 1_000 * MS
@@ -23,18 +23,6 @@ SECOND = 1_000 * MS
 # less than 1/QUICK of the interval, so that preemption adds an error below 0.1%.
 APART = 100_000
 QUICK = 1_000
-
-BOOTTIME: int = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
-RAW: int = getattr(time, "CLOCK_MONOTONIC_RAW", time.CLOCK_MONOTONIC)
-
-Pair = tuple[int, int, int]
-
-
-def read_clocks() -> Pair:
-    """CLOCK_BOOTTIME, CLOCK_MONOTONIC_RAW, and how long it took to read them, in ns."""
-    raw = time.clock_gettime_ns(RAW)
-    boottime = time.clock_gettime_ns(BOOTTIME)
-    return boottime, raw, time.clock_gettime_ns(RAW) - raw
 
 
 class Clock:

@@ -21,6 +21,7 @@ import weakref
 from typing import Any
 
 from .native import original
+from .system import register_at_fork
 
 Process = tuple[int, int]
 
@@ -82,4 +83,4 @@ def _separate(loop: asyncio.AbstractEventLoop) -> None:
         os.dup2(own.fileno(), selector.fileno(), inheritable=False)
 
 
-os.register_at_fork(after_in_child=_after_in_child)
+register_at_fork(after_in_child=_after_in_child)

@@ -16,6 +16,8 @@ import time
 from collections.abc import Callable
 from typing import Any
 
+from .system import monotonic as monotonic
+
 #: gevent does not replace this lock, so it suits sections in which no greenlet switches.
 RLock = _thread.RLock
 
@@ -33,11 +35,6 @@ def original(module: str, name: str) -> Any:
     return getattr(importlib.import_module(module), name)
 
 
-def monotonic() -> float:
-    """Like `time.monotonic`, but no test library freezes it."""
-    return time.clock_gettime(time.CLOCK_MONOTONIC)
-
-
 class _Loop(asyncio.SelectorEventLoop):
     def time(self) -> float:
         return monotonic()
@@ -48,8 +45,18 @@ def new_event_loop() -> asyncio.AbstractEventLoop:
     if not is_green():
         return _Loop()
 
-    class Selector(selectors.PollSelector):
-        _selector_cls = staticmethod(original("select", "poll"))
+    if sys.platform == "win32":
+
+        class Selector(selectors.SelectSelector):
+            def _select(self, reads: Any, writes: Any, _: Any, timeout: float | None) -> Any:
+                # Windows has no `poll`, and reports a failed connect only in the third set.
+                ready = original("select", "select")(reads, writes, writes, timeout)
+                return ready[0], ready[1] + ready[2], []
+
+    else:
+
+        class Selector(selectors.PollSelector):
+            _selector_cls = staticmethod(original("select", "poll"))
 
     return _Loop(Selector())
 

@@ -10,6 +10,7 @@ import contextlib
 import logging
 import os
 import re
+import sys
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
@@ -46,7 +47,7 @@ def read_text(path: str) -> str:
 def read_secret(path: str, where: str) -> str:
     """`read_text` for a file that other users must not be able to change. Errors call it `where`."""
     try:
-        if os.stat(path).st_mode & 0o022:
+        if _permissions(path) & 0o022:
             raise ValueError(f"others may change {where}: chmod 600")
         warn_if_exposed(os.path.abspath(path))
         return read_text(path)
@@ -57,11 +58,16 @@ def read_secret(path: str, where: str) -> str:
 # Not an error, because Kubernetes and Docker mount secrets with mode 0644 or 0444.
 def warn_if_exposed(path: str) -> None:
     """Warns once if other users have access to the file."""
-    mode = os.stat(path).st_mode & 0o777
+    mode = _permissions(path)
     if mode & 0o037 and path not in _reported:
         _reported.add(path)
         verb = "change" if mode & 0o022 else "read"
         _log.warning("other users can %s %s (mode %04o): use chmod 600", verb, path, mode)
+
+
+def _permissions(path: str) -> int:
+    # Windows has access control lists instead, and reports 0666 for every writable file.
+    return 0o600 if sys.platform == "win32" else os.stat(path).st_mode & 0o777
 
 
 def has_token(text: str) -> bool:
@@ -125,7 +131,9 @@ def readable(path: str) -> Iterator[str]:
     elif Path(path).read_bytes() == text:
         yield path  # Copy a key to disk only if it needs the repair.
     else:
-        with tempfile.NamedTemporaryFile(prefix="tenure-") as private:
-            private.write(text)
-            private.flush()
-            yield private.name
+        # On Windows, OpenSSL cannot read a temporary file that is still open.
+        with tempfile.TemporaryDirectory(prefix="tenure-") as private:
+            copy = Path(private, "repaired.pem")
+            copy.touch(0o600)
+            copy.write_bytes(text)
+            yield str(copy)

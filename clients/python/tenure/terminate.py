@@ -10,13 +10,13 @@ process at once. `sync/shutdown.py` does the same for threads.
 """
 
 import asyncio
-import os
 import signal
 import threading
 from collections.abc import Awaitable, Callable
 from types import FrameType
 
 from .repeat import Repeater
+from .system import register_at_fork
 
 #: The conventional exit code after SIGTERM.
 EXIT_CODE = 128 + signal.SIGTERM
@@ -135,6 +135,6 @@ def _after_in_child() -> None:
     signal.pthread_sigmask(signal.SIG_SETMASK, _mask.before)
 
 
-os.register_at_fork(
+register_at_fork(
     before=_before_fork, after_in_parent=_after_in_parent, after_in_child=_after_in_child
 )

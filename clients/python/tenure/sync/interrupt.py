@@ -3,7 +3,8 @@
 In the main thread, the handler of WAKE_SIGNAL raises the exception, which also ends a blocking call
 such as `time.sleep`. It never raises inside another signal's handler, because that signal would be
 lost. In other threads, CPython raises the exception after the current blocking call.
-A greenlet of gevent receives the exception where it waits.
+A greenlet of gevent receives the exception where it waits. Windows has no such signal, so its main
+thread is treated like the others.
 """
 
 import ctypes
@@ -21,7 +22,7 @@ from ..native import RLock, monotonic, original
 from . import green
 
 #: Ignored by default, so a handler that does nothing does not change the program's behaviour.
-WAKE_SIGNAL = signal.SIGURG
+WAKE_SIGNAL: int = getattr(signal, "SIGURG", 0)
 #: The first pause before that signal is repeated, if its handler has not run. The pause doubles,
 #: because C code such as psycopg restarts its timeout at each signal, and would never run the handler.
 WAKE_PAUSE = 1.0
@@ -69,6 +70,16 @@ def _wake(_number: int, frame: FrameType | None) -> None:
             one._raise_if_cancelled()
 
 
+def _prepare_wake() -> bool:
+    """Installs `_wake`, unless the program has a handler. False if the signal cannot be used."""
+    if sys.platform == "win32":
+        return False
+    if signal.getsignal(WAKE_SIGNAL) is signal.SIG_DFL:
+        signal.signal(WAKE_SIGNAL, _wake)
+    is_blocked = WAKE_SIGNAL in signal.pthread_sigmask(signal.SIG_BLOCK, ())
+    return not is_blocked and not native.is_green()
+
+
 class Interruption:
     """One call that the session's loop can cancel. No exception arrives after `call` has returned.
 
@@ -90,11 +101,7 @@ class Interruption:
         self._repeat_at = 0.0
         #: The earliest time of the next WAKE_SIGNAL, and the pause after it.
         self._wake_at, self._wake_pause = 0.0, WAKE_PAUSE
-        is_main = self.thread is threading.main_thread()
-        if is_main and signal.getsignal(WAKE_SIGNAL) is signal.SIG_DFL:
-            signal.signal(WAKE_SIGNAL, _wake)
-        is_blocked = WAKE_SIGNAL in signal.pthread_sigmask(signal.SIG_BLOCK, ())
-        self._can_signal = is_main and not is_blocked and not native.is_green()
+        self._can_signal = self.thread is threading.main_thread() and _prepare_wake()
 
     def call(self, work: Callable[[], None]) -> bool:
         """Runs `work`, and returns false if it was cancelled."""

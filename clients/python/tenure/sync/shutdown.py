@@ -14,7 +14,7 @@ import threading
 import time
 from typing import Protocol
 
-from .. import native, terminate
+from .. import native, system, terminate
 from .green import exit_exception
 from .interrupt import raise_in
 
@@ -94,4 +94,4 @@ def _close_all() -> None:
 
 
 atexit.register(_close_all)
-os.register_at_fork(after_in_child=_open.clear)
+system.register_at_fork(after_in_child=_open.clear)
