@@ -16,6 +16,8 @@ from .channel import Channel
 from .fork import Process, process
 from .guard import Guard
 from .leadership import Health, Leadership, Term, log_cancelled
+from .names import nfc
+from .namespace import DynamicNamespace
 from .observe import Leader
 from .results import Lease
 
@@ -32,6 +34,8 @@ class Host(Protocol):
 
     @property
     def _channel(self) -> Channel: ...
+
+    def _namespace(self, given: str | None) -> str: ...
 
 
 @dataclass
@@ -53,17 +57,19 @@ class _Candidacy:
 class Election:
     """One candidate, or an observer. Created by `session.election`."""
 
+    namespace = DynamicNamespace(lambda self: nfc(self._host._namespace(self._given_namespace)))
+
     def __init__(
         self,
         host: Host,
-        namespace: str,
+        namespace: str | None,
         name: str,
         value: str | None,
         hold: Hold,
         ttl: float = math.inf,
     ) -> None:
         self._ttl = ttl
-        self.namespace, self.name = namespace, name
+        self._given_namespace, self.name = namespace, name
         self._host, self._value, self._hold = host, value, hold
         self._is_stopped = False
         self._candidacies: dict[Process, _Candidacy] = {}

@@ -7,6 +7,7 @@ from collections.abc import Callable, Collection
 from dataclasses import dataclass, field
 
 from .links import PORT_DEFAULT
+from .namespace import VARIABLE as NAMESPACE_VARIABLE
 from .settings import VARIABLE
 
 
@@ -15,6 +16,8 @@ class Kit:
     """One server."""
 
     endpoint: str
+    #: The test's namespace, if other tests share the server.
+    namespace: str | None = None
     #: TENURE_ENDPOINTS when the server started.
     inherited: str | None = field(default_factory=lambda: os.environ.get(VARIABLE))
     #: Called when the server closes.
@@ -28,14 +31,29 @@ def replacement(endpoints: list[str], used: Collection[Kit | None]) -> Kit | Non
     """The server for a session with these endpoints, which has used these servers before. None if
     the session keeps its endpoints."""
     kits = list(running)
-    if not kits or any(endpoints == [one.endpoint] for one in kits) or _is_proxy(endpoints, kits):
+    if not kits:
+        return None
+    # A shared server may have the session's own endpoint, and must still replace its namespace.
+    same = [one for one in kits if endpoints == [one.endpoint]]
+    if (same and not any(one.namespace for one in same)) or (
+        not same and _is_proxy(endpoints, kits)
+    ):
         return None
     named = [one for one in kits if one.endpoint == os.environ.get(VARIABLE)]
-    candidates = named or [one for one in kits if one in used] or kits
+    candidates = same or named or kits
+    current = os.environ.get(NAMESPACE_VARIABLE, "")
+    candidates = (
+        [one for one in candidates if one.namespace == current]
+        or [one for one in candidates if one in used]
+        or candidates
+    )
     if len(candidates) > 1:
+        remedy = f"{VARIABLE} to one server's endpoint, or pass that to connect"
+        if all(one.namespace for one in candidates):
+            remedy = f"{NAMESPACE_VARIABLE} to one server's namespace, or use that server's session"
         raise ValueError(
             f"{len(kits)} test servers are running, and this session would use {endpoints[0]}. "
-            f"Nothing was sent; set {VARIABLE} to one server's endpoint, or pass that to connect"
+            f"Nothing was sent; set {remedy}"
         )
     return candidates[0]
 

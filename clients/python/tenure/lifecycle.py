@@ -17,6 +17,7 @@ from .fork import Process, process
 from .holder import Configured
 from .leadership import Leadership
 from .links import CLOSED
+from .namespace import from_environment
 from .outcome import Interrupted, Unavailable
 from .queries import Queries
 from .state import State
@@ -34,8 +35,14 @@ class Lifecycle(Queries):
         token: str | None = None,
         namespace: str | None = None,
         holder: str | None = None,
+        file_namespace: str | None = None,
     ) -> None:
-        super().__init__(namespace)
+        if namespace is not None:
+            self.namespace = namespace
+        #: The namespace outside tests.
+        self._own_namespace = (
+            (file_namespace or from_environment()) if namespace is None else namespace
+        )
         self._configured_holder = Configured(holder)
         #: Whether the start of the session fails without the cluster.
         self._connects_first = True
@@ -88,6 +95,13 @@ class Lifecycle(Queries):
         is_last = any(one.termination and one.termination.is_last() for one in self._own_states())
         if is_last and kind in (asyncio.CancelledError, Interrupted):
             raise SystemExit(EXIT_CODE)
+
+    def _default_namespace(self) -> str:
+        if self._default_endpoints and kit.running and any(one.namespace for one in kit.running):
+            server = kit.replacement(self._default_endpoints, self._states.get(process(), {}))
+            if server and server.namespace:
+                return server.namespace
+        return self._own_namespace
 
     def _own_states(self) -> list[State]:
         return list(self._states.get(process(), {}).values())

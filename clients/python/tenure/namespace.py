@@ -2,6 +2,8 @@
 
 import os
 import re
+from collections.abc import Callable
+from typing import Any
 
 from .mistakes import warn_once
 
@@ -17,6 +19,17 @@ _FORBIDDEN = re.compile(
 )
 #: What remains of quotes, a comment, or a template that was not expanded.
 _SUSPICIOUS = re.compile(r"['\"`$#{}%\s\xab\xbb\u2018-\u201f]")
+
+
+class DynamicNamespace:
+    """An attribute that is computed at each read, because a test server can replace a session's
+    namespace. Unlike a property, it lets a program assign a fixed value."""
+
+    def __init__(self, read: Callable[[Any], str]) -> None:
+        self._read = read
+
+    def __get__(self, instance: object, _owner: type | None = None) -> str:
+        return DEFAULT if instance is None else self._read(instance)
 
 
 def from_environment() -> str:

@@ -7,7 +7,7 @@ from .arguments import Duration, seconds
 from .call import DEADLINE_SECONDS
 from .channel import Channel
 from .claimer import WAIT_SLACK
-from .namespace import DEFAULT, from_environment
+from .namespace import DEFAULT, DynamicNamespace
 from .results import Fields, HistoryEntry, Lease, LeaseQueue, Revocation, TokenCheck
 from .watch import Watcher
 
@@ -19,9 +19,12 @@ History = list[HistoryEntry]
 class Queries(abc.ABC):
     """A base class of `Session`."""
 
-    def __init__(self, namespace: str | None) -> None:
-        #: The namespace of each call that names none.
-        self.namespace = from_environment() if namespace is None else namespace
+    #: The namespace of each call that names none.
+    namespace = DynamicNamespace(lambda self: self._default_namespace())
+
+    @abc.abstractmethod
+    def _default_namespace(self) -> str:
+        """The namespace, if the program has named none."""
 
     @property
     @abc.abstractmethod

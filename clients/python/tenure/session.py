@@ -76,9 +76,10 @@ def _new_session(
     if not (endpoints and connects_first):
         reject_unused_certificates(found, tls)
     tls, token = credentials_for(found, tls, token, file)
-    if namespace is None and file:
-        namespace = file.default_namespace()
-    session = Session(found, tls=tls, token=token, namespace=namespace, holder=holder)
+    in_file = file.default_namespace() if namespace is None and file else None
+    session = Session(
+        found, tls=tls, token=token, namespace=namespace, holder=holder, file_namespace=in_file
+    )
     session._connects_first = connects_first
     if not endpoints:
         session._default_endpoints = found
@@ -248,4 +249,4 @@ class Session(Jobs):
                 holder, timeout, lambda who, at: self._claimer.hold(standby.by(who), at)
             )
 
-        return Election(self, request.namespace, request.name, value, hold, request.ttl_ms / 1_000)
+        return Election(self, namespace, request.name, value, hold, request.ttl_ms / 1_000)

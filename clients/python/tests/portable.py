@@ -16,7 +16,10 @@ def main() -> None:
 
     # After the imports, because the standard library would load modules that only macOS has.
     vars(sys)["platform"] = "darwin"
-    with tenure.sync.connect(sys.argv[1]) as session, session.hold("a", holder="h", ttl=600) as guard:
+    with (
+        tenure.sync.connect(sys.argv[1]) as session,
+        session.hold("a", holder="h", ttl=600) as guard,
+    ):
         print(forked(guard.is_held), session.check("a", guard.token).holder)
         other = session.hold("b", ttl=60)
         # On macOS, these two clocks count sleep, and `time.monotonic` does not.

@@ -9,6 +9,7 @@ from typing import TypeVar
 from .. import election, guard, signals
 from ..arguments import Duration
 from ..leadership import Health, Leadership, log_cancelled
+from ..namespace import DynamicNamespace
 from ..observe import Leader
 from ..outcome import Unavailable
 from . import shutdown
@@ -22,6 +23,8 @@ Result = TypeVar("Result")
 class Election:
     """One candidate, or an observer. Created by `session.election`. Thread-safe."""
 
+    namespace = DynamicNamespace(lambda self: self._inner.namespace)
+
     def __init__(
         self,
         runner: Callable[[], Runner],
@@ -29,7 +32,7 @@ class Election:
         wrap: Callable[[guard.Guard], Guard],
     ) -> None:
         self._runner, self._inner, self._wrap = runner, inner, wrap
-        self.namespace, self.name = inner.namespace, inner.name
+        self.name = inner.name
 
     def campaign(self, value: str | None = None, *, timeout: Duration | None = None) -> Guard:
         """Waits until this candidate leads, and publishes `value`, or else that of the election."""

@@ -12,6 +12,7 @@ from .. import guard, session, watch
 from ..arguments import Duration
 from ..fork import Process, process
 from ..holding import Holding
+from ..namespace import DynamicNamespace
 from ..schedule import Schedule
 from ..settings import Endpoints
 from .election import Election
@@ -98,11 +99,12 @@ def _discard(result: object, began: int) -> None:
 class Session:
     """Created by `connect` or `open`. Thread-safe. Threads queue for a lease like any other client."""
 
+    #: The namespace of each call that names none.
+    namespace = DynamicNamespace(lambda self: self._inner.namespace)
+
     def __init__(self, inner: session.Session) -> None:
         self._inner = inner
         self._runners: dict[Process, Runner] = {process(): Runner(inner)}
-        #: The namespace of each call that names none.
-        self.namespace = inner.namespace
         #: Lets `reuse` return the same wrapper.
         self._guards: weakref.WeakValueDictionary[guard.Guard, Guard]
         self._guards = weakref.WeakValueDictionary()

@@ -9,8 +9,10 @@ This package is also a pytest plugin, which an installed `tenure` registers by i
 need pytest.
 
 Modules:
-    server  a real, temporary server
-    fakes   guards that need no server
+    server   a real server for one test
+    process  starts a temporary one
+    shared   names the one in TENURE_TEST_SERVER
+    fakes    guards that need no server
 """
 
 import importlib.util
@@ -27,9 +29,11 @@ if importlib.util.find_spec("pytest"):
 
     @pytest.fixture
     def tenure_server(monkeypatch: pytest.MonkeyPatch) -> Iterator[Server]:
-        """A new Tenure server. During the test, `connect()` and `open()` use it by default."""
+        """A new `Server`. During the test, `connect()` and `open()` use it by default."""
         with Server() as server:
             monkeypatch.setenv("TENURE_ENDPOINTS", server.endpoint)
+            if server._kit.namespace:
+                monkeypatch.setenv("TENURE_NAMESPACE", server.namespace)
             for name in (tls.CA, tls.CERT, tls.KEY, tls.CREDENTIAL, tls.TOKEN_FILE, tls.TOKEN):
                 monkeypatch.delenv(name, raising=False)
             monkeypatch.delenv(access.VARIABLE, raising=False)

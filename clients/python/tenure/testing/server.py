@@ -1,27 +1,19 @@
-"""Runs `tenure test-server`, and lets a test cause faults."""
+"""Gives a test a real server, and lets it cause faults."""
 
 import contextlib
 import http.client
 import json
 import os
-import select
-import shutil
-import signal
-import subprocess
-import sysconfig
-import tempfile
 import urllib.parse
 from typing import Self
 
 from .. import kit, sync
 from ..namespace import from_environment
-from ..outcome import refusal
+from ..outcome import TenureError, refusal
 from ..results import Fields
 from ..session import Session
-
-#: The longest wait for the server's start, a response, or its exit, in seconds.
-PATIENCE_SECONDS = 30.0
-_READY = "listening on "
+from . import shared
+from .process import PATIENCE_SECONDS, ServerProcess
 
 
 class Server:
@@ -30,42 +22,33 @@ class Server:
     each session that was created without endpoints.
 
     The binary is TENURE_BIN, or else that of the package `tenure-server`, or else `tenure` on the
-    PATH. The methods block only briefly, so async tests may call them too."""
+    PATH. The methods block only briefly, so async tests may call them too.
+
+    If TENURE_TEST_SERVER is set, this attaches to the server at that endpoint instead, and uses a
+    new namespace there."""
 
     def __init__(self) -> None:
-        # The PATH lacks the scripts of a virtual environment that is not activated.
-        packaged = shutil.which("tenure", path=sysconfig.get_path("scripts"))
-        program = os.environ.get("TENURE_BIN") or packaged or "tenure"
-        if (binary := shutil.which(program)) is None:
-            raise FileNotFoundError(
-                f"no test server was started, because {program!r} is not an executable: "
-                "install the package tenure-server, put `tenure` on the PATH, or set TENURE_BIN"
-            )
         self._session: sync.Session | None = None
-        self._is_stopped = False
-        with contextlib.ExitStack() as stack:
-            log = stack.enter_context(tempfile.TemporaryFile("w+", errors="replace"))
-            # The server exits when its stdin closes, so it does not outlive a killed test.
-            self._process = subprocess.Popen(
-                [binary, "test-server"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log
-            )
-            stack.enter_context(self._process)
-            stack.callback(self._terminate)
-            assert self._process.stdout is not None
-            is_ready = select.select([self._process.stdout], [], [], PATIENCE_SECONDS)[0]
-            line = self._process.stdout.readline().decode(errors="replace") if is_ready else ""
-            if not line.startswith(_READY):
-                log.seek(0)
-                raise RuntimeError(
-                    f"`{binary} test-server` did not start; check that its version has this "
-                    f"command. It printed: {(line + log.read()).strip() or 'nothing'}"
-                )
-            self._cleanup = stack.pop_all()
-        #: `127.0.0.1:PORT`, for `connect`.
-        self.endpoint = line.removeprefix(_READY).strip()
-        self._kit = kit.Kit(self.endpoint)
+        self._cleanup = contextlib.ExitStack()
+        #: None if the server is shared.
+        self._process: ServerProcess | None = None
+        if (endpoint := shared.endpoint()) is None:
+            self._process = ServerProcess()
+            self._cleanup.callback(self._process.close)
+            endpoint = self._process.endpoint
+        #: `HOST:PORT`, for `connect`.
+        self.endpoint = endpoint
+        self._kit = kit.Kit(endpoint, None if self._process else shared.new_namespace())
+        if self._process is None:
+            self._check_shared()
         kit.running.append(self._kit)
         self._cleanup.callback(self._end_redirection)
+
+    @property
+    def namespace(self) -> str:
+        """The namespace of `session`, `connect` and `lose`: a new one on a shared server, or else
+        TENURE_NAMESPACE, or else `default`."""
+        return self._kit.namespace or from_environment()
 
     @property
     def session(self) -> sync.Session:
@@ -76,13 +59,13 @@ class Server:
 
     def connect(self) -> Session:
         """A new asyncio session, for `async with`."""
-        return Session([self.endpoint])
+        return Session([self.endpoint], namespace=self.namespace)
 
     def lose(self, name: str, *, namespace: str | None = None) -> None:
         """Takes a lease away from its holder now. Raises LookupError if it is not held."""
-        if self._is_stopped:
+        if self._process is not None and self._process.is_stopped:
             raise RuntimeError(f"{name!r} was not revoked: the server is stopped; call resume")
-        lease = {"namespace": from_environment() if namespace is None else namespace, "name": name}
+        lease = {"namespace": self.namespace if namespace is None else namespace, "name": name}
         path = "/".join(urllib.parse.quote(part, safe="") for part in lease.values())
         held = self._request("GET", f"/v1/leases/{path}").get("held")
         if held is None:
@@ -94,19 +77,22 @@ class Server:
         self._request("POST", "/v1/revoke", lease | revoke)
 
     def stop(self) -> None:
-        """Freezes the server, as in an outage. Connections stay open, and get no responses."""
-        if not self._is_stopped and self._process.poll() is None:
-            self._process.send_signal(signal.SIGSTOP)
-            self._is_stopped = True
-            os.waitpid(self._process.pid, os.WUNTRACED)
+        """Freezes the server, as in an outage. Connections stay open, and get no responses. Raises
+        RuntimeError if the server is shared."""
+        if self._process is None:
+            raise RuntimeError(
+                f"the server at {self.endpoint} was not stopped, because other tests share it: "
+                f"unset {shared.VARIABLE} for this test"
+            )
+        self._process.stop()
 
     def resume(self) -> None:
         """Lets a stopped server continue."""
-        self._process.send_signal(signal.SIGCONT)
-        self._is_stopped = False
+        if self._process is not None:
+            self._process.resume()
 
     def close(self) -> None:
-        """Ends the server, which deletes its data."""
+        """Ends the server, which deletes its data. A shared server keeps running."""
         with self._cleanup:
             self.resume()
             if self._session is not None:
@@ -123,16 +109,20 @@ class Server:
             listener()
         kit.running.remove(self._kit)
 
-    def _terminate(self) -> None:
-        self._process.terminate()
+    def _check_shared(self) -> None:
         try:
-            self._process.wait(PATIENCE_SECONDS)
-        except subprocess.TimeoutExpired:
-            self._process.kill()
+            self._request("GET", f"/v1/leases/{self.namespace}/ready")
+        except (OSError, ValueError, http.client.HTTPException, TenureError) as error:
+            raise ConnectionError(
+                f"{shared.VARIABLE} is {os.environ[shared.VARIABLE]!r}, but no test server responds "
+                f"there ({error}). Unset it, or {shared.REMEDY}"
+            ) from None
 
     # A session would need a thread or an event loop.
     def _request(self, method: str, path: str, body: Fields | None = None) -> Fields:
-        connection = http.client.HTTPConnection(self.endpoint, timeout=PATIENCE_SECONDS)
+        address, slash, prefix = self.endpoint.partition("/")
+        path = slash + prefix + path
+        connection = http.client.HTTPConnection(address, timeout=PATIENCE_SECONDS)
         with contextlib.closing(connection):
             headers = {"content-type": "application/json"}
             connection.request(method, path, json.dumps(body) if body else None, headers)
