@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"regexp"
+	"runtime"
 	"strings"
 	"sync"
 
@@ -45,6 +46,9 @@ func (c Config) warnOfEnvironment(namespace string) {
 	}
 	for _, entry := range os.Environ() {
 		name, _, _ := strings.Cut(entry, "=")
+		if runtime.GOOS == "windows" { // It ignores the case of names.
+			name = strings.ToUpper(name)
+		}
 		if typoDistances[name] != 0 || name == "TENURE_TOKENS" { // `tenure run` sets this one.
 			continue
 		}

@@ -1,6 +1,8 @@
 package clock
 
 import (
+	"encoding/binary"
+	"os"
 	"testing"
 	"time"
 )
@@ -29,5 +31,34 @@ func TestPreemptionIsNotCountedTwice(t *testing.T) {
 	c.advance(sample{boot: 2 * time.Second, raw: time.Second, cost: time.Second})
 	if got := c.advance(sample{boot: 3 * time.Second, raw: 3 * time.Second}); got != 3*time.Second {
 		t.Errorf("got %v, want 3s", got)
+	}
+}
+
+func TestUptimeCountsSleepAndIgnoresTheDate(t *testing.T) {
+	boot := time.Unix(1_800_000_000, 250_000_000)
+	var elapsed, dateStep time.Duration
+	var denial error
+	clock := uptime{
+		now: func() time.Time {
+			boot, dateStep = boot.Add(dateStep), 0 // The date is set in the middle of a reading.
+			return boot.Add(elapsed)
+		},
+		sysctl: func(string) (string, error) {
+			if denial != nil {
+				return "", denial
+			}
+			value := binary.LittleEndian.AppendUint64(nil, uint64(boot.Unix()))
+			return string(binary.LittleEndian.AppendUint64(value, uint64(boot.Nanosecond()/1000))[:15]), nil
+		},
+	}
+	for _, step := range []struct {
+		date   time.Duration
+		denial error
+	}{{0, nil}, {-time.Hour, nil}, {time.Hour, nil}, {0, os.ErrPermission}} {
+		elapsed += time.Hour
+		dateStep, denial = step.date, step.denial
+		if got := clock.read(); got != elapsed {
+			t.Errorf("%+v: got %v, want %v", step, got, elapsed)
+		}
 	}
 }
