@@ -20,7 +20,8 @@ let lead = -Infinity;
 
 /** Milliseconds since an arbitrary instant. Never decreases. On Linux, each call reads a file. */
 export function now(): number {
-  // On macOS and Windows, the monotonic clock itself counts during a suspend.
+  // On macOS and Windows, the monotonic clock itself counts during a suspend: libuv reads
+  // mach_continuous_time and QueryPerformanceCounter.
   if (process.platform !== "linux") return performance.now();
   try {
     // In this order, a pause between the two reads cannot look like a suspend.

@@ -9,10 +9,13 @@ export function drawInstance(): bigint {
   const bytes = randomBytes(8);
   let device: number | undefined;
   try {
-    device = openSync("/dev/urandom", "r");
-    readSync(device, bytes);
+    // On Windows, this path would be an ordinary file, with the same bytes at each read.
+    if (process.platform !== "win32") {
+      device = openSync("/dev/urandom", "r");
+      readSync(device, bytes);
+    }
   } catch {
-    // OpenSSL is the only source on Windows, and in a sandbox without the device.
+    // OpenSSL is the only source in a sandbox without the device.
   }
   if (device !== undefined) closeSync(device);
   return bytes.readBigUInt64BE() || 1n;
