@@ -78,6 +78,9 @@ func Open(config Config) (*Client, error) {
 	}
 	c := newClient(newCluster(members, config.Logger))
 	c.cluster.origin = config.origin()
+	if config.Namespace == "" {
+		c.cluster.implicitNamespace = namespace
+	}
 	c.namespace, c.holder, c.isLazy = namespace, holder, true
 	c.timeout = min(cmp.Or(config.RequestTimeout, c.timeout), waitMax)
 	return c, nil

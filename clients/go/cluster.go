@@ -25,6 +25,9 @@ type cluster struct {
 	log       *slog.Logger
 	responses responseTimes
 
+	// implicitNamespace is the client's namespace, or empty if the program has named it.
+	implicitNamespace string
+
 	mu         sync.Mutex
 	current    int                // the index of the member in use
 	id         string             // the first cluster that responded, or one recovered from it
@@ -147,7 +150,7 @@ func (c *cluster) verify(ctx context.Context, m *member) (string, error) {
 	c.mu.Lock()
 	id, verified := c.id, c.verified[m]
 	c.mu.Unlock()
-	if err := c.origin.checkIsolation(m, id); err != nil {
+	if err := c.checkIsolation(m, id); err != nil {
 		return "", err
 	}
 	if verified {
@@ -163,7 +166,7 @@ func (c *cluster) verify(ctx context.Context, m *member) (string, error) {
 		// This is a fault of the endpoint, and must not count as a refusal of the call.
 		return "", fmt.Errorf("cannot read the cluster's id: %s", problem.Message)
 	}
-	if err = cmp.Or(err, c.origin.checkIsolation(m, w.Cluster)); err != nil {
+	if err = cmp.Or(err, c.checkIsolation(m, w.Cluster)); err != nil {
 		return "", err
 	}
 	return w.Cluster, c.bind(m, w)

@@ -20,7 +20,8 @@ const (
 var (
 	inheritedEndpoints = os.Getenv("TENURE_ENDPOINTS")
 
-	// testClusters has the *cluster of each running server of tenuretest as a key.
+	// testClusters has the *cluster of each running server of tenuretest as a key. The value is the
+	// test's namespace on a shared server, or else "".
 	testClusters sync.Map
 )
 
@@ -37,16 +38,20 @@ func (c Config) origin() origin {
 
 // checkIsolation returns an error if a running test forbids requests to the cluster with this id.
 // An empty id asks whether the client may send a hello to learn it.
-func (o origin) checkIsolation(m *member, id string) (err error) {
-	if o == originProgram || o == originSetenv && id == "" {
+func (c *cluster) checkIsolation(m *member, id string) (err error) {
+	if c.origin == originProgram || c.origin == originSetenv && id == "" {
 		return nil
 	}
-	for test := range testClusters.Range {
-		if test.(*cluster).hasID(id) {
+	for key, namespace := range testClusters.Range {
+		test := key.(*cluster)
+		// The shell or the default may name a shared server, but not the test's namespace there.
+		isServer := test.hasID(id) || test.members[0].url == m.url
+		if isServer && (namespace == "" || c.implicitNamespace == "" || namespace == c.implicitNamespace) {
 			return nil
 		}
 		err = invalid("bad_request", "a tenuretest server is running, but this client has the endpoint %s from "+
-			"TENURE_ENDPOINTS, TENURE_ACCESS_FILE or the default. Nothing was done: use Server.Client, "+
+			"TENURE_ENDPOINTS, TENURE_ACCESS_FILE or the default, and would use leases outside the test. "+
+			"Nothing was done: use Server.Client, "+
 			"create the client after Server.Setenv, or set Config.Endpoints", m.url)
 	}
 	return err

@@ -5,26 +5,36 @@ package tenure
 import (
 	"context"
 	"log/slog"
-	"net/url"
 
 	"tenure/internal/clock"
 	"tenure/internal/kit"
 )
 
 func init() {
+	kit.PlainEndpoint = func(text string) (string, bool) {
+		endpoints, err := parseEndpoints(text)
+		if err != nil || len(endpoints) != 1 || usesTLS(endpoints[0]) {
+			return "", false
+		}
+		return endpoints[0].Host + endpoints[0].Path, true
+	}
 	kit.Open = func(endpoint, namespace string) (any, string, error) {
 		namespace, err := Config{Namespace: namespace}.namespace()
 		if err != nil {
 			return nil, "", err
 		}
-		m := newMember(&url.URL{Scheme: "http", Host: endpoint}, identitySource{})
+		endpoints, err := parseEndpoints(endpoint)
+		if err != nil {
+			return nil, "", err
+		}
+		m := newMember(endpoints[0], identitySource{})
 		c := newClient(newCluster([]*member{m}, slog.Default()))
 		c.namespace = namespace
 		return c, namespace, nil
 	}
-	kit.Isolate = func(client any) func() {
+	kit.Isolate = func(client any, sharedNamespace string) func() {
 		cluster := client.(*Client).cluster
-		testClusters.Store(cluster, nil)
+		testClusters.Store(cluster, sharedNamespace)
 		return func() { testClusters.Delete(cluster) }
 	}
 	kit.NewLease = func(name string, token uint64) (any, func(), func(string)) {

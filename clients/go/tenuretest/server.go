@@ -10,6 +10,8 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"runtime"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -25,12 +27,16 @@ const processTimeout = time.Minute
 type Server struct {
 	// Endpoint is the server's HOST:PORT, for [tenure.Config.Endpoints] or TENURE_ENDPOINTS.
 	Endpoint string
+	// Namespace is that of Client: a new one on a shared server, or else TENURE_NAMESPACE, or else
+	// "default".
+	Namespace string
 	// Client is connected to the server. Of the environment, it reads only TENURE_NAMESPACE.
 	Client *tenure.Client
 
-	t       testing.TB
-	process *exec.Cmd
-	stdin   io.Closer // the server ends when this is closed, also after a crash of the test
+	t               testing.TB
+	sharedNamespace string    // empty unless the server is shared
+	process         *exec.Cmd // nil if the server is shared
+	stdin           io.Closer // the server ends when this is closed, also after a crash of the test
 
 	mu        sync.Mutex
 	isStopped bool
@@ -41,23 +47,49 @@ type Server struct {
 //
 // While the server runs, a client without [tenure.Config.Endpoints] can use only servers of this
 // package. Its calls to another cluster fail with [tenure.ErrInvalid].
+//
+// If TENURE_TEST_SERVER is set, Start attaches to the server at that endpoint instead, and uses a new
+// namespace there.
 func Start(t testing.TB) *Server {
 	t.Helper()
-	s := &Server{t: t, process: exec.Command(cmp.Or(os.Getenv("TENURE_BIN"), "tenure"), "test-server")}
-	if err := s.start(); err != nil {
-		t.Fatalf("tenuretest: cannot run `%s`: %v\nSet TENURE_BIN to a current tenure program, or put one in PATH", s.process, err)
+	s := &Server{t: t}
+	var err error
+	if value := strings.TrimSpace(os.Getenv(sharedVariable)); value != "" {
+		err = attach(s, value)
+	} else {
+		err = launch(s)
 	}
-	t.Cleanup(s.close)
-	client, _, err := kit.Open(s.Endpoint, "")
 	if err != nil {
 		t.Fatalf("tenuretest: %v", err)
 	}
-	s.Client = client.(*tenure.Client)
-	if _, _, err := s.Client.List(context.Background(), ""); err != nil {
-		t.Fatalf("tenuretest: the server at %s does not respond: %v", s.Endpoint, err)
-	}
-	t.Cleanup(kit.Isolate(s.Client))
+	t.Cleanup(kit.Isolate(s.Client, s.sharedNamespace))
 	return s
+}
+
+func launch(s *Server) error {
+	s.process = exec.Command(cmp.Or(os.Getenv("TENURE_BIN"), "tenure"), "test-server")
+	if err := s.start(); err != nil {
+		remedy := "Set TENURE_BIN to a current tenure program, or put one in PATH"
+		if runtime.GOOS == "windows" {
+			remedy = "Windows has no server program: " + sharedRemedy
+		}
+		return fmt.Errorf("cannot run `%s`: %w\n%s", s.process, err, remedy)
+	}
+	return s.connect()
+}
+
+func (s *Server) connect() error {
+	s.t.Cleanup(s.close)
+	client, namespace, err := kit.Open(s.Endpoint, s.sharedNamespace)
+	if err != nil {
+		return err
+	}
+	s.Client = client.(*tenure.Client)
+	s.Namespace = namespace
+	if _, _, err := s.Client.List(context.Background(), ""); err != nil {
+		return fmt.Errorf("the server at %s does not respond: %w", s.Endpoint, err)
+	}
+	return nil
 }
 
 func (s *Server) start() error {
@@ -90,7 +122,10 @@ func (s *Server) killAfterTimeout() *time.Timer {
 func (s *Server) close() {
 	s.Resume()
 	if s.Client != nil {
-		_ = s.Client.Close() // The server's data is about to be deleted.
+		_ = s.Client.Close() // No later test uses these leases.
+	}
+	if s.process == nil {
+		return
 	}
 	s.stdin.Close()
 	defer s.killAfterTimeout().Stop()
@@ -101,12 +136,12 @@ func (s *Server) close() {
 
 // Lose ends the current grant of a lease in the namespace of TENURE_NAMESPACE, or else "default". Its
 // holder learns of that at its next extend, after about 100 ms. Lose returns an error if the lease is
-// not held.
+// not held. On a shared server, Lose uses [Server.Namespace].
 func (s *Server) Lose(name string) error { return s.LoseIn("", name) }
 
 // LoseIn is like [Server.Lose], in this namespace.
 func (s *Server) LoseIn(namespace, name string) error {
-	client, namespace, err := kit.Open(s.Endpoint, namespace)
+	client, namespace, err := kit.Open(s.Endpoint, cmp.Or(namespace, s.sharedNamespace))
 	if err != nil {
 		return err
 	}
@@ -125,17 +160,28 @@ func (s *Server) LoseIn(namespace, name string) error {
 
 // Setenv directs clients that read the environment to this server, until the test ends. It sets
 // TENURE_ENDPOINTS, and empties the variables for certificates and credentials. Like
-// [testing.T.Setenv], it cannot be used in a parallel test.
+// [testing.T.Setenv], it cannot be used in a parallel test. For a shared server, it also sets
+// TENURE_NAMESPACE.
 func (s *Server) Setenv() {
 	s.t.Setenv("TENURE_ENDPOINTS", s.Endpoint)
+	if s.sharedNamespace != "" {
+		s.t.Setenv("TENURE_NAMESPACE", s.sharedNamespace)
+	}
 	for _, name := range []string{"CA", "CERT", "KEY", "CREDENTIAL", "TOKEN_FILE", "TOKEN", "ACCESS_FILE"} {
 		s.t.Setenv("TENURE_"+name, "")
 	}
 }
 
 // Stop freezes the server with SIGSTOP. It answers no request until Resume, so each holder loses its
-// lease within the ttl. Stop needs a Unix system.
-func (s *Server) Stop() { s.t.Helper(); s.setStopped(true, freeze) }
+// lease within the ttl. Stop fails the test if the server is shared.
+func (s *Server) Stop() {
+	s.t.Helper()
+	if s.process == nil {
+		s.t.Fatalf("tenuretest: the server at %s was not stopped, because other tests share it: "+
+			"unset %s for this test", s.Endpoint, sharedVariable)
+	}
+	s.setStopped(true, freeze)
+}
 
 // Resume lets a stopped server continue.
 func (s *Server) Resume() { s.t.Helper(); s.setStopped(false, thaw) }

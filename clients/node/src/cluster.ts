@@ -46,6 +46,7 @@ export class Cluster {
   constructor(
     readonly members: readonly Member[],
     private readonly isImplicit: boolean,
+    private readonly implicitNamespace?: string,
   ) {}
 
   get current(): Member {
@@ -102,7 +103,7 @@ export class Cluster {
 
   /** Checks that `member` belongs to the client's cluster, and returns the cluster's id. */
   async verify(member: Member, signal: AbortSignal, remote: Remote): Promise<string> {
-    if (this.isImplicit) checkIsolation(member.endpoint);
+    if (this.isImplicit) checkIsolation(member.endpoint, this.implicitNamespace);
     if (this.#id && this.#verified.has(member)) return this.#id;
     try {
       return this.#bind(member, await member.hello(CONNECT_TIMEOUT, signal, remote));

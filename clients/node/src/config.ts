@@ -84,6 +84,7 @@ export function configure(options: ConnectOptions, env: NodeJS.ProcessEnv): Sett
     timeoutMs: requestTimeoutMs,
     members: configureMembers(options, env, access),
     isImplicit: options.endpoints == null,
+    implicitNamespace: options.namespace === undefined ? namespace : undefined,
   };
 }
 
@@ -161,7 +162,8 @@ function defaultEndpoints(access?: AccessFile): Endpoint[] {
   }
 }
 
-function parseEndpoints(list: string): Endpoint[] {
+/** @internal */
+export function parseEndpoints(list: string): Endpoint[] {
   if (isSecret(list) || list.includes("@")) {
     throw new Error(
       "an endpoint contains a credential: use the option credential, or TENURE_CREDENTIAL",

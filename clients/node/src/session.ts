@@ -18,6 +18,8 @@ export interface Settings {
   members: Member[];
   /** The endpoints come from the environment or the default, and not from the program. */
   isImplicit: boolean;
+  /** The namespace, unless the program has named it. */
+  implicitNamespace?: string;
   namespace: string;
   /** The holder from the options or the environment. */
   holder: string | undefined;
@@ -51,7 +53,7 @@ export class Session {
   #closed: Promise<void> | undefined;
 
   constructor(readonly settings: Settings) {
-    this.cluster = new Cluster(settings.members, settings.isImplicit);
+    this.cluster = new Cluster(settings.members, settings.isImplicit, settings.implicitNamespace);
     this.namespace = settings.namespace;
     this.janitor = new Janitor(this.cluster, this.open.signal, this.cleanup.signal);
     this.shutdownBudget = new ShutdownBudget(settings.timeoutMs);

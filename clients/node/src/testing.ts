@@ -7,8 +7,9 @@ import { spawn } from "node:child_process";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
+import { ATTACH_REMEDY, type ServerHandle, attach, attachError } from "./attach.js";
 import { Client } from "./client.js";
-import { type ConnectOptions, configure } from "./config.js";
+import { type ConnectOptions, configure, parseEndpoints } from "./config.js";
 import { UsageError } from "./errors.js";
 import { testServers } from "./isolation.js";
 import { Session } from "./session.js";
@@ -30,8 +31,13 @@ export type TestClientOptions = Pick<ConnectOptions, "namespace" | "holder" | "r
 
 /** A `tenure test-server`. Its holders extend every 100 ms, and so notice a loss at once. */
 export interface TestServer extends AsyncDisposable {
-  /** `127.0.0.1:PORT`, for `endpoints` or `TENURE_ENDPOINTS`. */
+  /** `HOST:PORT`, for `endpoints` or `TENURE_ENDPOINTS`. */
   readonly endpoint: string;
+  /**
+   * The namespace of `client`: that of `startServer`, or else a new one on a shared server, or else
+   * `TENURE_NAMESPACE`, or else `default`.
+   */
+  readonly namespace: string;
   /** A connected client, which closes with the server. */
   readonly client: Client;
   /** Connects another client, which also closes with the server. */
@@ -39,18 +45,18 @@ export interface TestServer extends AsyncDisposable {
   /**
    * Directs clients that read `process.env` to this server, until `close`. Sets `TENURE_ENDPOINTS`,
    * and removes the variables for certificates and credentials. If `startServer` was given a
-   * namespace, it also sets `TENURE_NAMESPACE`.
+   * namespace, or the server is shared, it also sets `TENURE_NAMESPACE`.
    */
   setEnv(): void;
   /**
    * Takes a lease from its holder now. Rejects with a `UsageError` if the lease is not held. The
-   * default namespace is that of `startServer`, or else `TENURE_NAMESPACE`, or else `default`.
+   * default namespace is chosen as for `namespace`.
    */
   lose(name: string, options?: Pick<ConnectOptions, "namespace">): Promise<void>;
-  /** Freezes the server, as in an outage. */
+  /** Freezes the server, as in an outage. Throws a `UsageError` if the server is shared. */
   stop(): void;
   resume(): void;
-  /** Closes the clients, ends the server, and deletes its data. */
+  /** Closes the clients, ends the server, and deletes its data. A shared server keeps running. */
   close(): Promise<void>;
 }
 
@@ -58,22 +64,34 @@ export interface TestServer extends AsyncDisposable {
  * Starts the binary in `TENURE_BIN`, or else that of the package `tenure-server`, or else `tenure`
  * from `PATH`. Until `close`, a client without the option `endpoints` can reach only test servers:
  * its other calls reject with a `UsageError`.
+ *
+ * If `TENURE_TEST_SERVER` is set, this attaches to the shared server at that endpoint instead.
  */
-export async function startServer(defaults: TestClientOptions = {}): Promise<TestServer> {
-  const server = await launch(process.env.TENURE_BIN || packagedServer() || "tenure");
-  testServers.set(server.endpoint, process.env.TENURE_ENDPOINTS ?? "");
+export async function startServer(given: TestClientOptions = {}): Promise<TestServer> {
+  const shared = process.env.TENURE_TEST_SERVER?.trim();
+  const server = shared
+    ? attach(shared)
+    : await launch(process.env.TENURE_BIN || packagedServer() || "tenure");
+  const defaults = { ...given, namespace: given.namespace ?? server.namespace };
+  const kit = {
+    endpoint: parseEndpoints(server.endpoint)[0]!,
+    namespace: shared ? defaults.namespace : undefined,
+    inherited: process.env.TENURE_ENDPOINTS,
+  };
+  testServers.add(kit);
   const clients: Client[] = [];
   const connect = async (options?: TestClientOptions): Promise<Client> => {
     const { TENURE_NAMESPACE } = process.env;
+    const namespace = options?.namespace ?? defaults.namespace;
     const settings = configure(
-      { ...defaults, ...options, endpoints: server.endpoint },
+      { ...defaults, ...options, namespace, endpoints: server.endpoint },
       { TENURE_NAMESPACE },
     );
     const client = new Client(await new Session(settings).connect());
     clients.push(client);
     return client;
   };
-  const lose: TestServer["lose"] = async (name, { namespace = defaults.namespace } = {}) => {
+  const lose: TestServer["lose"] = async (name, { namespace } = {}) => {
     await using operator = await connect({ namespace });
     await takeAway(operator, name);
   };
@@ -90,7 +108,7 @@ export async function startServer(defaults: TestClientOptions = {}): Promise<Tes
     previousEnv = undefined;
     server.resume();
     await Promise.all(clients.map((client) => client.close()));
-    testServers.delete(server.endpoint);
+    testServers.delete(kit);
     await server.end();
   };
   try {
@@ -98,6 +116,7 @@ export async function startServer(defaults: TestClientOptions = {}): Promise<Tes
     const { endpoint, stop, resume } = server;
     return {
       endpoint,
+      namespace: defaults.namespace ?? process.env.TENURE_NAMESPACE ?? "default",
       client,
       connect,
       setEnv,
@@ -109,7 +128,7 @@ export async function startServer(defaults: TestClientOptions = {}): Promise<Tes
     };
   } catch (error) {
     await close();
-    throw error;
+    throw shared && !(error instanceof UsageError) ? attachError(shared, error) : error;
   }
 }
 
@@ -144,14 +163,7 @@ function packagedServer(): string | undefined {
   }
 }
 
-interface ServerProcess {
-  endpoint: string;
-  stop: () => void;
-  resume: () => void;
-  end: () => Promise<void>;
-}
-
-async function launch(binary: string): Promise<ServerProcess> {
+async function launch(binary: string): Promise<ServerHandle> {
   const child = spawn(binary, ["test-server"]);
   let log = "";
   child.stderr.on("data", (chunk: Buffer) => (log = (log + chunk.toString()).slice(-2000)));
@@ -169,6 +181,11 @@ async function launch(binary: string): Promise<ServerProcess> {
       if (line.startsWith("listening on ")) resolve(line.slice("listening on ".length));
     });
   });
+  if (!endpoint && process.platform === "win32") {
+    throw new UsageError(
+      `no test server was started, because Windows has no server program: ${ATTACH_REMEDY}`,
+    );
+  }
   if (!endpoint) {
     throw new UsageError(
       `cannot start \`${binary} test-server\`: ${log.trim()}. Install the package ` +

@@ -3,12 +3,15 @@
 package kit
 
 var (
-	// Open returns a *tenure.Client for a loopback endpoint, and the client's namespace. An empty
+	// PlainEndpoint returns HOST:PORT and the path prefix, if text is one endpoint without TLS.
+	PlainEndpoint func(text string) (endpoint string, ok bool)
+	// Open returns a *tenure.Client for such an endpoint, and the client's namespace. An empty
 	// namespace means that of TENURE_NAMESPACE. Open ignores all other variables.
 	Open func(endpoint, namespace string) (client any, resolved string, err error)
 	// Isolate registers the cluster of a connected *tenure.Client as that of a test. Until the call of
-	// end, clients with endpoints from the environment can use only such clusters.
-	Isolate func(client any) (end func())
+	// end, clients with endpoints from the environment can use only such clusters. sharedNamespace is
+	// the test's namespace on a shared server, or else empty.
+	Isolate func(client any, sharedNamespace string) (end func())
 	// NewLease returns a *tenure.Lease without a cluster, and the functions that end it.
 	NewLease func(name string, token uint64) (lease any, lose func(), revoke func(reason string))
 	// NewGroup turns a map[string]*tenure.Lease into a *tenure.Group.

@@ -1,0 +1,35 @@
+package tenuretest
+
+// This file attaches to the server in TENURE_TEST_SERVER, which tests share.
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+
+	"tenure/internal/credentials"
+	"tenure/internal/kit"
+)
+
+const (
+	sharedVariable = "TENURE_TEST_SERVER"
+	sharedRemedy   = "run `tenure test-server --listen 0.0.0.0:7400` in a container, and set " +
+		sharedVariable + " to its published HOST:PORT"
+)
+
+func attach(s *Server, value string) error {
+	endpoint, ok := kit.PlainEndpoint(value)
+	if !ok {
+		fault := fmt.Sprintf("is %q", value)
+		if credentials.IsSecret(value) || strings.Contains(value, "@") {
+			fault = "contains a credential"
+		}
+		return fmt.Errorf("%s %s: give one HOST:PORT without TLS or credentials, or unset it", sharedVariable, fault)
+	}
+	s.Endpoint = endpoint
+	s.sharedNamespace = fmt.Sprintf("test-%016x", rand.Uint64())
+	if err := s.connect(); err != nil {
+		return fmt.Errorf("%s is %q, but %w\nUnset it, or %s", sharedVariable, value, err, sharedRemedy)
+	}
+	return nil
+}
