@@ -85,7 +85,7 @@ class State:
                     self.termination.end()
 
     def discard(self) -> None:
-        """Ends the leases and connections without a release, because their test server is gone."""
+        """Ends the leases and connections without a release, because their test has ended."""
 
         def begin() -> None:
             self._discarding = asyncio.create_task(_close(self))
