@@ -1,7 +1,9 @@
 """The test kit with TENURE_TEST_SERVER."""
 
 import contextlib
+import http.server
 import re
+import threading
 from pathlib import Path
 
 import pytest
@@ -92,6 +94,19 @@ def test_unusable_value_is_reported(
         monkeypatch.setenv("TENURE_TEST_SERVER", value)
         with pytest.raises((ValueError, ConnectionError), match=f"TENURE_TEST_SERVER {message}"):
             testing.Server()
+
+
+@pytest.mark.parametrize("body", [b'{"detail": "Not Found"}', b'{"error": "Not Found"}', b"null"])
+def test_another_service_is_reported(monkeypatch: pytest.MonkeyPatch, body: bytes) -> None:
+    class Handler(http.server.BaseHTTPRequestHandler):
+        def do_GET(self) -> None:
+            self.wfile.write(b"HTTP/1.0 404 Not Found\r\n\r\n" + body)
+
+    with http.server.HTTPServer(("127.0.0.1", 0), Handler) as other:
+        threading.Thread(target=other.handle_request, daemon=True).start()
+        monkeypatch.setenv("TENURE_TEST_SERVER", f"127.0.0.1:{other.server_port}")
+        with pytest.raises(ConnectionError, match=r"TENURE_TEST_SERVER is .* not from Tenure"):
+            testing.Server().close()
 
 
 def test_blank_value_starts_a_server(monkeypatch: pytest.MonkeyPatch) -> None:

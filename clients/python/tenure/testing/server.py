@@ -110,13 +110,19 @@ class Server:
         kit.running.remove(self._kit)
 
     def _check_shared(self) -> None:
+        cause = "the response is not from Tenure"
         try:
-            self._request("GET", f"/v1/leases/{self.namespace}/ready")
+            # Another service may respond with JSON of any shape.
+            with contextlib.suppress(LookupError, TypeError, AttributeError, json.JSONDecodeError):
+                lease = self._request("GET", f"/v1/leases/{self.namespace}/ready")
+                if lease["namespace"] == self.namespace:
+                    return
         except (OSError, ValueError, http.client.HTTPException, TenureError) as error:
-            raise ConnectionError(
-                f"{shared.VARIABLE} is {os.environ[shared.VARIABLE]!r}, but no test server responds "
-                f"there ({error}). Unset it, or {shared.REMEDY}"
-            ) from None
+            cause = str(error)
+        raise ConnectionError(
+            f"{shared.VARIABLE} is {os.environ[shared.VARIABLE]!r}, but no test server responds "
+            f"there ({cause}). Unset it, or {shared.REMEDY}"
+        )
 
     # A session would need a thread or an event loop.
     def _request(self, method: str, path: str, body: Fields | None = None) -> Fields:
