@@ -17,7 +17,7 @@ fix:
 dist:
     ./dist
 
-# Builds the packages, the image and the checksums in target/dist/VERSION. See docs/internals/releasing.md.
+# Compiles every platform, and packs the release in target/dist/VERSION. See docs/internals/releasing.md.
 release version address="":
     deploy/release {{quote(version)}} {{quote(address)}}
 

@@ -12,13 +12,28 @@ from rig import WAIT_SECONDS_MAX
 from .support import Result, Word, attempt, child_named, children, released, run
 
 
+def select_manifest(layout: Path, architecture: str) -> None:
+    """Moves the image's tag from its index to one manifest, because umoci cannot select one."""
+    top = json.loads((layout / "index.json").read_text())
+    (tagged,) = top["manifests"]
+    index = json.loads((layout / "blobs" / tagged["digest"].replace(":", "/")).read_text())
+    platform = {"os": "linux", "architecture": architecture}
+    (manifest,) = (
+        it for it in index["manifests"] if not architecture or it["platform"] == platform
+    )
+    tagged.update(manifest)
+    (layout / "index.json").write_text(json.dumps(top))
+
+
 class Image:
     """The released image. umoci verifies its digests, and interprets its configuration."""
 
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, folder: Path, archive: Path | None = None, architecture: str = "") -> None:
+        """`architecture` is needed if the archive has several."""
         layout, bundle = folder / "layout", folder / "bundle"
-        layout.mkdir()
-        run("tar", "--extract", "--file", released("*.oci.tar"), "--directory", layout)
+        layout.mkdir(parents=True)
+        run("tar", "--extract", "--file", archive or released("*.oci.tar"), "--directory", layout)
+        select_manifest(layout, architecture)
         self.tag = run("umoci", "list", "--layout", layout)
         run("umoci", "unpack", "--image", f"{layout}:{self.tag}", bundle)
         self.root = bundle / "rootfs"

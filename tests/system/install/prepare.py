@@ -15,17 +15,29 @@ from .support import CACHE, HERE, released
 #: A reserved domain. With the ending .git, `go get` asks git instead of a web server.
 ADDRESS = "git.example.org/team/tenure.git"
 VERSION = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package"]["version"]
+NPM_TOOLS = CACHE / "npm"
+
+
+def pack(name: str, *programs: str) -> str:
+    """Makes a trial release, and returns its folder."""
+    # Some tests build another package, with the same settings.
+    os.environ.update(COMPRESSION="1", PROJECT_ADDRESS=ADDRESS)
+    variables = {"OUT": str(CACHE / name), "PYTHONPATH": ""}
+    return run(ROOT / "deploy/release", VERSION, ADDRESS, *programs, env=variables).strip()
 
 
 def build_release() -> None:
-    # Some tests build another package, with the same settings.
-    os.environ.update(COMPRESSION="1", PROJECT_ADDRESS=ADDRESS)
-    variables = {"OUT": str(CACHE / "release"), "PYTHONPATH": ""}
-    folder = run(ROOT / "deploy/release", VERSION, ADDRESS, TENURE_BIN, env=variables)
-    os.environ["RELEASE_FOLDER"] = folder.strip()
+    os.environ["RELEASE_FOLDER"] = pack("release", TENURE_BIN)
     wheel = CACHE / "wheel"
     shutil.rmtree(wheel, ignore_errors=True)
     run(sys.executable, "-m", "pip", "install", "--target", wheel, released("tenure-*.whl"))
+
+
+def build_all_platforms() -> None:
+    run(ROOT / "deploy/prerequisites")
+    compiler = ROOT / "deploy/compile"
+    programs = [run(compiler, it, "dev").strip() for it in run(compiler, "--list").split()]
+    os.environ["ALL_PLATFORMS_FOLDER"] = pack("all-platforms", *programs)
 
 
 def build_debian_root() -> None:
@@ -51,6 +63,11 @@ def install_go() -> None:
     os.environ["PATH"] = f"{folder}:{os.environ['PATH']}"
 
 
+def install_npm_tools() -> None:
+    flags = ("--ignore-scripts", "--no-audit", "--prefer-offline")
+    run("npm", "install", *flags, "--prefix", NPM_TOOLS, "verdaccio@6.1.6", "pnpm@9.15.9")
+
+
 def install_kubectl() -> None:
     if not shutil.which("kubectl"):
         install_from_conda(CACHE / "kubectl", "kubernetes-client")
@@ -73,6 +90,7 @@ def install_from_conda(folder: Path, packages: str) -> None:
 #: In namespaces of their own, the tests can use the default ports, and can leave no process behind.
 ISOLATED = [pytest.mark.slow, pytest.mark.namespaces]
 WITH_RELEASE = [*ISOLATED, pytest.mark.prepare(call=build_release)]
+WITH_ALL_PLATFORMS = [*ISOLATED, pytest.mark.prepare(call=build_all_platforms)]
 #: These tests keep the network. Their servers have a machine of their own, or a free port.
 WITH_REGISTRIES = [
     pytest.mark.exclusive,

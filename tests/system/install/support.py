@@ -11,6 +11,8 @@ from rig import ROOT, TENURE_BIN, WAIT_SECONDS_MAX, Process, until
 
 HERE = Path(__file__).resolve().parent
 CACHE = ROOT / "target/install"
+#: This machine, as deploy/compile names it.
+HOST = f"{os.uname().machine}-linux"
 
 Word = str | Path
 Result = subprocess.CompletedProcess[str]
@@ -42,6 +44,12 @@ def run(*command: Word) -> str:
 def released(pattern: str) -> Path:
     """The one file of the release that matches `pattern`."""
     (file,) = Path(os.environ["RELEASE_FOLDER"]).glob(pattern)
+    return file
+
+
+def released_for_all(pattern: str) -> Path:
+    """The one file of the release for all platforms that matches `pattern`."""
+    (file,) = Path(os.environ["ALL_PLATFORMS_FOLDER"]).glob(pattern)
     return file
 
 

@@ -1,12 +1,14 @@
 """The container image, and `tenure` as its process 1."""
 
 import os
+import re
 import signal
 from pathlib import Path
 
 from rig import until
 
 from .container import Container, Image
+from .hosts import scripts
 from .prepare import WITH_RELEASE
 from .support import Case, child_named, children, output, run
 
@@ -50,6 +52,26 @@ class ContainerImage(Case):
         until("it reloads", lambda: "configuration reloaded" in member.log.read_text())
         member.stop()
         output(self.start_member().exec("tenure", "check", "a", token, *CONNECT))
+
+    def test_development_server_is_reachable_from_outside(self) -> None:
+        (line,) = scripts("docs/guide/install.md#development-server")
+        found = re.fullmatch(
+            rf"docker run --rm --publish \S+:(\d+) tenure:{self.image.tag} (.*)", line
+        )
+        assert found, line
+        self.sh("ip netns add inside; ip link add outside up type veth peer name eth0 netns inside")
+        self.addCleanup(self.sh, "ip link delete outside; ip netns delete inside")
+        self.sh("ip address add 192.0.2.1/24 dev outside")
+        for step in ("address add 192.0.2.2/24 dev eth0", "link set eth0 up", "link set lo up"):
+            self.sh(f"ip -netns inside {step}")
+        # Docker's root is writable, unlike the rig's.
+        run("cp", "--archive", self.image.root / "tmp", self.folder)
+        mounts = {"/tmp": self.folder / "tmp"}
+        server = Container(self.image, found[2].split(), mounts, network="inside")
+        self.addCleanup(server.kill)
+        until("the server listens", lambda: "listening on" in server.log.read_text())
+        self.sh(f"tenure claim a --holder me --ttl 1h --endpoints 192.0.2.2:{found[1]}")
+        server.stop()
 
     def test_process_one_reaps_orphans_and_passes_on_signals(self) -> None:
         self.start("claim").wait(2)

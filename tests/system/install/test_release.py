@@ -1,6 +1,7 @@
 """The arguments of the release script, and the metadata of its files."""
 
 import json
+import os
 import re
 import shlex
 import tomllib
@@ -34,11 +35,20 @@ class Arguments(Case):
             ([VERSION, "tenure"], "Go module"),
             ([VERSION, "example.org:8080/tenure"], "Go module"),
             ([VERSION, "git@example.org:tenure"], "Go module"),
+            ([VERSION, ADDRESS, ROOT / "LICENSE"], "is not a program"),
+            ([VERSION, ADDRESS, TENURE_BIN, TENURE_BIN], "give only one"),
         ]:
             with self.subTest(arguments):
                 result = attempt(ROOT / "deploy/release", *arguments)
                 output(result, code=2)
                 self.assertIn(message, result.stderr)
+
+    def test_missing_prerequisites_are_listed_together(self) -> None:
+        self.sh("ln -s /bin/false bin/npm; ln -s /bin/false bin/python3")
+        path = f"PATH={self.folder}/bin:{os.environ['PATH']}"
+        result = attempt("env", path, ROOT / "deploy/prerequisites")
+        output(result, code=2)
+        self.assertRegex(result.stderr, r"(?s)package npm.*package python3-venv")
 
 
 class Files(Case):
@@ -118,7 +128,7 @@ class Glibc(Case):
 
         self.assertIn(VERSION, launch(f"echo glibc 2.{self.minor}", 0))
         self.assertIn(
-            f"needs glibc 2.{self.minor} or later, and this system has glibc 2.{self.minor - 1}",
+            f"glibc 2.{self.minor - 1} (older than 2.{self.minor})",
             launch(f"echo glibc 2.{self.minor - 1}", 126),
         )
-        self.assertIn("another C library", launch("exit 1", 126))
+        self.assertIn("without glibc", launch("exit 1", 126))

@@ -7,6 +7,7 @@ import time
 import pytest
 from rig import ROOT, TENURE_BIN
 
+from .hosts import scripts
 from .machine import Machine
 from .prepare import VERSION, WITH_REGISTRIES, build_tools_root
 from .support import CACHE, Case, released, run
@@ -50,7 +51,9 @@ class FirstLease(CleanRoot):
         self.measure("the npm package", "npx --yes --package ./tenure-server-*.tgz tenure")
 
     def test_installations_put_the_program_on_the_path(self) -> None:
-        self.user("pipx install ./tenure_server-*.whl; npm install --global ./tenure-server-*.tgz")
+        (script,) = scripts("docs/guide/install.md#wheel-or-npm-package")
+        self.user(script.removeprefix("sudo apt install pipx"))
+        self.user("npm install --global ./tenure-server-*.tgz")
         for program in ("~/.local/bin/tenure", "tenure"):
             self.assertEqual(self.user(f"{program} --version"), f"tenure {VERSION}")
 
@@ -64,7 +67,7 @@ class Docker(CleanRoot):
         )
         self.user("systemctl start docker || ! journalctl --unit docker || exit 1")
         loaded = self.user("docker load --input tenure-*.oci.tar")
-        self.assertIn(f"Loaded image: tenure:{VERSION}", loaded)
+        self.assertIn(f"Loaded image: tenure:{VERSION}", loaded.splitlines())
 
     def test_commands_of_the_manual_take_a_lease(self) -> None:
         manual = (ROOT / "docs/guide/install.md").read_text()
@@ -76,6 +79,12 @@ class Docker(CleanRoot):
             f"tenure check db/primary {token} --endpoints https://localhost:7400"
             " --ca /srv/tenure/ca/client.crt --token-file /srv/tenure/operator/admin.token"
         )
+
+    def test_development_server_takes_a_lease(self) -> None:
+        (line,) = scripts("docs/guide/install.md#development-server")
+        self.user(f"dpkg --install tenure_*.deb; {line} >/srv/log 2>&1 &")
+        self.machine.until("grep 'listening on' /srv/log")
+        self.user("tenure claim db/primary --holder me --ttl 1h")
 
     def test_compose_cluster_does_not_bootstrap_twice(self) -> None:
         def compose(command: str, code: int = 0) -> str:
