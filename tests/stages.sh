@@ -32,7 +32,7 @@ clients="$py golang-github-lib-pq-dev npm"
 etcd="$py debian-archive-keyring postgresql"
 programs="$etcd libprotobuf-dev npm protobuf-compiler"
 peers="$py default-jre-headless etcd-server libzookeeper-java postgresql redis-server"
-packaging="$py binutils curl dpkg-dev micromamba npm strace umoci root:debootstrap root:faketime root:iproute2 root:nftables"
+packaging="$py binutils busybox curl dpkg-dev libc6-arm64-cross lintian micromamba npm qemu-user strace umoci root:debootstrap root:faketime root:iproute2 root:nftables"
 browser='build chromium fonts-dejavu-core npm openssl'
 faults='build root:e2fsprogs root:faketime root:iproute2 root:nftables root:procps'
 
@@ -57,7 +57,7 @@ part rustdoc '' 'RUSTDOCFLAGS="-D warnings" cargo doc --workspace --lib --bins -
 # `just deny` also checks advisories, which needs the internet.
 part deny cargo-deny 'cargo deny check --hide-inclusion-graph licenses bans sources'
 part publish '' package_crates
-part slow-suites "$clients $packaging etcd-server haproxy nginx postgresql redis-server" \
+part slow-suites "$clients $packaging etcd-server haproxy nginx postgresql redis-server wine64" \
   'suites "slow and not exclusive" "etcd|guard|peers|source"'
 part consumers 'build npm' 'clients/node/run consumers'
 part kubelock 'build debian-archive-keyring' 'clients/go/kubelock/run lint; clients/go/kubelock/run'
@@ -72,7 +72,7 @@ part planted cargo-nextest 'build_simulations; target/checked/leader_sim --plant
 part seeds cargo-nextest 'build_simulations; simulate $(($(date +%s) * 100000)) 25'
 part upgrade build tests/released/upgrade
 part guard 'python3-venv valgrind' 'build_optimized; tests/pytest tests/system/guard'
-part exclusive-suites "$clients $packaging debian-archive-keyring lintian postgresql redis-server root:tzdata" 'suites exclusive'
+part exclusive-suites "$clients $packaging debian-archive-keyring postgresql redis-server root:tzdata" 'suites exclusive'
 part monitoring "$browser postgresql prometheus" 'tests/monitoring/run --quick'
 part benches 'build etcd-server postgresql procps redis-server strace' benches
 part database "$faults root:postgresql" 'torture_optimized postgres --full'
@@ -91,8 +91,8 @@ part etcd "$etcd" 'tests/pytest tests/system/etcd -m "not slow"'
 part differential "$etcd" 'tests/pytest tests/system/etcd/{differential,limits}'
 part programs "$programs" 'tests/pytest tests/system/etcd/programs'
 part patroni "$etcd strace" 'tests/pytest tests/system/etcd/patroni'
-part install "$clients $packaging" 'tests/pytest tests/system/install -m "not exclusive"'
-part release "$packaging lintian" 'tests/pytest tests/system/install -m exclusive'
+part install "$clients $packaging postgresql" 'tests/pytest tests/system/install -m "not exclusive"'
+part release "$packaging" 'tests/pytest tests/system/install -m exclusive'
 part helm "$packaging etcd-server postgresql" 'tests/pytest tests/system/kubernetes'
 part examples "$clients postgresql" 'tests/pytest tests/system/examples'
 part juju "$py" 'tests/pytest tests/system/juju'

@@ -78,6 +78,7 @@ class Data(Released):
                     again = self.start(folder)
                     status, lease = again.http("GET", "/v1/leases/default/new")
                     self.assertEqual((status, lease["held"]["holder"]), (200, "h"))
+                    again.kill()
 
     def assert_goes_on(self, member: Member, expected: Any) -> None:
         """Holders keep their grants, and new tokens are above all old ones."""
@@ -210,6 +211,7 @@ class Data(Released):
                     "POST", "/v1/claim", {"name": "db/primary", "holder": "other"}
                 )
                 self.assertEqual((status, refused["error"]["code"]), (409, "cooldown"))
+                member.kill()
 
 
 class Programs(Released):

@@ -1,0 +1,132 @@
+"""The packages' programs for other platforms: emulated, in an empty root, or only inspected."""
+
+import contextlib
+import os
+import re
+import shutil
+from pathlib import Path
+
+import pytest
+from rig import ROOT, Member, Process, Tenure, new_folder, run, until
+
+from .prepare import WITH_ALL_PLATFORMS
+from .support import CACHE, attempt, output, released_for_all
+
+pytestmark = WITH_ALL_PLATFORMS
+
+#: This processor has only the instructions of Armv8.0.
+QEMU = ("qemu-aarch64", "-cpu", "cortex-a53", "-L", "/usr/aarch64-linux-gnu")
+PORTABLE = CACHE / "portable/tenure"
+
+
+def unpack(stack: contextlib.ExitStack, platform: str) -> str:
+    folder = new_folder(stack)
+    archive = released_for_all(f"tenure-*-{platform}.tar.gz")
+    run("tar", "--extract", "--strip-components=1", "--file", archive, "--directory", folder)
+    return f"{folder}/bin/tenure"
+
+
+@pytest.fixture(params=["deb", "static"])
+def arm(stack: contextlib.ExitStack, request: pytest.FixtureRequest) -> tuple[str, ...]:
+    if request.param == "static":
+        return (*QEMU, unpack(stack, "aarch64-linux-static"))
+    folder = new_folder(stack)
+    run("dpkg-deb", "--extract", released_for_all("tenure_*_arm64.deb"), folder)
+    return (*QEMU, f"{folder}/usr/bin/tenure")
+
+
+def test_arm_member_follows_and_leads_x86_members(stack, arm) -> None:
+    cluster = Tenure(stack, 3, secure=True, program=[unpack(stack, "x86_64-linux")])
+    emulated = cluster.follower()
+    emulated.program = arm
+    emulated.restart()
+    access = [f"--endpoints={emulated.url}", f"--ca={cluster.ca}"]
+    access += [f"--token-file={cluster.token_file}", "--patience=60s"]
+
+    def claim(name: str) -> str:
+        return run(*arm, "claim", name, "--ttl=1h", *access).split()[0]
+
+    tokens = {"as-follower": claim("as-follower")}
+    cluster.operate("members", "transfer-leadership", str(emulated.number))
+    until("the emulated member to lead", emulated.is_leader)
+    tokens["as-leader"] = claim("as-leader")
+    emulated.kill()
+    for name, token in tokens.items():
+        assert cluster.leader().ask(f"/v1/leases/default/{name}")["held"]["token"] == token
+
+
+@pytest.mark.parametrize("arm", ["deb"], indirect=True)
+def test_arm_program_opens_the_data_of_every_version(stack, arm) -> None:
+    wrapper = new_folder(stack) / "tenure"
+    wrapper.write_text(f'#!/bin/sh\nexec {" ".join(arm)} "$@"\n')
+    wrapper.chmod(0o755)
+    tests = ROOT / "tests/released/test_released.py::Data"
+    selection = ("-k", "open_completely or are_restored")
+    run(ROOT / "tests/pytest", tests, *selection, env={"TENURE_BIN": str(wrapper)})
+
+
+@pytest.mark.parametrize("platform", ["x86_64-linux", "aarch64-linux"])
+def test_program_needs_only_glibc_2_17(stack, platform) -> None:
+    needs = run("readelf", "--version-info", "--dynamic", "--wide", unpack(stack, platform))
+    assert max(map(int, re.findall(r"GLIBC_2\.(\d+)", needs))) <= 17
+    libraries = set(re.findall(r"Shared library: \[(\w+)", needs))
+    assert {"libc"} <= libraries <= {"ld", "libc", "libdl", "libm", "libpthread"}
+
+
+def test_static_program_serves_and_runs_in_an_empty_root(stack) -> None:
+    root = new_folder(stack)
+    shutil.copy(unpack(stack, "x86_64-linux-static"), root)
+    jailed = ("chroot", str(root), "/tenure")
+    member = Member(stack, new_folder(stack), ["--dev"], program=jailed)
+    member.restart()
+    job = (*jailed, "run", "job", f"--endpoints={member.address}", "--holder=me")
+    job += ("--", "/tenure", "get", "job")
+    refused = attempt(*job)
+    assert (refused.returncode, refused.stdout) == (3, "")
+    assert "mount /proc" in refused.stderr
+
+    (root / "proc").mkdir()
+    assert "\tme\t" in run("unshare", f"--mount-proc={root}/proc", *job)
+
+
+def test_static_program_runs_a_script_without_an_interpreter_line(stack, tmp_path: Path) -> None:
+    script = tmp_path / "script"
+    script.write_text('echo "$TENURE_LEASE:$1"\n')
+    script.chmod(0o755)
+    job = (unpack(stack, "x86_64-linux-static"), "run", f"--endpoints={Tenure(stack).endpoints}")
+    assert run(*job, "job", "--", script, "a b") == "job:a b\n"
+
+
+def build_portable() -> None:
+    built = run(ROOT / "deploy/compile", "x86_64-linux", "dev", "--features=portable")
+    PORTABLE.parent.mkdir(parents=True, exist_ok=True)
+    shutil.copy(built.strip(), PORTABLE)
+
+
+@pytest.mark.prepare(call=build_portable)
+class TestCodeForMacos:
+    """The feature `portable` selects that code on Linux."""
+
+    def test_development_cluster_grants_leases(self, stack) -> None:
+        cluster = Process(stack, new_folder(stack) / "cluster.log")
+        cluster.spawn([PORTABLE, "dev-cluster"])
+        stack.callback(cluster.stop)
+        cluster.wait_until(lambda text: "TENURE_ENDPOINTS=" in text)
+        found = re.search(r"TENURE_ENDPOINTS=(\S+)", cluster.log.read_text())
+        assert found
+        claim = (PORTABLE, "claim", "job", f"--endpoints={found[1]}")
+        assert os.uname().nodename in output(attempt(*claim))
+        output(attempt(*claim), 1)
+
+    def test_production_member_warns(self, stack) -> None:
+        member = Tenure(stack, secure=True, program=[str(PORTABLE)]).leader()
+        assert "run production members on Linux" in member.log.read_text()
+        assert "nofile" not in member.log.read_text()
+
+    def test_run_and_bench_refuse(self, tmp_path: Path) -> None:
+        job = ("run", "--ttl=5s", "job", "--", "touch", tmp_path / "ran")
+        for words, reason in (job, "outlive the lease"), (("bench", "claim"), "need Linux"):
+            refused = attempt(PORTABLE, *words)
+            assert refused.returncode == 2
+            assert reason in refused.stderr
+        assert not (tmp_path / "ran").exists()
