@@ -34,6 +34,9 @@ def build_release() -> None:
 
 
 def build_all_platforms() -> None:
+    # The caller may name a real release.
+    if os.environ.get("ALL_PLATFORMS_FOLDER"):
+        return
     run(ROOT / "deploy/prerequisites")
     compiler = ROOT / "deploy/compile"
     programs = [run(compiler, it, "dev").strip() for it in run(compiler, "--list").split()]

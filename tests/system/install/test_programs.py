@@ -9,10 +9,10 @@ from pathlib import Path
 import pytest
 from rig import ROOT, Member, Process, Tenure, new_folder, run, until
 
-from .prepare import WITH_ALL_PLATFORMS
+from .prepare import build_all_platforms
 from .support import CACHE, attempt, output, released_for_all
 
-pytestmark = WITH_ALL_PLATFORMS
+pytestmark = [pytest.mark.slow, pytest.mark.prepare(call=build_all_platforms)]
 
 #: This processor has only the instructions of Armv8.0.
 QEMU = ("qemu-aarch64", "-cpu", "cortex-a53", "-L", "/usr/aarch64-linux-gnu")
@@ -73,6 +73,7 @@ def test_program_needs_only_glibc_2_17(stack, platform) -> None:
     assert {"libc"} <= libraries <= {"ld", "libc", "libdl", "libm", "libpthread"}
 
 
+@pytest.mark.root
 def test_static_program_serves_and_runs_in_an_empty_root(stack) -> None:
     root = new_folder(stack)
     shutil.copy(unpack(stack, "x86_64-linux-static"), root)
@@ -107,6 +108,7 @@ def build_portable() -> None:
 class TestCodeForMacos:
     """The feature `portable` selects that code on Linux."""
 
+    @pytest.mark.namespaces
     def test_development_cluster_grants_leases(self, stack) -> None:
         cluster = Process(stack, new_folder(stack) / "cluster.log")
         cluster.spawn([PORTABLE, "dev-cluster"])
