@@ -35,7 +35,9 @@ def arm(stack: contextlib.ExitStack, request: pytest.FixtureRequest) -> tuple[st
     return (*QEMU, f"{folder}/usr/bin/tenure")
 
 
-def test_arm_member_follows_and_leads_x86_members(stack, arm) -> None:
+def test_arm_member_follows_and_leads_x86_members(
+    stack: contextlib.ExitStack, arm: tuple[str, ...]
+) -> None:
     cluster = Tenure(stack, 3, secure=True, program=[unpack(stack, "x86_64-linux")])
     emulated = cluster.follower()
     emulated.program = arm
@@ -56,7 +58,9 @@ def test_arm_member_follows_and_leads_x86_members(stack, arm) -> None:
 
 
 @pytest.mark.parametrize("arm", ["deb"], indirect=True)
-def test_arm_program_opens_the_data_of_every_version(stack, arm) -> None:
+def test_arm_program_opens_the_data_of_every_version(
+    stack: contextlib.ExitStack, arm: tuple[str, ...]
+) -> None:
     wrapper = new_folder(stack) / "tenure"
     wrapper.write_text(f'#!/bin/sh\nexec {" ".join(arm)} "$@"\n')
     wrapper.chmod(0o755)
@@ -66,7 +70,7 @@ def test_arm_program_opens_the_data_of_every_version(stack, arm) -> None:
 
 
 @pytest.mark.parametrize("platform", ["x86_64-linux", "aarch64-linux"])
-def test_program_needs_only_glibc_2_17(stack, platform) -> None:
+def test_program_needs_only_glibc_2_17(stack: contextlib.ExitStack, platform: str) -> None:
     needs = run("readelf", "--version-info", "--dynamic", "--wide", unpack(stack, platform))
     assert max(map(int, re.findall(r"GLIBC_2\.(\d+)", needs))) <= 17
     libraries = set(re.findall(r"Shared library: \[(\w+)", needs))
@@ -74,14 +78,14 @@ def test_program_needs_only_glibc_2_17(stack, platform) -> None:
 
 
 @pytest.mark.root
-def test_static_program_serves_and_runs_in_an_empty_root(stack) -> None:
+def test_static_program_serves_and_runs_in_an_empty_root(stack: contextlib.ExitStack) -> None:
     root = new_folder(stack)
     shutil.copy(unpack(stack, "x86_64-linux-static"), root)
     jailed = ("chroot", str(root), "/tenure")
     member = Member(stack, new_folder(stack), ["--dev"], program=jailed)
     member.restart()
-    job = (*jailed, "run", "job", f"--endpoints={member.address}", "--holder=me")
-    job += ("--", "/tenure", "get", "job")
+    job = [*jailed, "run", "job", f"--endpoints={member.address}", "--holder=me"]
+    job += ["--", "/tenure", "get", "job"]
     refused = attempt(*job)
     assert (refused.returncode, refused.stdout) == (3, "")
     assert "mount /proc" in refused.stderr
@@ -90,7 +94,9 @@ def test_static_program_serves_and_runs_in_an_empty_root(stack) -> None:
     assert "\tme\t" in run("unshare", f"--mount-proc={root}/proc", *job)
 
 
-def test_static_program_runs_a_script_without_an_interpreter_line(stack, tmp_path: Path) -> None:
+def test_static_program_runs_a_script_without_an_interpreter_line(
+    stack: contextlib.ExitStack, tmp_path: Path
+) -> None:
     script = tmp_path / "script"
     script.write_text('echo "$TENURE_LEASE:$1"\n')
     script.chmod(0o755)
@@ -109,7 +115,7 @@ class TestCodeForMacos:
     """The feature `portable` selects that code on Linux."""
 
     @pytest.mark.namespaces
-    def test_development_cluster_grants_leases(self, stack) -> None:
+    def test_development_cluster_grants_leases(self, stack: contextlib.ExitStack) -> None:
         cluster = Process(stack, new_folder(stack) / "cluster.log")
         cluster.spawn([PORTABLE, "dev-cluster"])
         stack.callback(cluster.stop)
@@ -120,7 +126,7 @@ class TestCodeForMacos:
         assert os.uname().nodename in output(attempt(*claim))
         output(attempt(*claim), 1)
 
-    def test_production_member_warns(self, stack) -> None:
+    def test_production_member_warns(self, stack: contextlib.ExitStack) -> None:
         member = Tenure(stack, secure=True, program=[str(PORTABLE)]).leader()
         assert "run production members on Linux" in member.log.read_text()
         assert "nofile" not in member.log.read_text()
