@@ -35,6 +35,13 @@ def arm(stack: contextlib.ExitStack, request: pytest.FixtureRequest) -> tuple[st
     return (*QEMU, f"{folder}/usr/bin/tenure")
 
 
+def test_arm_client_takes_a_lease(stack: contextlib.ExitStack, arm: tuple[str, ...]) -> None:
+    """It uses no TLS: emulated and unoptimized, a handshake can exceed the connect timeout."""
+    member = Tenure(stack).leader()
+    token = run(*arm, "claim", "job", "--ttl=1h", f"--endpoints={member.address}").split()[0]
+    assert member.ask("/v1/leases/default/job")["held"]["token"] == token
+
+
 def test_arm_member_follows_and_leads_x86_members(
     stack: contextlib.ExitStack, arm: tuple[str, ...]
 ) -> None:
@@ -42,14 +49,14 @@ def test_arm_member_follows_and_leads_x86_members(
     emulated = cluster.follower()
     emulated.program = arm
     emulated.restart()
-    access = [f"--endpoints={emulated.url}", f"--ca={cluster.ca}"]
-    access += [f"--token-file={cluster.token_file}", "--patience=60s"]
 
-    def claim(name: str) -> str:
-        return run(*arm, "claim", name, "--ttl=1h", *access).split()[0]
+    def claim(name: str) -> object:
+        request = {"name": name, "holder": "me", "instance": "1", "seq": "1", "ttl_ms": 3_600_000}
+        return emulated.ask("/v1/claim", request)["token"]
 
     tokens = {"as-follower": claim("as-follower")}
-    cluster.operate("members", "transfer-leadership", str(emulated.number))
+    if not emulated.is_leader():
+        cluster.operate("members", "transfer-leadership", str(emulated.number))
     until("the emulated member to lead", emulated.is_leader)
     tokens["as-leader"] = claim("as-leader")
     emulated.kill()
