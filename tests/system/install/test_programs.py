@@ -130,8 +130,8 @@ class TestCodeForMacos:
         found = re.search(r"TENURE_ENDPOINTS=(\S+)", cluster.log.read_text())
         assert found
         claim = (PORTABLE, "claim", "job", f"--endpoints={found[1]}")
-        assert os.uname().nodename in output(attempt(*claim))
-        output(attempt(*claim), 1)
+        output(attempt(*claim))
+        assert f'held by "{os.uname().nodename}:' in attempt(*claim).stderr
 
     def test_production_member_warns(self, stack: contextlib.ExitStack) -> None:
         member = Tenure(stack, secure=True, program=[str(PORTABLE)]).leader()
