@@ -131,7 +131,7 @@ class TestCodeForMacos:
         assert found
         claim = (PORTABLE, "claim", "job", f"--endpoints={found[1]}")
         output(attempt(*claim))
-        assert f'held by "{os.uname().nodename}:' in attempt(*claim).stderr
+        assert f'another holder, "{os.uname().nodename}:' in attempt(*claim).stderr
 
     def test_production_member_warns(self, stack: contextlib.ExitStack) -> None:
         member = Tenure(stack, secure=True, program=[str(PORTABLE)]).leader()
