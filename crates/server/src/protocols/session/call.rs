@@ -12,6 +12,11 @@ use crate::service::{CANCEL_SLACK, CallResult, PendingWait, Responder, Service, 
 /// Timeout for starting a watch.
 const WATCH_BEGINS_WITHIN: Duration = Duration::from_millis(5_500);
 
+/// How long a cancelled direct acquire waits for its claim. An earlier `unknown` would hide the
+/// grant of a slow commit from the client, which must release it.
+const CANCELLED_ENDS_WITHIN: Duration =
+    Duration::from_nanos(lease::DEADLINE_DEFAULT.as_nanos()).saturating_add(CANCEL_SLACK);
+
 /// Starts a call. Returns an immediate response, if any; later responses arrive in `outbox`.
 /// Lowers `due` to this call's deadline if that is earlier.
 pub(super) fn begin(
@@ -28,7 +33,7 @@ pub(super) fn begin(
             return Some(ServerFrame::reply(id, service.hello(caller, &hello)));
         }
         Call::Cancel(cancel) => {
-            let answer_by = now + CANCEL_SLACK;
+            let answer_by = now + CANCELLED_ENDS_WITHIN;
             *due = Some(due.map_or(answer_by, |due| due.min(answer_by)));
             return Some(ServerFrame::reply(id, give_up(outbox, cancel, answer_by)));
         }

@@ -1,4 +1,4 @@
-//! Auditing of calls that exceed a session's quota.
+//! Auditing of calls that exceed a session's quota, and the deadline of a cancelled acquire.
 
 use lease::SESSION_WAITS_MAX;
 use serde_json::{Value, json};
@@ -60,4 +60,19 @@ fn changes_over_the_session_quota_are_audited_except_extends() {
         ["claim", "mysql", "overloaded"],
     ];
     assert_eq!(told, expected);
+}
+
+#[test]
+fn cancelled_direct_acquire_awaits_a_slow_commit() {
+    let fake = Arc::new(Fake::new());
+    fake.fall_silent();
+    let service = Arc::new(Service::new(fake, 7, 1));
+    let (caller, outbox, now) = (Arc::new(Caller::anyone()), Outbox::new(), Instant::now());
+    let acquire = json!({"acquire": {"namespace": "a", "name": "b", "holder": "c", "direct": true}});
+    for (id, call) in [(1, acquire), (2, json!({"cancel": {"id": 1}}))] {
+        let frame = ClientFrame { id, call: serde_json::from_value(call).unwrap() };
+        begin(&service, &caller, &outbox, frame, now, &mut None);
+    }
+    let overdue_after = |seconds| outbox.overdue(now + Duration::from_secs(seconds)).0.len();
+    assert_eq!((overdue_after(5), overdue_after(6)), (0, 1));
 }
