@@ -44,8 +44,8 @@ part doctests '' 'cargo test "${workspace[@]}" --doc --quiet'
 part rust 'build ca-certificates curl etcd-server iproute2 openssl pgbouncer postgresql procps prometheus redis-server strace' \
   'rust_tests "(binary(external) + test(slow::) + package(torture)) - ($benchmarks)"'
 part suites "$clients $etcd curl haproxy nginx root:iproute2" 'suites "not slow"'
-part go "$py" clients/go/run
-part node 'build npm openssl' clients/node/run
+part go "$py" 'in_memory clients/go/run'
+part node 'build npm openssl' 'in_memory clients/node/run'
 part dashboard "$browser" 'tests/monitoring/run tour'
 part torture "$faults $clients" 'install_python; torture --each 4'
 part simulations cargo-nextest 'sim_tests run --no-fail-fast --status-level slow; simulate 0 1'
@@ -122,6 +122,14 @@ build_optimized() { cargo build --quiet --profile optimized; }
 rust_tests() { # filter
   cargo nextest run --binaries-metadata "$work/binaries.json" --cargo-metadata "$work/packages.json" \
     --no-fail-fast --status-level "${NEXTEST_STATUS_LEVEL:-slow}" -E "$1"
+}
+
+# Keeps a command's temporary files in memory, if there is room. On a busy disk, one sync can
+# outlast the ttl of a test's lease.
+in_memory() {
+  local free
+  free=$(findmnt --first-only --noheadings --bytes --output AVAIL --options nonoexec /dev/shm) || free=0
+  if ((free >= 2 << 30)); then TMPDIR=/dev/shm "$@"; else "$@"; fi
 }
 
 # Runs the tests with these markers in each Python suite.

@@ -60,7 +60,7 @@ def metrics(member: Member) -> list[str]:
 
 def names() -> dict[str, list[str]]:
     with contextlib.ExitStack() as stack:
-        folder = new_folder(stack)
+        folder = new_folder(stack, in_memory=True)
         member = start_member(stack, folder, ["--dev", "--juju", "--data", "data"])
         # Only a leader reports this, and not from its first moment.
         late = "tenure_member_lag_entries"

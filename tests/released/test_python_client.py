@@ -18,7 +18,7 @@ class PythonClient(unittest.IsolatedAsyncioTestCase):
     def setUp(self) -> None:
         stack = contextlib.ExitStack()
         self.addCleanup(stack.close)
-        folder = new_folder(stack)
+        folder = new_folder(stack, in_memory=True)
         self.listen = start_member(stack, folder, ["--dev", "--data", "data"]).address
 
     async def test_holds_keeps_and_hands_on(self) -> None:

@@ -27,7 +27,7 @@ class Server(rig.Member):
 
     def __init__(self, stack: contextlib.ExitStack, secured: bool = False) -> None:
         flags = ["--config=tenure/tenure.toml"] if secured else ["--dev", "--data=data"]
-        super().__init__(stack, rig.new_folder(stack), flags)
+        super().__init__(stack, rig.new_folder(stack, in_memory=True), flags)
         if secured:
             rig.run_tenure("init", "--listen", self.address, cwd=self.folder)
         self.start()

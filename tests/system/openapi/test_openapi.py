@@ -38,7 +38,7 @@ def configure(folder: Path, token_id: str) -> str:
 
 
 def test_responses_match_the_document(stack: contextlib.ExitStack) -> None:
-    folder = new_folder(stack)
+    folder = new_folder(stack, in_memory=True)
     token_id = secrets.token_hex(8)
     member = Member(stack, folder, ["--config=tenure.toml"], token=configure(folder, token_id))
     member.start().wait_until_serving()
