@@ -178,7 +178,7 @@ func (s *Server) Stop() {
 	s.t.Helper()
 	if s.process == nil {
 		s.t.Fatalf("tenuretest: the server at %s was not stopped, because other tests share it: "+
-			"unset %s for this test", s.Endpoint, sharedVariable)
+			"unset %s for this test, or skip it on Windows", s.Endpoint, sharedVariable)
 	}
 	s.setStopped(true, freeze)
 }

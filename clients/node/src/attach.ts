@@ -32,7 +32,7 @@ export function attach(value: string): ServerHandle {
   const stop = (): void => {
     throw new UsageError(
       `the server at ${endpoint} was not stopped, because other tests share it: ` +
-        "unset TENURE_TEST_SERVER for this test",
+        "unset TENURE_TEST_SERVER for this test, or skip it on Windows",
     );
   };
   const namespace = `test-${randomBytes(8).toString("hex")}`;

@@ -20,10 +20,15 @@ def check_zone(at_most_once: bool = False) -> None:
     value = os.environ.get("TZ")
     if value is None or _is_applied(value.removeprefix(":")):
         return
-    message = (
-        f"TZ is {value!r}, but this process does not apply it, so a job can run under two keys. "
+    remedy = (
         "Install the system's zone files (tzdata), correct TZ, or use TZ=UTC on every machine. "
         "If the program sets TZ itself, call time.tzset()"
+        if hasattr(time, "tzset")
+        else "On Windows, unset TZ and set the system's zone, or use TZ=UTC on every machine"
+    )
+    message = (
+        f"TZ is {value!r}, but this process does not apply it, so a job can run under two keys. "
+        + remedy
     )
     if at_most_once:
         raise ValueError(f"{message}. The job has not started")

@@ -82,7 +82,7 @@ class Server:
         if self._process is None:
             raise RuntimeError(
                 f"the server at {self.endpoint} was not stopped, because other tests share it: "
-                f"unset {shared.VARIABLE} for this test"
+                f"unset {shared.VARIABLE} for this test, or skip it on Windows"
             )
         self._process.stop()
 

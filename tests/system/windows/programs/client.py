@@ -10,6 +10,7 @@ import freezegun
 import pytest
 import tenure
 from tenure.testing import FakeGuard, FakeSyncGuard, Server
+from tenure.zone import check_zone
 
 TTL_SECONDS = 6
 module_level = tenure.sync.open()
@@ -25,6 +26,12 @@ def test_every_module_loads() -> None:
     for module in pkgutil.walk_packages(tenure.__path__, "tenure."):
         importlib.import_module(module.name)
     assert os.name == "nt"
+
+
+def test_unapplied_zone_has_a_remedy_for_windows(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("TZ", "Asia/Tokyo")
+    with pytest.raises(ValueError, match="On Windows, unset TZ"):
+        check_zone(at_most_once=True)
 
 
 def test_lease_is_extended_lost_and_released(tenure_server: Server) -> None:
