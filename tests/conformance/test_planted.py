@@ -11,11 +11,9 @@ from rig.overlap import overlap
 from .capabilities import trial as rows
 from .client import start_client
 from .drivers import needs_preload
-from .planted import BUGS, Bug
+from .planted import BUGS, CLIENT, Bug
 from .rules import rig as rules
 from .servers import Servers
-
-pytestmark = [pytest.mark.slow, needs_preload]
 
 RULE_CASES = [(bug, test) for bug in BUGS for test in rules.TESTS if test.name in bug.caught_by]
 ROW_CASES = [(bug, test) for bug in BUGS for test in rows.TESTS if test.name in bug.caught_by]
@@ -27,11 +25,23 @@ def planted(bug: Bug) -> Iterator[list[str]]:
         yield bug.plant(new_folder(stack, in_memory=True))
 
 
+def test_edits_match_the_client() -> None:
+    stale = [
+        (bug.name, old)
+        for bug in BUGS
+        for file, old, _ in bug.edits
+        if old not in (CLIENT / "tenure" / file).read_text()
+    ]
+    assert not stale
+
+
 def test_bugs_name_real_tests_and_all_tests_of_rules() -> None:
     named = {name for bug in BUGS for name in bug.caught_by}
     assert named - {test.name for test in rows.TESTS} == {test.name for test in rules.TESTS}
 
 
+@pytest.mark.slow
+@needs_preload
 @overlap(rules.RUNNING_MAX)
 @pytest.mark.parametrize(("bug", "test"), RULE_CASES)
 async def test_rule_catches(bug: Bug, test: rules.Test, starting: asyncio.Lock) -> None:
@@ -41,6 +51,8 @@ async def test_rule_catches(bug: Bug, test: rules.Test, starting: asyncio.Lock) 
                 await test.perform(rig)
 
 
+@pytest.mark.slow
+@needs_preload
 @overlap()
 @pytest.mark.parametrize(("bug", "test"), ROW_CASES)
 async def test_row_catches(
