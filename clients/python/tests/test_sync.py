@@ -32,6 +32,22 @@ class Sync(ServerTest):
             self.assertEqual(self.session.check(self.name, guard.token).holder, "h")
         self.assertEqual(self.session.history(self.name)[0].end.why, "released")
 
+    def test_session_survives_an_interruption_while_its_thread_starts(self) -> None:
+        start = threading.Thread.start
+
+        def interrupted(thread: threading.Thread) -> None:
+            start(thread)
+            time.sleep(0.1)
+            raise KeyboardInterrupt
+
+        patch = mock.patch("threading.Thread.start", interrupted)
+        with patch, self.assertRaises(KeyboardInterrupt):
+            self.session.get(self.name)
+        self.session.claim(self.name)
+        self.session.close()
+        self.assertNotIn("held", self.server.ask(f"/v1/leases/default/{self.name}"))
+        until("both threads end", lambda: "tenure" not in [t.name for t in threading.enumerate()])
+
     def test_threads_take_turns(self) -> None:
         counter = 0
 

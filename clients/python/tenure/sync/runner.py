@@ -53,10 +53,9 @@ class Runner:
         #: The thread that closes the session when its job or its call of `lead` has ended.
         self._closer: threading.Thread | None = None
         self._process = process()
-        self._started: tuple[asyncio.AbstractEventLoop, native.Thread] | None = None
+        self._started: tuple[asyncio.AbstractEventLoop, native.Thread, asyncio.Event] | None = None
         self._start_lock = threading.RLock()
         self._opening: asyncio.Task[None] | None = None
-        self._stop = asyncio.Event()
         self._is_closed = session._is_closed
         shutdown.register(self)
 
@@ -159,8 +158,9 @@ class Runner:
         with self._start_lock:
             self._is_closed = self.session._is_closed = True
         if self._started is not None:
-            self.soon(lambda: self._begin_stop(closer))
-            self._started[1].join(2 * DEADLINE_SECONDS)
+            _, thread, stop = self._started
+            self.soon(lambda: self._begin_stop(closer, stop))
+            thread.join(2 * DEADLINE_SECONDS)
         shutdown.unregister(self)
 
     def _stop_jobs(self) -> None:
@@ -180,7 +180,7 @@ class Runner:
     def _is_busy(self, closer: threading.Thread) -> bool:
         return bool(self._leaders or self.busy_threads() - {closer} or self._job_grants(closer))
 
-    def _begin_stop(self, closer: threading.Thread) -> None:
+    def _begin_stop(self, closer: threading.Thread, stop: asyncio.Event) -> None:
         # A release would admit the next holder while a thread still works. Let its lease expire.
         working = self.busy_threads() - {closer}
         for block, thread in self.blocks.copy().items():
@@ -188,7 +188,7 @@ class Runner:
                 if thread in working and grant.lost() is None:
                     grant.end(Lost(grant.belief.token, "closed"))
         self._closer = closer
-        self._stop.set()
+        stop.set()
 
     def _start(self) -> native.Thread:
         # Check before locking: in a child, a thread of the parent may own the lock.
@@ -198,18 +198,25 @@ class Runner:
             if self._is_closed:
                 raise Unavailable(CLOSED)
             if self._started is None:
-                loop = native.new_event_loop()
+                loop, stop = native.new_event_loop(), asyncio.Event()
                 loop.set_exception_handler(self._report)
-                self._started = (loop, native.Thread("tenure", lambda: self._run(loop)))
+                try:
+                    thread = native.Thread("tenure", lambda: self._run(loop, stop))
+                except BaseException:  # After an interruption, the thread may be running.
+                    loop.call_soon_threadsafe(stop.set)
+                    raise
+                self._started = (loop, thread, stop)
                 shutdown.register(self)  # The main thread may not have called `connect`.
             return self._started[1]
 
-    def _run(self, loop: asyncio.AbstractEventLoop) -> None:
+    def _run(self, loop: asyncio.AbstractEventLoop, stop: asyncio.Event) -> None:
         with contextlib.closing(loop):
-            loop.run_until_complete(self._live())
+            loop.run_until_complete(self._live(stop))
 
-    async def _live(self) -> None:
-        await self._stop.wait()
+    async def _live(self, stop: asyncio.Event) -> None:
+        await stop.wait()
+        if self._started is None or self._started[2] is not stop:
+            return
         blocks.calling_thread.set(self._closer)
         await self.session.close()
         rest = asyncio.all_tasks() - {asyncio.current_task()}
