@@ -14,8 +14,10 @@ from .support import CACHE, attempt, output, released_for_all
 
 pytestmark = [pytest.mark.slow, pytest.mark.prepare(call=build_all_platforms)]
 
+#: Its loader hangs with the libraries of `libc6:arm64`, which it would otherwise prefer.
+ARM = "/usr/aarch64-linux-gnu"
 #: This processor has only the instructions of Armv8.0.
-QEMU = ("qemu-aarch64", "-cpu", "cortex-a53", "-L", "/usr/aarch64-linux-gnu")
+QEMU = ("qemu-aarch64", "-cpu", "cortex-a53", "-L", ARM, "-E", f"LD_LIBRARY_PATH={ARM}/lib")
 PORTABLE = CACHE / "portable/tenure"
 
 
