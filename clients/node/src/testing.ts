@@ -189,7 +189,8 @@ async function launch(binary: string): Promise<ServerHandle> {
   if (!endpoint) {
     throw new UsageError(
       `cannot start \`${binary} test-server\`: ${log.trim()}. Install the package ` +
-        "tenure-server, put a current tenure binary on PATH, or set TENURE_BIN to its path",
+        "tenure-server in the working directory, put a current tenure binary on PATH, or set " +
+        "TENURE_BIN to its path. TENURE_BIN takes precedence",
     );
   }
   const end = (): Promise<void> => {

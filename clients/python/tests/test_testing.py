@@ -57,6 +57,10 @@ class Kit(unittest.IsolatedAsyncioTestCase):
             self.assertRaisesRegex(FileNotFoundError, "TENURE_BIN", testing.Server)
         with mock.patch.dict(os.environ, TENURE_BIN="false"):
             self.assertRaisesRegex(RuntimeError, "did not start", testing.Server)
+        foreign = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())) / "tenure"
+        foreign.touch(0o755)
+        with mock.patch.dict(os.environ, TENURE_BIN=str(foreign)):
+            self.assertRaisesRegex(OSError, "TENURE_BIN .* this platform", testing.Server)
 
     def test_fixture_unsets_the_certificates(self) -> None:
         file = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())) / "test_open.py"

@@ -1,6 +1,7 @@
 """Runs `tenure test-server`."""
 
 import contextlib
+import errno
 import os
 import select
 import shutil
@@ -37,9 +38,13 @@ class ServerProcess:
         with contextlib.ExitStack() as stack:
             log = stack.enter_context(tempfile.TemporaryFile("w+", errors="replace"))
             # The server exits when its stdin closes, so it does not outlive a killed test.
-            self._process = subprocess.Popen(
-                [binary, "test-server"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log
-            )
+            command, pipe = [binary, "test-server"], subprocess.PIPE
+            try:
+                self._process = subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=log)
+            except OSError as error:
+                if error.errno == errno.ENOEXEC:
+                    error.strerror = "set TENURE_BIN to a program for this platform, instead of"
+                raise
             stack.enter_context(self._process)
             stack.callback(self._terminate)
             assert self._process.stdout is not None
