@@ -33,7 +33,7 @@ class Sync(ServerTest):
         self.assertEqual(self.session.history(self.name)[0].end.why, "released")
 
     def test_session_survives_an_interruption_while_its_thread_starts(self) -> None:
-        start = threading.Thread.start
+        start, earlier = threading.Thread.start, set(threading.enumerate())
 
         def interrupted(thread: threading.Thread) -> None:
             start(thread)
@@ -46,7 +46,7 @@ class Sync(ServerTest):
         self.session.claim(self.name)
         self.session.close()
         self.assertNotIn("held", self.server.ask(f"/v1/leases/default/{self.name}"))
-        until("both threads end", lambda: "tenure" not in [t.name for t in threading.enumerate()])
+        until("both threads end", lambda: set(threading.enumerate()) <= earlier)
 
     def test_threads_take_turns(self) -> None:
         counter = 0
