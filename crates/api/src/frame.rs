@@ -95,7 +95,7 @@ pub enum Call {
     /// Up to 10,000 steps in one frame. Answered by `bulk`, with one outcome per step, in order.
     Bulk(Vec<Step>),
     /// Cancels a wait, an acquire or a watch. Answered by `cancelled`; the cancelled call gets no
-    /// further reply.
+    /// further reply, unless it is a direct acquire.
     Cancel(Cancel),
 }
 
