@@ -26,6 +26,13 @@ fn test_server_asks_for_frequent_extends_and_leaves_nothing_behind() {
     assert_eq!(folder.path().read_dir().unwrap().count(), 0);
 }
 
+#[test]
+fn test_server_without_stdin_says_why_it_stops() {
+    let output = tenure(&["test-server"]).stdin(std::process::Stdio::null()).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    assert!(String::from_utf8_lossy(&output.stderr).contains("use --listen"), "{output:?}");
+}
+
 #[tokio::test]
 async fn attached_tests_have_their_own_namespaces() {
     let mut shared = Server::spawn(tenure(&["test-server", "--listen", "127.0.0.1:0"]));

@@ -1,12 +1,14 @@
 //! `tenure test-server`: the server that the clients' test kits start.
 
 use std::io;
+use std::os::unix::fs::FileTypeExt;
 use std::path::PathBuf;
 
 use clap::Args;
 use server::{Config, ServeError};
 
 use crate::exit::{Exit, Failure};
+use crate::output::say;
 
 /// Run a temporary server for a program's tests, until stdin closes.
 ///
@@ -38,6 +40,10 @@ pub(crate) fn test_server(args: &TestServer) -> Result<Exit, Failure> {
 fn exit_when_stdin_ends(folder: PathBuf) {
     std::thread::spawn(move || {
         let _ = io::copy(&mut io::stdin().lock(), &mut io::sink());
+        // A test kit closes a pipe, and needs no advice. A container's stdin is /dev/null.
+        if std::fs::metadata("/dev/stdin").is_ok_and(|stdin| stdin.file_type().is_char_device()) {
+            say("stopped, because stdin has ended; to serve without stdin, use --listen ADDRESS:PORT");
+        }
         // The server may create a file meanwhile.
         let is_refilled = |error: io::Error| error.kind() == io::ErrorKind::DirectoryNotEmpty;
         while std::fs::remove_dir_all(&folder).is_err_and(is_refilled) {}
