@@ -221,6 +221,7 @@ async def watching(api: Api, names: list[str], replicas: dict[str, Client]) -> A
 async def test_rotations_disrupt_nothing(site: Site, driver: Driver) -> None:
     api = site.api
     issuer = site.issuers[driver.name]
+    queue = f"{driver.name}/queue"
     watched = [f"{driver.name}/watched-{number}" for number in range(3)]
 
     async def rotate(event: str, seconds: int = JWT_SECONDS) -> None:
@@ -246,12 +247,14 @@ async def test_rotations_disrupt_nothing(site: Site, driver: Driver) -> None:
         async with (
             keeping_grants(api, driver.name, replicas),
             watching(api, watched, replicas),
-            keeping_order(api, f"{driver.name}/queue", replicas),
+            keeping_order(api, queue, replicas),
         ):
             refresh.cancel()
             await rotate(watched[0])
             issuer.change_key()
-            await rotate(watched[1])
+            await rotate(watched[1], 2 * JWT_SECONDS)
+            # A replica that is paused before it has returned is absent for too long.
+            await api.await_waiters(queue, len(replicas) + 1)
             # Paused replicas cannot switch early. The members cut them off, the event happens in
             # their absence, and they return with a key that is new to the members.
             await sleep_until(volume.expiry - 2)
