@@ -1,7 +1,7 @@
 //! `tenure test-server`: the server that the clients' test kits start.
 
 use std::io;
-use std::os::unix::fs::FileTypeExt;
+use std::os::unix::fs::MetadataExt;
 use std::path::PathBuf;
 
 use clap::Args;
@@ -23,6 +23,10 @@ pub(crate) struct TestServer {
 }
 
 pub(crate) fn test_server(args: &TestServer) -> Result<Exit, Failure> {
+    if args.listen.is_none() && is_stdin_null() {
+        say("not started, because there is no stdin; to serve without one, use --listen ADDRESS:PORT");
+        return Ok(Exit::Done);
+    }
     let folder = tempfile::Builder::new().prefix("tenure-test-").tempdir().map_err(|error| {
         Failure::usage(format!("cannot create a temporary folder: {error}; set TMPDIR to a writable folder"))
     })?;
@@ -35,15 +39,17 @@ pub(crate) fn test_server(args: &TestServer) -> Result<Exit, Failure> {
     Ok(Exit::Done)
 }
 
+/// Whether stdin is /dev/null, as in a container.
+fn is_stdin_null() -> bool {
+    let device = |path: &str| std::fs::metadata(path).ok().map(|file| file.rdev());
+    device("/dev/stdin").is_some_and(|stdin| stdin != 0 && device("/dev/null") == Some(stdin))
+}
+
 /// Does not use the graceful stop. After Ctrl-C, that would be the second stop, which exits without
 /// deleting the data.
 fn exit_when_stdin_ends(folder: PathBuf) {
     std::thread::spawn(move || {
         let _ = io::copy(&mut io::stdin().lock(), &mut io::sink());
-        // A test kit closes a pipe, and needs no advice. A container's stdin is /dev/null.
-        if std::fs::metadata("/dev/stdin").is_ok_and(|stdin| stdin.file_type().is_char_device()) {
-            say("stopped, because stdin has ended; to serve without stdin, use --listen ADDRESS:PORT");
-        }
         // The server may create a file meanwhile.
         let is_refilled = |error: io::Error| error.kind() == io::ErrorKind::DirectoryNotEmpty;
         while std::fs::remove_dir_all(&folder).is_err_and(is_refilled) {}
