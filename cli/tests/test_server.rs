@@ -33,6 +33,16 @@ fn test_server_without_stdin_says_why_it_stops() {
     assert!(String::from_utf8_lossy(&output.stderr).contains("use --listen"), "{output:?}");
 }
 
+#[test]
+fn test_server_leaves_nothing_if_stdin_closes_during_its_start() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut command = tenure(&["test-server"]);
+    let output = command.env("TMPDIR", folder.path()).stdin(std::process::Stdio::piped()).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    assert!(output.stdout.starts_with(b"listening on "), "{output:?}");
+    assert_eq!(folder.path().read_dir().unwrap().count(), 0);
+}
+
 #[tokio::test]
 async fn attached_tests_have_their_own_namespaces() {
     let mut shared = Server::spawn(tenure(&["test-server", "--listen", "127.0.0.1:0"]));

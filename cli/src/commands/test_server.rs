@@ -32,10 +32,12 @@ pub(crate) fn test_server(args: &TestServer) -> Result<Exit, Failure> {
     })?;
     let config =
         Config::of_test_server(folder.path().join("data"), args.listen.clone()).map_err(ServeError::from)?;
-    if args.listen.is_none() {
-        exit_when_stdin_ends(folder.path().to_owned());
-    }
-    server::serve(config)?;
+    // A server that is still starting would create the deleted folder again.
+    server::serve_with(config, &|| {
+        if args.listen.is_none() {
+            exit_when_stdin_ends(folder.path().to_owned());
+        }
+    })?;
     Ok(Exit::Done)
 }
 

@@ -79,7 +79,7 @@ pub use data::DataError;
 pub use diagnostics::{CertificateState, Diagnostics, PeerState, Reachability};
 pub use error::{DatabaseError, ExitKind, ServeError};
 pub use identity::{InvalidBearer, Secret};
-pub use lifecycle::process::serve;
+pub use lifecycle::process::{serve, serve_with};
 pub use lifecycle::run::Server;
 pub use os::git_ignore::{ignore_in_git, is_own_git_ignore};
 pub use protocols::listener::listen::LISTEN_BACKLOG;

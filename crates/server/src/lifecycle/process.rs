@@ -21,6 +21,14 @@ use crate::store::replica_thread::EXIT_BROKEN;
 /// # Errors
 /// The server could not start.
 pub fn serve(config: Config) -> Result<(), ServeError> {
+    serve_with(config, &|| ())
+}
+
+/// Like [`serve`], and calls `on_listening` once clients can connect.
+///
+/// # Errors
+/// The server could not start.
+pub fn serve_with(config: Config, on_listening: &dyn Fn()) -> Result<(), ServeError> {
     let set_level = log::start(config.log_level, config.log_format);
     exit_on_replica_panic();
     if !system::SUPPORTS_PRODUCTION && !config.dev {
@@ -37,6 +45,7 @@ pub fn serve(config: Config) -> Result<(), ServeError> {
     }
     welcome::announce(&config, server.address());
     notifier.send("READY=1");
+    on_listening();
     let monitor = server.monitor();
     runtime.spawn(async move { watchdog.reset_watchdog(|| monitor.ping_driver()).await });
     runtime.spawn(Greeting::of(&config, server.address()).when_ready(server.service()));
