@@ -27,10 +27,12 @@ fn test_server_asks_for_frequent_extends_and_leaves_nothing_behind() {
 }
 
 #[test]
-fn test_server_without_stdin_says_why_it_stops() {
+fn test_server_without_stdin_says_why_it_does_not_start() {
     let output = tenure(&["test-server"]).stdin(std::process::Stdio::null()).output().unwrap();
     assert!(output.status.success(), "{output:?}");
-    assert!(String::from_utf8_lossy(&output.stderr).contains("use --listen"), "{output:?}");
+    assert!(output.stdout.is_empty(), "{output:?}");
+    let message = String::from_utf8_lossy(&output.stderr);
+    assert!(message.contains("not started") && message.contains("use --listen"), "{output:?}");
 }
 
 #[test]
