@@ -27,12 +27,14 @@ class Relay:
         self.connections: list[Connection] = []
         self._delay: asyncio.Future[None] | None = None
         self._target: str | None = None
+        self._is_silent = False
         self._listener: asyncio.Server | None = None
         self._tasks: set[asyncio.Task[None]] = set()
 
     async def route(self, target: str | None) -> None:
         """Cuts all connections, and sends new ones to HOST:PORT. With None, it closes them."""
         self._target = target
+        self._is_silent = False
         self.connections = []
         await self._cut()
         if self._listener is None:
@@ -48,7 +50,13 @@ class Relay:
         for connection in self.connections:
             connection.flows.clear()
 
+    def silence(self) -> None:
+        """Like `stall`, but also for new connections, until `resume` or `route`."""
+        self._is_silent = True
+        self.stall()
+
     def resume(self) -> None:
+        self._is_silent = False
         for connection in self.connections:
             connection.flows.set()
 
@@ -74,7 +82,8 @@ class Relay:
         self, target: str, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
     ) -> None:
         connection = Connection()
-        connection.flows.set()
+        if not self._is_silent:
+            connection.flows.set()
         self.connections.append(connection)
 
         async def copy(
