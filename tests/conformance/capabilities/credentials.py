@@ -2,6 +2,7 @@
 
 import asyncio
 import fcntl
+import itertools
 import signal
 from collections.abc import Awaitable, Callable
 from datetime import UTC, datetime, timedelta
@@ -14,7 +15,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from ..client import success
 from ..fake.table import Json
 from .environment import new_token, token_id, with_token
-from .trial import Trial, row, started, until
+from .trial import TIME_LIMIT_SECONDS, Trial, row, started, until
 
 ROTATIONS = 3
 TTL_MS = 12_000
@@ -97,7 +98,7 @@ async def last_good_token_outlasts_a_broken_file(trial: Trial) -> None:
         assert (await client.do("get"))["token"] == guard.token
 
 
-def issue_certificate(trial: Trial, file: Path) -> datetime:
+def issue_certificate(trial: Trial, file: Path, seconds: int = CERTIFICATE_SECONDS) -> datetime:
     """Replaces `file` by a short-lived copy of the operator's certificate. Returns its expiry."""
     folder, now = trial.secured.folder, datetime.now(UTC)
     model = x509.load_pem_x509_certificate((folder / "operator/admin.crt").read_bytes())
@@ -109,7 +110,7 @@ def issue_certificate(trial: Trial, file: Path) -> datetime:
         public_key=model.public_key(),
         serial_number=x509.random_serial_number(),
         not_valid_before=model.not_valid_before_utc,
-        not_valid_after=now + timedelta(seconds=CERTIFICATE_SECONDS),
+        not_valid_after=now + timedelta(seconds=seconds),
         extensions=list(model.extensions),
     ).sign(ca_key, hashes.SHA256())
     staged = file.with_suffix(".new")
@@ -141,12 +142,18 @@ def keep_renewing(trial: Trial, file: Path) -> asyncio.Future[object]:
 @row("rotate credentials")
 async def replicas_outlast_their_certificates(trial: Trial) -> None:
     file = trial.secured.folder / f"{trial.name}.crt"
+    renewal = keep_renewing(trial, file)
+    rotations = itertools.count(1)
 
     async def rotate() -> None:
         expiry = issue_certificate(trial, file)
+        if next(rotations) == ROTATIONS:
+            # Each expiry disconnects a waiter for a moment. If the lease were released just then,
+            # the next waiter would rightly get it.
+            renewal.cancel()
+            issue_certificate(trial, file, TIME_LIMIT_SECONDS)
         await until(lambda: datetime.now(UTC) > expiry)
 
-    keep_renewing(trial, file)
     await expect_no_disruption(trial, with_certificate(trial, file), rotate)
 
 
