@@ -3,9 +3,10 @@
 
 import { X509Certificate } from "node:crypto";
 import { resolve } from "node:path";
-import { type Field, isSecret, parseToken, repairPem, secretOf } from "./credentials.js";
+import { type Field, parseToken, repairPem, secretOf } from "./credentials.js";
 import { messageOf, usageError } from "./errors.js";
 import { type FileCopy, isRegular, readLater, readNow } from "./files.js";
+import { isContent } from "./secrets.js";
 
 /** The endpoints, the namespace and the CA are parsed where they are used. */
 interface Content {
@@ -31,8 +32,8 @@ export interface AccessFile extends Pick<Content, "endpoints" | "namespace"> {
  */
 export function loadAccessFile(path: string | undefined): AccessFile | undefined {
   if (!path) return undefined;
-  if (isSecret(path) || path.trimStart().startsWith("{")) {
-    throw usageError("TENURE_ACCESS_FILE must be a path: write its value to a file with mode 0600");
+  if (isContent(path)) {
+    throw usageError("TENURE_ACCESS_FILE must be a path: write the JSON to a file with mode 0600");
   }
   const source = `TENURE_ACCESS_FILE ${path}`;
   try {

@@ -2,8 +2,8 @@
 
 import { randomBytes } from "node:crypto";
 import { parseEndpoints } from "./config.js";
-import { isSecret } from "./credentials.js";
 import { UsageError, messageOf } from "./errors.js";
+import { isSecret } from "./secrets.js";
 
 export const ATTACH_REMEDY =
   "run `tenure test-server --listen 0.0.0.0:7400` in a container, " +

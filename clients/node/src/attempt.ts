@@ -30,6 +30,8 @@ export interface Request extends Patience {
   holder?: () => string;
   /** Set for claims and acquires. */
   nextSeq?: () => bigint;
+  /** Gets the latest failure at each member, whenever an attempt fails or is overdue. */
+  onFault?: (description: string) => void;
 }
 
 /**

@@ -132,7 +132,7 @@ export class Call {
 
   #start(time: number): void {
     if (this.#newest) {
-      this.#faults.set(this.#newest.member, "no response in time");
+      this.#noteFault(this.#newest.member, "no response in time");
       this.cluster.avoid(this.#newest.member, this.#newest.remote);
       if (time >= this.#nextAt) this.#timeouts += 1;
     }
@@ -155,6 +155,15 @@ export class Call {
     void this.#newest.ended.then(() => this.#wake?.());
   }
 
+  #noteFault(member: Member, fault: unknown): void {
+    this.#faults.set(member, fault);
+    this.request.onFault?.(
+      [...this.#faults]
+        .map(([{ endpoint }, one]) => `${endpoint.text}: ${messageOf(one)}`)
+        .join("; "),
+    );
+  }
+
   #noteDoubt(attempt: Attempt): void {
     if (!attempt.isUnanswered) return;
     this.#unanswered.push(attempt);
@@ -163,7 +172,7 @@ export class Call {
 
   #onFailure(attempt: Attempt): void {
     this.#noteDoubt(attempt);
-    this.#faults.set(attempt.member, attempt.error);
+    this.#noteFault(attempt.member, attempt.error);
     if (this.request.isWaiting) this.#otherCluster = this.cluster.otherCluster();
     this.#lastProblem = problemOf(attempt.error) ?? this.#lastProblem;
     const refusal = refusalOf(attempt.error);

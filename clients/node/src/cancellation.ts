@@ -1,7 +1,7 @@
-// Tells a job, or the work of `lead`, to stop while its leases are still held.
+// Tells a job, or the callback of `withLock` or `lead`, to stop while its leases are still held.
 
 import { now, sleepUntil } from "./clock.js";
-import { LeaseLostError, warn } from "./errors.js";
+import { warn } from "./errors.js";
 import type { Keeper } from "./keeper.js";
 import { CLOSE_WAIT } from "./limits.js";
 import { Scope } from "./scope.js";
@@ -31,9 +31,9 @@ export class Cancellation extends Scope {
   }
 
   #check(): void {
-    const { name, token } = this.keeper.grant;
-    if (this.keeper.check() && now() >= this.#stopAt())
-      this.abort(new LeaseLostError(name, token, "unheard"));
+    if (!this.keeper.check() || this.signal.reason !== undefined || now() < this.#stopAt()) return;
+    const first = this.#keepers.reduce((a, b) => (b.safeUntil < a.safeUntil ? b : a));
+    this.abort(this.keeper.reportUnextended(this.#stopAt(), first));
   }
 
   async #awaitMargin(): Promise<void> {
@@ -46,7 +46,7 @@ export class Cancellation extends Scope {
     warn(
       "TENURE_WORK_RUNNING",
       `the work of "${grant.name}" still runs ${CLOSE_WAIT} ms after close(), so its lease is left ` +
-        "to expire: to wait longer, abort the call's signal, and await the call before close()",
+        "to expire: to wait longer, stop the work, and await its call before close()",
     );
   }
 }

@@ -23,7 +23,7 @@ const DIRECT_WITHIN = 2_000;
 
 type RunFields = Omit<Schemas["Report"], keyof GrantId | "namespace" | "instance">;
 
-export type ExtendOptions = { value?: string } & Pick<Request, "isKeepAlive">;
+export type ExtendOptions = { value?: string } & Pick<Request, "isKeepAlive" | "onFault">;
 
 /** Whether another try may win the lease after this error. */
 export function canRetry(error: unknown): boolean {
@@ -101,9 +101,9 @@ export class Claimant {
     grant: GrantId,
     deadline: number,
     signal: AbortSignal,
-    { value, isKeepAlive }: ExtendOptions,
+    { value, ...options }: ExtendOptions,
   ): Promise<Belief> {
-    const timing = { deadline, isKeepAlive, pauseMax: this.terms.ttlMs / 8 };
+    const timing = { ...options, deadline, pauseMax: this.terms.ttlMs / 8 };
     return beliefOf(
       await this.#send(this.#extendCommand(grant, value), timing, signal),
       this.terms.stopMarginMs,

@@ -1,4 +1,5 @@
 import { Call } from "./call.js";
+import { runUnder } from "./callback.js";
 import { type ConnectOptions, configure } from "./config.js";
 import { Election } from "./election.js";
 import { RefusedError, isLocked, usageError } from "./errors.js";
@@ -6,7 +7,7 @@ import { lockAll } from "./group.js";
 import { HeldLease } from "./held.js";
 import type { Keeper } from "./keeper.js";
 import type { Job, Lease, LeaseGroup, Work } from "./lease.js";
-import { lock, runUnder } from "./lock.js";
+import { lock } from "./lock.js";
 import {
   type OccurrenceResult,
   type OnceEachOptions,
@@ -73,6 +74,9 @@ export class Client implements AsyncDisposable {
   /**
    * Locks a lease, runs `work`, and releases the lease. Rejects with the error of `work`, or else
    * with a `LeaseLostError` if the lease was lost.
+   *
+   * `close()` aborts `lease.signal`, and keeps the lease while `work` runs. A work that has read
+   * `lease.signal` or `lease.ending` may have stopped early, so the call then rejects too.
    */
   withLock<T>(
     name: string,
@@ -81,7 +85,7 @@ export class Client implements AsyncDisposable {
     const [options, work] = args.length === 1 ? [{}, args[0]] : args;
     return this.session.call(async () => {
       checkCallback(work);
-      return runUnder(await this.take(name, options), work);
+      return runUnder(this.session, () => this.take(name, options), work);
     });
   }
 
@@ -241,10 +245,11 @@ export class Client implements AsyncDisposable {
   /**
    * Ends all calls, aborts the signals of all leases, and releases the leases. Waits for at most
    * the request timeout, less the time that `lead` has just waited for its own release. An
-   * unreleased lease ends after its ttl. Stop the work under the leases first.
-   * `close` itself cancels jobs and the work of `lead`, waits 3 s for them, and then leaves their
-   * leases to expire. Calls that `close` has ended reject only after it has returned, so an
-   * unhandled rejection cannot prevent a release.
+   * unreleased lease ends after its ttl. Stop the work under `lock` and `lockAll` first.
+   *
+   * `close` itself cancels jobs and the callbacks of `withLock` and `lead`, and waits 3 s for them.
+   * If one still runs then, its lease is left to expire. Calls that `close` has ended reject only
+   * after it has returned, so an unhandled rejection cannot prevent a release.
    */
   close(): Promise<void> {
     return this.session.close();

@@ -5,7 +5,6 @@ import {
   type TlsFiles,
   type TlsSource,
   followToken,
-  isSecret,
   loadToken,
   reloadingTls,
 } from "./credentials.js";
@@ -15,6 +14,7 @@ import { NAMESPACE_MAX, NAME_MAX, REQUEST_TIMEOUT_DEFAULT, WAIT_MAX } from "./li
 import { type Endpoint, Member } from "./member.js";
 import { checkKeys, checkRange, parseName } from "./options.js";
 import { Refreshed } from "./refreshed.js";
+import { isSecret } from "./secrets.js";
 import type { Settings } from "./session.js";
 
 /**

@@ -6,10 +6,10 @@ import { type SecureContext, createSecureContext } from "node:tls";
 import { messageOf, warn, warnOnce } from "./errors.js";
 import { type FileCopy, isRegular, readLater, readNow } from "./files.js";
 import { Refreshed } from "./refreshed.js";
+import { TOKEN_IN_TEXT, isContent } from "./secrets.js";
 
 // Both Tenure tokens and JWTs are accepted.
 const TOKEN = /^(tenure-token-[A-Za-z0-9-]*|eyJ[\w-]*\.[\w-]+\.[\w-]+)$/;
-const TOKEN_IN_TEXT = /tenure-token-|\beyJ[\w-]*\.[\w-]+\.[\w-]/;
 /** The shortest signature of a JWT has 64 bytes, or 86 characters. */
 const COMPLETE_TOKEN = /^(tenure-token-\w{16}-\w{64}-\w{8}|eyJ[\w-]*\.[\w-]+\.[\w-]{86,})$/;
 const PEM_BLOCK = /-----BEGIN ([^-\r\n]+)-----(.*?)-----END \1-----/gs;
@@ -44,11 +44,6 @@ export interface Field {
   read: () => Promise<string>;
 }
 
-/** Whether `text` contains a token or PEM data, and so must not be quoted. */
-export function isSecret(text: string): boolean {
-  return TOKEN_IN_TEXT.test(text) || text.includes("-----BEGIN");
-}
-
 /**
  * The given bearer token, or else that of the environment.
  * @internal
@@ -68,14 +63,40 @@ export function loadToken(
 }
 
 function fixedToken(source: string, text: string): TokenSource {
-  return Refreshed.of(parseToken(source, text));
+  const token = parseToken(source, text);
+  warnIfExpiring(source, token);
+  return Refreshed.of(token);
+}
+
+/** Warns if a token that the client cannot replace is a JWT. */
+function warnIfExpiring(source: string, token: string): void {
+  const expiry = expiryOf(token);
+  if (expiry === undefined) return;
+  const left = Math.round(expiry - Date.now() / 1000);
+  warnOnce(
+    "TENURE_JWT",
+    `the JWT in ${source} ${left > 0 ? `expires in ${left} s` : `expired ${-left} s ago`}, and the ` +
+      "client cannot replace it, so no lease outlasts it: set TENURE_TOKEN_FILE to a file that is renewed",
+    `JWT in ${source}`,
+  );
+}
+
+/** The claim `exp` of a JWT, in seconds. */
+function expiryOf(token: string): number | undefined {
+  try {
+    const claims = Buffer.from(token.split(".")[1] ?? "", "base64url").toString();
+    const { exp } = JSON.parse(claims) as { exp?: unknown };
+    return typeof exp === "number" ? exp : undefined;
+  } catch {
+    return undefined;
+  }
 }
 
 function reloadingToken(path: string): TokenSource {
   const file = readFirst(path);
   const first = parseToken(path, secretOf(file));
   // A pipe has no second content, and a read that waits for one keeps the process alive.
-  if (!isRegular(file)) return Refreshed.of(first);
+  if (!isRegular(file)) return fixedToken(path, first);
   const absolute = resolve(path); // The program may change its working directory.
   const read = async (): Promise<string> => {
     const [copy] = await readLater([absolute]);
@@ -188,7 +209,7 @@ export function repairPem(path: string, text: string): string {
 }
 
 function readFirst(path: string): FileCopy {
-  if (isSecret(path)) {
+  if (isContent(path)) {
     throw new Error("expected a path, but got a file's content: write it to a file with mode 0600");
   }
   return readNow(path);

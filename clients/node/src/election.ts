@@ -38,7 +38,8 @@ export class Election {
    *
    * `options.signal` and `client.close()` shut it down: it aborts `lease.signal`, waits for the
    * work, releases, and returns undefined. If the work ends by itself, the call releases, and has
-   * the outcome of the work. Otherwise it rejects only with errors that waiting cannot cure.
+   * the outcome of the work; with `restartAfterMs`, it campaigns again after a failure. Otherwise
+   * it rejects only with errors that waiting cannot cure.
    */
   lead<T>(
     ...args: [work: Work<T>] | [options: LeadOptions, work: Work<T>]

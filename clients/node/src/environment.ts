@@ -1,7 +1,7 @@
 // Warns of mistakes in the environment with which a client silently uses other leases.
 
-import { isSecret } from "./credentials.js";
 import { warnOnce } from "./errors.js";
+import { isSecret } from "./secrets.js";
 
 /** The variables that clients read, each with the most edits that count as a misspelling. */
 const VARIABLES = new Map([

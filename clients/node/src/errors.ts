@@ -66,10 +66,12 @@ export class LeaseLostError extends TenureError {
     readonly leaseName: string,
     readonly token: bigint,
     reason: Problem | "closed" | "unheard",
+    cause?: string,
   ) {
     const [why, detail] = explainLoss(token, reason);
     super(
-      `lease "${leaseName}" with token ${token} is lost (${why}): ${detail}`,
+      `lease "${leaseName}" with token ${token} is lost (${why}): ${detail}` +
+        (cause ? `; ${cause}` : ""),
       typeof reason === "string" ? undefined : reason,
     );
     this.why = why;
@@ -78,12 +80,7 @@ export class LeaseLostError extends TenureError {
 
 function explainLoss(token: bigint, reason: Problem | "closed" | "unheard"): [string, string] {
   if (reason === "closed") return [reason, "the client is closed"];
-  if (reason === "unheard") {
-    return [
-      reason,
-      "no extend succeeded in time; the cluster was unavailable, or the event loop did not run",
-    ];
-  }
+  if (reason === "unheard") return [reason, "no extend succeeded in time"];
   if (reason.end?.token === token) return [reason.end.why, reason.message];
   if (reason.code === "ending") return ["revoked", reason.message];
   return [isGone(reason) ? "lost" : "refused", reason.message];
@@ -172,6 +169,16 @@ export function messageOf(error: unknown): string {
   // A host with several addresses fails with an AggregateError that has no message.
   if (error instanceof AggregateError) return error.errors.map(messageOf).join(", ");
   return isError(error) ? error.message : String(error);
+}
+
+/**
+ * Describes an error of the program's work. Its stack alone can lack the cause: `fetch` and database
+ * drivers put a refused connection into `cause`, or into an AggregateError without a message.
+ */
+export function traceOf(error: unknown): string {
+  if (!isError(error)) return messageOf(error);
+  const cause = error instanceof AggregateError ? error : error.cause;
+  return (error.stack || error.message) + (cause ? `\ncaused by: ${messageOf(cause)}` : "");
 }
 
 /** Unlike `instanceof`, also accepts the errors of Node.js itself inside the sandbox of Jest. */

@@ -2,11 +2,12 @@
 
 import { Cancellation } from "./cancellation.js";
 import { now, sleepUntil } from "./clock.js";
+import { enclose } from "./enclosure.js";
 import { LeaseLostError, TimedOutError, isError } from "./errors.js";
 import { HeldLease } from "./held.js";
 import type { Keeper } from "./keeper.js";
 import type { Work } from "./lease.js";
-import { enclose, isAbort, isSupervised, unwrapLoss } from "./lock.js";
+import { isAbort, unwrapLoss } from "./lock.js";
 import type { Terms } from "./options.js";
 import { Scope } from "./scope.js";
 import type { Session } from "./session.js";
@@ -26,8 +27,7 @@ export async function superviseJob<T>(
   try {
     return await session.supervise(call({ ...terms, signal: scope.signal }));
   } catch (error) {
-    // Like every call, this one rejects only after `close`, unless `close` waits for its caller.
-    if (session.isClosing && !isSupervised(session)) await session.close();
+    if (session.isClosing) await session.delayRejection();
     throw error;
   }
 }

@@ -1,8 +1,16 @@
 import type { Belief } from "./belief.js";
 import type { Claimant, ExtendOptions } from "./claimant.js";
 import { now, sleepUntil } from "./clock.js";
-import { LeaseLostError, RefusedError, errorFor, isGone, problemOf, refusalOf } from "./errors.js";
-import { BACKOFF_MIN } from "./limits.js";
+import {
+  LeaseLostError,
+  RefusedError,
+  errorFor,
+  isGone,
+  problemOf,
+  refusalOf,
+  warn,
+} from "./errors.js";
+import { BACKOFF_MIN, PAUSE_EVIDENCE } from "./limits.js";
 import { Releaser } from "./releaser.js";
 import { Scope } from "./scope.js";
 import type { Grant, Problem } from "./wire.js";
@@ -35,6 +43,10 @@ export class Keeper {
   #reason: Error | undefined;
   /** The refusal of the last extend, if any. */
   #refusal: Problem | undefined;
+  /** Why the current keep-alive has not succeeded. Undefined until it starts. */
+  #fault: string | undefined;
+  /** Whether a warning has reported a loss or a revoke. */
+  #hasWarned = false;
   /** The outcome of the release or transfer. */
   #result: Promise<void> | undefined;
   /** The lease whose loss ends belief in this one. */
@@ -57,7 +69,8 @@ export class Keeper {
   /** Ends belief if it has expired or the client is closed. Returns whether the lease is held. */
   check(): boolean {
     if (this.#reason) return false;
-    if (now() >= this.#belief.safeUntil) this.#end(this.#loss(this.#refusal ?? "unheard"));
+    if (now() >= this.#belief.safeUntil)
+      this.#end(this.#refusal ? this.#loss(this.#refusal) : this.reportUnextended(this.safeUntil));
     else if (this.claimant.session.open.signal.aborted) this.#end(this.#loss("closed"));
     else if (this.#marker) this.#checkMarker(this.#marker);
     return !this.#reason;
@@ -75,6 +88,18 @@ export class Keeper {
   /** Why the lease was lost, if it was. */
   get loss(): LeaseLostError | undefined {
     return !this.check() && this.#reason instanceof LeaseLostError ? this.#reason : undefined;
+  }
+
+  /**
+   * Warns that no extend has succeeded by `deadline`, and returns the error that says why. `overdue`
+   * is this lease or its marker.
+   */
+  reportUnextended(deadline: number, overdue: Keeper = this): LeaseLostError {
+    const causes = [];
+    if (overdue.#fault) causes.push(`the last extend: ${overdue.#fault}`);
+    if (!overdue.#fault || now() - deadline > PAUSE_EVIDENCE)
+      causes.push("the event loop was blocked, or the process was paused");
+    return this.#loss("unheard", causes.join("; "));
   }
 
   /** Treats a revoke or the loss of `marker` as one of this lease. */
@@ -95,6 +120,7 @@ export class Keeper {
         options,
       );
       if (this.check() && belief.safeUntil > this.safeUntil) this.#belief = belief;
+      this.#fault = undefined;
     } catch (error) {
       const problem = problemOf(error);
       if (problem) this.notify(problem);
@@ -106,7 +132,9 @@ export class Keeper {
   notify(problem: Problem): void {
     if (!this.check()) return;
     if (isGone(problem)) this.#end(this.#loss(problem));
-    else if (problem.code === "ending") this.ending.abort(errorFor(problem));
+    if (problem.code !== "ending") return;
+    this.#warnOnce(`lease "${this.grant.name}" is ending (revoked): ${problem.message}`);
+    this.ending.abort(errorFor(problem));
   }
 
   async giveUp(handover: Handover = {}): Promise<void> {
@@ -130,7 +158,9 @@ export class Keeper {
         await sleepUntil(Math.min(due, this.safeUntil), scope.signal);
         continue;
       }
-      const options = { isKeepAlive: !this.#refusal };
+      this.#fault ??= "no response in time";
+      const onFault = (fault: string): void => void (this.#fault = fault);
+      const options = { isKeepAlive: !this.#refusal, onFault };
       this.#refusal = await this.extend(Infinity, scope.signal, options).then(
         () => undefined,
         refusalOf,
@@ -190,7 +220,15 @@ export class Keeper {
     if (mayHaveStray) await this.claimant.releaseStrayGrant(requested);
   }
 
-  #loss(reason: Problem | "closed" | "unheard"): LeaseLostError {
-    return new LeaseLostError(this.grant.name, this.grant.token, reason);
+  /** Returns the error for a loss. Warns of it, unless the program has caused it. */
+  #loss(reason: Problem | "closed" | "unheard", cause?: string): LeaseLostError {
+    const loss = new LeaseLostError(this.grant.name, this.grant.token, reason, cause);
+    if (reason !== "closed") this.#warnOnce(loss.message);
+    return loss;
+  }
+
+  #warnOnce(message: string): void {
+    if (!this.#hasWarned) warn("TENURE_LEASE_LOST", message);
+    this.#hasWarned = true;
   }
 }

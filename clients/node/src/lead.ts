@@ -8,9 +8,16 @@ import { now, sleepUntil } from "./clock.js";
 import { hasCode, isDone, messageOf, problemOf } from "./errors.js";
 import type { Keeper } from "./keeper.js";
 import type { Work } from "./lease.js";
-import { BACKOFF_MIN, CAMPAIGN_PAUSE_MAX } from "./limits.js";
+import { BACKOFF_MIN, CAMPAIGN_PAUSE_MAX, PERIOD_MAX } from "./limits.js";
 import { lock } from "./lock.js";
-import { type JobOptions, type Terms, checkCallback, checkKeys, parseTerms } from "./options.js";
+import {
+  type JobOptions,
+  type Terms,
+  checkCallback,
+  checkKeys,
+  checkRange,
+  parseTerms,
+} from "./options.js";
 import { SERVICE_OPTIONS, canOutlast, untilShutdown } from "./service.js";
 import type { Session } from "./session.js";
 import { Term } from "./term.js";
@@ -18,6 +25,11 @@ import { Term } from "./term.js";
 export interface LeadOptions extends Omit<JobOptions, "timeoutMs" | "signal"> {
   /** Shuts `lead` down. */
   signal?: AbortSignal;
+  /**
+   * If the work fails by itself, `lead` releases the lease, pauses this long, and campaigns again.
+   * By default, `lead` rejects with the work's error.
+   */
+  restartAfterMs?: number;
 }
 
 export interface Health {
@@ -63,8 +75,10 @@ export class Leadership {
   async run<T>(options: LeadOptions, work: Work<T>): Promise<T | undefined> {
     try {
       checkCallback(work);
-      checkKeys(options, SERVICE_OPTIONS);
-      const terms = parseTerms(options, "stopMarginMs");
+      checkKeys(options, [...SERVICE_OPTIONS, "restartAfterMs"]);
+      if (options.restartAfterMs !== undefined)
+        checkRange("restartAfterMs", options.restartAfterMs, 0, PERIOD_MAX);
+      const terms = parseTerms(options, "stopMarginMs", "restartAfterMs");
       const result = await untilShutdown(this.session, "lead", terms.signal, (signal) =>
         this.#loop({ ...terms, signal, standby: true }, work, signal),
       );
@@ -84,9 +98,14 @@ export class Leadership {
     for (;;) {
       const keeper = await this.#campaign(terms, shutdown);
       if (!keeper) return undefined;
+      let pause = 0;
       try {
-        const outcome = await (this.term = new Term(keeper, shutdown)).run(work);
-        if (outcome) return outcome.result;
+        const end = await (this.term = new Term(keeper, shutdown)).run(work);
+        if (end.outcome === "returned") return end.result;
+        if (end.outcome === "failed") {
+          if (terms.restartAfterMs === undefined) throw end.error;
+          pause = terms.restartAfterMs;
+        }
       } finally {
         this.term = undefined;
         // The release continues in the background if it fails, or cannot reach its cluster.
@@ -94,7 +113,7 @@ export class Leadership {
         if (!this.session.cluster.otherCluster()) await this.session.shutdownBudget.spend(release);
       }
       // Terms that end at once must not flood the cluster.
-      await sleepUntil(keeper.since + BACKOFF_MIN, shutdown);
+      await sleepUntil(Math.max(now() + pause, keeper.since + BACKOFF_MIN), shutdown);
     }
   }
 

@@ -93,8 +93,12 @@ export const POOL_WAIT = 100;
 export const RELOAD_WAIT = 3_000;
 /** A request on an open connection reads the token file again if the last read is this old. */
 export const TOKEN_AGE_MAX = 1_000;
-/** How long `close` waits for jobs, and for the work of `lead`. */
+/** How long `close` waits for jobs, and for the callbacks of `withLock` and `lead`. */
 export const CLOSE_WAIT = 3_000;
+/** How long a work has to end after `close`, before the calls inside it reject. */
+export const NESTED_REJECTION_WAIT = 100;
+/** A loss that the client notices this late shows that its event loop did not run. */
+export const PAUSE_EVIDENCE = 500;
 /** How long `close` waits for releases after `lead` has used up the request timeout. */
 export const RELEASE_WAIT_MIN = 500;
 /** The longest pause between two campaigns of `lead`. An operator can end a cooldown early. */

@@ -2,6 +2,7 @@
 
 import { inspect } from "node:util";
 import { now } from "./clock.js";
+import { rejectNested } from "./enclosure.js";
 import { usageError, warnOnce } from "./errors.js";
 import { superviseJob } from "./execution.js";
 import { JobRun, prepare } from "./job.js";
@@ -15,7 +16,6 @@ import {
   REPORTS_WAIT,
   SCHEDULES_VERSION,
 } from "./limits.js";
-import { rejectNested } from "./lock.js";
 import { requireVersion } from "./once.js";
 import {
   type JobOptions,

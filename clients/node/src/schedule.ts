@@ -1,7 +1,7 @@
 // Runs a job on a schedule. The cluster computes the times, so this file has no calendar code.
 
 import { now, sleepUntil } from "./clock.js";
-import { LeaseLostError, TimedOutError, isError, messageOf, usageError, warn } from "./errors.js";
+import { LeaseLostError, TimedOutError, messageOf, traceOf, usageError, warn } from "./errors.js";
 import type { Lease } from "./lease.js";
 import { PERIOD_MAX, SCHEDULES_VERSION, SCHEDULE_AGE_MAX, SCHEDULE_PAUSE } from "./limits.js";
 import { isAbort } from "./lock.js";
@@ -119,7 +119,7 @@ export class Scheduler {
       if (shutdown.aborted && (isAbort(error) || (isLoss && error.why === "closed"))) return;
       const isAboutRun = hasStarted || isLoss || error instanceof TimedOutError;
       if (!isAboutRun && !canOutlast(this.session, error)) throw error;
-      const detail = (hasStarted && isError(error) && error.stack) || messageOf(error);
+      const detail = hasStarted ? traceOf(error) : messageOf(error);
       warn("TENURE_WORK_FAILED", `the run of "${this.name}" for ${key} has failed: ${detail}`);
     }
   }

@@ -3,21 +3,52 @@ import { timers } from "./clock.js";
 
 const DISPOSED = new Error("the operation has ended");
 
+/** The callbacks of `onAbort`. A signal has the listener `runCallbacks` while its set is not empty. */
+const callbacks = new WeakMap<AbortSignal, Set<() => void>>();
+
+function runCallbacks(this: AbortSignal): void {
+  for (const callback of callbacks.get(this) ?? []) callback();
+}
+
+/**
+ * Calls `callback` when `signal` aborts, unless the result is disposed first. Thousands of calls can
+ * share a signal, and `addEventListener` would scan all their listeners each time.
+ */
+export function onAbort(signal: AbortSignal, callback: () => void): Disposable {
+  const set = callbacks.get(signal) ?? new Set();
+  if (set.size === 0) {
+    callbacks.set(signal, set);
+    signal.addEventListener("abort", runCallbacks);
+  }
+  set.add(callback);
+  return {
+    [Symbol.dispose]: () => {
+      set.delete(callback);
+      if (set.size === 0) signal.removeEventListener("abort", runCallbacks);
+    },
+  };
+}
+
 /**
  * An AbortController that also aborts with any of its parents, and on disposal. Unlike
  * `AbortSignal.any` in Node.js 20, it leaves nothing behind on a long-lived parent.
  */
 export class Scope extends AbortController {
+  readonly #links: Disposable[] = [];
+
   constructor(...parents: (AbortSignal | undefined)[]) {
     super();
     setMaxListeners(Infinity, this.signal);
     for (const parent of parents) {
       if (parent?.aborted) this.abort(parent.reason);
       if (!parent || this.signal.aborted) continue;
-      const follow = (): void => this.abort(parent.reason);
-      parent.addEventListener("abort", follow);
-      this.signal.addEventListener("abort", () => parent.removeEventListener("abort", follow));
+      this.#links.push(onAbort(parent, () => this.abort(parent.reason)));
     }
+  }
+
+  override abort(reason?: unknown): void {
+    for (const link of this.#links.splice(0)) link[Symbol.dispose]();
+    super.abort(reason);
   }
 
   /** Aborts the scope after `ms`, unless the returned timer is disposed first. */

@@ -4,9 +4,10 @@ import type { Request } from "./attempt.js";
 import { Call } from "./call.js";
 import { now, settledWithin, timers } from "./clock.js";
 import { Cluster } from "./cluster.js";
+import { isSupervised } from "./enclosure.js";
 import { UsageError } from "./errors.js";
 import { Janitor } from "./janitor.js";
-import { CLOSE_WAIT } from "./limits.js";
+import { CLOSE_WAIT, NESTED_REJECTION_WAIT } from "./limits.js";
 import type { Member } from "./member.js";
 import type { CallOptions } from "./options.js";
 import { Scope } from "./scope.js";
@@ -35,7 +36,7 @@ export class Session {
   readonly namespace: string;
   readonly janitor: Janitor;
   readonly shutdownBudget: ShutdownBudget;
-  /** Aborts when `close` cancels jobs and `lead`, whose leases are still extended. */
+  /** Aborts when `close` ends the lock calls and cancels the work, whose leases it still extends. */
   readonly closing = new Scope();
   /** Aborts when `close` ends the calls and leases. */
   readonly open = new Scope();
@@ -45,7 +46,7 @@ export class Session {
   readonly warnedPools = new Set<string>();
   /** The token of each slot that a lock call has returned, by name, until its release. */
   readonly heldSlots = new Map<string, bigint>();
-  /** The running jobs and calls of `lead`. */
+  /** The running jobs, lock callbacks and calls of `lead`. */
   readonly #supervised = new Set<Promise<unknown>>();
   readonly #tasks = new Set<Promise<unknown>>();
   readonly #generatedHolder = `${hostname().slice(0, 64)}:${process.pid}:${randomBytes(4).toString("hex")}`;
@@ -117,7 +118,7 @@ export class Session {
     return task;
   }
 
-  /** Makes `close` keep the leases for a limited time, until a job or `lead` has ended. */
+  /** Makes `close` keep the leases for a limited time, until a work has ended. */
   supervise<T>(call: Promise<T>): Promise<T> {
     this.#supervised.add(call);
     return call.finally(() => this.#supervised.delete(call));
@@ -173,11 +174,19 @@ export class Session {
    * Holds an error back until the caller of `close` has continued. An unhandled rejection ends the
    * process, which would then release nothing.
    */
-  async #rethrow(error: unknown): Promise<never> {
-    if (this.open.signal.aborted) {
-      await this.#closed;
-      await new Promise((resolve) => timers.setImmediate(resolve));
+  async delayRejection(): Promise<void> {
+    if (isSupervised(this)) {
+      await settledWithin(this.close(), NESTED_REJECTION_WAIT);
+      // The enclosing work has not ended, so it probably awaits this call, while `close` awaits it.
+      if (isSupervised(this) && !this.open.signal.aborted) return;
     }
+    await this.#closed;
+    await new Promise((resolve) => timers.setImmediate(resolve));
+  }
+
+  async #rethrow(error: unknown): Promise<never> {
+    const isFromClose = this.isClosing && error === this.closing.signal.reason;
+    if (isFromClose || this.open.signal.aborted) await this.delayRejection();
     throw error;
   }
 }

@@ -1,21 +1,26 @@
 import { Cancellation } from "./cancellation.js";
 import { now, sleepUntil } from "./clock.js";
+import { enclose } from "./enclosure.js";
 import {
   LeaseLostError,
   OtherClusterError,
   hasCode,
   isError,
-  messageOf,
   refusalOf,
+  traceOf,
   warn,
 } from "./errors.js";
 import { HeldLease } from "./held.js";
 import type { Keeper } from "./keeper.js";
 import type { Lease, Work } from "./lease.js";
 import { BACKOFF_MIN, CAMPAIGN_PAUSE_MAX } from "./limits.js";
-import { enclose } from "./lock.js";
 import { watch } from "./watch.js";
 import type { Schemas } from "./wire.js";
+
+type TermEnd<T> =
+  | { outcome: "returned"; result?: T }
+  | { outcome: "failed"; error: unknown }
+  | { outcome: "cancelled" };
 
 /** One term of `lead`: the work under one grant, and a watch for the revoke of that grant. */
 export class Term {
@@ -36,33 +41,27 @@ export class Term {
     this.#cancellation.abort(reason);
   }
 
-  /**
-   * Has the outcome of the work if that ends by itself. After a cancellation, it returns undefined,
-   * or throws the `OtherClusterError` that has caused it.
-   */
-  async run<T>(work: Work<T>): Promise<{ result: T | undefined } | undefined> {
+  /** Runs the work, and logs its failure. Throws only an `OtherClusterError` that has cancelled it. */
+  async run<T>(work: Work<T>): Promise<TermEnd<T>> {
     const { signal } = this.#cancellation;
-    if (signal.aborted) return undefined;
+    if (signal.aborted) return { outcome: "cancelled" };
     void this.#watch(this.keeper.scope.signal);
     try {
       const result = await enclose(this.keeper, work, this.lease);
-      if (!this.#wasCancelled()) return { result };
+      if (!this.#wasCancelled()) return { outcome: "returned", result };
     } catch (error) {
-      if (!signal.aborted) throw error;
-      if (!this.#wasCancelled()) {
-        if (this.#isCancellation(error)) return { result: undefined };
-        throw error;
-      }
-      if (!this.#isCancellation(error)) {
-        const detail = (isError(error) && error.stack) || messageOf(error);
-        warn(
-          "TENURE_WORK_FAILED",
-          `the cancelled work of "${this.lease.name}" has failed: ${detail}`,
-        );
-      }
+      const hasFailed = !signal.aborted || !this.#isCancellation(error);
+      if (hasFailed) this.#logFailure(error);
+      if (!this.#wasCancelled())
+        return hasFailed ? { outcome: "failed", error } : { outcome: "returned" };
     }
     if (signal.reason instanceof OtherClusterError) throw signal.reason;
-    return undefined;
+    return { outcome: "cancelled" };
+  }
+
+  #logFailure(error: unknown): void {
+    const work = this.#wasCancelled() ? "cancelled work" : "work";
+    warn("TENURE_WORK_FAILED", `the ${work} of "${this.lease.name}" has failed: ${traceOf(error)}`);
   }
 
   /** The work's own release of its lease also aborts the signal, but is no cancellation. */

@@ -1,0 +1,75 @@
+// Runs the callback of `withLock`. `close` treats it as a job: it cancels the callback, and releases
+// nothing while the callback runs.
+
+import { Cancellation } from "./cancellation.js";
+import { enclose, isSupervised } from "./enclosure.js";
+import { LeaseLostError } from "./errors.js";
+import { HeldLease, throwIfLost } from "./held.js";
+import type { Keeper } from "./keeper.js";
+import type { Work } from "./lease.js";
+import { unwrapLoss } from "./lock.js";
+import { Scope, onAbort } from "./scope.js";
+import type { Session } from "./session.js";
+
+/** Takes a lease, runs `work`, and then gives up the lease. */
+export async function runUnder<T>(
+  session: Session,
+  take: () => Promise<Keeper>,
+  work: Work<T>,
+): Promise<T> {
+  // A cancelled work may need a lock to clean up, and `close` waits for that work.
+  const isCleanup = session.isClosing && isSupervised(session);
+  const closing = isCleanup ? session.open.signal : session.closing.signal;
+  closing.throwIfAborted();
+  const keeper = await take();
+  let result: T;
+  try {
+    // The callback starts only once `close` knows of it, because it may call `close` at once.
+    const callback = Promise.resolve().then(() => runCallback(keeper, closing, work));
+    result = await session.supervise(callback);
+  } catch (error) {
+    await keeper.giveUp().catch(() => {}); // The callback's error takes precedence.
+    if (closing.aborted) await session.delayRejection();
+    throw unwrapLoss(error);
+  }
+  await keeper.giveUp().catch(throwIfLost);
+  return result;
+}
+
+async function runCallback<T>(keeper: Keeper, closing: AbortSignal, work: Work<T>): Promise<T> {
+  closing.throwIfAborted();
+  const { name, token } = keeper.grant;
+  const cancellation = new Cancellation(keeper, []);
+  const { signal } = cancellation;
+  const ending = new Scope(keeper.ending.signal, signal);
+  ending.checkOnRead(() => keeper.check());
+  using listener = onAbort(closing, () =>
+    cancellation.abort(new LeaseLostError(name, token, "closed")),
+  );
+  const lease = new HeldLease(keeper, signal, ending.signal);
+  const hasTakenSignal = trackSignals(lease);
+  try {
+    const result = await enclose(keeper, work, lease);
+    // A callback without a signal cannot have stopped early, so its result is complete.
+    if (hasTakenSignal() && signal.reason instanceof LeaseLostError) throw signal.reason;
+    return result;
+  } finally {
+    keeper.releasesOnLoss = true;
+    // Belief must end before `close` continues, which would count the lease as lost.
+    keeper.giveUp().catch(() => {});
+  }
+}
+
+/** Returns a function that tells whether the program has read `signal` or `ending` of the lease. */
+function trackSignals(lease: HeldLease): () => boolean {
+  let wasRead = false;
+  for (const key of ["signal", "ending"] as const) {
+    const signal = lease[key];
+    const get = (): AbortSignal => {
+      wasRead = true;
+      return signal;
+    };
+    Object.defineProperty(lease, key, { get });
+  }
+  return () => wasRead;
+}

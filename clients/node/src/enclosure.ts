@@ -1,0 +1,36 @@
+// Tracks which callbacks under a lease enclose the current task.
+
+import { AsyncLocalStorage } from "node:async_hooks";
+import { usageError } from "./errors.js";
+import type { Keeper } from "./keeper.js";
+import type { Lease, Work } from "./lease.js";
+import type { Session } from "./session.js";
+
+const enclosing = new AsyncLocalStorage<Keeper[]>();
+
+/** Calls `work`, so that lock calls inside it count as nested. */
+export function enclose<T>(keeper: Keeper, work: Work<T>, lease: Lease): T | Promise<T> {
+  const outer = enclosing.getStore()?.filter((other) => other.check()) ?? [];
+  return enclosing.run([...outer, keeper], work, lease);
+}
+
+/** Whether the current task belongs to a work of this client, for which `close` waits. */
+export function isSupervised(session: Session): boolean {
+  const keepers = enclosing.getStore() ?? [];
+  return keepers.some((outer) => outer.claimant.session === session && !outer.releasesOnLoss);
+}
+
+/** Throws if the enclosing callbacks hold every lease that the call can get. */
+export function rejectNested(session: Session, name: string, slots?: number): void {
+  const held =
+    enclosing.getStore()?.filter((outer) => outer.claimant.session === session && outer.check()) ??
+    [];
+  const wanted = slots ? Array.from({ length: slots }, (_, slot) => `${name}/${slot}`) : [name];
+  if (wanted.every((one) => held.some((outer) => outer.grant.name === one))) {
+    const fault = `this call already runs under lease "${wanted[0]}", and would wait for itself`;
+    const remedy =
+      "pass the lease on instead of locking it again. If the enclosing callback does not wait " +
+      "for this call, as with the handler of a socket, set the option independent";
+    throw usageError(`${fault}: ${remedy}`, "held");
+  }
+}
