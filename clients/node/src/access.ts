@@ -10,8 +10,8 @@ import { isContent } from "./secrets.js";
 
 /** The endpoints, the namespace and the CA are parsed where they are used. */
 interface Content {
-  /** Not empty. */
-  endpoints: string[];
+  /** Separated by commas. */
+  endpoints: string;
   namespace?: string;
   /** PEM text, or empty. */
   ca: string;
@@ -19,9 +19,10 @@ interface Content {
 }
 
 /** @internal */
-export interface AccessFile extends Pick<Content, "endpoints" | "namespace"> {
+export interface AccessFile extends Pick<Content, "namespace"> {
   /** Names the file in messages. */
   source: string;
+  endpoints: Field;
   ca?: Field;
   token: Field;
 }
@@ -45,7 +46,7 @@ export function loadAccessFile(path: string | undefined): AccessFile | undefined
 
 function follow(source: string, file: FileCopy): AccessFile {
   const first = parse(file);
-  const readAgain = async (name: "ca" | "token"): Promise<string> => {
+  const readAgain = async (name: "endpoints" | "ca" | "token"): Promise<string> => {
     if (!isRegular(file)) return first[name]; // A pipe has no second content.
     try {
       const [copy] = await readLater([file.path]);
@@ -60,7 +61,8 @@ function follow(source: string, file: FileCopy): AccessFile {
   };
   const ca = { source: `"ca" in ${source}`, first: first.ca, read: () => readAgain("ca") };
   const token = { source, first: first.token, read: () => readAgain("token") };
-  return { ...first, source, ca: first.ca ? ca : undefined, token };
+  const endpoints = { source, first: first.endpoints, read: () => readAgain("endpoints") };
+  return { ...first, source, endpoints, ca: first.ca ? ca : undefined, token };
 }
 
 function parse(file: FileCopy): Content {
@@ -74,7 +76,7 @@ function parse(file: FileCopy): Content {
     if (value === undefined || typeof value === "string") return value;
     throw new Error(`"${name}" must be a string`);
   });
-  return { endpoints, ca, namespace, token: parseToken("the file", token) };
+  return { endpoints: endpoints.join(","), ca, namespace, token: parseToken("the file", token) };
 }
 
 function parseObject(text: string): Record<string, unknown> {

@@ -1,10 +1,12 @@
 import type { Socket } from "node:net";
-import { now, timers } from "./clock.js";
+import { afterRunning, now, timers } from "./clock.js";
 import type { Cluster } from "./cluster.js";
+import type { Priority } from "./connections.js";
 import { TenureError, UnknownOutcomeError } from "./errors.js";
 import * as limits from "./limits.js";
-import type { Member, Remote } from "./member.js";
+import type { Member, Message, Remote } from "./member.js";
 import type { Patience } from "./patience.js";
+import { probe } from "./probe.js";
 import { Scope } from "./scope.js";
 import { type Command, fits } from "./wire.js";
 
@@ -12,8 +14,10 @@ import { type Command, fits } from "./wire.js";
 export interface Request extends Patience {
   /** A change. With neither `command` nor `read`, the call only verifies a member. */
   command?: Command;
-  /** The path and query of a read. */
-  read?: string;
+  /** The path and query of a read. A function is called whenever an attempt is sent. */
+  read?: string | (() => string);
+  /** Replaces the priority that follows from the kind of request. */
+  priority?: Priority;
   /** When the call gives up. */
   deadline: number;
   /** When an acquire leaves the queue. */
@@ -44,10 +48,18 @@ export function allowedDelay({ command, deadline, isKeepAlive }: Request, sentAt
   return Math.min(limits.KEEP_ALIVE_DELAY_MAX, Math.floor(ttl / 50));
 }
 
+function priorityOf({ priority, command, isWaiting }: Request): Priority {
+  if (priority) return priority;
+  if (command?.path === "/v1/extend") return "extend";
+  if (command?.path === "/v1/release" || command?.path === "/v1/transfer") return "release";
+  return isWaiting && command?.path === "/v1/acquire" ? "wait" : "short";
+}
+
 /** One HTTP request of a call. */
 export class Attempt {
   /** The request got a connection, so the member may have received it. */
   wasSent = false;
+  readonly startedAt = now();
   /** Read before sending. Belief counts from here. */
   sentAt = 0;
   response: object | undefined;
@@ -64,10 +76,12 @@ export class Attempt {
   readonly #scope = new Scope();
   #isClosed = false;
   #socket: Socket | undefined;
+  /** Whether the member was verified, so that the attempt has asked for a connection. */
+  #isQueued = false;
 
   /** Sends the request. */
   constructor(
-    cluster: Cluster,
+    private readonly cluster: Cluster,
     readonly member: Member,
     private readonly request: Request,
   ) {
@@ -88,6 +102,15 @@ export class Attempt {
       : this.sentAt + (this.lifetime ?? 0);
   }
 
+  /**
+   * When the attempt's timeout begins. The wait for a connection does not count while the member
+   * responds to the requests ahead. No request is ahead of an extend.
+   */
+  get waitsSince(): number {
+    if (!this.#isQueued || this.request.command?.path === "/v1/extend") return this.startedAt;
+    return this.wasSent ? this.sentAt : Math.max(this.startedAt, this.member.pool.heardAt);
+  }
+
   close(): void {
     this.#isClosed = true;
     this.#scope[Symbol.dispose]();
@@ -99,6 +122,9 @@ export class Attempt {
    * acquire must be closed, because that takes it out of the queue.
    */
   abandon(): void {
+    // Otherwise, calls with a short timeout would all go to the same silent member.
+    const isUnheard = this.#isQueued && this.member.pool.heardAt < this.startedAt;
+    if (isUnheard && this.member === this.cluster.current) void probe(this.cluster, this.member);
     if (this.request.command?.path !== "/v1/claim" || !this.wasSent) this.close();
     // The wait must not keep the process alive.
     else if (this.endedAt === undefined) this.#socket?.unref();
@@ -117,40 +143,53 @@ export class Attempt {
 
   async #send(cluster: Cluster): Promise<object> {
     const { signal } = this.#scope;
-    const { command, read, deadline, isKeepAlive, holder } = this.request;
+    const { command, read, isKeepAlive, isWaiting } = this.request;
     const clusterId = await cluster.verify(this.member, signal, this.remote);
-    const path = command?.path ?? read;
-    if (!path) return {};
+    if (!command && !read) return {};
+    const path = command?.path;
     // A failed ping closes the request, but a claim must stay open for its response.
     using pings =
       path === "/v1/claim"
         ? undefined
-        : timers.setInterval(() => this.#ping(), limits.PING_INTERVAL);
-    this.sentAt = now();
-    if (this.sentAt >= deadline) throw new Error("no connection before the deadline");
-    if (command && "holder" in command.body && holder) command.body.holder = holder();
-    const body = command && this.#bodyOf(command, cluster);
-    const delayMax = allowedDelay(this.request, this.sentAt);
+        : timers.setInterval(() => void this.#ping(), limits.PING_INTERVAL);
+    // An acquire has no timeout, because its lease may be taken.
+    using probeTimer =
+      path === "/v1/acquire"
+        ? timers.setTimeout(() => void this.#probe(), limits.PROBE_AFTER)
+        : undefined;
+    this.#isQueued = true;
     const response = await this.member
       .exchange<object>({
-        path,
-        body,
         clusterId,
         signal,
         remote: this.remote,
+        priority: priorityOf(this.request),
+        isLong: path === "/v1/acquire" && isWaiting,
         isKeepAlive,
-        delayMax,
-        onConnection: (socket) => {
-          this.wasSent = true;
-          this.#socket = socket;
+        compose: (socket) => {
+          probeTimer?.refresh();
+          return this.#compose(socket);
         },
       })
       .finally(() => cluster.throwIfSuperseded(clusterId));
     if (!response || (command && !fits(command, response)))
       throw new Error("the response does not match the request");
+    const delayMax = allowedDelay(this.request, this.sentAt);
     if (path !== "/v1/acquire")
       cluster.responses.record(Math.max(now() - this.sentAt - delayMax, 0));
     return response;
+  }
+
+  #compose(socket: Socket): Message {
+    const { command, read, deadline, holder } = this.request;
+    this.sentAt = now();
+    if (this.sentAt >= deadline) throw new Error("no connection before the deadline");
+    this.wasSent = true;
+    this.#socket = socket;
+    if (!command) return { path: typeof read === "function" ? read() : read! };
+    if ("holder" in command.body && holder) command.body.holder = holder();
+    const delayMax = allowedDelay(this.request, this.sentAt);
+    return { path: command.path, body: this.#bodyOf(command, this.cluster), delayMax };
   }
 
   #bodyOf({ path, body }: Command, cluster: Cluster): Command["body"] {
@@ -173,13 +212,21 @@ export class Attempt {
     return { ...body, deadline_ms: left };
   }
 
-  #ping(): void {
-    const scope = this.#scope;
-    const ping: Remote = {};
-    this.member.hello(limits.PING_TIMEOUT, scope.signal, ping).catch((error: unknown) => {
-      if (error instanceof TenureError || scope.signal.aborted) return;
-      this.remote.address = ping.address;
-      scope.abort(error);
-    });
+  async #probe(): Promise<void> {
+    if (await probe(this.cluster, this.member)) this.#scope.abort();
+  }
+
+  async #ping(): Promise<void> {
+    if (!this.wasSent || now() - this.member.pool.heardAt < limits.PROBE_AFTER) return;
+    using scope = new Scope(this.#scope.signal);
+    using timer = afterRunning(limits.PING_TIMEOUT, () => scope.abort());
+    const remote: Remote = {};
+    try {
+      await this.member.hello({ signal: scope.signal, remote });
+    } catch (error) {
+      if (error instanceof TenureError || this.#scope.signal.aborted) return;
+      this.remote.address = remote.address;
+      this.#scope.abort(error);
+    }
   }
 }

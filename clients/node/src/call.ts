@@ -1,5 +1,6 @@
+import { onAbort } from "./abort.js";
 import { Attempt, type Request, allowedDelay } from "./attempt.js";
-import { POLL_INTERVAL, now, timers } from "./clock.js";
+import { now, setAlarm, timers } from "./clock.js";
 import type { Cluster } from "./cluster.js";
 import {
   type OtherClusterError,
@@ -15,12 +16,6 @@ import { OUTAGE_ROUNDS, PATIENCE_MAX, PLACE_KEPT, RETURN_MAX, WAIT_SLACK } from 
 import { type Member, OutdatedCredential } from "./member.js";
 import { isConclusive, judgeRetry } from "./outcome.js";
 import type { Problem } from "./wire.js";
-
-/**
- * How long the retry of an extend may connect before the next member is tried too. A lost region
- * silences several members, and their timeouts in turn could outlast the lease.
- */
-const HEAD_START = 500;
 
 export interface Success<T> {
   response: T;
@@ -40,9 +35,10 @@ export class Call {
   #newest: Attempt | undefined;
   /** Closed attempts that may have had an effect. */
   #unanswered: Attempt[] = [];
+  /** When the next attempt is due, if there is no `#newest`. */
   #nextAt = -Infinity;
-  /** When the head start of the newest attempt ends. */
-  #connectBy = Infinity;
+  /** The timeout of `#newest`. */
+  #timeout = Infinity;
   #deadline: number;
   /** Consecutive failures, for the backoff. */
   #failures = 0;
@@ -91,7 +87,7 @@ export class Call {
       const time = now();
       if (time >= this.#deadline) break;
       if (time >= this.#startAt()) this.#start(time);
-      await this.#pause(Math.min(this.#startAt(), this.#deadline) - time, signal);
+      await this.#pause(Math.min(this.#startAt(), this.#deadline), signal);
       for (const attempt of this.open) {
         if (attempt.endedAt === undefined) continue;
         this.open.delete(attempt);
@@ -102,18 +98,13 @@ export class Call {
     return undefined;
   }
 
-  /** Waits for at most `ms`, until an attempt ends or `signal` aborts. */
-  #pause(ms: number, signal: AbortSignal): Promise<void> {
-    return new Promise((resolve) => {
-      const wake = (): void => {
-        timers.clearTimeout(timer);
-        signal.removeEventListener("abort", wake);
-        resolve();
-      };
-      const timer = timers.setTimeout(wake, Math.min(ms, POLL_INTERVAL));
-      signal.addEventListener("abort", wake);
-      this.#wake = wake;
-    });
+  /** Waits until `instant`, or until an attempt ends or `signal` aborts. */
+  async #pause(instant: number, signal: AbortSignal): Promise<void> {
+    const wake = (): void => this.#wake?.();
+    // After a busy turn of the event loop, the response may have arrived and only be unread.
+    using alarm = setAlarm(instant, () => timers.setImmediate(wake));
+    using listener = onAbort(signal, wake);
+    await new Promise<void>((resolve) => (this.#wake = resolve));
   }
 
   #isDecided(): boolean {
@@ -126,26 +117,21 @@ export class Call {
 
   /** When the next attempt is due. */
   #startAt(): number {
-    const isConnecting = !this.#refusal && this.#newest?.wasSent === false;
-    return isConnecting ? Math.min(this.#nextAt, this.#connectBy) : this.#nextAt;
+    if (this.#refusal) return Infinity;
+    return this.#newest ? this.#newest.waitsSince + this.#timeout : this.#nextAt;
   }
 
   #start(time: number): void {
     if (this.#newest) {
       this.#noteFault(this.#newest.member, "no response in time");
       this.cluster.avoid(this.#newest.member, this.#newest.remote);
-      if (time >= this.#nextAt) this.#timeouts += 1;
+      this.#timeouts += 1;
     }
-    this.#connectBy = Infinity;
-    const hasOtherMember = this.open.size + 1 < this.cluster.members.length;
-    const isFailover = this.#timeouts + this.#failures > 0 && hasOtherMember;
-    if (isFailover && this.request.command?.path === "/v1/extend")
-      this.#connectBy = time + HEAD_START;
     const rounds = Math.floor(this.#timeouts / this.cluster.members.length);
-    this.#nextAt = time + this.cluster.responses.timeout(this.request, rounds);
-    this.#nextAt += allowedDelay(this.request, time);
+    this.#timeout = this.cluster.responses.timeout(this.request, rounds);
+    this.#timeout += allowedDelay(this.request, time);
     if (this.request.command?.path === "/v1/acquire") {
-      this.#nextAt = Infinity;
+      this.#timeout = Infinity;
       // Forget the expired attempts. If one of them has won a grant, the new attempt returns it.
       this.#unanswered = this.#unanswered.filter((attempt) => attempt.notAfter > time);
     }
@@ -180,7 +166,6 @@ export class Call {
       // This member's clock may be wrong.
       if (refusal.code === "unauthenticated") this.cluster.avoid(attempt.member, attempt.remote);
       this.#refusal = refusal;
-      this.#nextAt = Infinity;
       // The responses to the open attempts can still make the outcome certain.
       this.#deadline = Math.min(this.#deadline, now() + PATIENCE_MAX);
     } else if (!this.#refusal && attempt === this.#newest) {
@@ -216,6 +201,8 @@ export class Call {
     if (this.request.isWaiting && this.#isOutage())
       this.cluster.reportOutage(this.#describeFaults());
     let pause = problem?.retry_after_ms || this.cluster.backoff(this.#failures, attempt.wasSent);
+    const hasOther = this.cluster.isConnected && this.cluster.current !== attempt.member;
+    if (hasOther && !attempt.wasSent) pause = 0;
     if (command?.path === "/v1/acquire" && attempt.wasSent) this.#placeUntil = now() + PLACE_KEPT;
     const mayHurry = !problem?.retry_after_ms || hasCode(problem, "stopping", "draining");
     if (mayHurry && now() < this.#placeUntil)

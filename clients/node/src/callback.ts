@@ -1,6 +1,7 @@
 // Runs the callback of `withLock`. `close` treats it as a job: it cancels the callback, and releases
 // nothing while the callback runs.
 
+import { onAbort } from "./abort.js";
 import { Cancellation } from "./cancellation.js";
 import { enclose, isSupervised } from "./enclosure.js";
 import { LeaseLostError } from "./errors.js";
@@ -8,7 +9,7 @@ import { HeldLease, throwIfLost } from "./held.js";
 import type { Keeper } from "./keeper.js";
 import type { Work } from "./lease.js";
 import { unwrapLoss } from "./lock.js";
-import { Scope, onAbort } from "./scope.js";
+import { Scope } from "./scope.js";
 import type { Session } from "./session.js";
 
 /** Takes a lease, runs `work`, and then gives up the lease. */

@@ -61,12 +61,13 @@ export class Claimant {
 
   /** Claims or acquires a lease until it has a confirmed grant. */
   async win(name: string, signal: AbortSignal): Promise<Belief> {
-    const { timeoutMs, waitEnd, slots, standby } = this.terms;
+    const { timeoutMs, waitEnd, slots, standby, isUnderway } = this.terms;
     const deadline = timeoutMs === 0 ? this.session.deadline() : waitEnd + WAIT_SLACK;
     for (;;) {
       const body = { ...this.#claimFields(), name, ...(slots && { slots }) };
       const path = timeoutMs === 0 && !slots ? "/v1/claim" : "/v1/acquire";
-      const timing = { deadline, waitEnd, standby, isWaiting: timeoutMs !== 0 };
+      const priority = isUnderway ? "short" : undefined;
+      const timing: Request = { deadline, waitEnd, standby, priority, isWaiting: timeoutMs !== 0 };
       const belief = this.#note(await this.#send({ path, body }, timing, signal));
       try {
         return await this.#confirm(belief, deadline, signal);
@@ -221,7 +222,8 @@ export class Claimant {
       value !== undefined && !slots
         ? { path: "/v1/claim", body: { ...this.#claimFields(), name: grant.name } }
         : this.#extendCommand(grant, value);
-    const timing = {
+    const timing: Request = {
+      priority: "extend",
       deadline: Math.min(deadline, now() + Math.max(window, ttlMs)),
       isWaiting: timeoutMs !== 0,
       patience: window / 3,

@@ -3,6 +3,7 @@
 import os from "node:os";
 import { performance } from "node:perf_hooks";
 import { clearTimeout, setImmediate, setInterval, setTimeout } from "node:timers";
+import { onAbort } from "./abort.js";
 
 /** The real timers. A test's fake ones replace the globals, but the cluster's time continues. */
 export const timers = { clearTimeout, setImmediate, setInterval, setTimeout };
@@ -12,8 +13,12 @@ export const timers = { clearTimeout, setImmediate, setInterval, setTimeout };
  * read CLOCK_MONOTONIC_RAW to detect that. Belief is shortened by this factor instead.
  */
 export const RATE_MIN = 0.9;
-/** Timers stop during a suspend, so a sleeper reads the clock at least this often. */
-export const POLL_INTERVAL = 250;
+/** Timers stop during a suspend, so the clock is read this often while an alarm is set. */
+const POLL_INTERVAL = 250;
+/** Node.js runs a timer with a longer delay at once. */
+const DELAY_MAX = 2 ** 31 - 1;
+/** A dial, a request or the read of a file needs fewer turns of the event loop. */
+const TURNS = 20;
 
 /** The largest value of uptime minus monotonic time so far. It grows with each suspend. */
 let lead = -Infinity;
@@ -34,28 +39,67 @@ export function now(): number {
   }
 }
 
+/** The instant of each alarm, by the function that checks it. */
+const alarms = new Map<() => void, number>();
+/** All alarms share one poll. Thousands of their own would take a small container's processor. */
+let poller: NodeJS.Timeout | undefined;
+
+function pollAlarms(): void {
+  const soon = now() + POLL_INTERVAL;
+  for (const [check, instant] of alarms) if (instant <= soon) check();
+  poller = alarms.size > 0 ? poller?.refresh() : undefined;
+}
+
+/** Calls `ring` from a timer once the clock has reached `instant`, unless the result is disposed. */
+export function setAlarm(instant: number, ring: () => void, { ref = true } = {}): Disposable {
+  let timer: NodeJS.Timeout;
+  const arm = (left: number): void => {
+    timers.clearTimeout(timer);
+    timer = timers.setTimeout(check, left > 0 ? Math.min(Math.ceil(left), DELAY_MAX) : 0);
+    if (!ref) timer.unref();
+  };
+  const cancel = (): void => {
+    timers.clearTimeout(timer);
+    alarms.delete(check);
+  };
+  const check = (): void => {
+    const left = instant - now();
+    if (left > 0) return arm(left);
+    cancel();
+    ring();
+  };
+  arm(instant - now());
+  alarms.set(check, instant);
+  poller ??= timers.setTimeout(pollAlarms, POLL_INTERVAL).unref();
+  return { [Symbol.dispose]: cancel };
+}
+
+/**
+ * Calls `expire` after `ms` in which the event loop has run. A plain timer would blame the other
+ * side while this process is starved or paused. It does not keep the process alive.
+ */
+export function afterRunning(ms: number, expire: () => void): Disposable {
+  let turns = 0;
+  const timer = timers.setInterval(() => {
+    if (++turns < TURNS) return;
+    timers.clearTimeout(timer);
+    expire();
+  }, ms / TURNS);
+  return timer.unref();
+}
+
 /** Resolves at `instant` with true, or with false as soon as `signal` aborts. */
-export function sleepUntil(
+export async function sleepUntil(
   instant: number,
   signal: AbortSignal,
   { ref = true } = {},
 ): Promise<boolean> {
-  return new Promise((resolve) => {
-    let timer: NodeJS.Timeout | undefined;
-    const poll = (): void => {
-      timers.clearTimeout(timer);
-      const left = signal.aborted ? 0 : instant - now();
-      if (left > 0) {
-        timer = timers.setTimeout(poll, Math.min(left, POLL_INTERVAL));
-        if (!ref) timer.unref();
-      } else {
-        signal.removeEventListener("abort", poll);
-        resolve(!signal.aborted);
-      }
-    };
-    signal.addEventListener("abort", poll);
-    poll();
-  });
+  if (signal.aborted || now() >= instant) return !signal.aborted;
+  let wake: () => void;
+  using alarm = setAlarm(instant, () => wake(), { ref });
+  using listener = onAbort(signal, () => wake());
+  await new Promise<void>((resolve) => (wake = resolve));
+  return !signal.aborted;
 }
 
 /** Resolves when `step` has settled, or after `ms`. */

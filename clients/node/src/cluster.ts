@@ -1,15 +1,21 @@
-import { now } from "./clock.js";
+import { afterRunning, now, sleepUntil } from "./clock.js";
 import { OtherClusterError, problemOf, refusalOf, warn } from "./errors.js";
+import { Greeter } from "./greeter.js";
 import { checkIsolation } from "./isolation.js";
 import {
   BACKOFF_MAX,
   BACKOFF_MIN,
   CONNECT_TIMEOUT,
   DIRECT_VERSION,
+  FIRST_VERSION_INTERVAL,
+  NEWEST_VERSION,
   OUTAGE_WARNING_INTERVAL,
+  VERSION_INTERVAL,
 } from "./limits.js";
-import type { ClusterIdentity, Member, Remote } from "./member.js";
+import type { ClusterIdentity, HelloRequest, Member, Remote } from "./member.js";
 import { ResponseTimes } from "./patience.js";
+import type { Roster } from "./roster.js";
+import { Scope } from "./scope.js";
 
 /** The failure of an attempt that has reached another cluster. */
 class ForeignEndpoint extends Error {
@@ -26,15 +32,15 @@ export class Cluster {
   readonly responses = new ResponseTimes();
   /** The only holder name that the credential may use, if the first welcome has named one. */
   holder: string | undefined;
-  /** The cluster version in the latest welcome. */
-  version = 0;
+  /** Aborts when the client has closed. */
+  readonly open = new Scope();
+  /** The highest version that a member of this cluster has reported. Old servers report none. */
+  #version: number | undefined;
   /** Whether the latest welcome was for the credential of a unit. */
   #isUnit = false;
-  #index = 0;
+  readonly #greeter: Greeter;
   /** The first cluster that responded, or one recovered from it. */
   #id: string | undefined;
-  /** Members that have named this id since their last failure. */
-  readonly #verified = new Set<Member>();
   /** Other clusters that a warning has reported. */
   readonly #foreign = new Map<Member, string>();
   /** Why the latest attempt at a member was turned away, since the own cluster last responded. */
@@ -42,24 +48,38 @@ export class Cluster {
   /** Until when `reportOutage` emits no further warning. */
   #quietUntil = -Infinity;
 
-  /** `members` is not empty. `isImplicit` means that the program has not named them. */
+  /** `isImplicit` means that the program has not named the endpoints. */
   constructor(
-    readonly members: readonly Member[],
+    readonly roster: Roster,
     private readonly isImplicit: boolean,
     private readonly implicitNamespace?: string,
-  ) {}
+  ) {
+    this.#greeter = new Greeter(
+      roster,
+      (member, signal, remote) => this.#connect(member, { signal, remote }),
+      this.open.signal,
+    );
+  }
+
+  get members(): readonly Member[] {
+    return this.roster.members;
+  }
 
   get current(): Member {
-    return this.members[this.#index]!;
+    return this.roster.current;
   }
 
   get isConnected(): boolean {
-    return this.#verified.has(this.current);
+    return this.roster.isConnected;
+  }
+
+  get version(): number {
+    return this.#version ?? 0;
   }
 
   /** Whether every endpoint rejects the credential, or belongs to another cluster. */
   get isLockedOut(): boolean {
-    return this.#rejections.size === this.members.length;
+    return this.members.every((member) => this.#rejections.has(member));
   }
 
   /**
@@ -72,7 +92,9 @@ export class Cluster {
 
   /** The error for waiting calls, if every endpoint belongs to another cluster. */
   otherCluster(): OtherClusterError | undefined {
-    const foreign = [...this.#rejections.values()].filter((why) => why instanceof ForeignEndpoint);
+    const foreign = this.members
+      .map((member) => this.#rejections.get(member))
+      .filter((why) => why instanceof ForeignEndpoint);
     if (foreign.length < this.members.length) return undefined;
     return new OtherClusterError(this.#id!, foreign[0]!.clusterId);
   }
@@ -95,24 +117,23 @@ export class Cluster {
 
   /** Moves on to the next member, unless another call has already done so. */
   avoid(member: Member, { address }: Remote): void {
-    this.#verified.delete(member);
-    if (member === this.current) this.#index = (this.#index + 1) % this.members.length;
-    if (address) member.dialer.avoid(address);
-    member.closeIdleConnections();
+    this.roster.leave(member);
+    void this.roster.update();
+    if (!address) return this.#greeter.avoidAddress(member);
+    member.dialer.avoid(address);
+    member.pool.noteFailure();
   }
 
   /** Checks that `member` belongs to the client's cluster, and returns the cluster's id. */
   async verify(member: Member, signal: AbortSignal, remote: Remote): Promise<string> {
     if (this.isImplicit) checkIsolation(member.endpoint, this.implicitNamespace);
-    if (this.#id && this.#verified.has(member)) return this.#id;
-    try {
-      return this.#bind(member, await member.hello(CONNECT_TIMEOUT, signal, remote));
-    } catch (error) {
-      const refusal = refusalOf(error);
-      if (!refusal || refusal.code === "unauthenticated") throw error;
-      // This is a fault of the endpoint, and must not count as a refusal of the call.
-      throw new Error(`cannot read the cluster's id: ${refusal.message}`);
-    }
+    if (this.isConnected && member === this.current) return this.#id!;
+    return this.#greeter.greet(member, signal, remote);
+  }
+
+  close(): void {
+    this.open.abort();
+    for (const member of this.members) member.pool.close();
   }
 
   throwIfSuperseded(id: string): void {
@@ -129,6 +150,45 @@ export class Cluster {
     return Math.min(BACKOFF_MIN * 2 ** (rounds - 1), BACKOFF_MAX) * (1 - Math.random() / 2);
   }
 
+  async #connect(member: Member, request: HelloRequest): Promise<string> {
+    try {
+      const id = await this.#identify(member, request);
+      this.roster.accept(member);
+      return id;
+    } catch (error) {
+      // A waiting call must not give up on endpoints that its access file no longer has.
+      await this.roster.update();
+      const refusal = refusalOf(error);
+      if (!refusal || refusal.code === "unauthenticated") throw error;
+      // This is a fault of the endpoint, and must not count as a refusal of the call.
+      throw new Error(`cannot read the cluster's id: ${refusal.message}`);
+    }
+  }
+
+  async #identify(member: Member, request: HelloRequest): Promise<string> {
+    if (this.isImplicit) checkIsolation(member.endpoint, this.implicitNamespace);
+    using scope = new Scope(request.signal);
+    using timer = afterRunning(CONNECT_TIMEOUT, () => scope.abort());
+    const welcome = await member.hello({ ...request, signal: scope.signal });
+    const previous = this.#id;
+    const id = this.#bind(member, welcome);
+    if (id !== previous) void this.#followVersion(id);
+    return id;
+  }
+
+  /** Learns of an upgrade, and of the version that a starting member did not know yet. */
+  async #followVersion(id: string): Promise<void> {
+    const { signal } = this.open;
+    while (id === this.#id && this.version < NEWEST_VERSION) {
+      const pause = this.#version === 0 ? FIRST_VERSION_INTERVAL : VERSION_INTERVAL;
+      if (!(await sleepUntil(now() + pause, signal, { ref: false }))) return;
+      // Without a member, the next call sends a hello anyway.
+      if (!this.isConnected) continue;
+      const request = { signal, remote: {}, isKeepAlive: true, isBackground: true };
+      await this.#identify(this.current, request).catch(() => {});
+    }
+  }
+
   #bind(
     member: Member,
     { cluster, predecessors, holder, cluster_version }: ClusterIdentity,
@@ -138,11 +198,11 @@ export class Cluster {
     if (!this.#id) this.holder = holder?.normalize();
     if (!this.#id || predecessors?.includes(this.#id)) {
       this.#id = cluster;
-      this.#verified.clear();
+      this.#version = undefined;
+      this.roster.isConnected = false;
     }
     if (cluster === this.#id) {
-      this.#verified.add(member);
-      this.version = cluster_version ?? 0;
+      if (cluster_version !== undefined) this.#version = Math.max(this.version, cluster_version);
       this.#isUnit = Boolean(holder);
       for (const [other, why] of this.#rejections)
         if (why instanceof ForeignEndpoint) this.#rejections.delete(other);

@@ -2,6 +2,7 @@ import { isIPv4 } from "node:net";
 import type { SecureContext } from "node:tls";
 import { type AccessFile, loadAccessFile } from "./access.js";
 import {
+  type Field,
   type TlsFiles,
   type TlsSource,
   followToken,
@@ -9,11 +10,12 @@ import {
   reloadingTls,
 } from "./credentials.js";
 import { warnIfUnprocessed, warnOfMisspellings } from "./environment.js";
-import { messageOf, usageError } from "./errors.js";
+import { messageOf, usageError, warnOnce } from "./errors.js";
 import { NAMESPACE_MAX, NAME_MAX, REQUEST_TIMEOUT_DEFAULT, WAIT_MAX } from "./limits.js";
 import { type Endpoint, Member } from "./member.js";
 import { checkKeys, checkRange, parseName } from "./options.js";
 import { Refreshed } from "./refreshed.js";
+import type { MemberSource } from "./roster.js";
 import { isSecret } from "./secrets.js";
 import type { Settings } from "./session.js";
 
@@ -126,37 +128,62 @@ function configureMembers(
   options: ConnectOptions,
   env: NodeJS.ProcessEnv,
   access?: AccessFile,
-): Member[] {
+): MemberSource {
   try {
     const list = options.endpoints ?? (env.TENURE_ENDPOINTS || undefined);
-    const endpoints = list === undefined ? defaultEndpoints(access) : parseEndpoints(String(list));
+    const field = list === undefined ? access?.endpoints : undefined;
+    const endpoints = field
+      ? endpointsIn(field.source, field.first)
+      : parseEndpoints(String(list ?? "127.0.0.1:7400"));
     const { certFile = env.TENURE_CERT, secureContext } = options;
     const hasCertificate = Boolean(certFile) && !secureContext;
     let token = loadToken(options.credential, env);
     if (access && !hasCertificate) token ??= followToken(access.token);
-    const exposed = endpoints.find(({ usesTls, host }) => !usesTls && !isLocal(host));
-    if (token && exposed) {
-      throw new Error(
-        `sending a token to another machine requires TLS: add https:// to ${exposed.host}`,
-      );
-    }
+    if (token) rejectExposed(endpoints);
     const tls = tlsSource(options, env, endpoints, access);
-    return endpoints.map(
-      (endpoint) => new Member(endpoint, token, endpoint.usesTls ? tls : undefined),
-    );
+    return {
+      endpoints,
+      updates: field && followEndpoints(field, endpoints),
+      create: (endpoint, isHolding) =>
+        new Member(endpoint, isHolding, token, endpoint.usesTls ? tls : undefined),
+    };
   } catch (error) {
     throw usageError(messageOf(error));
   }
 }
 
-function defaultEndpoints(access?: AccessFile): Endpoint[] {
-  if (!access) return parseEndpoints("127.0.0.1:7400");
+function rejectExposed(endpoints: Endpoint[]): void {
+  const exposed = endpoints.find(({ usesTls, host }) => !usesTls && !isLocal(host));
+  if (!exposed) return;
+  throw new Error(
+    `sending a token to another machine requires TLS: add https:// to ${exposed.host}`,
+  );
+}
+
+/** The source keeps its previous endpoints while the file is unusable. */
+function followEndpoints({ source, read }: Field, first: Endpoint[]): Refreshed<Endpoint[]> {
+  const schemes = new Set(first.map(({ usesTls }) => usesTls));
+  return new Refreshed(first, async () => {
+    const list = await read(); // The token's source warns of an unusable file.
+    try {
+      const endpoints = endpointsIn(source, list);
+      rejectExposed(endpoints);
+      if (endpoints.every(({ usesTls }) => schemes.has(usesTls))) return endpoints;
+      throw new Error(`${source} turns TLS on or off: restart the program to use it`);
+    } catch (error) {
+      warnOnce("TENURE_ENDPOINTS", `keeping the previous endpoints: ${messageOf(error)}`);
+      throw error;
+    }
+  });
+}
+
+function endpointsIn(source: string, list: string): Endpoint[] {
   try {
-    return parseEndpoints(access.endpoints.join(","));
+    return parseEndpoints(list);
   } catch {
     // The original error quotes the endpoint.
     throw new Error(
-      `${access.source}: "endpoints" has a malformed entry: ` +
+      `${source}: "endpoints" has a malformed entry: ` +
         "write HOST:PORT, or https://HOST:PORT for TLS",
     );
   }

@@ -8,7 +8,7 @@ import type net from "node:net";
 import { StringDecoder } from "node:string_decoder";
 import type { SecureContext } from "node:tls";
 import { now } from "./clock.js";
-import { BUFFER_MAX, IDLE_MAX, IDLE_TIMEOUT, TCP_PROBE_AFTER } from "./limits.js";
+import { BUFFER_MAX, IDLE_TIMEOUT, TCP_PROBE_AFTER } from "./limits.js";
 
 export type Headers = Record<string, string | number>;
 
@@ -16,6 +16,14 @@ export interface Response {
   status: number;
   /** The connection is busy until the caller has read this to its end, or aborts the request. */
   body: AsyncIterable<string>;
+}
+
+/** The pool of a connection. */
+export interface Owner {
+  heardAt: number;
+  /** Takes an idle connection, and returns how long it may stay idle. */
+  keep(connection: Connection): number;
+  remove(connection: Connection): void;
 }
 
 interface Head {
@@ -37,6 +45,11 @@ export function formatRequest(path: string, headers: Headers, body = ""): string
 export class Connection {
   /** When the connection last became idle. */
   idleSince = 0;
+  /** Whether a response has arrived, other than the 503 of a member that may be full. */
+  hasAnswered = false;
+  /** Whether the connection has carried more than background requests. */
+  hasServedCall = false;
+  #isIdle = false;
   /** Received, but not yet parsed. */
   #buffer: Buffer = Buffer.alloc(0);
   /** Resumes the parser. */
@@ -45,15 +58,14 @@ export class Connection {
   constructor(
     readonly socket: net.Socket,
     readonly secureContext: SecureContext | undefined,
-    /** Has this connection while it is idle. */
-    private readonly pool: Set<Connection>,
+    private readonly pool: Owner,
   ) {
     socket.setKeepAlive(true, TCP_PROBE_AFTER);
     socket.on("data", (data: Buffer) => this.#receive(data));
     socket.on("timeout", () => socket.destroy());
     socket.on("end", () => socket.destroy());
     socket.on("close", () => {
-      pool.delete(this);
+      pool.remove(this);
       this.#wake?.();
     });
   }
@@ -61,11 +73,13 @@ export class Connection {
   /** Keeps the connection for another request, or closes it. */
   rest(timeout = IDLE_TIMEOUT): void {
     const { socket, pool } = this;
-    if (timeout <= 0 || this.#buffer.length > 0 || pool.size >= IDLE_MAX) socket.destroy();
+    if (timeout <= 0 || this.#buffer.length > 0) socket.destroy();
     if (socket.destroyed) return;
     this.idleSince = now();
-    pool.add(this);
-    socket.unref().setTimeout(timeout).resume();
+    this.#isIdle = true;
+    const limit = Math.min(timeout, pool.keep(this));
+    if (limit > 0) socket.unref().setTimeout(limit).resume();
+    else socket.destroy();
   }
 
   /** Sends a formatted request. Until the response is complete, `signal` closes the connection. */
@@ -77,13 +91,13 @@ export class Connection {
     };
     const finish = (): void => {
       signal.removeEventListener("abort", abort);
-      if (!this.pool.has(this)) socket.destroy();
+      if (!this.#isIdle) socket.destroy();
     };
     signal.addEventListener("abort", abort);
-    this.pool.delete(this);
+    this.#isIdle = false;
     try {
       signal.throwIfAborted();
-      socket.ref().setTimeout(0).write(request);
+      socket.setTimeout(0).write(request);
       let head = await this.#readHead();
       while (head.status < 200) head = await this.#readHead();
       return { status: head.status, body: this.#readText(head, finish) };
@@ -95,7 +109,8 @@ export class Connection {
 
   #receive(data: Buffer): void {
     // Unrequested data, such as a proxy's 408, must not become the next request's response.
-    if (this.pool.has(this)) this.socket.destroy();
+    if (this.#isIdle) this.socket.destroy();
+    this.pool.heardAt = now();
     this.#buffer = Buffer.concat([this.#buffer, data]);
     if (this.#buffer.length > BUFFER_MAX) this.socket.pause();
     this.#wake?.();
@@ -122,7 +137,9 @@ export class Connection {
       const body = isChunked ? this.#readChunks() : this.#readBytes(Number(length ?? Infinity));
       const decoder = new StringDecoder();
       for await (const data of body) yield decoder.write(data);
-      this.rest(idleTimeoutOf(fields));
+      this.hasAnswered ||= status !== 503;
+      // A member soon closes a connection beyond its limit.
+      this.rest(this.hasAnswered ? idleTimeoutOf(fields) : 0);
     } finally {
       finish();
     }

@@ -5,7 +5,7 @@ import dns from "node:dns/promises";
 import { once } from "node:events";
 import net from "node:net";
 import type tls from "node:tls";
-import { settledWithin } from "./clock.js";
+import { afterRunning, settledWithin } from "./clock.js";
 import type { TlsSource } from "./credentials.js";
 import { CONNECT_TIMEOUT } from "./limits.js";
 import { Refreshed } from "./refreshed.js";
@@ -42,9 +42,11 @@ export class Dialer {
   }
 
   /** Returns the first connection that any address accepts. */
-  async dial(): Promise<{ socket: net.Socket; secureContext?: tls.SecureContext }> {
-    using scope = new Scope();
-    using timer = scope.limit(CONNECT_TIMEOUT);
+  async dial(
+    signal: AbortSignal,
+  ): Promise<{ socket: net.Socket; secureContext?: tls.SecureContext }> {
+    using scope = new Scope(signal);
+    using timer = afterRunning(CONNECT_TIMEOUT, () => scope.abort());
     const [secureContext, addresses] = await Promise.all([
       this.tlsSource?.get(),
       this.#resolve(scope.signal),

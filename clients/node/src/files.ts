@@ -4,9 +4,8 @@ import { once } from "node:events";
 import { constants, readFileSync, statSync } from "node:fs";
 import { readFile, stat } from "node:fs/promises";
 import { Worker } from "node:worker_threads";
-import { now, sleepUntil } from "./clock.js";
+import { afterRunning } from "./clock.js";
 import { POOL_WAIT } from "./limits.js";
-import { Scope } from "./scope.js";
 
 export interface FileCopy {
   path: string;
@@ -31,15 +30,17 @@ export function readNow(path: string): FileCopy {
   return { path, data: readFileSync(path), mode: statSync(path).mode };
 }
 
-/** Reads on the threads of libuv. If that is slow, a new thread reads the files too. */
-export async function readLater(paths: string[]): Promise<FileCopy[]> {
-  using scope = new Scope();
+/** Reads on the threads of libuv. If they are occupied, a new thread reads the files too. */
+export function readLater(paths: string[]): Promise<FileCopy[]> {
   const pooled = Promise.all(paths.map(readInPool));
-  const fallback = sleepUntil(now() + POOL_WAIT, scope.signal).then(async (isSlow) => {
-    const worker = isSlow && startWorker(paths);
-    return worker ? ((await once(worker, "message"))[0] as FileCopy[]) : pooled;
-  });
-  return await Promise.race([pooled, fallback]);
+  let timer: Disposable;
+  const fallback = new Promise<void>((resolve) => (timer = afterRunning(POOL_WAIT, resolve))).then(
+    async () => {
+      const worker = startWorker(paths);
+      return worker ? ((await once(worker, "message"))[0] as FileCopy[]) : pooled;
+    },
+  );
+  return Promise.race([pooled, fallback]).finally(() => timer[Symbol.dispose]());
 }
 
 async function readInPool(path: string): Promise<FileCopy> {

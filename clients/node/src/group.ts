@@ -103,7 +103,8 @@ async function lockInOrder(
   try {
     for (const name of names) {
       using scope = new Scope(terms.signal, ...keepers.map((keeper) => keeper.scope.signal));
-      keepers.push(await lock(session, name, { ...terms, signal: scope.signal }));
+      const isUnderway = keepers.length > 0;
+      keepers.push(await lock(session, name, { ...terms, isUnderway, signal: scope.signal }));
     }
     isComplete = !keepers.some((keeper) => keeper.isEnding);
   } catch (error) {

@@ -79,7 +79,7 @@ export async function prepare(
 
 async function lockName(session: Session, terms: Terms, { name, key }: Plan): Promise<Keeper> {
   try {
-    return await lock(session, name, terms);
+    return await lock(session, name, { ...terms, isUnderway: true });
   } catch (error) {
     if (!isDone(problemOf(error))) throw error;
     throw withContext(

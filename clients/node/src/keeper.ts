@@ -63,6 +63,7 @@ export class Keeper {
     this.scope.checkOnRead(() => this.check());
     this.ending.checkOnRead(() => this.check());
     if (claimant.terms.slots) claimant.session.heldSlots.set(this.grant.name, this.grant.token);
+    claimant.session.cluster.roster.holds += 1;
     void claimant.session.track(this.#keepAlive());
   }
 
@@ -215,6 +216,7 @@ export class Keeper {
     }
     const { name, token } = this.grant;
     const { session, terms } = this.claimant;
+    session.cluster.roster.holds -= 1;
     if (session.heldSlots.get(name) === token) session.heldSlots.delete(name);
     const requested = terms.slots ? name.slice(0, name.lastIndexOf("/")) : name;
     if (mayHaveStray) await this.claimant.releaseStrayGrant(requested);

@@ -14,6 +14,8 @@ export const REPORTS_VERSION = 6;
 export const SCHEDULES_VERSION = 10;
 /** The first cluster version that grants a free lease to an acquire without a confirmation. */
 export const DIRECT_VERSION = 11;
+/** The newest cluster version that changes what this client does. */
+export const NEWEST_VERSION = DIRECT_VERSION;
 export const SLOTS_MAX = 1024;
 export const GROUP_MAX = 16;
 /** In bytes. */
@@ -44,7 +46,24 @@ export const STALE_AFTER = 8_000;
 /** The silence before a TCP keepalive probe. */
 export const TCP_PROBE_AFTER = 15_000;
 /** The most idle connections to one member. */
-export const IDLE_MAX = 64;
+export const IDLE_MAX = 1_024;
+/** Idle connections beyond this number close after `SURPLUS_TIMEOUT`. */
+export const IDLE_KEPT = 64;
+export const SURPLUS_TIMEOUT = 5_000;
+/** The most dials to one member at a time. */
+export const DIALS_MAX = 4;
+/** How long a hello may be unanswered before the next endpoint gets one too. */
+export const HEAD_START = 500;
+/** Calls share a hello that is younger than this. */
+export const HELLO_SHARED = 250;
+/** How long an acquire waits for its response before the client probes the member. */
+export const PROBE_AFTER = 500;
+/** A client without a member reads its endpoints again if the last read is this old. */
+export const ENDPOINTS_AGE_MAX = 100;
+/** How often the client asks for the cluster version while that is below `NEWEST_VERSION`. */
+export const VERSION_INTERVAL = 30_000;
+/** The same, while the member does not know the version yet. */
+export const FIRST_VERSION_INTERVAL = 1_000;
 /** A connection stops reading above this many unparsed bytes. This also limits a response's head. */
 export const BUFFER_MAX = 65_536;
 export const PATIENCE_MAX = 2_000;
@@ -113,7 +132,7 @@ export const COOLDOWN_RETRY_MAX = 1_000;
 export const REMEMBER_DEFAULT = 30 * DAY;
 /** The lower bound of that default for `onceEach`. */
 export const REMEMBER_EACH_MIN = 3_600_000;
-/** How long `schedule` repeats a request with one reading of the wall clock. */
+/** How long `schedule` waits for a plan. A later response would rest on an old wall clock. */
 export const SCHEDULE_AGE_MAX = 30_000;
 /** The pause of `schedule` after that request has failed. */
 export const SCHEDULE_PAUSE = 1_000;

@@ -1,12 +1,11 @@
 import type net from "node:net";
 import type { SecureContext } from "node:tls";
-import { now } from "./clock.js";
-import { Connection, type Headers, type Response, formatRequest } from "./connection.js";
+import { type Headers, type Response, formatRequest } from "./connection.js";
+import { ConnectionPool, type Demand } from "./connections.js";
 import type { TlsSource, TokenSource } from "./credentials.js";
 import { Dialer } from "./dial.js";
 import { UnavailableError, errorFor, problemOf } from "./errors.js";
-import { HEARTBEAT_INTERVAL, RESPONSE_MAX, STALE_AFTER, TOKEN_AGE_MAX } from "./limits.js";
-import { Scope } from "./scope.js";
+import { HEARTBEAT_INTERVAL, RESPONSE_MAX, TOKEN_AGE_MAX } from "./limits.js";
 import { type Schemas, decode, encode } from "./wire.js";
 
 export interface Endpoint {
@@ -29,20 +28,25 @@ export interface Remote {
 /** The member has refused a credential whose file now has another one. A retry needs no pause. */
 export class OutdatedCredential extends UnavailableError {}
 
-interface HttpRequest {
+export interface Message {
   path: string;
   /** Absent for a GET. */
   body?: object;
+  /** How long the member may delay an extend. */
+  delayMax?: number;
+}
+
+interface HttpRequest extends Demand {
+  /** Called just before the first byte is sent, so that the times in the message are current. */
+  compose: (socket: net.Socket) => Message;
+  /** A hello can outlive its callers, so it does not keep the process alive. */
+  isHello?: boolean;
   clusterId?: string;
   signal: AbortSignal;
   remote: Remote;
-  /** The request may use a stale connection. */
-  isKeepAlive?: boolean;
-  /** How long the member may delay an extend. */
-  delayMax?: number;
-  /** Called before the first byte is sent. */
-  onConnection?: (socket: net.Socket) => void;
 }
+
+export type HelloRequest = Omit<HttpRequest, "compose" | "priority">;
 
 export type ClusterIdentity = Pick<
   Schemas["Welcome"],
@@ -52,23 +56,29 @@ export type ClusterIdentity = Pick<
 /** Sends HTTP requests to one endpoint. It throws a TenureError only for an error response. */
 export class Member {
   readonly dialer: Dialer;
-  /** The idle connections, oldest first. */
-  readonly #idle = new Set<Connection>();
+  readonly pool: ConnectionPool;
   readonly #token: TokenSource | undefined;
 
   constructor(
     readonly endpoint: Endpoint,
+    isHolding: () => boolean,
     token?: TokenSource,
     private readonly tls?: TlsSource,
   ) {
     this.#token = token;
     this.dialer = new Dialer(endpoint.host, endpoint.port, tls);
+    this.pool = new ConnectionPool(async (signal) => {
+      await token?.get();
+      signal.throwIfAborted();
+      return this.dialer.dial(signal);
+    }, isHolding);
   }
 
-  /** Returns the body of a successful response. */
-  async open(request: HttpRequest): Promise<AsyncIterable<string>> {
-    const { status, body } = await this.#send(request);
-    if (status === 200 || (status === 204 && request.path === "/v1/report")) return body;
+  /** Returns a successful response. */
+  async open(request: HttpRequest): Promise<Response & { path: string }> {
+    const response = await this.#send(request);
+    const { status, body, path } = response;
+    if (status === 200 || (status === 204 && path === "/v1/report")) return response;
     const failure = await readText(body)
       .then(decodeFailure)
       .catch(() => undefined);
@@ -77,30 +87,33 @@ export class Member {
         `HTTP status ${status} without a Tenure error: check the port, scheme and path`,
       );
     }
+    if (failure.error.code === "overloaded") this.pool.noteFull();
     throw status === 421
       ? new UnavailableError("another cluster has taken over the address")
       : errorFor(failure.error);
   }
 
   async exchange<T>(request: HttpRequest): Promise<T> {
-    const text = await readText(await this.open(request));
-    if (request.path === "/v1/report" && !text) return {} as T;
+    const response = await this.open(request);
+    const text = await readText(response.body);
+    if (response.path === "/v1/report" && !text) return {} as T;
     const body = decodeFailure(text);
     // After a heartbeat, an error has status 200 too.
-    if (request.path === "/v1/acquire" && typeof body?.error?.code === "string")
+    if (response.path === "/v1/acquire" && typeof body?.error?.code === "string")
       throw errorFor(body.error);
     return body as T;
   }
 
-  async hello(timeoutMs: number, signal: AbortSignal, remote: Remote): Promise<ClusterIdentity> {
-    using scope = new Scope(signal);
-    using timer = scope.limit(timeoutMs);
+  async hello(request: HelloRequest): Promise<ClusterIdentity> {
+    // An extend may be waiting for this response.
+    const get = (path: string): Promise<ClusterIdentity> =>
+      this.exchange({ ...request, priority: "extend", isHello: true, compose: () => ({ path }) });
     try {
-      return await this.exchange({ path: "/v1/hello", signal: scope.signal, remote });
+      return await get("/v1/hello");
     } catch (error) {
       if (problemOf(error)?.code !== "not_found") throw error;
       // Servers without this path report their cluster in the list of members.
-      return await this.exchange({ path: "/v1/members?stale=true", signal: scope.signal, remote });
+      return await get("/v1/members?stale=true");
     }
   }
 
@@ -111,32 +124,34 @@ export class Member {
   async recheck(error: unknown, used: Remote): Promise<unknown> {
     if (problemOf(error)?.code !== "unauthenticated") return error;
     const [token, secureContext] = await Promise.all([this.#token?.reload(), this.tls?.reload()]);
-    if (secureContext !== used.secureContext) this.closeIdleConnections();
+    if (secureContext !== used.secureContext) this.pool.closeIdle();
     else if (token === used.token) return error;
     return new OutdatedCredential("the credential was replaced during the request");
   }
 
-  /** Closes the connections that have been idle since `instant` or earlier; by default, all. */
-  closeIdleConnections(instant = Infinity): void {
-    for (const { idleSince, socket } of this.#idle) if (idleSince <= instant) socket.destroy();
-  }
-
-  async #send(request: HttpRequest): Promise<Response> {
+  async #send(request: HttpRequest): Promise<Response & { path: string }> {
     const { signal, remote } = request;
     remote.address = undefined;
-    remote.token = await this.#token?.get(this.#idle.size > 0 ? TOKEN_AGE_MAX : 0);
-    signal.throwIfAborted();
-    const message = this.#format(request, remote.token);
-    if (!request.isKeepAlive) this.closeIdleConnections(now() - STALE_AFTER);
-    const idle = [...this.#idle].findLast(({ socket }) => !socket.destroyed);
-    const connection = idle ?? (await this.#connect(signal));
+    await this.#token?.get(TOKEN_AGE_MAX);
+    const connection = await this.pool.take(request, signal);
+    let message: Message;
+    let text: string;
+    try {
+      signal.throwIfAborted();
+      remote.token = this.#token?.latest;
+      message = request.compose(connection.socket);
+      text = this.#format(message, request.clusterId, remote.token);
+    } catch (error) {
+      connection.socket.destroy();
+      throw error;
+    }
     remote.address = connection.socket.remoteAddress;
     remote.secureContext = connection.secureContext;
-    request.onConnection?.(connection.socket);
-    return connection.send(message, signal);
+    if (!request.isHello) connection.socket.ref();
+    return { ...(await connection.send(text, signal)), path: message.path };
   }
 
-  #format({ path, body, clusterId, delayMax }: HttpRequest, token: string | undefined): string {
+  #format({ path, body, delayMax }: Message, clusterId?: string, token?: string): string {
     const { host, port, prefix } = this.endpoint;
     const headers: Headers = {
       host: (host.includes(":") ? `[${host}]` : host) + (port === 80 ? "" : `:${port}`),
@@ -149,22 +164,6 @@ export class Member {
     // Another cluster may have taken over the address since the previous connection.
     if (clusterId) headers["tenure-cluster"] = clusterId;
     return formatRequest(prefix + path, headers, body && encode(body));
-  }
-
-  /** If `signal` aborts, a slow handshake continues, so that a later attempt can use it. */
-  #connect(signal: AbortSignal): Promise<Connection> {
-    return new Promise((resolve, reject) => {
-      const abort = (): void => reject(new Error("no response in time"));
-      signal.addEventListener("abort", abort);
-      void this.dialer
-        .dial()
-        .then(({ socket, secureContext }) => {
-          const connection = new Connection(socket, secureContext, this.#idle);
-          if (signal.aborted) connection.rest();
-          resolve(connection);
-        }, reject)
-        .finally(() => signal.removeEventListener("abort", abort));
-    });
   }
 }
 

@@ -3,7 +3,7 @@ import { errorFor, isDone, problemOf, usageError } from "./errors.js";
 import { execute, jobSignal, superviseJob } from "./execution.js";
 import type { Keeper } from "./keeper.js";
 import type { Work } from "./lease.js";
-import { COOLDOWNS_VERSION, COOLDOWN_FLOOR, PERIOD_MAX } from "./limits.js";
+import { COOLDOWNS_VERSION, COOLDOWN_FLOOR, PERIOD_MAX, SCHEDULES_VERSION } from "./limits.js";
 import { lock } from "./lock.js";
 import {
   type JobOptions,
@@ -133,7 +133,11 @@ export async function requireVersion(
   session: Session,
   terms: Terms,
   version = COOLDOWNS_VERSION,
-): Promise<Schemas["Welcome"]> {
+): Promise<Pick<Schemas["Welcome"], "cluster_version" | "cluster_version_max">> {
+  const { cluster } = session;
+  // The version never falls, and no later one changes what a job does.
+  if (cluster.isConnected && cluster.version >= Math.max(version, SCHEDULES_VERSION))
+    return { cluster_version: cluster.version };
   using scope = session.scope(terms.signal);
   const deadline = Math.max(session.deadline(), terms.waitEnd);
   try {

@@ -70,6 +70,8 @@ export interface Terms extends LockOptions, JobOptions {
   restartAfterMs?: number;
   /** The call is a campaign. */
   standby?: boolean;
+  /** The caller holds another lease while it waits, so this call goes before those that begin. */
+  isUnderway?: boolean;
 }
 
 /** `extra` lists the valid options besides those of `LeaseOptions`. */

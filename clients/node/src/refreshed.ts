@@ -26,6 +26,11 @@ export class Refreshed<T> {
     return new Refreshed(value, () => Promise.resolve(value));
   }
 
+  /** The last good value. */
+  get latest(): T | undefined {
+    return this.#value;
+  }
+
   /** Loads the value if it is `ageMax` old. Waits only briefly, unless there is no earlier one. */
   async get(ageMax = 0): Promise<T> {
     if (this.#value && now() - this.#loadedAt < ageMax) return this.#value;

@@ -1,7 +1,16 @@
 // Runs a job on a schedule. The cluster computes the times, so this file has no calendar code.
 
 import { now, sleepUntil } from "./clock.js";
-import { LeaseLostError, TimedOutError, messageOf, traceOf, usageError, warn } from "./errors.js";
+import {
+  LeaseLostError,
+  TimedOutError,
+  isTransient,
+  messageOf,
+  problemOf,
+  traceOf,
+  usageError,
+  warn,
+} from "./errors.js";
 import type { Lease } from "./lease.js";
 import { PERIOD_MAX, SCHEDULES_VERSION, SCHEDULE_AGE_MAX, SCHEDULE_PAUSE } from "./limits.js";
 import { isAbort } from "./lock.js";
@@ -79,26 +88,37 @@ export class Scheduler {
   async #step(signal: AbortSignal): Promise<void> {
     const { session, name } = this;
     const { cron, zone, catchUpMs } = this.options;
-    // This read waits through an outage. The next one cannot, because its now_ms would grow old.
+    // This call waits through an outage, so that the schedules share one warning.
     await requireVersion(session, { ...this.#terms, signal }, SCHEDULES_VERSION);
-    const path = withQuery("/v1/schedule", {
-      namespace: session.namespace,
-      name,
-      cron,
-      zone,
-      repeat: "true",
-      now_ms: Date.now(),
-      started_ms: this.#startedMs,
-      after_ms: this.#afterMs,
-      catch_up_ms: catchUpMs && Math.round(catchUpMs),
-    });
-    const askedAt = now();
-    const timing = { deadline: askedAt + SCHEDULE_AGE_MAX, isWaiting: true };
-    const step = await session.read<Step>(path, signal, timing);
+    let askedAt: number | undefined;
+    const path = (): string => {
+      askedAt ??= now();
+      return withQuery("/v1/schedule", {
+        namespace: session.namespace,
+        name,
+        cron,
+        zone,
+        repeat: "true",
+        now_ms: Date.now(),
+        started_ms: this.#startedMs,
+        after_ms: this.#afterMs,
+        catch_up_ms: catchUpMs && Math.round(catchUpMs),
+      });
+    };
+    const deadline = now() + SCHEDULE_AGE_MAX;
+    let step: Step;
+    try {
+      step = await session.read(path, signal, { deadline, isWaiting: true, priority: "wait" });
+    } catch (error) {
+      // The read has only queued behind other jobs, or the next step waits for the cluster.
+      const isQuiet = askedAt === undefined || !session.cluster.isConnected;
+      if (isQuiet && isTransient(error) && !problemOf(error)) return;
+      throw error;
+    }
     this.#afterMs = step.after_ms;
     for (const warning of step.warnings) warn("TENURE_SCHEDULE", warning);
     if (step.due) await this.#runDue(step, signal);
-    else await sleepUntil(askedAt + step.wait_ms, signal);
+    else await sleepUntil(askedAt! + step.wait_ms, signal);
   }
 
   /** Tries the due occurrence once. Rejects only if `schedule` must end. */

@@ -1,33 +1,8 @@
 import { setMaxListeners } from "node:events";
+import { onAbort } from "./abort.js";
 import { timers } from "./clock.js";
 
 const DISPOSED = new Error("the operation has ended");
-
-/** The callbacks of `onAbort`. A signal has the listener `runCallbacks` while its set is not empty. */
-const callbacks = new WeakMap<AbortSignal, Set<() => void>>();
-
-function runCallbacks(this: AbortSignal): void {
-  for (const callback of callbacks.get(this) ?? []) callback();
-}
-
-/**
- * Calls `callback` when `signal` aborts, unless the result is disposed first. Thousands of calls can
- * share a signal, and `addEventListener` would scan all their listeners each time.
- */
-export function onAbort(signal: AbortSignal, callback: () => void): Disposable {
-  const set = callbacks.get(signal) ?? new Set();
-  if (set.size === 0) {
-    callbacks.set(signal, set);
-    signal.addEventListener("abort", runCallbacks);
-  }
-  set.add(callback);
-  return {
-    [Symbol.dispose]: () => {
-      set.delete(callback);
-      if (set.size === 0) signal.removeEventListener("abort", runCallbacks);
-    },
-  };
-}
 
 /**
  * An AbortController that also aborts with any of its parents, and on disposal. Unlike

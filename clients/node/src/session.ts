@@ -8,15 +8,15 @@ import { isSupervised } from "./enclosure.js";
 import { UsageError } from "./errors.js";
 import { Janitor } from "./janitor.js";
 import { CLOSE_WAIT, NESTED_REJECTION_WAIT } from "./limits.js";
-import type { Member } from "./member.js";
 import type { CallOptions } from "./options.js";
+import { type MemberSource, Roster } from "./roster.js";
 import { Scope } from "./scope.js";
 import { ShutdownBudget } from "./shutdown.js";
 import { type LeaseState, type Schemas, withQuery } from "./wire.js";
 
 /** The checked configuration of a client. */
 export interface Settings {
-  members: Member[];
+  members: MemberSource;
   /** The endpoints come from the environment or the default, and not from the program. */
   isImplicit: boolean;
   /** The namespace, unless the program has named it. */
@@ -28,7 +28,7 @@ export interface Settings {
   timeoutMs: number;
 }
 
-type ReadOptions = Partial<Pick<Request, "deadline" | "isWaiting">>;
+type ReadOptions = Partial<Pick<Request, "deadline" | "isWaiting" | "priority">>;
 
 /** The state that the calls and leases of one client share. */
 export class Session {
@@ -54,7 +54,11 @@ export class Session {
   #closed: Promise<void> | undefined;
 
   constructor(readonly settings: Settings) {
-    this.cluster = new Cluster(settings.members, settings.isImplicit, settings.implicitNamespace);
+    this.cluster = new Cluster(
+      new Roster(settings.members),
+      settings.isImplicit,
+      settings.implicitNamespace,
+    );
     this.namespace = settings.namespace;
     this.janitor = new Janitor(this.cluster, this.open.signal, this.cleanup.signal);
     this.shutdownBudget = new ShutdownBudget(settings.timeoutMs);
@@ -71,7 +75,12 @@ export class Session {
 
   /** Resolves once a member has responded. */
   async connect(): Promise<this> {
-    await new Call(this.cluster, { deadline: this.deadline() }).run(this.open.signal);
+    try {
+      await new Call(this.cluster, { deadline: this.deadline() }).run(this.open.signal);
+    } catch (error) {
+      this.cluster.close();
+      throw error;
+    }
     return this;
   }
 
@@ -124,7 +133,11 @@ export class Session {
     return call.finally(() => this.#supervised.delete(call));
   }
 
-  async read<T>(path: string, signal: AbortSignal, options?: ReadOptions): Promise<T> {
+  async read<T>(
+    path: string | (() => string),
+    signal: AbortSignal,
+    options?: ReadOptions,
+  ): Promise<T> {
     const call = new Call(this.cluster, { read: path, deadline: this.deadline(), ...options });
     return (await call.run<T>(signal)).response;
   }
@@ -167,7 +180,7 @@ export class Session {
     while (this.#tasks.size > 0) await Promise.allSettled(this.#tasks);
     // A work that ends later sends no release, whose retries could keep the process alive.
     this.cleanup.abort(this.closing.signal.reason);
-    for (const member of this.cluster.members) member.closeIdleConnections();
+    this.cluster.close();
   }
 
   /**

@@ -12,6 +12,7 @@ import { Client } from "./client.js";
 import { type ConnectOptions, configure, parseEndpoints } from "./config.js";
 import { UsageError } from "./errors.js";
 import { testServers } from "./isolation.js";
+import { isContent } from "./secrets.js";
 import { Session } from "./session.js";
 
 export { FakeLease } from "./fake.js";
@@ -164,6 +165,7 @@ function packagedServer(): string | undefined {
 }
 
 async function launch(binary: string): Promise<ServerHandle> {
+  if (isContent(binary)) throw new UsageError("TENURE_BIN must be the path of a program");
   const child = spawn(binary, ["test-server"]);
   let log = "";
   child.stderr.on("data", (chunk: Buffer) => (log = (log + chunk.toString()).slice(-2000)));

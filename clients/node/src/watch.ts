@@ -18,7 +18,7 @@ import {
   SILENT_STREAMS_MAX,
   WATCH_FAILURES_QUIET,
 } from "./limits.js";
-import { type Member, OutdatedCredential, type Remote } from "./member.js";
+import { type Member, type Message, OutdatedCredential, type Remote } from "./member.js";
 import { type CallOptions, checkKeys } from "./options.js";
 import { Scope } from "./scope.js";
 import type { Session } from "./session.js";
@@ -91,7 +91,8 @@ export async function* watch(
       if ((await member.recheck(error, remote)) instanceof OutdatedCredential) continue;
       if (refusalOf(error) || isPassive) throw error;
       cluster.record(member, error);
-      cluster.avoid(member, remote);
+      // A full member's open connections are good, and the extends depend on them.
+      cluster.avoid(member, problemOf(error)?.code === "overloaded" ? {} : remote);
       const otherCluster = cluster.otherCluster();
       if (otherCluster) throw otherCluster;
       const { text } = member.endpoint;
@@ -125,19 +126,23 @@ async function* stream(
   signal: AbortSignal,
 ): AsyncGenerator<LeaseEvent | "begun" | "data"> {
   using scope = new Scope(signal);
+  const rethrow = (error: unknown): never => {
+    throw scope.signal.aborted && !signal.aborted ? SILENT : error;
+  };
   const within = async <T>(ms: number, step: Promise<T>): Promise<T> => {
     using timer = scope.limit(ms);
-    try {
-      return await step;
-    } catch (error) {
-      throw scope.signal.aborted && !signal.aborted ? SILENT : error;
-    }
+    return await step.catch(rethrow);
   };
   const clusterId = await cluster.verify(member, signal, remote);
-  const body = await within(
-    patience,
-    member.open({ path, clusterId, signal: scope.signal, remote }),
-  );
+  let timer: Disposable | undefined;
+  const compose = (): Message => {
+    timer = scope.limit(patience); // The wait for a connection is no silence of the stream.
+    return { path };
+  };
+  const { body } = await member
+    .open({ compose, clusterId, signal: scope.signal, remote, priority: "wait", isLong: true })
+    .catch(rethrow)
+    .finally(() => timer?.[Symbol.dispose]());
   yield "begun";
   const chunks = body[Symbol.asyncIterator]();
   let kind = "";

@@ -79,6 +79,21 @@ describe("the process", { timeout: 3 * PATIENCE }, () => {
     await until(async () => (await client.get("a")).name === `Bearer ${token}`);
   });
 
+  it("a busy event loop starts no thread", async (context) => {
+    const file = (process.env.TENURE_TOKEN_FILE = `${shared.folder}/busy-token`);
+    context.after(() => delete process.env.TENURE_TOKEN_FILE);
+    fs.writeFileSync(file, "tenure-token-1", { mode: 0o600 });
+    const port = await fakeMember(context, (_, response) => response.end("{}"));
+    const onWorker = context.mock.fn();
+    process.on("worker", onWorker);
+    context.after(() => process.off("worker", onWorker));
+    const block = (): unknown => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 150);
+    using busy = setInterval(block);
+    await using client = open({ endpoints: `127.0.0.1:${port}`, requestTimeoutMs: PATIENCE });
+    await client.get("a");
+    assert.equal(onWorker.mock.callCount(), 0);
+  });
+
   it("only a variable that resembles Tenure's is reported", async (context) => {
     const { mock } = context.mock.method(process, "emitWarning", () => {});
     const misspelled = ["TENUER_TOKEN", "TENUR_TOKEN", "tenure_tokn"];

@@ -1,0 +1,36 @@
+/** The callbacks of `onAbort`. A signal has the listener `runCallbacks` while its set is not empty. */
+const callbacks = new WeakMap<AbortSignal, Set<() => void>>();
+
+function runCallbacks(this: AbortSignal): void {
+  for (const callback of callbacks.get(this) ?? []) callback();
+}
+
+/**
+ * Calls `callback` when `signal` aborts, unless the result is disposed first. Thousands of calls can
+ * share a signal, and `addEventListener` would scan all their listeners each time.
+ */
+export function onAbort(signal: AbortSignal, callback: () => void): Disposable {
+  const set = callbacks.get(signal) ?? new Set();
+  if (set.size === 0) {
+    callbacks.set(signal, set);
+    signal.addEventListener("abort", runCallbacks);
+  }
+  set.add(callback);
+  return {
+    [Symbol.dispose]: () => {
+      set.delete(callback);
+      if (set.size === 0) signal.removeEventListener("abort", runCallbacks);
+    },
+  };
+}
+
+/** Has the outcome of `step`, or rejects when `signal` aborts. The step then continues. */
+export async function untilAborted<T>(step: Promise<T>, signal: AbortSignal): Promise<T> {
+  signal.throwIfAborted();
+  let fail: (error: unknown) => void;
+  using listener = onAbort(signal, () => fail(signal.reason));
+  return await new Promise((resolve, reject) => {
+    fail = reject;
+    step.then(resolve, reject);
+  });
+}

@@ -1,0 +1,191 @@
+// The connections to one member, and the requests that wait for one.
+//
+// A handshake costs as much as many requests. So only a few dials run at a time, and a request takes
+// the first connection that is free. The connections have no limit, because waiting acquires would
+// then block the releases that they wait for.
+
+import { onAbort } from "./abort.js";
+import { now, timers } from "./clock.js";
+import { Connection, type Owner } from "./connection.js";
+import type { Dialer } from "./dial.js";
+import { DIALS_MAX, IDLE_KEPT, IDLE_MAX, STALE_AFTER, SURPLUS_TIMEOUT } from "./limits.js";
+import { Scope } from "./scope.js";
+
+/**
+ * The order in which requests get a connection. Calls that have begun finish before others begin, or
+ * else a burst would take more leases than it can extend.
+ */
+const PRIORITIES = ["extend", "release", "short", "wait"] as const;
+export type Priority = (typeof PRIORITIES)[number];
+
+/** What a request needs of its connection. */
+export interface Demand {
+  priority: Priority;
+  /** The request can occupy its connection for any time. */
+  isLong?: boolean;
+  /** The request may use a stale connection. */
+  isKeepAlive?: boolean;
+  /** No caller waits for the request, so a connection that it opens is not kept for long. */
+  isBackground?: boolean;
+}
+
+interface Waiter {
+  demand: Demand;
+  resolve: (connection: Connection) => void;
+  reject: (error: unknown) => void;
+}
+
+export class ConnectionPool implements Owner {
+  /** When any connection last received data. */
+  heardAt = -Infinity;
+  /** How long the latest successful dial took. */
+  dialMs = 0;
+  /** Oldest first. */
+  readonly #idle: Connection[] = [];
+  /** Two queues for each priority. Long requests have the second, because they skip the spare. */
+  readonly #queues = PRIORITIES.flatMap(() => [new Set<Waiter>(), new Set<Waiter>()]);
+  /** The dials in progress: at most `DIALS_MAX`. */
+  #dials = 0;
+  /** A connection is suspect if it has been idle since this failure. */
+  #failedAt = -Infinity;
+  /** When the member last responded that it is overloaded. */
+  #fullAt = -Infinity;
+  #isDispatchDue = false;
+  readonly #open = new Scope();
+
+  constructor(
+    private readonly dial: Dialer["dial"],
+    /** Whether the client holds a lease. */
+    private readonly isHolding: () => boolean,
+  ) {}
+
+  /** If `signal` aborts, a slow handshake continues, so that a later request can use it. */
+  async take(demand: Demand, signal: AbortSignal): Promise<Connection> {
+    signal.throwIfAborted();
+    const queue = this.#queues[2 * PRIORITIES.indexOf(demand.priority) + (demand.isLong ? 1 : 0)]!;
+    let waiter: Waiter;
+    using listener = onAbort(signal, () => {
+      queue.delete(waiter);
+      waiter.reject(new Error("no response in time"));
+    });
+    return await new Promise((resolve, reject) => {
+      waiter = { demand, resolve, reject };
+      queue.add(waiter);
+      this.#dispatch();
+    });
+  }
+
+  keep(connection: Connection): number {
+    if (this.#open.signal.aborted || this.#idle.length >= IDLE_MAX) return 0;
+    this.#idle.push(connection);
+    // The caller first acts on its response. It may now hold a lease, or have an urgent request.
+    if (!this.#isDispatchDue && this.#waiting > 0) {
+      this.#isDispatchDue = true;
+      timers.setImmediate(() => this.#dispatch());
+    }
+    const isNeeded = connection.hasServedCall || (connection.hasAnswered && this.isHolding());
+    return isNeeded && this.#idle.length <= IDLE_KEPT ? Infinity : SURPLUS_TIMEOUT;
+  }
+
+  remove(connection: Connection): void {
+    const index = this.#idle.lastIndexOf(connection);
+    if (index >= 0) this.#idle.splice(index, 1);
+  }
+
+  /** Notes that a connection has failed or timed out, so the idle ones may be dead too. */
+  noteFailure(): void {
+    this.#failedAt = now();
+  }
+
+  /** Notes that the member may have no room for another connection. */
+  noteFull(): void {
+    this.#fullAt = now();
+  }
+
+  closeIdle(): void {
+    for (const { socket } of this.#idle.splice(0)) socket.destroy();
+  }
+
+  /** Ends the dials and the waits. Requests that were sent continue. */
+  close(): void {
+    this.#open.abort();
+    this.closeIdle();
+    this.#dispatch();
+  }
+
+  get #waiting(): number {
+    return this.#queues.reduce((sum, queue) => sum + queue.size, 0);
+  }
+
+  #dispatch(): void {
+    this.#isDispatchDue = false;
+    if (this.#open.signal.aborted) return this.#reject(new Error("the endpoint is no longer used"));
+    for (const queue of this.#queues) {
+      for (const waiter of queue) {
+        const connection = this.#choose(waiter.demand);
+        if (!connection) break;
+        this.remove(connection);
+        queue.delete(waiter);
+        if (!waiter.demand.isBackground) connection.hasServedCall = true;
+        waiter.resolve(connection);
+      }
+    }
+    while (this.#dials < Math.min(this.#waiting, DIALS_MAX)) void this.#add();
+  }
+
+  #choose({ priority, isLong, isKeepAlive }: Demand): Connection | undefined {
+    if (this.#idle.length === 0) return undefined;
+    const staleBefore = now() - STALE_AFTER;
+    // A holder keeps a connection for its extends. Only one that has answered is certain to be
+    // within the member's limit.
+    const spare = this.isHolding() ? this.#newest((one) => one.hasAnswered) : undefined;
+    if (!isKeepAlive) this.#closeStale(staleBefore, spare);
+    const isUrgent = priority === "extend" || priority === "release";
+    if (isUrgent && spare && this.#fullAt > Math.max(staleBefore, this.#failedAt)) return spare;
+    // A suspect connection is worth its risk only in a burst, and only with a timeout.
+    const maySuspect = this.#dials === DIALS_MAX && priority !== "extend" && !isLong;
+    return this.#newest(
+      (one) =>
+        (!isLong || one !== spare) &&
+        (isKeepAlive || one.idleSince > staleBefore) &&
+        (maySuspect || one.idleSince > this.#failedAt),
+    );
+  }
+
+  #newest(fits: (connection: Connection) => boolean): Connection | undefined {
+    return this.#idle.findLast((one) => !one.socket.destroyed && fits(one));
+  }
+
+  #closeStale(instant: number, spare: Connection | undefined): void {
+    for (const connection of this.#idle) {
+      if (connection.idleSince > instant) break;
+      if (connection !== spare) connection.socket.destroy();
+    }
+  }
+
+  async #add(): Promise<void> {
+    const start = now();
+    this.#dials += 1;
+    try {
+      const { socket, secureContext } = await this.dial(this.#open.signal);
+      this.dialMs = now() - start;
+      new Connection(socket, secureContext, this).rest();
+    } catch (error) {
+      // While the member responds, the other requests can still get one of its connections.
+      this.#reject(error, this.heardAt > start ? 1 : Infinity);
+    }
+    this.#dials -= 1;
+    this.#dispatch();
+  }
+
+  /** Fails the least urgent requests. */
+  #reject(error: unknown, count = Infinity): void {
+    for (const queue of this.#queues.toReversed()) {
+      for (const waiter of queue) {
+        if (count-- === 0) return;
+        queue.delete(waiter);
+        waiter.reject(error);
+      }
+    }
+  }
+}

@@ -1,0 +1,81 @@
+import { warn } from "./errors.js";
+import { ENDPOINTS_AGE_MAX } from "./limits.js";
+import type { Endpoint, Member } from "./member.js";
+import type { Refreshed } from "./refreshed.js";
+
+export interface MemberSource {
+  /** Not empty. */
+  endpoints: Endpoint[];
+  /** Set if the endpoints come from an access file. */
+  updates?: Refreshed<Endpoint[]>;
+  create: (endpoint: Endpoint, isHolding: () => boolean) => Member;
+}
+
+/** The members that a client knows, and the one that it uses. */
+export class Roster {
+  /** Not empty. */
+  members: readonly Member[];
+  /** One of `members`. */
+  current: Member;
+  /** Whether `current` has named the client's cluster since it was chosen or has failed. */
+  isConnected = false;
+  /** The number of leases that the client holds, or is releasing. */
+  holds = 0;
+  /** The latest member that has failed while it was connected. */
+  #left: Member | undefined;
+  /** Members whose silence a warning has reported, until they respond again. */
+  readonly #silent = new WeakSet<Member>();
+
+  constructor(private readonly source: MemberSource) {
+    this.members = source.endpoints.map((endpoint) => this.#create(endpoint));
+    this.current = this.members[0]!;
+  }
+
+  /** The members to greet, in order. It omits the one that has failed, which may answer only hellos. */
+  get candidates(): Member[] {
+    const index = this.members.indexOf(this.current);
+    const inTurn = [...this.members.slice(index), ...this.members.slice(0, index)];
+    return inTurn.filter((member) => member !== this.#left);
+  }
+
+  /** Notes that `member` has named the client's cluster. It is used, unless another one serves. */
+  accept(member: Member): void {
+    this.#silent.delete(member);
+    if (this.isConnected || !this.members.includes(member)) return;
+    this.current = member;
+    this.isConnected = true;
+  }
+
+  /** Moves on to the next member, unless another call has already done so. */
+  leave(member: Member): void {
+    if (member !== this.current) return;
+    if (this.isConnected) this.#left = member;
+    this.isConnected = false;
+    this.current = this.members[(this.members.indexOf(member) + 1) % this.members.length]!;
+  }
+
+  reportSilence(member: Member): void {
+    if (this.#silent.has(member)) return;
+    this.#silent.add(member);
+    const remedy = this.members.length > 1 ? "trying another member" : "connecting again";
+    warn("TENURE_SILENT_MEMBER", `${member.endpoint.text} does not respond: ${remedy}`);
+  }
+
+  /** Takes the endpoints that the access file has now, unless a member serves. */
+  async update(): Promise<void> {
+    const endpoints = await this.source.updates?.get(ENDPOINTS_AGE_MAX);
+    if (!endpoints || this.isConnected) return;
+    const unused = new Set(this.members);
+    this.members = endpoints.map((endpoint) => {
+      const known = [...unused].find((member) => member.endpoint.text === endpoint.text);
+      if (known) unused.delete(known);
+      return known ?? this.#create(endpoint);
+    });
+    if (unused.has(this.current)) this.current = this.members[0]!;
+    for (const member of unused) member.pool.close();
+  }
+
+  #create(endpoint: Endpoint): Member {
+    return this.source.create(endpoint, () => this.holds > 0);
+  }
+}
