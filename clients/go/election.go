@@ -66,11 +66,10 @@ func (e *Election) beginCampaign() error {
 }
 
 func (e *Election) options() (options, error) {
-	o, err := e.client.options([]string{e.name}, e.opts)
+	o, err := e.client.options([]string{e.name}, plus(e.opts, func(o *options) { o.isStandby = true }))
 	if err == nil && o.slots != nil {
 		err = invalid("bad_request", "an election cannot use a pool: remove WithSlots")
 	}
-	o.isStandby = true
 	return o, cmp.Or(err, o.rejectMaxTime())
 }
 

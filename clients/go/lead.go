@@ -34,8 +34,12 @@ type Health struct {
 //
 // Lead cancels the context of work after a loss, a revoke or a shutdown, and waits for work to
 // return. Only then does it release the lease and campaign again, so two works never overlap. It
-// logs the error of a cancelled work. If work returns without such a cancellation, Lead releases the
-// lease and returns the error of work. That also applies if work has unlocked the lease itself.
+// logs each error of work, and does not recover a panic.
+//
+// If work returns without such a cancellation, Lead releases the lease and returns the error of
+// work. That also applies if work has unlocked the lease itself. A service should pass
+// [WithRestartAfter]: otherwise an outage of its database ends the campaign of one replica after
+// another.
 //
 // Lead waits through outages and cooldowns. It fails with [ErrInvalid], with [ErrOtherCluster], and
 // with [ErrRefused] if the credential is forbidden or every endpoint rejects it.
@@ -70,8 +74,12 @@ func (e *Election) runTerms(ctx context.Context, work Work) error {
 		lease, err := e.client.lock(ctx, e.name, o)
 		switch problem := problemOf(err); {
 		case err == nil:
-			if isFinal, err := e.runTerm(ctx, lease, work); isFinal {
+			isFinal, err := e.runTerm(ctx, lease, work)
+			if isFinal {
 				return err
+			}
+			if err != nil {
+				nextAt = max(nextAt, clock.Now()+min(*o.restartAfter, clock.Never))
 			}
 		case ctx.Err() != nil || errors.Is(err, ErrClosed):
 			return nil
@@ -87,7 +95,8 @@ func (e *Election) runTerms(ctx context.Context, work Work) error {
 	return nil
 }
 
-// runTerm runs work, and releases the lease. isFinal is true if Lead must return err.
+// runTerm runs work, and releases the lease. isFinal is true if Lead must return err. Any
+// other error is a failure of work under WithRestartAfter.
 func (e *Election) runTerm(ctx context.Context, lease *Lease, work Work) (isFinal bool, err error) {
 	defer func() {
 		_ = lease.end(ErrReleased, handover{})
@@ -140,13 +149,21 @@ func (e *Election) runTerm(ctx context.Context, lease *Lease, work Work) (isFina
 	if term.Err() != nil && (errors.Is(err, term.Err()) || errors.Is(err, context.Cause(term))) {
 		err = nil
 	}
-	if !wasCancelled {
+	if err == nil {
+		return !wasCancelled || foreign != nil, foreign
+	}
+	log := e.client.log.With("lease", e.name, "token", lease.Token(), "error", err)
+	switch pause := lease.claimant.restartAfter; {
+	case wasCancelled:
+		log.Warn("tenure: the cancelled work has failed")
+		return foreign != nil, foreign
+	case pause != nil:
+		log.Warn("tenure: the leader's work has failed; campaigning again after a pause", "pause", *pause)
+		return false, err
+	default:
+		log.Warn("tenure: the leader's work has failed; this ends the campaign, unless you use WithRestartAfter")
 		return true, err
 	}
-	if err != nil {
-		e.client.log.Warn("tenure: the cancelled work has failed", "lease", e.name, "token", lease.Token(), "error", err)
-	}
-	return foreign != nil, foreign
 }
 
 // Health is for a liveness probe, and makes no request. The candidate is unhealthy if

@@ -22,6 +22,7 @@ type options struct {
 	remember      *time.Duration
 	maxTime       time.Duration // 0 for no limit
 	catchUp       *time.Duration
+	restartAfter  *time.Duration
 	waitEnd       clock.Instant // the start of the call plus timeout, or Never
 	isService     bool          // the call is Lead or Schedule
 	isStandby     bool          // the call is a campaign
@@ -75,6 +76,10 @@ func WithMaxTime(d time.Duration) Option { return func(o *options) { o.maxTime =
 // old. The default is one hour.
 func WithCatchUp(d time.Duration) Option { return func(o *options) { o.catchUp = &d } }
 
+// WithRestartAfter keeps [Election.Lead] running if its work returns an error. Lead then releases
+// the lease, pauses this long, and campaigns again. Only [NewElection] accepts this option.
+func WithRestartAfter(d time.Duration) Option { return func(o *options) { o.restartAfter = &d } }
+
 // canWait reports whether the call may start another wait.
 func (o options) canWait() bool { return o.timeout != 0 && clock.Now() < o.waitEnd }
 
@@ -114,6 +119,12 @@ func (c *Client) options(names []string, opts []Option) (options, error) {
 	}
 	if o.maxTime != 0 && o.maxTime < time.Millisecond {
 		return o, invalid("bad_request", "WithMaxTime(%v) is below the minimum of 1ms: give a unit, as in 10*time.Minute", o.maxTime)
+	}
+	if o.restartAfter != nil && !o.isStandby {
+		return o, invalid("bad_request", "only Lead restarts its work: remove WithRestartAfter")
+	}
+	if d := o.restartAfter; d != nil && *d != 0 && *d < time.Millisecond {
+		return o, invalid("bad_request", "WithRestartAfter(%v) is out of range: use 0, or at least 1ms, as in 5*time.Second", *d)
 	}
 	if o.slots != nil && (*o.slots < 1 || *o.slots > slotsMax) {
 		return o, invalid("bad_request", "a pool has 1 to %d slots, not %d", slotsMax, *o.slots)
