@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"strings"
 )
 
 // AccessFile is the content of the file in TENURE_ACCESS_FILE. The zero value means no file.
@@ -26,8 +25,8 @@ func LoadAccessFile(log *slog.Logger) (AccessFile, error) {
 	if path == "" {
 		return AccessFile{}, nil
 	}
-	if IsSecret(path) || strings.HasPrefix(strings.TrimSpace(path), "{") {
-		return AccessFile{}, errors.New("TENURE_ACCESS_FILE must be a path: write its value to a file with mode 0600")
+	if _, err := os.Stat(path); err != nil && mayBeContent(path) {
+		return AccessFile{}, errors.New("TENURE_ACCESS_FILE must be a path: write its value, without base64, to a file with mode 0600")
 	}
 	return readAccessFile(path, log)
 }
@@ -61,8 +60,8 @@ func readAccessFile(path string, log *slog.Logger) (a AccessFile, err error) {
 	return a, err
 }
 
-// readAgain returns the current content, or an error if it is invalid or has another namespace.
-func (a AccessFile) readAgain(log *slog.Logger) (AccessFile, error) {
+// ReadAgain returns the current content, or an error if it is invalid or has another namespace.
+func (a AccessFile) ReadAgain(log *slog.Logger) (AccessFile, error) {
 	if !a.isRegular {
 		return a, nil
 	}
@@ -82,7 +81,7 @@ func (a AccessFile) Token(log *slog.Logger) Token {
 		return Token{first: a.token}
 	}
 	return newFileToken(a.token, a.Path, log, func() (string, error) {
-		current, err := a.readAgain(log)
+		current, err := a.ReadAgain(log)
 		return current.token, err
 	})
 }

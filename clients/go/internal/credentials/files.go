@@ -22,17 +22,12 @@ var (
 	lineBreaks = regexp.MustCompile(`\s|\\r|\\n`)
 )
 
-// IsSecret reports whether text contains a token or PEM data, and so must not be quoted.
-func IsSecret(text string) bool {
-	return hasToken(text) || strings.Contains(text, "-----BEGIN")
-}
-
 // readText reads a file in UTF-8 or, with a byte-order mark, UTF-16.
 func readText(path string) (string, error) {
-	if IsSecret(path) {
+	data, err := os.ReadFile(path)
+	if err != nil && mayBeContent(path) {
 		return "", errors.New("expected a path, but got a file's content: write it to a file with mode 0600")
 	}
-	data, err := os.ReadFile(path)
 	if err != nil {
 		return "", err
 	}

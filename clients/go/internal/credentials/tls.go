@@ -63,7 +63,7 @@ func (f Files) caSource(log *slog.Logger) (string, func(string) (string, error))
 		return f.CA, readText
 	}
 	return `"ca" in ` + f.Access.String(), func(string) (string, error) {
-		current, err := f.Access.readAgain(log)
+		current, err := f.Access.ReadAgain(log)
 		return current.ca, err
 	}
 }

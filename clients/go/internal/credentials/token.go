@@ -2,6 +2,8 @@ package credentials
 
 import (
 	"context"
+	"encoding/base64"
+	"encoding/json"
 	"fmt"
 	"log/slog"
 	"os"
@@ -80,6 +82,20 @@ func locate(path string) (string, bool) {
 
 // IsSet reports whether there is a token.
 func (t Token) IsSet() bool { return t.first != "" }
+
+// FinalExpiry returns when the token expires, if it is a JWT that the client cannot replace.
+func (t Token) FinalExpiry() (time.Time, bool) {
+	parts := strings.Split(t.first, ".")
+	if t.file != nil || len(parts) != 3 {
+		return time.Time{}, false
+	}
+	var claims struct{ Exp float64 }
+	payload, err := base64.RawURLEncoding.DecodeString(parts[1])
+	if err != nil || json.Unmarshal(payload, &claims) != nil {
+		return time.Time{}, false
+	}
+	return time.Unix(int64(claims.Exp), 0), claims.Exp != 0
+}
 
 // Read returns the current token, or "". If its file is unusable or slow, Read returns the last good
 // token, after at most waitMax.
