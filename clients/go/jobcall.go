@@ -16,7 +16,7 @@ const (
 	outcomeWaitTimedOut = "wait_timed_out" // the caller had the marker, but not the job's lease
 )
 
-// jobCall is a call of Once or OnceFor. It decides the outcome of the job.
+// jobCall is a call of Do, Once or OnceFor. It decides the outcome of a job.
 type jobCall struct {
 	caller  context.Context
 	ctx     context.Context // ends with caller, or when Close begins

@@ -30,18 +30,36 @@ func (c *Client) TryLock(ctx context.Context, name string, opts ...Option) (*Lea
 // Do locks a lease, runs work, and unlocks the lease, even if work panics. The context of work ends
 // with ctx or with the lease. Do returns the error of work, joined with a [*LostError] if the lease
 // was lost. An unanswered release is not an error, and continues in the background.
+//
+// [Client.Close] cancels work, and does not release the lease while work runs. The error of Do then
+// matches [ErrClosed] and [ErrLost].
 func (c *Client) Do(ctx context.Context, name string, work Work, opts ...Option) (err error) {
 	if work == nil {
 		return invalid("bad_request", "Do needs a function, but got nil")
 	}
-	lease, err := c.Lock(ctx, name, opts...)
+	call, end, err := c.beginJob(ctx)
 	if err != nil {
 		return err
 	}
-	ctx, cancel := whileHeld(ctx, lease)
+	defer end()
+	lease, err := c.Lock(call.ctx, name, opts...)
+	if err != nil {
+		return err
+	}
+	closed := lease.lostBy(ErrClosed)
+	ctx, cancel := endingWith(ctx, c.working, closed)
 	defer cancel()
+	ctx, ended := supervise(ctx, lease)
+	defer ended()
 	defer func() { err = lease.conclude(err, handover{}) }()
-	return work(ctx, lease)
+	if c.working.Err() != nil {
+		return closed
+	}
+	err = work(ctx, lease)
+	if c.working.Err() != nil && lease.Held() && !errors.Is(err, closed) {
+		return errors.Join(err, closed) // The work may have stopped early.
+	}
+	return err
 }
 
 // conclude gives the lease up after a work. It adds a loss or an unconfirmed cooldown to its error.

@@ -158,3 +158,22 @@ func TestWrongUseIsInvalid(t *testing.T) {
 		}
 	}
 }
+
+func TestCloseInsideDoKeepsTheLease(t *testing.T) {
+	f := setUp(t)
+	client := connect(t, f.config)
+	err := client.Do(ctx, "a", func(working context.Context, lease *tenure.Lease) error {
+		check(client.Close())
+		equal(t, as[*tenure.LostError](t, context.Cause(working)).Why, "closed")
+		is(t, f.Check(ctx, "a", lease.Token()), nil)
+		return nil
+	}, longTTL)
+	is(t, err, tenure.ErrClosed)
+}
+
+func TestOnlyElectionsAcceptARestartPause(t *testing.T) {
+	f := setUp(t)
+	is(t, f.Do(ctx, "a", noWork, tenure.WithRestartAfter(time.Second)), tenure.ErrInvalid)
+	is(t, tenure.NewElection(f.Client, "a", tenure.WithRestartAfter(5)).Lead(ctx, noWork), tenure.ErrInvalid)
+	check(tenure.NewElection(f.Client, "a", tenure.WithRestartAfter(time.Second)).Lead(ctx, noWork))
+}
