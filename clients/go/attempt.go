@@ -4,12 +4,16 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"sync/atomic"
 	"time"
 
 	"tenure/internal/clock"
 	"tenure/internal/dial"
+	"tenure/internal/transport"
 )
+
+var errNoConnection = errors.New("no connection before the deadline")
 
 // request describes a call, which can take several attempts.
 type request struct {
@@ -30,6 +34,15 @@ type request struct {
 	// isKeepAlive marks the first attempt of a background extend. No caller waits for its response.
 	isKeepAlive bool
 
+	// isConfirmation marks the request that confirms a grant.
+	isConfirmation bool
+
+	// sendsDate adds the wall clock to the query of each attempt.
+	sendsDate bool
+
+	// onFault is optional. It receives the error of each attempt that fails or times out.
+	onFault func(error)
+
 	// slowPatience limits the growth of patience in a slow cluster; 0 means slowPatienceDefault.
 	slowPatience time.Duration
 
@@ -41,18 +54,20 @@ type request struct {
 // attempt is one HTTP request. Its goroutine owns the fields until done is closed. sentAt and
 // the notAfter of a claim do not change once sent is set.
 type attempt struct {
-	member   *member
-	cancel   context.CancelFunc // closes the request
-	done     chan struct{}
-	remote   dial.Remote   // the address to avoid if the attempt fails; readable at any time
-	sent     atomic.Bool   // the request got a connection, so the member may have received it
-	sentAt   clock.Instant // read before sending; belief counts from here
-	notAfter clock.Instant // the attempt can have no effect after this
-	lifetime time.Duration // how long after its arrival a command can take effect; 0 for an acquire
-	delayMax time.Duration // how long the member may delay it
-	data     json.RawMessage
-	reply    reply // data, decoded, if the request is a command
-	err      error
+	member     *member
+	need       transport.Need
+	cancel     context.CancelFunc // closes the request
+	done       chan struct{}
+	remote     dial.Remote   // the address to avoid if the attempt fails; readable at any time
+	isVerified atomic.Bool   // the attempt no longer waits for a hello
+	sent       atomic.Bool   // the request got a connection, so the member may have received it
+	sentAt     clock.Instant // read before sending; belief counts from here
+	notAfter   clock.Instant // the attempt can have no effect after this
+	lifetime   time.Duration // how long after its arrival a command can take effect; 0 for an acquire
+	delayMax   time.Duration // how long the member may delay it
+	data       json.RawMessage
+	reply      reply // data, decoded, if the request is a command
+	err        error
 }
 
 func (a *attempt) run(ctx context.Context, cluster *cluster, r request) error {
@@ -61,36 +76,28 @@ func (a *attempt) run(ctx context.Context, cluster *cluster, r request) error {
 	if err != nil || r.path == "" {
 		return err
 	}
+	a.isVerified.Store(true)
 	if r.nextSeq != nil && r.body.Holder == "" {
 		r.body.Holder = cluster.defaultHolder()
 	}
-	ctx, abort := context.WithCancelCause(ctx)
-	defer abort(nil)
-	if a.sentAt = clock.Now(); a.sentAt >= r.deadline {
-		return errors.New("no connection before the deadline")
-	}
+	var probe *time.Timer
 	if r.path == pathAcquire {
-		timeout := r.waitLeft(a.sentAt).Milliseconds()
-		r.body.Timeout = &timeout
-		r.body.Standby = r.body.Standby && cluster.hasVersion(schedulesVersion)
-		r.body.Direct = cluster.allowsDirect(r.body.Slots != 0)
-		if r.body.Slots != 0 && !r.body.Direct {
-			r.body.Value = nil // The confirmation sets it.
-		}
-		firstPing := time.AfterFunc(pingInterval, func() { a.member.monitor(ctx, &a.remote, abort) })
-		defer firstPing.Stop()
+		waiting, cancel := a.member.whileAlive(ctx)
+		defer cancel(nil)
+		ctx = waiting
+		probe = time.AfterFunc(probeAfter, func() { cluster.probe(a.member) })
+		defer probe.Stop()
+		monitor := time.AfterFunc(pingInterval/2, func() { cluster.monitor(waiting, a.member) })
+		defer monitor.Stop()
 		defer func() { a.notAfter = clock.Now() + acquireMargin }()
-	} else if r.body != nil {
-		left := min(max(r.deadline-a.sentAt, time.Millisecond), deadlineMax)
-		r.body.Deadline = left.Milliseconds()
-		a.lifetime = left + effectMargin
-		a.notAfter = a.sentAt + a.lifetime
 	}
-	a.delayMax = r.allowedDelay(a.sentAt)
-	err = a.member.exchange(ctx, httpRequest{
-		clusterID: id, path: r.path, body: r.body, isKeepAlive: r.isKeepAlive, delayMax: a.delayMax,
-		onConnection: func() { a.sent.Store(true) },
-	}, &a.data)
+	prepare := func(out *httpRequest) error {
+		if probe != nil {
+			probe.Reset(probeAfter)
+		}
+		return a.prepare(cluster, r, out)
+	}
+	err = a.member.exchange(ctx, httpRequest{clusterID: id, path: r.path, body: r.body, need: a.need, prepare: prepare}, &a.data)
 	switch {
 	case !cluster.hasID(id):
 		return errSuperseded
@@ -100,6 +107,48 @@ func (a *attempt) run(ctx context.Context, cluster *cluster, r request) error {
 		return errors.New("the response does not match the request")
 	}
 	return nil
+}
+
+// prepare sets the times of a request that has got its connection, which can take long in a burst.
+func (a *attempt) prepare(cluster *cluster, r request, out *httpRequest) error {
+	if a.sentAt = clock.Now(); a.sentAt >= r.deadline {
+		return errNoConnection
+	}
+	if r.path == pathAcquire {
+		timeout := r.waitLeft(a.sentAt).Milliseconds()
+		r.body.Timeout = &timeout
+		r.body.Standby = r.body.Standby && cluster.hasVersion(schedulesVersion)
+		r.body.Direct = cluster.allowsDirect(r.body.Slots != 0)
+		if r.body.Slots != 0 && !r.body.Direct {
+			r.body.Value = nil // The confirmation sets it.
+		}
+	} else if r.body != nil {
+		left := min(max(r.deadline-a.sentAt, time.Millisecond), deadlineMax)
+		r.body.Deadline = left.Milliseconds()
+		a.lifetime = left + effectMargin
+		a.notAfter = a.sentAt + a.lifetime
+	}
+	if r.sendsDate {
+		out.path += fmt.Sprint("&now_ms=", time.Now().UnixMilli())
+	}
+	a.delayMax = r.allowedDelay(a.sentAt)
+	out.delayMax = a.delayMax
+	a.sent.Store(true)
+	return nil
+}
+
+// priority puts the requests that finish work before those that begin more. ctx is the caller's.
+func (r request) priority(ctx context.Context) transport.Priority {
+	switch {
+	case r.path == pathExtend || r.isConfirmation:
+		return transport.Extend
+	case r.path == pathRelease || r.path == pathTransfer || r.path == pathReport:
+		return transport.Release
+	case ctx.Value(anyLeaseKey{}) != nil:
+		return transport.UnderLease
+	default:
+		return transport.Ordinary
+	}
 }
 
 // mayHaveEffect is false if the request was not sent, or if the member says that it did nothing.

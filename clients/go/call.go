@@ -10,11 +10,8 @@ import (
 	"time"
 
 	"tenure/internal/clock"
+	"tenure/internal/transport"
 )
-
-// headStart is how long the retry of an extend may connect before the next member is tried too. A
-// lost region silences several members, and their timeouts in turn could outlast the lease.
-const headStart = 500 * time.Millisecond
 
 // call repeats a request until it has an outcome. A slow attempt stays open while the next one
 // goes to another member, and the first success counts.
@@ -26,7 +23,9 @@ type call struct {
 	ended      chan struct{} // closed when the call no longer reads finished
 	inFlight   []*attempt
 	newest     *attempt      // the last attempt, while it is in flight
+	detour     *member       // replaces the member in use for the next attempt
 	nextAt     clock.Instant // when to start another attempt
+	allowance  time.Duration // the timeout of newest
 	connectBy  clock.Instant // when the head start of newest ends; 0 if it has none
 	failures   int           // consecutive failures, for the backoff
 	timeouts   int           // attempts that had no response in time
@@ -48,6 +47,9 @@ func (c *cluster) send(ctx context.Context, r request) (_ *attempt, doubtUntil c
 		finished: make(chan *attempt), ended: make(chan struct{}),
 	}
 	success := call.run(ctx)
+	if a := call.newest; success == nil && slices.Contains(call.inFlight, a) {
+		c.probe(a.member) // Otherwise calls with short timeouts would never leave a silent member.
+	}
 	call.abandonAttempts()
 	if success != nil {
 		return success, call.doubtUntil, nil
@@ -58,7 +60,10 @@ func (c *cluster) send(ctx context.Context, r request) (_ *attempt, doubtUntil c
 func (c *call) run(ctx context.Context) *attempt {
 	for now := clock.Now(); ctx.Err() == nil && now < c.deadline; now = clock.Now() {
 		if now >= c.startAt() {
-			c.start(now, deadlineOf(ctx))
+			c.discountQueue()
+		}
+		if now >= c.startAt() {
+			c.start(ctx, now)
 		}
 		select {
 		case <-ctx.Done():
@@ -113,28 +118,50 @@ func (c *call) startAt() clock.Instant {
 	return min(c.nextAt, c.connectBy)
 }
 
-func (c *call) start(now, callerDeadline clock.Instant) {
+// discountQueue postpones the timeout of an attempt by its time in a moving queue for a connection.
+// That delay is not the member's fault, and another attempt would only lengthen the queue.
+func (c *call) discountQueue() {
+	a := c.newest
+	if a == nil || !a.isVerified.Load() {
+		return
+	}
+	progress := a.member.pool.ServedAt()
+	if a.sent.Load() {
+		progress = a.sentAt
+	}
+	c.nextAt = max(c.nextAt, progress+c.allowance)
+	if c.connectBy != 0 {
+		c.connectBy = max(c.connectBy, progress+headStart)
+	}
+}
+
+func (c *call) start(caller context.Context, now clock.Instant) {
 	if c.newest != nil {
-		c.faults[c.newest.member] = errors.New("no response in time")
+		c.noteFault(c.newest.member, errNoResponse)
 		c.cluster.avoid(c.newest.member, c.newest.remote.Address())
 		if now >= c.nextAt {
 			c.timeouts++
 		}
 	}
 	c.connectBy = 0
-	if c.path == pathExtend && c.timeouts+c.failures > 0 && len(c.inFlight)+1 < len(c.cluster.members) {
+	if c.path == pathExtend && c.timeouts+c.failures > 0 && len(c.inFlight)+1 < len(c.cluster.list()) {
 		c.connectBy = now + headStart
 	}
-	c.nextAt = now + c.timeout(c.cluster.responses.usual(), c.timeouts/len(c.cluster.members))
-	c.nextAt += c.allowedDelay(now)
+	c.allowance = c.timeout(c.cluster.responses.usual(), c.timeouts/len(c.cluster.list())) + c.allowedDelay(now)
+	c.nextAt = now + c.allowance
 	if c.path == pathAcquire {
 		c.nextAt = clock.Never
 		// Forget the expired attempts. If one of them has won a grant, the new attempt returns it.
 		c.unanswered = slices.DeleteFunc(c.unanswered, func(a *attempt) bool { return a.notAfter <= now })
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	a, r := &attempt{member: c.cluster.pick(), cancel: cancel, done: make(chan struct{})}, c.request
-	r.deadline = min(r.deadline, callerDeadline)
+	a, r := &attempt{member: cmp.Or(c.detour, c.cluster.pick()), cancel: cancel, done: make(chan struct{})}, c.request
+	c.detour = nil
+	a.need = transport.Need{
+		Priority: r.priority(caller), IsLong: r.path == pathAcquire && r.waitEnd > now,
+		AcceptsStale: r.isKeepAlive, IsRetry: c.timeouts+c.failures > 0,
+	}
+	r.deadline = min(r.deadline, deadlineOf(caller))
 	if r.body != nil {
 		body := *r.body
 		r.body = &body
@@ -163,15 +190,23 @@ func (c *call) addUnanswered(a *attempt) {
 	c.doubtUntil = max(c.doubtUntil, a.notAfter)
 }
 
-func (c *call) onFailure(a *attempt) {
-	c.noteDoubt(a)
-	problem := problemOf(a.err)
-	if problem.Code == "" {
-		c.faults[a.member] = a.err
+func (c *call) noteFault(m *member, err error) {
+	if problem := problemOf(err); problem.Code == "" {
+		c.faults[m] = err
+		err = fmt.Errorf("%s: %w", m.url, err)
 	} else {
 		c.last = problem
-		delete(c.faults, a.member)
+		delete(c.faults, m)
 	}
+	if c.onFault != nil {
+		c.onFault(err)
+	}
+}
+
+func (c *call) onFailure(a *attempt) {
+	c.noteDoubt(a)
+	c.noteFault(a.member, a.err)
+	problem := problemOf(a.err)
 	isRenewed := errors.Is(a.err, errRenewed)
 	c.rejecting[a.member] = problem.is("unauthenticated") && !isRenewed
 	switch {
@@ -189,7 +224,7 @@ func (c *call) onFailure(a *attempt) {
 // keepsWaiting reports whether the request must be sent again despite this refusal.
 func (c *call) keepsWaiting(problem Problem) bool {
 	if c.triesAllMembers && problem.is("unauthenticated") {
-		return slices.ContainsFunc(c.cluster.members, func(m *member) bool {
+		return slices.ContainsFunc(c.cluster.list(), func(m *member) bool {
 			return !c.rejecting[m] && !c.cluster.isForeign(m)
 		})
 	}
@@ -210,10 +245,17 @@ func (c *call) scheduleRetry(a *attempt, problem Problem) {
 		c.newest, c.nextAt = nil, clock.Now()
 		return
 	}
+	if a.err == errOvertaken {
+		c.newest, c.nextAt = nil, clock.Now()
+		return
+	}
 	if problem.is("late") && c.nextSeq != nil {
 		c.body.Seq = c.nextSeq()
 	}
-	if !problem.is("overloaded", "queued", "still_held") {
+	if errors.Is(a.err, errFull) {
+		c.detour = c.cluster.detour(a.member, a.remote.Address())
+	}
+	if !problem.is("overloaded", "queued", "still_held") && a.err != errNoConnection {
 		c.cluster.avoid(a.member, a.remote.Address())
 	}
 	if a.sent.Load() && clock.Now()-a.sentAt > patienceMax {
@@ -221,7 +263,7 @@ func (c *call) scheduleRetry(a *attempt, problem Problem) {
 		clear(c.rejecting)
 	}
 	c.failures++
-	if c.waits && c.failures >= outageRounds*len(c.cluster.members) && len(c.faults) == len(c.cluster.members) {
+	if n := len(c.cluster.list()); c.waits && c.failures >= outageRounds*n && len(c.faults) >= n {
 		c.cluster.reportOutage(c.networkError())
 	}
 	pause := cmp.Or(problem.RetryAfter.Duration(), c.cluster.backoff(c.failures, a.sent.Load()))
@@ -234,14 +276,14 @@ func (c *call) scheduleRetry(a *attempt, problem Problem) {
 // networkError lists the last fault of each endpoint.
 func (c *call) networkError() error {
 	var faults []error
-	for _, m := range c.cluster.members {
+	for _, m := range c.cluster.list() {
 		if err := c.faults[m]; err != nil {
 			// Use %v instead of %w: the call's error must not match the kind of one attempt's error.
 			faults = append(faults, fmt.Errorf("%s: %v", m.url, err))
 		}
 	}
 	if faults == nil && c.last.Code == "" {
-		return errors.New("no response in time")
+		return errNoResponse
 	}
 	return errors.Join(faults...)
 }

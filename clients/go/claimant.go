@@ -90,6 +90,7 @@ func (c *claimant) confirm(ctx context.Context, sentAt, deadline clock.Instant) 
 	if c.value != nil && c.slots == nil {
 		r = c.claimRequest(deadline) // Unlike an extend, a claim sets the value in every cluster version.
 	}
+	r.isConfirmation = true
 	r.patience, r.slowPatience, r.pauseMax = window/3, slowPatienceDefault, min(window, c.ttl)/8
 	a, err := c.send(ctx, c.waiting(r))
 	if err != nil {

@@ -28,13 +28,14 @@ type Client struct {
 	cleanup     context.Context // ends when Close stops waiting for releases
 	stopCleanup context.CancelFunc
 	mu          sync.Mutex     // orders the end of working and open with additions to works and tasks
-	works       sync.WaitGroup // terms of Lead whose work runs, and calls of jobs
+	works       sync.WaitGroup // terms of Lead whose work runs, and calls of Do and of jobs
 	tasks       sync.WaitGroup // calls, leases and cleanups
 	chores      chores
 	warnedPools sync.Map // names of pools whose size the log has reported
 	heldSlots   sync.Map // the grantID of each slot that a Lease has, until its release
 
 	shutdownBudget shutdownBudget
+	scheduleTurns  chan struct{} // has an element for each turn in use; see awaitTurn
 }
 
 // Connect returns a client once a member has responded. ctx limits only this call.
@@ -45,6 +46,7 @@ func Connect(ctx context.Context, config Config) (*Client, error) {
 	}
 	c.isLazy = false
 	if _, _, err := c.cluster.send(ctx, request{deadline: c.deadline()}); err != nil {
+		c.cluster.close()
 		return nil, err
 	}
 	return c, nil
@@ -72,11 +74,11 @@ func Open(config Config) (*Client, error) {
 		return nil, err
 	}
 	config.warnOfEnvironment(namespace)
-	members, err := config.members()
+	cluster, err := config.cluster()
 	if err != nil {
 		return nil, &Error{Kind: ErrInvalid, cause: err}
 	}
-	c := newClient(newCluster(members, config.Logger))
+	c := newClient(cluster)
 	c.cluster.origin = config.origin()
 	if config.Namespace == "" {
 		c.cluster.implicitNamespace = namespace
@@ -88,6 +90,7 @@ func Open(config Config) (*Client, error) {
 
 func newClient(cluster *cluster) *Client {
 	c := &Client{cluster: cluster, namespace: "default", timeout: requestTimeoutDefault, log: cluster.log}
+	c.scheduleTurns = make(chan struct{}, scheduleTurns)
 	c.chores.added = make(chan struct{}, 1)
 	c.working, c.stopWorks = context.WithCancel(context.Background())
 	c.open, c.beginClose = context.WithCancel(context.Background())
@@ -99,8 +102,9 @@ func newClient(cluster *cluster) *Client {
 // the releases for at most the request timeout, less the time that [Election.Lead] has just waited
 // for its own release. Stop the work under the leases first.
 //
-// Before that, Close cancels each job and the work of each [Election.Lead], and waits up to 3 s for
-// them. The leases of a job or work that still runs are not released, and end after their ttl.
+// Before that, Close cancels each job and the work of each [Client.Do] and [Election.Lead], and waits
+// up to 3 s for them. The leases of a job or work that still runs are not released, and end after
+// their ttl. That also applies to a work that calls Close itself.
 func (c *Client) Close() error {
 	c.endWorks()
 	c.mu.Lock()
@@ -110,9 +114,7 @@ func (c *Client) Close() error {
 	c.tasks.Wait()
 	inTime := timer.Stop()
 	c.stopCleanup()
-	for _, m := range c.cluster.members {
-		m.transport.CloseIdleConnections()
-	}
+	c.cluster.close()
 	if !inTime {
 		cause := fmt.Errorf("no response within %v while closing; unreleased leases end after their ttl", c.timeout)
 		return &Error{Kind: ErrUnknown, cause: cause}
@@ -120,7 +122,7 @@ func (c *Client) Close() error {
 	return nil
 }
 
-// beginWork registers a term or a job with Close. It returns false if Close has begun.
+// beginWork registers a term, a job or a call of Do with Close. It returns false if Close has begun.
 func (c *Client) beginWork() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -8,9 +8,11 @@ import (
 	"log/slog"
 	"maps"
 	"math/rand/v2"
+	"net/url"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"tenure/internal/clock"
@@ -20,33 +22,59 @@ var errSuperseded = errors.New("the response is from a cluster that a recovery h
 
 // cluster chooses the member for each attempt, and keeps the client with one cluster.
 type cluster struct {
-	members   []*member // not empty
+	ctx       context.Context // ends the background requests when the client has closed
+	cancel    context.CancelFunc
+	source    identitySource
 	origin    origin
 	log       *slog.Logger
 	responses responseTimes
+	leases    atomic.Int64 // how many the client extends or releases
+
+	// readEndpoints is set if the endpoints come from the access file.
+	readEndpoints func() []*url.URL
 
 	// implicitNamespace is the client's namespace, or empty if the program has named it.
 	implicitNamespace string
 
 	mu         sync.Mutex
-	current    int                // the index of the member in use
+	members    []*member          // not empty; replaced, but never changed
+	known      map[string]*member // all present and former members, by URL
+	current    *member            // the member in use
 	id         string             // the first cluster that responded, or one recovered from it
-	version    int                // the cluster version in the latest welcome
+	version    int                // the highest cluster version in a welcome of id
 	isUnit     bool               // the latest welcome was for the credential of a unit
 	verified   map[*member]bool   // members that have named id since their last failure
 	holder     string             // the default holder; set once, with the first id
 	reported   map[*member]string // other clusters that the log has reported
 	quietUntil clock.Instant      // when the log may report an outage again
 
+	greetings      map[*member]*greeting     // the newest of each member
+	shunnedUntil   map[*member]clock.Instant // see rivalsOf
+	endpointsDue   clock.Instant             // when readEndpoints may be called again
+	followsVersion bool                      // followVersion runs
+
 	// foreign has the members whose latest response named another cluster, with its id. It is cleared
 	// by every sign of the client's own cluster.
 	foreign map[*member]string
 }
 
-func newCluster(members []*member, log *slog.Logger) *cluster {
-	return &cluster{
-		members: members, log: log,
+func newCluster(endpoints []*url.URL, source identitySource, log *slog.Logger) *cluster {
+	c := &cluster{
+		source: source, log: log, known: map[string]*member{},
 		verified: map[*member]bool{}, reported: map[*member]string{}, foreign: map[*member]string{},
+		greetings: map[*member]*greeting{}, shunnedUntil: map[*member]clock.Instant{},
+	}
+	c.ctx, c.cancel = context.WithCancel(context.Background())
+	c.setEndpoints(endpoints)
+	return c
+}
+
+func (c *cluster) close() {
+	c.cancel()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, m := range c.known {
+		m.pool.Close()
 	}
 }
 
@@ -74,7 +102,7 @@ func (c *cluster) allowsDirect(isPool bool) bool {
 func (c *cluster) isConnected() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.verified[c.members[c.current]]
+	return c.verified[c.current]
 }
 
 func (c *cluster) isForeign(m *member) bool {
@@ -87,7 +115,7 @@ func (c *cluster) isForeign(m *member) bool {
 func (c *cluster) otherCluster() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.foreign) < len(c.members) {
+	if slices.ContainsFunc(c.members, func(m *member) bool { return c.foreign[m] == "" }) {
 		return nil
 	}
 	ids := strings.Join(slices.Compact(slices.Sorted(maps.Values(c.foreign))), " or ")
@@ -117,59 +145,32 @@ func (c *cluster) reportOutage(err error) {
 	}
 }
 
-func (c *cluster) pick() *member {
+// avoid moves on to the next member, unless another call has already done so. address is the
+// address of m that has failed. The result is true for the first failure since m last sent a welcome.
+func (c *cluster) avoid(m *member, address string) bool {
+	m.dialer.Avoid(address)
+	m.pool.Suspect()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.members[c.current]
-}
-
-// avoid moves on to the next member, unless another call has already done so. address is the
-// address of m that has failed.
-func (c *cluster) avoid(m *member, address string) {
-	c.mu.Lock()
-	if c.verified[m] {
+	wasVerified := c.verified[m]
+	if wasVerified {
 		clear(c.foreign) // The client's cluster may have responded until now.
+		c.shunnedUntil[m] = clock.Now() + shunTime
 	}
 	delete(c.verified, m)
-	if c.members[c.current] == m {
-		c.current = (c.current + 1) % len(c.members)
+	if c.current == m {
+		c.current = successor(c.members, m)
+		if !c.current.isHeardSince(clock.Now() - probeTimeout) {
+			delete(c.verified, c.current) // It may be silent too, and a hello finds that out sooner.
+		}
 	}
-	c.mu.Unlock()
-	m.dialer.Avoid(address)
-	m.transport.CloseIdleConnections()
+	return wasVerified
 }
 
 func (c *cluster) hasID(id string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.id == id
-}
-
-// verify checks that m belongs to the client's cluster, and returns the cluster's id.
-func (c *cluster) verify(ctx context.Context, m *member) (string, error) {
-	c.mu.Lock()
-	id, verified := c.id, c.verified[m]
-	c.mu.Unlock()
-	if err := c.checkIsolation(m, id); err != nil {
-		return "", err
-	}
-	if verified {
-		return id, nil
-	}
-	w, err := m.hello(ctx, connectTimeout)
-	if err != nil && ctx.Err() == nil {
-		c.mu.Lock()
-		delete(c.foreign, m) // An unreachable endpoint may be ours.
-		c.mu.Unlock()
-	}
-	if problem := problemOf(err); problem.isRefusal() && !problem.is("unauthenticated") {
-		// This is a fault of the endpoint, and must not count as a refusal of the call.
-		return "", fmt.Errorf("cannot read the cluster's id: %s", problem.Message)
-	}
-	if err = cmp.Or(err, c.checkIsolation(m, w.Cluster)); err != nil {
-		return "", err
-	}
-	return w.Cluster, c.bind(m, w)
 }
 
 func (c *cluster) bind(m *member, w welcome) error {
@@ -180,11 +181,16 @@ func (c *cluster) bind(m *member, w welcome) error {
 	defer c.mu.Unlock()
 	if c.id == "" || slices.Contains(w.Predecessors, c.id) {
 		c.id, c.holder = w.Cluster, cmp.Or(c.holder, w.Holder, generateHolder())
+		c.version = 0
 		clear(c.verified)
 	}
 	if w.Cluster == c.id {
 		c.verified[m] = true
-		c.version = w.ClusterVersion
+		c.version = max(c.version, w.ClusterVersion) // A member that starts or lags reports less.
+		if c.version < newestVersion && !c.followsVersion {
+			c.followsVersion = true
+			go c.followVersion()
+		}
 		c.isUnit = w.Holder != ""
 		clear(c.foreign)
 		return nil
@@ -206,9 +212,10 @@ func (c *cluster) backoff(failures int, wasConnected bool) time.Duration {
 		// Many clients may have lost this member at the same moment.
 		return rand.N(backoffMin)
 	}
-	if failures%len(c.members) != 0 {
+	members := len(c.list())
+	if failures%members != 0 {
 		return 0
 	}
-	pause := min(backoffMin<<min(failures/len(c.members)-1, 6), backoffMax)
+	pause := min(backoffMin<<min(failures/members-1, 6), backoffMax)
 	return pause - rand.N(pause/2)
 }

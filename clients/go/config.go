@@ -24,7 +24,8 @@ import (
 // Config configures a client. The zero value uses the same environment as the tenure command.
 //
 // The file in TENURE_ACCESS_FILE supplies the endpoints, the CA, the namespace and the token that
-// nothing else sets. A client certificate replaces its token.
+// nothing else sets. A client certificate replaces its token. A running client follows changes of
+// the endpoints, the CA and the token in that file.
 type Config struct {
 	// Endpoints are members of one cluster: HOST:PORT, or https://HOST:PORT for TLS. Behind a proxy,
 	// a path prefix may follow. The default is TENURE_ENDPOINTS, or else 127.0.0.1:7400.
@@ -45,7 +46,7 @@ type Config struct {
 	TLS *tls.Config
 	// RequestTimeout limits each call that does not wait for a lease. The default is 5 s.
 	RequestTimeout time.Duration
-	// Logger receives warnings. The default is slog.Default().
+	// Logger receives warnings, such as each loss of a lease. The default is slog.Default().
 	Logger *slog.Logger
 
 	access credentials.AccessFile // set by Open
@@ -95,7 +96,7 @@ func nameOrVariable(given, variable string, limit int) (string, error) {
 		`white space, invisible characters or the segments "." and "..", or unset it`, variable, shown, limit)
 }
 
-func (c Config) members() ([]*member, error) {
+func (c Config) cluster() (*cluster, error) {
 	endpoints, err := c.endpoints()
 	if err != nil {
 		return nil, err
@@ -108,24 +109,32 @@ func (c Config) members() ([]*member, error) {
 	if err != nil {
 		return nil, err
 	}
-	var members []*member
-	for _, endpoint := range endpoints {
-		members = append(members, newMember(endpoint, identitySource{token, tlsSource}))
+	c.warnOfExpiry(token)
+	cluster := newCluster(endpoints, identitySource{token, tlsSource}, c.Logger)
+	if c.usesAccessEndpoints() {
+		cluster.readEndpoints = c.endpointReader(endpoints, cluster.source)
 	}
-	return members, nil
+	return cluster, nil
 }
 
 func (c Config) endpointList() string { return strings.Join(c.Endpoints, ",") }
 
+func (c Config) usesAccessEndpoints() bool {
+	return c.access.Path != "" && cmp.Or(c.endpointList(), os.Getenv("TENURE_ENDPOINTS")) == ""
+}
+
 func (c Config) endpoints() ([]*url.URL, error) {
-	list := cmp.Or(c.endpointList(), os.Getenv("TENURE_ENDPOINTS"))
-	if list != "" || c.access.Path == "" {
-		return parseEndpoints(cmp.Or(list, "127.0.0.1:7400"))
+	if c.usesAccessEndpoints() {
+		return accessEndpoints(c.access)
 	}
-	endpoints, err := parseEndpoints(strings.Join(c.access.Endpoints, ","))
+	return parseEndpoints(cmp.Or(c.endpointList(), os.Getenv("TENURE_ENDPOINTS"), "127.0.0.1:7400"))
+}
+
+func accessEndpoints(access credentials.AccessFile) ([]*url.URL, error) {
+	endpoints, err := parseEndpoints(strings.Join(access.Endpoints, ","))
 	if err != nil { // The error quotes the endpoint.
 		return nil, fmt.Errorf(`%s: "endpoints" has a malformed entry: `+
-			"write HOST:PORT, or https://HOST:PORT for TLS", c.access)
+			"write HOST:PORT, or https://HOST:PORT for TLS", access)
 	}
 	return endpoints, nil
 }
@@ -173,13 +182,17 @@ func (c Config) token(endpoints []*url.URL) (credentials.Token, error) {
 	if err == nil && !token.IsSet() && !c.hasCertificate() {
 		token = c.access.Token(c.Logger)
 	}
+	return token, cmp.Or(err, checkTokenTransport(token, endpoints))
+}
+
+func checkTokenTransport(token credentials.Token, endpoints []*url.URL) error {
 	for _, u := range endpoints {
 		isLocal := u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback()
 		if token.IsSet() && !usesTLS(u) && !isLocal {
-			return token, fmt.Errorf("sending a token to another machine requires TLS: write https://%s", u.Host+u.Path)
+			return fmt.Errorf("sending a token to another machine requires TLS: write https://%s", u.Host+u.Path)
 		}
 	}
-	return token, err
+	return nil
 }
 
 func (c Config) hasCertificate() bool {

@@ -2,6 +2,8 @@ package tenure_test
 
 import (
 	"context"
+	"fmt"
+	"net/http"
 	"os"
 	"strings"
 	"syscall"
@@ -112,4 +114,19 @@ func TestNamespaceComesFromTheEnvironment(t *testing.T) {
 		is(t, failure(tenure.Connect(ctx, implicit)), tenure.ErrInvalid)
 		connect(t, f.config)
 	}
+}
+
+func TestCallLeavesAFullMemberThatAnswersHellos(t *testing.T) {
+	t.Parallel()
+	full := serve(t, "127.0.0.1:0", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Connection", "close")
+		if r.URL.Path == "/v1/hello" {
+			fmt.Fprint(w, `{"cluster":"c"}`)
+		} else {
+			http.Error(w, `{"error":{"code":"overloaded"}}`, http.StatusServiceUnavailable)
+		}
+	}))
+	free := fakeMember(t, "127.0.0.1:0", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "{}") })
+	client := connect(t, tenure.Config{Endpoints: []string{full, free}, RequestTimeout: patience})
+	is(t, failure(client.Get(ctx, "a")), nil)
 }

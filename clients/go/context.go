@@ -16,6 +16,9 @@ type leaseKey struct {
 	name   string
 }
 
+// anyLeaseKey finds out whether a context is derived from that of a lease.
+type anyLeaseKey struct{}
+
 // whileHeld returns a context that ends with parent, or with the first of the leases.
 func whileHeld(parent context.Context, leases ...*Lease) (context.Context, context.CancelFunc) {
 	inner, cancel := context.WithCancelCause(parent)
@@ -56,6 +59,9 @@ func (c *leaseContext) Err() error {
 }
 
 func (c *leaseContext) Value(key any) any {
+	if key == (anyLeaseKey{}) && len(c.leases) > 0 {
+		return true
+	}
 	for _, lease := range c.leases {
 		if key == (leaseKey{lease.claimant.client, lease.Name()}) && lease.Held() {
 			return lease

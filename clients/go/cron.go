@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"sync"
 	"time"
 
 	"tenure/internal/clock"
@@ -82,16 +83,34 @@ type scheduler struct {
 	query  url.Values // of the next request
 }
 
+// awaitTurn limits how many schedules start at once. Otherwise thousands would each take a marker,
+// and the extends of those would leave no time to finish a run. endTurn can be called repeatedly.
+func (c *Client) awaitTurn(ctx context.Context) (endTurn func(), _ error) {
+	select {
+	case c.scheduleTurns <- struct{}{}:
+		return sync.OnceFunc(func() { <-c.scheduleTurns }), nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
 // step asks the cluster what to do, and does it.
 func (s scheduler) step(ctx context.Context) error {
-	// This read waits through an outage. The next one cannot, because its now_ms would grow old.
+	endTurn, err := s.client.awaitTurn(ctx)
+	if err != nil {
+		return err
+	}
+	defer endTurn()
+	// This read waits through an outage.
 	forever := options{timeout: clock.Never, waitEnd: clock.Never, isService: true}
 	if _, err := s.client.requireVersion(ctx, forever, schedulesVersion); err != nil {
 		return err
 	}
-	s.query.Set("now_ms", fmt.Sprint(time.Now().UnixMilli()))
 	askedAt := clock.Now()
-	read := request{path: "/v1/schedule?" + s.query.Encode(), deadline: askedAt + scheduleAgeMax, waits: true, triesAllMembers: true}
+	read := request{
+		path: "/v1/schedule?" + s.query.Encode(), deadline: askedAt + scheduleReadMax,
+		sendsDate: true, waits: true, triesAllMembers: true,
+	}
 	var step scheduleStep
 	if err := s.client.fetchWith(ctx, read, &step); err != nil {
 		return err
@@ -101,15 +120,21 @@ func (s scheduler) step(ctx context.Context) error {
 		s.client.log.Warn("tenure: "+warning, "job", s.name)
 	}
 	if step.Due != nil {
-		return s.run(ctx, step)
+		return s.run(ctx, step, endTurn)
 	}
-	clock.SleepUntil(ctx, askedAt+step.Wait.Duration())
+	endTurn()
+	clock.Doze(ctx, askedAt+step.Wait.Duration())
 	return nil
 }
 
 // run tries the due occurrence once. It returns only an error that must end Schedule.
-func (s scheduler) run(ctx context.Context, step scheduleStep) error {
+func (s scheduler) run(ctx context.Context, step scheduleStep, endTurn func()) error {
+	// A run that waits for another replica must not delay the other schedules.
+	turn, cancel := clock.WithRunningTimeout(ctx, turnMax, nil)
+	defer cancel()
+	context.AfterFunc(turn, endTurn)
 	job := func(ctx context.Context, lease *Lease, key string) error {
+		cancel()
 		return s.job(ctx, lease, key, time.UnixMilli(step.Due.ScheduledAt).UTC())
 	}
 	opts := append([]Option{

@@ -12,11 +12,10 @@ import (
 
 // ReaderAt returns a function that reads a path from an endpoint whose host has these addresses.
 func ReaderAt(endpoint string, addresses ...string) (func(path string) error, error) {
-	members, err := Config{Endpoints: []string{endpoint}, Logger: slog.Default()}.members()
+	c, err := Config{Endpoints: []string{endpoint}, Logger: slog.Default()}.cluster()
 	if err != nil {
 		return nil, err
 	}
-	c := newCluster(members, slog.Default())
 	c.members[0].dialer.Lookup = func(context.Context, string) ([]string, error) { return addresses, nil }
 	return func(path string) error {
 		_, _, err := c.send(context.Background(), request{path: path, deadline: clock.Now() + 2*time.Minute})
@@ -37,3 +36,6 @@ func TLSSource(config Config) (func() *tls.Config, error) {
 	source, err := config.tlsSource([]*url.URL{{Scheme: "https"}})
 	return func() *tls.Config { return source(connectTimeout) }, err
 }
+
+// KnowsNewestVersion reports whether the client has no reason to repeat its hello.
+func KnowsNewestVersion(c *Client) bool { return c.cluster.hasVersion(newestVersion) }

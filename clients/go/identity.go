@@ -37,7 +37,7 @@ func (m *member) failure(problem Problem, used identity) error {
 	switch {
 	case !problem.is("unauthenticated"):
 	case used.tls != nil && used.tls != m.source.tls(connectTimeout):
-		m.transport.CloseIdleConnections()
+		m.pool.CloseIdle()
 		failure.cause = errRenewed
 	case used.token != m.source.token.Read(connectTimeout):
 		failure.cause = errRenewed

@@ -45,7 +45,7 @@ func (c *cluster) checkIsolation(m *member, id string) (err error) {
 	for key, namespace := range testClusters.Range {
 		test := key.(*cluster)
 		// The shell or the default may name a shared server, but not the test's namespace there.
-		isServer := test.hasID(id) || test.members[0].url == m.url
+		isServer := test.hasID(id) || test.list()[0].url == m.url
 		if isServer && (namespace == "" || c.implicitNamespace == "" || namespace == c.implicitNamespace) {
 			return nil
 		}

@@ -36,7 +36,7 @@ func (r *jobRun) followMarker() (stop func()) {
 	stopped := make(chan struct{})
 	context.AfterFunc(r.marker.ending, func() {
 		if context.Cause(r.marker.ending) == ErrRevoked {
-			r.lease.noteRevoke("")
+			r.lease.announce(ErrRevoked)
 		}
 	})
 	context.AfterFunc(r.marker.ctx, func() {

@@ -9,7 +9,9 @@ import (
 // startLease starts the goroutine that extends a confirmed grant, and later releases it.
 func startLease(ctx context.Context, c *claimant, b belief) *Lease {
 	l := newLease(ctx, c, b)
+	c.client.cluster.leases.Add(1)
 	c.client.spawn(func() {
+		defer c.client.cluster.leases.Add(-1)
 		if c.slots != nil {
 			slot := grantID{l.Name(), l.Token()}
 			c.client.heldSlots.Store(slot, nil)
@@ -17,6 +19,7 @@ func startLease(ctx context.Context, c *claimant, b belief) *Lease {
 		}
 		l.keepAlive()
 		l.cancelDependents()
+		l.reportLoss()
 		if !l.awaitWork() {
 			go c.client.log.Warn("tenure: the work has not stopped; leaving its lease to expire", "lease", l.Name())
 			return
@@ -61,11 +64,12 @@ func (l *Lease) keepAlive() {
 			continue
 		}
 		r := l.claimant.extendRequest(b.safeUntil, nil)
-		r.isKeepAlive = l.failure == nil // Only this goroutine writes the field.
-		err = l.extend(ctx, r)
+		r.onFault = l.noteFailure
 		l.mu.Lock()
-		l.failure = err
+		r.isKeepAlive = !l.isExtending
+		l.isExtending = true
 		l.mu.Unlock()
+		err = l.extend(ctx, r)
 		if problem := problemOf(err); problem.isRefusal() && !problem.is("unauthenticated") {
 			retryAt = clock.Never
 		} else if b, _ := l.state(); err != nil || b.extendAt <= clock.Now() {
@@ -89,6 +93,8 @@ func (l *Lease) extend(ctx context.Context, r request) error {
 	defer l.mu.Unlock()
 	if b := newBelief(a.reply, a.sentAt, l.claimant.stopMargin); l.checkLocked() == nil && b.safeUntil > l.belief.safeUntil {
 		l.belief = b
+		l.failure = nil
+		l.isExtending = false
 	}
 	return nil
 }

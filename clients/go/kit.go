@@ -27,8 +27,7 @@ func init() {
 		if err != nil {
 			return nil, "", err
 		}
-		m := newMember(endpoints[0], identitySource{})
-		c := newClient(newCluster([]*member{m}, slog.Default()))
+		c := newClient(newCluster(endpoints[:1], identitySource{}, slog.Default()))
 		c.namespace = namespace
 		return c, namespace, nil
 	}

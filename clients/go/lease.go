@@ -2,7 +2,6 @@ package tenure
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -25,13 +24,16 @@ type Lease struct {
 	dependents sync.Map
 	// workEnded is set by supervise, and is closed when the work has returned.
 	workEnded atomic.Pointer[chan struct{}]
+	// isReported is set when the log has reported a loss or a revoke.
+	isReported atomic.Bool
 
-	mu       sync.Mutex // held to cancel ctx, so that an extend cannot revive an expired belief
-	belief   belief
-	failure  error         // why the last extend failed; nil after a success
-	handover handover      // does not change once ctx has ended
-	endedAt  clock.Instant // when belief ended; set with the cause of ctx
-	reason   string        // the operator's reason for a revoke, if known
+	mu          sync.Mutex // held to cancel ctx, so that an extend cannot revive an expired belief
+	belief      belief
+	failure     error         // why an attempt of a keep-alive last failed; nil after a success
+	isExtending bool          // a keep-alive has begun since the last success
+	handover    handover      // does not change once ctx has ended
+	endedAt     clock.Instant // when belief ended; set with the cause of ctx
+	reason      string        // the operator's reason for a revoke, if known
 
 	settled chan struct{} // closed when result is set
 	result  error         // the outcome of the release or transfer
@@ -165,7 +167,7 @@ func (l *Lease) checkLocked() error {
 	switch {
 	case l.ctx.Err() != nil:
 	case !l.belief.isValid():
-		l.cancelLocked(l.lostBy(l.failure))
+		l.cancelLocked(l.lostBy(l.expiryLocked()))
 	case l.claimant.client.open.Err() != nil:
 		l.cancelLocked(l.lostBy(ErrClosed))
 	}
@@ -175,24 +177,4 @@ func (l *Lease) checkLocked() error {
 func (l *Lease) cancelLocked(cause error) {
 	l.endedAt = min(clock.Now(), l.belief.safeUntil)
 	l.cancel(cause)
-}
-
-func (l *Lease) lostBy(cause error) *LostError {
-	lost := &LostError{Name: l.Name(), Token: l.Token(), cause: cause}
-	switch problem := problemOf(cause); {
-	case cause == ErrClosed:
-		lost.Why = "closed"
-	case problem.End != nil && problem.End.Token == l.Token():
-		lost.Why = problem.End.Why
-	case problem.isGone():
-		lost.Why = "lost"
-	case problem.is("ending"):
-		lost.Why = "revoked"
-	case problem.isRefusal():
-		lost.Why = "refused"
-	default:
-		lost.Why = "unheard"
-		lost.cause = errors.New("no extend succeeded in time; the cluster was unavailable, or this process was paused")
-	}
-	return lost
 }

@@ -24,6 +24,7 @@ const (
 	reportsVersion   = 6
 	schedulesVersion = 10 // also standbys, and the outcomes for timeouts
 	directVersion    = 11
+	newestVersion    = directVersion
 
 	confirmationMin = 500 * time.Millisecond
 	confirmationMax = 2 * time.Second
@@ -41,18 +42,27 @@ const (
 const (
 	requestTimeoutDefault = 5 * time.Second
 	connectTimeout        = 2 * time.Second
-	// A member closes an authenticated connection that has been idle for 5 minutes.
-	idleTimeout = 290 * time.Second
-	// An older or crowded member closes it after 10 s, and a proxy may drop it without notice. A
-	// request on such a connection is lost, so only a keep-alive uses one that is idle for longer.
-	staleAfter   = 8 * time.Second
-	patienceMax  = 2 * time.Second
-	pingInterval = 20 * time.Second
-	pingTimeout  = 10 * time.Second
-	backoffMin   = 250 * time.Millisecond
-	backoffMax   = 10 * time.Second
-	// How long a request waits for the token file before it uses the previous token.
-	tokenWaitMax = 10 * time.Millisecond
+	patienceMax           = 2 * time.Second
+	pingInterval          = 20 * time.Second
+	pingTimeout           = 10 * time.Second
+	backoffMin            = 250 * time.Millisecond
+	backoffMax            = 10 * time.Second
+	// If an acquire has no response after probeAfter, its member must send data within probeTimeout.
+	probeAfter   = 500 * time.Millisecond
+	probeTimeout = 2 * time.Second
+	// How long a hello, or the retry of an extend, may connect before other members are tried too. A
+	// lost region silences several members, and their timeouts in turn could outlast a lease.
+	headStart = 500 * time.Millisecond
+	// How long other calls may join a hello. An older one may be stuck on a dead connection.
+	greetingShared = 100 * time.Millisecond
+	// How long a member that has failed a call stays out of the races of hellos.
+	shunTime = 10 * time.Second
+	// How often the client asks for the cluster version while that is below newestVersion.
+	versionInterval = 30 * time.Second
+	// How long a request waits for the token file or access file before it uses the previous content.
+	fileWaitMax = 10 * time.Millisecond
+	// The shortest time between two reads of the endpoints in the access file.
+	endpointsInterval = 100 * time.Millisecond
 	// The longest timeout of an attempt in a slow cluster, for a confirmation or a call without a ttl.
 	slowPatienceDefault = 5 * time.Second
 	// How often the member writes to the response of a waiting acquire, so that no proxy closes it.
@@ -81,7 +91,7 @@ const (
 	choreWorkersMax = 8
 	// How long after its timeout the response to an acquire may arrive.
 	waitSlack = 2 * time.Second
-	// How long Close waits for jobs, and for the work of Lead.
+	// How long Close waits for jobs, and for the work of Do and Lead.
 	workStopMax = 3 * time.Second
 	// How long Close waits for releases after Lead has used up the request timeout.
 	releaseWaitMin = 500 * time.Millisecond
@@ -97,8 +107,12 @@ const (
 	rememberDefault = 30 * 24 * time.Hour
 	// How long OnceEach waits for the reports that can show another unit.
 	reportsWaitMax = time.Second
-	// How long Schedule repeats a request with one reading of the wall clock.
-	scheduleAgeMax = 30 * time.Second
+	// How many calls of Schedule read their next step or start a run at a time.
+	scheduleTurns = 64
+	// How long a run keeps its turn while it waits for its leases.
+	turnMax = time.Second
+	// How long Schedule repeats a request before it logs the failure.
+	scheduleReadMax = 30 * time.Second
 	// The pause of Schedule after that request has failed.
 	schedulePause = time.Second
 	// How far OnceEach reads the wall clock ahead.

@@ -12,34 +12,45 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"os"
 	"strings"
 	"time"
 
+	"tenure/internal/clock"
 	"tenure/internal/dial"
 	"tenure/internal/refresh"
+	"tenure/internal/transport"
 )
 
 const pathHello = "/v1/hello"
 
-var errMisdirected = errors.New("the endpoint now belongs to another cluster")
+var (
+	errMisdirected = errors.New("the endpoint now belongs to another cluster")
+	// errFull is the cause of an "overloaded" that calls for another member.
+	errFull = errors.New("the member has refused a new connection")
+)
 
 // member sends HTTP requests to one endpoint. It follows no redirect and uses no proxy.
 type member struct {
+	liveness
 	url       string
 	source    identitySource
 	dialer    *dial.Dialer
-	transport *http.Transport
+	pool      *transport.Pool
 	listeners listeners
 }
 
 // httpRequest is one request to a member.
 type httpRequest struct {
-	clusterID    string // empty for a hello
-	path         string
-	body         *command      // nil for a GET
-	isKeepAlive  bool          // the request may use a stale connection
-	delayMax     time.Duration // how long the member may delay an extend
-	onConnection func()        // if set, it is called before the first byte is sent
+	clusterID string // empty for a hello
+	path      string
+	body      *command // nil for a GET
+	need      transport.Need
+	delayMax  time.Duration // how long the member may delay an extend
+
+	// prepare is optional. It is called once, when the request has a connection, and can still change
+	// the request. After an error, nothing is sent.
+	prepare func(*httpRequest) error
 }
 
 type welcome struct {
@@ -51,84 +62,120 @@ type welcome struct {
 	ClusterVersionMax int `json:"cluster_version_max"` // the newest that this member supports
 }
 
-func newMember(endpoint *url.URL, source identitySource) *member {
-	dialer := dial.New(connectTimeout)
-	return &member{url: endpoint.String(), source: source, dialer: dialer, transport: &http.Transport{
-		DialContext: dial.Timed(dialer.Dial),
-		DialTLSContext: dial.Timed(func(ctx context.Context, network, address string) (net.Conn, error) {
-			current := source.tls(refresh.Patience)
-			config := current.Clone()
-			config.ServerName = cmp.Or(config.ServerName, endpoint.Hostname())
-			ctx, cancel := context.WithTimeout(ctx, connectTimeout)
-			defer cancel()
-			plain, err := dialer.Dial(ctx, network, address)
-			if err != nil {
-				return nil, err
-			}
-			secured := tls.Client(plain, config)
-			if err := secured.HandshakeContext(ctx); err != nil {
-				plain.Close()
-				return nil, err
-			}
-			return securedConn{secured, current}, nil
-		}),
-		IdleConnTimeout:     idleTimeout,
-		MaxIdleConnsPerHost: 64,
-	}}
+// newMember returns a member whose dials end with lifetime.
+func newMember(lifetime context.Context, endpoint *url.URL, source identitySource, isHolder func() bool) *member {
+	m := &member{url: endpoint.String(), source: source, dialer: dial.New(connectTimeout)}
+	m.pool = transport.NewPool(func(ctx context.Context) (net.Conn, error) {
+		ctx, cancel := endingWith(ctx, lifetime, ErrClosed)
+		defer cancel()
+		return m.connect(ctx, endpoint)
+	}, isHolder)
+	return m
+}
+
+func (m *member) connect(ctx context.Context, endpoint *url.URL) (net.Conn, error) {
+	if !usesTLS(endpoint) {
+		return m.dialer.Dial(ctx, "tcp", endpoint.Host)
+	}
+	current := m.source.tls(refresh.Patience)
+	config := current.Clone()
+	config.ServerName = cmp.Or(config.ServerName, endpoint.Hostname())
+	ctx, cancel := clock.WithRunningTimeout(ctx, connectTimeout, os.ErrDeadlineExceeded)
+	defer cancel()
+	plain, err := m.dialer.Dial(ctx, "tcp", endpoint.Host)
+	if err != nil {
+		return nil, cmp.Or(context.Cause(ctx), err)
+	}
+	secured := tls.Client(plain, config)
+	if err := secured.HandshakeContext(ctx); err != nil {
+		m.dialer.Avoid(dial.AddressOf(plain))
+		plain.Close()
+		return nil, fmt.Errorf("TLS handshake: %w", cmp.Or(context.Cause(ctx), err))
+	}
+	return securedConn{secured, current}, nil
 }
 
 // open sends a request, and returns the body of a successful response. The error is an *Error only
 // if a member of the client's cluster has sent an error response. open sets used.
 func (m *member) open(ctx context.Context, r httpRequest, used *identity) (io.ReadCloser, error) {
-	used.token = m.source.token.Read(tokenWaitMax)
 	response, err := m.roundTrip(ctx, r, used)
 	if err != nil {
 		return nil, err
 	}
 	if response.StatusCode == http.StatusOK {
-		return response.Body, nil
+		return heardBody{response.Body, &m.liveness}, nil
 	}
 	if response.StatusCode == http.StatusNoContent && r.path == pathReport {
+		m.hear()
 		response.Body.Close()
 		return io.NopCloser(strings.NewReader("{}")), nil
 	}
-	var failure struct{ Error Problem }
-	if decode(response.Body, &failure) != nil || failure.Error.Code == "" {
+	problem := readProblem(response)
+	if problem.Code == "" {
 		return nil, fmt.Errorf("HTTP status %d without a Tenure error: check the port, scheme and path", response.StatusCode)
 	}
+	m.hear()
 	if response.StatusCode == http.StatusMisdirectedRequest {
 		return nil, errMisdirected
 	}
-	return nil, m.failure(failure.Error, *used)
+	if problem.is("overloaded") && response.Close {
+		return nil, &Error{Kind: problem.kind(), Problem: problem, cause: errFull}
+	}
+	return nil, m.failure(problem, *used)
 }
 
-// roundTrip sends r once. If the transport chooses a stale connection, roundTrip closes that before
-// anything is written to it, and asks for another.
+// readProblem returns the zero Problem if the response is not Tenure's. It closes the connection to
+// a member that cannot serve, because a load balancer may choose another member for the next one.
+func readProblem(response *http.Response) Problem {
+	defer response.Body.Close()
+	var failure struct{ Error Problem }
+	if decode(response.Body, &failure) != nil {
+		failure.Error = Problem{}
+	}
+	problem := failure.Error
+	canServe := problem.isRefusal() && !problem.is("unauthenticated") || problem.is("overloaded", "late")
+	if !canServe || response.StatusCode == http.StatusMisdirectedRequest {
+		response.Close = true
+	}
+	return problem
+}
+
+// roundTrip sends a command once. It repeats a read once if a used connection fails, because the
+// member may have just closed it.
 func (m *member) roundTrip(ctx context.Context, r httpRequest, used *identity) (*http.Response, error) {
-	for {
-		isStale := false
-		traced := dial.Trace(ctx, func(connection net.Conn) {
-			if secured, ok := dial.Unwrap(connection).(securedConn); ok {
-				used.tls = secured.config
-			}
-			isStale = !r.isKeepAlive && dial.Silence(connection) > staleAfter
-			if isStale {
-				connection.Close()
-			} else if r.onConnection != nil {
-				r.onConnection()
-			}
-		})
-		request, err := m.newRequest(traced, r, used.token)
+	for canRepeat := r.body == nil; ; canRepeat = false {
+		dial.Note(ctx, nil)
+		conn, err := m.pool.Get(ctx, r.need)
 		if err != nil {
 			return nil, err
 		}
-		if response, err := m.transport.RoundTrip(request); err == nil || !isStale {
+		dial.Note(ctx, conn.Socket)
+		if secured, ok := conn.Socket.(securedConn); ok {
+			used.tls = secured.config
+		}
+		used.token = m.source.token.Read(fileWaitMax)
+		request, err := m.newRequest(ctx, &r, used.token)
+		if err != nil {
+			conn.Return()
+			return nil, err
+		}
+		response, err := conn.RoundTrip(request)
+		if err == nil || !canRepeat || !conn.HasAnswered || ctx.Err() != nil {
 			return response, err
 		}
+		r.prepare = nil
 	}
 }
 
-func (m *member) newRequest(ctx context.Context, r httpRequest, token string) (*http.Request, error) {
+func (m *member) newRequest(ctx context.Context, r *httpRequest, token string) (*http.Request, error) {
+	if ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
+	if r.prepare != nil {
+		if err := r.prepare(r); err != nil {
+			return nil, err
+		}
+	}
 	method, header := http.MethodGet, http.Header{"User-Agent": {"tenure-go"}}
 	var content bytes.Buffer
 	if r.body != nil {
@@ -139,7 +186,7 @@ func (m *member) newRequest(ctx context.Context, r httpRequest, token string) (*
 		}
 	}
 	if r.clusterID != "" {
-		// The transport reconnects unnoticed, and another cluster may have taken over the address.
+		// The pool reconnects unnoticed, and another cluster may have taken over the address.
 		header.Set("Tenure-Cluster", r.clusterID)
 	}
 	if r.path == pathAcquire {
@@ -165,6 +212,7 @@ func (m *member) exchange(ctx context.Context, r httpRequest, result any) error 
 	if err != nil {
 		return err
 	}
+	defer stream.Close()
 	if r.path != pathAcquire {
 		return decode(stream, result)
 	}
@@ -181,36 +229,19 @@ func (m *member) exchange(ctx context.Context, r httpRequest, result any) error 
 }
 
 func (m *member) hello(ctx context.Context, timeout time.Duration) (welcome, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no response within %v", timeout))
+	ctx, cancel := clock.WithRunningTimeout(ctx, timeout, errNoResponse)
 	defer cancel()
 	var w welcome
-	err := m.exchange(ctx, httpRequest{path: pathHello}, &w)
+	need := transport.Need{Priority: transport.Extend}
+	err := m.exchange(ctx, httpRequest{path: pathHello, need: need}, &w)
 	if problemOf(err).is("not_found") {
 		// Servers without this path report their cluster in the list of members.
-		err = m.exchange(ctx, httpRequest{path: "/v1/members?stale=true"}, &w)
+		err = m.exchange(ctx, httpRequest{path: "/v1/members?stale=true", need: need}, &w)
 	}
 	return w, err
 }
 
-// monitor pings the member from now until ctx ends, and calls abort if the member stops responding.
-// It then sets failed to the address of the ping.
-func (m *member) monitor(ctx context.Context, failed *dial.Remote, abort context.CancelCauseFunc) {
-	for ctx.Err() == nil {
-		var ping dial.Remote
-		_, err := m.hello(ping.Track(ctx), pingTimeout)
-		if err != nil && problemOf(err).Code == "" && ctx.Err() == nil {
-			failed.Set(ping.Address())
-			abort(fmt.Errorf("ping: %v", err))
-		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(pingInterval):
-		}
-	}
-}
-
-func decode(body io.ReadCloser, result any) error {
-	defer body.Close()
+func decode(body io.Reader, result any) error {
 	data, err := io.ReadAll(io.LimitReader(body, responseMax))
 	if err != nil {
 		return err

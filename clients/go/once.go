@@ -68,6 +68,9 @@ func (c *Client) Once(ctx context.Context, name string, period time.Duration, jo
 // requireVersion rejects an old cluster before the job runs, instead of at the release after it.
 // It waits for the cluster as long as the call would wait for a lease.
 func (c *Client) requireVersion(ctx context.Context, o options, version int) (w welcome, err error) {
+	if o.isService && c.cluster.hasVersion(schedulesVersion) && c.cluster.isConnected() {
+		return welcome{ClusterVersion: schedulesVersion}, nil // This halves the requests of an idle schedule.
+	}
 	hello := request{path: fmt.Sprint(pathHello, "?needs=", version), deadline: max(c.deadline(), o.waitEnd)}
 	hello.waits, hello.triesAllMembers = o.timeout != 0, o.isService
 	if err = c.fetchWith(ctx, hello, &w); problemOf(err).is("not_found") {

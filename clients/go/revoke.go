@@ -3,6 +3,7 @@ package tenure
 import (
 	"cmp"
 	"context"
+	"fmt"
 
 	"tenure/internal/clock"
 )
@@ -58,6 +59,13 @@ func (l *Lease) noteRevoke(reason string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.reason = cmp.Or(reason, l.reason)
+	if l.ending.Err() == nil {
+		cause := ErrRevoked
+		if l.reason != "" {
+			cause = fmt.Errorf("%w: %s", cause, l.reason)
+		}
+		go l.report("a lease is ending", cause) // A blocked log must not delay the notice.
+	}
 	l.announce(ErrRevoked)
 }
 

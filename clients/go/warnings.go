@@ -10,6 +10,7 @@ import (
 	"runtime"
 	"strings"
 	"sync"
+	"time"
 
 	"tenure/internal/credentials"
 )
@@ -59,6 +60,20 @@ func (c Config) warnOfEnvironment(namespace string) {
 			}
 		}
 	}
+}
+
+func (c Config) warnOfExpiry(token credentials.Token) {
+	expiry, isFinal := token.FinalExpiry()
+	if !isFinal {
+		return
+	}
+	left := time.Until(expiry).Seconds()
+	when := fmt.Sprintf("expires in %.0f s", left)
+	if left < 0 {
+		when = fmt.Sprintf("expired %.0f s ago", -left)
+	}
+	c.Logger.Warn("tenure: the credential is a JWT that " + when + ", and this client cannot replace it. No lease " +
+		"can be extended after that time: set TENURE_TOKEN_FILE instead, and renew the JWT in that file")
 }
 
 // hasOwnPrefix allows one wrong letter or one swap in TENURE. SECURE_TOKEN belongs to another program.

@@ -16,6 +16,7 @@ import (
 
 	"tenure/internal/clock"
 	"tenure/internal/dial"
+	"tenure/internal/transport"
 )
 
 // Event is a change of a lease. docs/reference/api.md lists the fields that each kind has.
@@ -62,14 +63,16 @@ func (c *Client) watch(ctx context.Context, query url.Values, after uint64) iter
 		ctx, cancel := c.untilClose(ctx)
 		defer cancel()
 		w := watcher{cluster: c.cluster, query: maps.Clone(query), after: after, silences: map[*member]int{}, yield: yield}
+		var detour *member // replaces the member in use for one stream
 		for ctx.Err() == nil {
-			m := c.cluster.pick()
+			m := cmp.Or(detour, c.cluster.pick())
+			detour = nil
 			var remote dial.Remote
 			err := w.stream(remote.Track(ctx), m)
 			switch problem := problemOf(err); {
 			case err == nil:
 				return
-			case ctx.Err() != nil, errors.Is(err, errRenewed):
+			case ctx.Err() != nil, errors.Is(err, errRenewed), err == errOvertaken:
 			case problem.isRefusal():
 				yield(Event{}, err)
 				return
@@ -80,7 +83,11 @@ func (c *Client) watch(ctx context.Context, query url.Values, after uint64) iter
 				yield(Event{}, &Error{Kind: ErrUnavailable, cause: cause})
 				return
 			default:
-				c.cluster.avoid(m, remote.Address())
+				if problem.is("overloaded") {
+					detour = c.cluster.detour(m, remote.Address())
+				} else {
+					c.cluster.avoid(m, remote.Address())
+				}
 				if w.failures++; w.failures == watchFailuresQuiet {
 					c.log.Warn("tenure: a watch is interrupted; still trying", "endpoint", m.url, "error", err)
 				}
@@ -121,13 +128,22 @@ func (w *watcher) stream(ctx context.Context, m *member) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithCancelCause(ctx)
+	ctx, cancel := m.whileAlive(ctx)
 	defer cancel(nil)
-	silence := time.AfterFunc(patienceMax<<w.silences[m], func() { cancel(errSilent) })
+	probe := time.AfterFunc(probeAfter, func() { w.cluster.probe(m) })
+	defer probe.Stop()
+	silence := time.AfterFunc(clock.Never, func() { cancel(errSilent) })
 	defer silence.Stop()
+	// The wait for a connection says nothing about the stream.
+	prepare := func(*httpRequest) error {
+		probe.Stop()
+		silence.Reset(patienceMax << w.silences[m])
+		return nil
+	}
+	need := transport.Need{Priority: transport.Ordinary, IsLong: true}
 	w.query.Set("after", fmt.Sprint(w.after))
 	var used identity
-	body, err := m.open(ctx, httpRequest{clusterID: id, path: "/v1/watch?" + w.query.Encode()}, &used)
+	body, err := m.open(ctx, httpRequest{clusterID: id, path: "/v1/watch?" + w.query.Encode(), need: need, prepare: prepare}, &used)
 	if err != nil {
 		return cmp.Or(context.Cause(ctx), err)
 	}

@@ -1,6 +1,6 @@
 package tenure
 
-// This file has what jobs and the terms of Lead share: their leases outlast their work.
+// This file has what Do, jobs and the terms of Lead share: their leases outlast their work.
 
 import (
 	"context"
@@ -40,8 +40,11 @@ func (l *Lease) enforceMargin(ctx context.Context, cancel context.CancelCauseFun
 		}
 	}
 	if l.Held() {
-		cause := fmt.Errorf("%w of %v", errStopMargin, margin)
+		l.mu.Lock()
+		cause := fmt.Errorf("%w of %v: %s", errStopMargin, margin, l.diagnosisLocked())
+		l.mu.Unlock()
 		cancel(&LostError{Name: l.Name(), Token: l.Token(), Why: "unheard", cause: cause})
+		l.report("a lease is about to be lost; stopping its work", cause)
 	}
 }
 

@@ -21,6 +21,7 @@ const (
 	driftMax = 100 * time.Microsecond
 	// Go's timers stop during a suspend, so a sleeper reads the clock at least this often.
 	pollInterval = 250 * time.Millisecond
+	dozeInterval = 5 * time.Second
 )
 
 type sample struct {
@@ -83,7 +84,13 @@ func Wake(t Instant) <-chan time.Time { return WakeAfter(t - Now()) }
 func WakeAfter(d time.Duration) <-chan time.Time { return time.After(min(d, pollInterval)) }
 
 // SleepUntil waits until t, and returns false if ctx ends first.
-func SleepUntil(ctx context.Context, t Instant) bool {
+func SleepUntil(ctx context.Context, t Instant) bool { return sleep(ctx, t, pollInterval) }
+
+// Doze is SleepUntil for a sleeper that may wake a few seconds late after a suspend. Thousands of
+// other sleepers would keep a processor busy.
+func Doze(ctx context.Context, t Instant) bool { return sleep(ctx, t, dozeInterval) }
+
+func sleep(ctx context.Context, t Instant, interval time.Duration) bool {
 	for ctx.Err() == nil {
 		left := t - Now()
 		if left <= 0 {
@@ -91,7 +98,7 @@ func SleepUntil(ctx context.Context, t Instant) bool {
 		}
 		select {
 		case <-ctx.Done():
-		case <-WakeAfter(left):
+		case <-time.After(min(left, interval)):
 		}
 	}
 	return ctx.Err() == nil

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net"
-	"net/http/httptrace"
 	"strings"
 	"testing"
 	"time"
@@ -59,8 +58,8 @@ func TestAvoidedAddressIsTriedLast(t *testing.T) {
 
 func TestAddressIsKnownBeforeTheHandshake(t *testing.T) {
 	var remote Remote
-	ctx := Trace(remote.Track(context.Background()), func(net.Conn) {})
-	httptrace.ContextClientTrace(ctx).GetConn("host:1")
+	ctx := remote.Track(context.Background())
+	Note(ctx, nil)
 	_, err := fake(time.Hour, "refusing", "frozen").Dial(ctx, "tcp", "host:1")
 	if err != nil || remote.Address() != "frozen" {
 		t.Fatal(remote.Address(), err)

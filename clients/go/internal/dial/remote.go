@@ -3,7 +3,6 @@ package dial
 import (
 	"context"
 	"net"
-	"net/http/httptrace"
 	"sync/atomic"
 )
 
@@ -15,26 +14,25 @@ type Remote struct {
 type remoteKey struct{}
 
 // Track returns a context whose requests record their address in r, each replacing the previous.
-// Each request must use Trace.
+// Each request must call Note.
 func (r *Remote) Track(ctx context.Context) context.Context {
 	return context.WithValue(ctx, remoteKey{}, r)
 }
 
-// Trace returns the context for one request, which passes its connection to onConnection. One trace
-// also serves Track, because httptrace combines two traces by reflection, which is slow.
-func Trace(ctx context.Context, onConnection func(net.Conn)) context.Context {
-	r, isTracked := ctx.Value(remoteKey{}).(*Remote)
-	if !isTracked {
-		r = &Remote{}
+// Note records the connection of a request, or nil while it has none.
+func Note(ctx context.Context, connection net.Conn) {
+	if r, ok := ctx.Value(remoteKey{}).(*Remote); ok {
+		r.address.Store(AddressOf(connection))
 	}
-	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
-		GetConn: func(string) { r.Set("") },
-		GotConn: func(info httptrace.GotConnInfo) {
-			address, _, _ := net.SplitHostPort(info.Conn.RemoteAddr().String())
-			r.Set(address)
-			onConnection(info.Conn)
-		},
-	})
+}
+
+// AddressOf returns the peer's address without the port, or "" for nil.
+func AddressOf(connection net.Conn) string {
+	if connection == nil {
+		return ""
+	}
+	address, _, _ := net.SplitHostPort(connection.RemoteAddr().String())
+	return address
 }
 
 // Address is empty if the request has no connection.
@@ -43,11 +41,8 @@ func (r *Remote) Address() string {
 	return address
 }
 
-// Set replaces the address.
-func (r *Remote) Set(address string) { r.address.Store(address) }
-
 // noteDialed records the address before the TLS handshake. A frozen server never completes the
-// handshake, so GotConn does not report its address.
+// handshake, so the request never gets that connection.
 func noteDialed(ctx context.Context, address string) {
 	if r, ok := ctx.Value(remoteKey{}).(*Remote); ok {
 		// The request may have taken an idle connection in the meantime.
