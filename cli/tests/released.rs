@@ -12,6 +12,8 @@ mod release_11062400;
 mod release_43a86c7;
 #[path = "../../tests/released/programs/80e8b9d/rust/src/lib.rs"]
 mod release_80e8b9d;
+#[path = "../../tests/released/programs/ead7e687/rust/src/program.rs"]
+mod release_ead7e687;
 
 /// Defines a test for each function, which gets a server of its own.
 macro_rules! tests {
@@ -38,6 +40,11 @@ tests! {
 tests! {
     release_11062400: session_instance_holds_the_leases, occurrences_run_once, tasks_of_one_session_queue,
     candidates_lead_again_after_a_revoke
+}
+
+tests! {
+    release_ead7e687: schedules_catch_up_and_shut_down, timed_out_jobs_run_again, failed_work_ends_lead,
+    kit_attaches_to_a_shared_server
 }
 
 #[tokio::test]

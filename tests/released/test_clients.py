@@ -129,3 +129,11 @@ class CurrentClients11062400(CurrentClients):
 
 class ReleasedClients11062400(ReleasedClients):
     release = "11062400"
+
+
+class CurrentClientsEad7e687(CurrentClients):
+    release = "ead7e687"
+
+
+class ReleasedClientsEad7e687(ReleasedClients):
+    release = "ead7e687"

@@ -27,7 +27,7 @@ WORK = ROOT / "target/released"
 class RustProjects(unittest.TestCase):
     def check(self, kind: str, source: str) -> None:
         """Checks each project, with `source` in place of its relative paths."""
-        self.assertGreaterEqual(len(PROJECTS), 4)
+        self.assertGreaterEqual(len(PROJECTS), 5)
         for project in PROJECTS:
             with self.subTest(release=project.parent.name, project=project.name):
                 copy = WORK / f"{project.parent.name}-{project.name}-{kind}"
